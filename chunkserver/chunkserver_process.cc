@@ -55,6 +55,7 @@ namespace appendfs {
 namespace {
 
 constexpr Duration kShutdownPatience = std::chrono::milliseconds(100);
+constexpr int kSyncThreads = 16;
 constexpr int kOpenThreads = 32;  // per disk: as many requests as one takes at once
 constexpr Duration kSlowAppend = std::chrono::seconds(1);  // unless operators say otherwise
 constexpr Duration kJoinPatience = std::chrono::seconds(5);
@@ -106,7 +107,8 @@ struct ChunkserverProcess::Parts {
   std::unique_ptr<FetchClient> fetcher;
   std::unique_ptr<Conformer> conformer;
   std::unique_ptr<Control> control;
-  std::unique_ptr<WorkerPool> quick, copies, readers, verifiers;
+  std::unique_ptr<WorkerPool> quick, copies, verifiers;
+  std::unique_ptr<DiskReaders> readers;
   std::unique_ptr<ControlService> control_service;
   std::unique_ptr<grpc::Service> scrub_service, trace_service;
   std::unique_ptr<OwnersService> owners_service;
@@ -150,6 +152,7 @@ absl::Status ChunkserverProcess::Parts::Start(const ChunkserverOptions& options,
   APPENDFS_RETURN_IF_ERROR(Identify(options));
   OpeningReports reports(clock, StartReport(*master, *fs, options.data_dirs));
   store_options.open_threads = kOpenThreads;
+  store_options.sync_threads = kSyncThreads;
   store_options.opening = [&reports](const std::string& directory, uint64_t done, uint64_t total) {
     reports.Tell(directory, done, total);
   };
@@ -172,7 +175,7 @@ absl::Status ChunkserverProcess::Parts::Start(const ChunkserverOptions& options,
   peers->SetEngine(engine.get());
   store->Start(*engine);
 
-  readers = std::make_unique<WorkerPool>("readers", 4);
+  readers = std::make_unique<DiskReaders>(*store, clock);
   reader = std::make_unique<ChunkReader>(*engine, *store, readers.get());
   searcher = std::make_unique<LineSearcher>(*reader, *store);
   compressor = std::make_unique<Compressor>(*store, clock);

@@ -24,14 +24,15 @@ void ChunkReader::Read(const v1::ReadRequest& request, Answer answer) {
           fresh = MakeError(v1::CHUNK_SEALED,
                             StrCat("chunk=", request.handle(), " is sealed; ask the master"));
         if (!fresh.ok()) return std::move(answer)(fresh.status());
-        auto read = [this, request, fresh = *fresh, answer = std::move(answer)]() mutable {
-          std::move(answer)(ReadFresh(request, fresh));
+        auto read = [this, request, fresh = *fresh,
+                     answer = std::move(answer)](const absl::Status& may) mutable {
+          std::move(answer)(may.ok() ? ReadFresh(request, fresh) : may);
         };
         const ChunkHandle handle(request.handle());
         if (readers_ == nullptr || store_.IsInMemory(handle, request.offset(), request.length()))
-          read();
+          read(absl::OkStatus());
         else
-          readers_->Post(std::move(read));
+          readers_->Post(handle, std::move(read));
       }};
   engine_.AskFresh(std::move(questions));
 }

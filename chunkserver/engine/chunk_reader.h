@@ -1,8 +1,8 @@
 #pragma once
 
 #include "absl/functional/any_invocable.h"
+#include "chunkserver/engine/disk_readers.h"
 #include "chunkserver/engine/engine.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "chunkserver/store/chunk_store.h"
 #include "proto/chunkserver.pb.h"
 
@@ -17,7 +17,7 @@ class ChunkReader {
   static constexpr uint32_t kMaxBytes = 4u << 20;
   using Answer = absl::AnyInvocable<void(absl::StatusOr<ReadResult>) &&>;
 
-  ChunkReader(Engine& engine, ChunkStore& store, WorkerPool* readers = nullptr)
+  ChunkReader(Engine& engine, ChunkStore& store, DiskReaders* readers = nullptr)
       : engine_(engine), store_(store), readers_(readers) {}
 
   // What ReadRequest asks for; committed_length of the answer is the chunk's
@@ -34,7 +34,7 @@ class ChunkReader {
 
   Engine& engine_;
   ChunkStore& store_;
-  WorkerPool* const readers_;
+  DiskReaders* const readers_;
 };
 
 }  // namespace appendfs

@@ -109,15 +109,16 @@ void CallStream::Read(Asked asked, const v1::ReadRequest& request) {
   const absl::Status may =
       rights_.Check(ChunkHandle(request.handle()), request.grant(), v1::RIGHTS_READ);
   if (!may.ok()) return Refuse(asked, may);
-  auto read = [self = Self(), asked, request] {
+  auto read = [self = Self(), asked, request](const absl::Status& ready) {
+    if (!ready.ok()) return self->Refuse(asked, ready);
     self->server_.reader.Read(request, [self, asked](const absl::StatusOr<ReadResult>& result) {
       self->AnswerRead(asked, result);
     });
   };
   if (request.fresh())
-    read();
+    read(absl::OkStatus());
   else
-    server_.readers.Post(std::move(read));
+    server_.readers.Post(ChunkHandle(request.handle()), std::move(read));
 }
 
 // Tells bytes that are not committed, too, which nobody else may see.
@@ -126,8 +127,9 @@ void CallStream::Fetch(Asked asked, const v1::FetchRequest& request) {
     return Refuse(asked,
                   MakeError(v1::ACCESS_DENIED, StrCat(RoleName(peer_->role), " ", peer_->name,
                                                       " cannot fetch: that is for chunkservers")));
-  server_.readers.Post([self = Self(), asked, request] {
-    absl::StatusOr<ReadResult> result = self->server_.reader.Fetch(request);
+  const ChunkHandle handle(request.handle());
+  server_.readers.Post(handle, [self = Self(), asked, request](const absl::Status& ready) {
+    absl::StatusOr<ReadResult> result = ready.ok() ? self->server_.reader.Fetch(request) : ready;
     if (!result.ok()) return self->Refuse(asked, result.status());
     v1::DataAnswer header;
     header.mutable_fetch()->set_durable_length(result->durable_length);

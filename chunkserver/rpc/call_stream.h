@@ -8,9 +8,9 @@
 
 #include "chunkserver/engine/chunk_reader.h"
 #include "chunkserver/engine/chunk_searcher.h"
+#include "chunkserver/engine/disk_readers.h"
 #include "chunkserver/engine/link_rights.h"
 #include "chunkserver/engine/membership.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "common/link/server_stream.h"
 #include "common/watch/watches.h"
 #include "proto/chunkserver.pb.h"
@@ -19,7 +19,7 @@ namespace appendfs {
 
 // The serving end of a call link: questions for lengths, reads, fetches,
 // searches. What reads a chunk's tail, in memory as a rule, is answered from the
-// link's thread; what may wait for the disk by the pool. Reads on only while the
+// link's thread; what may wait for the disk by its readers. Reads on only while the
 // bytes asked for are within bounds.
 class CallStream final : public ServerStream<v1::DataAnswer>, public LengthWatches::Link {
  public:
@@ -31,7 +31,7 @@ class CallStream final : public ServerStream<v1::DataAnswer>, public LengthWatch
     ChunkSearcher& searcher;
     Membership& membership;
     GrantVerifier& grants;
-    WorkerPool& readers;
+    DiskReaders& readers;
     LengthWatches& watches;
   };
   CallStream(std::shared_ptr<FrameLink> link, const Server& server)

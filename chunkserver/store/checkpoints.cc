@@ -1,12 +1,11 @@
 #include "chunkserver/store/checkpoints.h"
 
-#include <glog/logging.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "chunkserver/store/chunk_write.h"
 #include "chunkserver/store/layout.h"
+#include "chunkserver/store/parallel.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 
@@ -23,6 +22,9 @@ absl::Status Checkpoints::Apply(uint64_t least) {
 }
 
 absl::Status Checkpoints::ApplyAll(uint64_t least) {
+  // For the whole pass: if it ended as soon as there is some room, the next one would be due at
+  // once, and write the little that the same replicas have got since.
+  const bool urgent = MemoryIsFilling();
   std::vector<ChunkHandle> handles;
   {
     absl::MutexLock lock(&store_.mutex);
@@ -40,7 +42,6 @@ absl::Status Checkpoints::ApplyAll(uint64_t least) {
       }
       if (store_.vouched_for.contains(handle)) continue;  // it has them all, and is not to be cut
       if (store_.IsWrittenInPlace(handle)) continue;      // with all that is to be applied
-      const bool urgent = store_.unapplied_bytes > store_.options.max_unapplied_bytes / 2;
       const uint64_t to = urgent ? replica->length() : replica->committed();
       const bool enough = to >= replica->applied() + least;
       if (!urgent && !enough && !replica->sealed() && !replica->file_too_long()) continue;
@@ -78,12 +79,17 @@ absl::Status Checkpoints::ApplyReplica(const ApplyPlan& plan, bool sync) {
   return absl::OkStatus();
 }
 
+bool Checkpoints::MemoryIsFilling() const {
+  absl::MutexLock lock(&store_.mutex);
+  return store_.unapplied_bytes > store_.options.max_unapplied_bytes / 2;
+}
+
 bool Checkpoints::CheckpointIsDue() const {
   {
     absl::MutexLock lock(&store_.mutex);
     if (store_.no_room) return true;  // it shows whether there is some again
   }
-  return store_.JournalIsFilling();
+  return store_.JournalIsFilling(growing_);
 }
 
 absl::Status Checkpoints::Checkpoint() {
@@ -105,35 +111,10 @@ absl::Status Checkpoints::CheckpointAll() {
     if (upto == store_.checkpointed && handles.empty() && store_.removals.empty())
       return absl::OkStatus();
   }
+  APPENDFS_RETURN_IF_ERROR(CheckpointInSteps(std::move(handles)));
   APPENDFS_RETURN_IF_ERROR(store_.CheckIsOurs());
-  // A name that a later step relies on is durable before it: first the bytes
-  // and the names of new chunk files, then the sidecars that vouch for them.
-  std::vector<Sidecar> sidecars;
-  FanOuts fan_outs;
-  absl::Status again;  // all that is to be written again is found at once
-  for (ChunkHandle handle : handles) {
-    const absl::Status status = WriteData(handle, sidecars, fan_outs);
-    if (!HasReason(status, v1::NOT_READY)) APPENDFS_RETURN_IF_ERROR(status);
-    if (!status.ok()) again = status;
-  }
-  APPENDFS_RETURN_IF_ERROR(again);
-  APPENDFS_RETURN_IF_ERROR(syncs_.SyncFanOuts(fan_outs));
-  fan_outs.clear();
-  for (const Sidecar& sidecar : sidecars) {
-    APPENDFS_RETURN_IF_ERROR(store_.FailUnlessFull(syncs_.WriteSidecar(sidecar)));
-    fan_outs.insert(layout::FanOutOf(sidecar.identity.handle));
-  }
-  APPENDFS_RETURN_IF_ERROR(syncs_.SyncFanOuts(fan_outs));
+  APPENDFS_RETURN_IF_ERROR(removals_.RemoveSidecars());
   CheckpointFile file;
-  {
-    absl::MutexLock lock(&store_.mutex);
-    for (const Sidecar& sidecar : sidecars)
-      if (auto replica = store_.Find(sidecar.identity.handle)) replica->SetCheckpointed(sidecar);
-    for (ChunkHandle handle : handles)
-      if (auto replica = store_.Find(handle); !replica || !replica->dirty())
-        store_.dirty.erase(handle);
-  }
-  APPENDFS_RETURN_IF_ERROR(RemoveDeleted());
   {
     absl::MutexLock lock(&store_.mutex);
     file.first_live_group = upto + 1;
@@ -150,8 +131,75 @@ absl::Status Checkpoints::CheckpointAll() {
   return absl::OkStatus();
 }
 
-absl::Status Checkpoints::WriteData(ChunkHandle handle, std::vector<Sidecar>& sidecars,
-                                    FanOuts& created) {
+absl::Status Checkpoints::CheckpointInSteps(std::vector<ChunkHandle> handles) {
+  // So a step has few directories to sync.
+  std::ranges::sort(handles, {},
+                    [](ChunkHandle handle) { return std::pair(layout::FanOutOf(handle), handle); });
+  size_t growing = 0;
+  absl::Status again;  // all that is to be written again is found at once
+  for (std::span<const ChunkHandle> left = handles; !left.empty();) {
+    const auto step = left.first(std::min(left.size(), store_.options.checkpoint_step));
+    left = left.subspan(step.size());
+    const absl::StatusOr<size_t> grown = CheckpointReplicas(step);
+    if (!HasReason(grown.status(), v1::NOT_READY)) APPENDFS_RETURN_IF_ERROR(grown.status());
+    again.Update(grown.status());
+    growing += grown.value_or(0);
+    if (!left.empty() && MemoryIsFilling()) APPENDFS_RETURN_IF_ERROR(ApplyAll(/*least=*/1));
+  }
+  if (again.ok()) growing_ = growing;
+  return again;
+}
+
+// A name that a later step relies on is durable before it: first the bytes and the names of new
+// chunk files, then the sidecars that vouch for them.
+absl::StatusOr<size_t> Checkpoints::CheckpointReplicas(std::span<const ChunkHandle> handles) {
+  APPENDFS_RETURN_IF_ERROR(store_.CheckIsOurs());
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Sidecar> sidecars, WriteAllData(handles));
+  APPENDFS_RETURN_IF_ERROR(WriteSidecars(sidecars));
+  size_t grown = 0;
+  absl::MutexLock lock(&store_.mutex);
+  for (const Sidecar& sidecar : sidecars) {
+    const auto replica = store_.Find(sidecar.identity.handle);
+    if (!replica) continue;
+    grown += replica->has_sidecar() && !replica->sealed();
+    replica->SetCheckpointed(sidecar);
+  }
+  for (ChunkHandle handle : handles)
+    if (auto replica = store_.Find(handle); !replica || !replica->dirty())
+      store_.dirty.erase(handle);
+  return grown;
+}
+
+absl::StatusOr<std::vector<Sidecar>> Checkpoints::WriteAllData(
+    std::span<const ChunkHandle> handles) {
+  std::vector<Written> written(handles.size());
+  std::vector<absl::Status> outcomes(handles.size());
+  APPENDFS_RETURN_IF_ERROR(TryEachIndex(handles.size(), store_.options.sync_threads, [&](size_t i) {
+    outcomes[i] = WriteData(handles[i], written[i]);
+    return HasReason(outcomes[i], v1::NOT_READY) ? absl::OkStatus() : outcomes[i];
+  }));
+  std::vector<Sidecar> sidecars;
+  FanOuts created;
+  for (size_t i = 0; i < handles.size(); ++i) {
+    APPENDFS_RETURN_IF_ERROR(outcomes[i]);
+    if (written[i].sidecar) sidecars.push_back(*std::move(written[i].sidecar));
+    if (written[i].has_new_name) created.insert(layout::FanOutOf(handles[i]));
+  }
+  APPENDFS_RETURN_IF_ERROR(syncs_.SyncFanOuts(created));
+  return sidecars;
+}
+
+absl::Status Checkpoints::WriteSidecars(const std::vector<Sidecar>& sidecars) {
+  APPENDFS_RETURN_IF_ERROR(TryEachIndex(
+      sidecars.size(), store_.options.sync_threads,
+      [&](size_t i) { return store_.FailUnlessFull(syncs_.WriteSidecar(sidecars[i])); }));
+  FanOuts fan_outs;
+  for (const Sidecar& sidecar : sidecars)
+    fan_outs.insert(layout::FanOutOf(sidecar.identity.handle));
+  return syncs_.SyncFanOuts(fan_outs);
+}
+
+absl::Status Checkpoints::WriteData(ChunkHandle handle, Written& written) {
   for (;;) {
     ApplyPlan plan;
     Sidecar sidecar;
@@ -169,67 +217,15 @@ absl::Status Checkpoints::WriteData(ChunkHandle handle, std::vector<Sidecar>& si
       plan.truncate = plan.truncate && !store_.vouched_for.contains(handle);
     }
     if (!sidecar.damaged && !compressed && (sidecar.length > 0 || plan.truncate)) {
-      if (!named) created.insert(layout::FanOutOf(handle));
+      written.has_new_name = !named;
       APPENDFS_RETURN_IF_ERROR(ApplyReplica(plan, /*sync=*/!PLANTED(kCheckpointUnsynced)));
       absl::MutexLock lock(&store_.mutex);
       auto replica = store_.Find(handle);
       if (replica && replica->damaged()) continue;  // by this; the sidecar has to say so
     }
-    sidecars.push_back(std::move(sidecar));
+    written.sidecar = std::move(sidecar);
     return absl::OkStatus();
   }
-}
-
-bool Checkpoints::HasRemovals() const {
-  absl::MutexLock lock(&store_.mutex);
-  return !store_.removals.empty();
-}
-
-absl::Status Checkpoints::RemoveDeleted() {
-  APPENDFS_RETURN_IF_ERROR(store_.failure());
-  std::vector<ChunkHandle> handles;
-  {
-    absl::MutexLock lock(&store_.mutex);
-    for (ChunkHandle handle : std::exchange(store_.removals, {}))
-      if (!store_.replicas.contains(handle)) handles.push_back(handle);
-  }
-  absl::Status status = RemoveFiles(handles);
-  if (status.ok()) return status;
-  // The deletion stays in the journal until all of this is durable.
-  absl::MutexLock lock(&store_.mutex);
-  store_.removals.insert(store_.removals.end(), handles.begin(), handles.end());
-  return status;
-}
-
-absl::Status Checkpoints::RemoveFiles(const std::vector<ChunkHandle>& handles) {
-  FanOuts fan_outs;
-  for (ChunkHandle handle : handles) {
-    store_.files.Forget(handle);
-    // First what would make the rest a replica again at the next start.
-    const absl::Status status = store_.fs.Remove(layout::SidecarPath(store_.directory, handle));
-    if (!HasReason(status, v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(store_.FailUnlessFull(status));
-    APPENDFS_RETURN_IF_ERROR(RemoveChunkFile(handle, layout::DataPath(store_.directory, handle)));
-    APPENDFS_RETURN_IF_ERROR(
-        RemoveChunkFile(handle, layout::CompressedPath(store_.directory, handle)));
-    fan_outs.insert(layout::FanOutOf(handle));
-  }
-  return syncs_.SyncFanOuts(fan_outs);
-}
-
-absl::Status Checkpoints::RemoveChunkFile(ChunkHandle handle, const std::string& path) {
-  constexpr size_t kMostUnremovable = 3;
-  const absl::Status status = store_.fs.Remove(path);
-  if (HasReason(status, v1::NO_ENTRY)) return absl::OkStatus();
-  if (status.ok()) unremovable_.clear();
-  if (HasReason(status, v1::INPUT_OUTPUT)) {
-    unremovable_.insert(handle);
-    if (unremovable_.size() < kMostUnremovable) {
-      LOG(WARNING) << "chunk=" << handle
-                   << " is deleted, but its file stays until the next start: " << status.message();
-      return absl::OkStatus();
-    }
-  }
-  return store_.FailUnlessFull(status);
 }
 
 }  // namespace appendfs

@@ -132,10 +132,16 @@ using OpeningProgress =
 
 struct StoreOptions {
   uint64_t segment_bytes = 16ull << 20;  // one journal segment
-  // A checkpoint comes before the journal grows past this. Small, so that its pages stay in
+  // A checkpoint begins when so much of the journal is in use. Little, so that its pages stay in
   // memory and little is filled with zeros: 1 MiB writes through three servers reach 282-297 MB/s
-  // with 128 MiB of journal, 115-150 with 512.
-  uint64_t max_journal_bytes = 128ull << 20;
+  // with 64 MiB, 115-150 with 256.
+  uint64_t checkpoint_bytes = 64ull << 20;
+  // Or so much for each replica that keeps growing, if that is more: each costs every checkpoint
+  // two syncs, however little it has grown. At half of the largest journal it begins in any case.
+  uint64_t checkpoint_bytes_per_replica = 64ull << 10;
+  size_t checkpoint_step = 256;  // replicas; after so many it makes room in memory, if need be
+  // The journal grows while appends come quicker than checkpoints end; on a small disk less far.
+  uint64_t max_journal_bytes = 512ull << 20;
   uint64_t max_group_bytes = 4ull << 20;   // payload per group commit
   uint64_t reserved_bytes = 256ull << 20;  // kept free for recovery, sealing and deletion
   // In memory, until it is in chunk files; beyond it appends wait their turn. With 64 MiB, and
@@ -146,7 +152,8 @@ struct StoreOptions {
   // 3.1 GB written instead of 6.4, 263 MB/s instead of 213, 8.0 ms of CPU per MiB instead of 9.9
   // (medians of alternating runs).
   uint64_t in_place_bytes = 512ull << 10;
-  size_t most_open_files = 384;       // chunk files that are kept open, per directory
+  size_t most_open_files = 8192;      // chunk files that are kept open, per directory
+  int sync_threads = 1;               // of a checkpoint: syncs that wait together share a flush
   StoreObserver* observer = nullptr;  // lives as long as the store
   int open_threads = 1;     // per directory: a disk asked for many small files at once moves less
   OpeningProgress opening;  // or empty; not called once the store is open
@@ -311,6 +318,8 @@ class ChunkStore {
   // The disk that has this replica, or another one that it asks for a handle that is not held, has
   // not answered for seconds. What needs it waits as long, and perhaps for ever.
   virtual bool Stalls(ChunkHandle /*handle*/) const { return false; }
+  // DiskState::id of the directory that has this replica; 0: none has, or there is only one.
+  virtual uint64_t DiskOf(ChunkHandle /*handle*/) const { return 0; }
   // Every directory it was opened with, in their order.
   virtual std::vector<DiskState> disks() const { return {}; }
 

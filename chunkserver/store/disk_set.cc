@@ -234,6 +234,12 @@ bool DiskSet::Stalls(ChunkHandle handle) const {
   return (disk != nullptr ? *disk : routes_.Any()).store->Stalls();
 }
 
+uint64_t DiskSet::DiskOf(ChunkHandle handle) const {
+  if (routes_.disks().size() == 1) return 0;
+  const absl::StatusOr<StoreDisk*> disk = routes_.Holder(handle);
+  return disk.ok() ? (*disk)->store->disk_id() : 0;
+}
+
 void DiskSet::DrainDisks(std::span<const uint64_t> ids) { drain_.SetDrained(ids); }
 
 void DiskSet::ScrubNow() {

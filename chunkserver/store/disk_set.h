@@ -52,6 +52,7 @@ class DiskSet final : public ChunkStore {
   std::unique_ptr<StoredFrames> OpenFrames(ChunkHandle handle) const override;
   Usage usage() const override;
   bool Stalls(ChunkHandle handle) const override;
+  uint64_t DiskOf(ChunkHandle handle) const override;
   std::vector<DiskState> disks() const override;
   void DrainDisks(std::span<const uint64_t> ids) override;
   void ScrubNow() override;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "chunkserver/store/layout.h"
+#include "chunkserver/store/parallel.h"
 #include "chunkserver/store/read_plan.h"
 #include "chunkserver/store/record.h"
 #include "common/crc32c.h"
@@ -87,10 +88,11 @@ absl::Status FileSyncs::ReadBack(ChunkHandle handle) {
 
 absl::Status FileSyncs::SyncFanOuts(const FanOuts& fan_outs) {
   if (PLANTED(kNoDirectorySync)) return absl::OkStatus();
-  for (uint32_t index : fan_outs)
-    APPENDFS_RETURN_IF_ERROR(store_.FailUnlessFull(
-        store_.fs.SyncDirectory(layout::FanOutDirectory(store_.directory, index))));
-  return absl::OkStatus();
+  const std::vector<uint32_t> all(fan_outs.begin(), fan_outs.end());
+  return TryEachIndex(all.size(), store_.options.sync_threads, [&](size_t i) {
+    return store_.FailUnlessFull(
+        store_.fs.SyncDirectory(layout::FanOutDirectory(store_.directory, all[i])));
+  });
 }
 
 absl::Status FileSyncs::WriteSidecar(const Sidecar& sidecar) {

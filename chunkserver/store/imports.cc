@@ -36,8 +36,8 @@ absl::Status Imports::TakeIn(const Sidecar& from, const std::string& data_path) 
   const ChunkHandle handle = from.identity.handle;
   Sidecar sidecar = from;
   APPENDFS_RETURN_IF_ERROR(store_.CheckIsOurs());
-  // Files of a deleted replica of this handle must be gone first.
-  APPENDFS_RETURN_IF_ERROR(checkpoints_.RemoveDeleted());
+  // The sidecar of a deleted replica of this handle must not come to vouch for the copy.
+  APPENDFS_RETURN_IF_ERROR(removals_.RemoveSidecars());
   {
     absl::MutexLock lock(&store_.mutex);
     if (store_.refused.contains(handle)) {

@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "chunkserver/store/checkpoints.h"
 #include "chunkserver/store/file_syncs.h"
+#include "chunkserver/store/removals.h"
 #include "chunkserver/store/sidecar.h"
 #include "chunkserver/store/store_tables.h"
 
@@ -13,8 +13,8 @@ namespace appendfs {
 // each function promises.
 class Imports {
  public:
-  Imports(StoreTables& store, FileSyncs& syncs, Checkpoints& checkpoints)
-      : store_(store), syncs_(syncs), checkpoints_(checkpoints) {}
+  Imports(StoreTables& store, FileSyncs& syncs, Removals& removals)
+      : store_(store), syncs_(syncs), removals_(removals) {}
 
   absl::Status Begin(ChunkHandle handle);
   void Abandon(ChunkHandle handle);
@@ -25,7 +25,7 @@ class Imports {
 
   StoreTables& store_;
   FileSyncs& syncs_;
-  Checkpoints& checkpoints_;
+  Removals& removals_;
 };
 
 }  // namespace appendfs

@@ -70,6 +70,7 @@ class Journal {
   // Bytes (aligned) of the largest group that can be written now.
   uint64_t Room() const;
   uint64_t segment_bytes() const { return options_.segment_bytes; }
+  uint64_t max_bytes() const { return options_.max_bytes; }
   // Writes one group of at most Room() bytes, and makes it durable. After
   // NO_SPACE the next may be tried: that group then counts for nothing, unless
   // the process ends before another one is durable.

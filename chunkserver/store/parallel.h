@@ -2,8 +2,11 @@
 
 #include <atomic>
 #include <cstddef>
+#include <system_error>
 #include <thread>
 #include <vector>
+
+#include "common/status.h"
 
 namespace appendfs {
 
@@ -16,9 +19,26 @@ void ForEachIndex(size_t count, int threads, const Work& work) {
     for (size_t i = next++; i < count; i = next++) work(i);
   };
   std::vector<std::thread> others;
-  for (int i = 1; i < threads && static_cast<size_t>(i) < count; ++i) others.emplace_back(run);
+  try {
+    for (int i = 1; i < threads && static_cast<size_t>(i) < count; ++i) others.emplace_back(run);
+  } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch): those that there are do it
+  }
   run();
   for (std::thread& other : others) other.join();
+}
+
+// The same for work that may fail: no more is begun then. Gives the error of the lowest number.
+template <class Work>
+absl::Status TryEachIndex(size_t count, int threads, const Work& work) {
+  std::vector<absl::Status> outcomes(count);
+  std::atomic<bool> failed{false};
+  ForEachIndex(count, threads, [&](size_t i) {
+    if (failed) return;
+    outcomes[i] = work(i);
+    if (!outcomes[i].ok()) failed = true;
+  });
+  for (const absl::Status& outcome : outcomes) APPENDFS_RETURN_IF_ERROR(outcome);
+  return absl::OkStatus();
 }
 
 }  // namespace appendfs

@@ -16,6 +16,7 @@
 #include "chunkserver/store/identity_writes.h"
 #include "chunkserver/store/imports.h"
 #include "chunkserver/store/pending_group.h"
+#include "chunkserver/store/removals.h"
 #include "chunkserver/store/store_tables.h"
 #include "common/clock.h"
 
@@ -26,7 +27,7 @@ namespace appendfs {
 // ThreadedChunkStore drive in production. Every method may be called from any
 // thread, but
 //  - PrepareGroup, CommitGroup, CompleteGroup, MarkIdle: by one thread;
-//  - Apply, Checkpoint, RemoveDeleted, FinishImport, FinishCompression: by one thread;
+//  - Apply, Checkpoint, RemoveDeleted, HasRemovals, FinishImport, FinishCompression: by one thread;
 //  - MakeSegment: by one thread.
 // The lock is held for memory only, never while a file is touched.
 class StoreCore {
@@ -127,8 +128,14 @@ class StoreCore {
   // journal before it.
   absl::Status Checkpoint() { return checkpoints_.Checkpoint(); }
   bool CheckpointIsDue() const { return checkpoints_.CheckpointIsDue(); }
-  absl::Status RemoveDeleted() { return checkpoints_.RemoveDeleted(); }
-  bool HasRemovals() const { return checkpoints_.HasRemovals(); }
+  // Removes files of deleted replicas, as long as `go_on` says so after each; or all of them.
+  absl::Status RemoveDeleted(absl::FunctionRef<bool()> go_on) {
+    return removals_.RemoveDeleted(go_on);
+  }
+  absl::Status RemoveDeleted() {
+    return RemoveDeleted([] { return true; });
+  }
+  bool HasRemovals() const { return removals_.HasRemovals(); }
   bool WantsSegment() const { return store_.journal->WantsSegment(); }
   absl::Status MakeSegment();
   // Looks how full the disk is, and whether the directory is still there, and this store's.
@@ -178,8 +185,9 @@ class StoreCore {
         syncs_(store_),
         reads_(store_),
         commits_(store_, syncs_, reads_),
-        checkpoints_(store_, syncs_),
-        imports_(store_, syncs_, checkpoints_),
+        removals_(store_, syncs_),
+        checkpoints_(store_, syncs_, removals_),
+        imports_(store_, syncs_, removals_),
         identity_writes_(store_),
         compressions_(store_, syncs_, identity_writes_) {}
 
@@ -187,6 +195,7 @@ class StoreCore {
   FileSyncs syncs_;
   ChunkReads reads_;
   GroupCommits commits_;
+  Removals removals_;
   Checkpoints checkpoints_;
   Imports imports_;
   IdentityWrites identity_writes_;

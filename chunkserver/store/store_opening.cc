@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -27,6 +28,14 @@ absl::StatusOr<bool> HoldsChunks(FileSystem& fs, const std::string& directory) {
     if (!names.empty()) return true;
   }
   return false;
+}
+
+// A journal never shrinks, so it takes no more than a hundredth of a disk, but for what any needs.
+uint64_t MostJournalBytes(const StoreTables& store) {
+  const absl::StatusOr<FileSystem::Space> space = store.fs.GetSpace(store.directory);
+  const uint64_t share = space.ok() ? space->total_bytes / 100 : 0;
+  return std::min(store.options.max_journal_bytes,
+                  std::max(share, 2 * store.options.checkpoint_bytes));
 }
 
 // A master's directory is left as it is.
@@ -84,7 +93,7 @@ absl::StatusOr<bool> OpenStore(StoreTables& store, const Clock& clock) {
 
   Journal::Options journal_options;
   journal_options.segment_bytes = store.options.segment_bytes;
-  journal_options.max_bytes = store.options.max_journal_bytes;
+  journal_options.max_bytes = MostJournalBytes(store);
   APPENDFS_ASSIGN_OR_RETURN(store.journal,
                             Journal::Open(store.fs, layout::JournalDirectory(store.directory),
                                           identity.journal_id, journal_options));

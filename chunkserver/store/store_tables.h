@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -65,9 +66,11 @@ class StoreTables {
   // As StoreCore::OnUnreadable.
   absl::Status OnUnreadable(ChunkHandle handle, const absl::Status& why);
 
-  // So much of it is in use that a checkpoint is to free it.
-  bool JournalIsFilling() const {
-    return journal->full() || journal->live_bytes() >= options.max_journal_bytes / 2;
+  // So much of it is in use that a checkpoint is to free it, if `growing` replicas keep growing.
+  bool JournalIsFilling(size_t growing = 0) const {
+    const uint64_t worth =
+        std::max(options.checkpoint_bytes, growing * options.checkpoint_bytes_per_replica);
+    return journal->full() || journal->live_bytes() >= std::min(worth, journal->max_bytes() / 2);
   }
 
   void ReportDamage(ChunkHandle handle, const std::string& why);

@@ -1,7 +1,9 @@
 #include "chunkserver/store/threaded_chunk_store.h"
 
 #include <glog/logging.h>
+#include <pthread.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "chunkserver/store/import.h"
@@ -17,7 +19,9 @@ constexpr Duration kLongIdle = milliseconds(1000);
 constexpr Duration kBackgroundTick = milliseconds(500);
 constexpr Duration kApplyAllAfter = milliseconds(5000);  // small leftovers may wait as long
 constexpr uint64_t kWorthApplying = 256 << 10;           // bytes of one replica
-constexpr uint64_t kWakeBackground = 8 << 20;            // bytes unapplied
+constexpr uint64_t kWakeBackground = 8 << 20;            // bytes more than it left unapplied
+// Then what has come meanwhile goes to chunk files, before memory and journal are full of it.
+constexpr Duration kRemovingAtOnce = milliseconds(50);
 constexpr Duration kSegmentRetry = milliseconds(1000);
 constexpr int kMostRoundsStuck = 200;  // of kIdle, when closing
 
@@ -171,6 +175,7 @@ absl::Status ThreadedChunkStore::RunInBackground(absl::AnyInvocable<absl::Status
 }
 
 void ThreadedChunkStore::CommitLoop() {
+  pthread_setname_np(pthread_self(), "commit");
   int rounds_stuck = 0;
   for (;;) {
     bool committed = false;
@@ -210,7 +215,7 @@ bool ThreadedChunkStore::CommitOne() {
   if (!core_->failure().ok()) TellFailure();
   if (!completions.empty()) listener_->OnDurable(completions);
   if (core_->WantsSegment()) segment_bell_.Ring();
-  if (core_->unapplied_bytes() > kWakeBackground || core_->CheckpointIsDue())
+  if (core_->unapplied_bytes() > left_unapplied_ + kWakeBackground || core_->CheckpointIsDue())
     background_bell_.Ring();
   return true;
 }
@@ -231,6 +236,7 @@ absl::Status ThreadedChunkStore::CommitGroup(PendingGroup& group) {
 }
 
 void ThreadedChunkStore::BackgroundLoop() {
+  pthread_setname_np(pthread_self(), "checkpoints");
   Duration all_applied = clock_.Monotonic();
   for (bool stop = false; !stop;) {
     const bool rung = background_bell_.Wait(kBackgroundTick);
@@ -244,9 +250,10 @@ void ThreadedChunkStore::BackgroundLoop() {
     const bool all = now - all_applied >= kApplyAllAfter;
     absl::Status status = core_->Apply(all ? 1 : kWorthApplying);
     if (all) all_applied = now;
+    left_unapplied_ = std::min(core_->unapplied_bytes(), unapplied);
     // A full disk does not stop these: what is deleted makes room.
     if (core_->failure().ok()) status.Update(core_->RefreshSpace());
-    if (core_->HasRemovals()) status.Update(core_->RemoveDeleted());
+    if (core_->HasRemovals()) status.Update(RemoveSome());
     const bool checkpoint = status.ok() && (stop || core_->CheckpointIsDue());
     if (checkpoint) status = core_->Checkpoint();
     if (HasReason(status, v1::NO_SPACE) || HasReason(status, v1::NOT_READY)) {
@@ -260,6 +267,13 @@ void ThreadedChunkStore::BackgroundLoop() {
     if (retry || core_->HasDamageFound() || !core_->failure().ok()) commit_bell_.Ring();
   }
   RunTasks();
+}
+
+absl::Status ThreadedChunkStore::RemoveSome() {
+  const Duration until = clock_.Monotonic() + kRemovingAtOnce;
+  absl::Status status = core_->RemoveDeleted([&] { return clock_.Monotonic() < until; });
+  if (status.ok() && core_->HasRemovals()) background_bell_.Ring();
+  return status;
 }
 
 void ThreadedChunkStore::RunTasks() {
@@ -277,6 +291,7 @@ void ThreadedChunkStore::RunTasks() {
 }
 
 void ThreadedChunkStore::SegmentLoop() {
+  pthread_setname_np(pthread_self(), "segments");
   for (;;) {
     segment_bell_.Wait(kSegmentRetry);
     {
@@ -293,6 +308,7 @@ void ThreadedChunkStore::SegmentLoop() {
 }
 
 void ThreadedChunkStore::ScrubLoop() {
+  pthread_setname_np(pthread_self(), "scrub");
   for (;;) {
     {
       absl::MutexLock lock(&mutex_);

@@ -106,6 +106,7 @@ class ThreadedChunkStore final : public ChunkStore {
   bool CommitOne();  // false: nothing to commit now
   absl::Status CommitGroup(PendingGroup& group);
   void BackgroundLoop();
+  absl::Status RemoveSome();
   void RunTasks();
   void SegmentLoop();
   void ScrubLoop();
@@ -119,6 +120,8 @@ class ThreadedChunkStore final : public ChunkStore {
   StoreListener* listener_ = nullptr;   // set by Start; called by the commit thread only
   bool failure_told_ = false;           // by the commit thread
   std::atomic<Duration> committing_since_{Duration::max()};  // max: no group is being committed
+  // After the background thread's last look: of many replicas, each too little to be written yet.
+  std::atomic<uint64_t> left_unapplied_{0};
   std::thread commit_thread_, background_thread_, segment_thread_, scrub_thread_;
   Doorbell commit_bell_, background_bell_, segment_bell_, scrub_bell_;
 

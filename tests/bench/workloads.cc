@@ -8,6 +8,7 @@
 #include <numeric>
 #include <thread>
 
+#include "absl/cleanup/cleanup.h"
 #include "tests/bench/lines.h"
 #include "tests/bench/posix.h"
 
@@ -225,6 +226,49 @@ std::vector<Result> BesideFlood(const Place& place, const Scale& scale) {
   return results;
 }
 
+// What a synced line costs while the other mount has thousands of logs grow, for several
+// checkpoints; and while these are removed.
+std::vector<Result> BesideCrowd(const Place& place, const Scale& scale) {
+  constexpr uint64_t kRounds = 30;
+  const std::string record = std::string(1999, 'x') + "\n";
+  const std::filesystem::path crowd = place.other_view / "crowd";
+  std::filesystem::create_directory(crowd);
+  std::vector<Descriptor> files;
+  for (uint64_t f = 0; f < scale.of(5000); ++f)
+    files.emplace_back(crowd / std::to_string(f), kAppend);
+  Descriptor log(place.directory / "log", kAppend);
+  auto beside = [&](const std::string& name, auto&& work) {
+    std::atomic<bool> done = false;
+    Meter meter(place.cpu);
+    OnThreads(2, [&](int thread) {
+      if (thread == 0) {
+        const absl::Cleanup end = [&] { done = true; };
+        return work();
+      }
+      for (uint64_t i = 0; !done; ++i)
+        meter.Add(Timed([&] {
+          log.Write(Line(i));
+          log.Sync();
+        }));
+    });
+    Result result = meter.Finish(name);
+    std::array<char, 40> remark;
+    std::snprintf(remark.data(), remark.size(), "they take %.1f s", result.seconds);
+    result.remark = remark.data();
+    return result;
+  };
+  const auto grow = [&] {
+    for (uint64_t round = 0; round < kRounds; ++round)
+      for (const Descriptor& file : files) file.Write(record);
+    for (const Descriptor& file : files) file.Sync();
+  };
+  std::vector<Result> results = {beside("fsync beside growing logs", grow)};
+  files.clear();
+  results.push_back(
+      beside("fsync beside their removal", [&] { std::filesystem::remove_all(crowd); }));
+  return results;
+}
+
 }  // namespace
 
 const std::vector<Workload>& Workloads() {
@@ -239,6 +283,8 @@ const std::vector<Workload>& Workloads() {
       {"names", "5000 files in 10 directories: create, stat, rename, unlink", Names},
       {"flood", "fsync after every 200-byte line while the second mount writes 4 large files",
        BesideFlood},
+      {"crowd", "the same while 5000 files get 60 KB each in turns, and while they are removed",
+       BesideCrowd},
       {"visibility", "how long until the second mount reads a synced line", Visibility},
   };
   return workloads;

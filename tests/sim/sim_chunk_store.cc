@@ -104,7 +104,7 @@ void SimChunkStore::Background() {
   kernel_.After(kernel_.Between(milliseconds(20), milliseconds(500)), &host_, [this] {
     absl::Status status = core_->Apply(kernel_.Chance(0.5) ? 1 : 512);
     if (core_->failure().ok()) status.Update(core_->RefreshSpace());
-    if (core_->HasRemovals()) status.Update(core_->RemoveDeleted());
+    if (core_->HasRemovals()) status.Update(core_->RemoveDeleted([] { return false; }));
     if (status.ok() && (core_->CheckpointIsDue() || kernel_.Chance(0.15)))
       status = core_->Checkpoint();
     if (core_->WantsSegment()) (void)core_->MakeSegment();

@@ -90,7 +90,8 @@ TEST_F(ChunkReaderTest, Read_Fresh_OnlyAtThePrimary) {
 
 // That thread may be the one of all links.
 TEST_F(ChunkReaderTest, Read_FreshFromADisk_IsNotDoneByWhoConfirmsTheEpoch) {
-  WorkerPool readers("readers", 1);
+  const SystemClock clock;
+  DiskReaders readers(cluster_.store(1), clock);
   ChunkReader reader(cluster_.engine(1), cluster_.store(1), &readers);
   v1::ReadRequest request = Request(0, 100);
   request.set_fresh(true);

@@ -37,6 +37,8 @@ class FakeChunkStore final : public ChunkStore {
   void MoveToDisk() { on_disk_ = true; }
   // The disk that has it does not answer any more.
   void Stall(ChunkHandle handle);
+  // Before anybody asks.
+  void PutOnDisk(ChunkHandle handle, uint64_t disk) { disks_[handle] = disk; }
   std::string Bytes(ChunkHandle handle) const;
   size_t submitted() const;
 
@@ -57,6 +59,9 @@ class FakeChunkStore final : public ChunkStore {
                                                       Epoch epoch) override;
   Usage usage() const override;
   bool Stalls(ChunkHandle handle) const override;
+  uint64_t DiskOf(ChunkHandle handle) const override {
+    return disks_.contains(handle) ? disks_.at(handle) : 0;
+  }
 
  private:
   class FakeImport;
@@ -76,6 +81,7 @@ class FakeChunkStore final : public ChunkStore {
   Replica* Find(ChunkHandle handle) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   StoreListener* listener_ = nullptr;
+  std::map<ChunkHandle, uint64_t> disks_;
   mutable absl::Mutex mutex_;
   StoreIdentity identity_ ABSL_GUARDED_BY(mutex_);
   std::map<ChunkHandle, Replica> replicas_ ABSL_GUARDED_BY(mutex_);

@@ -12,6 +12,8 @@
 #include "absl/time/time.h"
 #include "chunkserver/engine/conformer.h"
 #include "chunkserver/engine/control.h"
+#include "chunkserver/engine/event_queue.h"
+#include "chunkserver/engine/heartbeat.h"
 #include "common/protocol.h"
 #include "common/wait.h"
 #include "tests/chunkserver/engine/test_cluster.h"

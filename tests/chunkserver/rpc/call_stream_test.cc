@@ -44,8 +44,8 @@ class CallStreamTest : public testing::Test {
   TestCluster cluster_;
   ChunkReader reader_{cluster_.engine(1), cluster_.store(1)};
   Membership membership_{"ours", ServerId(1)};
-  WorkerPool readers_{"readers", 1};
   const SystemClock clock_;
+  DiskReaders readers_{cluster_.store(1), clock_};
   LengthWatches watches_{clock_};
   FakeSearcher searcher_;
   GrantKeyring grant_keys_;

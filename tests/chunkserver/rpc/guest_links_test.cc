@@ -76,7 +76,7 @@ class GuestLinksTest : public testing::Test {
   ChunkReader reader_{cluster_.engine(1), cluster_.store(1)};
   FakeSearcher searcher_;
   Membership membership_{"ours", ServerId(1)};
-  WorkerPool readers_{"readers", 1};
+  DiskReaders readers_{cluster_.store(1), clock_};
   LengthWatches watches_{clock_};
   FakeAppendObserver observer_;
   std::shared_ptr<FakeLink<v1::DataAnswer>> answers_ = std::make_shared<FakeLink<v1::DataAnswer>>();

@@ -129,6 +129,7 @@ TEST_F(StoreCompressionTest, ChangedWhileItIsCompressed_KeepsTheChange) {
     EXPECT_TRUE(Fetch(kA) == lines_);
     EXPECT_FALSE(core_->State(kB).ok());
     ASSERT_TRUE(core_->Checkpoint().ok());
+    ASSERT_TRUE(core_->RemoveDeleted().ok());
     EXPECT_EQ(FilesOf(kB), 0);
     CrashAndOpen();
   }

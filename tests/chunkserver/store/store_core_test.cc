@@ -6,6 +6,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "absl/synchronization/notification.h"
+#include "chunkserver/store/import.h"
+#include "common/crc32c.h"
+#include "common/str_cat.h"
 #include "tests/chunkserver/store/store_core_fixture.h"
 
 namespace appendfs {
@@ -158,6 +162,7 @@ TEST_F(StoreCoreTest, Delete_RemembersAcrossCheckpointAndRestart) {
     }
     Reopen();
   }
+  ASSERT_TRUE(core_->RemoveDeleted().ok());
   EXPECT_FALSE(*fs_.Exists(layout::DataPath(kDirectory, kA)));
   EXPECT_FALSE(*fs_.Exists(layout::SidecarPath(kDirectory, kA)));
 }
@@ -184,6 +189,116 @@ TEST_F(StoreCoreTest, Delete_RemovalIsNotSynced_IsDoneAgainBeforeTheCheckpoint) 
   EXPECT_TRUE(HasReason(core_->RemoveDeleted(), v1::NO_SPACE));
   ASSERT_TRUE(core_->Checkpoint().ok());
   EXPECT_FALSE(*fs_.DurableCopy()->Exists(layout::DataPath(kDirectory, kA)));
+  EXPECT_FALSE(*fs_.DurableCopy()->Exists(layout::SidecarPath(kDirectory, kA)));
+}
+
+TEST_F(StoreCoreTest, Checkpoint_ManyFiles_OneSyncDoesNotWaitForAnother) {
+  constexpr uint64_t kFiles = 300;
+  options_.sync_threads = 8;
+  options_.most_open_files = 16;
+  Reopen();
+  for (uint64_t i = 1; i <= kFiles; ++i) {
+    Create(ChunkHandle(i));
+    Append(ChunkHandle(i), StrCat("line ", i));
+  }
+  absl::Notification another;
+  fs_.DuringNextSync([&] {
+    fs_.DuringNextSync([&] { another.Notify(); });
+    EXPECT_TRUE(another.WaitForNotificationWithTimeout(absl::Seconds(30)));
+  });
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  CrashAndOpen();
+  EXPECT_EQ(core_->unapplied_bytes(), 0u) << "nothing is left to the journal";
+  for (uint64_t i = 1; i <= kFiles; ++i) {
+    const auto read = core_->Read(ChunkHandle(i), 0, 100, /*committed_only=*/false);
+    ASSERT_TRUE(read.ok()) << read.status();
+    EXPECT_EQ(read->payload.view(), StrCat("line ", i));
+  }
+}
+
+// Else appends would stand still for as long as a checkpoint of thousands of files lasts.
+TEST_F(StoreCoreTest, Checkpoint_MemoryFillsMeanwhile_RoomIsMadeBetweenItsSteps) {
+  options_.checkpoint_step = 1;
+  options_.max_unapplied_bytes = 40'000;
+  Reopen();
+  for (const ChunkHandle handle : {kA, kB, kC}) {
+    Create(handle);
+    Append(handle, "abc");
+  }
+  MakeSegments();
+  fs_.DuringNextSync([&] { Append(kA, std::string(30'000, 'x')); });  // behind what is synced
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  EXPECT_EQ(core_->unapplied_bytes(), 0u);
+  CrashAndOpen();
+  EXPECT_EQ(Fetch(kA), "abc" + std::string(30'000, 'x'));
+}
+
+TEST_F(StoreCoreTest, Apply_MemoryIsFilling_EmptiesItInOnePass) {
+  options_.max_unapplied_bytes = 40'000;
+  Reopen();
+  for (uint64_t i = 1; i <= 21; ++i) {
+    Create(ChunkHandle(i));
+    Append(ChunkHandle(i), std::string(1000, 'x'));
+  }
+  ASSERT_TRUE(core_->Apply(/*least=*/1 << 20).ok());
+  EXPECT_EQ(core_->unapplied_bytes(), 0u);
+}
+
+TEST_F(StoreCoreTest, CheckpointIsDue_ManyReplicasKeepGrowing_WaitsForMoreOfTheJournal) {
+  options_.checkpoint_bytes = 128 << 10;
+  options_.checkpoint_bytes_per_replica = 50 << 10;
+  options_.max_journal_bytes = 2 << 20;
+  Reopen();
+  const auto appended_until_due = [&](uint64_t replicas) {
+    uint64_t bytes = 0;
+    for (uint64_t i = 0; !core_->CheckpointIsDue(); ++i, bytes += 4000)
+      Append(ChunkHandle(1 + i % replicas), std::string(4000, 'x'));
+    EXPECT_TRUE(core_->Checkpoint().ok());
+    return bytes;
+  };
+  for (uint64_t i = 1; i <= 10; ++i) Create(ChunkHandle(i));
+  EXPECT_LT(appended_until_due(10), 128u << 10);
+  EXPECT_LT(appended_until_due(10), 128u << 10) << "they might have been written once";
+  EXPECT_GT(appended_until_due(1), 300u << 10);
+  EXPECT_LT(appended_until_due(1), 128u << 10) << "the others rest";
+}
+
+// Thousands of them take minutes, in which the journal would fill.
+TEST_F(StoreCoreTest, Delete_ChunkFilesAreStillThere_CheckpointDoesNotWaitForThem) {
+  for (const ChunkHandle handle : {kA, kB}) {
+    Create(handle);
+    Append(handle, "abc");
+  }
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  for (const ChunkHandle handle : {kA, kB}) ASSERT_TRUE(Do(DeleteReplica{handle}).status.ok());
+  ASSERT_TRUE(core_->RemoveDeleted([] { return false; }).ok());
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  EXPECT_FALSE(*fs_.Exists(layout::DataPath(kDirectory, kA)));
+  EXPECT_TRUE(*fs_.Exists(layout::DataPath(kDirectory, kB)));
+  EXPECT_TRUE(core_->HasRemovals());
+
+  CrashAndOpen();
+  EXPECT_FALSE(core_->Holds(kA) || core_->Holds(kB));
+  ASSERT_TRUE(core_->RemoveDeleted().ok());
+  EXPECT_FALSE(*fs_.Exists(layout::DataPath(kDirectory, kB)));
+  EXPECT_FALSE(core_->HasRemovals());
+}
+
+TEST_F(StoreCoreTest, Delete_ACopyComesBeforeTheOldFileIsRemoved_TheCopyStays) {
+  Create(kA);
+  Append(kA, "abc");
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  ASSERT_TRUE(Do(DeleteReplica{kA}).status.ok());
+  auto import = ReplicaImport::Begin(*core_, MakeCreate(kA).identity, Epoch(2),
+                                     [](auto task) { return task(); });
+  ASSERT_TRUE(import.ok()) << import.status();
+  ASSERT_TRUE((*import)->Write("abcd").ok());
+  ASSERT_TRUE((*import)->Finish(4, Crc32c("abcd"), 1, {}, /*seal=*/true).ok());
+  ASSERT_TRUE(core_->RemoveDeleted().ok());
+  CrashAndOpen();
+  const auto read = core_->Read(kA, 0, 100, /*committed_only=*/true);
+  ASSERT_TRUE(read.ok()) << read.status();
+  EXPECT_EQ(read->payload.view(), "abcd");
 }
 
 TEST_F(StoreCoreTest, Sync_Fails_NothingIsAcknowledgedAnyMore) {

@@ -35,6 +35,7 @@ class CrashRun {
     options_.reserved_bytes = 0;
     options_.max_unapplied_bytes = 96 << 10;
     options_.in_place_bytes = std::array{100, 10000, 1 << 20}[random_() % 3];
+    options_.checkpoint_step = 1 + random_() % 5;
     (void)fs_.MakeDirectory("/s");
     (void)fs_.SyncDirectory("/");
   }
@@ -168,7 +169,7 @@ class CrashRun {
       case 7: return Commit();
       case 8: return Outcome(core_->Apply(Chance(2) ? 1 : 5000));
       case 9: return Outcome(core_->Checkpoint());
-      case 10: return Outcome(core_->RemoveDeleted());
+      case 10: return Outcome(core_->RemoveDeleted([this] { return Chance(2); }));
       case 11: return Outcome(core_->MarkIdle());
       case 12: return Import();
       case 13: return ReadSome();

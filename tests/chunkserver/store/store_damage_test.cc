@@ -65,7 +65,8 @@ TEST_F(StoreDamageTest, ChunkFileThatCannotBeRemoved_StaysAndCostsNothingElse) {
     const std::string path = layout::DataPath(kDirectory, ChunkHandle(handle));
     if (fails) fs_.FailOpens(path);
     EXPECT_TRUE(Do(DeleteReplica{ChunkHandle(handle)}).status.ok());
-    const absl::Status status = core_->Checkpoint();
+    absl::Status status = core_->RemoveDeleted();
+    status.Update(core_->Checkpoint());
     EXPECT_EQ(*fs_.Exists(path), fails);
     return status;
   };

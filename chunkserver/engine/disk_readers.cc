@@ -1,0 +1,51 @@
+#include "chunkserver/engine/disk_readers.h"
+
+#include <utility>
+#include <vector>
+
+#include "common/str_cat.h"
+
+namespace appendfs {
+
+void DiskReaders::Post(ChunkHandle handle, Read read) {
+  const uint64_t id = store_.DiskOf(handle);
+  Disk* disk = nullptr;
+  bool hangs = false;
+  {
+    absl::MutexLock lock(&mutex_);
+    if (!stopped_) {
+      disk = &disks_[id];
+      hangs = disk->reading >= kThreads && clock_.Monotonic() - disk->last_began >= kHangs;
+    }
+  }
+  if (disk == nullptr) return std::move(read)(absl::OkStatus());
+  if (hangs)
+    return std::move(read)(
+        MakeError(v1::NOT_READY, StrCat("the disk of chunk=", handle,
+                                        " has given nothing for seconds: read another replica")));
+  disk->threads.Post(
+      [this, disk, read = std::move(read)]() mutable { Run(*disk, std::move(read)); });
+}
+
+void DiskReaders::Run(Disk& disk, Read read) {
+  {
+    absl::MutexLock lock(&mutex_);
+    ++disk.reading;
+    disk.last_began = clock_.Monotonic();
+  }
+  std::move(read)(absl::OkStatus());
+  absl::MutexLock lock(&mutex_);
+  --disk.reading;
+}
+
+void DiskReaders::Stop() {
+  std::vector<Disk*> disks;
+  {
+    absl::MutexLock lock(&mutex_);
+    stopped_ = true;
+    for (auto& [id, disk] : disks_) disks.push_back(&disk);
+  }
+  for (Disk* disk : disks) disk->threads.Stop();
+}
+
+}  // namespace appendfs

@@ -1,0 +1,75 @@
+#include "chunkserver/engine/disk_readers.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+
+#include "absl/synchronization/blocking_counter.h"
+#include "absl/synchronization/notification.h"
+#include "tests/chunkserver/engine/fake_chunk_store.h"
+#include "tests/common/fake_time.h"
+
+namespace appendfs {
+namespace {
+
+// All readers of the first disk hang.
+class DiskReadersTest : public testing::Test {
+ protected:
+  static constexpr ChunkHandle kOnFirst{1}, kOnSecond{2};
+
+  DiskReadersTest() {
+    store_.PutOnDisk(kOnSecond, 2);
+    for (int i = 0; i < DiskReaders::kThreads; ++i)
+      readers_.Post(kOnFirst, [this](const absl::Status&) {
+        hanging_.DecrementCount();
+        mended_.WaitForNotification();
+      });
+    hanging_.Wait();
+  }
+  ~DiskReadersTest() override {
+    if (!mended_.HasBeenNotified()) mended_.Notify();
+  }
+
+  struct Told {
+    absl::Notification done;
+    absl::Status status;
+    absl::Status Wait() {
+      return done.WaitForNotificationWithTimeout(absl::Seconds(30))
+                 ? status
+                 : MakeError(v1::TIMED_OUT, "the read was not begun");
+    }
+  };
+  std::shared_ptr<Told> Read(ChunkHandle handle) {
+    auto told = std::make_shared<Told>();
+    readers_.Post(handle, [told](const absl::Status& status) {
+      told->status = status;
+      told->done.Notify();
+    });
+    return told;
+  }
+
+  FakeChunkStore store_;
+  FakeClock clock_;
+  absl::BlockingCounter hanging_{DiskReaders::kThreads};
+  absl::Notification mended_;
+  DiskReaders readers_{store_, clock_};
+};
+
+TEST_F(DiskReadersTest, Post_AnotherDiskHangs_IsRead) {
+  EXPECT_TRUE(Read(kOnSecond)->Wait().ok());
+  clock_.Advance(DiskReaders::kHangs);
+  EXPECT_TRUE(Read(kOnSecond)->Wait().ok());
+}
+
+TEST_F(DiskReadersTest, Post_ItsDiskHangs_WaitsAtFirstAndIsRefusedLater) {
+  const auto early = Read(kOnFirst);
+  clock_.Advance(DiskReaders::kHangs);
+  EXPECT_EQ(ReasonOf(Read(kOnFirst)->Wait()), v1::NOT_READY);
+  EXPECT_FALSE(early->done.HasBeenNotified());
+  mended_.Notify();
+  EXPECT_TRUE(early->Wait().ok());
+  EXPECT_TRUE(Read(kOnFirst)->Wait().ok());
+}
+
+}  // namespace
+}  // namespace appendfs
