@@ -193,7 +193,7 @@ uint64_t Appender::queued_bytes() const {
 
 uint64_t Appender::RoomInChunk() const {
   absl::MutexLock lock(&mutex_);
-  return core_.RoomInChunk(known_->get());
+  return core_.RoomInChunk(known_->get(), shared_.gone_on.load());
 }
 
 bool Appender::in_doubt() const {
@@ -423,10 +423,12 @@ void Appender::OnTailAnswer(ClientId asked_as, const absl::StatusOr<v1::Chunk>& 
     absl::MutexLock lock(&mutex_);
     Duration now = shared_.clock.Monotonic();
     NoteRefusal(tail.status());
+    const bool was_cut_off = core_.is_cut_off();
     if (tail.ok())
       core_.OnTail(asked_as, *tail, now);
     else
       core_.OnTailError(tail.status(), now);
+    if (was_cut_off && core_.tail()) shared_.gone_on = now;
     UseTail();
     Step();
   }

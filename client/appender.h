@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -52,6 +53,8 @@ class Appender final : public AppendSink,
     std::function<void()> relieve;
     // The master does not know the spool's session.
     std::function<void()> on_spool_expired;
+    // When a file whose primary had gone out of reach was last given a tail.
+    std::atomic<Duration> gone_on{Duration::min()};
   };
 
   // `plan`: as the master told it when the file was opened; null: it was made just now.

@@ -85,10 +85,13 @@ bool AppenderCore::in_doubt() const {
                      [](const Batch& batch) { return batch.in_doubt(); });
 }
 
-uint64_t AppenderCore::RoomInChunk(uint64_t file_bytes) const {
-  if (!full_.ok() || needs_grant_ || (!tail_ && question_.failed_handle)) return 0;
-  if (!tail_) return std::numeric_limits<uint64_t>::max();
-  return room_.Behind(queue_.bytes(), file_bytes);
+uint64_t AppenderCore::RoomInChunk(uint64_t file_bytes, Duration gone_on) const {
+  if (!full_.ok() || needs_grant_) return 0;
+  // The master has a chunk end early only when there are servers for the next.
+  const bool has_ended = ending_ && failures_ == 0;
+  if (tail_ || has_ended || (is_cut_off() && gone_on > lost_at_))
+    return room_.Behind(queue_.bytes(), file_bytes);
+  return question_.failed_handle ? 0 : std::numeric_limits<uint64_t>::max();
 }
 
 AppendQueueReport AppenderCore::Report(Duration now) const {
@@ -196,6 +199,7 @@ void AppenderCore::LoseTail(Reason reason, const absl::Status& why, Duration now
   last_failure_ = why;
   queue_.OnTailLost();
   tail_.reset();
+  lost_at_ = now;
   needs_grant_ = false;
   if (reason != v1::CHUNK_FULL && reason != v1::CHUNK_SEALED) ++failures_;
   ask_at_ = now + Backoff(failures_);

@@ -144,8 +144,14 @@ class AppenderCore {
   uint64_t queued_bytes() const { return queue_.bytes(); }
   // What surely fits into the present chunk behind the queue, of a file known to
   // be this large: none if that is full or lost, the most there is if no chunk
-  // has been asked for yet.
-  uint64_t RoomInChunk(uint64_t file_bytes) const;
+  // has been asked for yet. A lost one counts again if its primary was out of reach, and another
+  // file has `gone_on` from such a one since: else a program with a thousand files would wait for
+  // their recoveries one after the other.
+  uint64_t RoomInChunk(uint64_t file_bytes, Duration gone_on = Duration::min()) const;
+  // It has no tail, for the primary of the last one went out of reach; nothing else has failed.
+  bool is_cut_off() const {
+    return !tail_ && failures_ == 1 && question_.failed_reason == v1::UNREACHABLE;
+  }
   // Has anything that is queued been sent, so that it may be in the file?
   bool in_doubt() const;
   AppendQueueReport Report(Duration now) const;
@@ -189,8 +195,9 @@ class AppenderCore {
   TailQuestion question_;     // names the tail that failed last
   TailQuestion doubt_;        // names the tail to which batches in doubt may be on their way
   bool asking_ = false;
-  Duration ask_at_{};  // not before
-  int failures_ = 0;   // tails lost or refused in a row
+  Duration lost_at_{};  // the last tail
+  Duration ask_at_{};   // not before
+  int failures_ = 0;    // tails lost or refused in a row
   absl::Status last_failure_;
   Duration last_progress_{};  // an outcome, or the first send into silence
   Duration next_small_{};     // when a small batch that nobody waits for may follow the last one

@@ -68,6 +68,19 @@ TEST_F(AppenderCoreTest, RoomInChunk_CountsWhatIsQueuedAndEndsWithTheChunk) {
   EXPECT_GT(core_.RoomInChunk(100), 1u << 30);
 }
 
+TEST_F(AppenderCoreTest, RoomInChunk_PrimaryIsOutOfReach_CountsOnceAnotherFileHasGoneOn) {
+  AppendTail tail = kFirst;
+  tail.file_bytes = 110;
+  Tail(tail);
+  const Duration lost = now_;
+  core_.OnBroken(tail.handle, tail.epoch, MakeError(v1::UNREACHABLE, "gone"), lost);
+  EXPECT_EQ(core_.RoomInChunk(100), 0u);
+  EXPECT_EQ(core_.RoomInChunk(100, /*gone_on=*/lost - Duration(1)), 0u);
+  EXPECT_EQ(core_.RoomInChunk(100, /*gone_on=*/lost + Duration(1)), 10u);
+  core_.OnTailError(MakeError(v1::QUORUM_LOST, "too few servers"), now_);
+  EXPECT_EQ(core_.RoomInChunk(100, /*gone_on=*/lost + Duration(1)), 0u) << "this one cannot";
+}
+
 TEST_F(AppenderCoreTest, RecordThatNeedsAnotherChunk_IsInABatchWithNoneThatFits) {
   AppendTail tail = kFirst;
   tail.file_bytes = 6;
@@ -120,6 +133,7 @@ TEST_F(AppenderCoreTest, ChunkThatShouldEnd_IsClosedByWhoHasMore) {
   ASSERT_EQ(sent_.size(), 1u);
   EXPECT_TRUE(sent_[0].closes);
   Outcome(kFirst, 2, FileOffset(1));
+  EXPECT_GT(core_.RoomInChunk(2), 0u) << "it was not full, and there are servers for the next";
   Tail(kSecond);
   Append("c");
   EXPECT_FALSE(sent_[0].closes);
