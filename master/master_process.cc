@@ -38,6 +38,7 @@
 #include "master/port/leader_news.h"
 #include "master/port/master_port.h"
 #include "master/port/standby_backup_service.h"
+#include "master/port/standby_registry_service.h"
 #include "master/rpc/services.h"
 #include "master/tables/data_directory.h"
 #include "master/trash/trash.h"
@@ -69,7 +70,8 @@ class RunningMaster final : public MasterProcess {
                           leading_,
                           member_,
                           mastership_,
-                          {masters_service_.get(), events_service_.get(), standby_backups_.get()},
+                          {masters_service_.get(), events_service_.get(), standby_backups_.get(),
+                           standby_registry_.get()},
                           *rpc_metrics_,
                           credentials_,
                           audit_.get()});
@@ -150,6 +152,7 @@ class RunningMaster final : public MasterProcess {
                                                     .services = {masters_service_.get()},
                                                     .masters = mastership_,
                                                     .news = news_,
+                                                    .seeking = seeking_,
                                                     .leading = leading_,
                                                     .member = member_,
                                                     .port = *port_});
@@ -242,6 +245,7 @@ class RunningMaster final : public MasterProcess {
   std::unique_ptr<DiskRoom> room_;
   std::unique_ptr<Executor> timers_ = MakeThreadExecutor("timers");
   LeaderNews news_{clock_, *timers_};
+  SeekingServers seeking_{clock_};
   Lent<Leadership> leading_;  // to those below, for each call
   Lent<MemberMaster> member_;
   OwnIdentity identity_{*files_, options_.data_dir, *credentials_, options_.identity};
@@ -249,6 +253,8 @@ class RunningMaster final : public MasterProcess {
       std::make_unique<IdentityFollower>(identity_, leading_, member_);
   Mastership mastership_;
   const std::unique_ptr<grpc::Service> masters_service_ = MakeMastersService(mastership_);
+  const std::unique_ptr<grpc::Service> standby_registry_ =
+      MakeStandbyRegistryService(news_, seeking_);
   std::unique_ptr<grpc::Service> events_service_, standby_backups_;
   std::unique_ptr<MasterPort> port_;
   std::unique_ptr<RateSampler> rates_;

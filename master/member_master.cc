@@ -2,13 +2,17 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
+#include <map>
 #include <utility>
+#include <vector>
 
 #include "absl/synchronization/notification.h"
 #include "common/link/foreign_threads.h"
 #include "common/str_cat.h"
 #include "master/backup/backup_file.h"
+#include "master/chunks/chunk_manager.h"
 #include "master/consensus/engine.h"
 #include "master/consensus/replicated_tables.h"
 #include "master/identities/identity_table.h"
@@ -94,6 +98,7 @@ void MemberMaster::Run(absl::AnyInvocable<void() &&> work) {
 
 void MemberMaster::LookAround(Executor& watch) {
   member_->SetDiskFull(!parts_.room.Check().ok());
+  member_->SetSoughtBy(parts_.seeking.List());
   if (!member_->Leads()) {
     diary_.reset();
     fitness_.Forget();
@@ -109,11 +114,32 @@ void MemberMaster::LookAround(Executor& watch) {
 // Names are added where there is room. Who cannot write at all has to end.
 void MemberMaster::LeaveIfUnfit(const v1::ListMastersResponse& masters) {
   const std::optional<LeaderFitness::Advice> advice =
-      fitness_.Look(masters, parts_.room.Check(), parts_.clock.Monotonic());
+      fitness_.Look(masters, parts_.room.Check(), FindReach(masters), parts_.clock.Monotonic());
   if (!advice) return;
   const absl::Status gone = member_->HandOver(advice->to);
   LOG(WARNING) << advice->why
                << "; another master is to lead: " << (gone.ok() ? "it does" : gone.message());
+}
+
+LeaderFitness::Reach MemberMaster::FindReach(const v1::ListMastersResponse& masters) const {
+  std::map<MemberId, std::vector<ServerId>> seeking;
+  for (const v1::MasterState& master : masters.masters())
+    if (const MemberId other(master.member().member_id()); other != member_->self())
+      if (auto servers = member_->SoughtBy(other); !servers.empty())
+        seeking[other] = std::move(servers);
+  LeaderFitness::Reach reach;
+  const auto leading = parts_.leading.Borrow();
+  if (seeking.empty() || !leading) return reach;
+  const v1::ListServersResponse known = leading->parts().chunks.ListServers();
+  for (const v1::ServerInfo& server : known.servers()) {
+    if (server.alive()) {
+      ++reach.here;
+      continue;
+    }
+    for (const auto& [other, servers] : seeking)
+      reach.instead[other] += std::ranges::count(servers, ServerId(server.server_id()));
+  }
+  return reach;
 }
 
 void MemberMaster::LeaveOthers() {

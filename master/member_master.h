@@ -72,6 +72,7 @@ class MemberMaster final : LeaderLease {
   // Once a second, on the thread of `watch`.
   void LookAround(Executor& watch);
   void LeaveIfUnfit(const v1::ListMastersResponse& masters);
+  LeaderFitness::Reach FindReach(const v1::ListMastersResponse& masters) const;
 
   const ProcessParts parts_;
   const Storage storage_;

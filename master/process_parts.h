@@ -20,6 +20,7 @@
 #include "master/operations/event_log.h"
 #include "master/port/leader_news.h"
 #include "master/port/master_port.h"
+#include "master/port/seeking_servers.h"
 #include "master/rpc/call_observer.h"
 
 namespace appendfs {
@@ -46,6 +47,7 @@ struct ProcessParts {
   std::vector<grpc::Service*> services;
   const KnownMasters& masters;
   LeaderNews& news;
+  SeekingServers& seeking;
   Lent<Leadership>& leading;
   Lent<MemberMaster>& member;
   MasterPort& port;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/clock.h"
 #include "common/link/frame_link.h"
@@ -80,6 +81,9 @@ class Member : public LeaderLease {
   virtual absl::Status CatchUp() const = 0;
   // Whether its disk has no room for more names, for List here and at the others.
   virtual void SetDiskFull(bool is_full) = 0;
+  // The chunkservers that look for the leader here, for SoughtBy at the others.
+  virtual void SetSoughtBy(const std::vector<ServerId>& servers) = 0;
+  virtual std::vector<ServerId> SoughtBy(MemberId other) const = 0;
   // The log is kept from here on while somebody copies the tables as of there.
   virtual void KeepLogFrom(LogPlace place) = 0;
 

@@ -159,6 +159,8 @@ void MemberLinks::Hear(MemberId from, const v1::ConsensusMessage& message) {
   news.tables = message.tables();
   news.most = message.most();
   news.disk_full = message.disk_full();
+  peers_[from].sought_by =
+      std::vector<ServerId>(message.sought_by().begin(), message.sought_by().end());
 }
 
 bool MemberLinks::IsReachable(MemberId master) const {
@@ -185,6 +187,18 @@ void MemberLinks::SetDiskFull(bool is_full) {
 bool MemberLinks::is_own_disk_full() const {
   absl::MutexLock lock(&mutex_);
   return own_news_.disk_full();
+}
+
+void MemberLinks::SetSoughtBy(const std::vector<ServerId>& servers) {
+  absl::MutexLock lock(&mutex_);
+  own_news_.clear_sought_by();
+  for (ServerId server : servers) own_news_.add_sought_by(server.value());
+}
+
+std::vector<ServerId> MemberLinks::SoughtBy(MemberId other) const {
+  absl::MutexLock lock(&mutex_);
+  const auto found = peers_.find(other);
+  return found == peers_.end() ? std::vector<ServerId>() : found->second.sought_by;
 }
 
 MemberLinks::News MemberLinks::news(MemberId of) const {

@@ -66,6 +66,9 @@ class MemberLinks {
   void SetSums(const v1::TablesSum& own, const v1::TablesSum& most);
   void SetDiskFull(bool is_full);
   bool is_own_disk_full() const;
+  void SetSoughtBy(const std::vector<ServerId>& servers);
+  // What another one has told so.
+  std::vector<ServerId> SoughtBy(MemberId other) const;
 
   // For the owner of a link that another master has made (LiveLinks::Add).
   std::shared_ptr<void> Add(const std::shared_ptr<FrameLink>& link) { return live_.Add(link); }
@@ -74,6 +77,7 @@ class MemberLinks {
   struct Peer {
     std::string address;
     News news;
+    std::vector<ServerId> sought_by;
     std::shared_ptr<MemberLink> urgent, entries;
     Duration looked{};  // whether it has an identity by now
   };

@@ -47,6 +47,8 @@ class RunningMember final : public Member, SharedCore::Outlet, MemberStream::Sin
   absl::Status HandOver(MemberId to) override { return changes_.HandOver(to); }
   absl::Status CatchUp() const override;
   void SetDiskFull(bool is_full) override { links_.SetDiskFull(is_full); }
+  void SetSoughtBy(const std::vector<ServerId>& servers) override { links_.SetSoughtBy(servers); }
+  std::vector<ServerId> SoughtBy(MemberId other) const override { return links_.SoughtBy(other); }
   void KeepLogFrom(LogPlace place) override;
 
   v1::MasterList masters() const override { return roll_.masters(); }

@@ -41,7 +41,7 @@ ADAPTERS = {
             "master/leadership.cc",
             "master/master_process.cc",
             "master/port/master_port.cc",
-            "master/port/standby_backup_service.cc",
+            "master/port/standby_*_service.cc",
             "master/port/standby_service.h",
             "master/compression/compression_service.cc",
             "master/quotas/quota_service.cc",

@@ -25,11 +25,12 @@ class LeaderFitnessTest : public ::testing::Test {
   std::optional<LeaderFitness::Advice> After(int looks, const absl::Status& room = {}) {
     std::optional<LeaderFitness::Advice> advice;
     for (int i = 0; i < looks && !advice; ++i)
-      advice = fitness_.Look(masters_, room, now_ += seconds(1));
+      advice = fitness_.Look(masters_, room, reach_, now_ += seconds(1));
     return advice;
   }
 
   v1::ListMastersResponse masters_;
+  LeaderFitness::Reach reach_ = {.here = 3};
   LeaderFitness fitness_;
   Duration now_ = minutes(60);
 };
@@ -44,6 +45,29 @@ TEST_F(LeaderFitnessTest, Look_DiskIsSlowForLong_FastestIsToLead) {
   ASSERT_TRUE(advice);
   EXPECT_EQ(MemberId(3), advice->to);
   EXPECT_FALSE(After(300));  // it leads again: the other one was no better
+}
+
+TEST_F(LeaderFitnessTest, Look_MoreChunkserversReachAnother_ThatOneIsToLead) {
+  reach_ = {.here = 1, .instead = {{MemberId(2), 1}, {MemberId(3), 2}}};
+  EXPECT_FALSE(After(2));
+  const auto advice = After(1);
+  ASSERT_TRUE(advice);
+  EXPECT_EQ(MemberId(3), advice->to);
+  EXPECT_FALSE(After(300));
+}
+
+TEST_F(LeaderFitnessTest, Look_ChunkserversAreDownOrNoBetterOffElsewhere_Stays) {
+  reach_ = {};
+  EXPECT_FALSE(After(100));
+  reach_ = {.here = 2, .instead = {{MemberId(2), 2}}};
+  EXPECT_FALSE(After(100));
+}
+
+TEST_F(LeaderFitnessTest, Look_ChunkserversReachOnlyWhoCannotLead_Stays) {
+  reach_ = {.instead = {{MemberId(2), 3}, {MemberId(3), 3}}};
+  masters_.mutable_masters(1)->set_disk_full(true);
+  masters_.mutable_masters(2)->mutable_member()->set_votes(false);
+  EXPECT_FALSE(After(100));
 }
 
 TEST_F(LeaderFitnessTest, Look_AllDisksAreSlow_Stays) {

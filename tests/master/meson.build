@@ -50,7 +50,7 @@ test('master_services', executable('master_services_test',
   suite: 'unit', protocol: 'gtest')
 test('several_masters', executable('several_masters_test',
     'leader_fitness_test.cc', 'leader_news_test.cc', 'masters_diary_test.cc',
-    'masters_health_test.cc', 'several_masters_test.cc', 'closed_cluster_test.cc',
+    'masters_health_test.cc', 'seeking_servers_test.cc', 'several_masters_test.cc', 'closed_cluster_test.cc',
     include_directories: root, dependencies: [master_process, with_engine, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('leadership', executable('leadership_test', 'leadership_test.cc', 'lent_test.cc',
