@@ -74,7 +74,8 @@ class RunningMaster final : public MasterProcess {
                            standby_registry_.get()},
                           *rpc_metrics_,
                           credentials_,
-                          audit_.get()});
+                          audit_.get(),
+                          [this] { return identity_.ForTheInvited(); }});
     events_->NameFilesWith([this](const absl::flat_hash_set<InodeId>& files) {
       const auto leading = leading_.Borrow();
       if (!leading) return EventLog::Paths();

@@ -78,6 +78,9 @@ absl::StatusOr<KeptIdentity> Keep(const JoinLine& line, const NewKey& key,
   APPENDFS_ASSIGN_OR_RETURN(
       kept.identity,
       Identity::FromPem(StrCat(key.pem, "\n", answer.certificate(), "\n", answer.authority())));
+  // Masters and chunkservers may show certificates of other authorities than the one that invites.
+  if (const auto& all = answer.state().authorities(); !all.empty())
+    kept.identity = kept.identity->Believing({all.begin(), all.end()});
   kept.masters = answer.masters().empty() ? line.masters : absl::StrJoin(answer.masters(), ",");
   kept.state = answer.state();
   return kept;

@@ -86,6 +86,10 @@ class TcpSharedPort final : public SharedPort,
     mutex_.Await(absl::Condition(&all_are_in));
   }
   void TellRefusalsTo(Audit* audit) override { audit_ = audit; }
+  void ShowTheInvited(TlsToShow tls) override {
+    absl::MutexLock lock(&mutex_);
+    for_the_invited_ = std::move(tls);
+  }
   void Close() override {
     asio::post(context_, [self = shared_from_this()] {
       asio::error_code ignored;
@@ -178,9 +182,20 @@ class TcpSharedPort final : public SharedPort,
     LetIn(greeting->kind, *stranger, nullptr);
   }
 
-  void Identify(LinkKind kind, const std::shared_ptr<Stranger>& stranger) {
+  // Null: it has nothing to show.
+  std::shared_ptr<const TlsContext> TlsFor(LinkKind kind) {
+    TlsToShow special;
+    if (kind == LinkKind::kJoin) {
+      absl::MutexLock lock(&mutex_);
+      special = for_the_invited_;
+    }
+    if (auto tls = special ? special() : nullptr) return tls;
     const auto& credentials = threads_.credentials();
-    const auto context = credentials ? credentials->tls() : nullptr;
+    return credentials ? credentials->tls() : nullptr;
+  }
+
+  void Identify(LinkKind kind, const std::shared_ptr<Stranger>& stranger) {
+    const std::shared_ptr<const TlsContext> context = TlsFor(kind);
     if (!context) return stranger->Leave();  // the other side says what that means
     stranger->StayFor(kHandshakePatience);
     const auto tls = MakeTlsSession(context, kind, /*accepts=*/true);
@@ -287,6 +302,7 @@ class TcpSharedPort final : public SharedPort,
   size_t met_ = 0;
 
   absl::Mutex mutex_;
+  TlsToShow for_the_invited_ ABSL_GUARDED_BY(mutex_);
   LinkKind special_kind_ ABSL_GUARDED_BY(mutex_){};
   IoThreads* special_threads_ ABSL_GUARDED_BY(mutex_) = nullptr;  // null: none
   int entering_ ABSL_GUARDED_BY(mutex_) = 0;  // links that are being made for them

@@ -10,6 +10,8 @@
 
 namespace appendfs {
 
+class TlsContext;
+
 // A listening address that links share with another protocol (gRPC): the first
 // bytes of a connection tell which it is. So a server has one address.
 // Owned by the process; closed with its threads.
@@ -37,6 +39,10 @@ class SharedPort {
   // `audit` hears of links that are refused, and outlives their threads; null: nobody does.
   // Thread-safe.
   virtual void TellRefusalsTo(Audit* audit) = 0;
+  // What is shown to who comes with an invitation, if that gives anything; else the program's
+  // identity. It outlives the links' threads, on which it is called. Thread-safe.
+  using TlsToShow = std::function<std::shared_ptr<const TlsContext>()>;
+  virtual void ShowTheInvited(TlsToShow tls) = 0;
   // Accepts no more; thread-safe.
   virtual void Close() = 0;
 };

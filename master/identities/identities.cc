@@ -100,8 +100,12 @@ void Identities::Join(const v1::JoinCall& call, std::string address, Done<v1::Jo
   });
 }
 
-void Identities::BindServer(const Subject& subject, ServerId server, Done<v1::SecurityState> done) {
+void Identities::Meet(const Subject& subject) {
   if (IsOutsider(subject.number)) log_.NoteOutsider(subject);
+}
+
+void Identities::BindServer(const Subject& subject, ServerId server, Done<v1::SecurityState> done) {
+  Meet(subject);
   v1::MetaOp op;
   op.mutable_bind_identity()->set_number(subject.number);
   op.mutable_bind_identity()->set_server_id(server.value());
@@ -117,11 +121,6 @@ void Identities::BindServer(const Subject& subject, ServerId server, Done<v1::Se
 void Identities::Invite(const v1::InviteRequest& request, Author author,
                         Done<v1::InviteResponse> done) {
   if (absl::Status fits = Invitations::Check(request); !fits.ok()) return std::move(done)(fits);
-  if (const auto own = parts_.credentials.identity(); own && IsOutsider(own->subject().number))
-    return std::move(done)(MakeError(
-        v1::INVALID,
-        "this master shows a certificate of your own authority, and nobody could join by a line: "
-        "give the program such a certificate, too (--identity, or -o identity= of a mount)"));
   work_.Post([this, request, author = std::move(author), done = std::move(done)]() mutable {
     if (request.role() == v1::ROLE_GUEST) return InviteGuest(request, author, std::move(done));
     founding_.Need(author,

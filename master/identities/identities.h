@@ -52,6 +52,9 @@ class Identities {
   std::string InvitationFor(v1::Role role) const { return log_.InvitationFor(role); }
   // For who has no identity yet, at `address`. An error is to be the refusal in the answer.
   void Join(const v1::JoinCall& call, std::string address, Done<v1::JoinAnswer> done);
+  // Before anything is logged in his name: whom an operator's own authority has signed for, the
+  // tables may not know yet.
+  void Meet(const Subject& subject);
   // A chunkserver with an identity registers: call this before it does, with the server id that it
   // has, and with a new one after that. ACCESS_DENIED: the identity is another server's, or the
   // server has another one.

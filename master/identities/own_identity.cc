@@ -100,6 +100,28 @@ absl::StatusOr<bool> OwnIdentity::UseGiven(const v1::AuthorityRecord& authority,
   return true;
 }
 
+std::shared_ptr<const TlsContext> OwnIdentity::ForTheInvited() const {
+  absl::MutexLock lock(&mutex_);
+  return for_the_invited_;
+}
+
+absl::Status OwnIdentity::PrepareForTheInvited(const v1::AuthorityRecord& authority) {
+  const std::shared_ptr<const Identity> shown = credentials_.identity();
+  const bool is_needed = shown && IsOutsider(shown->subject().number);
+  if (is_needed && inviting_authority_ == authority.certificate()) return absl::OkStatus();
+  std::shared_ptr<const TlsContext> tls;
+  if (is_needed) {
+    const Subject& own = shown->subject();
+    APPENDFS_ASSIGN_OR_RETURN(
+        const auto made, MakeFor({own.cluster_uuid, own.role, own.name, own.number}, authority));
+    APPENDFS_ASSIGN_OR_RETURN(tls, TlsContext::Of(*made));
+  }
+  inviting_authority_ = is_needed ? authority.certificate() : "";
+  absl::MutexLock lock(&mutex_);
+  for_the_invited_ = std::move(tls);
+  return absl::OkStatus();
+}
+
 absl::Status OwnIdentity::Follow(const KeyValueReader& tables, const std::string& address) {
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::AuthorityRecord> authority,
                             FindAuthority(tables));
@@ -107,6 +129,7 @@ absl::Status OwnIdentity::Follow(const KeyValueReader& tables, const std::string
   const absl::StatusOr<bool> is_given = UseGiven(*authority, tables);
   LOG_IF_EVERY_N(WARNING, !is_given.ok(), 60)
       << "this master goes on with the identity that it has: " << is_given.status().message();
+  APPENDFS_RETURN_IF_ERROR(PrepareForTheInvited(*authority));
   if (authority->state_number() == followed_) return absl::OkStatus();
   // After a start tables are as of their last flush, until the masters' log has brought the rest.
   // An identity by them would have an old key, which all others refuse.

@@ -1,9 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 
+#include "absl/base/thread_annotations.h"
+#include "absl/synchronization/mutex.h"
 #include "common/file_system.h"
 #include "common/security/credentials.h"
 #include "common/security/identity_file.h"
@@ -36,15 +39,25 @@ class OwnIdentity {
   // authority in them. An error of the file leaves the process with its identity all the same.
   absl::Status Follow(const KeyValueReader& tables, const std::string& address);
 
+  // Who comes with an invitation believes only the cluster's own authority. So while this master
+  // shows others the given identity, it has one of that authority for them, in memory only. Null:
+  // the one that it shows will do. From any thread.
+  std::shared_ptr<const TlsContext> ForTheInvited() const;
+
  private:
+  absl::Status PrepareForTheInvited(const v1::AuthorityRecord& authority);
   // Whether it is in use.
   absl::StatusOr<bool> UseGiven(const v1::AuthorityRecord& authority, const KeyValueReader& tables);
 
   FileSystem& files_;
   const std::string path_, given_;
   Credentials& credentials_;
-  uint64_t followed_ = 0;  // the state that the file has, too
-  int believed_for_ = 0;   // calls of Follow in a row: the authority of the given one
+  uint64_t followed_ = 0;           // the state that the file has, too
+  int believed_for_ = 0;            // calls of Follow in a row: the authority of the given one
+  std::string inviting_authority_;  // that has signed for_the_invited_
+
+  mutable absl::Mutex mutex_;
+  std::shared_ptr<const TlsContext> for_the_invited_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace appendfs

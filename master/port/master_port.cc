@@ -38,6 +38,7 @@ absl::Status MasterPort::Listen(const std::string& listen) {
                    Adopt(descriptor, is_tls ? Door::kTls : Door::kOpen);
                  }));
   port_->TellRefusalsTo(parts_.audit);
+  port_->ShowTheInvited(parts_.for_the_invited);
   return absl::OkStatus();
 }
 

@@ -35,6 +35,7 @@ class MasterPort {
     RpcObserver& rpcs;
     std::shared_ptr<Credentials> credentials;  // null: none
     Audit* audit = nullptr;
+    SharedPort::TlsToShow for_the_invited;
   };
   explicit MasterPort(Parts parts);
   ~MasterPort();

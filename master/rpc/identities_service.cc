@@ -27,6 +27,7 @@ class IdentitiesService final : public v1::Identities::CallbackService {
   Reactor* Invite(Context* context, const v1::InviteRequest* request,
                   v1::InviteResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
+      if (const std::optional<Subject> caller = SubjectOf(*context)) identities_.Meet(*caller);
       identities_.Invite(*request, AuthorOf(*context), std::move(reply));
     });
   }

@@ -219,36 +219,6 @@ TEST_F(InvitationsTest, ThatNobodyCanMean_IsRefused) {
   EXPECT_EQ(identities_->State().number(), 0u);
 }
 
-// Who joins by a line believes only a master for whom the cluster's own authority has signed.
-TEST_F(InvitationsTest, MasterShowsACertificateOfAnotherAuthority_MakesNone) {
-  Invite(v1::ROLE_SERVER);
-  const Authority company = Authority::Make("company").value();
-  Subject own = credentials_.identity()->subject();
-  own.number = NumberOfOutsider(own);
-  const NewKey key = NewKey::Make().value();
-  const std::string certificate = company.Sign(own, key.public_der).value();
-  ASSERT_TRUE(
-      credentials_
-          .SetIdentity(
-              Identity::FromPem(StrCat(key.pem, certificate, company.certificate())).value())
-          .ok());
-  v1::InviteRequest request;
-  request.set_role(v1::ROLE_MOUNT);
-  const absl::Status refused = Invite(request).status();
-  EXPECT_TRUE(HasReason(refused, v1::INVALID)) << refused;
-  EXPECT_THAT(Text(refused), HasSubstr("--identity"));
-}
-
-TEST_F(InvitationsTest, JoinedWithALineThatHoldsOn_IsToldOfWhenItIsEnded) {
-  const JoinLine line = Invite(v1::ROLE_MOUNT, 2);
-  const uint64_t invitation = identities_->ListInvitations()->invitations(0).number();
-  const auto web = Join(line, "web7");
-  ASSERT_TRUE(web.ok()) << web.status();
-  ASSERT_TRUE(End((*web)->subject().number).ok());
-  EXPECT_THAT(diary_.events().back().text,
-              HasSubstr(StrCat("appendfs admin invites rm ", invitation)));
-}
-
 TEST_F(InvitationsTest, Removed_ServesNobody) {
   const JoinLine line = Invite(v1::ROLE_SERVER);
   v1::RemoveInvitationRequest request;

@@ -180,3 +180,55 @@ def test_certificates_of_ones_own(tmp_path: Path) -> None:
                 run("umount", point)
         (anna / "tls.key").write_text("half a key", "ascii")
         assert "tls.key" in status("status").stderr
+
+
+@pytest.mark.several_masters
+def test_invitations_work_beside_certificates_of_ones_own(tmp_path: Path) -> None:
+    """Else no master could ever be added or replaced there, and no host be a guest."""
+    addresses = {name: f"127.0.0.1:{free_port()}" for name in ("m1", "m2", "m3")}
+    pki = Pki(tmp_path)
+
+    def master(name: str, *options: str | Path) -> list[str | Path]:
+        return [
+            STAGE / "sbin" / "appendfs-master", "--data-dir", tmp_path / f"{name}.data",
+            "--listen", addresses[name], "--http", "none", *options,
+        ]
+
+    with daemon(*master("m1", "--closed"), env=environment()):
+        wait_until((tmp_path / "m1.data" / "cluster").exists, what="a cluster")
+    uuid = (tmp_path / "m1.data" / "cluster").read_text("ascii").strip()
+    anna = pki.issue(f"appendfs://{uuid}/operator/anna")
+
+    def admin(*options: str, among: Sequence[str] = ("m1",)) -> str:
+        return run(
+            APPENDFS, "--master", ",".join(addresses[name] for name in among), "--identity", anna,
+            "--timeout", "5s", "admin", *options, env=environment(), check=False,
+        ).stdout
+
+    def voters() -> int:
+        said = json.loads(admin("masters", "--json", among=list(addresses)) or "{}")
+        return sum(one["votes"] and one["reachable"] for one in said.get("masters", []))
+
+    with contextlib.ExitStack() as running:
+
+        def start(name: str, *options: str | Path) -> None:
+            own = pki.issue(f"appendfs://{uuid}/master/{name}")
+            command = master(name, "--identity", own, *options)
+            running.enter_context(daemon(*command, env=environment()))
+
+        start("m1")
+        wait_until(lambda: admin("masters"), SECONDS, "it shows its own certificate")
+        for name in ("m2", "m3"):
+            line = tmp_path / f"{name}.line"
+            assert line.write_text(admin("invite", "master"), "ascii"), "no invitation"
+            start(name, "--join", line)
+        wait_until(lambda: voters() == 3, 60, "both have joined")
+
+        guest = environment(
+            APPENDFS_MASTER=",".join(addresses.values()),
+            APPENDFS_IDENTITY=str(tmp_path / "guest.pem"),
+        )
+        invitation = admin("invite", "mount", "--directory", "/web7", among=list(addresses))
+        run(APPENDFS, "join", input=invitation, env=guest)
+        run(APPENDFS, "mkdir", "/logs", env=guest)
+        assert run(APPENDFS, "ls", "/", env=guest).stdout.split() == ["logs"]
