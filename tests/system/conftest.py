@@ -8,6 +8,7 @@ import itertools
 import os
 import re
 import shutil
+import signal
 import threading
 
 import pytest
@@ -38,6 +39,8 @@ def reason_to_skip():
 
 
 def pytest_configure(config):
+    # A shell's background jobs ignore it, and so would every program that a test interrupts.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     config.addinivalue_line("markers", "seconds(n): how long this test may take")
     config.addinivalue_line(
         "markers",

@@ -22,7 +22,7 @@ def test_a_rack_is_lost_and_returns(make_cluster):
 
     for i in range(4):
         (cluster.m / f"before{i}").write_bytes(bytes([i]) * 2_500_000)
-        assert stand_in_two(f"/before{i}")
+        wait_until(lambda: stand_in_two(f"/before{i}"), what="the third replica has followed")
     # Of a file that grows, two of three servers must answer; one is enough for a file at rest.
     for i in range(4):
         wait_until(lambda: cluster.admin_file(f"/before{i}")["chunks"][-1]["state"] != "open")
