@@ -55,6 +55,8 @@ namespace appendfs {
 namespace {
 
 constexpr Duration kShutdownPatience = std::chrono::milliseconds(100);
+// Per disk. A journal's sync may wait behind them: on a disk of 400 writes/s with 1,000 growing
+// logs the slowest line takes 0.6 s.
 constexpr int kSyncThreads = 16;
 constexpr int kOpenThreads = 32;  // per disk: as many requests as one takes at once
 constexpr Duration kSlowAppend = std::chrono::seconds(1);  // unless operators say otherwise

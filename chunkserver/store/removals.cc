@@ -47,7 +47,7 @@ absl::Status Removals::RemoveSidecarsOf(const std::vector<ChunkHandle>& handles)
 }
 
 absl::Status Removals::RemoveDeleted(absl::FunctionRef<bool()> go_on) {
-  const absl::Status status = RemoveSidecars();
+  absl::Status status = RemoveSidecars();
   APPENDFS_RETURN_IF_ERROR(store_.failure());
   while (!without_sidecar_.empty()) {
     APPENDFS_RETURN_IF_ERROR(RemoveChunkFiles(without_sidecar_.front()));
