@@ -219,6 +219,16 @@ TEST_F(InvitationsTest, ThatNobodyCanMean_IsRefused) {
   EXPECT_EQ(identities_->State().number(), 0u);
 }
 
+TEST_F(InvitationsTest, JoinedWithALineThatHoldsOn_IsToldOfWhenItIsEnded) {
+  const JoinLine line = Invite(v1::ROLE_MOUNT, 2);
+  const uint64_t invitation = identities_->ListInvitations()->invitations(0).number();
+  const auto web = Join(line, "web7");
+  ASSERT_TRUE(web.ok()) << web.status();
+  ASSERT_TRUE(End((*web)->subject().number).ok());
+  EXPECT_THAT(diary_.events().back().text,
+              HasSubstr(StrCat("appendfs admin invites rm ", invitation)));
+}
+
 TEST_F(InvitationsTest, Removed_ServesNobody) {
   const JoinLine line = Invite(v1::ROLE_SERVER);
   v1::RemoveInvitationRequest request;
