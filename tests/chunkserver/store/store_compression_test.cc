@@ -6,7 +6,6 @@
 
 #include "chunkserver/store/check_directory.h"
 #include "chunkserver/store/frame_table.h"
-#include "chunkserver/store/import.h"
 #include "tests/chunkserver/store/compress_replica.h"
 #include "tests/chunkserver/store/store_core_fixture.h"
 
@@ -196,12 +195,7 @@ TEST_F(StoreCompressionTest, MissingOrShort_IsDamage_AndAnImportMendsIt) {
   Open();
   EXPECT_TRUE(State(kA).damaged);
   EXPECT_THAT(State(kA).damage, HasSubstr("0000000000000001.zst: has 5 bytes"));
-  auto import =
-      ReplicaImport::Begin(*core_, MakeCreate(kA).identity, Epoch(2),
-                           [](absl::AnyInvocable<absl::Status()> task) { return task(); });
-  ASSERT_TRUE(import.ok()) << import.status();
-  ASSERT_TRUE((*import)->Write(lines_).ok());
-  ASSERT_TRUE((*import)->Finish(lines_.size(), Crc32c(lines_), 1, {}, true).ok());
+  ASSERT_TRUE(Import(kA, lines_).ok());
   EXPECT_EQ(core_->usage().compressed_bytes, 0u);
   EXPECT_EQ(FilesOf(kA), 1);
   ASSERT_TRUE(Compress(kA, lines_).ok());

@@ -7,8 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "chunkserver/store/import.h"
 #include "chunkserver/store/layout.h"
 #include "chunkserver/store/store_core.h"
+#include "common/crc32c.h"
 #include "tests/chunkserver/store/store_test_util.h"
 #include "tests/sim/sim_file_system.h"
 
@@ -76,6 +78,14 @@ class StoreCoreTest : public ::testing::Test {
     ConformReplica conform{
         .handle = handle, .epoch = Epoch(1), .length = State(handle).durable_length, .seal = true};
     ASSERT_TRUE(Do(conform).status.ok());
+  }
+  // A sealed copy from another server. The import ends here: it must not outlive the store.
+  absl::Status Import(ChunkHandle handle, std::string_view bytes) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto import,
+                              ReplicaImport::Begin(*core_, MakeCreate(handle).identity, Epoch(2),
+                                                   [](auto task) { return task(); }));
+    APPENDFS_RETURN_IF_ERROR(import->Write(bytes));
+    return import->Finish(bytes.size(), Crc32c(bytes), 1, {}, /*seal=*/true);
   }
   ReplicaState State(ChunkHandle handle) {
     auto state = core_->State(handle);

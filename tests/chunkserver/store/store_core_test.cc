@@ -7,7 +7,6 @@
 #include <gtest/gtest.h>
 
 #include "absl/synchronization/notification.h"
-#include "chunkserver/store/import.h"
 #include "common/crc32c.h"
 #include "common/str_cat.h"
 #include "tests/chunkserver/store/store_core_fixture.h"
@@ -289,11 +288,7 @@ TEST_F(StoreCoreTest, Delete_ACopyComesBeforeTheOldFileIsRemoved_TheCopyStays) {
   Append(kA, "abc");
   ASSERT_TRUE(core_->Checkpoint().ok());
   ASSERT_TRUE(Do(DeleteReplica{kA}).status.ok());
-  auto import = ReplicaImport::Begin(*core_, MakeCreate(kA).identity, Epoch(2),
-                                     [](auto task) { return task(); });
-  ASSERT_TRUE(import.ok()) << import.status();
-  ASSERT_TRUE((*import)->Write("abcd").ok());
-  ASSERT_TRUE((*import)->Finish(4, Crc32c("abcd"), 1, {}, /*seal=*/true).ok());
+  ASSERT_TRUE(Import(kA, "abcd").ok());
   ASSERT_TRUE(core_->RemoveDeleted().ok());
   CrashAndOpen();
   const auto read = core_->Read(kA, 0, 100, /*committed_only=*/true);

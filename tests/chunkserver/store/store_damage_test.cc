@@ -6,7 +6,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "chunkserver/store/import.h"
 #include "common/crc32c.h"
 #include "tests/chunkserver/store/store_core_fixture.h"
 
@@ -90,11 +89,8 @@ TEST_F(StoreDamageTest, ChunkFileThatCannotBeReplaced_CostsTheCopyAlone) {
   ASSERT_TRUE(core_->Checkpoint().ok());
   fs_.FailOpens(layout::DataPath(kDirectory, kA));
   core_->ReportDamage(kA, "cannot be read");
-  auto import = ReplicaImport::Begin(*core_, MakeCreate(kA).identity, Epoch(2),
-                                     [](auto task) { return task(); });
-  ASSERT_TRUE(import.ok()) << import.status();
-  ASSERT_TRUE((*import)->Write("abc").ok());
-  EXPECT_FALSE((*import)->Finish(3, Crc32c("abc"), 1, {}, /*seal=*/true).ok());
+  EXPECT_THAT(std::string(Import(kA, "abc").message()),
+              HasSubstr(layout::DataPath(kDirectory, kA)));
   EXPECT_TRUE(State(kA).damaged);
   EXPECT_TRUE(core_->failure().ok()) << core_->failure();
 }
