@@ -58,8 +58,8 @@ def start_servers(machine: Machine) -> list[Daemon]:
     """A master and three chunkservers; those that a machine has once are the units' own."""
     master, server = Unit(machine, SERVERS[0]), Unit(machine, SERVERS[1])
     running = [master.start()]
-    listens = "exec 3<>/dev/tcp/localhost/9400 && echo yes"
-    wait_until(lambda: machine.run("bash", "-c", listens, check=False))
+    # It listens before it serves, and systemd waits for the latter.
+    wait_until(lambda: "alive" in machine.run("appendfs", "admin", "--local", "status", check=False))
     master.started(running[0])
     if not machine.has("/etc/appendfs/chunkserver.join"):
         join(machine)
