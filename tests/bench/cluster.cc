@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <ctime>
 #include <fstream>
 #include <iostream>
 #include <iterator>
@@ -14,26 +15,24 @@ namespace {
 std::string Quoted(const std::filesystem::path& path) { return "'" + path.string() + "'"; }
 
 // Those that were given something below this directory.
-std::vector<std::string> ProcessesOf(const std::filesystem::path& directory) {
-  std::vector<std::string> found;
+std::vector<pid_t> ProcessesOf(const std::filesystem::path& directory) {
+  std::vector<pid_t> found;
   for (const auto& entry : std::filesystem::directory_iterator("/proc")) {
     std::ifstream file(entry.path() / "cmdline");
     const std::string command(std::istreambuf_iterator<char>(file), {});
     if (command.find(directory.string() + "/") != std::string::npos)
-      found.push_back(entry.path().filename());
+      found.push_back(std::atoi(entry.path().filename().c_str()));
   }
   return found;
 }
 
-// proc_pid_stat(5): behind the name come the state, 10 numbers, and the two that count.
-double CpuSecondsOf(const std::string& process) {
-  std::ifstream file("/proc/" + process + "/stat");
-  std::string skipped;
-  std::getline(file, skipped, ')');
-  for (int i = 0; i < 11; ++i) file >> skipped;
-  double user = 0, system = 0;
-  if (!(file >> user >> system)) throw std::runtime_error("process " + process + " has ended");
-  return (user + system) / static_cast<double>(sysconf(_SC_CLK_TCK));
+// Not from /proc, which counts in steps of 10 ms: short rounds would be all noise.
+double CpuSecondsOf(pid_t process) {
+  clockid_t clock = 0;
+  timespec used = {};
+  if (clock_getcpuclockid(process, &clock) != 0 || clock_gettime(clock, &used) != 0)
+    throw std::runtime_error("process " + std::to_string(process) + " has ended");
+  return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
 }
 
 }  // namespace
@@ -49,12 +48,13 @@ Cluster::Cluster(const std::filesystem::path& stage, const std::filesystem::path
                             Quoted(mount2) + " " + options + " >&2";
   if (std::system(start.c_str()) != 0) throw std::runtime_error("failed: " + start);
   processes_ = ProcessesOf(directory_);
-  processes_.emplace_back("self");
+  std::erase(processes_, 0);  // other names of this one
+  processes_.push_back(getpid());
 }
 
 double Cluster::CpuSeconds() const {
   double seconds = 0;
-  for (const std::string& process : processes_) seconds += CpuSecondsOf(process);
+  for (const pid_t process : processes_) seconds += CpuSecondsOf(process);
   return seconds;
 }
 

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <sys/types.h>
+
 #include <filesystem>
 #include <string>
 #include <vector>
@@ -22,7 +24,7 @@ class Cluster {
  private:
   const std::string command_;
   const std::filesystem::path directory_;
-  std::vector<std::string> processes_;  // their numbers
+  std::vector<pid_t> processes_;
 
  public:
   const std::filesystem::path mount, mount2;

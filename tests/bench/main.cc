@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -45,14 +46,30 @@ void PrintHeader() {
               "p50 us", "p99 us", "max us", "cpu us/op");
 }
 
-void Print(const Result& result, const char* where, double ratio, const char* than = "local",
-           double cpu_ratio = 0) {
+// Of one side to the other; 0: none.
+struct Ratios {
+  double ops = 0, p50 = 0, cpu = 0;
+};
+using Rounds = std::vector<std::vector<Result>>;
+
+// The median of each round's own ratio: its two sides have met the machine in the same mood.
+double MedianRatio(const std::array<Rounds, 2>& sides, size_t phase, auto figure) {
+  std::vector<double> ratios;
+  for (size_t round = 0; round < sides[0].size(); ++round)
+    if (const double base = std::invoke(figure, sides[0][round][phase]); base > 0)
+      ratios.push_back(std::invoke(figure, sides[1][round][phase]) / base);
+  std::ranges::sort(ratios);
+  return ratios.empty() ? 0 : ratios[ratios.size() / 2];
+}
+
+void Print(const Result& result, const char* where, Ratios ratios = {}, const char* than = "") {
   std::printf("%-28s %-9s %11.0f ", result.phase.c_str(), where, result.ops_per_second());
   result.bytes ? std::printf("%9.1f", result.megabytes_per_second()) : std::printf("%9s", "-");
   std::printf(" %10.0f %10.0f %10.0f %9.1f", result.p50_us, result.p99_us, result.max_us,
               result.cpu_us);
-  if (ratio > 0) std::printf("   %.2f x %s ops/s", ratio, than);
-  if (cpu_ratio > 0) std::printf(", %.2f x its cpu", cpu_ratio);
+  if (ratios.ops > 0) std::printf("   %.2f x %s ops/s", ratios.ops, than);
+  if (ratios.p50 > 0) std::printf(", %.2f x its p50", ratios.p50);
+  if (ratios.cpu > 0) std::printf(", %.2f x its cpu", ratios.cpu);
   if (!result.remark.empty()) std::printf("   %s", result.remark.c_str());
   std::printf("\n");
   std::fflush(stdout);
@@ -68,8 +85,8 @@ void RunLibrary(const Options& options, const std::string& master, const fs::pat
   const fs::path directory = mount / "library";
   fs::create_directory(directory);
   for (const Beside& one : LibraryBesideMount(master, directory, Scale{options.scale})) {
-    Print(one.mount, "mount", 0);
-    Print(one.library, "library", one.library.ops_per_second() / one.mount.ops_per_second(),
+    Print(one.mount, "mount");
+    Print(one.library, "library", {one.library.ops_per_second() / one.mount.ops_per_second()},
           "the mount's");
   }
   fs::remove_all(directory);
@@ -90,17 +107,19 @@ void RunEverything(const Options& options, const std::array<Side, 2>& sides) {
   PrintHeader();
   for (const Workload& workload : Workloads()) {
     if (!IsWanted(options, workload.name)) continue;
-    std::array<std::vector<std::vector<Result>>, 2> rounds;
+    std::array<Rounds, 2> rounds;
     for (int round = 0; round < options.rounds; ++round)
       for (const size_t side : {round % 2, 1 - round % 2})
         rounds[side].push_back(RunIn(sides[side].place, workload.name + "-" + std::to_string(round),
                                      workload, Scale{options.scale}));
     const std::vector<Result> base = Medians(rounds[0]), measured = Medians(rounds[1]);
     for (size_t i = 0; i < base.size(); ++i) {
-      Print(base[i], sides[0].name, 0);
-      const double ops = base[i].ops_per_second(), cpu = base[i].cpu_us;
-      Print(measured[i], sides[1].name, ops > 0 ? measured[i].ops_per_second() / ops : 0,
-            sides[0].name, cpu > 0 ? measured[i].cpu_us / cpu : 0);
+      Print(base[i], sides[0].name);
+      Print(measured[i], sides[1].name,
+            {.ops = MedianRatio(rounds, i, &Result::ops_per_second),
+             .p50 = MedianRatio(rounds, i, &Result::p50_us),
+             .cpu = MedianRatio(rounds, i, &Result::cpu_us)},
+            sides[0].name);
     }
   }
 }
