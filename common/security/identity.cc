@@ -1,14 +1,21 @@
 #include "common/security/identity.h"
 
+#include <deque>
 #include <utility>
 
 #include "absl/strings/str_join.h"
 #include "common/security/certificate.h"
 #include "common/security/pem.h"
+#include "common/security/secrets.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
+
+// What this thread has read last, by the SHA-256 of its text. Programs look at their identity every
+// few seconds, as it may have been replaced, and OpenSSL 3 takes milliseconds to read one.
+thread_local std::deque<std::pair<std::string, std::shared_ptr<const Identity>>> read_last;
+constexpr size_t kMostReadLast = 4;  // a host's and those of its user
 
 bool HasSigned(const X509& authority, X509& certificate) {
   return X509_check_ca(const_cast<X509*>(&authority)) == 1 &&  // which only keeps what it has found
@@ -18,6 +25,10 @@ bool HasSigned(const X509& authority, X509& certificate) {
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<const Identity>> Identity::FromPem(std::string_view pem) {
+  std::string digest = Sha256(pem);
+  for (const auto& [text, identity] : read_last)
+    if (text == digest) return identity;
+
   APPENDFS_ASSIGN_OR_RETURN(const PemContent content, ReadPem(pem));
   if (content.keys.size() != 1)
     return MakeError(v1::INVALID, content.keys.empty() ? "it has no private key"
@@ -49,6 +60,8 @@ absl::StatusOr<std::shared_ptr<const Identity>> Identity::FromPem(std::string_vi
     APPENDFS_ASSIGN_OR_RETURN(const std::string other, appendfs::ToPem(*certificate));
     if (identity->believed_.find(other) == std::string::npos) identity->believed_ += other;
   }
+  if (read_last.size() == kMostReadLast) read_last.pop_front();
+  read_last.emplace_back(std::move(digest), identity);
   return identity;
 }
 

@@ -85,6 +85,13 @@ TEST_F(IdentityTest, FromPem_AnyOrderWithTextAround_KnowsWhoItIs) {
   EXPECT_EQ(CertifiedSubject(web_->certificate()).value(), expected);
 }
 
+TEST_F(IdentityTest, FromPem_SameTextAgain_IsNotReadAgain) {
+  const std::string text = web_->ToPem();
+  const std::shared_ptr<const Identity> first = Identity::FromPem(text).value();
+  EXPECT_NE(Identity::FromPem("another\n" + text).value(), first);
+  EXPECT_EQ(Identity::FromPem(text).value(), first);
+}
+
 TEST_F(IdentityTest, FromPem_PartMissingOrOfAnother_SaysWhich) {
   const auto other = cluster_.Join(v1::ROLE_MOUNT, "web8");
   const TestCluster stranger;  // of the same name
