@@ -5,6 +5,7 @@
 #include <openssl/bn.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/kdf.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
@@ -24,6 +25,8 @@ struct OpenSslFree {
   void operator()(BASIC_CONSTRAINTS* object) const { BASIC_CONSTRAINTS_free(object); }
   void operator()(BIGNUM* object) const { BN_free(object); }
   void operator()(BIO* object) const { BIO_free(object); }
+  void operator()(EVP_CIPHER_CTX* object) const { EVP_CIPHER_CTX_free(object); }
+  void operator()(EVP_KDF_CTX* object) const { EVP_KDF_CTX_free(object); }
   void operator()(EVP_PKEY* object) const { EVP_PKEY_free(object); }
   void operator()(EVP_PKEY_CTX* object) const { EVP_PKEY_CTX_free(object); }
   void operator()(GENERAL_NAMES* object) const { GENERAL_NAMES_free(object); }

@@ -20,7 +20,7 @@ class TlsContext {
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
 
-  // Its sessions name their protocol in SSL_set_app_data: a std::string as ALPN has it.
+  // For a TlsHandshake.
   ssl_ctx_st* get() const { return context_; }
 
  private:

@@ -2,6 +2,7 @@
 
 #include <sys/uio.h>
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -10,15 +11,11 @@
 #include <string>
 #include <string_view>
 
-#include "absl/base/thread_annotations.h"
-#include "absl/synchronization/mutex.h"
 #include "common/security/subject.h"
 #include "common/security/tls_context.h"
+#include "common/security/tls_handshake.h"
+#include "common/security/traffic_key.h"
 #include "common/status.h"
-
-struct bio_st;
-struct bio_method_st;
-struct ssl_st;
 
 namespace appendfs {
 
@@ -28,17 +25,12 @@ namespace appendfs {
 // is cut is not told from one that was closed.
 class TlsSession {
  public:
-  struct Options {
-    bool accepts = false;        // else it is the side that has connected
-    std::string protocol;        // both sides must name the same
-    bool takes_anybody = false;  // accepts: also who shows no certificate
-  };
+  using Options = TlsHandshake::Options;
   // After so many records the key is changed. AES-GCM is safe for 24 million (RFC 8446, 5.5).
   static constexpr uint64_t kRecordsPerKey = 1u << 23;
 
-  TlsSession(std::shared_ptr<const TlsContext> context, Options options,
+  TlsSession(std::shared_ptr<const TlsContext> context, const Options& options,
              uint64_t records_per_key = kRecordsPerKey);
-  ~TlsSession();
   TlsSession(const TlsSession&) = delete;
 
   // Where to read to what comes, when all that came before has been used: after Shake has said
@@ -63,34 +55,33 @@ class TlsSession {
   void Sent(size_t bytes);
 
  private:
-  static const bio_method_st* Wire();
-  static int TakeFrom(bio_st* wire, char* to, int bytes);
-  static int PutInto(bio_st* wire, const char* from, int bytes);
-  bool SealRecord(std::string_view plain);
-  absl::Status Failure(int result) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  absl::Status CheckPeer() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::string_view Unread() const { return {inbox_.get() + taken_, filled_ - taken_}; }
+  // The next record, if all of it is here; else empty.
+  absl::StatusOr<std::string_view> TakeRecord();
+  // Says how much of `to` it has filled.
+  absl::StatusOr<size_t> OpenRecord(std::string_view record, std::span<char> to);
+  // What the other side's TLS has to say itself.
+  absl::Status Obey(TrafficKey::Type type, std::string_view message);
+  bool SealRecord(std::span<const std::string_view> pieces);
 
-  const std::shared_ptr<const TlsContext> context_;
-  const std::string protocol_;  // as ALPN has it
+  std::unique_ptr<TlsHandshake> handshake_;  // null: done
   const uint64_t records_per_key_;
   std::shared_ptr<const Subject> peer_;
+  std::atomic<bool> new_key_is_wanted_ = false;  // by the other side
 
   // Of who reads.
+  std::optional<TrafficKey> receives_;
   std::unique_ptr<char[]> inbox_;
   size_t inbox_bytes_ = 0, taken_ = 0, filled_ = 0;
-  int little_came_ = 0;   // times in a row
-  absl::Status failure_;  // to be told after what came before it
+  std::string_view opened_;  // in the inbox: what had no room where it was wanted
+  int little_came_ = 0;      // times in a row
+  absl::Status failure_;     // to be told after what came before it
 
   // Of who writes.
+  std::optional<TrafficKey> sends_;  // none: not yet, or broken
   std::string outbox_;
   size_t sent_ = 0;  // of it
   int little_went_ = 0;
-  uint64_t records_ = 0;
-
-  absl::Mutex mutex_;  // held for a record at a time
-  ssl_st* const session_ ABSL_PT_GUARDED_BY(mutex_);
-  bool reading_ ABSL_GUARDED_BY(mutex_) = false;
-  std::string answers_ ABSL_GUARDED_BY(mutex_);  // of OpenSSL to what it read; sent with the next
 };
 
 }  // namespace appendfs

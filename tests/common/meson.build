@@ -33,6 +33,7 @@ test('common_program', executable('common_program_test', 'config_file_test.cc', 
   suite: 'unit', protocol: 'gtest')
 test('common_security', executable('common_security_test',
     'security/credentials_test.cc', 'security/grant_test.cc', 'security/identity_file_test.cc', 'security/identity_test.cc',
-    'security/join_line_test.cc', 'security/own_pki_test.cc', 'security/subject_test.cc', 'security/tls_session_test.cc',
+    'security/join_line_test.cc', 'security/own_pki_test.cc', 'security/subject_test.cc',
+    'security/tls_records_test.cc', 'security/tls_session_test.cc',
     include_directories: root, dependencies: [security, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')

@@ -154,6 +154,35 @@ TEST_F(TlsSessionTest, AnotherAuthority_IsRefusedByBoth) {
   EXPECT_FALSE(outcome.accepts.ok());
 }
 
+// Its handshake is over by then, and the refusal comes under the keys for data.
+TEST_F(TlsSessionTest, NotBelieved_WhoConnectsHearsWhyWhenHeReads) {
+  const auto to_join = TlsContext::ToJoin(*KeyHash(cluster_.authority().certificate()));
+  const auto context = ContextOf(master_);
+  SSL_CTX_clear_mode(context->get(), SSL_MODE_NO_AUTO_CHAIN);  // it shows its authority
+  TlsSession joins(*to_join, {.protocol = "test"});
+  TlsSession strict(context, {.accepts = true, .protocol = "test"});
+  ASSERT_TRUE(Shake(joins, strict).connects.ok());
+  char space[100];
+  const absl::Status heard = joins.Open(space).status();
+  EXPECT_EQ(ReasonOf(heard), v1::ACCESS_DENIED) << heard;
+}
+
+TEST_F(TlsSessionTest, DataRightBehindTheHandshake_IsNotLost) {
+  TlsSession mount = Connecting(mount_), master = Accepting(master_);
+  ASSERT_FALSE(mount.Shake().value());
+  Carry(mount, master);
+  ASSERT_FALSE(master.Shake().value());
+  Carry(master, mount);
+  ASSERT_TRUE(mount.Shake().value());
+  std::string first = "first";
+  const iovec piece = {first.data(), first.size()};
+  mount.Seal({&piece, 1});
+  Carry(mount, master);
+  ASSERT_TRUE(master.Shake().value());
+  char space[100];
+  EXPECT_EQ(std::string_view(space, master.Open(space).value()), first);
+}
+
 TEST_F(TlsSessionTest, NoCertificate_IsRefusedUnlessAnybodyMayCome) {
   const auto to_join = TlsContext::ToJoin(*KeyHash(cluster_.authority().certificate()));
   TlsSession joins(*to_join, {.protocol = "test"}), strict = Accepting(master_);
