@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/link/frame.h"
+#include "common/link/handshake_queue.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -31,10 +32,12 @@ class Handshake final : public std::enable_shared_from_this<Handshake> {
       : socket_(socket), workers_(workers), session_(session), done_(std::move(done)) {}
 
   void Step() {
-    asio::post(workers_, [self = shared_from_this()] {
-      self->result_ = self->session_.Shake();
+    auto step = [self = shared_from_this()](bool in_time) {
+      self->result_ = in_time ? self->session_.Shake()
+                              : MakeError(v1::UNREACHABLE, "too many TLS connections at once");
       asio::post(self->socket_.get_executor(), [self] { self->OnStep(); });
-    });
+    };
+    asio::use_service<HandshakeQueue>(workers_).Add({has_spoken_, until_, std::move(step)});
   }
 
  private:
@@ -44,6 +47,7 @@ class Handshake final : public std::enable_shared_from_this<Handshake> {
         ::send(socket_.native_handle(), answer.data(), answer.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
     if (!result_.ok()) return std::move(done_)(result_.status());
     if (sent != static_cast<ssize_t>(answer.size())) return Broken("the connection broke");
+    has_spoken_ = has_spoken_ || !answer.empty();
     session_.Sent(answer.size());
     if (*result_) return std::move(done_)(absl::OkStatus());
     const std::span<char> space = session_.Inbox();
@@ -69,7 +73,10 @@ class Handshake final : public std::enable_shared_from_this<Handshake> {
   TlsSession& session_;
   HandsShaken done_;
   absl::StatusOr<bool> result_ = false;
-  bool heard_ = false;  // the other side has answered
+  const std::chrono::steady_clock::time_point until_ =
+      std::chrono::steady_clock::now() + kHandshakePatience;
+  bool heard_ = false;       // the other side has answered
+  bool has_spoken_ = false;  // this side
 };
 
 }  // namespace

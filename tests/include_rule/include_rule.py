@@ -61,7 +61,7 @@ ADAPTERS = {
         [
             "common/link/*.cc",
             "common/link/dialer.h",
-            "common/link/handshake.h",
+            "common/link/handshake*.h",
             "common/link/resolver.h",
             "common/link/stranger.h",
             "common/link/tcp_link.h",
