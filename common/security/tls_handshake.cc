@@ -71,15 +71,16 @@ absl::StatusOr<std::optional<TlsHandshake::Agreement>> TlsHandshake::Step(std::s
   ERR_clear_error();
   if (!came.empty() && BIO_write(in, came.data(), static_cast<int>(came.size())) <= 0)
     throw std::bad_alloc();
-  const int result = SSL_do_handshake(session_);
+  const int outcome = SSL_get_error(session_, SSL_do_handshake(session_));
   // It does not read ahead: what is left has come behind the handshake.
   came.remove_prefix(came.size() - BIO_ctrl_pending(in));
   char* written = nullptr;
   if (const long bytes = BIO_get_mem_data(out, &written); bytes > 0)
     answer.append(written, static_cast<size_t>(bytes));
+  BIO_reset(in);
   BIO_reset(out);
-  if (result == 1) return Agree();
-  if (SSL_get_error(session_, result) == SSL_ERROR_WANT_READ) return std::nullopt;
+  if (outcome == SSL_ERROR_NONE) return Agree();
+  if (outcome == SSL_ERROR_WANT_READ) return std::nullopt;
   return Failure();
 }
 
