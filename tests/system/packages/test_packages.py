@@ -59,7 +59,8 @@ def start_servers(machine: Machine) -> list[Daemon]:
     master, server = Unit(machine, SERVERS[0]), Unit(machine, SERVERS[1])
     running = [master.start()]
     # It listens before it serves, and systemd waits for the latter.
-    wait_until(lambda: "alive" in machine.run("appendfs", "admin", "--local", "status", check=False))
+    status = ("appendfs", "admin", "--local", "status")
+    wait_until(lambda: "alive" in machine.run(*status, check=False))
     master.started(running[0])
     if not machine.has("/etc/appendfs/chunkserver.join"):
         join(machine)
