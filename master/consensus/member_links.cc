@@ -1,10 +1,9 @@
 #include "master/consensus/member_links.h"
 
-#include <algorithm>
 #include <chrono>
-#include <iterator>
 #include <utility>
 
+#include "common/executor.h"
 #include "common/security/credentials.h"
 
 namespace appendfs {
@@ -26,7 +25,8 @@ MemberLinks::MemberLinks(IoThreads& threads, const Clock& clock, v1::ConsensusHe
       clock_(clock),
       self_(std::move(self)),
       on_refused_(std::move(on_refused)),
-      gatherer_(MakeThreadExecutor("gather-entries")) {}
+      gatherer_(clock, MakeThreadExecutor("gather-entries"),
+                [this](MessageGatherer::Messages due) { SendNow(std::move(due)); }) {}
 
 void MemberLinks::End() {
   {
@@ -47,35 +47,7 @@ void MemberLinks::SetMasters(const v1::MasterList& masters) {
 }
 
 void MemberLinks::Send(std::vector<ConsensusCore::Message> messages) {
-  SendNow(Gather(std::move(messages)));
-}
-
-std::vector<ConsensusCore::Message> MemberLinks::Gather(
-    std::vector<ConsensusCore::Message> messages) {
-  std::vector<ConsensusCore::Message> leave;
-  absl::MutexLock lock(&mutex_);
-  for (ConsensusCore::Message& message : messages) {
-    if (message.gathers) {
-      if (gathered_.empty())
-        gatherer_->PostAfter(kGather, [this] {
-          absl::ReleasableMutexLock lock(&mutex_);
-          std::vector<ConsensusCore::Message> gathered = std::exchange(gathered_, {});
-          lock.Release();
-          SendNow(std::move(gathered));
-        });
-      gathered_.push_back(std::move(message));
-      continue;
-    }
-    const auto same = std::stable_partition(
-        gathered_.begin(), gathered_.end(),
-        [&](const ConsensusCore::Message& one) { return one.peer != message.peer; });
-    if (!message.urgent) {
-      std::move(same, gathered_.end(), std::back_inserter(leave));
-      gathered_.erase(same, gathered_.end());
-    }
-    leave.push_back(std::move(message));
-  }
-  return leave;
+  SendNow(gatherer_.Pass(std::move(messages)));
 }
 
 void MemberLinks::SendNow(std::vector<ConsensusCore::Message> messages) {

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,12 +10,12 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
 #include "common/clock.h"
-#include "common/executor.h"
 #include "common/link/io_threads.h"
 #include "common/link/live_links.h"
 #include "common/status.h"
 #include "master/consensus/consensus_core.h"
 #include "master/consensus/member_link.h"
+#include "master/consensus/message_gatherer.h"
 #include "proto/consensus.pb.h"
 #include "proto/masters.pb.h"
 
@@ -39,9 +38,8 @@ class MemberLinks {
 
   // Where they are from now on.
   void SetMasters(const v1::MasterList& masters);
-  // Never blocks. What gathers leaves within kGather, or before the next message that does not.
+  // Never blocks. What gathers leaves later (message_gatherer.h).
   void Send(std::vector<ConsensusCore::Message> messages);
-  static constexpr Duration kGather = std::chrono::milliseconds(2);
 
   // What a master has said of itself.
   struct News {
@@ -84,8 +82,6 @@ class MemberLinks {
   bool SpeaksOpen(const std::string& address) const;
   bool HasIdentityByNow(Peer& peer, Duration now) const;
   std::shared_ptr<MemberLink> LinkFor(const ConsensusCore::Message& message);
-  // Keeps those that gather, and puts what has gathered before the others.
-  std::vector<ConsensusCore::Message> Gather(std::vector<ConsensusCore::Message> messages);
   void SendNow(std::vector<ConsensusCore::Message> messages);
 
   IoThreads& threads_;
@@ -97,9 +93,8 @@ class MemberLinks {
   v1::ConsensusMessage own_news_ ABSL_GUARDED_BY(mutex_);
   uint64_t generation_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::flat_hash_map<MemberId, Peer> peers_ ABSL_GUARDED_BY(mutex_);
-  std::vector<ConsensusCore::Message> gathered_ ABSL_GUARDED_BY(mutex_);
   LiveLinks live_;  // their owners use all of the above
-  std::unique_ptr<Executor> gatherer_;
+  MessageGatherer gatherer_;
 };
 
 }  // namespace appendfs

@@ -92,7 +92,7 @@ absl::StatusOr<std::vector<uint64_t>> MemberStorage::Apply(
       asks_for_sums = entry->data == AskForSums();
     }
     changes.Put(Table::kMeta, layout::kLogPlaceKey, layout::EncodeLogPlace(place));
-    APPENDFS_RETURN_IF_ERROR(tables_.Commit(changes));
+    APPENDFS_RETURN_IF_ERROR(tables_.Adopt(std::move(changes)));
     if (asks_for_sums) summer_.Begin(place.index, tables_.Snapshot());
     FlushIfMuch(place.index, bytes);
   }

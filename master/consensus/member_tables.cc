@@ -52,6 +52,12 @@ absl::StatusOr<LogSettings> ReadLogSettings(const KeyValueReader& tables) {
   return settings;
 }
 
+// None: it stays as it is. Empty: it is deleted.
+std::optional<std::string> NewSetting(const Overlay& changes, std::string_view key) {
+  const std::optional<std::string>* const change = changes.FindChange(Table::kMeta, key);
+  return change == nullptr ? std::nullopt : std::optional(change->value_or(""));
+}
+
 class StoredMemberTables final : public MemberTables {
  public:
   StoredMemberTables(FileSystem& files, std::string data_dir, std::unique_ptr<ChunkImage> image,
@@ -76,13 +82,19 @@ class StoredMemberTables final : public MemberTables {
   absl::Status Flush() override { return Current()->tables().Flush(); }
 
   absl::Status Commit(const Overlay& changes) override {
-    APPENDFS_RETURN_IF_ERROR(Current()->tables().Commit(changes));
+    Overlay copy(this);
+    changes.CopyInto(copy);
+    return Adopt(std::move(copy));
+  }
+  absl::Status Adopt(Overlay&& changes) override {
+    const std::optional<std::string> place = NewSetting(changes, layout::kLogPlaceKey);
+    const std::optional<std::string> masters = NewSetting(changes, layout::kMastersKey);
+    // Nobody takes the image of tables that have failed.
     image_->Apply(changes);
-    const auto* const place = changes.FindChange(Table::kMeta, layout::kLogPlaceKey);
-    const auto* const masters = changes.FindChange(Table::kMeta, layout::kMastersKey);
+    APPENDFS_RETURN_IF_ERROR(Current()->tables().Adopt(std::move(changes)));
     absl::MutexLock lock(&mutex_);
-    if (place) settings_.place = layout::DecodeLogPlace(place->value_or("")).value_or(LogPlace());
-    if (masters && !settings_.masters.ParseFromString(masters->value_or("")))
+    if (place) settings_.place = layout::DecodeLogPlace(*place).value_or(LogPlace());
+    if (masters && !settings_.masters.ParseFromString(*masters))
       return MakeError(v1::INVALID, "who the masters are was logged damaged");
     return absl::OkStatus();
   }

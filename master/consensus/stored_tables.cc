@@ -6,6 +6,8 @@
 #include <system_error>
 #include <utility>
 
+#include "common/executor.h"
+#include "master/consensus/write_behind_tables.h"
 #include "master/tables/data_directory.h"
 #include "master/tables/rocksdb_tables.h"
 
@@ -38,6 +40,8 @@ absl::StatusOr<std::shared_ptr<StoredTables>> StoredTables::Open(const std::stri
                                                                  uint64_t number, bool keep) {
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<DurableTables> tables,
                             OpenUnloggedTables(TablesDirectory(data_dir, number)));
+  tables =
+      std::make_unique<WriteBehindTables>(std::move(tables), MakeThreadExecutor("write-tables"));
   return std::shared_ptr<StoredTables>(new StoredTables(data_dir, number, keep, std::move(tables)));
 }
 

@@ -17,7 +17,7 @@ absl::Status TablesCopy::Take(const v1::BackupFrame& frame) {
   APPENDFS_ASSIGN_OR_RETURN(const Table table, TableNamed(frame.table()));
   Overlay changes(&tables_);
   for (int i = 0; i < frame.keys_size(); ++i) changes.Put(table, frame.keys(i), frame.values(i));
-  return tables_.Commit(changes);
+  return tables_.Adopt(std::move(changes));
 }
 
 absl::Status TablesCopy::Finish() {

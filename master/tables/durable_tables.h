@@ -16,6 +16,8 @@ class DurableTables : public KeyValueReader {
   // After an error nothing more may be committed. NOT_LEADER: another master changes these
   // tables now, and will tell whether they have these changes.
   virtual absl::Status Commit(const Overlay& changes) = 0;
+  // The same, for tables that would otherwise copy the changes to keep them.
+  virtual absl::Status Adopt(Overlay&& changes) { return Commit(changes); }
   // Instead of a Commit without changes: whether all that was read here until now is what these
   // tables hold. NOT_LEADER: another master may have changed them.
   virtual absl::Status Confirm() { return absl::OkStatus(); }

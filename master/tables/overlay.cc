@@ -5,6 +5,12 @@
 
 namespace appendfs {
 
+Overlay::Overlay(const KeyValueReader* base, Overlay&& other)
+    : base_(*base),
+      changes_(std::exchange(other.changes_, {})),
+      changes_made_(other.changes_made_),
+      bytes_(std::exchange(other.bytes_, 0)) {}
+
 absl::StatusOr<std::optional<std::string>> Overlay::Get(Table table, std::string_view key) const {
   const Changes& changes = ChangesOf(table);
   if (auto found = changes.find(key); found != changes.end()) return found->second;
@@ -14,11 +20,18 @@ absl::StatusOr<std::optional<std::string>> Overlay::Get(Table table, std::string
 absl::Status Overlay::Scan(
     Table table, std::string_view prefix, std::string_view from,
     const std::function<bool(std::string_view key, std::string_view value)>& visit) const {
+  return ScanOver(base_, table, prefix, from, visit);
+}
+
+absl::Status Overlay::ScanOver(
+    const KeyValueReader& base, Table table, std::string_view prefix, std::string_view from,
+    const std::function<bool(std::string_view key, std::string_view value)>& visit) const {
   const Changes& changes = ChangesOf(table);
   auto change = changes.lower_bound(std::max(prefix, from));
   auto ours = [&] {
     return change != changes.end() && std::string_view(change->first).starts_with(prefix);
   };
+  if (!ours()) return base.Scan(table, prefix, from, visit);
   bool go_on = true;
   // Visits our own pairs below `key`.
   auto visit_ours_below = [&](std::optional<std::string_view> key) {
@@ -26,7 +39,7 @@ absl::Status Overlay::Scan(
       if (change->second) go_on = visit(change->first, *change->second);
   };
   APPENDFS_RETURN_IF_ERROR(
-      base_.Scan(table, prefix, from, [&](std::string_view key, std::string_view value) {
+      base.Scan(table, prefix, from, [&](std::string_view key, std::string_view value) {
         visit_ours_below(key);
         if (!go_on) return false;
         if (ours() && change->first == key) {
@@ -49,8 +62,14 @@ void Overlay::Delete(Table table, std::string_view key) { Change(table, key, std
 
 void Overlay::Change(Table table, std::string_view key, std::optional<std::string> value) {
   ++changes_made_;
-  auto [change, is_new] = ChangesOf(table).try_emplace(std::string(key));
-  bytes_ += is_new ? key.size() : 0;
+  Changes& changes = ChangesOf(table);
+  // What comes from another overlay, or from a log, is sorted.
+  const bool is_last = changes.empty() || changes.rbegin()->first < key;
+  auto change = is_last ? changes.end() : changes.lower_bound(key);
+  if (is_last || change->first != key) {
+    change = changes.emplace_hint(change, key, std::nullopt);
+    bytes_ += key.size();
+  }
   bytes_ -= change->second ? change->second->size() : 0;
   bytes_ += value ? value->size() : 0;
   change->second = std::move(value);
@@ -73,13 +92,17 @@ void Overlay::ForEach(const std::function<void(Table, std::string_view,
     for (const auto& [key, value] : changes_[table]) visit(static_cast<Table>(table), key, value);
 }
 
-void Overlay::MoveInto(KeyValueTransaction& into) {
+void Overlay::CopyInto(KeyValueTransaction& into) const {
   ForEach([&](Table table, std::string_view key, const std::optional<std::string>& value) {
     if (value)
       into.Put(table, key, *value);
     else
       into.Delete(table, key);
   });
+}
+
+void Overlay::MoveInto(KeyValueTransaction& into) {
+  CopyInto(into);
   for (Changes& changes : changes_) changes.clear();
   bytes_ = 0;
 }

@@ -17,12 +17,18 @@ namespace appendfs {
 class Overlay final : public KeyValueTransaction {
  public:
   explicit Overlay(const KeyValueReader* base) : base_(*base) {}
+  // With the changes of `other`, which has none from then on.
+  Overlay(const KeyValueReader* base, Overlay&& other);
   Overlay(const Overlay&) = delete;
 
   absl::StatusOr<std::optional<std::string>> Get(Table table, std::string_view key) const override;
   absl::Status Scan(Table table, std::string_view prefix, std::string_view from,
                     const std::function<bool(std::string_view key, std::string_view value)>& visit)
       const override;
+  // As Scan, if these changes lay on top of `base`.
+  absl::Status ScanOver(
+      const KeyValueReader& base, Table table, std::string_view prefix, std::string_view from,
+      const std::function<bool(std::string_view key, std::string_view value)>& visit) const;
   void Put(Table table, std::string_view key, std::string_view value) override;
   void Delete(Table table, std::string_view key) override;
 
@@ -36,7 +42,9 @@ class Overlay final : public KeyValueTransaction {
   // Every change, table by table, keys rising; no value: deleted.
   void ForEach(const std::function<void(Table table, std::string_view key,
                                         const std::optional<std::string>& value)>& visit) const;
-  // Makes these changes in `into`, and forgets them here.
+  // Makes these changes in `into`.
+  void CopyInto(KeyValueTransaction& into) const;
+  // The same, and forgets them here.
   void MoveInto(KeyValueTransaction& into);
 
  private:
