@@ -4,10 +4,13 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
+#include <ctime>
 #include <functional>
-#include <mutex>
-#include <thread>
+#include <memory>
+#include <string>
+#include <vector>
 
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
@@ -27,29 +30,76 @@ namespace {
 
 constexpr size_t kReplicatedGroupBytes = 128 << 10;  // as master/leadership.cc has it
 
-void Row(const char* what, const Result& result, double beside) {
-  std::printf("%-42s %9.0f /s  p50 %7.0f us  p99 %7.0f us  cpu %6.0f us  %5.2f x\n", what,
-              result.ops_per_second(), result.p50_us, result.p99_us, result.cpu_us, beside);
+// One of those that are compared: it works for so many seconds.
+struct Side {
+  std::string name;
+  std::function<Result(double seconds)> run;
+};
+
+// In turns, since a shared machine is quick in one second and slow in the next. `ratio` is that of
+// a side to the first one in the same round; the medians of all rounds are printed.
+void Compare(const std::vector<Side>& sides, int rounds, double seconds,
+             double (*ratio)(const Result& side, const Result& first)) {
+  std::vector<std::vector<Result>> all(static_cast<size_t>(rounds));
+  for (std::vector<Result>& round : all)
+    for (const Side& side : sides) round.push_back(side.run(seconds));
+  for (size_t side = 0; side < sides.size(); ++side) {
+    const auto median = [&](const auto& value_of) {
+      std::vector<double> values;
+      for (const std::vector<Result>& round : all)
+        values.push_back(std::invoke(value_of, round[side], round.front()));
+      std::ranges::sort(values);
+      return values[values.size() / 2];
+    };
+    const auto own = [&](auto value) {
+      return median(
+          [&](const Result& result, const Result&) { return std::invoke(value, result); });
+    };
+    std::printf("%-42s %9.0f /s  p50 %7.0f us  p99 %7.0f us  cpu %6.0f us  %5.2f x\n",
+                sides[side].name.c_str(), own(&Result::ops_per_second), own(&Result::p50_us),
+                own(&Result::p99_us), own(&Result::cpu_us), median(ratio));
+  }
   std::fflush(stdout);
 }
 
-// A write of 512 bytes within a file, and its sync.
-Result SyncedWrites(const std::string& path, double seconds) {
-  const Descriptor file(open(path.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
-  const std::string room(32 << 20, 'x');
-  if (pwrite(file.get(), room.data(), room.size(), 0) < 0 || fsync(file.get()) != 0)
-    throw std::runtime_error(StrCat(path, " cannot be written"));
-  Meter meter;
-  off_t at = 0;
-  for (const double end = NowSeconds() + seconds; NowSeconds() < end;
-       at = (at + 512) % (32 << 20)) {
-    const double began = NowSeconds();
-    if (pwrite(file.get(), room.data(), 512, at) < 0 || fdatasync(file.get()) != 0)
-      throw std::runtime_error(StrCat(path, " cannot be synced"));
-    meter.Add(NowSeconds() - began);
-  }
-  return meter.Finish("");
+double Latency(const Result& side, const Result& first) { return side.p50_us / first.p50_us; }
+double Throughput(const Result& side, const Result& first) {
+  return side.ops_per_second() / first.ops_per_second();
 }
+
+// All that is measured here is in this process.
+double OwnCpuSeconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
+
+// Writes of 512 bytes within a file, each with its sync.
+class SyncedWrites {
+ public:
+  explicit SyncedWrites(std::string path)
+      : path_(std::move(path)), file_(open(path_.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600)) {
+    const std::string room(kRoomBytes, 'x');
+    if (pwrite(file_.get(), room.data(), room.size(), 0) < 0 || fsync(file_.get()) != 0)
+      throw std::runtime_error(StrCat(path_, " cannot be written"));
+  }
+
+  Result Run(double seconds) {
+    const std::string bytes(512, 'y');
+    Meter meter(OwnCpuSeconds);
+    for (const double end = NowSeconds() + seconds; NowSeconds() < end;) {
+      const double began = NowSeconds();
+      if (pwrite(file_.get(), bytes.data(), bytes.size(), at_) < 0 || fdatasync(file_.get()) != 0)
+        throw std::runtime_error(StrCat(path_, " cannot be synced"));
+      meter.Add(NowSeconds() - began);
+      at_ = (at_ + std::ssize(bytes)) % kRoomBytes;
+    }
+    return meter.Finish("");
+  }
+
+ private:
+  static constexpr off_t kRoomBytes = 32 << 20;
+
+  const std::string path_;
+  const Descriptor file_;
+  off_t at_ = 0;
+};
 
 // Clients that make one file after the other, over a log.
 class Makers {
@@ -68,7 +118,7 @@ class Makers {
   }
 
   Result Run(double seconds) {
-    Meter meter;
+    Meter meter(OwnCpuSeconds);
     end_ = NowSeconds() + seconds;
     {
       absl::MutexLock lock(&mutex_);
@@ -121,53 +171,49 @@ class Makers {
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-void Measure(std::shared_ptr<DurableTables> tables, const MetaLogOptions& options,
-             const std::function<void(MetaLog& log)>& measure) {
-  const SystemClock clock;
-  MetaMachine machine;
-  const OpenedMetaLog opened = Must(OpenMetaLog(std::move(tables), machine, clock, options));
-  measure(*opened.log);
-  opened.log->Stop();
+template <class Worker>
+Side SideOf(std::string name, std::shared_ptr<Worker> worker) {
+  return {std::move(name), [worker](double seconds) { return worker->Run(seconds); }};
 }
 
 int Run(int argc, char** argv) {
   CLI::App app("What a change of names costs three masters, and one");
   std::string directory;
-  double seconds = 3;
+  int rounds = 15;
   size_t clients = 0;
   app.add_option("--dir", directory, "Where the masters keep their data; default: a new directory");
-  app.add_option("--seconds", seconds, "How long each part takes")->capture_default_str();
+  app.add_option("--rounds", rounds, "How often each takes its turn")
+      ->check(CLI::Range(1, 1000))
+      ->capture_default_str();
   app.add_option("--clients", clients, "Three masters alone, with so many: for a profiler");
   CLI11_PARSE(app, argc, argv);
   const Scratch scratch(directory);
   const std::string path = scratch.path().string();
 
+  const SystemClock clock;
+  MetaMachine machine, machine_alone;
   MetaLogOptions replicated;
   replicated.group_bytes = kReplicatedGroupBytes;
   replicated.run_on = ConsensusEngine::RunOnItsThread;
+  Trio trio(path);
+  const OpenedMetaLog three = Must(OpenMetaLog(trio.TablesOfLeader(), machine, clock, replicated));
+  const auto makers = [](std::string name, const OpenedMetaLog& opened, size_t count) {
+    return SideOf(std::move(name), std::make_shared<Makers>(*opened.log, count));
+  };
   if (clients > 0) {
-    Trio trio(path);
-    Measure(trio.TablesOfLeader(), replicated,
-            [&](MetaLog& log) { Row("three masters", Makers(log, clients).Run(seconds), 1); });
+    Compare({makers("three masters", three, clients)}, rounds, 1, Throughput);
     return 0;
   }
-  const Result write = SyncedWrites(path + "/write", seconds);
-  Row("a synced write alone", write, 1);
-  Result one_alone, many_alone;
-  const auto both = [&](MetaLog& log, Result& one, Result& many) {
-    Makers(log, 1).Run(seconds / 4);
-    one = Makers(log, 1).Run(seconds);
-    many = Makers(log, 256).Run(seconds);
-  };
-  Measure(Must(OpenRocksDbTables(path + "/alone")), {},
-          [&](MetaLog& log) { both(log, one_alone, many_alone); });
-  Row("one master, one file after the other", one_alone, one_alone.p50_us / write.p50_us);
-  Row("one master, 256 clients", many_alone, 1);
-  Trio trio(path);
-  Result one, many;
-  Measure(trio.TablesOfLeader(), replicated, [&](MetaLog& log) { both(log, one, many); });
-  Row("three masters, one file after the other", one, one.p50_us / write.p50_us);
-  Row("three masters, 256 clients", many, many.ops_per_second() / many_alone.ops_per_second());
+  const OpenedMetaLog one =
+      Must(OpenMetaLog(Must(OpenRocksDbTables(path + "/alone")), machine_alone, clock));
+  Compare({SideOf("a synced write alone", std::make_shared<SyncedWrites>(path + "/write")),
+           makers("one master, one file after the other", one, 1),
+           makers("three masters, one file after the other", three, 1)},
+          rounds, 0.2, Latency);
+  // Long turns: what a side leaves to its other threads should fall into its own.
+  Compare({makers("one master, 256 clients", one, 256),
+           makers("three masters, 256 clients", three, 256)},
+          rounds, 1, Throughput);
   return 0;
 }
 
