@@ -1,7 +1,7 @@
 #include "master/consensus/consensus_core.h"
 
+#include <algorithm>
 #include <functional>
-#include <limits>
 
 #include "common/planted.h"
 
@@ -57,17 +57,11 @@ ConsensusCore::ConsensusCore(MemberId self, std::unique_ptr<ConsensusEngine> eng
                              Duration now, const LogKeeping& keeping)
     : self_(self),
       engine_(std::move(engine)),
-      keeping_(keeping),
+      kept_(kept, keeping),
       masters_(std::move(masters)),
       last_tick_(now),
       // It may have promised something just before it was started again.
-      no_vote_until_(now + kPromise),
-      flushed_(kept.start.index) {
-  uint64_t index = kept.start.index;
-  for (const std::string& entry : kept.entries) {
-    kept_.push_back({++index, entry.size()});
-    kept_bytes_ += entry.size();
-  }
+      no_vote_until_(now + kPromise) {
   const ConsensusEngine::Members members = MembersOf(masters_);
   if (members.voters == std::vector{self_}) engine_->Campaign();
 }
@@ -309,7 +303,7 @@ std::optional<ConsensusCore::Work> ConsensusCore::Take(Duration now) {
     if (ready.copy) Install(*ready.copy);
     work.install = ready.copy;
     if (!PLANTED(kForgetVote)) work.hard_state = std::move(ready.hard_state);
-    NoteEntries(ready.entries);
+    kept_.Add(ready.entries);
     work.entries = std::move(ready.entries);
     AddMessages(std::move(ready.messages), work, now);
     for (ConsensusEngine::Committed& committed : ready.committed) {
@@ -317,7 +311,7 @@ std::optional<ConsensusCore::Work> ConsensusCore::Take(Duration now) {
         leased_before_change_ = std::max(leased_before_change_, standing(now).lease_until);
       work.apply.push_back(ToEntry(committed));
     }
-    work.trim = doing.trim = FindTrim(engine_->state(), now);
+    work.trim = doing.trim = kept_.FindTrim(*engine_, now);
   }
   work.drop_copy = copied_ && !work.install;
   copied_.reset();
@@ -345,9 +339,7 @@ void ConsensusCore::Install(LogPlace place) {
   if (copied_) masters_ = *copied_;
   renewal_.reset();
   unsettled_ = MemberId();
-  kept_.clear();
-  kept_bytes_ = 0;
-  flushed_ = place.index;
+  kept_.BeginAt(place.index);
 }
 
 // What a leader sends may leave before his own disk has it: it counts only once that is so, too.
@@ -395,7 +387,10 @@ void ConsensusCore::Done(Duration now) {
     unsettled_ = changed ? entry.member : MemberId();
   }
   engine_->Advance();
-  if (doing.trim) ForgetTrimmed(doing.trim->index);
+  if (doing.trim) {
+    engine_->Trim(doing.trim->index);
+    kept_.Trimmed(doing.trim->index);
+  }
   // The first entry of a term says that all before it is in the tables.
   const ConsensusEngine::State state = engine_->state();
   for (const ConsensusEngine::Committed& entry : doing.ready->committed)
@@ -404,68 +399,6 @@ void ConsensusCore::Done(Duration now) {
   // it. If this leader is lost before, those that are left may need him.
   if (state.leads && changed) engine_->Propose("");
   GoOnHandingOver(state, now);
-}
-
-void ConsensusCore::NoteEntries(const std::vector<ConsensusEngine::Entry>& entries) {
-  if (entries.empty()) return;
-  while (!kept_.empty() && kept_.back().index >= entries.front().index) {
-    kept_bytes_ -= kept_.back().bytes;
-    kept_.pop_back();
-  }
-  for (const ConsensusEngine::Entry& entry : entries) {
-    kept_.push_back({entry.index, entry.bytes.size()});
-    kept_bytes_ += entry.bytes.size();
-  }
-}
-
-void ConsensusCore::ForgetTrimmed(uint64_t index) {
-  engine_->Trim(index);
-  while (!kept_.empty() && kept_.front().index <= index) {
-    kept_bytes_ -= kept_.front().bytes;
-    kept_.pop_front();
-  }
-}
-
-// Each copy for itself: of one that fails and begins again, no more than its last places stay.
-void ConsensusCore::KeepFrom(uint64_t index, Duration until) {
-  std::erase_if(kept_for_copies_, [&](const KeptForCopy& copy) {
-    return copy.until <= last_tick_ || (copy.index >= index && copy.until <= until);
-  });
-  kept_for_copies_.push_back({index, until});
-}
-
-uint64_t ConsensusCore::FindNeededForCopies(const ConsensusEngine::State& state, Duration now) {
-  const auto progress = engine_->progress();
-  const bool all_have_it =
-      state.leads && std::all_of(progress.begin(), progress.end(), [this](const auto& member) {
-        return member.confirmed >= flushed_;  // nothing before that would go
-      });
-  std::erase_if(kept_for_copies_,
-                [&](const KeptForCopy& copy) { return all_have_it || copy.until <= now; });
-  uint64_t first = std::numeric_limits<uint64_t>::max();
-  for (const KeptForCopy& copy : kept_for_copies_) first = std::min(first, copy.index);
-  return first;
-}
-
-std::optional<LogPlace> ConsensusCore::FindTrim(const ConsensusEngine::State& state, Duration now) {
-  if (kept_bytes_ < keeping_.usually + keeping_.worth_trimming) return std::nullopt;
-  uint64_t limit = PLANTED(kTrimTooFar) ? state.committed : flushed_;
-  limit = std::min(limit, FindNeededForCopies(state, now));
-  uint64_t confirmed = limit;
-  if (state.leads)
-    for (const ConsensusEngine::Progress& member : engine_->progress())
-      confirmed = std::min(confirmed, member.confirmed);
-  uint64_t left = kept_bytes_;
-  LogPlace place;
-  for (const KeptBytes& entry : kept_) {
-    if (entry.index > limit || left <= keeping_.usually) break;
-    if (entry.index > confirmed && left <= keeping_.most) break;
-    left -= entry.bytes;
-    place.index = entry.index;
-  }
-  if (kept_bytes_ - left < keeping_.worth_trimming) return std::nullopt;
-  place.term = engine_->TermOf(place.index);
-  return place;
 }
 
 Duration ConsensusCore::AnsweredBy(MemberId member, uint64_t term) const {

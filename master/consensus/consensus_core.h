@@ -1,9 +1,7 @@
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,18 +12,11 @@
 #include "absl/container/flat_hash_map.h"
 #include "common/clock.h"
 #include "master/consensus/engine.h"
+#include "master/consensus/kept_log.h"
 #include "proto/consensus.pb.h"
 #include "proto/masters.pb.h"
 
 namespace appendfs {
-
-// Bytes of the log that are kept for masters that were away for a while, and at most for those that
-// are behind; whoever needs more copies the tables.
-struct LogKeeping {
-  uint64_t usually = 16 << 20;
-  uint64_t most = 64 << 20;
-  uint64_t worth_trimming = 1 << 20;
-};
 
 // One of several masters, as a state machine: what it says to the others and hears from them, what
 // it makes durable and when, who leads and for how long he may be sure of it, who belongs to them,
@@ -123,9 +114,9 @@ class ConsensusCore {
   void Done(Duration now);
 
   // What is in the tables up to this entry is durable there.
-  void Flushed(uint64_t index) { flushed_ = std::max(flushed_, index); }
+  void Flushed(uint64_t index) { kept_.Flushed(index); }
   // Somebody copies the tables as of this entry: the log is kept from there until then.
-  void KeepFrom(uint64_t index, Duration until);
+  void KeepFrom(uint64_t index, Duration until) { kept_.KeepFrom(index, until, last_tick_); }
 
   // The leader says that the tables here are wrong. They are copied from `from` while all goes on,
   // unless this master leads itself by then.
@@ -183,10 +174,6 @@ class ConsensusCore {
     LogPlace place;
     v1::MasterList masters;
   };
-  struct KeptForCopy {
-    uint64_t index = 0;
-    Duration until{};
-  };
 
   Message To(MemberId peer, bool urgent, std::string raft, Duration now);
   void HearLeader(const Message& message, const ConsensusEngine::State& state, Duration now);
@@ -208,17 +195,12 @@ class ConsensusCore {
   Work TakeRenewal();
   // What it asks for would make it lead.
   bool StandsAside(const ConsensusEngine::Message& message, Duration now) const;
-  void NoteEntries(const std::vector<ConsensusEngine::Entry>& entries);
-  void ForgetTrimmed(uint64_t index);
-  std::optional<LogPlace> FindTrim(const ConsensusEngine::State& state, Duration now);
-  // From where on the log is for those who copy the tables.
-  uint64_t FindNeededForCopies(const ConsensusEngine::State& state, Duration now);
   void AddMessages(std::vector<ConsensusEngine::Message> messages, Work& work, Duration now);
   Entry ToEntry(ConsensusEngine::Committed& committed);
 
   const MemberId self_;
   const std::unique_ptr<ConsensusEngine> engine_;
-  const LogKeeping keeping_;
+  KeptLog kept_;
   v1::MasterList masters_;
   MemberId unsettled_;
   MemberId spare_;  // agreement does not wait for it
@@ -250,15 +232,6 @@ class ConsensusCore {
     std::optional<LogPlace> trim;
   };
   std::optional<Doing> doing_;
-
-  struct KeptBytes {
-    uint64_t index = 0;
-    uint64_t bytes = 0;
-  };
-  std::deque<KeptBytes> kept_;
-  uint64_t kept_bytes_ = 0;
-  uint64_t flushed_ = 0;
-  std::vector<KeptForCopy> kept_for_copies_;
 };
 
 }  // namespace appendfs

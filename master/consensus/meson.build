@@ -40,7 +40,7 @@ consensus_engine = declare_dependency(link_with: consensus_engine_lib, sources: 
   dependencies: [common, glog])
 # Programs that are not installed find the library there.
 with_engine = declare_dependency(dependencies: consensus_engine, link_args: '-Wl,-rpath,' + raft_directory)
-consensus_core_lib = static_library('appendfs_consensus_core', 'consensus_core.cc',
+consensus_core_lib = static_library('appendfs_consensus_core', 'consensus_core.cc', 'kept_log.cc',
   include_directories: root,
   dependencies: consensus_engine)
 consensus_core = declare_dependency(link_with: consensus_core_lib, dependencies: consensus_engine)
