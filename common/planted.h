@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-// Bugs put into the product on purpose, so that the simulator can be seen to
+// Bugs put into the product on purpose, so that the simulator or a test can be seen to
 // find them: `if (PLANTED(kVoteBeforeSync)) ...`. Only a build configured with
 // -Dplanted=true has them, one at a time, chosen by name when it starts (programs:
 // APPENDFS_PLANT in the environment); in any other build PLANTED is false at compile time and
@@ -61,9 +61,21 @@
   X(kReadWithoutLease, 0, "answer reads without a lease") \
   X(kTrimTooFar, 0, "trim the log of what is not in the tables yet") \
   X(kImageLacksMerges, 0, "keep merged chunks out of the image that the next master begins with") \
+  X(kVoteAfterStart, 0, "vote for a master right after a start") \
+  X(kGrantPastLease, 0, "grant clients more than is left of a master's lease") \
+  X(kAnyIncarnation, 0, "make a change that was meant for another incarnation") \
+  X(kDeleteUngreeted, 0, "delete replicas before all chunkservers know who leads") \
+  X(kTrimUnderCopy, 0, "trim the log of what a master needs that copies the tables") \
   X(kJoinSpooled, 0, "cut the batches of a spool anew when they are sent") \
   X(kMarkUnanswered, 0, "mark what is in a spool as shipped when it is sent") \
   X(kSpoolUnderNewName, 0, "ship a spool under another client id after a restart")
+
+// In code that the simulator has stand-ins for; unit tests catch them (tools/dev/sim.sh).
+#define APPENDFS_PLANTED_IN_DRIVERS(X) \
+  X(kAnswerUnagreed, 0, "answer a change before a majority of masters has it") \
+  X(kFailInDoubt, 0, "say that a change has failed which the next leader may have") \
+  X(kRefuseInDoubt, 0, "say that a change was refused which the next leader may have") \
+  X(kCopyIntoOldTables, 0, "copy another master's tables into the old ones")
 // clang-format on
 
 namespace appendfs {
@@ -72,13 +84,20 @@ struct PlantedBug {
   const char* name;
   const char* what;
   unsigned recoveries;
+  bool simulated;
 };
-#define APPENDFS_PLANTED_ROW(name, recoveries, what) {#name, what, recoveries},
-inline constexpr PlantedBug kPlantedBugs[] = {APPENDFS_PLANTED_BUGS(APPENDFS_PLANTED_ROW)};
+#define APPENDFS_PLANTED_ROW(name, recoveries, what) {#name, what, recoveries, true},
+#define APPENDFS_DRIVERS_ROW(name, recoveries, what) {#name, what, recoveries, false},
+inline constexpr PlantedBug kPlantedBugs[] = {
+    APPENDFS_PLANTED_BUGS(APPENDFS_PLANTED_ROW) APPENDFS_PLANTED_IN_DRIVERS(APPENDFS_DRIVERS_ROW)};
+#undef APPENDFS_DRIVERS_ROW
 #undef APPENDFS_PLANTED_ROW
 
 #define APPENDFS_PLANTED_NAME(name, recoveries, what) name,
-enum class Planted { kNothing, APPENDFS_PLANTED_BUGS(APPENDFS_PLANTED_NAME) };
+enum class Planted {
+  kNothing,
+  APPENDFS_PLANTED_BUGS(APPENDFS_PLANTED_NAME) APPENDFS_PLANTED_IN_DRIVERS(APPENDFS_PLANTED_NAME)
+};
 #undef APPENDFS_PLANTED_NAME
 
 #ifdef APPENDFS_PLANTED

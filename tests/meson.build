@@ -1,6 +1,9 @@
 # Of a test's own code nothing wants to be quick, and half of its compiler's time went
 # into making it so. Those that try thousands of cases are compiled like the programs.
 unoptimized = ['optimization=0']
+if get_option('planted')
+  gtest = declare_dependency(dependencies: gtest, sources: files('plant_from_environment.cc'))
+endif
 # The master's tables without a disk.
 memory_tables_lib = static_library('appendfs_memory_tables', 'master/memory_tables.cc',
   include_directories: root, dependencies: meta_log)

@@ -61,7 +61,7 @@ ConsensusCore::ConsensusCore(MemberId self, std::unique_ptr<ConsensusEngine> eng
       masters_(std::move(masters)),
       last_tick_(now),
       // It may have promised something just before it was started again.
-      no_vote_until_(now + kPromise) {
+      no_vote_until_(PLANTED(kVoteAfterStart) ? now : now + kPromise) {
   const ConsensusEngine::Members members = MembersOf(masters_);
   if (members.voters == std::vector{self_}) engine_->Campaign();
 }

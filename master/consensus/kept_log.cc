@@ -36,6 +36,7 @@ void KeptLog::BeginAt(uint64_t index) {
 
 // Each copy for itself: of one that fails and begins again, no more than its last places stay.
 void KeptLog::KeepFrom(uint64_t index, Duration until, Duration now) {
+  if (PLANTED(kTrimUnderCopy)) return;
   std::erase_if(for_copies_, [&](const KeptForCopy& copy) {
     return copy.until <= now || (copy.index >= index && copy.until <= until);
   });

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/consensus/stored_tables.h"
 #include "master/consensus/tables_copy.h"
@@ -120,6 +121,7 @@ class StoredMemberTables final : public MemberTables {
       return MakeError(v1::NO_SPACE, StrCat(data_dir_, " has ", space.available_bytes >> 20,
                                             " MiB left: a copy of another master's metadata needs ",
                                             (2 * bytes + kLeftFree) >> 20, ", make room there"));
+    if (PLANTED(kCopyIntoOldTables)) return std::make_unique<TablesCopy>(Current());
     APPENDFS_ASSIGN_OR_RETURN(auto stored,
                               StoredTables::Open(data_dir_, ++last_number_, /*keep=*/false));
     return std::make_unique<TablesCopy>(std::move(stored));

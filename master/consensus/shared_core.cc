@@ -4,6 +4,8 @@
 #include <chrono>
 #include <limits>
 
+#include "common/planted.h"
+
 namespace appendfs {
 namespace {
 
@@ -71,7 +73,7 @@ void SharedCore::Done(const std::vector<uint64_t>& applied) {
     absl::MutexLock lock(&mutex_);
     working_since_.reset();
     for (Proposal* proposal : waiting_)
-      if (std::find(applied.begin(), applied.end(), proposal->number) != applied.end())
+      if (std::ranges::find(applied, proposal->number) != applied.end() || PLANTED(kAnswerUnagreed))
         proposal->state = Proposal::State::kApplied;
     core_->Done(clock_.Monotonic());
     next = Settle();

@@ -6,6 +6,7 @@
 
 #include "common/str_cat.h"
 #include "master/rpc/old_clients.h"
+#include "master/rpc/vouch.h"
 
 namespace appendfs {
 namespace {
@@ -64,13 +65,10 @@ void ClientStream::Answer(v1::MasterAnswer answer) {
   Pump();
 }
 
-// No client believes anything when another master may already lead.
 uint32_t ClientStream::GrantedMs() const {
   using std::chrono::milliseconds;
-  const milliseconds usual(watches_.granted_ms());
-  const Duration leads_for = calls_.lease().LeadsFor();
-  return static_cast<uint32_t>(
-      std::min(usual, std::chrono::duration_cast<milliseconds>(leads_for)).count());
+  const Duration granted = VouchFor(calls_.lease(), milliseconds(watches_.granted_ms()));
+  return static_cast<uint32_t>(std::chrono::duration_cast<milliseconds>(granted).count());
 }
 
 template <class Response>

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <utility>
 
 #include "common/planted.h"
@@ -26,6 +27,11 @@ template <class Answer>
 absl::StatusOr<Answer> Vouch(const MasterParts& parts, absl::StatusOr<Answer> read) {
   if (parts.lease.Leads() || PLANTED(kReadWithoutLease)) return read;
   return NotLeading(parts);
+}
+
+// For how long a client may believe such an answer: not when another master may already lead.
+inline Duration VouchFor(const LeaderLease& lease, Duration wanted) {
+  return PLANTED(kGrantPastLease) ? wanted : std::min(wanted, lease.LeadsFor());
 }
 
 }  // namespace appendfs

@@ -12,6 +12,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/namespace/format.h"
 #include "master/tables/layout.h"
@@ -85,10 +86,12 @@ class GroupMetaLog final : public MetaLog {
       if (failure_.ok()) {
         failure_ = ApplyAndCommit(group);
         if (!failure_.ok()) ReportFailure();
-        if (IsInDoubt()) group.clear();
+        if (IsInDoubt() && !PLANTED(kFailInDoubt) && !PLANTED(kRefuseInDoubt)) group.clear();
       }
       for (Proposal& proposal : group) {
-        if (failure_.ok())
+        if (PLANTED(kRefuseInDoubt) && !failure_.ok())
+          *proposal.result.mutable_error() = ToProto(failure_);
+        if (failure_.ok() || PLANTED(kRefuseInDoubt))
           std::move(proposal.done)(std::move(proposal.result));
         else
           std::move(proposal.done)(failure_);

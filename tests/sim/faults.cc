@@ -152,6 +152,7 @@ void Faults::Strike(FaultKind kind) {
     case kCutCopy: return takeovers_.CutCopy();
     case kHandOver: return takeovers_.HandOver();
     case kChangedMasters: return takeovers_.ChangeMasters();
+    case kLateChanges: return takeovers_.EchoChanges();
   }
 }
 

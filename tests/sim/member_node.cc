@@ -3,16 +3,22 @@
 #include <algorithm>
 #include <utility>
 
+#include "master/consensus/master_list.h"
 #include "master/consensus/table_changes.h"
 #include "master/leader_lease.h"
+#include "master/rpc/vouch.h"
 #include "tests/sim/masters_ledger.h"
 #include "tests/sim/world.h"
 
 namespace appendfs::sim {
 namespace {
 
-// Little is kept of the log, so that tables are copied.
-constexpr LogKeeping kKeeping = {.usually = 20'000, .most = 60'000, .worth_trimming = 3'000};
+// Little is kept of the log, so that tables are copied; by some so little that it would be gone
+// before the copy has arrived.
+constexpr LogKeeping kLittle = {.usually = 20'000, .most = 60'000, .worth_trimming = 3'000};
+constexpr LogKeeping kLeast = {.usually = 1'000, .most = 2'000, .worth_trimming = 300};
+constexpr Duration kCopyTakes = seconds(2);
+constexpr Duration kClientsLease = milliseconds(900);
 
 }  // namespace
 
@@ -110,7 +116,8 @@ absl::Status MemberNode::Start() {
       auto engine, ConsensusEngine::Open(member_, kept, ConsensusCore::MembersOf(now_.masters),
                                          now_.place.index));
   core_ = std::make_unique<ConsensusCore>(member_, std::move(engine), kept, now_.masters,
-                                          clock_.Monotonic(), kKeeping);
+                                          clock_.Monotonic(),
+                                          world_.kernel.Chance(0.2) ? kLeast : kLittle);
   host.up = true;
   ScheduleTick();
   ScheduleFlush();
@@ -127,6 +134,7 @@ void MemberNode::Crash(bool power) {
   deposed_.clear();
   core_ = nullptr;
   copy_.reset();
+  copiers_.clear();
   // What was on its way to the disk is there whole, or not at all.
   if (writing_ && kernel.Chance(power ? 0.3 : 0.7))
     (void)log_.Write(writing_->hard_state, writing_->entries);
@@ -138,6 +146,11 @@ Reign* MemberNode::reign() { return leading_ && leading_->begun ? &leading_->rei
 
 void MemberNode::OnAnswer(bool logged, uint64_t incarnation) {
   world_.masters_ledger->Answers(host.name, incarnation, logged);
+  if (reign() == nullptr || reign()->incarnation() != incarnation) return;
+  // As if the client kept the answer.
+  const Duration granted = VouchFor(leading_->lease, kClientsLease);
+  if (granted > Duration::zero())
+    world_.masters_ledger->Leads(host.name, leading_->term, RealTime(clock_.Monotonic() + granted));
 }
 
 void MemberNode::ScheduleTick() {
@@ -258,12 +271,25 @@ void MemberNode::Write(const std::shared_ptr<ConsensusCore::Work>& work) {
 void MemberNode::Finish(const std::shared_ptr<ConsensusCore::Work>& work) {
   Send(std::move(work->then));
   for (const ConsensusCore::Entry& entry : work->apply) Apply(entry);
-  if (work->trim) (void)log_.Trim(*work->trim);
+  if (work->trim) Trim(*work->trim);
   core_->Done(clock_.Monotonic());
   if (core_->removed() && !std::exchange(gone_, true))
     world_.kernel.After({}, nullptr, [this] { Crash(false); });
   // Not from within itself: there may be much to do.
   world_.kernel.After({}, &host, [this] { GoOn(); });
+}
+
+void MemberNode::Trim(LogPlace start) {
+  std::erase_if(copiers_, [&](const Copier& copier) {
+    return copier.until <= clock_.Monotonic() ||
+           copier.node->log_.furthest() >= log_.start().index ||
+           FindMember(now_.masters, copier.node->member_) == nullptr;
+  });
+  for (const Copier& copier : copiers_)
+    if (start.index > copier.index)
+      world_.kernel.Fail(StrCat(host.name, " trims its log up to entry ", start.index, ", and ",
+                                copier.node->host.name, " copies its tables as of ", copier.index));
+  (void)log_.Trim(start);
 }
 
 void MemberNode::Apply(const ConsensusCore::Entry& entry) {
@@ -285,10 +311,12 @@ void MemberNode::CopyTables(const ConsensusCore::CopyOrder& order) {
   kernel.Trace(host.name, " copies the tables of ", from->host.name);
   world_.network.Call<Disk>(
       host, from->host, seconds(1),
-      [from, &kernel, least = order.least_index](Network::Reply<Disk> reply) {
+      [this, from, &kernel, least = order.least_index](Network::Reply<Disk> reply) {
         if (from->now_.place.index < least)
           return reply(MakeError(v1::NOT_READY, "it is behind itself"));
-        from->core_->KeepFrom(from->now_.place.index, from->clock_.Monotonic() + seconds(2));
+        const Copier copier{this, from->now_.place.index, from->clock_.Monotonic() + kCopyTakes};
+        from->core_->KeepFrom(copier.index, copier.until);
+        from->copiers_.push_back(copier);
         kernel.After(kernel.Between(milliseconds(1), milliseconds(300)), &from->host,
                      [reply, disk = from->now_] { reply(disk); });
       },

@@ -33,7 +33,6 @@ class MemberNode final : public MasterNode, private KnownMasters {
 
   MemberId member() const { return member_; }
   bool leads() { return reign() != nullptr; }
-  // It was removed, and never comes back.
   // As operators ask for it, of the leader.
   bool HandOver();
   bool Change(const v1::MasterChange& change);
@@ -50,6 +49,12 @@ class MemberNode final : public MasterNode, private KnownMasters {
   struct Leading;
   class Committer;
   class Lease;
+  // Who has been given the tables as of an entry, and needs the log from there on.
+  struct Copier {
+    const MemberNode* node = nullptr;
+    uint64_t index = 0;
+    Duration until{};
+  };
 
   bool ClosesLinks() const override { return true; }
   void OnAnswer(bool logged, uint64_t incarnation) override;
@@ -67,6 +72,7 @@ class MemberNode final : public MasterNode, private KnownMasters {
   void Install(const std::shared_ptr<ConsensusCore::Work>& work);
   void Write(const std::shared_ptr<ConsensusCore::Work>& work);
   void Finish(const std::shared_ptr<ConsensusCore::Work>& work);
+  void Trim(LogPlace start);
   void Apply(const ConsensusCore::Entry& entry);
   void CopyTables(const ConsensusCore::CopyOrder& order);
   void Depose();
@@ -76,7 +82,7 @@ class MemberNode final : public MasterNode, private KnownMasters {
   const SimClock clock_;
   SimConsensusLog log_;
   Disk flushed_;
-  bool gone_ = false;
+  bool gone_ = false;  // it was removed, and never comes back
 
   // What dies with the process.
   Disk now_;
@@ -84,6 +90,7 @@ class MemberNode final : public MasterNode, private KnownMasters {
   std::unique_ptr<ConsensusCore> core_;
   std::shared_ptr<ConsensusCore::Work> writing_;
   std::optional<Disk> copy_;
+  std::vector<Copier> copiers_;
   std::shared_ptr<Leading> leading_;
   std::vector<std::shared_ptr<Leading>> deposed_;  // and not gone yet
 };

@@ -48,6 +48,11 @@ constexpr Home kHomes[] = {
     {"kReadWithoutLease", "hung masters"},
     {"kTrimTooFar", "masters left behind"},
     {"kImageLacksMerges", "several masters"},
+    {"kVoteAfterStart", "leaders heard by one"},
+    {"kGrantPastLease", "hung masters"},
+    {"kAnyIncarnation", "late changes"},
+    {"kDeleteUngreeted", "hand-overs"},
+    {"kTrimUnderCopy", "masters left behind"},
     {"kRenumberRefused", kChangingKeys},
     {"kJoinSpooled", kSpools},
     {"kMarkUnanswered", kSpools},
@@ -119,7 +124,7 @@ int HuntPlanted(const PlantedHunt& hunt) {
   Sum all;
   std::printf("%-21s %-57s %-16s recoveries before\n", "planted bug", "what it does", "caught by");
   for (const PlantedBug& bug : kPlantedBugs) {
-    if (!hunt.only.empty() && hunt.only != bug.name) continue;
+    if (!bug.simulated || (!hunt.only.empty() && hunt.only != bug.name)) continue;
     const Sum sum = Hunt(hunt, bug);
     ++bugs;
     if (!Report(bug, sum))
@@ -129,7 +134,8 @@ int HuntPlanted(const PlantedHunt& hunt) {
     all.Add(sum);
   }
   if (bugs == 0) {
-    std::fprintf(stderr, "there is no planted bug %s (common/planted.h)\n", hunt.only.c_str());
+    std::fprintf(stderr, "the simulator has no planted bug %s (common/planted.h)\n",
+                 hunt.only.c_str());
     return 2;
   }
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;

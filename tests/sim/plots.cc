@@ -181,6 +181,7 @@ const std::vector<Plot>& MastersPlots() {
        0.8,
        false,
        {{kChangedMasters, 6}, {kMasterKill, 2}, {kHandOver, 1}, {kIsolatedMaster, 1}}},
+      {"late changes", 0.5, false, {{kLateChanges, 8}, {kMasterKill, 1}}},
       {"late commands of several masters",
        1.0,
        false,

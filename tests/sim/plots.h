@@ -47,6 +47,7 @@ enum FaultKind {
   kCutCopy,
   kHandOver,
   kChangedMasters,
+  kLateChanges,
 };
 
 // What strikes in a run, and how likely beside the others. Some bugs need two faults in the right

@@ -11,10 +11,18 @@
 #include "tests/sim/world.h"
 
 namespace appendfs::sim {
+namespace {
+
+constexpr Duration kSafeMode = seconds(1);
+// For so long a master waits for chunkservers that do not come.
+constexpr Duration kLongestSafeMode = 10 * kSafeMode;
+
+}  // namespace
 
 class Reign::Servers final : public ServerClient {
  public:
-  Servers(World& world, Host& host) : world_(world), host_(host) {}
+  explicit Servers(const Reign& reign)
+      : reign_(reign), world_(reign.ground_.world), host_(reign.ground_.host) {}
 #define APPENDFS_SIM_COMMAND(Name, Method)                                           \
   void Call(const std::string& address, v1::Name##Request request, Duration timeout, \
             Done<v1::Name##Response> done) override {                                \
@@ -35,6 +43,7 @@ class Reign::Servers final : public ServerClient {
   template <class Response, class Request>
   void Send(const std::string& address, Request request, Duration timeout, Done<Response> done,
             absl::Status (Control::*method)(const Request&, Response&)) {
+    if constexpr (std::is_same_v<Request, v1::DeleteChunksRequest>) reign_.CheckMayDelete();
     ServerNode& to = *world_.ServerAt(address);
     world_.network.Call<Response>(
         host_, to.host, timeout,
@@ -57,6 +66,7 @@ class Reign::Servers final : public ServerClient {
         });
   }
 
+  const Reign& reign_;
   World& world_;
   Host& host_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
@@ -77,6 +87,13 @@ v1::MetaOp Reign::SetTrash() const {
   op.set_now_ns(ground_.clock.WallNanos());
   op.mutable_set_trash()->set_keep_seconds(incarnation_ % 2 == 0 ? 2 : 0);
   return op;
+}
+
+// A chunkserver that has not registered may be deleting another replica, for the master before.
+void Reign::CheckMayDelete() const {
+  if (unregistered_.empty() || ground_.clock.Monotonic() - began_ >= kLongestSafeMode) return;
+  ground_.world.kernel.Fail(StrCat(ground_.host.name, " has a replica deleted, and server=",
+                                   *unregistered_.begin(), " has not registered"));
 }
 
 absl::Status Reign::OpenLog() {
@@ -116,6 +133,12 @@ absl::Status Reign::OpenParts() {
   World& world = ground_.world;
   const Clock& clock = ground_.clock;
   ground_.host.up = true;
+  began_ = clock.Monotonic();
+  APPENDFS_RETURN_IF_ERROR(
+      ground_.tables.Scan(Table::kServers, "", "", [this](std::string_view key, std::string_view) {
+        unregistered_.insert(layout::DecodeIdKey<ServerId>(key).value());
+        return true;
+      }));
   SessionOptions sessions;
   sessions.timeout = world.session_timeout;
   sessions.tick = milliseconds(250);
@@ -124,7 +147,7 @@ absl::Status Reign::OpenParts() {
   options.chunk_bytes = world.chunk_bytes;
   options.heartbeat_interval = milliseconds(100);
   options.dead_after = milliseconds(700);
-  options.safe_mode = seconds(1);
+  options.safe_mode = kSafeMode;
   options.misplaced = {milliseconds(100), milliseconds(500), milliseconds(300), milliseconds(700),
                        seconds(4)};
   options.merging.largest = 5 * world.chunk_bytes;
@@ -140,7 +163,7 @@ absl::Status Reign::OpenParts() {
   options.generation = masters.generation();
   APPENDFS_ASSIGN_OR_RETURN(
       chunks_, Manager::Create(options, *log_, *sessions_, clock, incarnation_, cluster_uuid_,
-                               {std::make_unique<Servers>(world, ground_.host),
+                               {std::make_unique<Servers>(*this),
                                 std::make_unique<SimExecutor>(world.kernel, ground_.host)}));
   sessions_->Start(
       [this](std::vector<ChunkHandle> handles) { chunks_->AddGarbage(std::move(handles)); },

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "master/known_masters.h"
@@ -49,6 +50,8 @@ class Reign {
   uint64_t incarnation() const { return incarnation_; }
   ChunkManager& chunks() { return *chunks_; }
   MasterCalls& calls() { return *calls_; }
+  // This chunkserver takes no orders of an older master from now on.
+  void Registered(ServerId server) { unregistered_.erase(server); }
   const KnownMasters& masters() const { return ground_.masters; }
   // An answer that was read here, as long as nobody else can have changed anything.
   template <class Answer>
@@ -59,6 +62,7 @@ class Reign {
 
  private:
   class Servers;
+  void CheckMayDelete() const;
   absl::Status OpenLog();
   absl::Status OpenParts();
   v1::MetaOp StartMaster() const;
@@ -68,6 +72,8 @@ class Reign {
   const Ground ground_;
   uint64_t incarnation_ = 0;
   std::string cluster_uuid_;
+  Duration began_{};                 // by its own clock
+  std::set<ServerId> unregistered_;  // of those in the tables then
   MetaMachine machine_;
   OpenInodes open_inodes_;
   std::unique_ptr<SimMetaLog> log_;

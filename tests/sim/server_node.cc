@@ -223,6 +223,7 @@ class ServerNode::Process::Master final : public RegistryClient {
     return Ask<v1::RegisterResponse>([request](Reign& reign, auto reply) {
       reign.chunks().Register(request, [&reign, reply](auto response) {
         if (response.ok()) {
+          reign.Registered(ServerId(response->server_id()));
           *response->mutable_version() = OurProtocol();
           NameMasters(reign.masters(), *response);
         }

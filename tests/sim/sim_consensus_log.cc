@@ -1,5 +1,7 @@
 #include "tests/sim/sim_consensus_log.h"
 
+#include <algorithm>
+
 #include <utility>
 
 #include "common/str_cat.h"
@@ -24,6 +26,7 @@ absl::Status SimConsensusLog::Write(const std::string& hard_state,
   if (!hard_state.empty()) hard_state_ = hard_state;
   if (!entries.empty()) entries_.erase(entries_.lower_bound(entries.front().index), entries_.end());
   for (const ConsensusEngine::Entry& entry : entries) entries_[entry.index] = entry.bytes;
+  if (!entries.empty()) furthest_ = std::max(furthest_, entries.back().index);
   ForgetTrimmed();
   return absl::OkStatus();
 }
@@ -35,6 +38,7 @@ absl::Status SimConsensusLog::Trim(LogPlace start) {
 
 absl::Status SimConsensusLog::BeginAt(LogPlace start) {
   start_ = start;
+  furthest_ = std::max(furthest_, start.index);
   trimmed_.reset();
   entries_.clear();
   return absl::OkStatus();

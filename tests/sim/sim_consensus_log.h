@@ -13,7 +13,8 @@ namespace appendfs::sim {
 // call returns, which is when the simulated sync has ended.
 class SimConsensusLog final : public ConsensusLog {
  public:
-  SimConsensusLog(Self self, LogPlace start) : self_(std::move(self)), start_(start) {}
+  SimConsensusLog(Self self, LogPlace start)
+      : self_(std::move(self)), start_(start), furthest_(start.index) {}
 
   const Self& self() const override { return self_; }
   absl::StatusOr<ConsensusEngine::Kept> Read() const override;
@@ -21,6 +22,11 @@ class SimConsensusLog final : public ConsensusLog {
                      const std::vector<ConsensusEngine::Entry>& entries) override;
   absl::Status Trim(LogPlace start) override;
   absl::Status BeginAt(LogPlace start) override;
+
+  // What comes before its first entry.
+  LogPlace start() const { return trimmed_.value_or(start_); }
+  // The highest entry that it has ever had, or begun behind.
+  uint64_t furthest() const { return furthest_; }
 
   // The process has died: what was trimmed since the last Write may be there again.
   void Crash(bool keeps_trimmed);
@@ -30,6 +36,7 @@ class SimConsensusLog final : public ConsensusLog {
 
   const Self self_;
   LogPlace start_;
+  uint64_t furthest_;
   std::optional<LogPlace> trimmed_;  // not for good yet
   std::string hard_state_;
   std::map<uint64_t, std::string> entries_;

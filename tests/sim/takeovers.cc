@@ -55,6 +55,7 @@ void Takeovers::HearByOne() {
   Three three;
   if (!Find(three)) return;
   kernel_.counts["leaders heard by one"]++;
+  if (kernel_.Chance(0.4)) return RestartPromiser(three);
   kernel_.Trace(three.leader->host.name, " is heard by ", three.one->host.name, " only");
   world_.network.Block(three.leader->host, three.other->host);
   if (kernel_.Chance(0.5)) world_.network.Block(three.other->host, three.leader->host);
@@ -69,6 +70,22 @@ void Takeovers::HearByOne() {
   stage_.Later(stage_.Between(100, 500), [this, heard = three.one] { Disturb(*heard, 5); });
   stage_.HealLater(milliseconds(2500), milliseconds(4000));
   stage_.Occupy(milliseconds(2500));
+}
+
+// Nothing changes, so who hears the leader no more lacks no entry, and asks for votes. The other
+// one is started again while the leader relies on his promise, and is not reminded of it.
+void Takeovers::RestartPromiser(const Three& three) {
+  stage_.Occupy(milliseconds(2000));
+  for (ClientNode* client : stage_.machines.clients) stage_.Pause(client->host, milliseconds(1800));
+  stage_.Later(milliseconds(900), [this, three] {
+    kernel_.Trace(three.leader->host.name, " is heard by ", three.one->host.name, " only");
+    world_.network.Block(three.leader->host, three.other->host);
+    stage_.Later(stage_.Between(250, 450), [this, three] {
+      world_.network.Block(three.leader->host, three.one->host);
+      stage_.machines.crash_master(*three.one, kernel_.Chance(0.5), stage_.Between(1, 10));
+      stage_.HealLater(milliseconds(400), milliseconds(600));
+    });
+  });
 }
 
 void Takeovers::Disturb(MemberNode& heard, int times) {
@@ -154,6 +171,26 @@ void Takeovers::HandOver() {
     for (MemberNode* other : {three.one, three.other})
       world_.network.Slow(three.leader->host, other->host, {stage_.Between(5, 900), 0});
   stage_.HealLater(milliseconds(300), milliseconds(1500));
+}
+
+// What clients send the leader comes once more when another one has led, and it leads again: it has
+// forgotten what it refused.
+void Takeovers::EchoChanges() {
+  Three three;
+  if (!Find(three)) return;
+  kernel_.counts["late changes"]++;
+  kernel_.Trace(three.leader->host.name, " gets calls twice");
+  for (ClientNode* client : stage_.machines.clients)
+    world_.network.Slow(client->host, three.leader->host,
+                        {milliseconds(4000), 1, milliseconds(2000), true});
+  stage_.Occupy(milliseconds(5000));
+  stage_.Later(milliseconds(1500), [this, first = three.leader] {
+    world_.network.Heal();
+    const Reign* const reign = first->reign();
+    const uint64_t before = reign != nullptr ? reign->incarnation() : 0;
+    Order([first, before] { return first->leads() && first->reign()->incarnation() > before; },
+          [](MemberNode& leader) { leader.HandOver(); }, [] {});
+  });
 }
 
 void Takeovers::Order(const std::function<bool()>& done,

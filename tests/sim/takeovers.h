@@ -22,6 +22,7 @@ class Takeovers {
   void CutCopy();
   void HandOver();
   void ChangeMasters();
+  void EchoChanges();
 
  private:
   // Who leads, and two others in any order; false: nobody leads, or there are no two.
@@ -29,6 +30,7 @@ class Takeovers {
     MemberNode *leader = nullptr, *one = nullptr, *other = nullptr;
   };
   bool Find(Three& three);
+  void RestartPromiser(const Three& three);
   void Disturb(MemberNode& heard, int times);
   // Asks whoever leads again and again, until it is so.
   void Order(const std::function<bool()>& done, const std::function<void(MemberNode&)>& ask,

@@ -1,7 +1,38 @@
 # Sourced by ./dev: the deterministic simulation (tests/sim).
 
+# Planted bugs in code with threads and disks, for which the simulator has stand-ins: each with the
+# unit test that must fail by it.
+PLANTED_IN_DRIVERS=(
+  'kAnswerUnagreed tests/master/consensus/consensus_member_test Masters.Majority_Gone_*'
+  'kFailInDoubt tests/master/meta_log_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
+  'kRefuseInDoubt tests/master/meta_log_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
+  'kCopyIntoOldTables tests/master/consensus/member_tables_test CopiedTablesTest.*OfOtherRows*'
+)
+
+build_in() {
+  CCACHE_NOHASHDIR=1 ninja -C "$1" --quiet "$2" || die "the build failed"
+}
+
+# A test that dies, or fails without the bug as well, has caught nothing.
+hunt_planted_in_drivers() {
+  local directory=$1 line bug program test status code=0
+  for line in "${PLANTED_IN_DRIVERS[@]}"; do
+    read -r bug program test <<<"$line"
+    build_in "$directory" "$program"
+    status=0
+    APPENDFS_PLANT=$bug "$directory/$program" --gtest_filter="$test" &>/dev/null || status=$?
+    if [ $status = 1 ] && "$directory/$program" --gtest_filter="$test" &>/dev/null; then
+      printf '%-21s caught by %s\n' "$bug" "$test"
+    else
+      printf '%-21s NOT caught by %s\n' "$bug" "$test"
+      code=1
+    fi
+  done
+  return $code
+}
+
 verb_sim() {
-  local directory=$BUILD options=()
+  local directory=$BUILD options=() code=0
   case " $* " in
     *" --planted "* | *" --plant "*)
       directory=$BUILD/planted
@@ -10,6 +41,10 @@ verb_sim() {
   esac
   verb_setup
   configure "$directory" "${options[@]}"
-  CCACHE_NOHASHDIR=1 ninja -C "$directory" --quiet tests/sim/appendfs-sim || die "the build failed"
-  "$directory/tests/sim/appendfs-sim" "$@"
+  build_in "$directory" tests/sim/appendfs-sim
+  "$directory/tests/sim/appendfs-sim" "$@" || code=$?
+  if [[ " $* " == *" --planted "* && " $* " != *" --plant "* ]]; then
+    hunt_planted_in_drivers "$directory" || code=$?
+  fi
+  return $code
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/backup/marks.h"
 #include "master/tables/layout.h"
@@ -117,7 +118,7 @@ void Garbage::OnSafeModeLeft() {
 // --- what becomes of it ------------------------------------------------------------------
 
 void Garbage::OnTick(Duration now) {
-  if (!cluster_.MayDelete()) return;
+  if (!cluster_.MayDelete() && !PLANTED(kDeleteUngreeted)) return;
   const auto is_alive = [&](ServerId server)
                             CLUSTER_LOCKED { return cluster_.servers.IsAlive(server); };
   for (const GarbageCollector::Delete& due : collector_.TakeDue(now, is_alive)) Delete(due);

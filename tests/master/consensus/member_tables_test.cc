@@ -227,6 +227,13 @@ TEST_F(CopiedTablesTest, Installed_AreEqualAndStay) {
   EXPECT_EQ(AllRows(**ReadRocksDbTables(dir_ / "second")), rows);
 }
 
+TEST_F(CopiedTablesTest, Installed_InThePlaceOfOtherRows_NoneOfThemStays) {
+  Commit(*second_, 7, "removed since");
+  auto copy = CopyFrom(*second_, Backup(*first_, BackupUse::kCopy));
+  ASSERT_TRUE(second_->Install(std::move(copy), MemberTables::LogBegins::kWithCopy).ok());
+  EXPECT_EQ(AllRows(*second_), AllRows(*first_));
+}
+
 TEST_F(CopiedTablesTest, CutOffAtAnyMoment_LeavesWhatWasThere) {
   const std::string bytes = Backup(*first_, BackupUse::kCopy);
   const Rows before = AllRows(*second_);
