@@ -63,9 +63,10 @@ void Departures::Drain(const ServerState& server, v1::DrainRequest::Action actio
   const bool begin = action == v1::DrainRequest::BEGIN;
   if (action == v1::DrainRequest::LOOK || begin == server.draining)
     return cluster_.Answer(std::move(done), StateOf(server));
-  const auto staying = std::ranges::count_if(cluster_.servers.all(), [&](const ServerState& other) {
-    return other.alive && !other.draining && other.id != id;
-  });
+  const auto staying =
+      std::ranges::count_if(cluster_.servers.all(), [&](const ServerState& other) CLUSTER_LOCKED {
+        return other.alive && !other.draining && !beginning_.contains(other.id) && other.id != id;
+      });
   if (begin && staying < kReplicationFactor)
     return cluster_.Answer(
         std::move(done), MakeError(v1::NOT_PERMITTED,
@@ -77,9 +78,11 @@ void Departures::Drain(const ServerState& server, v1::DrainRequest::Action actio
   v1::MetaOp op;
   op.mutable_set_server()->set_server_id(id.value());
   op.mutable_set_server()->set_draining(begin);
+  if (begin) beginning_.insert(id);
   cluster_.Propose(
       std::move(op), [this, id, begin, host, done = std::move(done)](
                          const absl::StatusOr<v1::MetaResult>& result) CLUSTER_LOCKED mutable {
+        if (begin) beginning_.erase(beginning_.find(id));
         if (!result.ok()) return cluster_.Answer(std::move(done), result.status());
         cluster_.Tell(begin ? "drain-begun" : "drain-cancelled", ClusterEvent::Level::kInfo, id,
                       StrCat(begin ? "is being drained, by " : "is drained no more, by ", host));

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "master/chunks/cluster/cluster.h"
@@ -38,6 +39,7 @@ class Departures {
   RepairPlanner& repair_;
   Garbage& garbage_;
   Duration next_look_ ABSL_GUARDED_BY(cluster_.mutex){};
+  std::multiset<ServerId> beginning_ ABSL_GUARDED_BY(cluster_.mutex);  // drains, not logged yet
 };
 
 }  // namespace appendfs

@@ -77,6 +77,11 @@ void DiskDrains::Drain(const ServerState& server, const v1::DrainRequest& reques
   if (begin)
     if (const absl::Status may = MayDrain(server, *disk); !may.ok())
       return cluster_.Answer(std::move(done), may);
+  if (!logging_.insert(server.id).second)
+    return cluster_.Answer(
+        std::move(done),
+        MakeError(v1::NOT_READY, StrCat("another order about the disks of ", Describe(server),
+                                        " is under way: ask again in a moment")));
   LOG(WARNING) << "audit: drain of a disk " << (begin ? "begins" : "is cancelled")
                << ": server=" << server.id << " directory=" << disk->directory() << " by=" << host;
   v1::MetaOp op;
@@ -88,6 +93,7 @@ void DiskDrains::Drain(const ServerState& server, const v1::DrainRequest& reques
   cluster_.Propose(
       op, [this, id = server.id, disk = *disk, drained, begin, host, done = std::move(done)](
               const absl::StatusOr<v1::MetaResult>& result) CLUSTER_LOCKED mutable {
+        logging_.erase(id);
         if (!result.ok()) return cluster_.Answer(std::move(done), result.status());
         cluster_.Tell(begin ? "drain-begun" : "drain-cancelled", ClusterEvent::Level::kInfo, id,
                       StrCat(begin ? "empties its disk " : "keeps its disk ", disk.directory(),

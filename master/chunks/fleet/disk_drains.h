@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "master/chunks/cluster/cluster.h"
@@ -19,6 +20,9 @@ class DiskDrains {
 
  private:
   Cluster& cluster_;
+  // Servers of which an order is on its way into the log. It names all their drained disks, so the
+  // next one has to begin from it.
+  std::set<ServerId> logging_ ABSL_GUARDED_BY(cluster_.mutex);
 };
 
 }  // namespace appendfs

@@ -48,6 +48,19 @@ class ManagerDisksTest : public ManagerTest {
   }
 };
 
+TEST_F(ManagerDisksTest, Drain_AnotherOfItsServerIsNotLoggedYet_DoesNotUndoIt) {
+  StartWithDisks();
+  v1::DrainRequest first;
+  first.set_server("1");
+  first.set_disk("/a");
+  first.set_action(v1::DrainRequest::BEGIN);
+  manager_->fleet().Drain(first, "test", [](const auto& state) { EXPECT_TRUE(state.ok()); });
+  EXPECT_TRUE(HasReason(Drain("/b").status(), v1::NOT_READY));
+  time_.RunFor(seconds(1));
+  EXPECT_THAT(server().drained_disks, ElementsAre(1u));
+  EXPECT_TRUE(Drain("/a", v1::DrainRequest::CANCEL).ok());
+}
+
 TEST_F(ManagerDisksTest, Drain_ServerIsTold_AndItsWordEndsIt) {
   StartWithDisks();
   auto state = Drain("/a");

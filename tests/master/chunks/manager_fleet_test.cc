@@ -137,6 +137,18 @@ TEST_F(ManagerFleetTest, Drain_TooFewOthers_Refused) {
   EXPECT_TRUE(HasReason(Drain(77).status(), v1::NO_ENTRY));
 }
 
+TEST_F(ManagerFleetTest, Drain_AnotherIsNotLoggedYet_ThatOneDoesNotCountAsStaying) {
+  StartCluster(4);
+  v1::DrainRequest first;
+  first.set_server("1");
+  first.set_action(v1::DrainRequest::BEGIN);
+  manager_->fleet().Drain(first, "test", [](const auto& state) { EXPECT_TRUE(state.ok()); });
+  EXPECT_TRUE(HasReason(Drain(2).status(), v1::NOT_PERMITTED));
+  ASSERT_TRUE(time_.RunUntil([&] { return Removable(1); }, seconds(60)));
+  ASSERT_TRUE(Drain(1, v1::DrainRequest::CANCEL).ok());
+  EXPECT_TRUE(Drain(2).ok());
+}
+
 TEST_F(ManagerFleetTest, Forgotten_ComesBack_RefusedForGood) {
   StartCluster(4);
   const v1::Chunk chunk = MakeSealed("a");
