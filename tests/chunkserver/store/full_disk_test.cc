@@ -3,9 +3,11 @@
 #include <glog/logging.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/time/clock.h"
 #include "chunkserver/store/layout.h"
@@ -50,8 +52,17 @@ class FullDiskTest : public ::testing::Test {
   }
   static bool WaitUntil(const std::function<bool()>& condition) {
     const absl::Time end = absl::Now() + absl::Seconds(30);
-    while (!condition() && absl::Now() < end) absl::SleepFor(absl::Milliseconds(1));
-    return condition();
+    for (; !condition(); absl::SleepFor(absl::Milliseconds(1)))
+      if (absl::Now() > end) return false;
+    return true;
+  }
+  // The spare one is made by a thread of its own.
+  bool HasTwoSegments() {
+    const std::vector<std::string> names = *fs_.List(layout::JournalDirectory(kDirectory));
+    const auto is_segment = [](const std::string& name) {
+      return !!layout::ParseSegmentName(name);
+    };
+    return std::ranges::count_if(names, is_segment) >= 2;
   }
 
   static inline const std::string kDirectory = "/s/dir";
@@ -83,6 +94,8 @@ TEST_F(FullDiskTest, Journal_HasNoRoomEither_RefusesAllButDeletions) {
   ASSERT_TRUE(Do(MakeCreate(kA)).ok());
   ASSERT_TRUE(Do(MakeCreate(kB)).ok());
   ASSERT_TRUE(Do(MakeAppend(kB, 0, bytes)).ok());
+  // What is deleted below makes room for a checkpoint, not for a segment.
+  ASSERT_TRUE(WaitUntil([&] { return HasTwoSegments(); }));
   Reopen();
   FillDisk();
   absl::Status status;
