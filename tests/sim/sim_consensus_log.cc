@@ -1,7 +1,6 @@
 #include "tests/sim/sim_consensus_log.h"
 
 #include <algorithm>
-
 #include <utility>
 
 #include "common/str_cat.h"
