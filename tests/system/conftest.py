@@ -13,6 +13,7 @@ import threading
 
 import pytest
 
+import own_mounts
 from cluster import APPENDFS, ENGINE, STAGE, Cluster, live_clusters
 from here import Here
 from tools import unchanged
@@ -26,6 +27,8 @@ LONGEST = {
     "test_closing", "test_failures", "test_lists", "test_merging", "test_packages", "test_restarts",
     "test_scrub",
 }
+
+FAILED = pytest.StashKey[bool]()
 
 
 def reason_to_skip():
@@ -41,6 +44,8 @@ def reason_to_skip():
 def pytest_configure(config):
     # A shell's background jobs ignore it, and so would every program that a test interrupts.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    if reason_to_skip() is None:
+        own_mounts.enter()
     config.addinivalue_line("markers", "seconds(n): how long this test may take")
     config.addinivalue_line(
         "markers",
@@ -93,9 +98,19 @@ def pytest_terminal_summary(terminalreporter):
 def pytest_runtest_makereport(item, call):
     outcome = yield
     report = outcome.get_result()
+    if report.when != "teardown":
+        item.stash[FAILED] = report.failed
     if report.failed:
         for cluster in live_clusters:
             report.sections.append((f"logs of {cluster.dir}", cluster.logs()))
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_teardown(item):
+    """What a file shares ends with a test that fails: a second try would append to the files of
+    the first. pytest has no public word for that."""
+    if item.stash.get(FAILED, False):
+        item.session._setupstate.teardown_exact(None)
 
 
 @pytest.fixture(autouse=True)

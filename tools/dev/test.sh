@@ -47,7 +47,8 @@ pytest_system() {
   local name=$1 where=$2 filter=$3 code=0
   shift 3
   [ -z "${CI:-}" ] || set -- --reruns 1 "$@"
-  APPENDFS_STAGE=$PWD/$STAGE $PYTHON -m pytest "$where" -q -p no:cacheprovider \
+  # Where it sees CI, pytest prints the whole difference of two logs, which hides the rest.
+  APPENDFS_STAGE=$PWD/$STAGE env -u CI $PYTHON -m pytest "$where" -q -p no:cacheprovider \
     --junitxml="$BUILD/$name.xml" ${filter:+-k "$filter"} "$@" </dev/null || code=$?
   [ $code -eq 5 ] && code=0 # nothing collected: the sum will tell
   return $code

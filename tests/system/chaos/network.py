@@ -93,7 +93,7 @@ class Network:
 
     def enter(self, host=None):
         """What goes before a command that is to run on that host; default: the observer.
-        Only the network is another there: mounts are everybody's."""
+        Only the network is another there: mounts are the caller's."""
         namespace = self._namespace(host) if host else self._switch
         return ("nsenter", f"--net={NAMESPACES / namespace}")
 
