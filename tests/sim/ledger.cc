@@ -161,7 +161,7 @@ void Ledger::Believe(ServerNode& server, ChunkHandle handle, const ReplicaState&
   replica.sealed = state.sealed;
   replica.compared = std::min(replica.compared, state.durable_length);
   if (state.epoch < chunk.goes_on_in)
-    replica.left_behind = chunk.goes_on_from;
+    replica.LeaveBehind(chunk.goes_on_from);
   else if (state.sealed || !replica.LeftBehindAt(state.durable_length))
     replica.left_behind.reset();
   if (server.disk_harmed && !server.journal_harmed()) return;
@@ -299,10 +299,14 @@ void Ledger::GoesOn(ChunkHandle handle, Epoch epoch, uint64_t length, bool reope
           return Fail(handle, "is reopened with ", length, " bytes under epoch=", epoch, ", where ",
                       server->host.name, " does not stand");
   for (auto& [server, replica] : chunk.replicas)
-    if (replica.present && replica.epoch < epoch) replica.left_behind = length;
-  for (const auto& [server, replica] : chunk.replicas)
-    if (server->store() != nullptr && replica.present)
-      return Extend(handle, length, *server, reopened ? "reopened" : "parked");
+    if (replica.present && replica.epoch < epoch) replica.LeaveBehind(length);
+  Agreed(handle, length, reopened ? "reopened" : "parked");
+}
+
+// Also if all who hold it have gone down since they answered.
+void Ledger::Agreed(ChunkHandle handle, uint64_t length, const char* how) {
+  for (const auto& [server, replica] : chunks_[handle].replicas)
+    if (replica.present) return Extend(handle, length, *server, how);
 }
 
 void Ledger::Sealed(const v1::SealChunkOp& op) {
@@ -314,9 +318,7 @@ void Ledger::Sealed(const v1::SealChunkOp& op) {
     return Fail(handle, "is sealed at ", length, " bytes, fewer than are committed");
   if (length == 0) return;
   chunk.sealed = length;
-  for (const auto& [server, replica] : chunk.replicas)
-    if (server->store() != nullptr && replica.present)
-      return Extend(handle, length, *server, "sealed");
+  Agreed(handle, length, "sealed");
 }
 
 void Ledger::Merged(const v1::MergeChunksOp& op) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -56,7 +57,7 @@ class Ledger {
   InodeId InodeOf(ChunkHandle handle) const;
   // The chunk that has this byte, if one has committed it.
   std::optional<Committed> Find(InodeId inode, uint64_t offset) const;
-  // The end of the bytes at `offset` that were sealed, or committed, while no holder
+  // The end of the bytes at `offset` that were agreed on, or committed, while no holder
   // was up to show them (two may vote and die before the primary has synced its own):
   // what they are is not known here yet. None: that byte is not such.
   std::optional<uint64_t> UnknownUntil(InodeId inode, uint64_t offset) const;
@@ -74,6 +75,8 @@ class Ledger {
     // The chunk went on from so many bytes in an epoch that it had not heard of: what
     // it has beyond them, such as the copy of a recovery given up, counts for nothing.
     std::optional<uint64_t> left_behind;
+    // The first time counts, if the chunk goes on without it again.
+    void LeaveBehind(uint64_t at) { left_behind = std::min(at, left_behind.value_or(at)); }
     bool LeftBehindAt(uint64_t length) const { return left_behind && length > *left_behind; }
   };
   struct Chunk {
@@ -105,6 +108,8 @@ class Ledger {
   void Merged(const v1::MergeChunksOp& op);
   // Reopened or parked: the chunk goes on, under this epoch, from this length.
   void GoesOn(ChunkHandle handle, Epoch epoch, uint64_t length, bool reopened);
+  // The master's log has this length.
+  void Agreed(ChunkHandle handle, uint64_t length, const char* how);
   template <class... Args>
   void Fail(ChunkHandle handle, const Args&... args) {
     world_.kernel.Fail(StrCat("chunk=", handle, " ", args..., Tell(chunks_[handle])));
