@@ -45,7 +45,27 @@ absl::Status Unpack(const Frame& frame, const char* stored, char* into) {
                                                  FromAbsl(status.message())));
 }
 
+absl::StatusOr<FrameCache::Bytes> UnpackAside(const Frame& frame, const char* stored) {
+  std::shared_ptr<char[]> plain = AllocatePages(frame.length);
+  APPENDFS_RETURN_IF_ERROR(Unpack(frame, stored, plain.get()));
+  return FrameCache::Bytes(std::move(plain));
+}
+
 }  // namespace
+
+struct CompressedFile::Wanted {
+  bool Covers(const Frame& frame) const {
+    return begin <= frame.offset && frame.offset + frame.length <= end;
+  }
+  void TakeFrom(const Frame& frame, const char* plain) const {
+    const uint64_t from = std::max(begin, frame.offset);
+    const uint64_t to = std::min(end, frame.offset + frame.length);
+    std::memcpy(into + (from - begin), plain + (from - frame.offset), to - from);
+  }
+
+  uint64_t begin = 0, end = 0;
+  char* into = nullptr;
+};
 
 CompressedFile::CompressedFile(std::unique_ptr<File> stored, FrameCache* cache)
     : stored_(std::move(stored)),
@@ -56,41 +76,46 @@ CompressedFile::CompressedFile(std::unique_ptr<File> stored, FrameCache* cache)
 absl::StatusOr<size_t> CompressedFile::Read(uint64_t offset, char* into, size_t length) const {
   APPENDFS_RETURN_IF_ERROR(table_.status());
   if (offset >= table_->length() || length == 0) return 0;
-  const uint64_t end = std::min(offset + length, table_->length());
-  const std::vector<Frame>& frames = table_->frames();
-  const size_t first = table_->Find(offset), last = table_->Find(end - 1);
-  // Who reads on finds the frame in which he stopped, and who reads aside him that before it.
-  const FrameCache::Bytes at_first = FindInCache(first);
-  const FrameCache::Bytes at_last = last == first ? nullptr : FindInCache(last);
-  const size_t from = first + (at_first ? 1 : 0), to = last + 1 - (at_last ? 1 : 0);
-  std::unique_ptr<char[]> stored;
-  if (from < to) {
-    APPENDFS_ASSIGN_OR_RETURN(stored, ReadStored(*stored_, frames[from], frames[to - 1]));
-  }
-  for (size_t i = first; i <= last; ++i) {
-    const Frame& frame = frames[i];
-    const uint64_t begin = std::max(offset, frame.offset);
-    const uint64_t part = std::min(end, frame.offset + frame.length) - begin;
-    char* const target = into + (begin - offset);
-    FrameCache::Bytes plain = i < from ? at_first : i >= to ? at_last : nullptr;
-    if (!plain) {
-      const char* const packed = stored.get() + (frame.stored_offset - frames[from].stored_offset);
-      if (part == frame.length) {
-        APPENDFS_RETURN_IF_ERROR(Unpack(frame, packed, target));
-        continue;
-      }
-      std::shared_ptr<char[]> bytes = AllocatePages(frame.length);
-      APPENDFS_RETURN_IF_ERROR(Unpack(frame, packed, bytes.get()));
-      plain = std::move(bytes);
-      if (cache_) cache_->Keep(number_, i, plain);
-    }
-    std::memcpy(target, plain.get() + (begin - frame.offset), part);
-  }
-  return end - offset;
+  const Wanted wanted = {offset, std::min(offset + length, table_->length()), into};
+  const size_t first = table_->Find(wanted.begin), last = table_->Find(wanted.end - 1);
+  // A frame that is read in part is the neighbour's, too. The first one comes last: the read before
+  // this one may be at it.
+  const auto is_shared = [&](size_t frame) {
+    return cache_ != nullptr && !wanted.Covers(table_->frames()[frame]);
+  };
+  const bool shares_last = is_shared(last), shares_first = first != last && is_shared(first);
+  const size_t from = shares_first ? first + 1 : first, to = shares_last ? last : last + 1;
+  if (from < to) APPENDFS_RETURN_IF_ERROR(ReadAlone(from, to - 1, wanted));
+  if (shares_last) APPENDFS_RETURN_IF_ERROR(ReadShared(last, wanted));
+  if (shares_first) APPENDFS_RETURN_IF_ERROR(ReadShared(first, wanted));
+  return wanted.end - wanted.begin;
 }
 
-FrameCache::Bytes CompressedFile::FindInCache(size_t frame) const {
-  return cache_ ? cache_->Find(number_, frame) : nullptr;
+absl::Status CompressedFile::ReadAlone(size_t first, size_t last, const Wanted& wanted) const {
+  const std::vector<Frame>& frames = table_->frames();
+  APPENDFS_ASSIGN_OR_RETURN(const auto stored, ReadStored(*stored_, frames[first], frames[last]));
+  for (size_t i = first; i <= last; ++i) {
+    const Frame& frame = frames[i];
+    const char* const packed = stored.get() + (frame.stored_offset - frames[first].stored_offset);
+    if (wanted.Covers(frame)) {
+      APPENDFS_RETURN_IF_ERROR(Unpack(frame, packed, wanted.into + (frame.offset - wanted.begin)));
+    } else {
+      APPENDFS_ASSIGN_OR_RETURN(const FrameCache::Bytes plain, UnpackAside(frame, packed));
+      wanted.TakeFrom(frame, plain.get());
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CompressedFile::ReadShared(size_t number, const Wanted& wanted) const {
+  const Frame& frame = table_->frames()[number];
+  const auto unpack = [&]() -> absl::StatusOr<FrameCache::Bytes> {
+    APPENDFS_ASSIGN_OR_RETURN(const auto stored, ReadStored(*stored_, frame, frame));
+    return UnpackAside(frame, stored.get());
+  };
+  APPENDFS_ASSIGN_OR_RETURN(const FrameCache::Bytes plain, cache_->Get(number_, number, unpack));
+  wanted.TakeFrom(frame, plain.get());
+  return absl::OkStatus();
 }
 
 absl::StatusOr<uint64_t> CompressedFile::Size() const {

@@ -27,7 +27,10 @@ class CompressedFile final : public LocalFile {
  private:
   absl::Status SyncOnce() override { return ReadOnly(); }
   static absl::Status ReadOnly();
-  FrameCache::Bytes FindInCache(size_t frame) const;
+
+  struct Wanted;  // which plain bytes, and where they go
+  absl::Status ReadAlone(size_t first, size_t last, const Wanted& wanted) const;
+  absl::Status ReadShared(size_t number, const Wanted& wanted) const;  // through the cache
 
   const std::unique_ptr<File> stored_;
   FrameCache* const cache_;

@@ -1,7 +1,6 @@
 #include "chunkserver/store/frame_cache.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace appendfs {
 
@@ -10,25 +9,29 @@ uint64_t FrameCache::NewFile() {
   return ++files_;
 }
 
-FrameCache::Bytes FrameCache::Find(uint64_t file, size_t frame) {
+absl::StatusOr<FrameCache::Bytes> FrameCache::Get(
+    uint64_t file, size_t frame, absl::FunctionRef<absl::StatusOr<Bytes>()> unpack) {
+  std::shared_ptr<Kept> kept;
+  {
+    absl::MutexLock lock(&mutex_);
+    kept = FindOrAdd(file, frame);
+    mutex_.Await(absl::Condition(&kept->free));
+    if (kept->bytes) return kept->bytes;
+    kept->free = false;
+  }
+  absl::StatusOr<Bytes> bytes = unpack();
   absl::MutexLock lock(&mutex_);
-  const auto found = std::ranges::find_if(
-      kept_, [&](const Kept& kept) { return kept.file == file && kept.frame == frame; });
-  if (found == kept_.end()) return nullptr;
-  kept_.splice(kept_.begin(), kept_, found);
-  return found->bytes;
+  kept->free = true;
+  if (bytes.ok()) kept->bytes = *bytes;
+  return bytes;
 }
 
-void FrameCache::Keep(uint64_t file, size_t frame, Bytes bytes) {
-  Bytes old;  // released without the lock
-  absl::MutexLock lock(&mutex_);
-  if (kept_.size() < most_) {
-    kept_.emplace_front();
-  } else {
-    kept_.splice(kept_.begin(), kept_, std::prev(kept_.end()));
-    old = std::move(kept_.front().bytes);
-  }
-  kept_.front() = {file, frame, std::move(bytes)};
+std::shared_ptr<FrameCache::Kept> FrameCache::FindOrAdd(uint64_t file, size_t frame) {
+  const auto found = std::ranges::find_if(
+      kept_, [&](const auto& kept) { return kept->file == file && kept->frame == frame; });
+  if (found != kept_.end()) return *found;
+  if (kept_.size() == most_) kept_.pop_front();
+  return kept_.emplace_back(std::make_shared<Kept>(Kept{.file = file, .frame = frame}));
 }
 
 }  // namespace appendfs

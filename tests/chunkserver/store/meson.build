@@ -20,6 +20,9 @@ test('chunk_store_crash', executable('store_crash_test',
     'store_crash_test.cc', 'store_model.cc',
     include_directories: root, dependencies: [chunk_store, sim_file_system, gtest]),
   suite: 'unit', protocol: 'gtest', timeout: 120)
+test('compressed_file', executable('compressed_file_test', 'compressed_file_test.cc',
+    include_directories: root, dependencies: [chunk_store, gtest], override_options: unoptimized),
+  suite: 'unit', protocol: 'gtest')
 test('compressor', executable('compressor_test', '../compression/compressor_test.cc',
     include_directories: root, dependencies: [chunk_store, rested, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest', timeout: 120)
