@@ -102,6 +102,7 @@ searching_lib = static_library('appendfs_searching',
 searching = declare_dependency(link_with: searching_lib,
   dependencies: [chunkserver_engine, line_search, word_table])
 rested_lib = static_library('appendfs_rested',
+  'compression/compression_pace.cc',
   'compression/compressor.cc',
   'compression/replica_packer.cc',
   include_directories: root,

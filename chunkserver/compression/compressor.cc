@@ -15,8 +15,6 @@ constexpr Duration kNobodyWants = std::chrono::seconds(20);  // until all are na
 constexpr Duration kAfterFailure = std::chrono::minutes(1);
 constexpr uint64_t kRestedNanos = 3600ull * 1'000'000'000;
 constexpr uint64_t kLeastBytes = 32 << 10;  // a few blocks of the file system are not worth it
-constexpr int kRestFactor = 3;
-constexpr size_t kManyTasks = 16;  // wait: then it does not rest, or it would never be done
 
 }  // namespace
 
@@ -116,12 +114,16 @@ void Compressor::Compress(const Task& task) {
 }
 
 void Compressor::Rest(Duration took) {
-  const uint64_t used = store_.usage().uses - packer_.own_uses();
-  if (std::exchange(used_before_, used) == used) return;
+  const ChunkStore::Usage usage = store_.usage();
+  const uint64_t used = usage.uses - packer_.own_uses();
   absl::MutexLock lock(&mutex_);
-  if (tasks_.size() >= kManyTasks) return;
+  const Duration rest = pace_.RestAfter({.took = took,
+                                         .beside_others = std::exchange(used_before_, used) != used,
+                                         .waiting = tasks_.size(),
+                                         .available_bytes = usage.available_bytes,
+                                         .total_bytes = usage.total_bytes});
   const auto stops = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return stops_; };
-  mutex_.AwaitWithTimeout(absl::Condition(&stops), absl::FromChrono(kRestFactor * took));
+  mutex_.AwaitWithTimeout(absl::Condition(&stops), absl::FromChrono(rest));
 }
 
 }  // namespace appendfs

@@ -9,6 +9,7 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/synchronization/mutex.h"
+#include "chunkserver/compression/compression_pace.h"
 #include "chunkserver/compression/replica_packer.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
@@ -40,13 +41,14 @@ class Compressor {
 
   void Run();
   void Compress(const Task& task);
-  // While others use the disks, they have three quarters of the time, as long as not much waits.
   void Rest(Duration took);
   bool IsCandidate(const ReplicaState& state) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   ChunkStore& store_;
   const Clock& clock_;
-  ReplicaPacker packer_;      // of the thread, as is
+  // Of the thread.
+  ReplicaPacker packer_;
+  CompressionPace pace_{std::thread::hardware_concurrency()};
   uint64_t used_before_ = 0;  // the store's uses when it last rested
 
   absl::Mutex mutex_;
