@@ -45,11 +45,11 @@ class Loggers:
         }
 
 
-def longest(reports: dict[str, dict[str, Any]], begin: float, end: float) -> float:
-    """Milliseconds of one write(2), of all programs."""
+def longest(reports: dict[str, dict[str, Any]], call: str, begin: float, end: float) -> float:
+    """Milliseconds of one "write" or "nap", of all programs."""
     inside = [
-        seconds for report in reports.values() for second, seconds in report["longest"]
-        if int(begin) <= second < end
+        seconds for report in reports.values()
+        for second, seconds in report["longest"][call].items() if int(begin) <= int(second) < end
     ]
     return 1000 * max(inside, default=0)
 
@@ -103,7 +103,8 @@ def main() -> None:
             ("before", begin, away), ("while it was away", away, back),
             ("while the spool was emptied", back, empty), ("afterwards", empty, end),
         ):
-            print(f"longest write(2) {what}: {longest(reports, first, last):.1f} ms")
+            write, nap = (longest(reports, call, first, last) for call in ("write", "nap"))
+            print(f"longest write(2) {what}: {write:.1f} ms; longest nap of 1 ms: {nap:.1f}")
         wrong = [
             whats_wrong(cluster.m / name, name, report["lines"])
             for name, report in reports.items()
@@ -111,7 +112,7 @@ def main() -> None:
         errors = sum(report["errors"] for report in reports.values())
         lines = sum(report["lines"] for report in reports.values())
         print(f"{lines} lines, {errors} errors: {'; '.join(filter(None, wrong)) or 'all there'}")
-        slow = longest(reports, begin, end) > 1000 * PROMISED_SECONDS
+        slow = longest(reports, "write", begin, end) > 1000 * PROMISED_SECONDS
         sys.exit(1 if errors or any(wrong) or slow else 0)
     finally:
         cluster.close()

@@ -2,7 +2,7 @@
 
 Appends RATE lines a second with write(2), as a program that logs does, until the file STOP exists.
 REPORT gets how many lines there were, the errors, and how long the calls took: the longest of each
-second of the run.
+second of the run. The same for its naps of a millisecond: so long the machine holds anybody up.
 """
 
 import json
@@ -21,7 +21,12 @@ def main() -> None:
     log = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
     begin = time.monotonic()
     lines, errors, look_at = 0, 0, begin
-    longest: dict[int, float] = {}
+    longest: dict[str, dict[int, float]] = {"write": {}, "nap": {}}
+
+    def note(call: str, before: float) -> None:
+        took, second = time.monotonic() - before, int(before)
+        longest[call][second] = max(longest[call].get(second, 0), took)
+
     while True:
         now = time.monotonic()
         if now >= look_at:
@@ -30,6 +35,7 @@ def main() -> None:
                 break
         if lines > (now - begin) * float(rate):
             time.sleep(0.001)
+            note("nap", now)
             continue
         line = make_line(writer, lines)
         before = time.monotonic()
@@ -39,13 +45,10 @@ def main() -> None:
         except OSError as error:
             errors += 1
             print(f"{writer}: {error}", file=sys.stderr)
-        after = time.monotonic()
-        second = int(before)
-        longest[second] = max(longest.get(second, 0), after - before)
+        note("write", before)
     os.close(log)
     Path(report).write_text(
-        json.dumps({"lines": lines, "errors": errors, "longest": list(longest.items())}),
-        encoding="ascii",
+        json.dumps({"lines": lines, "errors": errors, "longest": longest}), encoding="ascii"
     )
 
 
