@@ -1,4 +1,4 @@
-"""python3 -m compression.bench [--mib N] [--logs DIR] [--rounds N]
+"""python3 -m packing.bench [--mib N] [--logs DIR] [--rounds N]
 
 Stores each log twice, raw and compressed. Tells the room that it takes, what compressing it costs a
 program that appends meanwhile, and how quickly it is read from a cold disk, a quick and a slow one.
@@ -15,8 +15,8 @@ import zlib
 from pathlib import Path
 
 from cluster import Cluster
-from compression.programs import WRITERS
-from compression.slow_disk import slow_disk
+from packing.programs import WRITERS
+from packing.slow_disk import slow_disk
 from tools import wait_until
 
 MIB = 1 << 20
@@ -122,7 +122,7 @@ def compare_reads(log: StoredLog, disk: str, rounds: int) -> None:
 
 def measure(cluster: Cluster, directory: Path, rounds: int) -> None:
     cluster.cli("compress", "/", "off")
-    logs = [StoredLog(cluster, log) for log in sorted(directory.iterdir())]
+    logs = [StoredLog(cluster, log) for log in sorted(directory.iterdir()) if log.is_file()]
     cluster.sync_chunks()
     for log in logs:
         compress(cluster, log, rounds)
