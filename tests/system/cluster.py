@@ -4,6 +4,7 @@ import atexit
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -216,6 +217,16 @@ class Cluster(Questions):
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(self.dir / "identities" / f"{name}.pem")
 
+    def _forget_identities(self):
+        """Also those that programs have saved, which name the master's port: the next cluster
+        there would be called with them."""
+        address = re.compile(rf":{self._port}\b")
+        for saved in SAVED.glob("*/**/*.pem"):
+            if saved.stem == self.dir.name or (
+                not saved.is_symlink() and address.search(saved.read_text(errors="replace"))
+            ):
+                saved.unlink()
+
     def environment_of(self, user):
         """Of programs of somebody (a number) who is not root, and cannot read what is root's."""
         own = {"APPENDFS_MASTER": self.master}
@@ -265,8 +276,7 @@ class Cluster(Questions):
         for point in reversed(mounts_below(self.dir)):
             run("umount", "-l", point, check=False)
         remove_later(self.dir)
-        for saved in SAVED.glob(f"*/**/{self.dir.name}.pem"):
-            saved.unlink()
+        self._forget_identities()
         give_back(self._port)
         assert not stopped or stopped.returncode == 0, stopped.stderr
         assert not left, f"still mounted after stop: {left}"
