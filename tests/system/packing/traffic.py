@@ -26,7 +26,7 @@ class Traffic:
         self._now = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 
     def _popular(self, count: int) -> int:
-        """One of so many, each as often as all those of twice its number."""
+        """A number from 1 to `count`; one that is twice as large comes half as often."""
         return int(count ** self._random.random())
 
     def _time(self) -> str:
