@@ -82,7 +82,7 @@ class ChunkManager {
 
   // A file is about to be made, most likely with this inode, and will be appended to: its first
   // chunk is made meanwhile, and thrown away if nobody asks for it.
-  virtual void PrepareFirst(InodeId) {}
+  virtual void PrepareFirst(InodeId, ClientId /*writer*/) {}
 
   using TailDone = absl::AnyInvocable<void(absl::StatusOr<v1::Chunk>) &&>;
   // The chunk to append to. Answers by `deadline` (monotonic): with a chunk

@@ -117,9 +117,9 @@ void Manager::FillLocations(v1::Chunk& chunk) const {
   appendfs::FillLocations(cluster_.chunks, cluster_.servers, chunk);
 }
 
-void Manager::PrepareFirst(InodeId inode) {
+void Manager::PrepareFirst(InodeId inode, ClientId writer) {
   absl::MutexLock lock(&cluster_.mutex);
-  tails_.PrepareFirst(inode);
+  tails_.PrepareFirst(inode, writer);
 }
 
 void Manager::OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) {

@@ -43,7 +43,7 @@ class Manager final : public ChunkManager {
   ~Manager() override;
 
   void FillLocations(v1::Chunk& chunk) const override;
-  void PrepareFirst(InodeId inode) override;
+  void PrepareFirst(InodeId inode, ClientId writer) override;
   void OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) override;
   void EndFile(const v1::Chunk& tail) override;
   void SealParked(ChunkHandle handle) override;

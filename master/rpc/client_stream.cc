@@ -160,7 +160,7 @@ absl::StatusOr<v1::Entry> ClientStream::Lookup(Asked& asked, const v1::LookupReq
 void ClientStream::Expect(const v1::LookupRequest& request) {
   if (expected_.size() >= kMostExpected) expected_.clear();
   expected_.emplace(request.parent(), request.name());
-  calls_.ExpectFile();
+  calls_.ExpectFile(ClientId(request.client_id()));
 }
 
 absl::StatusOr<v1::ReadDirectoryResponse> ClientStream::ReadDirectory(

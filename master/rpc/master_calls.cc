@@ -173,10 +173,11 @@ void MasterCalls::MakeNode(const v1::MakeNodeRequest& request, Reply<v1::MakeNod
   Mutate<v1::MakeNodeResponse>(std::move(op), request.mutation(), take, std::move(reply));
 }
 
-void MasterCalls::ExpectFile() {
+void MasterCalls::ExpectFile(ClientId writer) {
   const absl::StatusOr<uint64_t> next = GetNumber(*parts_.log.Snapshot(), layout::kNextInodeKey);
   if (next.ok())
-    parts_.chunks.PrepareFirst(expected_files_.Add(InodeId(*next), parts_.clock.Monotonic()));
+    parts_.chunks.PrepareFirst(expected_files_.Add(InodeId(*next), parts_.clock.Monotonic()),
+                               writer);
 }
 
 bool MasterCalls::MayBeginAhead(InodeId inode) const {

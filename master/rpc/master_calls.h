@@ -41,7 +41,7 @@ class MasterCalls {
     return Vouch(parts_, reads_.Lookup(request));
   }
   // Somebody is about to make a file, to append to it.
-  void ExpectFile();
+  void ExpectFile(ClientId writer);
   absl::StatusOr<v1::Entry> GetAttributes(const v1::GetAttributesRequest& request) {
     return Vouch(parts_, reads_.GetAttributes(request));
   }

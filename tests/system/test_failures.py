@@ -105,6 +105,18 @@ def test_paused_server_does_not_stop_appends(make_cluster, tmp_path, role):
     assert stall <= MOST_STALL_SECONDS
 
 
+def test_logs_of_one_mount_share_a_primary_and_outlive_it(make_cluster, tmp_path):
+    cluster = make_cluster()
+    logs = [Writing(cluster, tmp_path, path=f"log{i}", name=f"w{i}") for i in range(6)]
+    [primary] = {log.primary() for log in logs}
+    cluster.kill(primary)
+    for log in logs:
+        log.wait_for_more()
+    for log in logs:  # those that are left go on without those that have ended
+        log.wait_for_more()
+        log.finish()
+
+
 def test_appends_go_on_without_a_master(make_cluster, tmp_path):
     cluster = make_cluster()
     writing = Writing(cluster, tmp_path)

@@ -87,6 +87,7 @@ struct OpenChunk {
   v1::Chunk record;  // as logged
   std::vector<Member> members;
   Duration since{};  // known to this master, or reopened
+  ClientId writer;   // who asked for it last; none: nobody has asked this master
 
   ChunkHandle handle() const { return ChunkHandle(record.handle()); }
   InodeId inode() const { return InodeId(record.inode()); }

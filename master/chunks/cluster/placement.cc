@@ -34,10 +34,41 @@ class Better {
   const std::span<const Domain> beside_;
 };
 
+// Open chunks by which a primary may be ahead of other members, for one writer's sake.
+constexpr uint32_t kMostAhead = 256;
+
+// Rendezvous hashing: each writer has an order of the servers that every master finds again.
+uint64_t Rank(ClientId writer, ServerId server) {
+  constexpr uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+  uint64_t rank = writer.value() * kGoldenRatio + server.value();
+  for (int round = 0; round < 2; ++round) rank = (rank ^ (rank >> 32)) * kGoldenRatio;
+  return rank;
+}
+
 }  // namespace
 
+ServerId ChoosePrimary(std::span<const PlacementCandidate> members, PrimaryWish wish) {
+  const PlacementCandidate& idlest = *std::ranges::min_element(
+      members, {}, [](const auto& member) { return std::tuple(member.suspect, member.primaries); });
+  const auto is_fit = [&](const PlacementCandidate& member) {
+    return member.suspect == idlest.suspect && member.primaries < idlest.primaries + kMostAhead;
+  };
+  for (const PlacementCandidate& member : members) {
+    if (member.server != wish.before || !is_fit(member)) continue;
+    // The chunk that ends is still counted.
+    return member.busy && member.primaries > idlest.primaries + 1 ? idlest.server : member.server;
+  }
+  if (!wish.writer || std::ranges::any_of(members, &PlacementCandidate::busy)) return idlest.server;
+  return std::ranges::max_element(members, {},
+                                  [&](const PlacementCandidate& member) {
+                                    return std::tuple(is_fit(member),
+                                                      Rank(wish.writer, member.server));
+                                  })
+      ->server;
+}
+
 absl::StatusOr<ChunkPlacement> PlaceChunk(std::span<const PlacementCandidate> candidates,
-                                          uint64_t chunk_bytes) {
+                                          uint64_t chunk_bytes, PrimaryWish wish) {
   std::vector<const PlacementCandidate*> fit;
   for (const PlacementCandidate& candidate : candidates)
     if (candidate.available_bytes > chunk_bytes) fit.push_back(&candidate);
@@ -51,25 +82,21 @@ absl::StatusOr<ChunkPlacement> PlaceChunk(std::span<const PlacementCandidate> ca
                                           " live chunkservers have room for ", chunk_bytes,
                                           " bytes, 2 are needed"));
   }
-  std::vector<const PlacementCandidate*> chosen;
+  std::vector<PlacementCandidate> chosen;
   std::vector<Domain> domains;
   while (!fit.empty() && chosen.size() < kReplicationFactor) {
     Better better(domains);
     auto next = std::min_element(fit.begin(), fit.end(),
                                  [&](const auto* a, const auto* b) { return better(*a, *b); });
     if (chosen.size() >= kWriteQuorum && (*next)->suspect) break;
-    chosen.push_back(*next);
+    chosen.push_back(**next);
     domains.push_back((*next)->domain);
     fit.erase(next);
   }
 
   ChunkPlacement placement;
-  for (const PlacementCandidate* candidate : chosen) placement.members.push_back(candidate->server);
-  const PlacementCandidate* primary = *std::min_element(
-      chosen.begin(), chosen.end(), [](const PlacementCandidate* a, const PlacementCandidate* b) {
-        return std::tuple(a->suspect, a->primaries) < std::tuple(b->suspect, b->primaries);
-      });
-  placement.primary = primary->server;
+  for (const PlacementCandidate& member : chosen) placement.members.push_back(member.server);
+  placement.primary = ChoosePrimary(chosen, wish);
   return placement;
 }
 

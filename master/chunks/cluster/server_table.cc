@@ -32,6 +32,25 @@ constexpr Duration kStartStands = std::chrono::minutes(5);
 constexpr Duration kBothAtOnce = std::chrono::seconds(1);
 constexpr size_t kEarlierStarts = 8;
 
+// From here on a primary gets no more than its share of new chunks. It sends each byte twice, so
+// that is a seventh of a gigabit link; the batches keep about one processor busy.
+constexpr uint64_t kBusyBytesPerSecond = 8 << 20;
+constexpr double kBusyBatchesPerSecond = 30'000;
+
+PlacementCandidate CandidateOf(const ServerState& server, Duration now) {
+  return {.server = server.id,
+          .capacity_bytes = server.capacity_bytes,
+          .available_bytes = server.available_bytes,
+          .open_chunks = server.open_chunks,
+          .primaries = server.primaries,
+          // One that is about to leave for a while is no better than a suspect.
+          .suspect = now < server.suspect_until || server.InMaintenance(now) || server.draining ||
+                     !server.reach.why_not.empty(),
+          .domain = server.stands,
+          .busy = server.pressure && (server.pressure->append_byte_rate() >= kBusyBytesPerSecond ||
+                                      server.pressure->append_rate() >= kBusyBatchesPerSecond)};
+}
+
 }  // namespace
 
 std::string Describe(const ServerState& server) {
@@ -230,15 +249,22 @@ bool ServerTable::NoteLag(ServerId id, Duration now) {
   return server.lapses > 1;
 }
 
-ServerId ServerTable::ChoosePrimary(std::span<const ServerId> members, Duration now) const {
-  auto unfitness = [&](ServerId id) {
+ServerId ServerTable::ChoosePrimary(std::span<const ServerId> members, Duration now,
+                                    ClientId writer) const {
+  const auto unfitness = [&](ServerId id) {
     const ServerState* server = Find(id);
-    bool fresh = server && server->started && now - *server->started < kFresh;
-    return std::tuple(!server || !server->alive || now < server->suspect_until, fresh,
-                      server ? server->primaries : 0, id);
+    const bool fresh = server && server->started && now - *server->started < kFresh;
+    return std::tuple(!server || !server->alive || now < server->suspect_until, fresh);
   };
-  return *std::min_element(members.begin(), members.end(),
-                           [&](ServerId a, ServerId b) { return unfitness(a) < unfitness(b); });
+  const auto least = unfitness(*std::ranges::min_element(members, {}, unfitness));
+  std::vector<PlacementCandidate> fit;
+  for (ServerId id : members) {
+    if (unfitness(id) != least) continue;
+    const ServerState* server = Find(id);
+    fit.push_back(server ? CandidateOf(*server, now) : PlacementCandidate{.server = id});
+  }
+  std::ranges::sort(fit, {}, &PlacementCandidate::server);
+  return appendfs::ChoosePrimary(fit, {.writer = writer});
 }
 
 std::vector<ServerId> ServerTable::Tick(Duration now) {
@@ -301,14 +327,9 @@ v1::ServerAddress ServerTable::AddressOf(ServerId id) const {
 
 std::vector<PlacementCandidate> ServerTable::Candidates(Duration now, bool leaving) const {
   std::vector<PlacementCandidate> candidates;
-  for (const ServerState& server : servers_) {
-    if (!server.alive || (server.draining && !leaving)) continue;
-    // One that is about to leave for a while is no better than a suspect.
-    const bool suspect = now < server.suspect_until || server.InMaintenance(now) ||
-                         server.draining || !server.reach.why_not.empty();
-    candidates.push_back({server.id, server.capacity_bytes, server.available_bytes,
-                          server.open_chunks, server.primaries, suspect, server.stands});
-  }
+  for (const ServerState& server : servers_)
+    if (server.alive && (leaving || !server.draining))
+      candidates.push_back(CandidateOf(server, now));
   return candidates;
 }
 

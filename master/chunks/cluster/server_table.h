@@ -195,9 +195,9 @@ class ServerTable {
   // It did not keep up as a replica. True if that is no single lapse.
   bool NoteLag(ServerId id, Duration now);
   // The best of these to put appends in order: none that a command could not
-  // reach lately or that has just started, if there is a choice; then the one
-  // with the least to do.
-  ServerId ChoosePrimary(std::span<const ServerId> members, Duration now) const;
+  // reach lately or that has just started, if there is a choice; of the rest as placement has it.
+  ServerId ChoosePrimary(std::span<const ServerId> members, Duration now,
+                         ClientId writer = {}) const;
   // Servers that have been silent for too long, each told once. Time in which
   // this process itself did not run does not count.
   std::vector<ServerId> Tick(Duration now);

@@ -73,7 +73,7 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogPark& step) {
 void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogReopen& step) {
   std::vector<ServerId> members;
   for (const OpenChunk::Member& member : chunk.members) members.push_back(member.server);
-  const ServerId primary = cluster_.servers.ChoosePrimary(members, cluster_.Now());
+  const ServerId primary = cluster_.servers.ChoosePrimary(members, cluster_.Now(), chunk.writer);
   v1::MetaOp op;
   v1::ReopenChunkOp& reopen = *op.mutable_reopen_chunk();
   reopen.set_handle(chunk.handle().value());

@@ -58,19 +58,16 @@ void TailOpener::OnChunkSettled(InodeId inode, Duration now) {
   EraseIfOver(inode);
 }
 
-void TailOpener::OnEnding(InodeId inode, const v1::InodeRecord& then, Duration now) {
+void TailOpener::OnEnding(InodeId inode, const v1::InodeRecord& then, PrimaryWish wish,
+                          Duration now) {
   auto& run = runs_[inode];
   if (!run) {
     run = std::make_unique<Run>();
     run->inode = inode;
   }
   if (run->state == State::kIdle && !run->ahead) {
-    absl::StatusOr<ChunkPlacement> placement = host_.Place();
+    absl::StatusOr<ChunkPlacement> placement = host_.Place(wish);
     if (const ChunkHandle handle = placement.ok() ? host_.TakeHandle() : ChunkHandle()) {
-      // Connections that are in use already carry more at once than new ones.
-      if (const OpenChunk* last = host_.OpenChunkOf(inode))
-        if (std::ranges::find(placement->members, last->primary()) != placement->members.end())
-          placement->primary = last->primary();
       const uint64_t capacity = host_.chunk_bytes();
       run->ahead =
           Ahead{then.attributes().sealed_bytes(), capacity,
@@ -100,6 +97,7 @@ void TailOpener::Advance(Run& run, Duration now) {
 void TailOpener::AnswerOpen(Run& run, OpenChunk& chunk) {
   std::vector<Waiter> waiters = std::exchange(run.waiters, {});
   for (Waiter& waiter : waiters) {
+    chunk.writer = waiter.client;
     bool open = chunk.record.state() == v1::OPEN && !host_.RecoveryOf(chunk);
     bool newer = chunk.handle() != waiter.failed_handle || chunk.epoch() > waiter.failed_epoch;
     if (open && newer) {
@@ -174,7 +172,7 @@ void TailOpener::OnHandles(Duration now) {
 void TailOpener::Place(Run& run, Duration now) {
   if (run.waiters.empty()) return;
   run.retry = now + kPlaceRetry;
-  absl::StatusOr<ChunkPlacement> placement = host_.Place();
+  absl::StatusOr<ChunkPlacement> placement = host_.Place({.writer = run.waiters.front().client});
   if (!placement.ok()) {
     run.obstacle = placement.status();
     if (HasReason(run.obstacle, v1::NO_SPACE)) Fail(run, run.obstacle);

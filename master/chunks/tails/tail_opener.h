@@ -38,7 +38,7 @@ class TailOpener {
     // Then OnInode, or OnInodeChanged. If the file's last chunk is parked, its reopening has
     // been started, and OpenChunkOf knows it by then.
     virtual void ReadInode(InodeId inode) = 0;
-    virtual absl::StatusOr<ChunkPlacement> Place() = 0;
+    virtual absl::StatusOr<ChunkPlacement> Place(PrimaryWish wish) = 0;
     // A handle of its own, or none: then OnHandles comes once there are some.
     virtual ChunkHandle TakeHandle() = 0;
     virtual uint64_t chunk_bytes() const = 0;
@@ -68,7 +68,7 @@ class TailOpener {
   void OnInodeChanged(InodeId inode);
   // The inode's open chunk takes nothing more, and the file will be as `then` says, if all of
   // it is committed: its next chunk is made at once, and used if somebody asks for it soon.
-  void OnEnding(InodeId inode, const v1::InodeRecord& then, Duration now);
+  void OnEnding(InodeId inode, const v1::InodeRecord& then, PrimaryWish wish, Duration now);
   // Nobody may append to the inode any more.
   void Refuse(InodeId inode, const absl::Status& why);
   void OnHandles(Duration now);

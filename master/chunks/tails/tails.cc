@@ -111,7 +111,7 @@ void Tails::OnFull(OpenChunk& chunk, const v1::ServerEvent& event) {
     then.mutable_attributes()->set_sealed_bytes(chunk.record.base_offset() + end.length());
     then.mutable_attributes()->set_mtime_ns(end.mtime_ns());
     *then.mutable_memory() = end.memory();
-    opener_.OnEnding(chunk.inode(), then, cluster_.Now());
+    opener_.OnEnding(chunk.inode(), then, {chunk.writer, chunk.primary()}, cluster_.Now());
   }
   if (end.holders().empty()) return;
   ChunkRecovery::Ended ended{
@@ -154,10 +154,11 @@ void Tails::ReadInode(InodeId inode) {
 
 // --- the next one ----------------------------------------------------------------------------
 
-absl::StatusOr<ChunkPlacement> Tails::Place() {
+absl::StatusOr<ChunkPlacement> Tails::Place(PrimaryWish wish) {
   const uint64_t bytes = cluster_.options().chunk_bytes;
   const Duration now = cluster_.Now();
-  absl::StatusOr<ChunkPlacement> placement = PlaceChunk(cluster_.servers.Candidates(now), bytes);
+  absl::StatusOr<ChunkPlacement> placement =
+      PlaceChunk(cluster_.servers.Candidates(now), bytes, wish);
   // Better on a server that is to leave than nowhere.
   if (!placement.ok())
     if (auto other = PlaceChunk(cluster_.servers.Candidates(now, /*leaving=*/true), bytes);

@@ -27,8 +27,8 @@ class Tails final : private TailOpener::Host {
   void Open(const v1::OpenTailRequest& request, Duration deadline,
             ChunkManager::TailDone done) CLUSTER_LOCKED;
   // As ChunkManager::PrepareFirst: as if an empty chunk before it was ending.
-  void PrepareFirst(InodeId inode) CLUSTER_LOCKED {
-    opener_.OnEnding(inode, v1::InodeRecord(), cluster_.Now());
+  void PrepareFirst(InodeId inode, ClientId writer) CLUSTER_LOCKED {
+    opener_.OnEnding(inode, v1::InodeRecord(), {.writer = writer}, cluster_.Now());
   }
   // As ChunkManager::EndFile, of a chunk that may be open.
   void EndFile(const v1::Chunk& tail) CLUSTER_LOCKED;
@@ -43,7 +43,7 @@ class Tails final : private TailOpener::Host {
   const ChunkRecovery* RecoveryOf(const OpenChunk& chunk) override CLUSTER_LOCKED;
   void Recover(OpenChunk& chunk, std::string_view why, bool full) override CLUSTER_LOCKED;
   void ReadInode(InodeId inode) override;
-  absl::StatusOr<ChunkPlacement> Place() override CLUSTER_LOCKED;
+  absl::StatusOr<ChunkPlacement> Place(PrimaryWish wish) override CLUSTER_LOCKED;
   // Until the last chunk of a sealed file has come to its end, and those who wait now.
   void Refuse(InodeId sealed) CLUSTER_LOCKED;
   // Servers that this master has not seen yet.

@@ -146,6 +146,8 @@ void FakeFleet::Beat(FakeServer& server, int generation) {
   if (server.health != FakeServer::Health::kUp || server.silent) return;
   if (!server.registered) return Register(server);
   v1::HeartbeatRequest beat;
+  if (server.append_byte_rate > 0)
+    beat.mutable_pressure()->set_append_byte_rate(server.append_byte_rate);
   beat.set_server_id(server.id);
   beat.set_registration(server.registration);
   beat.set_capacity_bytes(server.capacity_bytes);

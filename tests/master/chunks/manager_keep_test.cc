@@ -216,11 +216,12 @@ TEST_F(ManagerKeepTest, Park_StaleMemberReturns_SealedAndConformed) {
 TEST_F(ManagerKeepTest, Restart_HundredsOfOpenChunks_AFewMessagesAndAllParked) {
   StartCluster(3);
   constexpr int kChunks = 400;
-  for (int i = 0; i < kChunks; ++i) OpenWith(MakeFile(StrCat("f", i)), "x");
+  const size_t primary = PrimaryOf(OpenWith(MakeFile("first"), "x"));
+  for (int i = 1; i < kChunks; ++i) OpenWith(MakeFile(StrCat("f", i)), "x");
   int before = 0;
   for (size_t i = 0; i < 3; ++i) before += fleet_[i].calls;
-  fleet_.Kill(0);
-  fleet_.Start(0);
+  fleet_.Kill(primary);
+  fleet_.Start(primary);
   ASSERT_TRUE(time_.RunUntil(
       [&] { return Status().open_chunks() == 0 || Status().parked_chunks() > 0; }, seconds(4)));
   ASSERT_TRUE(time_.RunUntil([&] { return Status().recovering_chunks() == 0; }, seconds(4)));

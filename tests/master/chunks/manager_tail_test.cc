@@ -35,7 +35,22 @@ TEST_F(ManagerTest, OpenTail_AskedTwiceAtOnce_OneChunk) {
   EXPECT_EQ(third->handle(), (*first->answer)->handle());
 }
 
-TEST_F(ManagerTest, OpenTail_ManyFiles_PrimariesSpread) {
+TEST_F(ManagerTest, OpenTail_FilesOfOneClient_OnePrimary_AlsoWhenThatOneIsLost) {
+  StartCluster(3);
+  std::vector<v1::Chunk> tails;
+  for (int i = 0; i < 10; ++i) tails.push_back(OpenTail(MakeFile(StrCat("f", i))).value());
+  for (const v1::Chunk& tail : tails) EXPECT_EQ(tail.primary_id(), tails[0].primary_id());
+  fleet_.Kill(PrimaryOf(tails[0]));
+  std::set<uint64_t> next;
+  for (const v1::Chunk& tail : tails)
+    next.insert(OpenTail(InodeId(tail.inode()), &tail).value().primary_id());
+  EXPECT_EQ(next.size(), 1u);
+  EXPECT_FALSE(next.contains(tails[0].primary_id()));
+}
+
+TEST_F(ManagerTest, OpenTail_ManyFilesBesideAFlood_PrimariesSpread) {
+  fleet_.Add();
+  fleet_[0].append_byte_rate = 100 << 20;
   StartCluster(3);
   std::map<uint64_t, int> primaries;
   for (int i = 0; i < 30; ++i) primaries[OpenTail(MakeFile(StrCat("f", i)))->primary_id()]++;

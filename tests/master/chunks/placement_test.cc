@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
 #include <set>
 
 namespace appendfs {
@@ -27,6 +28,60 @@ TEST(PlaceChunk, PrimaryIsTheOneWithFewest) {
   servers[1].primaries = 1;
   servers[2].primaries = 3;
   EXPECT_EQ(PlaceChunk(servers, kGiB)->primary, ServerId(2));
+}
+
+class ChoosePrimaryTest : public testing::Test {
+ protected:
+  ServerId For(uint64_t writer, ServerId before = {}) {
+    return ChoosePrimary(members_, {ClientId(writer), before});
+  }
+  PlacementCandidate& Member(ServerId id) { return members_[id.value() - 1]; }
+
+  std::vector<PlacementCandidate> members_ = {Server(1), Server(2), Server(3)};
+};
+
+TEST_F(ChoosePrimaryTest, OneWritersFiles_ShareIt_InWhateverOrderTheMembersStand) {
+  const ServerId first = For(7);
+  Member(first).primaries = 100;
+  std::swap(members_.front(), members_.back());
+  EXPECT_EQ(For(7), first);
+}
+
+TEST_F(ChoosePrimaryTest, ManyWriters_AreSpread_WhateverStepTheirNumbersHave) {
+  for (uint64_t step : {1, 2, 3, 6, 1024}) {
+    std::map<ServerId, int> writers;
+    for (uint64_t i = 1; i <= 900; ++i) ++writers[For(i * step)];
+    for (const PlacementCandidate& member : members_)
+      EXPECT_NEAR(writers[member.server], 300, 60) << "step " << step;
+  }
+}
+
+TEST_F(ChoosePrimaryTest, OneWriterWithThousandsOfFiles_IsSpread) {
+  for (int i = 0; i < 5000; ++i) ++Member(For(7)).primaries;
+  for (const PlacementCandidate& member : members_) EXPECT_NEAR(member.primaries, 5000 / 3, 256);
+}
+
+TEST_F(ChoosePrimaryTest, SomebodyIsBusy_TheyTakeTurns) {
+  Member(For(7)).busy = true;
+  for (int i = 0; i < 30; ++i) ++Member(For(7)).primaries;
+  for (const PlacementCandidate& member : members_) EXPECT_EQ(member.primaries, 10u);
+}
+
+TEST_F(ChoosePrimaryTest, Suspect_IsNotChosen_ThoughItWasBefore) {
+  const ServerId first = For(7);
+  Member(first).suspect = true;
+  EXPECT_NE(For(7), first);
+  EXPECT_NE(For(7, first), first);
+}
+
+TEST_F(ChoosePrimaryTest, NextChunk_KeepsIt_UnlessItIsBusyAndHasOthers) {
+  const ServerId before(For(7).value() % 3 + 1);
+  Member(before).primaries = 20;
+  EXPECT_EQ(For(7, before), before);
+  Member(before).busy = true;
+  EXPECT_NE(For(7, before), before);
+  Member(before).primaries = 1;  // the chunk that ends
+  EXPECT_EQ(For(7, before), before);
 }
 
 TEST(PlaceChunk, FullServers_LeftOut) {
