@@ -6,6 +6,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
+#include "client/convoy.h"
 #include "common/link/frame_link.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
@@ -54,12 +55,16 @@ class LinkAppendStream final : public AppendStream,
   void Detach(ChunkHandle handle) override {
     absl::MutexLock lock(&mutex_);
     sinks_.erase(handle);
+    convoy_.Forget(handle);
   }
 
   bool Send(std::vector<OutgoingBatch> batches) override {
     absl::MutexLock lock(&mutex_);
     if (broken_) return false;
-    for (OutgoingBatch& batch : batches) waiting_.push_back(std::move(batch));
+    for (OutgoingBatch& batch : batches) {
+      convoy_.OnQueued(batch.handle, batch.payload.size());
+      waiting_.push_back(std::move(batch));
+    }
     return true;
   }
 
@@ -71,6 +76,14 @@ class LinkAppendStream final : public AppendStream,
       absl::MutexLock lock(&mutex_);
       writing_ = false;
     }
+  }
+
+  void FlushAwaited(ChunkHandle handle) override {
+    {
+      absl::MutexLock lock(&mutex_);
+      convoy_.OnAwaited(handle, clock_.Monotonic());
+    }
+    Flush();
   }
 
   void FlushSoon() override {
@@ -129,14 +142,35 @@ class LinkAppendStream final : public AppendStream,
     Flush();
   }
 
+  // Whether what waits is to stay for others; then it is flushed again in time.
+  bool Hold(Duration now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    const Duration until = convoy_.HeldUntil();
+    if (until <= now) return false;
+    if (!std::exchange(holding_, true))
+      timers_.PostAfter(until - now, [weak = weak_from_this()] {
+        if (auto self = weak.lock()) self->FlushHeld();
+      });
+    return true;
+  }
+
+  void FlushHeld() {
+    {
+      absl::MutexLock lock(&mutex_);
+      holding_ = false;
+    }
+    Flush();
+  }
+
   // Takes what waits, up to a message's worth, unless a write is under way.
   bool BuildMessage(v1::AppendRequest& request, std::vector<Buffer>& payload) {
     request.Clear();
     payload.clear();
     absl::MutexLock lock(&mutex_);
     if (writing_ || broken_ || waiting_.empty()) return false;
-    writing_ = true;
     const Duration now = clock_.Monotonic();
+    if (Hold(now)) return false;
+    writing_ = true;
+    convoy_.OnSent(now);
     uint64_t bytes = 0;
     while (!waiting_.empty() && payload.size() < kMessageBatches &&
            (payload.empty() || bytes + waiting_.front().payload.size() <= kMessageBytes)) {
@@ -164,6 +198,12 @@ class LinkAppendStream final : public AppendStream,
   }
 
   void Dispatch(const v1::AppendReply& reply) {
+    {  // All of them, before the first writer is back.
+      const Duration now = clock_.Monotonic();
+      absl::MutexLock lock(&mutex_);
+      for (const v1::AppendOutcome& outcome : reply.outcomes())
+        convoy_.OnAnswered(ChunkHandle(outcome.handle()), now);
+    }
     ChunkHandle known;
     std::shared_ptr<AppendSink> sink;
     for (const v1::AppendOutcome& outcome : reply.outcomes()) {
@@ -193,6 +233,8 @@ class LinkAppendStream final : public AppendStream,
   bool writing_ ABSL_GUARDED_BY(mutex_) = true;      // the hello
   Duration next_message_ ABSL_GUARDED_BY(mutex_){};  // that nobody waits for
   bool gathering_ ABSL_GUARDED_BY(mutex_) = false;   // FlushGathered is due
+  Convoy convoy_ ABSL_GUARDED_BY(mutex_);
+  bool holding_ ABSL_GUARDED_BY(mutex_) = false;  // FlushHeld is due
   bool broken_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

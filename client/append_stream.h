@@ -43,6 +43,9 @@ class AppendStream {
   virtual bool Send(std::vector<OutgoingBatch> batches) = 0;
   // Sends what is queued, without blocking; without locks.
   virtual void Flush() = 0;
+  // The same when somebody waits for this chunk's batches. They may stay for a moment, for those of
+  // other writers (client/convoy.h).
+  virtual void FlushAwaited(ChunkHandle) { Flush(); }
   // The same for what nobody waits for: many files that get a line now and
   // then share messages, at least a millisecond or two apart.
   virtual void FlushSoon() { Flush(); }

@@ -479,15 +479,15 @@ void Appender::Finish() {
 
 void Appender::FlushStream() {
   std::shared_ptr<AppendStream> stream;
-  bool awaited = false;
+  ChunkHandle awaited;
   {
     absl::MutexLock lock(&mutex_);
     stream = std::exchange(unflushed_, nullptr);
-    awaited = std::exchange(awaited_, false);
+    if (std::exchange(awaited_, false) && attached_) awaited = attached_->handle;
   }
   if (stream == nullptr) return;
   if (awaited)
-    stream->Flush();
+    stream->FlushAwaited(awaited);
   else
     stream->FlushSoon();
 }

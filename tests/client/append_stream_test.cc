@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "client/convoy.h"
 #include "common/protocol.h"
+#include "tests/common/fake_time.h"
 #include "tests/common/link/link_server.h"
 
 namespace appendfs {
@@ -143,6 +145,64 @@ TEST_F(AppendStreamTest, WhatNobodyWaitsFor_SharesMessages_UntilSomebodyDoes) {
   absl::MutexLock lock(&received_.mutex);
   EXPECT_EQ(received_.batches, 100);
   EXPECT_LT(received_.messages, 100);
+}
+
+// Two writers have been answered together, and time stands still.
+class ConvoyStreamTest : public AppendStreamTest {
+ protected:
+  ~ConvoyStreamTest() override {
+    all_.clear();
+    threads_.Stop();
+  }
+  void SetUp() override {
+    all_.push_back(AppendStreams::Create("ours", threads_, fake_timers_, fake_clock_));
+    stream_ = all_.back()->Get(server_.address(), ClientId(1));
+    for (uint64_t chunk : {5, 6}) stream_->Attach(ChunkHandle(chunk), sink_);
+    Queue(5);
+    stream_->Flush();
+    ASSERT_TRUE(sink_->AwaitOutcomes(1));  // the link stands
+    {
+      absl::MutexLock unanswered(&received_.mutex);
+      for (uint64_t chunk : {5, 6}) Write(chunk);
+      fake_clock_.Advance(Convoy::kLongestWait);
+    }
+    ASSERT_TRUE(sink_->AwaitOutcomes(3));
+    before_ = messages();
+  }
+  void Queue(uint64_t chunk) {
+    std::vector<OutgoingBatch> batches = Batch(++sequence_, "x");
+    batches[0].handle = ChunkHandle(chunk);
+    ASSERT_TRUE(stream_->Send(std::move(batches)));
+  }
+  void Write(uint64_t chunk) {
+    Queue(chunk);
+    stream_->FlushAwaited(ChunkHandle(chunk));
+  }
+  int messages() {
+    absl::MutexLock lock(&received_.mutex);
+    return received_.messages - before_;
+  }
+
+  FakeClock fake_clock_;
+  FakeExecutor fake_timers_;
+  std::shared_ptr<AppendStream> stream_;
+  uint64_t sequence_ = 0;
+  int before_ = 0;
+};
+
+TEST_F(ConvoyStreamTest, BothAreBack_ShareAMessage) {
+  Write(5);
+  Write(6);
+  ASSERT_TRUE(sink_->AwaitOutcomes(5));
+  EXPECT_EQ(messages(), 1);
+}
+
+TEST_F(ConvoyStreamTest, OneStaysAway_TheOtherLeavesByTheTimer_AlsoIfThatIsEarly) {
+  Write(5);
+  ASSERT_TRUE(fake_timers_.RunAll());
+  fake_clock_.Advance(Convoy::kLongestWait);
+  ASSERT_TRUE(fake_timers_.RunAll());
+  EXPECT_TRUE(sink_->AwaitOutcomes(4));
 }
 
 TEST_F(AppendStreamTest, Refused_TellsTheReason) {
