@@ -109,9 +109,10 @@ absl::Status Chunk::Promise(Epoch epoch) {
 }
 
 void Chunk::Store(const Ready& batch) {
-  host_.store().Submit(AppendBatch{batch.handle, batch.epoch, batch.offset, batch.payload,
-                                   batch.crc32c, batch.client, batch.sequence, batch.mtime_ns},
-                       0);
+  host_.after_pass().Store(host_.store(),
+                           AppendBatch{batch.handle, batch.epoch, batch.offset, batch.payload,
+                                       batch.crc32c, batch.client, batch.sequence, batch.mtime_ns},
+                           0);
 }
 
 void Chunk::ShowCommitted(uint64_t length) { host_.store().SetCommitted(identity_.handle, length); }

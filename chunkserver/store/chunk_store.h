@@ -245,6 +245,10 @@ class ChunkStore {
   // handle, older epoch, sealed, wrong offset) complete with an error and
   // change nothing.
   virtual void Submit(StoreChange change, uint64_t token) = 0;
+  // The same for one of several that come together, but the disk need not begin before Dispatch,
+  // which the caller owes. If it began with the first, the others would wait for a second sync.
+  virtual void Stage(StoreChange change, uint64_t token) { Submit(std::move(change), token); }
+  virtual void Dispatch() {}
 
   // Everything below `length` is committed: it may be read, and moves to the
   // chunk file in the background. Ignored if lower than what is known.

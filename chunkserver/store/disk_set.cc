@@ -64,9 +64,19 @@ DiskSet::~DiskSet() {
 }
 
 void DiskSet::Submit(StoreChange change, uint64_t token) {
+  Stage(std::move(change), token);
+  Dispatch();
+}
+
+void DiskSet::Stage(StoreChange change, uint64_t token) {
   absl::MutexLock lock(&routes_.mutex);  // or the replica might move before the change comes
   StoreDisk& disk = routes_.For(change);
-  disk.store->Submit(std::move(change), token);
+  disk.store->Stage(std::move(change), token);
+}
+
+void DiskSet::Dispatch() {
+  for (const auto& disk : routes_.disks())
+    if (disk->store) disk->store->Dispatch();
 }
 
 void DiskSet::Retire(StoreDisk& disk, const absl::Status& why) {

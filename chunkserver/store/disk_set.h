@@ -39,6 +39,8 @@ class DiskSet final : public ChunkStore {
   absl::Status SetIdentity(const StoreIdentity& identity) override;
   void Start(StoreListener& listener) override;
   void Submit(StoreChange change, uint64_t token) override;
+  void Stage(StoreChange change, uint64_t token) override;
+  void Dispatch() override;
   void SetCommitted(ChunkHandle handle, uint64_t length) override;
   absl::StatusOr<ReadResult> Read(ChunkHandle handle, uint64_t offset, uint32_t length) override;
   bool IsInMemory(ChunkHandle handle, uint64_t offset, uint32_t length) const override;

@@ -79,7 +79,16 @@ void ThreadedChunkStore::Start(StoreListener& listener) {
 }
 
 void ThreadedChunkStore::Submit(StoreChange change, uint64_t token) {
-  if (core_->Submit(std::move(change), token)) commit_bell_.Ring();
+  Stage(std::move(change), token);
+  Dispatch();
+}
+
+void ThreadedChunkStore::Stage(StoreChange change, uint64_t token) {
+  if (core_->Submit(std::move(change), token)) staged_ = true;
+}
+
+void ThreadedChunkStore::Dispatch() {
+  if (staged_.exchange(false)) commit_bell_.Ring();
 }
 
 absl::StatusOr<ReadResult> ThreadedChunkStore::Read(ChunkHandle handle, uint64_t offset,

@@ -41,6 +41,8 @@ class ThreadedChunkStore final : public ChunkStore {
   }
   void Start(StoreListener& listener) override;
   void Submit(StoreChange change, uint64_t token) override;
+  void Stage(StoreChange change, uint64_t token) override;
+  void Dispatch() override;
   void SetCommitted(ChunkHandle handle, uint64_t length) override {
     core_->SetCommitted(handle, length);
   }
@@ -122,6 +124,7 @@ class ThreadedChunkStore final : public ChunkStore {
   std::atomic<Duration> committing_since_{Duration::max()};  // max: no group is being committed
   // After the background thread's last look: of many replicas, each too little to be written yet.
   std::atomic<uint64_t> left_unapplied_{0};
+  std::atomic<bool> staged_{false};  // and the commit thread does not know
   std::thread commit_thread_, background_thread_, segment_thread_, scrub_thread_;
   Doorbell commit_bell_, background_bell_, segment_bell_, scrub_bell_;
 

@@ -63,6 +63,15 @@ TEST_F(EngineTest, Append_Committed_IsAnsweredAndOnAllReplicas) {
   }
 }
 
+TEST_F(EngineTest, Append_BatchesOfOneMessage_GoToTheDiskTogether) {
+  const int before = cluster_.store(1).dispatches();
+  const std::vector<ClientBatch> message = {cluster_.Batch(stream_, 1, "hello "),
+                                            cluster_.Batch(stream_, 2, "you")};
+  cluster_.engine(1).Append(message);
+  EXPECT_EQ(cluster_.store(1).submitted(), 2u);
+  EXPECT_EQ(cluster_.store(1).dispatches(), before + 1);
+}
+
 TEST_F(EngineTest, Append_OneReplicaDurable_IsNotAnswered) {
   Append(1, "hello");
   cluster_.Network();

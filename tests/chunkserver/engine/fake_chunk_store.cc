@@ -140,8 +140,24 @@ absl::Status FakeChunkStore::SetIdentity(const StoreIdentity& identity) {
 }
 
 void FakeChunkStore::Submit(StoreChange change, uint64_t token) {
+  Stage(std::move(change), token);
+  Dispatch();
+}
+
+void FakeChunkStore::Stage(StoreChange change, uint64_t token) {
   absl::MutexLock lock(&mutex_);
-  submitted_.emplace_back(std::move(change), token);
+  staged_.emplace_back(std::move(change), token);
+}
+
+void FakeChunkStore::Dispatch() {
+  absl::MutexLock lock(&mutex_);
+  ++dispatches_;
+  for (auto& staged : std::exchange(staged_, {})) submitted_.push_back(std::move(staged));
+}
+
+int FakeChunkStore::dispatches() const {
+  absl::MutexLock lock(&mutex_);
+  return dispatches_;
 }
 
 FakeChunkStore::Replica* FakeChunkStore::Find(ChunkHandle handle) {

@@ -41,11 +41,15 @@ class FakeChunkStore final : public ChunkStore {
   void PutOnDisk(ChunkHandle handle, uint64_t disk) { disks_[handle] = disk; }
   std::string Bytes(ChunkHandle handle) const;
   size_t submitted() const;
+  // How often changes were handed to the disk, which may have begun a sync each time.
+  int dispatches() const;
 
   StoreIdentity identity() const override;
   absl::Status SetIdentity(const StoreIdentity& identity) override;
   void Start(StoreListener& listener) override { listener_ = &listener; }
   void Submit(StoreChange change, uint64_t token) override;
+  void Stage(StoreChange change, uint64_t token) override;
+  void Dispatch() override;
   void SetCommitted(ChunkHandle handle, uint64_t length) override;
   absl::StatusOr<ReadResult> Read(ChunkHandle handle, uint64_t offset, uint32_t length) override;
   absl::StatusOr<ReadResult> Fetch(ChunkHandle handle, uint64_t offset, uint32_t length) override;
@@ -88,6 +92,8 @@ class FakeChunkStore final : public ChunkStore {
   std::set<ChunkHandle> deleted_ ABSL_GUARDED_BY(mutex_);
   std::set<ChunkHandle> stalled_ ABSL_GUARDED_BY(mutex_);
   std::deque<std::pair<StoreChange, uint64_t>> submitted_ ABSL_GUARDED_BY(mutex_);
+  std::deque<std::pair<StoreChange, uint64_t>> staged_ ABSL_GUARDED_BY(mutex_);
+  int dispatches_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::Status failure_ ABSL_GUARDED_BY(mutex_);
   absl::Status checksum_failure_ ABSL_GUARDED_BY(mutex_);
   uint64_t unapplied_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -72,6 +72,18 @@ TEST_F(ChunkStoreTest, Append_Committed_IsRead) {
   EXPECT_EQ(*store_->PrefixCrc32c(kChunk, 5), Crc32c("hello"));
 }
 
+TEST_F(ChunkStoreTest, Stage_Dispatched_AllAreStoredInOrder_WithWhatWasSubmittedBetween) {
+  ASSERT_TRUE(Do(MakeCreate(kChunk)).status.ok());
+  store_->Stage(MakeAppend(kChunk, 0, "one "), ++token_);
+  ASSERT_TRUE(Do(MakeAppend(kChunk, 4, "two ")).status.ok());
+  store_->Stage(MakeAppend(kChunk, 8, "three "), ++token_);
+  store_->Stage(MakeAppend(kChunk, 14, "four"), ++token_);
+  store_->Dispatch();
+  ASSERT_TRUE(listener_.Wait(token_).status.ok());
+  store_->SetCommitted(kChunk, 18);
+  EXPECT_EQ(ReadAll(kChunk), "one two three four");
+}
+
 TEST_F(ChunkStoreTest, Reopen_AfterOrderlyStop_KeepsAll) {
   ASSERT_TRUE(Do(MakeCreate(kChunk)).status.ok());
   ASSERT_TRUE(Do(MakeAppend(kChunk, 0, "hello ", ClientId(9), Sequence(3))).status.ok());
