@@ -37,12 +37,14 @@ class RecentMap {
   }
   Value& operator[](const Key& key) { return *FindOrMake(key).first; }
 
-  void Erase(const Key& key) {
+  // Whether it was there.
+  bool Erase(const Key& key) {
     const auto found = index_.find(key);
-    if (found == index_.end()) return;
+    if (found == index_.end()) return false;
     const Place place = *found;
     index_.erase(found);
     entries_.erase(place);
+    return true;
   }
   void Clear() {
     index_.clear();

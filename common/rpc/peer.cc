@@ -5,7 +5,6 @@
 #include <sys/socket.h>
 
 #include <cstdlib>
-#include <map>
 #include <string_view>
 #include <vector>
 
@@ -13,6 +12,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/mutex.h"
 #include "common/address.h"
+#include "common/recent_map.h"
 #include "common/security/certificate.h"
 #include "common/str_cat.h"
 
@@ -41,21 +41,20 @@ bool IsLocal(const std::string& peer) {
 // To read a certificate takes some 20 us, and each call has one.
 class KnownCertificates {
  public:
-  absl::StatusOr<Subject> Read(std::string_view pem) {
+  absl::StatusOr<Subject> Read(const std::string& pem) {
     {
-      absl::ReaderMutexLock lock(&mutex_);
-      if (const auto known = subjects_.find(pem); known != subjects_.end()) return known->second;
+      absl::MutexLock lock(&mutex_);
+      if (const Subject* const known = subjects_.Find(pem)) return *known;
     }
     APPENDFS_ASSIGN_OR_RETURN(Subject subject, CertifiedSubject(pem));
     absl::MutexLock lock(&mutex_);
-    if (subjects_.size() >= kKnownCertificates) subjects_.clear();
-    subjects_.emplace(pem, subject);
+    subjects_[pem] = subject;
     return subject;
   }
 
  private:
   absl::Mutex mutex_;
-  std::map<std::string, Subject, std::less<>> subjects_ ABSL_GUARDED_BY(mutex_);
+  RecentMap<std::string, Subject> subjects_ ABSL_GUARDED_BY(mutex_){kKnownCertificates};
 };
 
 }  // namespace

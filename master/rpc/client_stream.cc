@@ -16,7 +16,6 @@ constexpr uint32_t kClientsHearFirst = 3;  // since this version of the protocol
 constexpr uint32_t kMostChunksWithName = 100;
 // Who makes a file to append to it asks for its first chunk next: as well he may wait here.
 constexpr Duration kFirstChunkSoon = std::chrono::milliseconds(300);
-constexpr size_t kMostExpected = 1000;
 
 // Whether it is a file, and so short or new.
 bool HasFewChunks(const v1::Entry& entry) {
@@ -158,8 +157,7 @@ absl::StatusOr<v1::Entry> ClientStream::Lookup(Asked& asked, const v1::LookupReq
 }
 
 void ClientStream::Expect(const v1::LookupRequest& request) {
-  if (expected_.size() >= kMostExpected) expected_.clear();
-  expected_.emplace(request.parent(), request.name());
+  expected_.FindOrMake({request.parent(), request.name()});
   calls_.ExpectFile(ClientId(request.client_id()));
 }
 
@@ -190,7 +188,7 @@ void ClientStream::MakeNode(Asked asked, const v1::MakeNodeRequest& request) {
     return std::vector<InodeId>{parent};
   };
   auto answer = AnswerChange(asked, &v1::MasterAnswer::mutable_make_node, changed);
-  const bool expected = expected_.erase(std::pair(request.parent(), request.name())) > 0;
+  const bool expected = expected_.Erase({request.parent(), request.name()});
   if (!expected || !request.open() || !request.appends())
     return calls_.MakeNode(request, std::move(answer));
   v1::MakeNodeRequest alone = request;

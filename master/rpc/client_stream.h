@@ -7,9 +7,10 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 
-#include "absl/container/flat_hash_set.h"
 #include "common/link/server_stream.h"
+#include "common/recent_map.h"
 #include "common/watch/watches.h"
 #include "master/rpc/call_observer.h"
 #include "master/rpc/master_calls.h"
@@ -51,6 +52,8 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public Watches
   void Introduce(v1::MasterAnswer& answer) override;
   bool Admitted() override { return under_way_.load() < kMostUnderWay; }
   void OnEnded() override;
+
+  static constexpr size_t kMostExpected = 1000;
 
   // A call to be answered.
   struct Asked {
@@ -105,7 +108,7 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public Watches
   bool hears_first_ = false;
   // Names that were looked up to append to a file, and are not there: what will be made soon. Of
   // the link's thread.
-  absl::flat_hash_set<std::pair<uint64_t, std::string>> expected_;
+  RecentMap<std::pair<uint64_t, std::string>, std::monostate> expected_{kMostExpected};
   std::atomic<int64_t> under_way_{0};
 };
 

@@ -147,6 +147,23 @@ TEST_F(ClientStreamTest, FileLookedUpToAppend_IsMadeWithItsFirstChunk) {
   EXPECT_FALSE(other->make_node().entry().has_opened());
 }
 
+TEST_F(ClientStreamTest, MoreLookedUpThanAreRemembered_TheOldestAloneAreForgotten) {
+  v1::MasterCall call;
+  call.mutable_lookup()->set_client_id(client_);
+  call.mutable_lookup()->set_parent(1);
+  call.mutable_lookup()->set_open(true);
+  for (int i = 0; i <= 1000; ++i) {
+    call.mutable_lookup()->set_name(StrCat("f", i));
+    ASSERT_TRUE(HasReason(Call(call).status(), v1::NO_ENTRY));
+  }
+  v1::MasterCall make = MakeFile(1, "f999");
+  make.mutable_make_node()->set_open(true);
+  make.mutable_make_node()->set_appends(true);
+  auto made = std::async([&] { return Call(make); });
+  chunks_.TakeTail()(v1::Chunk());
+  EXPECT_TRUE(made.get()->make_node().entry().has_opened());
+}
+
 TEST(ExpectedFilesTest, SeveralExpectedAtOnce_GetInodesOfTheirOwn) {
   ExpectedFiles files;
   EXPECT_EQ(files.Add(InodeId(5), seconds(100)), InodeId(5));
