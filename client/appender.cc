@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/room_wait.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
 
@@ -29,34 +30,8 @@ absl::StatusOr<AppendTail> ToTail(const v1::Chunk& chunk) {
   return tail;
 }
 
-// With a spool nobody waits longer for the cluster to make room in memory.
-constexpr Duration kWaitForCluster = std::chrono::milliseconds(50);
-constexpr Duration kSpoolIsFull = std::chrono::milliseconds(100);  // it is looked at again
-
-// Whether the caller was told already that the record is taken, as a program mostly is by write(2).
-bool IsAnswered() {
-  return Interruption::OfThisThread() != nullptr && Interruption::OfWorkHandedOn() == nullptr;
-}
-
-// `wait` waits for room, so long at most.
-template <class Wait>
-bool AwaitRoomUntil(Duration deadline, const Appender::Shared& shared, const Wait& wait) {
-  if (shared.spool != nullptr) {
-    if (wait(kWaitForCluster)) return true;
-    // A full one would hold up those whose records the cluster takes.
-    if (shared.relieve && shared.spool->HasRoom(0)) shared.relieve();
-  }
-  return wait(deadline - shared.clock.Monotonic());
-}
-
 ClientId AppendsAs(const Appender::Shared& shared) {
   return shared.spool_session == nullptr ? shared.session.id() : shared.spool_session->id();
-}
-
-absl::Status NoRoom() {
-  absl::Status interrupted = InterruptionStatus();
-  if (!interrupted.ok()) return interrupted;
-  return MakeError(v1::TIMED_OUT, "the append queue stayed full");
 }
 
 }  // namespace
@@ -92,7 +67,7 @@ void Appender::Append(std::string_view record, std::optional<FileOffset> expecte
     Duration now = shared_.clock.Monotonic();
     UseTail();  // that came with the plan
     if (!room) {
-      core_.Refuse(NoRoom(), std::move(done), now);
+      core_.Refuse(RoomWait::Failure(), std::move(done), now);
       Step();
     } else if (core_.Queue(record, expected, std::move(done), now)) {
       Step();
@@ -108,33 +83,20 @@ void Appender::Append(std::string_view record, std::optional<FileOffset> expecte
 }
 
 absl::Status Appender::AwaitRoom(uint64_t bytes) {
-  const Duration deadline = shared_.clock.Monotonic() + shared_.options.timeout;
-  const auto await = [&](Duration wait) { return shared_.budget.AwaitRoom(bytes, wait); };
-  const bool room = AwaitSpool(bytes, deadline) && AwaitRoomUntil(deadline, shared_, await);
-  return room ? absl::OkStatus() : NoRoom();
+  const RoomWait wait(shared_, bytes);
+  return AwaitSpool(wait) && wait.AwaitQueue() ? absl::OkStatus() : RoomWait::Failure();
 }
 
 // A full spool holds up only those whose records have to go there.
-bool Appender::AwaitSpool(uint64_t bytes, Duration deadline) {
+bool Appender::AwaitSpool(const RoomWait& wait) {
   if (shared_.spool == nullptr) return true;
   auto direct = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return !core_.turn().spooling(); };
-  absl::MutexLock lock(&mutex_);
-  while (!direct() && !shared_.spool->HasRoom(bytes)) {
-    if (!InterruptionStatus().ok() || shared_.clock.Monotonic() >= deadline) return false;
-    AwaitUnlessInterrupted(mutex_, absl::Condition(&direct), kSpoolIsFull, shared_from_this());
-  }
-  return true;
+  return wait.AwaitSpool(mutex_, absl::Condition(&direct), shared_from_this());
 }
 
 bool Appender::TakeRoom(uint64_t bytes) {
-  const Duration deadline = shared_.clock.Monotonic() + shared_.options.timeout;
-  const auto acquire = [&](Duration wait) { return shared_.budget.Acquire(bytes, wait); };
-  const bool answered = IsAnswered();
-  if ((answered || AwaitSpool(bytes, deadline)) && AwaitRoomUntil(deadline, shared_, acquire))
-    return true;
-  // There was room (AwaitRoom), which others have taken since.
-  if (answered) shared_.budget.Take(bytes);
-  return answered;
+  const RoomWait wait(shared_, bytes);
+  return (RoomWait::IsAnswered() || AwaitSpool(wait)) && wait.TakeFromQueue();
 }
 
 void Appender::Interrupt(uint64_t record, const absl::Status& why) {

@@ -22,6 +22,8 @@
 
 namespace appendfs {
 
+class RoomWait;
+
 // Drives the AppenderCore of one file: gives it time and messages, and does
 // what it says. Thread-safe. Callbacks run in order on threads of links, of gRPC
 // or of the executor, holding no lock.
@@ -102,7 +104,7 @@ class Appender final : public AppendSink,
   void FlushTo(bool spool, Flushed done);
   void FlushQueue(bool to_spool, Flushed done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void FlushSpooled(bool to_spool, Flushed done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  bool AwaitSpool(uint64_t bytes, Duration deadline);
+  bool AwaitSpool(const RoomWait& wait);
   bool TakeRoom(uint64_t bytes);
   void GiveToSpool() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnShipped(const AppenderCore::Shipped& shipped) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
