@@ -85,7 +85,9 @@ TEST_F(KernelMountTest, KilledUnderALock_LetsGoOfItWhenWhatItWroteIsStored) {
     EXPECT_TRUE(WIFSIGNALED(writer.Wait()));
     AwaitReleases();
     EXPECT_GT(unlocked, 0);
-    if (in_time) EXPECT_EQ(too_early, 0);
+    if (in_time) {
+      EXPECT_EQ(too_early, 0);
+    }
   }
   client_.locks().on_unlock = nullptr;
 }
