@@ -17,6 +17,8 @@
 namespace appendfs::fuse {
 namespace {
 
+// Tried in vain: to fetch the next bytes into the processor's cache after the answer, until the
+// next request comes. Reads of 1 MiB from memory gain a sixth, those of 128 KiB nothing.
 void Read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = FileOf(info);
   if (absl::Status kept = handle->CheckLocks(); !kept.ok()) return ReplyStatus(request, kept);

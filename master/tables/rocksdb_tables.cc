@@ -36,6 +36,9 @@ class RocksDbSnapshot final : public KeyValueReader {
   const rocksdb::Snapshot* const snapshot_;
 };
 
+// Tried in vain, with one program that changes names through a mount: a cache of rows in front of
+// RocksDB (no gain); and to answer between the sync and RocksDB's insertions, which gains 5-14 %
+// but has callers run inside of its write, with rows that no snapshot shows yet.
 class RocksDbTables final : public DurableTables {
  public:
   explicit RocksDbTables(std::shared_ptr<RocksDbDatabase> database)
