@@ -90,8 +90,9 @@ def test_cp_copies_them(here):
 def test_what_is_told_of_a_file(here):
     path = here.m / "f"
     (here.m / "d").mkdir()
-    with opened(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND) as fd:
-        assert os.getxattr(path, "appendfs.chunks") == b""
+    os.mknod(path)  # for who opens it, a chunk may be made before he writes
+    assert os.getxattr(path, "appendfs.chunks") == b""
+    with opened(path, os.O_WRONLY | os.O_APPEND) as fd:
         os.write(fd, b"x" * 1000)
         assert os.getxattr(path, "appendfs.length") == b"1000"
     wait_until(lambda: os.getxattr(path, "appendfs.health") == b"ok")

@@ -105,6 +105,7 @@ def test_time_is_only_lessened_by_root_at_the_master(audited: Cluster) -> None:
 
 def test_only_root_at_the_master_gives_up_what_is_kept(audited: Cluster) -> None:
     """Of a server that is alive nothing is forgotten in any case."""
+    audited.wait_safe_mode_left()
     forget = ("admin", "forget", "1", "--yes-lose-data")
     refused = audited.cli(*forget, check=False)
     assert refused.returncode == REFUSED and "only root" in refused.stderr
