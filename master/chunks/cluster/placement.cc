@@ -59,12 +59,10 @@ ServerId ChoosePrimary(std::span<const PlacementCandidate> members, PrimaryWish 
     return member.busy && member.primaries > idlest.primaries + 1 ? idlest.server : member.server;
   }
   if (!wish.writer || std::ranges::any_of(members, &PlacementCandidate::busy)) return idlest.server;
-  return std::ranges::max_element(members, {},
-                                  [&](const PlacementCandidate& member) {
-                                    return std::tuple(is_fit(member),
-                                                      Rank(wish.writer, member.server));
-                                  })
-      ->server;
+  const auto preference = [&](const PlacementCandidate& member) {
+    return std::tuple(is_fit(member), Rank(wish.writer, member.server));
+  };
+  return std::ranges::max_element(members, {}, preference)->server;
 }
 
 absl::StatusOr<ChunkPlacement> PlaceChunk(std::span<const PlacementCandidate> candidates,

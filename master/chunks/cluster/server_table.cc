@@ -33,7 +33,7 @@ constexpr Duration kBothAtOnce = std::chrono::seconds(1);
 constexpr size_t kEarlierStarts = 8;
 
 // From here on a primary gets no more than its share of new chunks. It sends each byte twice, so
-// that is a seventh of a gigabit link; the batches keep about one processor busy.
+// that is a seventh of a gigabit link; the batches are three times what 16 writers with fsync send.
 constexpr uint64_t kBusyBytesPerSecond = 8 << 20;
 constexpr double kBusyBatchesPerSecond = 30'000;
 
