@@ -17,6 +17,7 @@
 #include "chunkserver/engine/identity_keeper.h"
 #include "chunkserver/engine/leading_master.h"
 #include "chunkserver/engine/membership.h"
+#include "chunkserver/engine/position_saver.h"
 #include "chunkserver/engine/worker_pool.h"
 #include "chunkserver/operations/opening_reports.h"
 #include "chunkserver/operations/pressure_meter.h"
@@ -95,6 +96,7 @@ struct ChunkserverProcess::Parts {
   std::unique_ptr<ChunkStore> store;
   std::unique_ptr<GrantVerifier> grants;
   std::unique_ptr<Membership> membership;
+  std::unique_ptr<PositionSaver> position_saver;
   ScrubOptions scrub;  // of the heartbeat's thread, once that runs
   EventQueue events;
   std::unique_ptr<Executor> background;  // reads that the store's thread made ready
@@ -165,6 +167,8 @@ absl::Status ChunkserverProcess::Parts::Start(const ChunkserverOptions& options,
   APPENDFS_RETURN_IF_ERROR(identity->Settle(owner.cluster_uuid, owner.is_closed));
   grants = std::make_unique<GrantVerifier>(grant_keys, *store, clock, [this] { events.Wake(); });
   membership = std::make_unique<Membership>(owner.cluster_uuid, owner.server, owner.generation);
+  position_saver = std::make_unique<PositionSaver>(*fs, *store, *membership, clock,
+                                                   MakeThreadExecutor("position"));
   background = MakeThreadExecutor("background");
   timers = MakeThreadExecutor("timers");
   links = std::make_unique<IoThreads>("links", 1, credentials);
@@ -332,6 +336,8 @@ void ChunkserverProcess::Parts::Stop() {
     background->Post([&last] { last.Count(); });
     last.Wait();
   }
+  if (position_saver) position_saver->Stop();
+  position_saver.reset();
   store.reset();
   background.reset();
 }

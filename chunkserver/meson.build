@@ -54,6 +54,7 @@ chunk_store_lib = static_library('appendfs_chunk_store',
   'store/threaded_chunk_store.cc',
   'store/unapplied_tail.cc',
   'store/zstd_frames.cc',
+  'store/position_file.cc',
   include_directories: root,
   dependencies: [chunkserver_core, glog, zstd])
 chunk_store = declare_dependency(link_with: chunk_store_lib,
@@ -83,10 +84,11 @@ chunkserver_engine_lib = static_library('appendfs_chunkserver_engine',
   'engine/server_settings.cc',
   'engine/chunk_reader.cc',
   'engine/worker_pool.cc',
+  'engine/position_saver.cc',
   include_directories: root,
-  dependencies: [chunkserver_core, security, glog])
+  dependencies: [chunk_store, security, glog])
 chunkserver_engine = declare_dependency(link_with: chunkserver_engine_lib,
-  dependencies: [chunkserver_core, security, glog])
+  dependencies: [chunk_store, security, glog])
 
 # Background work on what is at rest, and searches.
 word_table_lib = static_library('appendfs_word_table',

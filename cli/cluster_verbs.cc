@@ -66,6 +66,7 @@ ExitCode Change(const Context& context, const Arguments& arguments, bool create,
   absl::StatusOr<Cluster> cluster = Cluster::Lock(arguments.dir, create, *wait);
   if (!cluster.ok()) return context.Report(cluster.status());
   const ExitCode code = Show(context, cluster->dir(), change(*cluster));
+  if (!cluster->warning().empty()) std::cerr << "appendfs: warning: " << cluster->warning() << "\n";
   if (!create || code != ExitCode::kDone || context.json) return code;
   const std::string master = cluster->MasterAddress();
   const std::string shell =

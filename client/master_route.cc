@@ -19,6 +19,8 @@ constexpr Duration kBetweenLooks = std::chrono::milliseconds(250);
 constexpr Duration kTakeover = std::chrono::seconds(1);
 // Then the leader may have an address that cannot be reached from here, and another that can.
 constexpr Duration kTryOthers = std::chrono::seconds(1);
+// A deposed leader closes its links well within this time.
+constexpr Duration kDeposedLeaderEnds = std::chrono::seconds(3);
 
 }  // namespace
 
@@ -185,13 +187,20 @@ bool MasterRoute::Counts(const MasterCallLink& link, uint64_t number) {
   uint64_t known = incarnation_;
   if (greeted != 0 && greeted != known) {
     // It does not know yet that somebody else leads.
-    if (has_several_ && greeted < known) return false;
+    if (has_several_ && greeted < known && !KeepsLeading(greeted)) return false;
     incarnation_.compare_exchange_strong(known, greeted);
     followed_ = 0;
   }
   if (failing_since_.load() != Duration::zero()) failing_since_ = Duration::zero();
   if (followed_ != number) TellFollower();
   return true;
+}
+
+bool MasterRoute::KeepsLeading(uint64_t incarnation) {
+  const Duration now = clock_.Monotonic();
+  absl::MutexLock lock(&mutex_);
+  if (std::exchange(older_leader_, incarnation) != incarnation) older_leader_since_ = now;
+  return now - older_leader_since_ >= kDeposedLeaderEnds;
 }
 
 void MasterRoute::TellFollower() {

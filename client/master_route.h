@@ -85,6 +85,9 @@ class MasterRoute final : public std::enable_shared_from_this<MasterRoute>,
   void AskWhoLeads();
   void OnNews(const LeaderWatch::Leader& leader);
   void TellFollower();
+  // Whether a master with a lower incarnation than the known one has answered for so long that it
+  // must be the leader. The known one then came from masters that ran on old copies of their data.
+  bool KeepsLeading(uint64_t incarnation);
   // Gives up the way with the number `from`, unless another thread has; none: whichever there is.
   // `is_news`: who waits for a newer leader need not wait any more.
   void GoTo(const std::string& address, std::optional<uint64_t> from, bool is_news);
@@ -113,6 +116,8 @@ class MasterRoute final : public std::enable_shared_from_this<MasterRoute>,
   Duration news_at_ ABSL_GUARDED_BY(mutex_){};  // when the newest leader was heard of
   bool asks_ ABSL_GUARDED_BY(mutex_) = false;   // who leads
   bool asks_soon_ ABSL_GUARDED_BY(mutex_) = false;
+  uint64_t older_leader_ ABSL_GUARDED_BY(mutex_) = 0;  // the last argument of KeepsLeading
+  Duration older_leader_since_ ABSL_GUARDED_BY(mutex_){};
   std::vector<std::string> masters_ ABSL_GUARDED_BY(mutex_);
   std::string cluster_uuid_ ABSL_GUARDED_BY(mutex_);
   MasterClient::OnLeader on_leader_ ABSL_GUARDED_BY(mutex_);

@@ -68,7 +68,8 @@
   X(kTrimUnderCopy, 0, "trim the log of what a master needs that copies the tables") \
   X(kJoinSpooled, 0, "cut the batches of a spool anew when they are sent") \
   X(kMarkUnanswered, 0, "mark what is in a spool as shipped when it is sent") \
-  X(kSpoolUnderNewName, 0, "ship a spool under another client id after a restart")
+  X(kSpoolUnderNewName, 0, "ship a spool under another client id after a restart") \
+  X(kIgnoreRollback, 0, "serve from an old copy of the metadata")
 
 // In code that the simulator has stand-ins for; unit tests catch them (tools/dev/sim.sh).
 #define APPENDFS_PLANTED_IN_DRIVERS(X) \

@@ -12,7 +12,7 @@ namespace appendfs {
 // when an old version is dropped, `current` with every addition peers must
 // know about; common/protocol_history.cc has what came with each.
 inline constexpr uint32_t kLowestProtocol = 1;
-inline constexpr uint32_t kCurrentProtocol = 7;
+inline constexpr uint32_t kCurrentProtocol = 8;
 
 v1::ProtocolVersion OurProtocol();
 

@@ -86,6 +86,11 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.SecurityState.distrusted", 7},
     {"appendfs.v1.SecurityState.keys", 7},
     {"appendfs.v1.SecurityState.yours", 7},
+    {"appendfs.v1.CommandOrigin.position", 8},
+    {"appendfs.v1.HeartbeatRequest.position", 8},
+    {"appendfs.v1.HeartbeatResponse.position", 8},
+    {"appendfs.v1.RegisterRequest.position", 8},
+    {"appendfs.v1.RegisterResponse.position", 8},
 };
 constexpr int kNobodysField = 15'000;
 

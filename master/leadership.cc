@@ -212,6 +212,9 @@ std::map<std::string_view, Settings::Own> Leadership::OwnSettings() {
               const int level = static_cast<int>(number);
               if (level != LogLevel()) SetLogLevel(level);
             }}},
+          {"quarantine-keep",
+           {static_cast<uint64_t>(milliseconds(kDefaultQuarantine).count()),
+            [this](uint64_t ms) { chunks_->fleet().SetQuarantine(milliseconds(ms)); }}},
           {"repair-after", {options_.repair_after_seconds * 1000, [this](uint64_t ms) {
                               chunks_->fleet().SetRepairAfter(milliseconds(ms));
                             }}}};

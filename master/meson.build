@@ -43,6 +43,8 @@ namespace_lib = static_library('appendfs_namespace',
   'trash/trash_table.cc',
   'namespace/tree_walk.cc',
   'namespace/xattrs.cc',
+  'namespace/incarnations.cc',
+  'namespace/quarantine_records.cc',
   include_directories: root,
   dependencies: security)
 master_namespace = declare_dependency(link_with: namespace_lib, dependencies: security)
@@ -302,6 +304,8 @@ chunks_lib = static_library('appendfs_chunks',
   'chunks/status/inspection.cc',
   'chunks/status/overview.cc',
   'chunks/tails/tails.cc',
+  'chunks/registry/rollback_guard.cc',
+  'chunks/repair/quarantine.cc',
   include_directories: root,
   dependencies: [master_namespace, glog])
 master_chunks = declare_dependency(link_with: [chunks_lib, chunks_core_lib],

@@ -6,7 +6,7 @@ protoc = find_program('protoc')
 grpc_plugin = find_program('grpc_cpp_plugin')
 
 message_sources = []
-foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkserver', 'meta_log', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'consensus', 'security', 'search', 'retention', 'compression', 'sessions']
+foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkserver', 'meta_log', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'consensus', 'security', 'search', 'retention', 'compression', 'sessions', 'position']
   message_sources += custom_target(name + '_pb',
     input: name + '.proto',
     output: [name + '.pb.h', name + '.pb.cc'],

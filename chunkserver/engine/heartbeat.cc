@@ -22,6 +22,8 @@ constexpr Duration kRetryInterval = std::chrono::milliseconds(200);
 // The master may have been started without its disk: then the right one comes back.
 constexpr Duration kRetryOfRefused = std::chrono::seconds(2);
 constexpr Duration kComplaintInterval = std::chrono::seconds(10);
+// Far longer than a deposed leader can believe in its lease.
+constexpr Duration kDeposedLeaderStops = std::chrono::seconds(2);
 
 v1::ServerEvent ToProto(const ChunkEvent& event) {
   v1::ServerEvent to;
@@ -84,7 +86,8 @@ void Heartbeat::RegisterAgain() {
 
 absl::Status Heartbeat::NextStep() {
   if (must_register_.exchange(false)) registered_ = false;
-  if (registered_ && !membership_.HasNewMaster()) return GoOn();
+  if (registered_ && !membership_.HasNewMaster() && !membership_.HasNewRegistration())
+    return GoOn();
   absl::Status status = Register();
   if (status.ok() || identity_ == nullptr || !identity_->JoinAnew(status)) return status;
   return Register();
@@ -120,7 +123,8 @@ void Heartbeat::Complain(const absl::Status& why) {
   Duration now = clock_.Monotonic();
   if (last_complaint_ != Duration::min() && now - last_complaint_ < kComplaintInterval) return;
   last_complaint_ = now;
-  const bool is_refused = HasReason(why, v1::WRONG_CLUSTER) || HasReason(why, v1::ACCESS_DENIED);
+  const bool is_refused = HasReason(why, v1::WRONG_CLUSTER) || HasReason(why, v1::ACCESS_DENIED) ||
+                          HasReason(why, v1::STALE_COMMAND);
   LOG(WARNING) << (is_refused ? "the master refuses this server" : "the master does not answer")
                << ", trying on: " << why.message();
 }
@@ -137,6 +141,7 @@ absl::Status Heartbeat::Register() {
   request.set_start_id(membership_.start_id());
   request.set_generation(membership_.generation());
   request.set_highest_handle(usage.highest_handle);
+  *request.mutable_position() = membership_.position();
   request.set_capacity_bytes(usage.total_bytes);
   request.set_available_bytes(engine_.store_failed() ? 0 : usage.available_bytes);
   APPENDFS_ASSIGN_OR_RETURN(v1::RegisterResponse response, master_.Register(request));
@@ -155,9 +160,9 @@ absl::Status Heartbeat::Register() {
                           identity_ != nullptr && identity_->is_closed()});
   if (self.cluster_uuid.empty()) APPENDFS_RETURN_IF_ERROR(kept);
   LOG_IF(WARNING, !kept.ok()) << "the masters' generation is not kept: " << kept.message();
-  APPENDFS_RETURN_IF_ERROR(
-      membership_.Registered({response.cluster_uuid(), server, response.incarnation(),
-                              response.registration(), response.generation()}));
+  APPENDFS_RETURN_IF_ERROR(Accept({response.cluster_uuid(), server, response.incarnation(),
+                                   response.registration(), response.generation()}));
+  membership_.NotePosition(response.position());
   engine_.SetSelf(server);
   if (response.heartbeat_interval_ms() > 0)
     interval_ = std::chrono::milliseconds(response.heartbeat_interval_ms());
@@ -169,6 +174,19 @@ absl::Status Heartbeat::Register() {
   LOG(INFO) << "registered as server " << server << " at " << address_ << " in cluster "
             << response.cluster_uuid() << ", registration " << response.registration();
   return absl::OkStatus();
+}
+
+// A master only registers a server while it holds the lease. If it keeps doing so, the higher
+// incarnation was that of a master on an old copy of the metadata, which has been stopped since.
+absl::Status Heartbeat::Accept(const Membership::Self& self) {
+  absl::Status accepted = membership_.Registered(self);
+  const uint64_t before = std::exchange(older_leader_, accepted.ok() ? 0 : self.incarnation);
+  if (accepted.ok()) return accepted;
+  const Duration now = clock_.Monotonic();
+  if (before != self.incarnation) older_leader_since_ = now;
+  if (now - older_leader_since_ < kDeposedLeaderStops) return accepted;
+  membership_.ForgetNewestMaster(self.generation);
+  return membership_.Registered(self);
 }
 
 absl::Status Heartbeat::GoOn() {
@@ -257,6 +275,7 @@ absl::Status Heartbeat::Beat(const std::vector<ChunkEvent>& events) {
   request.set_capacity_bytes(usage.total_bytes);
   request.set_available_bytes(engine_.store_failed() ? 0 : usage.available_bytes);
   request.set_chunks(usage.chunks);
+  *request.mutable_position() = membership_.position();
   MessageRoom room;
   for (const ChunkEvent& event : events) {
     v1::ServerEvent told = ToProto(event);
@@ -286,6 +305,7 @@ absl::Status Heartbeat::Beat(const std::vector<ChunkEvent>& events) {
   } else {
     events_.Acknowledge(static_cast<size_t>(request.events_size()));
     settings_.OnHeartbeat(response);
+    membership_.NotePosition(response.position());
     const auto& drained = response.drained_disks();
     store_.DrainDisks({drained.data(), static_cast<size_t>(drained.size())});
     const auto& ending = response.ending_chunks();

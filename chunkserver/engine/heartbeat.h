@@ -66,6 +66,8 @@ class Heartbeat {
 
   absl::Status NextStep();
   absl::Status Register();
+  // Tells the membership of a registration, unless it comes from a deposed leader.
+  absl::Status Accept(const Membership::Self& self);
   absl::Status GoOn();
   absl::Status Beat(const std::vector<ChunkEvent>& events);
   absl::Status ReportPage();
@@ -95,6 +97,9 @@ class Heartbeat {
   // Of the thread.
   ServerSettings settings_;
   bool registered_ = false;
+  // The last incarnation that registered this server though a higher one was known, and since when.
+  uint64_t older_leader_ = 0;
+  Duration older_leader_since_{};
   std::optional<Report> report_;  // under way
   Duration last_beat_{};
   bool fatal_ = false;

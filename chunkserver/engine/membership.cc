@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <random>
+#include <tuple>
 #include <utility>
 
 #include "common/protocol.h"
@@ -48,6 +49,33 @@ absl::Status Membership::Registered(const Self& self) {
 bool Membership::HasNewMaster() const {
   absl::MutexLock lock(&mutex_);
   return !registered_at_ || *registered_at_ < newest_.master;
+}
+
+bool Membership::HasNewRegistration() const {
+  absl::MutexLock lock(&mutex_);
+  return registered_at_ == newest_.master && self_.registration < newest_.registration;
+}
+
+void Membership::ForgetNewestMaster(uint64_t generation) {
+  absl::MutexLock lock(&mutex_);
+  if (newest_.master.generation == generation) newest_ = {Term{generation, 0}};
+}
+
+v1::MetadataPosition Membership::position() const {
+  absl::MutexLock lock(&mutex_);
+  return position_;
+}
+
+void Membership::NotePosition(const v1::MetadataPosition& position) {
+  absl::MutexLock lock(&mutex_);
+  RaisePosition(position);
+}
+
+void Membership::RaisePosition(const v1::MetadataPosition& position) {
+  const auto order = [](const v1::MetadataPosition& of) {
+    return std::tuple(of.generation(), of.incarnation(), of.index());
+  };
+  if (order(position) > order(position_)) position_ = position;
 }
 
 absl::Status Membership::CheckCluster(const std::string& cluster_uuid) const {
@@ -98,6 +126,7 @@ absl::Status Membership::CheckNewest(const v1::CommandOrigin& origin) {
                             origin.registration(), " is older than ", newest_.master.incarnation,
                             " and ", newest_.registration));
   newest_ = theirs;
+  RaisePosition(origin.position());
   return absl::OkStatus();
 }
 

@@ -40,6 +40,16 @@ class Membership {
   absl::Status Registered(const Self& self);
   // A newer master has been heard of than the one it is registered at.
   bool HasNewMaster() const;
+  // The master has sent commands under a later registration than the present one.
+  bool HasNewRegistration() const;
+  // Forgets the newest master, if it is of this generation. It ran on an old copy of the metadata,
+  // so its incarnation says nothing about the master that leads now.
+  void ForgetNewestMaster(uint64_t generation);
+
+  // The latest position of the metadata that a master has sent, with a command or otherwise.
+  v1::MetadataPosition position() const;
+  // Ignores a position that is not later.
+  void NotePosition(const v1::MetadataPosition& position);
 
   enum class Greeting { kFirst, kRepeated, kOutdated };  // kOutdated: of a lower generation
   // A master says that it leads: older ones are refused from now on. Errors: as of CheckCommand.
@@ -86,6 +96,7 @@ class Membership {
   absl::Status CheckNewest(const v1::CommandOrigin& origin) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status CheckRegistered(const v1::CommandOrigin& origin)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void RaisePosition(const v1::MetadataPosition& position) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const uint64_t start_id_;
   mutable absl::Mutex mutex_;
@@ -94,6 +105,7 @@ class Membership {
   // take it for ours would be to report under it what the master never asked.
   Origin newest_ ABSL_GUARDED_BY(mutex_);
   std::optional<Term> registered_at_ ABSL_GUARDED_BY(mutex_);  // in this process's life
+  v1::MetadataPosition position_ ABSL_GUARDED_BY(mutex_);
   // How many times each was agreed on.
   absl::flat_hash_map<uint64_t, int> deleting_ ABSL_GUARDED_BY(mutex_);
 };

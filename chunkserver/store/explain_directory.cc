@@ -52,6 +52,8 @@ class Explainer {
       Checkpoint(path);
     else if (path == layout::ScrubPath(directory_))
       Scrub(path);
+    else if (path == layout::PositionPath(directory_))
+      Say(path, "how far the master's metadata had got, to detect a rollback of the master");
     else
       Say(path, name.ends_with(".tmp") ? "unfinished; its server removes or replaces it"
                                        : "not a server's file; left alone");

@@ -20,6 +20,7 @@ namespace appendfs::layout {
 //     lock                         held by the process that uses the directory
 //     checkpoint                   where the journal begins, and what was deleted
 //     scrub                        how far the search for damage is; may be missing
+//     position                     how far the master's metadata had got; may be missing
 //     journal/0001.seg ...         segments: preallocated, zero-filled, reused
 //     chunks/00 ... chunks/ff/     by the lowest byte of the handle
 //       00000000000002a7.data      the chunk's bytes, raw, or
@@ -121,6 +122,13 @@ namespace appendfs::layout {
 //   u32 crc32c of everything before
 //
 //   (scrub_progress.h says what they mean; times are nanoseconds since the Unix epoch)
+//
+// position: overwritten in place, which a disk does atomically for so few bytes
+//
+//   "AFSPOSN1" | u64 journal id | generation, incarnation, started, index: u64 each |
+//   u32 crc32c of everything before
+//
+//   (proto/position.proto says what they mean)
 
 inline constexpr uint32_t kFormat = 1;
 // Of `identity` alone: what is added for a closed cluster, and for compressed chunks.
@@ -136,6 +144,7 @@ inline std::string CredentialsPath(const std::string& dir) { return dir + "/iden
 inline std::string LockPath(const std::string& dir) { return dir + "/lock"; }
 inline std::string CheckpointPath(const std::string& dir) { return dir + "/checkpoint"; }
 inline std::string ScrubPath(const std::string& dir) { return dir + "/scrub"; }
+inline std::string PositionPath(const std::string& dir) { return dir + "/position"; }
 inline std::string JournalDirectory(const std::string& dir) { return dir + "/journal"; }
 inline std::string ChunksDirectory(const std::string& dir) { return dir + "/chunks"; }
 

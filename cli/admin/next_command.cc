@@ -14,6 +14,7 @@ struct Step {
 
 // The first that fits holds.
 constexpr Step kSteps[] = {
+    {" is older than the cluster", "admin events --kind metadata-rolled-back"},
     {"nothing can be appended to new files", "admin servers"},
     {" masters are left", "admin masters"},
     {"'appendfs admin masters remove", "admin masters"},

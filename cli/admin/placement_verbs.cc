@@ -56,7 +56,9 @@ void PrintRepair(const v1::RepairResponse& repair, Output& output) {
 
 void PrintSafeMode(const v1::SafeModeResponse& mode, Output& output) {
   if (output.json) {
-    Json json{{"active", mode.active()}, {"missing", Json::array()}};
+    Json json{{"active", mode.active()},
+              {"rolled_back", !mode.rollback().empty()},
+              {"missing", Json::array()}};
     for (const v1::ServerAddress& server : mode.missing())
       json["missing"].push_back({{"server_id", server.server_id()}, {"address", server.address()}});
     output.out << ToPrettyText(json) << "\n";
@@ -64,6 +66,10 @@ void PrintSafeMode(const v1::SafeModeResponse& mode, Output& output) {
   }
   output.out << "safe mode is " << (mode.active() ? "on: nothing is repaired or deleted" : "off")
              << "\n";
+  if (!mode.rollback().empty()) {
+    output.out << "it cannot be left: " << mode.rollback() << "\n";
+    return;
+  }
   for (const v1::ServerAddress& server : mode.missing())
     output.out << "chunkserver " << server.server_id() << " (" << server.address()
                << ") has not reported\n";

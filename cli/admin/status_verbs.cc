@@ -29,6 +29,7 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
             {"incarnation", status.incarnation()},
             {"uptime_ms", status.uptime_ms()},
             {"safe_mode", status.safe_mode()},
+            {"rolled_back", status.rolled_back()},
             {"servers_alive", status.servers_alive()},
             {"servers_known", status.servers_known()},
             {"sessions", status.sessions()},
@@ -41,6 +42,8 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
             {"at_risk_chunks", status.at_risk_chunks()},
             {"lost_chunks", status.lost_chunks()},
             {"damaged_replicas", status.damaged_replicas()},
+            {"quarantined_replicas", status.quarantined_replicas()},
+            {"quarantined_bytes", status.quarantined_bytes()},
             {"stuck_recoveries", status.stuck_recoveries()},
             {"repair_bytes_per_second", status.repair_byte_rate()},
             {"appends_per_second", status.append_rate()},
@@ -128,6 +131,9 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
   line("replicas", StrCat(Counted(status.under_replicated_chunks(), "chunk"), " short of some, ",
                           status.at_risk_chunks(), " with one left, ", status.lost_chunks(),
                           " with none; ", status.damaged_replicas(), " damaged"));
+  if (status.quarantined_replicas() > 0)
+    line("unknown", StrCat(Counted(status.quarantined_replicas(), "replica"), " in quarantine, ",
+                           HumanBytes(status.quarantined_bytes())));
   line("recovery",
        StrCat(Counted(status.recovering_chunks(), "chunk"), ", ", status.stuck_recoveries(),
               " wait for lost servers; copying ", HumanBytes(status.repair_byte_rate()), "/s"));

@@ -299,7 +299,11 @@ bool Cluster::IsReady(const ClusterProcess& process, Clock::time_point launched)
     if (server.address() == process.address && server.alive() &&
         server.heartbeat_age_ms() < static_cast<uint64_t>(age.count()))
       return true;
-  return false;
+  // A rolled-back master registers no server. It is left running, for the operator's backup.
+  const absl::StatusOr<v1::GetStatusResponse> status = master.Call(v1::GetStatusRequest());
+  if (!status.ok() || !status->rolled_back()) return false;
+  warning_ = status->reasons(0);
+  return true;
 }
 
 absl::Status Cluster::WaitReady(const ClusterProcess& process, Clock::time_point launched) {

@@ -71,6 +71,8 @@ class Cluster {
   // Of several masters, their addresses separated by commas.
   std::string MasterAddress() const { return layout_.Masters(); }
   const std::string& dir() const { return dir_; }
+  // Why the cluster does not serve although Start or Restart succeeded; usually empty.
+  const std::string& warning() const { return warning_; }
   // Who commands are to a cluster that has identities; empty: it has none.
   std::string OperatorFile() const {
     return HasIdentities(layout_) ? identities_.OperatorFile() : "";
@@ -100,6 +102,7 @@ class Cluster {
   int lock_fd_;
   ClusterIdentities identities_;
   ClusterLayout layout_;
+  std::string warning_;
 };
 
 }  // namespace appendfs::cli

@@ -153,6 +153,7 @@ absl::Status ForgetUnknown(DurableTables& tables) {
                             GetRecord<v1::RestoreRecord>(tables, Table::kMeta, kRestoredKey));
   if (!record || record->kept_below() == 0)
     return MakeError(v1::INVALID, "no restore from a backup has left anything to decide");
+  record->set_forgotten_below(record->kept_below());
   record->clear_kept_below();
   Overlay changes(&tables);
   PutRecord(changes, Table::kMeta, kRestoredKey, *record);

@@ -32,12 +32,18 @@ class SessionTable;
 class FleetControl;
 class ServerClient;
 
+inline constexpr std::chrono::hours kDefaultQuarantine{3 * 24};
+
 struct ChunkManagerOptions {
   uint64_t chunk_bytes = kDefaultChunkBytes;
   Duration heartbeat_interval = std::chrono::milliseconds(250);
   Duration dead_after = std::chrono::milliseconds(2000);  // without a heartbeat
   Duration safe_mode = std::chrono::seconds(3);           // after a start: no repair, no deletion
   ClusterEvents* events = ClusterEvents::None();          // outlives the manager
+  // How long client requests are refused after a start while most chunkservers have not registered.
+  // Only chunkservers can tell that the metadata was rolled back.
+  Duration rollback_check = std::chrono::seconds(3);
+  Duration quarantine = kDefaultQuarantine;  // how long replicas of unknown chunks are kept
   RepairOptions repair;
   MisplacedOptions misplaced;
   MergeOptions merging;
@@ -76,6 +82,10 @@ class ChunkManager {
   virtual ~ChunkManager() = default;
 
   // --- for the namespace service -------------------------------------------
+  // NOT_READY while the metadata is, or may be, an old copy: a client must not act on it. Takes no
+  // lock otherwise.
+  virtual absl::Status CheckMetadataIsCurrent() const { return absl::OkStatus(); }
+
   // Fills in the replicas of a chunk read from the tables: members of an open
   // one, known holders of a sealed one, with today's addresses.
   virtual void FillLocations(v1::Chunk& chunk) const = 0;

@@ -35,6 +35,8 @@ class FleetControl {
   virtual void SetRepairAfter(Duration grace) = 0;
   // The parts of chunks that are merged from now on stay for so long.
   virtual void SetKeepMerged(Duration keep) = 0;
+  // How long replicas are kept whose chunk the metadata does not know.
+  virtual void SetQuarantine(Duration /*period*/) {}
 };
 
 }  // namespace appendfs

@@ -21,7 +21,8 @@ Manager::Manager(const ChunkManagerOptions& options, MetaLog& log, const Session
       recoveries_(cluster_, [this](const SettledChunk& chunk) CLUSTER_LOCKED { OnSettled(chunk); }),
       forced_seals_(cluster_, recoveries_),
       misplaced_chunks_(cluster_, recoveries_),
-      garbage_(cluster_, handles_, recoveries_),
+      garbage_(cluster_, recoveries_),
+      quarantine_(cluster_, handles_, garbage_),
       repairs_(cluster_, garbage_,
                [this](InodeId file) CLUSTER_LOCKED { digests_.OnSealed(file); }),
       digests_(cluster_, repairs_.planner()),
@@ -30,15 +31,17 @@ Manager::Manager(const ChunkManagerOptions& options, MetaLog& log, const Session
               [this](InodeId file) CLUSTER_LOCKED { digests_.OnSealed(file); }),
       tails_(cluster_, handles_, recoveries_, garbage_),
       greetings_(cluster_),
-      registry_(cluster_, handles_, recoveries_, repairs_.planner()),
-      reports_(cluster_, recoveries_, repairs_.planner(), garbage_, tails_),
-      liveness_(cluster_, recoveries_, misplaced_chunks_, repairs_.planner(), reports_),
-      safe_mode_exit_(cluster_, [this]() CLUSTER_LOCKED { OnSafeModeLeft(); }),
-      departures_(cluster_, recoveries_, repairs_.planner(), garbage_),
+      rollback_(cluster_),
+      registry_(cluster_, handles_, recoveries_, repairs_.planner(), rollback_, quarantine_),
+      reports_(cluster_, recoveries_, repairs_.planner(), quarantine_, tails_),
+      liveness_(cluster_, recoveries_, misplaced_chunks_, repairs_.planner(), reports_, rollback_),
+      safe_mode_exit_(cluster_,
+                      [this]() CLUSTER_LOCKED { repairs_.planner().RecheckAll(cluster_.Now()); }),
+      departures_(cluster_, recoveries_, repairs_.planner(), garbage_, quarantine_),
       disk_drains_(cluster_),
-      fleet_(cluster_,
-             {departures_, disk_drains_, safe_mode_exit_, repairs_.planner(), balancing_, merges_}),
-      overview_(cluster_, recoveries_, repairs_, registry_),
+      fleet_(cluster_, {departures_, disk_drains_, safe_mode_exit_, repairs_.planner(), balancing_,
+                        merges_, quarantine_}),
+      overview_(cluster_, recoveries_, repairs_, registry_, quarantine_),
       inspection_(cluster_, digests_) {}
 
 Manager::~Manager() { cluster_.Stop(); }
@@ -62,8 +65,10 @@ absl::Status Manager::Load() {
   APPENDFS_RETURN_IF_ERROR(cluster_.Load(*tables, std::move(chunks)));
   APPENDFS_RETURN_IF_ERROR(handles_.Load(*tables));
   APPENDFS_RETURN_IF_ERROR(garbage_.Load(*tables));
+  APPENDFS_RETURN_IF_ERROR(quarantine_.Load(*tables));
   APPENDFS_RETURN_IF_ERROR(registry_.Load(*tables));
   APPENDFS_RETURN_IF_ERROR(fleet_.Load(*tables));
+  rollback_.Update(cluster_.Now());
   greetings_.OnTick(cluster_.Now());
   const size_t recovering = recoveries_.Load();
   LOG(INFO) << "chunks loaded: open=" << cluster_.chunks.open_count()
@@ -84,6 +89,7 @@ void Manager::Tick() {
     liveness_.OnTick(now);
     recoveries_.OnTick(now);
     safe_mode_exit_.OnTick(now);
+    rollback_.Update(now);
     misplaced_chunks_.OnTick(now);
     tails_.OnTick(now);
     balancing_.OnTick(now);
@@ -91,6 +97,7 @@ void Manager::Tick() {
     departures_.OnTick(now);
     merges_.OnTick(now);
     digests_.OnTick(now);
+    quarantine_.OnTick(now);
     garbage_.OnTick(now);
   }
   ScheduleTick();
@@ -103,11 +110,6 @@ void Manager::OnSettled(const SettledChunk& chunk) {
   tails_.OnSettled(chunk);
   repairs_.OnSettled(chunk);
   digests_.OnSettled(chunk);
-}
-
-void Manager::OnSafeModeLeft() {
-  garbage_.OnSafeModeLeft();
-  repairs_.planner().RecheckAll(cluster_.Now());
 }
 
 // --- the calls -------------------------------------------------------------------------------

@@ -20,9 +20,11 @@
 #include "master/chunks/registry/liveness.h"
 #include "master/chunks/registry/registry.h"
 #include "master/chunks/registry/reports.h"
+#include "master/chunks/registry/rollback_guard.h"
 #include "master/chunks/registry/safe_mode_exit.h"
 #include "master/chunks/repair/balancing.h"
 #include "master/chunks/repair/garbage.h"
+#include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repairs.h"
 #include "master/chunks/status/inspection.h"
 #include "master/chunks/status/overview.h"
@@ -42,6 +44,7 @@ class Manager final : public ChunkManager {
                                                          std::string cluster_uuid, Seams seams);
   ~Manager() override;
 
+  absl::Status CheckMetadataIsCurrent() const override { return rollback_.CheckClientsMayCall(); }
   void FillLocations(v1::Chunk& chunk) const override;
   void PrepareFirst(InodeId inode, ClientId writer) override;
   void OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) override;
@@ -69,7 +72,6 @@ class Manager final : public ChunkManager {
   void ScheduleTick();
   void Tick();
   void OnSettled(const SettledChunk& chunk) CLUSTER_LOCKED;
-  void OnSafeModeLeft() CLUSTER_LOCKED;
 
   Cluster cluster_;
   Handles handles_;
@@ -77,12 +79,14 @@ class Manager final : public ChunkManager {
   ForcedSeals forced_seals_;
   MisplacedChunks misplaced_chunks_;
   Garbage garbage_;
+  Quarantine quarantine_;
   Repairs repairs_;
   Digests digests_;
   Balancing balancing_;
   Merges merges_;
   Tails tails_;
   Greetings greetings_;
+  RollbackGuard rollback_;
   Registry registry_;
   Reports reports_;
   Liveness liveness_;

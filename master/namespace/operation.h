@@ -58,6 +58,9 @@ absl::Status ApplySetFleet(const v1::SetFleetOp& request, Operation& operation);
 absl::Status ApplyChangeSetting(const v1::ChangeSettingOp& request, Operation& operation);
 absl::Status ApplyReserveHandles(const v1::ReserveHandlesOp& request, Operation& operation);
 
+// quarantine_records.cc
+absl::Status ApplyNoteQuarantine(const v1::NoteQuarantineOp& request, Operation& operation);
+
 // Chunks (chunks.cc, merging.cc, batch_memory.cc).
 absl::Status ApplyAllocateChunk(const v1::AllocateChunkOp& request, Operation& operation);
 absl::Status ApplyBeginRecovery(const v1::BeginRecoveryOp& request, Operation& operation);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "master/identities/identity_table.h"
+#include "master/namespace/incarnations.h"
 #include "master/namespace/mutations.h"
 #include "master/namespace/operation.h"
 #include "master/tables/layout.h"
@@ -94,7 +95,7 @@ absl::Status ApplyStartMaster(Operation& operation) {
     APPENDFS_RETURN_IF_ERROR(ForgetWhoHasNoLocks(operation.tables));
   PutNumber(operation.tables, layout::kLocksNotedKey, before + 1);
   operation.result.set_id(before + 1);
-  return absl::OkStatus();
+  return RecordIncarnation(operation.tables, before + 1, operation.now_ns());
 }
 
 absl::Status ApplyAddServer(const v1::AddServerOp& request, Operation& operation) {

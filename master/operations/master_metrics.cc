@@ -44,6 +44,12 @@ void AddCluster(const v1::GetStatusResponse& status, std::vector<MetricFamily>& 
         status.repair_byte_rate());
   gauge("appendfs_cluster_damaged_replicas", "Replicas known to be damaged.",
         status.damaged_replicas());
+  gauge("appendfs_cluster_rolled_back", "1: the master runs on an old copy of its metadata.",
+        status.rolled_back());
+  gauge("appendfs_cluster_quarantined_replicas", "Replicas that the metadata does not know.",
+        status.quarantined_replicas());
+  gauge("appendfs_cluster_quarantined_bytes", "Bytes in quarantined replicas, uncompressed.",
+        status.quarantined_bytes());
   gauge("appendfs_cluster_closed", "1: who has no identity is refused.", status.closed());
   gauge("appendfs_cluster_identities", "Programs and people that may take part.",
         status.identities());

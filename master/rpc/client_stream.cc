@@ -121,6 +121,7 @@ absl::Status ClientStream::OnMessage(const FrameParser::Frame& frame) {
 
 absl::Status ClientStream::Admit(Asked& asked, v1::MasterCall& call) {
   APPENDFS_RETURN_IF_ERROR(calls_.CheckMeant(call.incarnation()));
+  APPENDFS_RETURN_IF_ERROR(calls_.CheckMetadataIsCurrent());
   APPENDFS_ASSIGN_OR_RETURN(asked.pass, calls_.gate().Enter(caller(), call));
   return absl::OkStatus();
 }

@@ -100,6 +100,8 @@ class MasterCalls {
   uint64_t incarnation() const { return parts_.incarnation; }
   // NOT_LEADER: a call that names this incarnation (MasterCall) is for another master.
   absl::Status CheckMeant(uint64_t incarnation) const;
+  // NOT_READY: no call may be answered, because the metadata may be an old copy.
+  absl::Status CheckMetadataIsCurrent() const { return parts_.chunks.CheckMetadataIsCurrent(); }
 
  private:
   absl::StatusOr<v1::KeepAliveResponse> DoKeepAlive(const v1::KeepAliveRequest& request,

@@ -32,6 +32,8 @@ constexpr SettingSpec kSettings[] = {
      "Least severe messages that master and chunkservers log", kLogLevels},
     {"park-after", Setting::MILLISECONDS, Home::kServers, kSecond, kDay, 60 * kSecond,
      "After how long without an append a chunk is parked"},
+    {"quarantine-keep", Setting::MILLISECONDS, Home::kMaster, 0, 366 * kDay, 3 * kDay,
+     "How long replicas are kept whose chunk the metadata does not know; 0s: not at all"},
     {"repair-after", Setting::MILLISECONDS, Home::kMaster, kSecond, kDay, 15 * kSecond,
      "How long a chunkserver may be away before what it held is copied anew"},
     {"repair-rate", Setting::BYTES_PER_SECOND, Home::kFleet, kMiB, kTiB,

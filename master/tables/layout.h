@@ -55,6 +55,10 @@
 //   retained_time    number: the milliseconds for which masters have led, since a directory was
 //                    first retained or a file sealed; absent: none ever was
 //   digests          empty: some chunks have a SHA-256; absent: none ever had
+//   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
+//                    incarnations of releases before wire version 8
+//   quarantine_clock number: see NoteQuarantineOp; absent: 0
+//   quarantine.H     number: the quarantine clock when chunk H, a binary number, was quarantined
 #pragma once
 
 #include <cstdint>

@@ -91,7 +91,16 @@ groups:
           severity: page
         annotations:
           summary: "the cluster's health is critical"
-          description: "Fewer than two chunkservers can be reached and have room, or chunks have too few live replicas: appends or reads fail. `appendfs admin status` says which."
+          description: "Fewer than two chunkservers can be reached and have room, chunks have too few live replicas, or the master was rolled back: appends or reads fail. `appendfs admin status` says which."
+
+      - alert: AppendfsReplicasQuarantined
+        expr: appendfs_cluster_quarantined_bytes > 0
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "chunkservers hold data that the metadata does not know"
+          description: "It is deleted when the setting quarantine-keep has passed. Check before then that no file is missing: `appendfs admin events --kind replicas-quarantined`."
 
       - alert: AppendfsClusterDegraded
         expr: appendfs_cluster_health{health="degraded"} == 1

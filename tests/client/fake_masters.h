@@ -33,6 +33,11 @@ class FakeMasters {
   // those that hang: they learn nothing. kNobody: no one leads.
   static constexpr int kNobody = -1;
   void Lead(int which);
+  // The masters had run on old copies: the next leader's incarnation is lower by so much.
+  void TakeBackIncarnations(uint64_t count) {
+    absl::MutexLock lock(&mutex_);
+    incarnation_ -= count;
+  }
   // As a process that is stopped: its connections stay, and it does nothing. When it goes on, it
   // believes what it did, and answers so: the worst that a deposed master may do.
   void Hang(int which);

@@ -175,6 +175,16 @@ TEST_F(MasterRouteTest, OldLeaderNamedFirst_IsNotBelieved_OnceAnotherIsKnown) {
 }
 
 // As seen from another network, say.
+TEST_F(MasterRouteTest, HigherIncarnationWasOfOldCopies_ChangesReachTheLeaderAfterAll) {
+  for (int which : {0, 1, 2, 0}) masters_.Lead(which);
+  const auto client = Settled();
+  masters_.TakeBackIncarnations(3);
+  masters_.Lead(1);
+  const auto made = client->Call(MakeNode(1), In(seconds(30)));
+  EXPECT_TRUE(made.ok()) << made.status();
+  EXPECT_EQ(masters_.made(), (std::map<std::string, int>{{"n1", 1}}));
+}
+
 TEST_F(MasterRouteTest, MastersNameThemselvesOtherwise_TheAddressesGivenAreUsed) {
   masters_.NameAll("127.0.0.1:1");
   masters_.Lead(0);

@@ -213,8 +213,8 @@ TEST_F(ClientStreamTest, Refusal_CarriesReasonAndMessage) {
   EXPECT_THAT(std::string(status.message()), HasSubstr("a/b"));
   v1::MasterCall call;
   *call.mutable_open_session() = SessionRequest();
-  call.mutable_open_session()->mutable_version()->set_lowest(8);
-  call.mutable_open_session()->mutable_version()->set_current(9);
+  call.mutable_open_session()->mutable_version()->set_lowest(kCurrentProtocol + 1);
+  call.mutable_open_session()->mutable_version()->set_current(kCurrentProtocol + 2);
   EXPECT_TRUE(HasReason(Call(call).status(), v1::VERSION_MISMATCH));
 }
 

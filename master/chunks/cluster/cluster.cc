@@ -4,6 +4,7 @@
 
 #include "absl/time/clock.h"
 #include "common/str_cat.h"
+#include "master/namespace/incarnations.h"
 #include "master/tables/layout.h"
 
 namespace appendfs {
@@ -39,11 +40,17 @@ Cluster::Cluster(const ChunkManagerOptions& options, MetaLog& log, const Session
       clock_(clock),
       started_(clock.Monotonic()),
       client_(std::move(seams.client)),
-      sender_(*client_, origin(),
-              [this](ServerId server) {
-                absl::MutexLock lock(&mutex);
-                servers.Suspect(server, Now(), false);
-              }),
+      sender_(
+          *client_,
+          [this] {
+            v1::CommandOrigin with_position = origin();
+            AddPosition(with_position);
+            return with_position;
+          },
+          [this](ServerId server) {
+            absl::MutexLock lock(&mutex);
+            servers.Suspect(server, Now(), false);
+          }),
       executor_(std::move(seams.executor)) {}
 
 v1::CommandOrigin Cluster::origin() const {
@@ -52,6 +59,18 @@ v1::CommandOrigin Cluster::origin() const {
   origin.set_incarnation(incarnation_);
   origin.set_generation(options_.generation);
   return origin;
+}
+
+std::optional<v1::MetadataPosition> Cluster::SharedPosition() const {
+  if (!shares_position_) return std::nullopt;
+  return ReadPosition(*Snapshot(), options_.generation).value_or(std::nullopt);
+}
+
+void Cluster::HaltForRollback(std::string why) {
+  rollback_ = std::move(why);
+  safe_mode = true;
+  shares_position_ = false;
+  sender_.Stop();
 }
 
 void Cluster::Stop() {

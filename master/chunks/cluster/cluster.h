@@ -1,7 +1,9 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -57,6 +59,17 @@ class Cluster {
   uint64_t incarnation() const { return incarnation_; }
   // Of commands, but for whom they are.
   v1::CommandOrigin origin() const;
+  // Sets the position of the metadata in a message to a chunkserver, once SharePosition was called.
+  template <class Message>
+  void AddPosition(Message& message) const {
+    if (auto position = SharedPosition()) *message.mutable_position() = *std::move(position);
+  }
+  void SharePosition() { shares_position_ = true; }
+  // The metadata is an old copy. For the rest of this leadership the master stays in safe mode and
+  // sends no command. `why` is for operators.
+  void HaltForRollback(std::string why) CLUSTER_LOCKED;
+  // The argument of HaltForRollback; empty if it was not called.
+  const std::string& rollback() const CLUSTER_LOCKED { return rollback_; }
   // Whether replicas may go. Not before all servers have come that may: who has registered here
   // takes no orders from an earlier master. Nor when another one may lead.
   bool MayDelete() const CLUSTER_LOCKED { return !safe_mode && options_.lease->Leads(); }
@@ -126,6 +139,7 @@ class Cluster {
 
  private:
   void CountReplicas(const OpenChunk& chunk, int difference) CLUSTER_LOCKED;
+  std::optional<v1::MetadataPosition> SharedPosition() const;
 
   const ChunkManagerOptions options_;
   const std::string uuid_;
@@ -135,6 +149,8 @@ class Cluster {
   const Clock& clock_;
   const Duration started_;
   bool given_up_ ABSL_GUARDED_BY(mutex) = false;
+  std::string rollback_ ABSL_GUARDED_BY(mutex);
+  std::atomic<bool> shares_position_{false};
 
   std::unique_ptr<ServerClient> client_;
   CommandSender sender_;

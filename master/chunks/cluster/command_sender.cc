@@ -39,7 +39,7 @@ size_t BytesOf(const Item& item) {
 template <class Request, class Response, class Item, class Answer>
 class CommandSender::Lane {
  public:
-  Lane(ServerClient& client, const v1::CommandOrigin& origin, const Unanswered& unanswered,
+  Lane(ServerClient& client, const Origin& origin, const Unanswered& unanswered,
        const LaneOptions& options)
       : client_(client), origin_(origin), unanswered_(unanswered), options_(options) {}
 
@@ -98,7 +98,6 @@ class CommandSender::Lane {
         return;
       queue.running.push_back(call);
       v1::CommandOrigin& origin = *request.mutable_origin();
-      origin = origin_;
       origin.set_server_id(server.value());
       origin.set_registration(queue.target.registration);
       address = queue.target.address;
@@ -110,6 +109,7 @@ class CommandSender::Lane {
         queue.waiting.pop_front();
       }
     }
+    request.mutable_origin()->MergeFrom(origin_());
     client_.Call(address, std::move(request), options_.timeout,
                  [this, server, call = std::move(call)](absl::StatusOr<Response> response) {
                    {
@@ -144,7 +144,7 @@ class CommandSender::Lane {
   }
 
   ServerClient& client_;
-  const v1::CommandOrigin origin_;
+  const Origin& origin_;
   const Unanswered& unanswered_;
   const LaneOptions options_;
 
@@ -153,14 +153,14 @@ class CommandSender::Lane {
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-CommandSender::CommandSender(ServerClient& client, const v1::CommandOrigin& origin,
-                             Unanswered unanswered)
-    : unanswered_(std::move(unanswered)),
-      create_(std::make_unique<CreateLane>(client, origin, unanswered_, kCreate)),
-      fence_(std::make_unique<FenceLane>(client, origin, unanswered_, kFence)),
-      conform_(std::make_unique<ConformLane>(client, origin, unanswered_, kConform)),
-      open_(std::make_unique<OpenLane>(client, origin, unanswered_, kOpen)),
-      delete_(std::make_unique<DeleteLane>(client, origin, unanswered_, kDelete)) {}
+CommandSender::CommandSender(ServerClient& client, Origin origin, Unanswered unanswered)
+    : origin_(std::move(origin)),
+      unanswered_(std::move(unanswered)),
+      create_(std::make_unique<CreateLane>(client, origin_, unanswered_, kCreate)),
+      fence_(std::make_unique<FenceLane>(client, origin_, unanswered_, kFence)),
+      conform_(std::make_unique<ConformLane>(client, origin_, unanswered_, kConform)),
+      open_(std::make_unique<OpenLane>(client, origin_, unanswered_, kOpen)),
+      delete_(std::make_unique<DeleteLane>(client, origin_, unanswered_, kDelete)) {}
 
 CommandSender::~CommandSender() = default;
 

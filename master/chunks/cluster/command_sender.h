@@ -40,9 +40,11 @@ class CommandSender {
   // item that fails says nothing of the kind: it may be that another server was not reached there.
   using Unanswered = std::function<void(ServerId)>;
 
-  // `origin`: of the master; whom a command is for is filled in. `unanswered` runs like `done`, and
-  // before it.
-  CommandSender(ServerClient& client, const v1::CommandOrigin& origin, Unanswered unanswered);
+  // Returns the master's part of a call's origin. Called once per call, with no lock held.
+  using Origin = std::function<v1::CommandOrigin()>;
+
+  // The sender adds the addressee to the origin. `unanswered` runs like `done`, and before it.
+  CommandSender(ServerClient& client, Origin origin, Unanswered unanswered);
   ~CommandSender();  // after the client is gone
 
   // Nothing is sent from now on; what waits is never answered.
@@ -78,6 +80,7 @@ class CommandSender {
   using DeleteLane = Lane<v1::DeleteChunksRequest, v1::DeleteChunksResponse, uint64_t,
                           v1::DeleteChunksResponse::Item>;
 
+  const Origin origin_;
   const Unanswered unanswered_;
   const std::unique_ptr<CreateLane> create_;
   const std::unique_ptr<FenceLane> fence_;

@@ -174,6 +174,7 @@ void Departures::Remove(ServerId id) {
   cluster_.chunks.ForEachSealed([slot](ChunkHandle, SealedChunk& chunk) { chunk.Drop(slot); });
   repair_.RecheckAll(cluster_.Now());
   garbage_.Forget(id);
+  quarantine_.ForgetServer(id);
 }
 
 }  // namespace appendfs

@@ -7,6 +7,7 @@
 #include "master/chunks/fleet_control.h"
 #include "master/chunks/recovery/recoveries.h"
 #include "master/chunks/repair/garbage.h"
+#include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "proto/fleet.pb.h"
 
@@ -16,8 +17,13 @@ namespace appendfs {
 // removed for good. Guarded by the cluster's mutex.
 class Departures {
  public:
-  Departures(Cluster& cluster, Recoveries& recoveries, RepairPlanner& repair, Garbage& garbage)
-      : cluster_(cluster), recoveries_(recoveries), repair_(repair), garbage_(garbage) {}
+  Departures(Cluster& cluster, Recoveries& recoveries, RepairPlanner& repair, Garbage& garbage,
+             Quarantine& quarantine)
+      : cluster_(cluster),
+        recoveries_(recoveries),
+        repair_(repair),
+        garbage_(garbage),
+        quarantine_(quarantine) {}
 
   void Drain(const ServerState& server, v1::DrainRequest::Action action, const std::string& host,
              FleetControl::Done<v1::DrainResponse> done) CLUSTER_LOCKED;
@@ -38,6 +44,7 @@ class Departures {
   Recoveries& recoveries_;
   RepairPlanner& repair_;
   Garbage& garbage_;
+  Quarantine& quarantine_;
   Duration next_look_ ABSL_GUARDED_BY(cluster_.mutex){};
   std::multiset<ServerId> beginning_ ABSL_GUARDED_BY(cluster_.mutex);  // drains, not logged yet
 };

@@ -118,6 +118,11 @@ void Fleet::SetKeepMerged(Duration keep) {
   parts_.merges.SetKeepParts(keep);
 }
 
+void Fleet::SetQuarantine(Duration period) {
+  absl::MutexLock lock(&cluster_.mutex);
+  parts_.quarantine.SetPeriod(period);
+}
+
 v1::SafeModeResponse Fleet::SafeMode(const v1::SafeModeRequest& request, std::string host) {
   absl::MutexLock lock(&cluster_.mutex);
   return parts_.safe_mode_exit.Control(request, host);

@@ -9,6 +9,7 @@
 #include "master/chunks/merging/merges.h"
 #include "master/chunks/registry/safe_mode_exit.h"
 #include "master/chunks/repair/balancing.h"
+#include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "proto/meta_log.pb.h"
 
@@ -25,6 +26,7 @@ class Fleet final : public FleetControl {
     RepairPlanner& repair;
     Balancing& balancing;
     Merges& merges;
+    Quarantine& quarantine;
   };
   Fleet(Cluster& cluster, const Parts& parts) : cluster_(cluster), parts_(parts) {}
 
@@ -43,6 +45,7 @@ class Fleet final : public FleetControl {
   v1::SafeModeResponse SafeMode(const v1::SafeModeRequest& request, std::string host) override;
   void SetRepairAfter(Duration grace) override;
   void SetKeepMerged(Duration keep) override;
+  void SetQuarantine(Duration period) override;
 
  private:
   void Use(const v1::FleetSettings& settings) CLUSTER_LOCKED;

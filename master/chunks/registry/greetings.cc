@@ -19,7 +19,7 @@ constexpr Duration kGreetFor = std::chrono::seconds(30);  // who comes later loo
 
 void Greetings::OnTick(Duration now) {
   if (cluster_.options().greeting.master().empty() || now < next_ ||
-      now - cluster_.started() > kGreetFor)
+      now - cluster_.started() > kGreetFor || !cluster_.rollback().empty())
     return;
   pause_ = std::clamp(2 * pause_, kFirstGreetings, kRarestGreeting);
   next_ = now + pause_;

@@ -22,10 +22,14 @@ v1::HeartbeatResponse Liveness::OnHeartbeat(const v1::HeartbeatRequest& request)
   if (const ServerState* server = cluster_.servers.Find(id)) TellOfDisks(*server, request);
   if (request.starting().cluster_uuid() == cluster_.uuid())
     cluster_.servers.SetStarting(id, request.starting(), now);
-  if (!cluster_.servers.Heartbeat(request, now)) {
+  // A master that resumes from a memory snapshot still has its registrations, so heartbeats are
+  // checked, too.
+  if (!cluster_.servers.Heartbeat(request, now) ||
+      !rollback_.CheckServer(cluster_.servers.Find(id)->address, request.position()).ok()) {
     response.set_register_again(true);
     return response;
   }
+  cluster_.AddPosition(response);
   // As primary it tells; as replica it takes about twice as much.
   repair_.pace().NoteAppends(id, kReplicationFactor * request.pressure().append_byte_rate());
   for (const v1::ServerEvent& event : request.events()) reports_.OnEvent(id, event, now);
@@ -52,6 +56,7 @@ void Liveness::TellOfDisks(const ServerState& server, const v1::HeartbeatRequest
 }
 
 void Liveness::OnTick(Duration now) {
+  if (!cluster_.rollback().empty()) return;  // the servers are refused, not lost
   for (ServerId server : cluster_.servers.Tick(now)) GiveUp(server, now);
   for (ServerId server : cluster_.servers.TakeQuestions(now)) Ask(server);
 }

@@ -4,6 +4,7 @@
 #include "master/chunks/recovery/misplaced_chunks.h"
 #include "master/chunks/recovery/recoveries.h"
 #include "master/chunks/registry/reports.h"
+#include "master/chunks/registry/rollback_guard.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "proto/registry.pb.h"
 
@@ -14,12 +15,13 @@ namespace appendfs {
 class Liveness {
  public:
   Liveness(Cluster& cluster, Recoveries& recoveries, const MisplacedChunks& misplaced_chunks,
-           RepairPlanner& repair, Reports& reports)
+           RepairPlanner& repair, Reports& reports, RollbackGuard& rollback)
       : cluster_(cluster),
         recoveries_(recoveries),
         misplaced_chunks_(misplaced_chunks),
         repair_(repair),
-        reports_(reports) {}
+        reports_(reports),
+        rollback_(rollback) {}
 
   v1::HeartbeatResponse OnHeartbeat(const v1::HeartbeatRequest& request) CLUSTER_LOCKED;
   void OnTick(Duration now) CLUSTER_LOCKED;
@@ -35,6 +37,7 @@ class Liveness {
   const MisplacedChunks& misplaced_chunks_;
   RepairPlanner& repair_;
   Reports& reports_;
+  RollbackGuard& rollback_;
 };
 
 }  // namespace appendfs

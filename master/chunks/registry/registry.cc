@@ -48,6 +48,29 @@ absl::Status Registry::Admit(const v1::RegisterRequest& request) const {
                "; start it with the right --master, or with another --data-dir"));
   if (request.generation() > cluster_.options().generation)
     return GivenUp(request.address(), request.generation(), cluster_.options().generation);
+  if (!cluster_.options().greeting.master().empty() && request.version().current() < kServersFollow)
+    return MakeError(
+        v1::VERSION_MISMATCH,
+        StrCat("chunkserver ", request.address(),
+               ": its release cannot follow from one master to another, and this cluster has "
+               "several: upgrade it"));
+  if (request.server_id() != 0 && request.server_id() < servers_end_ &&
+      !IsMember(request.server_id()))
+    return MakeError(v1::WRONG_SERVER,
+                     StrCat("chunkserver ", request.address(), ": server ", request.server_id(),
+                            " was removed from the cluster for good; to add this machine again, "
+                            "start it with an empty --data-dir"));
+  return absl::OkStatus();
+}
+
+bool Registry::IsMember(uint64_t server_id) const {
+  const ServerState* server = cluster_.servers.Find(ServerId(server_id));
+  return (server && server->known) || MayHaveJoinedSince(*cluster_.Snapshot(), server_id);
+}
+
+absl::Status Registry::CheckHistory(const v1::RegisterRequest& request) {
+  APPENDFS_RETURN_IF_ERROR(rollback_.CheckServer(request.address(), request.position()));
+  // Chunkservers before wire version 8 present no position. Their numbers reveal some rollbacks.
   if (request.highest_handle() >= handles_.end() && request.highest_handle() != 0)
     return MakeError(
         v1::INVALID,
@@ -55,21 +78,7 @@ absl::Status Registry::Admit(const v1::RegisterRequest& request) const {
                ", but this master has given out none above ", handles_.end() - 1,
                ": the master's data directory is older than the cluster; start it with the "
                "newest one, or see appendfs-master --restore"));
-  if (!cluster_.options().greeting.master().empty() && request.version().current() < kServersFollow)
-    return MakeError(
-        v1::VERSION_MISMATCH,
-        StrCat("chunkserver ", request.address(),
-               ": its release cannot follow from one master to another, and this cluster has "
-               "several: upgrade it"));
-  const ServerState* server = cluster_.servers.Find(ServerId(request.server_id()));
-  if (request.server_id() == 0 || (server && server->known) ||
-      MayHaveJoinedSince(*cluster_.Snapshot(), request.server_id()))
-    return absl::OkStatus();
-  if (request.server_id() < servers_end_)
-    return MakeError(v1::WRONG_SERVER,
-                     StrCat("chunkserver ", request.address(), ": server ", request.server_id(),
-                            " was removed from the cluster for good; to add this machine again, "
-                            "start it with an empty --data-dir"));
+  if (request.server_id() == 0 || IsMember(request.server_id())) return absl::OkStatus();
   return MakeError(v1::INVALID,
                    StrCat("chunkserver ", request.address(),
                           ": this master has never given out server id ", request.server_id(),
@@ -139,6 +148,11 @@ void Registry::Register(const v1::RegisterRequest& request, ChunkManager::Regist
 }
 
 void Registry::Enter(const v1::RegisterRequest& request, ChunkManager::RegisterDone done) {
+  // After the question of a rival: the clone of a running server must not halt the cluster.
+  if (const absl::Status refused = CheckHistory(request); !refused.ok()) {
+    LOG_IF(ERROR, HasReason(refused, v1::INVALID)) << "registration refused: " << refused.message();
+    return cluster_.Answer(std::move(done), refused);
+  }
   const ServerId id(request.server_id());
   if (!id) {
     const auto [newcomer, is_first] =
@@ -192,6 +206,8 @@ v1::RegisterResponse Registry::Entered(ServerId id, const v1::RegisterRequest& r
   Unconfirm(id, registration);
   recoveries_.OnServerUp(id, registration.restarted);
   repair_.RecheckAll(now);
+  quarantine_.ForgetServer(id);  // its report will tell what it still holds
+  rollback_.Update(now);
 
   v1::RegisterResponse response;
   response.set_cluster_uuid(cluster_.uuid());
@@ -199,6 +215,7 @@ v1::RegisterResponse Registry::Entered(ServerId id, const v1::RegisterRequest& r
   response.set_incarnation(cluster_.incarnation());
   response.set_registration(registration.number);
   response.set_generation(cluster_.options().generation);
+  cluster_.AddPosition(response);
   response.set_heartbeat_interval_ms(static_cast<uint32_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(cluster_.options().heartbeat_interval)
           .count()));

@@ -57,7 +57,7 @@ void Reports::TakeOne(const ServerState& server, const v1::ReplicaReport& report
   const ChunkHandle handle(report.handle());
   if (OpenChunk* open = cluster_.chunks.FindOpen(handle)) return TakeOpen(*open, server.id, report);
   const SealedChunk* sealed = cluster_.chunks.FindSealed(handle);
-  if (!sealed) return garbage_.OnUnknown(handle, server.id);
+  if (!sealed) return quarantine_.OnUnknown(server.id, report);
   ReplicaHealth health = JudgeReport(*sealed, report);
   // What a recovery has found out is more than an unsealed replica can say.
   const SealedChunk::Replica* before = sealed->Find(server.slot);
@@ -151,6 +151,7 @@ void Reports::OnEvent(ServerId from, const v1::ServerEvent& event, Duration now)
     case v1::ServerEvent::REPLICA_MUST_MOVE:
       if (open)
         return recoveries_.Recover(*open, "a disk it is on is being drained", ChunkUse::kOver);
+      quarantine_.OnMustMove(from, handle);
       return repair_.Seal(handle, now);
     default: LOG(WARNING) << "server=" << from << ": unknown event " << event.kind();
   }

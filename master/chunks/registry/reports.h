@@ -5,7 +5,7 @@
 
 #include "master/chunks/cluster/cluster.h"
 #include "master/chunks/recovery/recoveries.h"
-#include "master/chunks/repair/garbage.h"
+#include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "master/chunks/tails/tails.h"
 #include "proto/registry.pb.h"
@@ -16,12 +16,12 @@ namespace appendfs {
 // happens to one with the next heartbeat. And what clients say who read them.
 class Reports {
  public:
-  Reports(Cluster& cluster, Recoveries& recoveries, RepairPlanner& repair, Garbage& garbage,
+  Reports(Cluster& cluster, Recoveries& recoveries, RepairPlanner& repair, Quarantine& quarantine,
           Tails& tails)
       : cluster_(cluster),
         recoveries_(recoveries),
         repair_(repair),
-        garbage_(garbage),
+        quarantine_(quarantine),
         tails_(tails) {}
 
   // A part of what a server holds. The last part takes a while: what is missing is looked
@@ -50,7 +50,7 @@ class Reports {
   Cluster& cluster_;
   Recoveries& recoveries_;
   RepairPlanner& repair_;
-  Garbage& garbage_;
+  Quarantine& quarantine_;
   Tails& tails_;
 };
 

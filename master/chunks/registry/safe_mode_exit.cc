@@ -13,6 +13,7 @@ constexpr int kSafeModeWithoutAll = 10;  // times the usual length
 }  // namespace
 
 bool SafeModeExit::MustLast(Duration now) const {
+  if (!cluster_.rollback().empty()) return true;
   const Duration usual = cluster_.options().safe_mode, lasted = now - cluster_.started();
   if (lasted < usual || !cluster_.servers.LiveReported()) return true;
   return !cluster_.servers.AllReported() && lasted < kSafeModeWithoutAll * usual;
@@ -38,12 +39,13 @@ v1::SafeModeResponse SafeModeExit::Control(const v1::SafeModeRequest& request,
   if (cluster_.safe_mode)
     for (const ServerState& server : cluster_.servers.all())
       if (!server.reported) *response.add_missing() = cluster_.servers.AddressOf(server.id);
-  if (request.leave() && cluster_.safe_mode) {
+  if (request.leave() && cluster_.safe_mode && cluster_.rollback().empty()) {
     LOG(WARNING) << "audit: safe mode is left: missing=" << response.missing_size()
                  << " by=" << host;
     Leave();
   }
   response.set_active(cluster_.safe_mode);
+  response.set_rollback(cluster_.rollback());
   return response;
 }
 

@@ -10,8 +10,8 @@
 namespace appendfs {
 
 // Ends the safe mode in which every master starts (Cluster::safe_mode): once it has lasted
-// for a while and all live servers have reported, or when an operator says so. Guarded by the
-// cluster's mutex.
+// for a while and all live servers have reported, or when an operator says so; never after a
+// rollback of the metadata. Guarded by the cluster's mutex.
 class SafeModeExit {
  public:
   SafeModeExit(Cluster& cluster, std::function<void()> on_left)

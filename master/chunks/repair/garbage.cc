@@ -98,30 +98,17 @@ void Garbage::OnSettled(const SettledChunk& chunk) {
     collector_.Add(chunk.handle(), chunk.servers, true);
 }
 
-void Garbage::OnUnknown(ChunkHandle handle, ServerId server) {
-  if (cluster_.chunks.Knows(handle) || handles_.IsInMaking(handle)) return;
-  if (handle.value() >= handles_.end()) {
-    LOG(ERROR) << "chunk=" << handle << " server=" << server
-               << ": a handle this master has never given out; left alone";
-    return;
-  }
-  if (cluster_.safe_mode)
-    unknown_.emplace_back(handle, server);
-  else
-    Discard(handle, {server});
-}
-
-void Garbage::OnSafeModeLeft() {
-  for (const auto& [handle, server] : std::exchange(unknown_, {})) OnUnknown(handle, server);
-}
-
 // --- what becomes of it ------------------------------------------------------------------
 
 void Garbage::OnTick(Duration now) {
   if (!cluster_.MayDelete() && !PLANTED(kDeleteUngreeted)) return;
-  const auto is_alive = [&](ServerId server)
-                            CLUSTER_LOCKED { return cluster_.servers.IsAlive(server); };
-  for (const GarbageCollector::Delete& due : collector_.TakeDue(now, is_alive)) Delete(due);
+  // A replica that was deleted while the server's report is under way could still be in the report,
+  // and would be counted as quarantined.
+  const auto has_reported = [&](ServerId id) CLUSTER_LOCKED {
+    const ServerState* server = cluster_.servers.Find(id);
+    return server && server->reported;
+  };
+  for (const GarbageCollector::Delete& due : collector_.TakeDue(now, has_reported)) Delete(due);
   ForgetFinished();
 }
 

@@ -1,10 +1,8 @@
 #pragma once
 
-#include <utility>
 #include <vector>
 
 #include "master/chunks/cluster/cluster.h"
-#include "master/chunks/cluster/handles.h"
 #include "master/chunks/recovery/recoveries.h"
 #include "master/chunks/recovery/settled_chunk.h"
 #include "master/chunks/repair/garbage_collector.h"
@@ -15,8 +13,7 @@ namespace appendfs {
 // never came into one. Deletes nothing in safe mode. Guarded by the cluster's mutex.
 class Garbage {
  public:
-  Garbage(Cluster& cluster, const Handles& handles, Recoveries& recoveries)
-      : cluster_(cluster), handles_(handles), recoveries_(recoveries) {}
+  Garbage(Cluster& cluster, Recoveries& recoveries) : cluster_(cluster), recoveries_(recoveries) {}
 
   absl::Status Load(const KeyValueReader& tables) CLUSTER_LOCKED;
 
@@ -26,12 +23,13 @@ class Garbage {
   void Discard(ChunkHandle handle, const std::vector<ServerId>& servers) CLUSTER_LOCKED {
     collector_.Add(handle, servers, false);
   }
-  // A server reports a replica of a chunk that the table does not have.
-  void OnUnknown(ChunkHandle handle, ServerId server) CLUSTER_LOCKED;
+  // As GarbageCollector::Covers.
+  bool Covers(ChunkHandle handle, ServerId server) const CLUSTER_LOCKED {
+    return collector_.Covers(handle, server);
+  }
   void OnSettled(const SettledChunk& chunk) CLUSTER_LOCKED;
   // A server was removed for good.
   void Forget(ServerId server) CLUSTER_LOCKED { collector_.ForgetServer(server); }
-  void OnSafeModeLeft() CLUSTER_LOCKED;
   void OnTick(Duration now) CLUSTER_LOCKED;
 
   size_t count() const CLUSTER_LOCKED { return collector_.count(); }
@@ -48,11 +46,8 @@ class Garbage {
   void ForgetFinished() CLUSTER_LOCKED;
 
   Cluster& cluster_;
-  const Handles& handles_;
   Recoveries& recoveries_;
   GarbageCollector collector_ ABSL_GUARDED_BY(cluster_.mutex);
-  // Seen in safe mode: judged at its end.
-  std::vector<std::pair<ChunkHandle, ServerId>> unknown_ ABSL_GUARDED_BY(cluster_.mutex);
 };
 
 }  // namespace appendfs

@@ -29,6 +29,12 @@ void GarbageCollector::Add(ChunkHandle handle, const std::vector<ServerId>& serv
   FinishIfNowhere(handle);
 }
 
+bool GarbageCollector::Covers(ChunkHandle handle, ServerId server) const {
+  const auto at = chunks_.find(handle);
+  return at != chunks_.end() &&
+         (at->second.logged || std::ranges::count(at->second.servers, server) > 0);
+}
+
 std::vector<GarbageCollector::Delete> GarbageCollector::TakeDue(
     Duration now, absl::FunctionRef<bool(ServerId)> alive) {
   for (; !kept_.empty() && kept_.begin()->first <= now; kept_.erase(kept_.begin())) {

@@ -28,6 +28,9 @@ class GarbageCollector {
   void Add(ChunkHandle handle, const std::vector<ServerId>& servers, bool logged,
            Duration keep_until = {});
   bool Contains(ChunkHandle handle) const { return chunks_.contains(handle); }
+  // Whether the deletion of this replica is decided: the log records the chunk as garbage, or the
+  // replica was added here.
+  bool Covers(ChunkHandle handle, ServerId server) const;
 
   // It is gone for good, and with it all that it had.
   void ForgetServer(ServerId server);

@@ -136,7 +136,17 @@ void Overview::Fill(v1::GetStatusResponse& status) const {
   status.set_lost_chunks(troubles.nowhere);
   status.set_stuck_recoveries(troubles.stuck);
   status.set_repair_byte_rate(repairs_.BytesPerSecond(now));
+  const Quarantine::Amount quarantined = quarantine_.total();
+  status.set_quarantined_replicas(quarantined.replicas);
+  status.set_quarantined_bytes(quarantined.bytes);
   AddServers(status);
+  if (!cluster_.rollback().empty()) {
+    // All other reasons follow from this one, and their advice would be wrong.
+    status.set_rolled_back(true);
+    status.set_health("critical");
+    status.add_reasons(cluster_.rollback());
+    return;
+  }
   Judge(cluster_.servers, troubles, cluster_.options().chunk_bytes, cluster_.safe_mode, now,
         status);
   AddStrangers(now, status);

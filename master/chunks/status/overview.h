@@ -5,6 +5,7 @@
 #include "master/chunks/cluster/cluster.h"
 #include "master/chunks/recovery/recoveries.h"
 #include "master/chunks/registry/registry.h"
+#include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repairs.h"
 #include "master/chunks/status/health.h"
 #include "proto/admin.pb.h"
@@ -16,8 +17,12 @@ namespace appendfs {
 class Overview {
  public:
   Overview(Cluster& cluster, const Recoveries& recoveries, const Repairs& repairs,
-           const Registry& registry)
-      : cluster_(cluster), recoveries_(recoveries), repairs_(repairs), registry_(registry) {}
+           const Registry& registry, const Quarantine& quarantine)
+      : cluster_(cluster),
+        recoveries_(recoveries),
+        repairs_(repairs),
+        registry_(registry),
+        quarantine_(quarantine) {}
 
   v1::ListServersResponse ListServers() const;
   // As ChunkManager::FillStatus.
@@ -41,6 +46,7 @@ class Overview {
   const Recoveries& recoveries_;
   const Repairs& repairs_;
   const Registry& registry_;
+  const Quarantine& quarantine_;
 };
 
 }  // namespace appendfs

@@ -102,6 +102,22 @@ class HeartbeatTest : public ::testing::Test {
   std::unique_ptr<Heartbeat> heartbeat_;
 };
 
+TEST_F(HeartbeatTest, HigherIncarnationWasOfAnOldCopy_TheServerFollowsTheLeaderAfterAll) {
+  ASSERT_TRUE(membership_.Registered({"c", ServerId(4), 12, 1}).ok());
+  Start();
+  ASSERT_TRUE(WaitUntilKnown());
+  EXPECT_EQ(membership_.self().incarnation, 9u);
+  absl::MutexLock lock(&master_.mutex);
+  EXPECT_GT(master_.registers.size(), 1u) << "a deposed leader's first answer must be refused";
+}
+
+TEST_F(HeartbeatTest, SameIncarnationWasOfAnOldCopy_RegistersUntilCommandsAreAccepted) {
+  ASSERT_TRUE(membership_.Registered({"c", ServerId(4), 9, 3}).ok());
+  Start();
+  ASSERT_TRUE(WaitUntilKnown());
+  EXPECT_EQ(membership_.self().registration, 3u);
+}
+
 class HeartbeatInClosedClusterTest : public HeartbeatTest {
  protected:
   HeartbeatInClosedClusterTest() {

@@ -41,7 +41,8 @@ class FakeServers final : public ServerClient {
 
 TEST(CommandSender, MoreIsRememberedThanAMessageHolds_GoesWithSeveral) {
   FakeServers servers;
-  CommandSender sender(servers, v1::CommandOrigin(), [](ServerId) {});
+  CommandSender sender(
+      servers, [] { return v1::CommandOrigin(); }, [](ServerId) {});
   v1::CreateChunksRequest::Item item;
   *item.mutable_memory() = MemoryOf(9 << 20);
   int created = 0;
@@ -61,8 +62,9 @@ TEST(CommandSender, MoreIsRememberedThanAMessageHolds_GoesWithSeveral) {
 TEST(CommandSender, CallFails_ItsServerIsNamedFirst_ItemFails_NobodyIs) {
   FakeServers servers;
   std::vector<ServerId> unanswered;
-  CommandSender sender(servers, v1::CommandOrigin(),
-                       [&](ServerId server) { unanswered.push_back(server); });
+  CommandSender sender(
+      servers, [] { return v1::CommandOrigin(); },
+      [&](ServerId server) { unanswered.push_back(server); });
   std::vector<size_t> named;  // when each was answered
   for (uint64_t id : {1, 2, 3})
     sender.Send({ServerId(id), "server", 1}, v1::CreateChunksRequest::Item(),

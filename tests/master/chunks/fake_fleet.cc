@@ -15,6 +15,11 @@ v1::Error ErrorOf(Reason reason, std::string_view message) {
   return ToProto(MakeError(reason, message));
 }
 
+template <class Message>
+void LearnPosition(FakeServer& server, const Message& message) {
+  if (server.has_position && message.has_position()) server.position = message.position();
+}
+
 }  // namespace
 
 class FakeFleet::Client final : public ServerClient {
@@ -153,11 +158,13 @@ void FakeFleet::Beat(FakeServer& server, int generation) {
   beat.set_capacity_bytes(server.capacity_bytes);
   beat.set_available_bytes(server.available_bytes);
   beat.set_chunks(server.replicas.size());
+  *beat.mutable_position() = server.position;
   for (const v1::ServerEvent& event : server.events) *beat.add_events() = event;
   server.events.clear();
   for (const v1::DiskInfo& disk : server.disks) *beat.add_disks() = disk;
   const v1::HeartbeatResponse response = master_->Heartbeat(beat);
   if (response.register_again()) return Register(server);
+  LearnPosition(server, response);
   server.drained_disks.assign(response.drained_disks().begin(), response.drained_disks().end());
   for (uint64_t handle : response.ending_chunks()) {
     const auto replica = server.replicas.find(handle);
@@ -175,6 +182,7 @@ void FakeFleet::Register(FakeServer& server) {
   request.set_server_id(server.id);
   request.set_address(server.address);
   request.set_start_id(server.start_id);
+  *request.mutable_position() = server.position;
   if (!server.replicas.empty()) request.set_highest_handle(server.replicas.rbegin()->first);
   request.set_capacity_bytes(server.capacity_bytes);
   request.set_available_bytes(server.available_bytes);
@@ -186,6 +194,7 @@ void FakeFleet::Register(FakeServer& server) {
     server.id = response->server_id();
     server.registration = response->registration();
     server.registered = true;
+    LearnPosition(server, *response);
     if (server.holds_back) return;
     v1::ReportChunksRequest report;
     report.set_server_id(server.id);
@@ -211,6 +220,7 @@ absl::Status FakeFleet::CheckOrigin(FakeServer& server, const v1::CommandOrigin&
       (origin.registration() != 0 && origin.registration() < server.registration))
     return MakeError(v1::STALE_COMMAND, "old");
   server.newest_incarnation = origin.incarnation();
+  LearnPosition(server, origin);
   return absl::OkStatus();
 }
 

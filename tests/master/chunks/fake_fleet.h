@@ -34,6 +34,8 @@ struct FakeServer {
   uint64_t id = 0, registration = 0;
   uint64_t newest_incarnation = 0;
   uint64_t generation = 0;  // of the masters that it follows
+  v1::MetadataPosition position;
+  bool has_position = true;  // false: as a release before wire version 8
   uint64_t capacity_bytes = 100ull << 30, available_bytes = 90ull << 30;
   Duration slowness{};            // commands are carried out so much later
   uint64_t append_byte_rate = 0;  // that it tells

@@ -18,6 +18,7 @@
 #include "master/sessions/session_table.h"
 #include "master/tables/layout.h"
 #include "master/tables/overlay.h"
+#include "master/tables/records.h"
 #include "tests/master/chunks/fake_fleet.h"
 #include "tests/master/chunks/simulated_time.h"
 #include "tests/master/memory_tables.h"
@@ -46,6 +47,7 @@ class SimulatedMetaLog final : public MetaLog {
     Overlay changes(&tables_);
     absl::StatusOr<v1::MetaResult> result = machine_.Apply(op, changes);
     EXPECT_TRUE(result.ok()) << result.status();
+    EXPECT_TRUE(changes.empty() || TakeNumbers(changes, layout::kAppliedIndexKey, 1).ok());
     EXPECT_TRUE(tables_.Commit(changes).ok());
     if (op.has_begin_recovery()) ++recoveries;
     return result;
@@ -98,6 +100,10 @@ class ManagerTest : public testing::Test {
   }
   void StartMaster() {
     log_ = std::make_unique<SimulatedMetaLog>(time_, *tables_);
+    v1::MetaOp start;
+    start.set_now_ns(time_.WallNanos());
+    start.mutable_start_master();
+    ASSERT_TRUE(log_->Apply(start).ok());
     Manager::Seams seams{fleet_.MakeClient(), std::make_unique<SimulatedExecutor>(time_)};
     auto manager = Manager::Create(options_, *log_, sessions_, time_, ++incarnation_, "test-uuid",
                                    std::move(seams));
@@ -109,6 +115,29 @@ class ManagerTest : public testing::Test {
     fleet_.SetMaster(nullptr);
     log_.reset();
     manager_.reset();
+  }
+
+  // As a snapshot of the master's disk has them.
+  std::unique_ptr<DurableTables> CopyTables() const {
+    std::unique_ptr<DurableTables> copy = MakeMemoryTables();
+    Overlay rows(copy.get());
+    for (int number = 0; number < kTableCount; ++number) {
+      const auto table = static_cast<Table>(number);
+      const auto put = [&](std::string_view key, std::string_view value) {
+        rows.Put(table, key, std::string(value));
+        return true;
+      };
+      EXPECT_TRUE(tables_->Scan(table, "", "", put).ok());
+    }
+    EXPECT_TRUE(copy->Commit(rows).ok());
+    return copy;
+  }
+  // Restarts the master on `other`, which gets the tables that it had.
+  void SwapTables(std::unique_ptr<DurableTables>& other) {
+    StopMaster();
+    options_.image = nullptr;
+    tables_.swap(other);
+    StartMaster();
   }
 
   void Name(v1::MutationId& mutation) {

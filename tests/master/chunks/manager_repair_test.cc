@@ -262,7 +262,8 @@ TEST_F(ManagerRepairTest, Garbage_MasterRestarted_DeletedOutsideSafeMode) {
   EXPECT_TRUE(fleet_.Holders(chunk.handle()).empty());
 }
 
-TEST_F(ManagerRepairTest, UnknownHandle_Reported_DeletedOutsideSafeModeOnly) {
+TEST_F(ManagerRepairTest, UnknownHandle_NoQuarantine_DeletedOutsideSafeModeOnly) {
+  options_.quarantine = Duration::zero();
   StartCluster(3);
   MakeSealed("a", "abc");
   StopMaster();

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <atomic>
+#include <string>
+
+#include "master/chunks/cluster/cluster.h"
+#include "proto/position.pb.h"
+
+namespace appendfs {
+
+// Detects that the master runs on an old copy of its metadata, such as a restored snapshot of its
+// virtual machine, by the positions that chunkservers present. Such a master would delete newer
+// replicas and give out inode and client numbers a second time, so it halts the cluster instead.
+//
+// The verdict is not logged: it ends with the leadership, and the next leader is told again.
+// Guarded by the cluster's mutex, except for CheckClientsMayCall.
+class RollbackGuard {
+ public:
+  explicit RollbackGuard(Cluster& cluster) : cluster_(cluster) {}
+
+  // Checks the position that the chunkserver at `address` presents. STALE_COMMAND: this or an
+  // earlier position proves a rollback.
+  absl::Status CheckServer(const std::string& address,
+                           const v1::MetadataPosition& seen) CLUSTER_LOCKED;
+  // To be called when a server has registered, and with every tick.
+  void Update(Duration now) CLUSTER_LOCKED;
+
+  // As ChunkManager::CheckMetadataIsCurrent.
+  absl::Status CheckClientsMayCall() const ABSL_LOCKS_EXCLUDED(cluster_.mutex);
+
+ private:
+  Cluster& cluster_;
+  std::atomic<bool> serves_clients_{false};
+  bool is_settled_ ABSL_GUARDED_BY(cluster_.mutex) = false;  // Update has nothing left to do
+};
+
+}  // namespace appendfs
