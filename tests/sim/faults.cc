@@ -19,6 +19,7 @@ Faults::Faults(World& world, Stage::Machines machines, const Plot& plot)
       schemes_(stage_),
       sleepers_(stage_),
       takeovers_(stage_),
+      rollbacks_(stage_),
       plot_(plot),
       pace_(milliseconds(100 + kernel_.Random(900))) {
   pace_ = std::chrono::duration_cast<Duration>(pace_ * plot_.pace);
@@ -143,6 +144,7 @@ void Faults::Strike(FaultKind kind) {
     case kOperator: return schemes_.Operate();
     case kOutage: return CutOffClients();
     case kClientPowerLoss: return LosePowerOfClient();
+    case kRolledBackMaster: return rollbacks_.RollBackMaster();
     case kHungMaster: return takeovers_.HangMaster();
     case kIsolatedMaster: return takeovers_.IsolateMaster();
     case kHeardByOne: return takeovers_.HearByOne();

@@ -4,6 +4,7 @@
 
 #include "tests/sim/disk_faults.h"
 #include "tests/sim/plots.h"
+#include "tests/sim/rollbacks.h"
 #include "tests/sim/schemes.h"
 #include "tests/sim/sleepers.h"
 #include "tests/sim/stage.h"
@@ -45,6 +46,7 @@ class Faults {
   Schemes schemes_;
   Sleepers sleepers_;
   Takeovers takeovers_;
+  Rollbacks rollbacks_;
   const Plot& plot_;
   Duration pace_;
   bool concluding_ = false;

@@ -1,7 +1,6 @@
 #include "tests/sim/master_node.h"
 
 #include "tests/sim/ledger.h"
-#include "tests/sim/sim_tables.h"
 #include "tests/sim/world.h"
 
 namespace appendfs::sim {
@@ -12,8 +11,14 @@ MasterNode::MasterNode(World& world, std::string name) : world_(world) {
 }
 
 LoneMaster::Process::Process(LoneMaster& node, Duration offset)
-    : clock(node.world_.kernel, offset),
-      reign({node.world_, node.host, clock, *node.tables_, node}) {}
+    : tables(node.old_copy_ ? node.old_copy_ : node.tables_),
+      clock(node.world_.kernel, offset),
+      reign({.world = node.world_,
+             .host = node.host,
+             .clock = clock,
+             .tables = *tables,
+             .committer = node,
+             .is_old_copy = node.old_copy_ != nullptr}) {}
 
 LoneMaster::LoneMaster(World& world)
     : MasterNode(world, "master"), tables_(std::make_shared<SimTables>()) {}
@@ -38,8 +43,9 @@ void LoneMaster::Commit(std::shared_ptr<const Overlay> changes, std::vector<v1::
   kernel.After(sync, &host,
                [this, changes = std::move(changes), operations = std::move(operations),
                 done = std::move(done)] {
-                 if (changes) (void)tables_->Commit(*changes);
-                 for (const v1::MetaOp& operation : operations) world_.ledger->Logged(operation);
+                 if (changes) (void)process_->tables->Commit(*changes);
+                 if (process_->tables == tables_)
+                   for (const v1::MetaOp& operation : operations) world_.ledger->Logged(operation);
                  done();
                });
 }

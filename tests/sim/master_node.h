@@ -7,6 +7,7 @@
 #include "master/tables/kv.h"
 #include "tests/sim/network.h"
 #include "tests/sim/reign.h"
+#include "tests/sim/sim_tables.h"
 
 namespace appendfs::sim {
 
@@ -73,16 +74,23 @@ class LoneMaster final : public MasterNode, private SimMetaLog::Committer {
   // What is durable.
   const KeyValueReader& tables() const { return *tables_; }
 
+  SimTables CopyTables() const { return *tables_; }
+  // From the next start on. The newest tables stay as they are, and the checkers go by those.
+  void UseOldCopy(const SimTables& copy) { old_copy_ = std::make_shared<SimTables>(copy); }
+  void UseNewestTables() { old_copy_ = nullptr; }
+
  private:
   void Commit(std::shared_ptr<const Overlay> changes, std::vector<v1::MetaOp> operations,
               std::function<void()> done) override;
 
   struct Process {
     Process(LoneMaster& node, Duration offset);
+    const std::shared_ptr<SimTables> tables;
     SimClock clock;
     Reign reign;
   };
-  const std::shared_ptr<DurableTables> tables_;
+  const std::shared_ptr<SimTables> tables_;
+  std::shared_ptr<SimTables> old_copy_;
   std::unique_ptr<Process> process_;
 };
 

@@ -57,6 +57,7 @@ constexpr Home kHomes[] = {
     {"kJoinSpooled", kSpools},
     {"kMarkUnanswered", kSpools},
     {"kSpoolUnderNewName", kSpools},
+    {"kIgnoreRollback", "rolled-back master"},
 };
 
 const char* HomeOf(const PlantedBug& bug) {

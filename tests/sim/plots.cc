@@ -146,6 +146,10 @@ const std::vector<Plot>& AllPlots() {
         {kOutage, 5},
         {kLostReplies, 4},
         {kBrokenStreams, 1}}},
+      {"rolled-back master",
+       0.6,
+       false,
+       {{kKill, 1}, {kMasterKill, 1}, {kBrokenStreams, 1}, {kRest, 1}, {kRolledBackMaster, 6}}},
   };
   return plots;
 }

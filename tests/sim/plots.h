@@ -37,6 +37,7 @@ enum FaultKind {
   kOperator,
   kOutage,
   kClientPowerLoss,
+  kRolledBackMaster,  // with one master only
   // With several masters only.
   kHungMaster,
   kIsolatedMaster,

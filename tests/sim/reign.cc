@@ -44,6 +44,8 @@ class Reign::Servers final : public ServerClient {
   void Send(const std::string& address, Request request, Duration timeout, Done<Response> done,
             absl::Status (Control::*method)(const Request&, Response&)) {
     if constexpr (std::is_same_v<Request, v1::DeleteChunksRequest>) reign_.CheckMayDelete();
+    if constexpr (!std::is_same_v<Request, v1::PresenceRequest>)
+      reign_.CheckIsNoOldCopy("commands a server");
     ServerNode& to = *world_.ServerAt(address);
     world_.network.Call<Response>(
         host_, to.host, timeout,
@@ -94,6 +96,18 @@ void Reign::CheckMayDelete() const {
   if (unregistered_.empty() || ground_.clock.Monotonic() - began_ >= kLongestSafeMode) return;
   ground_.world.kernel.Fail(StrCat(ground_.host.name, " has a replica deleted, and server=",
                                    *unregistered_.begin(), " has not registered"));
+}
+
+void Reign::CheckIsNoOldCopy(std::string_view action) const {
+  if (ground_.is_old_copy)
+    ground_.world.kernel.Fail(StrCat(ground_.host.name, " ", action, " from rolled-back tables"));
+}
+
+absl::Status Reign::AdmitCall(uint64_t meant_for) const {
+  APPENDFS_RETURN_IF_ERROR(calls_->CheckMeant(meant_for));
+  APPENDFS_RETURN_IF_ERROR(calls_->CheckMetadataIsCurrent());
+  CheckIsNoOldCopy("answers a client");
+  return absl::OkStatus();
 }
 
 absl::Status Reign::OpenLog() {
@@ -148,6 +162,9 @@ absl::Status Reign::OpenParts() {
   options.heartbeat_interval = milliseconds(100);
   options.dead_after = milliseconds(700);
   options.safe_mode = kSafeMode;
+  // A master that no server reaches in this time cannot know of a rollback.
+  options.rollback_check = ground_.is_old_copy ? kLongestSafeMode : kSafeMode;
+  options.quarantine = seconds(3);
   options.misplaced = {milliseconds(100), milliseconds(500), milliseconds(300), milliseconds(700),
                        seconds(4)};
   options.merging.largest = 5 * world.chunk_bytes;

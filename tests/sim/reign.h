@@ -4,6 +4,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "master/known_masters.h"
 #include "master/leader_lease.h"
@@ -38,6 +39,7 @@ class Reign {
     const ChunkImage* image = nullptr;
     const LeaderLease& lease = LeaderLease::Alone();
     const KnownMasters& masters = KnownMasters::Alone();
+    bool is_old_copy = false;  // the tables were rolled back (rollbacks.h)
   };
   explicit Reign(const Ground& ground);
   ~Reign();
@@ -50,6 +52,8 @@ class Reign {
   uint64_t incarnation() const { return incarnation_; }
   ChunkManager& chunks() { return *chunks_; }
   MasterCalls& calls() { return *calls_; }
+  // The checks that the product makes before any call of a client.
+  absl::Status AdmitCall(uint64_t meant_for = 0) const;
   // This chunkserver takes no orders of an older master from now on.
   void Registered(ServerId server) { unregistered_.erase(server); }
   const KnownMasters& masters() const { return ground_.masters; }
@@ -63,6 +67,7 @@ class Reign {
  private:
   class Servers;
   void CheckMayDelete() const;
+  void CheckIsNoOldCopy(std::string_view action) const;
   absl::Status OpenLog();
   absl::Status OpenParts();
   v1::MetaOp StartMaster() const;

@@ -280,12 +280,7 @@ absl::Status ServerNode::Process::Start() {
   witness.changed = [this](ChunkHandle handle) { world_.ledger->Touched(node_, handle); };
   witness.deleting = [this](ChunkHandle handle) { world_.ledger->Deleting(node_, handle); };
   witness.deleted = [this](ChunkHandle handle) { world_.ledger->Deleted(node_, handle); };
-  witness.wrote = [this, &kernel] {
-    if (node_.disk.power_is_off())
-      kernel.After({}, nullptr, [this, &node = node_, boot = node_.host.boot] {
-        if (node.host.boot == boot) world_.on_power_lost(node);
-      });
-  };
+  witness.wrote = [this] { NoticePowerLoss(); };
   store_ = std::make_unique<SimChunkStore>(kernel, node_.host, std::move(core), std::move(witness));
   grant_keys_.Set(node_.grant_keys_);
   grants_ =
@@ -293,6 +288,8 @@ absl::Status ServerNode::Process::Start() {
   const StoreIdentity identity = store_->identity();
   membership_ =
       std::make_unique<Membership>(identity.cluster_uuid, identity.server, identity.generation);
+  position_saver_ = std::make_unique<PositionSaver>(
+      node_.disk, *store_, *membership_, clock_, std::make_unique<SimExecutor>(kernel, node_.host));
   background_ = std::make_unique<SimExecutor>(kernel, node_.host);
   links_ = std::make_unique<Links>(*this);
   EngineOptions options;
@@ -347,8 +344,16 @@ void ServerNode::Process::LearnGrantKeys() {
   grant_keys_.Set(node_.grant_keys_);
 }
 
+void ServerNode::Process::NoticePowerLoss() {
+  if (!node_.disk.power_is_off()) return;
+  world_.kernel.After({}, nullptr, [&world = world_, &node = node_, boot = node_.host.boot] {
+    if (node.host.boot == boot) world.on_power_lost(node);
+  });
+}
+
 void ServerNode::Process::Tick() {
   world_.kernel.After(Engine::kTickInterval, &node_.host, [this] {
+    NoticePowerLoss();  // in a write that was not the store's
     engine_->Tick();
     for (auto& done : watches_.Expire(clock_.Monotonic())) std::move(done)();
     Tick();

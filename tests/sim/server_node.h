@@ -14,6 +14,7 @@
 #include "chunkserver/engine/heartbeat.h"
 #include "chunkserver/engine/link_rights.h"
 #include "chunkserver/engine/membership.h"
+#include "chunkserver/engine/position_saver.h"
 #include "common/watch/length_watch_table.h"
 #include "tests/sim/network.h"
 #include "tests/sim/sim_chunk_store.h"
@@ -94,6 +95,7 @@ class ServerNode::Process {
   void WatchLengths(LengthWatchTable::Watcher watcher, const v1::TailLengthsRequest& request,
                     std::function<void(const v1::TailLengthsResponse&, Duration)> answer);
   void Heard(LengthWatchTable::Watcher watcher, uint64_t number);
+  v1::MetadataPosition position() const { return membership_->position(); }
 
  private:
   friend class ServerNode;
@@ -106,6 +108,7 @@ class ServerNode::Process {
   void FindMaster();
   LinkRights RightsOfClient();
   void LearnGrantKeys();
+  void NoticePowerLoss();
   void Tick();
   // Appends were committed; `done` when those have heard who watch.
   void TellWatchers(const std::vector<LengthChange>& changes, uint64_t origin,
@@ -122,6 +125,7 @@ class ServerNode::Process {
   std::unique_ptr<GrantVerifier> grants_;
   std::map<StreamId, std::shared_ptr<Client>> clients_;
   std::unique_ptr<Membership> membership_;
+  std::unique_ptr<PositionSaver> position_saver_;
   EventQueue events_;
   std::unique_ptr<Executor> background_;
   std::unique_ptr<Links> links_;

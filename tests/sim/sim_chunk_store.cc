@@ -14,6 +14,9 @@ SimChunkStore::SimChunkStore(Kernel& kernel, Host& host, std::unique_ptr<StoreCo
 SimChunkStore::~SimChunkStore() = default;
 
 StoreIdentity SimChunkStore::identity() const { return core_->identity(); }
+std::vector<DiskState> SimChunkStore::disks() const {
+  return {{.directory = core_->directory(), .id = core_->disk_id()}};
+}
 absl::Status SimChunkStore::SetIdentity(const StoreIdentity& identity) {
   return core_->SetIdentity(identity);
 }

@@ -30,6 +30,7 @@ class SimChunkStore final : public ChunkStore {
 
   StoreIdentity identity() const override;
   absl::Status SetIdentity(const StoreIdentity& identity) override;
+  std::vector<DiskState> disks() const override;
   void Start(StoreListener& listener) override;
   void Submit(StoreChange change, uint64_t token) override;
   void SetCommitted(ChunkHandle handle, uint64_t length) override;

@@ -75,6 +75,8 @@ class SimMasterClient final : public MasterClient {
         [&master, request, patience](Network::Reply<v1::Chunk> reply) {
           master.Answer<v1::Chunk>(
               true, std::move(reply), [&request, patience](Reign& reign, auto reply) {
+                if (const absl::Status refused = reign.AdmitCall(); !refused.ok())
+                  return reply(refused);
                 reign.calls().OpenTail(request, patience,
                                        [reply](absl::StatusOr<v1::OpenTailResponse> response) {
                                          if (!response.ok()) return reply(response.status());
@@ -99,10 +101,12 @@ class SimMasterClient final : public MasterClient {
     world_.network.Call<v1::ReportReplicaResponse>(
         host_, master.host, seconds(1),
         [&master, request](auto reply) {
-          master.Answer<v1::ReportReplicaResponse>(false, std::move(reply),
-                                                   [&request](Reign& reign, auto reply) {
-                                                     reply(reign.calls().ReportReplica(request));
-                                                   });
+          master.Answer<v1::ReportReplicaResponse>(
+              false, std::move(reply), [&request](Reign& reign, auto reply) {
+                if (const absl::Status refused = reign.AdmitCall(); !refused.ok())
+                  return reply(refused);
+                reply(reign.calls().ReportReplica(request));
+              });
         },
         [](auto) {});
   }
@@ -129,12 +133,12 @@ class SimMasterClient final : public MasterClient {
       auto response = CallAndWait<Response>(
           world_, host_, master.host, way_.Attempt(milliseconds(500)),
           [&master, logged, meant_for, serve](Network::Reply<Response> reply) {
-            master.Answer<Response>(
-                logged, std::move(reply), [&serve, meant_for](Reign& reign, auto reply) {
-                  const absl::Status meant = reign.calls().CheckMeant(meant_for);
-                  if (!meant.ok()) return reply(meant);
-                  serve(reign.calls(), std::move(reply));
-                });
+            master.Answer<Response>(logged, std::move(reply),
+                                    [&serve, meant_for](Reign& reign, auto reply) {
+                                      const absl::Status meant = reign.AdmitCall(meant_for);
+                                      if (!meant.ok()) return reply(meant);
+                                      serve(reign.calls(), std::move(reply));
+                                    });
           });
       if (response.ok() || !IsTransient(response.status()) || clock_.Monotonic() >= deadline)
         return response;
