@@ -36,7 +36,7 @@ class MasterClient {
                                               ClientIdentity* identity = nullptr);
   virtual ~MasterClient() = default;
   // Ends all calls, UNREACHABLE, and returns after the last callback; later
-  // calls end at once.
+  // calls fail at once, on the timers' thread.
   virtual void Stop() {}
 
   // Told of what others change, if what the master says is kept: in order with the
@@ -90,7 +90,8 @@ class MasterClient {
   virtual Result<v1::FilePlan> Call(const v1::GetPlanRequest&, Duration deadline) = 0;
   // clang-format on
 
-  // One attempt, answered by `deadline` from a thread of the link, the timers or Stop.
+  // One attempt, answered by `deadline` from a thread of the link, the timers or Stop, and never
+  // from inside this call.
   virtual void OpenTail(const v1::OpenTailRequest& request, Duration deadline,
                         absl::AnyInvocable<void(Result<v1::Chunk>) &&> done) = 0;
   // One attempt; nobody waits for it.

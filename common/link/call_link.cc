@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/boot_clock.h"
+#include "common/link/no_inline_callbacks.h"
 #include "common/link/parcel_queue.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
@@ -75,6 +76,7 @@ class BasicCallLink<Calls>::Stream final : public FrameLink::Owner,
 
 template <class Calls>
 void BasicCallLink<Calls>::Call(typename Calls::Call call, Duration deadline, Done done) {
+  const NoInlineCallbacks rule;
   std::shared_ptr<Stream> stream;
   bool begin = false;
   {
@@ -94,9 +96,23 @@ void BasicCallLink<Calls>::Call(typename Calls::Call call, Duration deadline, Do
       stream->Add(std::move(call));
     }
   }
-  if (done) return std::move(done)(MakeError(v1::UNREACHABLE, StrCat(address_, ": closing")));
+  if (done)  // The link is stopped, and its own thread may have ended.
+    return timers_.Post([self = this->shared_from_this(), done = std::move(done)]() mutable {
+      Complete(std::move(done), self->Closing());
+    });
   if (begin) stream->Begin();
   stream->WriteNext();
+}
+
+template <class Calls>
+void BasicCallLink<Calls>::Complete(Done done, absl::StatusOr<Answer> result) {
+  NoInlineCallbacks::Check();
+  std::move(done)(std::move(result));
+}
+
+template <class Calls>
+absl::Status BasicCallLink<Calls>::Closing() const {
+  return MakeError(v1::UNREACHABLE, StrCat(address_, ": closing"));
 }
 
 template <class Calls>
@@ -110,9 +126,9 @@ void BasicCallLink<Calls>::OnAnswer(Answer answer) {
                           call.empty() ? std::nullopt : std::optional(call.mapped().sent));
   if (call.empty()) return;  // answered too late
   if (answer.header.has_error())
-    std::move(call.mapped().done)(FromProto(answer.header.error()));
+    Complete(std::move(call.mapped().done), FromProto(answer.header.error()));
   else
-    std::move(call.mapped().done)(std::move(answer));
+    Complete(std::move(call.mapped().done), std::move(answer));
 }
 
 template <class Calls>
@@ -127,7 +143,7 @@ void BasicCallLink<Calls>::OnEnded(const Stream* stream, const absl::Status& why
     stream_.reset();
     ended.swap(pending_);
   }
-  for (auto& [id, call] : ended) std::move(call.done)(why);
+  for (auto& [id, call] : ended) Complete(std::move(call.done), why);
 }
 
 template <class Calls>
@@ -160,7 +176,8 @@ void BasicCallLink<Calls>::ExpireDue(Duration watched) {
     if (next != Duration::max()) Watch(next);
   }
   for (Done& done : due)
-    std::move(done)(MakeError(v1::TIMED_OUT, StrCat(Calls::kPeer, " ", address_, ": no answer")));
+    Complete(std::move(done),
+             MakeError(v1::TIMED_OUT, StrCat(Calls::kPeer, " ", address_, ": no answer")));
 }
 
 template <class Calls>
@@ -185,8 +202,7 @@ void BasicCallLink<Calls>::Stop() {
     ended.swap(pending_);
   }
   if (stream != nullptr) stream->Close();
-  for (auto& [id, call] : ended)
-    std::move(call.done)(MakeError(v1::UNREACHABLE, StrCat(address_, ": closing")));
+  for (auto& [id, call] : ended) Complete(std::move(call.done), Closing());
 }
 
 template class BasicCallLink<DataCalls>;

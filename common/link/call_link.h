@@ -68,10 +68,12 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
     typename Calls::Answer header;
     Buffer payload;
   };
-  // On the link's thread, the timers' or, when stopped, the caller's; must not block.
+  // Runs on the link's thread, on `timers`, or inside Stop; must not block. It never runs inside
+  // Call, so the caller of Call may hold a mutex that the callback takes.
   using Done = absl::AnyInvocable<void(absl::StatusOr<Answer>) &&>;
 
-  // `timers` ends calls whose deadline has passed. `origin`: see DataHello.
+  // `timers` fails calls that time out or are made after Stop, so it must outlive the last Call and
+  // end before anything that the callbacks use. `origin`: see DataHello.
   BasicCallLink(IoThreads& threads, Executor& timers, const Clock& clock, std::string address,
                 std::string cluster_uuid, uint64_t origin = 0)
       : threads_(threads),
@@ -97,7 +99,8 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
   // lead to a host that is gone, and the next call makes another. Its calls
   // end, UNREACHABLE, and what the other side still had to send is not sent.
   void BreakIfSilentSince(Duration since);
-  // Ends all calls, UNREACHABLE; later ones too.
+  // Fails pending and later calls with UNREACHABLE. The callbacks of pending calls run on this
+  // thread before Stop returns, so the caller must not hold a mutex that they take.
   void Stop();
 
   typename Calls::Invalidations& invalidations() { return invalidations_; }
@@ -111,6 +114,8 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
   };
   using PendingCalls = absl::flat_hash_map<uint64_t, Pending>;
 
+  static void Complete(Done done, absl::StatusOr<Answer> result);
+  absl::Status Closing() const;
   void OnAnswer(Answer answer);
   void OnEnded(const Stream* stream, const absl::Status& why);
   void Watch(Duration deadline) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -20,7 +20,8 @@ namespace appendfs {
 class FrameLink {
  public:
   // Who uses a link. Calls come one at a time on the link's thread, which
-  // other links share: no call may block. The link keeps it until OnClosed.
+  // other links share: no call may block. None is made from inside a method of the link
+  // (no_inline_callbacks.h). The link keeps the owner until OnClosed.
   class Owner {
    public:
     virtual ~Owner() = default;

@@ -12,6 +12,7 @@
 
 #include "common/address.h"
 #include "common/link/handshake.h"
+#include "common/link/no_inline_callbacks.h"
 #include "common/link/resolver.h"
 #include "common/str_cat.h"
 
@@ -97,6 +98,7 @@ TcpLink::TcpLink(asio::io_context& context, tcp::socket socket, Security securit
       proven_(true) {}
 
 void TcpLink::Begin(std::shared_ptr<Owner> owner) {
+  const NoInlineCallbacks rule;
   asio::post(context_, [self = shared_from_this(), owner = std::move(owner)]() mutable {
     self->owner_ = std::move(owner);
     if (self->IsClosed()) return self->Ended(self->Unreachable("closed"));
@@ -191,6 +193,7 @@ void TcpLink::Opened() {
 }
 
 bool TcpLink::Write(const google::protobuf::MessageLite& header, std::span<const Buffer> payload) {
+  const NoInlineCallbacks rule;
   size_t bytes = 0;
   for (const Buffer& part : payload) bytes += part.size();
   outgoing_.head = FrameHead(header, bytes);
@@ -253,6 +256,7 @@ size_t TcpLink::Encrypt(Outgoing& outgoing, iovec* vectors, size_t count) {
 }
 
 void TcpLink::FinishWrite() {
+  NoInlineCallbacks::Check();
   if (owner_ == nullptr) return;
   if (SendSome(outgoing_)) return owner_->OnWritten();
   socket_.async_wait(tcp::socket::wait_write,
@@ -277,6 +281,7 @@ void TcpLink::Read() {
 }
 
 void TcpLink::Deliver() {
+  NoInlineCallbacks::Check();
   while (owner_ != nullptr) {
     if (!owner_->MayRead()) {
       paused_.store(true);
@@ -307,6 +312,7 @@ bool TcpLink::WasRefused(const absl::Status& why) const {
 }
 
 void TcpLink::Resume() {
+  const NoInlineCallbacks rule;
   if (!paused_.load()) return;
   asio::post(context_, [self = shared_from_this()] {
     if (self->paused_.exchange(false)) self->Deliver();
@@ -314,6 +320,7 @@ void TcpLink::Resume() {
 }
 
 void TcpLink::Close() {
+  const NoInlineCallbacks rule;
   {
     absl::MutexLock lock(&mutex_);
     if (state_ == State::kClosed) return;
@@ -339,6 +346,7 @@ void TcpLink::Recheck() {
 }
 
 void TcpLink::Ended(const absl::Status& why) {
+  NoInlineCallbacks::Check();
   if (owner_ == nullptr) return;
   {
     absl::MutexLock lock(&mutex_);

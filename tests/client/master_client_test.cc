@@ -284,7 +284,19 @@ TEST_F(MasterClientTest, Stop_EndsWhatWaits_AndWhatComesLater) {
   auto note = [&](const absl::StatusOr<v1::Chunk>& tail) { ended.push_back(tail.status()); };
   client->OpenTail(v1::OpenTailRequest(), In(seconds(1000)), note);
   client->Stop();
-  client->OpenTail(v1::OpenTailRequest(), In(seconds(1000)), note);
+  ASSERT_EQ(ended.size(), 1u);
+  // As the appender does, the caller holds a mutex that the callback takes.
+  absl::Mutex mutex;
+  bool answered = false;
+  absl::MutexLock lock(&mutex);
+  client->OpenTail(v1::OpenTailRequest(), In(seconds(1000)),
+                   [&](const absl::StatusOr<v1::Chunk>& tail) {
+                     absl::MutexLock inner(&mutex);
+                     note(tail);
+                     answered = true;
+                   });
+  mutex.Await(absl::Condition(&answered));
+  timers_.reset();  // the callback must have returned before the client is destroyed
   ASSERT_EQ(ended.size(), 2u);
   EXPECT_TRUE(HasReason(ended[0], v1::UNREACHABLE));
   EXPECT_TRUE(HasReason(ended[1], v1::UNREACHABLE));

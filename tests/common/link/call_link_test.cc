@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "absl/synchronization/notification.h"
+#include "common/link/no_inline_callbacks.h"
 #include "common/protocol.h"
+#include "tests/common/fake_time.h"
 #include "tests/common/link/link_server.h"
 
 namespace appendfs {
@@ -117,6 +119,29 @@ TEST_F(CallLinkTest, CallsWithEarlierDeadlines_LeaveOneTimer) {
 TEST_F(CallLinkTest, Stopped_EverythingIsUnreachable) {
   links_.Stop();
   EXPECT_EQ(ReasonOf(Call("ours", Read(1, 5, 1), seconds(20)).status()), v1::UNREACHABLE);
+}
+
+// The appender calls the master while it holds the mutex that the callback takes.
+TEST_F(CallLinkTest, Stopped_CallbackRunsAfterCallHasReturned) {
+  FakeExecutor timers;
+  CallLinks links(threads_, timers, clock_);
+  links.Stop();
+  std::vector<Reason> answers;
+  links.To(server_->address(), "ours")
+      ->Call(Read(1, 5, 1), clock_.Monotonic() + seconds(20),
+             [&](const absl::StatusOr<CallLink::Answer>& answer) {
+               answers.push_back(ReasonOf(answer.status()));
+             });
+  EXPECT_TRUE(answers.empty());
+  timers.RunAll();
+  EXPECT_EQ(answers, std::vector<Reason>{v1::UNREACHABLE});
+}
+
+TEST(NoInlineCallbacksDeathTest, CallbackInsideAMethodOfALink_Aborts) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  NoInlineCallbacks::Check();
+  const NoInlineCallbacks rule;
+  EXPECT_DEATH(NoInlineCallbacks::Check(), "must not run a callback inline");
 }
 
 }  // namespace
