@@ -8,9 +8,11 @@ namespace appendfs {
 DedupMemory::DedupMemory(const v1::DedupMemory& from) {
   for (const v1::ClientMemory& client : from.clients()) {
     auto& outcomes = clients_[ClientId(client.client_id())];
-    for (const v1::ClientMemory::Outcome& outcome : client.outcomes())
+    for (const v1::ClientMemory::Outcome& outcome : client.outcomes()) {
       outcomes.push_back(
           {Sequence(outcome.sequence()), FileOffset(outcome.offset()), outcome.length()});
+      if (outcome.has_crc32c()) outcomes.back().crc32c = outcome.crc32c();
+    }
     while (outcomes.size() > kOutcomesPerClient) outcomes.pop_front();
   }
 }
@@ -29,6 +31,7 @@ v1::DedupMemory DedupMemory::ToProto() const {
       out->set_sequence(outcome.sequence.value());
       out->set_offset(outcome.offset.bytes());
       out->set_length(outcome.length);
+      if (outcome.crc32c) out->set_crc32c(*outcome.crc32c);
     }
   }
   return to;

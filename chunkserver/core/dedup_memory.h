@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 
 #include "absl/container/flat_hash_map.h"
 #include "common/ids.h"
@@ -22,6 +23,7 @@ class DedupMemory {
     Sequence sequence;
     FileOffset offset;
     uint32_t length = 0;
+    std::optional<uint32_t> crc32c = std::nullopt;  // absent if an older release recorded it
     friend bool operator==(const Outcome&, const Outcome&) = default;
   };
 

@@ -119,11 +119,15 @@ void Sequencer::Refuse(const ClientBatch& batch, absl::Status why) {
 }
 
 void Sequencer::AnswerKnown(const ClientBatch& batch, const DedupMemory::Outcome& known) {
-  if (known.length != batch.payload.size())
-    return Refuse(batch,
-                  MakeError(v1::INVALID, StrCat("chunk=", handle_, " client=", batch.client,
-                                                " sequence=", batch.sequence, " had ", known.length,
-                                                " bytes, not ", batch.payload.size())));
+  // A retry has the same bytes. Acknowledging anything else would lose the second batch.
+  if (known.length != batch.payload.size() || known.crc32c.value_or(batch.crc32c) != batch.crc32c)
+    return Refuse(
+        batch,
+        MakeError(
+            v1::INVALID,
+            StrCat("chunk=", handle_, " client=", batch.client, " sequence=", batch.sequence,
+                   " was appended with different contents: two writers share "
+                   "this client id, as after cloning a running machine; remount on the clone")));
   if (known.offset + known.length <= InFile(committed_)) {
     uint64_t mtime_ns = committed_mtime_ns_ != 0 ? committed_mtime_ns_ : accepted_mtime_ns_;
     return output_.AnswerClient(batch.stream,
@@ -155,7 +159,7 @@ void Sequencer::Order(const ClientBatch& batch, uint64_t wall_ns) {
   const Ready ready{handle_,      epoch_,       accepted_,      batch.payload,
                     batch.crc32c, batch.client, batch.sequence, accepted_mtime_ns_};
   if (!memory_.Last(batch.client)) ++new_clients_;
-  memory_.Add(batch.client, {batch.sequence, InFile(accepted_), length});
+  memory_.Add(batch.client, {batch.sequence, InFile(accepted_), length, batch.crc32c});
   pending_.push_back(
       {batch.client, batch.sequence, accepted_, length, accepted_mtime_ns_, batch.stream, length});
   accepted_ += length;

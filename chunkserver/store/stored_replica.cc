@@ -50,8 +50,8 @@ void StoredReplica::Grow(const AppendBatch& batch, uint32_t bytes, const PartSum
   sums_.Append(bytes, parts);
   mtime_ns_ = batch.mtime_ns;
   if (batch.client && batch.sequence > memory_.Last(batch.client))
-    memory_.Add(batch.client,
-                {batch.sequence, FileOffset(identity_.base_offset + batch.offset), bytes});
+    memory_.Add(batch.client, {batch.sequence, FileOffset(identity_.base_offset + batch.offset),
+                               bytes, batch.crc32c});
   sequence_ = sequence;
 }
 

@@ -416,5 +416,42 @@ TEST_F(SequencerTest, BatchThatClosesTheChunk_IsTheLastAndItsEndIsTold) {
   EXPECT_TRUE(outcomes_.back().second.status.ok()) << "that stays true";
 }
 
+TEST_F(SequencerTest, Duplicate_WithAnotherChecksum_IsRefusedWhilePendingAndWhenCommitted) {
+  ClientBatch original = Batch(1, "host1", 0), other = Batch(1, "host2", 0);
+  original.crc32c = 1;
+  other.crc32c = 2;
+  other.stream = kOtherStream;
+  Append(original);
+  Append(other);
+  EXPECT_EQ(LastReason(), v1::INVALID);
+  VoteFor(kSelf, 5);
+  VoteFor(kSecond, 5);
+  EXPECT_EQ(outcomes_.back().first, kStream);
+  EXPECT_TRUE(outcomes_.back().second.status.ok());
+  Append(other);
+  EXPECT_EQ(LastReason(), v1::INVALID);
+  EXPECT_EQ(ready_[kSelf].size(), 1u);
+}
+
+// Recovery, parking and the next chunk all pass the memory on as this message.
+TEST_F(SequencerTest, Duplicate_WithAnotherChecksum_IsRefusedByTheNextPrimary) {
+  ClientBatch batch = Batch(1, "host1", 0);  // a checksum of 0 counts, too
+  batch.closes = true;
+  Append(batch);
+  v1::DedupMemory memory = events_.back().end->memory;
+  memory.mutable_clients(0)->mutable_outcomes(0)->set_offset(4995);
+  Start({kSelf, kSecond, kThird}, 1000, DedupMemory(memory));
+  Append(batch);
+  EXPECT_TRUE(outcomes_.back().second.status.ok());
+  batch.crc32c = 2;
+  Append(batch);
+  EXPECT_EQ(LastReason(), v1::INVALID);
+
+  memory.mutable_clients(0)->mutable_outcomes(0)->clear_crc32c();  // as an older release stores it
+  Start({kSelf, kSecond, kThird}, 1000, DedupMemory(memory));
+  Append(batch);
+  EXPECT_TRUE(outcomes_.back().second.status.ok());
+}
+
 }  // namespace
 }  // namespace appendfs

@@ -193,7 +193,7 @@ absl::Status FakeChunkStore::Do(AppendBatch& change) {
     replica->memory.Add(
         change.client,
         {change.sequence, FileOffset(replica->state.identity.base_offset + change.offset),
-         static_cast<uint32_t>(change.payload.size())});
+         static_cast<uint32_t>(change.payload.size()), change.crc32c});
   return absl::OkStatus();
 }
 

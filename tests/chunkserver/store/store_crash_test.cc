@@ -327,7 +327,7 @@ class CrashRun {
     replica.sealed = Chance(2) || core_->WasDeleted(handle);
     replica.committed = replica.sealed ? replica.bytes.size() : 0;
     replica.mtime_ns = 99;
-    replica.memory[4].emplace_back(3, 5, 10);
+    replica.memory[4].emplace_back(3, 5, 10, 99);
     auto import =
         ReplicaImport::Begin(*core_, replica.identity, replica.epoch,
                              [](absl::AnyInvocable<absl::Status()> task) { return task(); });

@@ -11,8 +11,9 @@ void Remember(const v1::DedupMemory& from, StoreModel::Replica& to) {
   to.memory.clear();
   for (const auto& client : from.clients())
     for (const auto& outcome : client.outcomes())
-      to.memory[client.client_id()].emplace_back(outcome.sequence(), outcome.offset(),
-                                                 outcome.length());
+      to.memory[client.client_id()].emplace_back(
+          outcome.sequence(), outcome.offset(), outcome.length(),
+          outcome.has_crc32c() ? std::optional(outcome.crc32c()) : std::nullopt);
 }
 
 }  // namespace
@@ -22,11 +23,12 @@ v1::DedupMemory ToProto(const StoreModel::Replica& replica) {
   for (const auto& [id, outcomes] : replica.memory) {
     auto* client = memory.add_clients();
     client->set_client_id(id);
-    for (const auto& [sequence, offset, length] : outcomes) {
+    for (const auto& [sequence, offset, length, crc32c] : outcomes) {
       auto* outcome = client->add_outcomes();
       outcome->set_sequence(sequence);
       outcome->set_offset(offset);
       outcome->set_length(length);
+      if (crc32c) outcome->set_crc32c(*crc32c);
     }
   }
   return memory;
@@ -69,7 +71,7 @@ bool StoreModel::Do(const AppendBatch& batch) {
   if (batch.client) {
     auto& outcomes = replica.memory[batch.client.value()];
     outcomes.emplace_back(batch.sequence.value(), replica.identity.base_offset + batch.offset,
-                          batch.payload.size());
+                          batch.payload.size(), batch.crc32c);
     if (outcomes.size() > 64) outcomes.erase(outcomes.begin());
   }
   return true;

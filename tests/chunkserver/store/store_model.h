@@ -22,8 +22,9 @@ class StoreModel {
     uint64_t committed = 0;
     bool sealed = false;
     uint64_t mtime_ns = 0;
-    // By client, the last 64 (sequence, offset, length).
-    std::map<uint64_t, std::vector<std::tuple<uint64_t, uint64_t, uint32_t>>> memory;
+    // By client, the last 64 (sequence, offset, length, checksum).
+    using Outcome = std::tuple<uint64_t, uint64_t, uint32_t, std::optional<uint32_t>>;
+    std::map<uint64_t, std::vector<Outcome>> memory;
   };
 
   // Whether the store accepts the change; if so, makes it.
