@@ -80,7 +80,7 @@ const AppendBatches::Batch* AppendBatches::Next() {
   return next_ < batches_.size() ? &batches_[next_] : nullptr;
 }
 
-const AppendBatches::Batch& AppendBatches::SendNext() {
+const AppendBatches::Batch& AppendBatches::NumberNext() {
   Batch& batch = batches_[next_];
   batch.closed = true;
   if (!batch.sent()) {
@@ -88,6 +88,12 @@ const AppendBatches::Batch& AppendBatches::SendNext() {
     batch.sequence = sequences_.Next();
     last_batch_bytes_ = batch.size();
   }
+  return batch;
+}
+
+const AppendBatches::Batch& AppendBatches::SendNext() {
+  NumberNext();
+  Batch& batch = batches_[next_];
   batch.in_flight = true;
   batch.refused = false;
   ++batch.unanswered_sends;
@@ -172,7 +178,7 @@ void AppendBatches::TakeAnswers(std::vector<AppendAnswer>& answers, std::vector<
     }
     bytes_ -= batch.size();
     if (batch.spooled) {
-      shipped.push_back({batch.sequence, batch.size(), *std::move(batch.outcome)});
+      shipped.push_back({batch.sequence, batch.size(), *std::move(batch.outcome), batch.unproven});
     } else {
       ReleaseFlushes(batch);
       // Only what was stored stands behind those of the spool, and so tells that they are, too.

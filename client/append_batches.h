@@ -43,6 +43,7 @@ class AppendBatches {
     bool lost_copy = false;    // an earlier tail may have taken it, and never said so
     // By a full chunk or for its grant, and not sent since: nothing can come of it.
     bool refused = false;
+    bool unproven = false;  // see Shipped
     std::optional<absl::StatusOr<FileOffset>> outcome;
 
     bool sent() const { return bool(sequence); }
@@ -56,6 +57,9 @@ class AppendBatches {
     Sequence sequence;
     uint64_t bytes = 0;
     absl::StatusOr<FileOffset> outcome;
+    // With SEQUENCE_FORGOTTEN: this client has not seen a later batch of its own accepted, so the
+    // batches that displaced this one may be another writer's, and it may not be in the file.
+    bool unproven = false;
   };
   struct Flusher {
     Flushed done;
@@ -92,6 +96,8 @@ class AppendBatches {
   // The next one to be sent; null: all were.
   const Batch* Next();
   // Closes and numbers it, if it is new.
+  const Batch& NumberNext();
+  // The same, and counts it as in flight.
   const Batch& SendNext();
   // These are sent anew from here on, each as it is.
   void Resend(size_t from);
@@ -102,6 +108,7 @@ class AppendBatches {
   // Whatever was sent under the old client id is answered; the rest goes on under another.
   void OnNewClient();
   void OnAccepted(Sequence sequence) { last_accepted_ = std::max(last_accepted_, sequence); }
+  bool HasAcceptedAfter(Sequence sequence) const { return last_accepted_ > sequence; }
   // What was acknowledged is lost: the next ones do not name it.
   void ForgetAccepted();
   // Whether the chunk should know the batch's predecessor, as one was told that it was taken.

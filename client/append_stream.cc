@@ -252,6 +252,7 @@ class LinkAppendStreams final : public AppendStreams {
   ~LinkAppendStreams() override {
     absl::MutexLock lock(&mutex_);
     for (auto& [key, stream] : streams_) stream->Cancel();
+    for (auto& [key, stream] : inherited_) stream->Cancel();
   }
 
   std::shared_ptr<AppendStream> Get(const std::string& address, ClientId client) override {
@@ -261,6 +262,16 @@ class LinkAppendStreams final : public AppendStreams {
       if (stream != nullptr) stream->Cancel();
       stream = std::make_shared<LinkAppendStream>(threads_, timers_, clock_, address, appended_);
       clients_[address] = client;
+      stream->Start(cluster_uuid_, client, origin_);
+    }
+    return stream;
+  }
+
+  std::shared_ptr<AppendStream> GetInherited(const std::string& address, ClientId client) override {
+    absl::MutexLock lock(&mutex_);
+    std::shared_ptr<LinkAppendStream>& stream = inherited_[{address, client}];
+    if (stream == nullptr || stream->broken()) {
+      stream = std::make_shared<LinkAppendStream>(threads_, timers_, clock_, address, appended_);
       stream->Start(cluster_uuid_, client, origin_);
     }
     return stream;
@@ -276,6 +287,8 @@ class LinkAppendStreams final : public AppendStreams {
   absl::Mutex mutex_;
   std::map<std::string, std::shared_ptr<LinkAppendStream>> streams_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, ClientId> clients_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::pair<std::string, ClientId>, std::shared_ptr<LinkAppendStream>> inherited_
+      ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace

@@ -63,6 +63,11 @@ class AppendStreams {
                                                uint64_t origin = 0, Appended appended = nullptr);
   virtual ~AppendStreams() = default;
   virtual std::shared_ptr<AppendStream> Get(const std::string& address, ClientId client) = 0;
+  // A stream under an earlier client id, for batches that a spool has inherited. Unlike Get, it
+  // leaves the stream of the current id open.
+  virtual std::shared_ptr<AppendStream> GetInherited(const std::string& address, ClientId client) {
+    return Get(address, client);
+  }
 };
 
 }  // namespace appendfs

@@ -61,12 +61,30 @@ struct SpooledBatch {
   uint32_t records = 0;
 };
 
+// Maps a spool's batches to the client ids that they are sent under. A batch keeps the id under
+// which it was numbered, because primaries deduplicate by (client id, sequence). Thread-safe.
+class BatchSenders {
+ public:
+  virtual ~BatchSenders() = default;
+  // False as long as all batches use the current id. Never turns false again.
+  virtual bool has_several() const = 0;
+  // An empty `sequence` stands for a batch that has no number yet. Returns no id if the batch must
+  // not be sent, because another copy of the spool has emptied and closed its session.
+  virtual ClientId SenderOf(Sequence sequence) const = 0;
+};
+
 // Numbers the batches of one client, over all its files: rising, never reused,
 // so that a file closed and opened again goes on above what it sent before.
 class SequenceSource {
  public:
   explicit SequenceSource(Sequence first = Sequence(1)) : next_(first.value()) {}
-  Sequence Next() { return Sequence(next_.fetch_add(1, std::memory_order_relaxed)); }
+  Sequence Next() { return Sequence(next_.fetch_add(1, std::memory_order_acquire)); }
+  // Continues at `first` unless the numbers have passed it already.
+  void SkipTo(Sequence first) {
+    uint64_t next = next_.load();
+    while (next < first.value() && !next_.compare_exchange_weak(next, first.value())) {
+    }
+  }
 
  private:
   std::atomic<uint64_t> next_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/room_wait.h"
+#include "client/tail_of_chunk.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
 
@@ -16,19 +17,6 @@ namespace {
 // recovery takes less, and one that was lost costs all of it.
 constexpr Duration kQuestion = std::chrono::seconds(4);
 constexpr Duration kDoubt = std::chrono::seconds(2);
-
-absl::StatusOr<AppendTail> ToTail(const v1::Chunk& chunk) {
-  AppendTail tail{ChunkHandle(chunk.handle()), Epoch(chunk.epoch()), ServerId(chunk.primary_id())};
-  for (const v1::ServerAddress& replica : chunk.replicas())
-    if (replica.server_id() == chunk.primary_id()) tail.address = replica.address();
-  if (chunk.capacity() > 0) tail.file_bytes = chunk.base_offset() + chunk.capacity();
-  tail.begins_at = chunk.base_offset();
-  tail.grant = chunk.grant();
-  if (tail.address.empty())
-    return MakeError(v1::NOT_READY, StrCat("the primary of chunk=", tail.handle, ", server ",
-                                           tail.primary, ", has no address now"));
-  return tail;
-}
 
 ClientId AppendsAs(const Appender::Shared& shared) {
   return shared.spool_session == nullptr ? shared.session.id() : shared.spool_session->id();
@@ -41,7 +29,7 @@ Appender::Appender(InodeId inode, Shared& shared, std::shared_ptr<KnownSize> kno
     : inode_(inode),
       shared_(shared),
       known_(std::move(known)),
-      core_(shared.options, AppendsAs(shared), shared.sequences),
+      core_(shared.options, AppendsAs(shared), shared.sequences, shared.spool_session),
       waiters_(shared.spool == nullptr ? nullptr
                                        : std::make_unique<SpoolWaiters>(shared.options.timeout)) {
   if (plan == nullptr) return;
@@ -232,6 +220,9 @@ void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
   spooled_bytes_ -= shipped.bytes;
   if (shipped.outcome.ok()) known_->Raise((*shipped.outcome + shipped.bytes).bytes());
   waiters_->OnShipped(shipped, due_);
+  if (shared_.verifier != nullptr)
+    return shared_.verifier->Add(
+        inode_, {shipped.sequence, shipped.bytes, shipped.outcome.status(), shipped.unproven});
   const bool taken =
       shipped.outcome.ok() || HasReason(shipped.outcome.status(), v1::SEQUENCE_FORGOTTEN);
   shared_.spool->Done(inode_, shipped.sequence, shipped.bytes,
@@ -270,9 +261,7 @@ void Appender::OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why
 void Appender::OnSession(ClientId client) {
   {
     absl::MutexLock lock(&mutex_);
-    if (client == core_.client()) return;  // it was made since, and may be in the middle of it
     core_.OnSession(client);
-    DropStream();
     Step();
   }
   Finish();
@@ -322,6 +311,7 @@ void Appender::Step() {
   if (waiters_) waiters_->Expire(shared_.clock.Monotonic(), due_);
   while (true) {
     AppenderCore::Output output = core_.Poll(shared_.clock.Monotonic());
+    if (attached_as_ != core_.client()) DropStream();
     for (AppenderCore::Answer& answer : output.answers) due_.push_back(std::move(answer));
     for (const AppenderCore::Shipped& shipped : output.shipped) OnShipped(shipped);
     for (auto& flush : output.flushes) FlushSpooled(flush.to_spool, std::move(flush.done));
@@ -375,16 +365,16 @@ void Appender::OnTailAnswer(ClientId asked_as, const absl::StatusOr<v1::Chunk>& 
   if (HasReason(answer.status(), v1::SESSION_EXPIRED)) {
     if (shared_.spool == nullptr)
       shared_.session.OnExpired(asked_as);
-    else if (const ClientId client = AppendsAs(shared_); client != asked_as)
-      OnSession(client);  // it came while this appender was made, and was not told to it
-    else if (shared_.on_spool_expired)
-      shared_.on_spool_expired();
+    else
+      OnSession(AppendsAs(shared_));  // it may have changed while this appender was created
+    if (shared_.on_spool_expired) shared_.on_spool_expired();
   }
   {
     absl::StatusOr<AppendTail> tail = answer.ok() ? ToTail(*answer) : answer.status();
     absl::MutexLock lock(&mutex_);
     Duration now = shared_.clock.Monotonic();
     NoteRefusal(tail.status());
+    if (asked_as != core_.client()) tail = MakeError(v1::NOT_READY, "the client id has changed");
     const bool was_cut_off = core_.is_cut_off();
     if (tail.ok())
       core_.OnTail(asked_as, *tail, now);
@@ -401,7 +391,10 @@ void Appender::UseTail() {
   if (!core_.tail() || (attached_ && attached_->Same(*core_.tail()) && stream_ != nullptr)) return;
   DropStream();
   attached_ = core_.tail();
-  stream_ = shared_.streams.Get(attached_->address, core_.client());
+  attached_as_ = core_.client();
+  stream_ = shared_.spool == nullptr || attached_as_ == AppendsAs(shared_)
+                ? shared_.streams.Get(attached_->address, attached_as_)
+                : shared_.streams.GetInherited(attached_->address, attached_as_);
   stream_->Attach(attached_->handle, weak_from_this());
 }
 

@@ -14,6 +14,7 @@
 #include "client/master_client.h"
 #include "client/queue_budget.h"
 #include "client/session.h"
+#include "client/spool/delivery_verifier.h"
 #include "client/spool/spool.h"
 #include "client/spool/spool_session.h"
 #include "client/spool/spool_waiters.h"
@@ -57,6 +58,8 @@ class Appender final : public AppendSink,
     std::function<void()> on_spool_expired;
     // When a file whose primary had gone out of reach was last given a tail.
     std::atomic<Duration> gone_on{Duration::min()};
+    // Decides whether an answered batch may leave the spool. Null: the primary's answer suffices.
+    DeliveryVerifier* verifier = nullptr;
   };
 
   // `plan`: as the master told it when the file was opened; null: it was made just now.
@@ -135,6 +138,7 @@ class Appender final : public AppendSink,
   std::shared_ptr<AppendStream> unflushed_ ABSL_GUARDED_BY(mutex_);  // was given batches
   bool awaited_ ABSL_GUARDED_BY(mutex_) = false;                     // some of them
   std::optional<AppendTail> attached_ ABSL_GUARDED_BY(mutex_);
+  ClientId attached_as_ ABSL_GUARDED_BY(mutex_);              // the client id of stream_
   Duration armed_ ABSL_GUARDED_BY(mutex_) = Duration::max();  // when the next timer fires
   std::vector<AppenderCore::Answer> due_ ABSL_GUARDED_BY(mutex_);
   bool delivering_ ABSL_GUARDED_BY(mutex_) = false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/append_errors.h"
+#include "client/sealed_outcome.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 
@@ -130,6 +131,7 @@ Duration AppenderCore::HandOverTime() const {
 }
 
 void AppenderCore::Answered(Batch& batch, absl::StatusOr<FileOffset> outcome) {
+  batch.unproven = !outcome.ok() && !queue_.HasAcceptedAfter(batch.sequence);
   queue_.Answer(batch, std::move(outcome));
   if (batch.spooled) turn_.OnAnswered();
 }
@@ -245,16 +247,9 @@ void AppenderCore::OnTailError(const absl::Status& status, Duration now) {
 // What the master does not name is not in the file, and nothing comes into it any more: so there
 // is no doubt about anything.
 void AppenderCore::OnSealed(const v1::ClientMemory& accepted, const absl::Status& why) {
-  for (const v1::ClientMemory::Outcome& one : accepted.outcomes())
-    if (std::optional<size_t> index = queue_.Find(Sequence(one.sequence()));
-        index && !queue_[*index].outcome)
-      Answered(queue_[*index], FileOffset(one.offset()));
-  const Sequence oldest(accepted.outcomes().empty() ? 0 : accepted.outcomes(0).sequence());
   for (Batch& batch : queue_)
-    if (!batch.outcome)
-      Answered(batch, batch.spooled && batch.sequence < oldest
-                          ? MakeError(v1::SEQUENCE_FORGOTTEN, "later ones are in the file")
-                          : why);
+    if (!batch.outcome && SenderOf(batch) == client_)
+      Answered(batch, OutcomeInSealedFile(batch, accepted, why));
 }
 
 void AppenderCore::Fail(const absl::Status& status) {
@@ -284,10 +279,11 @@ void AppenderCore::OnOutcome(ChunkHandle handle, Epoch epoch, Sequence sequence,
     last_progress_ = now;
     FailAlone(index, outcome.status());
   } else if (batch.spooled && reason == v1::SEQUENCE_FORGOTTEN) {
-    // What comes from the spool is never given up, so a later one was taken behind it.
     queue_.OnAccepted(sequence);
     last_progress_ = now;
     Answered(batch, outcome.status());
+  } else if (turn_.possible() && (reason == v1::INVALID || reason == v1::SEQUENCE_FORGOTTEN)) {
+    GoToSpool(now);  // Another writer may be using this client id. The spool keeps the bytes.
   } else if (!batch.spooled && reason == v1::EOF_MISMATCH) {
     last_progress_ = now;
     FailExpecting(index, outcome.status());
@@ -330,19 +326,39 @@ void AppenderCore::OnBroken(ChunkHandle handle, Epoch epoch, const absl::Status&
 }
 
 void AppenderCore::OnSession(ClientId client) {
-  if (client == client_) return;
-  GiveUpSent("the session at the master expired");
+  if (client != client_ && !has_several_senders()) SwitchClient(client, /*has_expired=*/true);
+}
+
+void AppenderCore::SwitchClient(ClientId client, bool has_expired) {
+  if (has_expired) {
+    GiveUpSent("the session at the master expired");
+    // No sequence of the new client id keeps late copies of the old one's batches
+    // away. A new epoch does: they are in the chunk before it begins, or never.
+    question_ = doubt_;
+    if (question_.failed_handle) question_.failed_reason = v1::SESSION_EXPIRED;
+  }
   client_ = client;
-  tail_.reset();
+  newest_sent_ = Sequence();
+  tail_.reset();  // the master must confirm that the chunk still deduplicates for this id
   needs_grant_ = false;
   full_ = absl::OkStatus();
-  // No sequence of the new client id keeps late copies of the old one's batches
-  // away. A new epoch does: they are in the chunk before it begins, or never.
-  question_ = doubt_;
-  if (question_.failed_handle) question_.failed_reason = v1::SESSION_EXPIRED;
   queue_.OnNewClient();
   failures_ = 0;
   ask_at_ = Duration::zero();
+}
+
+void AppenderCore::SkipDelivered() {
+  for (Batch& batch : queue_)
+    if (!batch.outcome && !SenderOf(batch))
+      Answered(batch, MakeError(v1::SEQUENCE_FORGOTTEN, "a copy of the spool has delivered it"));
+}
+
+// A batch that was already sent changes its sender only if that session has expired.
+void AppenderCore::FollowSender() {
+  if (queue_.empty() || (turn_.spooling() && !queue_.front().spooled)) return;
+  const Batch& first = queue_.front();
+  if (const ClientId sender = SenderOf(first); sender && sender != client_)
+    SwitchClient(sender, first.sent() && first.sequence <= newest_sent_);
 }
 
 void AppenderCore::Expire(Duration now) {
@@ -390,6 +406,7 @@ void AppenderCore::SendBatches(Output& output, Duration now) {
       full_ = MakeError(v1::CHUNK_FULL, StrCat("chunk=", tail_->handle, " has no room"));
       return;
     }
+    if (SenderOf(queue_.NumberNext()) != client_) return;
     // Who flushed the last one is about to flush this one.
     if (queue_.awaited() || next_small_ == Duration::zero() ||
         next->size() >= options_.small_batch_bytes)
@@ -397,6 +414,7 @@ void AppenderCore::SendBatches(Output& output, Duration now) {
     if (queue_.in_flight() == 0) last_progress_ = now;
     next_small_ = now + options_.pace;
     const Batch& batch = queue_.SendNext();
+    newest_sent_ = std::max(newest_sent_, batch.sequence);
     const bool closes = ClosesChunk();
     output.send.push_back({tail_->handle, tail_->epoch, batch.sequence, batch.predecessor,
                            batch.expected, batch.payload(), batch.crc32c,
@@ -442,7 +460,9 @@ AppenderCore::Output AppenderCore::Poll(Duration now) {
   Output output;
   Expire(now);
   WatchSilence(now);
+  if (has_several_senders()) SkipDelivered();
   queue_.TakeAnswers(output.answers, output.shipped, output.flushes);
+  FollowSender();
   if (HandOverTime() <= now) {
     output.hand_over = true;
     return output;

@@ -60,7 +60,9 @@ struct AppenderOptions {
 //
 // With a spool (client/spool/spool.h) no record is given up because the cluster is slow or away:
 // what is queued is handed over, and comes back when its turn is. Batches from there are never
-// given up, have no deadline, and are sent before whatever is queued.
+// given up, have no deadline, and are sent before whatever is queued. They may belong to an earlier
+// client id (BatchSenders); the core then sends one id's batches at a time, and client() follows
+// the first unanswered batch.
 class AppenderCore {
  public:
   using Appended = AppendAnswer::Appended;
@@ -80,8 +82,10 @@ class AppenderCore {
     std::vector<AppendBatches::Flusher> flushes;
   };
 
-  AppenderCore(const AppenderOptions& options, ClientId client, SequenceSource& sequences)
+  AppenderCore(const AppenderOptions& options, ClientId client, SequenceSource& sequences,
+               const BatchSenders* senders = nullptr)
       : options_(options),
+        senders_(senders),
         client_(client),
         turn_(options.spool_after),
         queue_(options.batch_bytes, sequences) {}
@@ -163,6 +167,13 @@ class AppenderCore {
  private:
   using Batch = AppendBatches::Batch;
 
+  bool has_several_senders() const { return senders_ != nullptr && senders_->has_several(); }
+  ClientId SenderOf(const Batch& batch) const {
+    return has_several_senders() ? senders_->SenderOf(batch.sequence) : client_;
+  }
+  void SkipDelivered();
+  void FollowSender();
+  void SwitchClient(ClientId client, bool has_expired);
   bool LeavesChunk(size_t bytes) const;
   bool FitsBehindSent(const Batch& batch) const;
   bool ClosesChunk();
@@ -183,7 +194,9 @@ class AppenderCore {
   void Ask(Output& output, Duration now);
 
   const AppenderOptions options_;
+  const BatchSenders* const senders_;  // null: no spool
   ClientId client_;
+  Sequence newest_sent_;  // under client_
   SpoolTurn turn_;
   AppendBatches queue_;
 

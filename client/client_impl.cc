@@ -32,7 +32,9 @@ absl::StatusOr<v1::Entry> ClientImpl::LookupEntry(InodeId parent, std::string_vi
   v1::LookupRequest request;
   request.set_parent(parent.value());
   request.set_name(std::string(name));
-  return session_.Call(std::move(request), Deadline());
+  absl::StatusOr<v1::Entry> entry = session_.Call(std::move(request), Deadline());
+  if (entry.ok()) parts_->NoteName(parent, name, entry->attributes().inode());
+  return entry;
 }
 
 absl::StatusOr<FileStatus> ClientImpl::Resolve(std::string_view path) {
@@ -77,7 +79,10 @@ absl::StatusOr<FileStatus> ClientImpl::LookupToOpen(InodeId parent, std::string_
                                                     absl::FunctionRef<bool()> opens) {
   if (const MetaCache* kept = parts_->Believed())
     if (const auto entry = kept->FindName(parent, name)) {
-      if (entry->has_attributes()) return statuses_.AsKnown(*entry);
+      if (entry->has_attributes()) {
+        parts_->NoteName(parent, name, entry->attributes().inode());
+        return statuses_.AsKnown(*entry);
+      }
       return MakeError(v1::NO_ENTRY,
                        StrCat("'", name, "' in inode ", parent, ": no such file or directory"));
     }
@@ -145,6 +150,8 @@ absl::StatusOr<Client::Made> ClientImpl::MakeNode(InodeId parent, std::string_vi
   const uint64_t begun = spec.open ? files_.BeginRegistering() : 0;
   const MetaCache::Ticket ticket = parts_->Ticket();
   absl::StatusOr<v1::MakeNodeResponse> response = session_.Mutate(std::move(request), Deadline());
+  // Before EndRegistering, which creates the appender and records its path.
+  if (response.ok()) parts_->NoteName(parent, name, response->entry().attributes().inode());
   const bool planned = response.ok() && response->entry().has_opened();
   if (spec.open) {
     files_.EndRegistering(
@@ -208,6 +215,7 @@ absl::Status ClientImpl::Rename(InodeId parent, std::string_view name, InodeId n
   const MetaCache::Ticket ticket = parts_->Ticket();
   const auto response = session_.Mutate(std::move(request), Deadline());
   AfterFailure(response.status());
+  if (response.ok()) parts_->NoteName(new_parent, new_name, response->inode());
   if (kept_ && response.ok())
     kept_->Renamed(ticket, parent, name, new_parent, new_name, InodeId(response->inode()),
                    InodeId(response->replaced_inode()), flags.exchange, response->after());
@@ -229,6 +237,7 @@ absl::StatusOr<DirectoryPage> ClientImpl::ReadDirectory(InodeId inode, std::stri
   page.parent = InodeId(response.parent());
   std::vector<v1::Entry> entries;
   for (v1::DirectoryEntry& listed : *response.mutable_entries()) {
+    parts_->NoteName(inode, listed.name(), listed.inode());
     page.entries.push_back({std::move(*listed.mutable_name()),
                             InodeId(listed.inode()),
                             listed.type(),

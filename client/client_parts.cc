@@ -71,11 +71,12 @@ absl::StatusOr<std::unique_ptr<ClientParts>> ClientParts::Connect(ClientOptions 
   }
   std::unique_ptr<ClientSpool> spool;
   if (!options.spool_directory.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(spool,
-                              ClientSpool::Open(*master, clock,
-                                                {options.spool_directory, options.spool_bytes,
-                                                 (*session)->cluster_uuid(), options.description},
-                                                clock.Monotonic() + options.connect_timeout));
+    APPENDFS_ASSIGN_OR_RETURN(
+        spool,
+        ClientSpool::Open(*master, clock,
+                          {options.spool_directory, options.spool_bytes, (*session)->cluster_uuid(),
+                           options.description, (*session)->id()},
+                          clock.Monotonic() + options.connect_timeout));
   }
   return std::make_unique<ClientParts>(
       std::move(options), std::move(timers), MakeThreadExecutor("afs-background"), std::move(kept),
@@ -187,6 +188,7 @@ ClientParts::~ClientParts() {
 void ClientParts::BeginSpool() {
   appenders_->spool = &spool_->spool();
   appenders_->spool_session = &spool_->session();
+  appenders_->verifier = &spool_->verifier();
   appenders_->relieve = [this] {
     for (const auto& appender : spooled_.All()) appender->HandOver();
   };
@@ -198,8 +200,10 @@ void ClientParts::BeginSpool() {
                                appender->BeginSpooled(left.newest, left.bytes);
                                return appender;
                              },
-                         .release = [this](uint64_t bytes) { queue_budget_.Release(bytes); }});
+                         .release = [this](uint64_t bytes) { queue_budget_.Release(bytes); },
+                         .path_of = [this](InodeId inode) { return spooled_.PathOf(inode); }});
   spool_->KeepAlive(*background_, [this](ClientId client) {
+    sequences_.SkipTo(spool_->first_sequence());
     for (const auto& appender : spooled_.All()) appender->OnSession(client);
   });
 }
@@ -213,7 +217,7 @@ void ClientParts::CloseSpool() {
 std::shared_ptr<Appender> ClientParts::MakeAppender(InodeId inode, std::shared_ptr<KnownSize> known,
                                                     const v1::FilePlan* plan) {
   auto appender = std::make_shared<Appender>(inode, *appenders_, std::move(known), plan);
-  if (has_spool()) spooled_.Add(inode, appender);
+  if (has_spool()) spooled_.Add(inode, appender, paths_.PathOf(inode, session_->root()));
   return appender;
 }
 
@@ -323,6 +327,8 @@ absl::StatusOr<v1::Entry> ClientParts::LookupAndOpen(InodeId parent, std::string
   request.set_open(true);
   const uint64_t begun = files_->BeginRegistering();
   absl::StatusOr<v1::Entry> entry = session_->Call(request, Deadline());
+  // Before EndRegistering, which creates the appender and records its path.
+  if (entry.ok()) NoteName(parent, name, entry->attributes().inode());
   const bool opened = entry.ok() && entry->has_opened();
   files_->EndRegistering(begun, opened ? InodeId(entry->attributes().inode()) : InodeId(),
                          opened ? &entry->opened() : nullptr);

@@ -26,6 +26,7 @@
 #include "client/replica_reader.h"
 #include "client/session.h"
 #include "client/spool/client_spool.h"
+#include "client/spool/path_cache.h"
 #include "client/spool/spooled_appenders.h"
 #include "common/clock.h"
 #include "common/executor.h"
@@ -77,6 +78,10 @@ class ClientParts final : Session::Listener, PlanSource {
   // Who hears that an inode is gone before its name's invalidation comes must not be led there
   // again.
   void ForgetIfGone(InodeId inode, const absl::Status& status);
+  // Remembers a name, so that a spool can tell the path of a file whose records it has to refuse.
+  void NoteName(InodeId parent, std::string_view name, uint64_t inode) {
+    if (has_spool()) paths_.Add(parent, name, InodeId(inode));
+  }
   // See Client::OpenToRead.
   absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode);
 
@@ -116,6 +121,7 @@ class ClientParts final : Session::Listener, PlanSource {
   BlockCache cache_;
   std::unique_ptr<ClientSpool> spool_;
   SpooledAppenders spooled_;  // if there is a spool
+  PathCache paths_;           // the same
   SequenceSource sequences_;
   CreationHabit creations_;
   std::unique_ptr<Executor> timers_;      // appenders' clocks

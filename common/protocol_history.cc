@@ -91,6 +91,15 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.HeartbeatResponse.position", 8},
     {"appendfs.v1.RegisterRequest.position", 8},
     {"appendfs.v1.RegisterResponse.position", 8},
+    {"appendfs.v1.ClientMemory.Outcome.crc32c", 8},
+    {"appendfs.v1.CloseSessionRequest.delivered", 8},
+    {"appendfs.v1.KeepAliveRequest.inherited", 8},
+    {"appendfs.v1.KeepAliveResponse.spool_state", 8},
+    {"appendfs.v1.OpenSessionRequest.previous_owner", 8},
+    {"appendfs.v1.OpenSessionRequest.resume_client_id", 8},
+    {"appendfs.v1.OpenSessionRequest.spool_owner", 8},
+    {"appendfs.v1.OpenSessionResponse.spool_owner", 8},
+    {"appendfs.v1.SpoolFill.refused_records", 8},
 };
 constexpr int kNobodysField = 15'000;
 

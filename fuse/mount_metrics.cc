@@ -114,6 +114,9 @@ class MountMetrics final : public prometheus::Collectable {
     all.push_back(CounterFamily("appendfs_mount_spool_refused_records_total",
                                 "Records that no file takes any more, kept beside the spool.",
                                 static_cast<double>(spool.refused_records)));
+    all.push_back(GaugeFamily("appendfs_mount_spool_refused_files",
+                              "Files in the spool's refused/ directory.",
+                              static_cast<double>(spool.refused_files)));
   }
 
   MountState& state_;

@@ -25,6 +25,9 @@ std::vector<SpoolNews::Line> SpoolNews::OnReport(const SpoolReport& now) {
   if (changed(used_, now.bytes > 0)) {
     if (used_)
       tell(true, StrCat(spool, " is used: the cluster does not take what is written at once"));
+    else if (now.refused_files > 0)
+      tell(true, StrCat(spool, " is empty, but the records in ", now.directory,
+                        "/refused are not in their files"));
     else
       tell(false, StrCat(spool, " is empty: all that was written is in the files"));
   }

@@ -45,6 +45,7 @@ namespace_lib = static_library('appendfs_namespace',
   'namespace/xattrs.cc',
   'namespace/incarnations.cc',
   'namespace/quarantine_records.cc',
+  'sessions/spool_records.cc',
   include_directories: root,
   dependencies: security)
 master_namespace = declare_dependency(link_with: namespace_lib, dependencies: security)

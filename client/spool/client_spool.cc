@@ -1,12 +1,17 @@
 #include "client/spool/client_spool.h"
 
+#include <fcntl.h>
 #include <glog/logging.h>
+#include <sys/stat.h>
 
+#include <fstream>
+#include <future>
 #include <utility>
 
 #include "client/spool/refused_records.h"
 #include "client/spool/spool_identity.h"
 #include "common/file_system.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
@@ -19,13 +24,31 @@ int LevelOf(const v1::SpoolFill& fill) {
   return fill.bytes() == 0 ? 0 : fill.bytes() < fill.room_bytes() / 5 * 4 ? 1 : 2;
 }
 constexpr Duration kLastWrite = std::chrono::seconds(10);
+constexpr Duration kLastVerification = std::chrono::seconds(2);
+
+// See SpoolSession::Owner. A copy of the directory has another inode, and a machine that was
+// started from a disk image has another boot id.
+std::string PlaceOfSpool(const std::string& directory) {
+  std::string boot_id;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot_id;
+  struct statx lock = {};
+  const std::string path = directory + "/lock";
+  if (boot_id.empty() || statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &lock) != 0)
+    return "";
+  return StrCat(boot_id, "/", lock.stx_dev_major, ":", lock.stx_dev_minor, "/",
+                uint64_t{lock.stx_ino}, "/", int64_t{lock.stx_btime.tv_sec}, ".",
+                lock.stx_btime.tv_nsec);
+}
 
 }  // namespace
 
 ClientSpool::ClientSpool(const Clock& clock, Options options)
     : clock_(clock), options_(std::move(options)), disk_(MakePosixFileSystem()) {}
 
-ClientSpool::~ClientSpool() { thread_.reset(); }
+ClientSpool::~ClientSpool() {
+  verifier_thread_.reset();
+  thread_.reset();
+}
 
 absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& master,
                                                                const Clock& clock, Options options,
@@ -40,9 +63,15 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
   spool.limit_bytes = given.limit_bytes;
   APPENDFS_ASSIGN_OR_RETURN(
       self->spool_, Spool::Open(*self->disk_, clock, *self->thread_, given.directory, spool));
-  self->session_ = std::make_unique<SpoolSession>(master, clock, *self->identity_,
-                                                  given.cluster_uuid, given.description);
-  const absl::StatusOr<bool> renewed = self->session_->Check(self->Fill(), deadline);
+  self->session_ = std::make_unique<SpoolSession>(
+      master, clock, *self->identity_, given.cluster_uuid, given.description,
+      SpoolSession::Owner{given.owner.value(), PlaceOfSpool(given.directory)});
+  self->verifier_thread_ = MakeThreadExecutor("afs-verify");
+  self->verifier_ = std::make_unique<DeliveryVerifier>(
+      master, clock, *self->verifier_thread_, *self->spool_, *self->session_,
+      [spool = self.get()] { spool->OnExpired(); });
+  const absl::StatusOr<bool> renewed =
+      self->session_->Check(self->Fill(), deadline, self->spool_->GetContents().held);
   if (renewed.ok() && *renewed) self->perhaps_twice_ = self->spool_->records_in_doubt();
   if (!self->session_->id()) {
     self->unavailable_ = renewed.status();
@@ -53,8 +82,8 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
 
 Sequence ClientSpool::first_sequence() const { return identity_->first_sequence(); }
 
-void ClientSpool::KeepAlive(Executor& background, std::function<void(ClientId)> renewed) {
-  renewed_ = std::move(renewed);
+void ClientSpool::KeepAlive(Executor& background, std::function<void(ClientId)> checked) {
+  checked_ = std::move(checked);
   {
     absl::MutexLock lock(&mutex_);
     background_ = &background;
@@ -71,14 +100,20 @@ void ClientSpool::CheckLater() {
   absl::MutexLock lock(&mutex_);
   if (background_ == nullptr) return;
   background_->PostAfter(kLook, [this] {
-    if (clock_.Monotonic() >= next_check_ || LevelOf(Fill()) != told_level_) Check();
+    spool_->RecountRefused();
+    const v1::SpoolFill fill = Fill();
+    if (clock_.Monotonic() >= next_check_ || LevelOf(fill) != told_level_ ||
+        fill.refused_records() != told_refused_)
+      Check();
     CheckLater();
   });
 }
 
 v1::SpoolFill ClientSpool::Fill() const {
   v1::SpoolFill fill;
-  fill.set_bytes(spool_->GetContents().bytes);
+  const SpoolContents contents = spool_->GetContents();
+  fill.set_bytes(contents.bytes);
+  fill.set_refused_records(contents.refused_records);
   fill.set_room_bytes(options_.limit_bytes);
   return fill;
 }
@@ -87,30 +122,41 @@ void ClientSpool::OnExpired() {
   absl::MutexLock lock(&mutex_);
   if (background_ == nullptr || checking_.exchange(true)) return;
   background_->Post([this] {
+    checking_ = false;  // a reason that arises during this check needs another
     Check();
-    checking_ = false;
   });
 }
 
 void ClientSpool::Check() {
   next_check_ = clock_.Monotonic() + kAlive;
-  told_level_ = LevelOf(Fill());
-  const absl::StatusOr<bool> renewed =
-      session_->Check(Fill(), clock_.Monotonic() + MasterClient::kAttempt);
-  if (!renewed.ok() || !*renewed) return;
-  perhaps_twice_ += spool_->GetContents().loaded_records;
-  renewed_(session_->id());
+  const v1::SpoolFill fill = Fill();
+  told_level_ = LevelOf(fill);
+  told_refused_ = fill.refused_records();
+  const absl::StatusOr<bool> renewed = session_->Check(
+      fill, clock_.Monotonic() + MasterClient::kAttempt, spool_->GetContents().held);
+  if (renewed.ok() && *renewed) perhaps_twice_ += spool_->GetContents().loaded_records;
+  checked_(session_->id());
 }
 
 void ClientSpool::Close() {
-  if (!spool_->AwaitDurable(kLastWrite))
+  verifier_->Stop();
+  verifier_thread_.reset();
+  verifier_->VerifyPending(clock_.Monotonic() + kLastVerification);
+  if (spool_->AwaitDurable(kLastWrite)) {
+    // The spool counts as empty only after its thread has written the last marks.
+    const auto idle = std::make_shared<std::promise<void>>();
+    const std::future<void> reached = idle->get_future();
+    thread_->Post([idle] { idle->set_value(); });
+    reached.wait_for(kLastWrite);
+  } else {
     LOG(ERROR) << "the disk of " << options_.directory
                << " has not taken all that was to be spooled: "
                << spool_->GetContents().trouble.message();
+  }
   const bool unused = spool_->empty();
   spool_->Stop();
   thread_.reset();
-  if (unused) session_->Close();
+  if (unused) session_->Close(spool_->was_used());
 }
 
 }  // namespace appendfs

@@ -17,7 +17,8 @@ namespace appendfs {
 //     lock                     held by the client that uses the spool
 //     spool                    whose it is (spool_identity.h)
 //     journal-0000000000000001 segments; the highest number is written to
-//     refused/inode-17         records that no file took, one after the other
+//     paths                    of the files that have batches here (spooled_paths.h)
+//     refused/PATH.inode-17    records that no file took, one after the other
 //     room                     given up for these when the disk is full
 //
 // A segment is a header and records, each of which begins where the one before it ends:

@@ -9,5 +9,7 @@ spool_lib = static_library('appendfs_spool',
   'spool_core.cc',
   'spool_identity.cc',
   'spool_session.cc',
+  'delivery_verifier.cc',
+  'spooled_paths.cc',
   include_directories: root,
   dependencies: [common, links, rpc, absl, glog, threads])

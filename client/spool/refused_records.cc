@@ -8,7 +8,8 @@
 namespace appendfs {
 
 std::string RefusedRecords::PathOf(InodeId inode) const {
-  return StrCat(Directory(), "/inode-", inode);
+  const std::string name = paths_.NameOf(inode);
+  return StrCat(Directory(), "/", name, name.empty() ? "" : ".", "inode-", inode);
 }
 
 void RefusedRecords::KeepRoom() {

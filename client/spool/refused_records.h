@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "client/spool/spooled_paths.h"
 #include "common/file_system.h"
 #include "common/ids.h"
 #include "common/status.h"
@@ -14,7 +15,10 @@ namespace appendfs {
 // inode, with the bytes one after the other. Part of a SpoolCore; not thread-safe.
 class RefusedRecords {
  public:
-  RefusedRecords(FileSystem& disk, const std::string& spool) : disk_(disk), spool_(spool) {}
+  RefusedRecords(FileSystem& disk, const std::string& spool)
+      : disk_(disk), spool_(spool), paths_(disk, spool) {}
+
+  SpooledPaths& paths() { return paths_; }
 
   // Takes a little room of the disk, for when others have filled it: a record that cannot be kept
   // stays in the journal, with all that is behind it, and then the disk stays full.
@@ -31,6 +35,7 @@ class RefusedRecords {
 
   FileSystem& disk_;
   const std::string spool_;
+  SpooledPaths paths_;
 };
 
 }  // namespace appendfs

@@ -39,6 +39,7 @@ void Spool::Begin(Hooks hooks) {
   for (const SpoolLeft& left : core_->GetLeft()) files[left.inode].file = hooks_.make_file(left);
   absl::MutexLock lock(&mutex_);
   files_ = std::move(files);
+  was_used_ = !files_.empty();
   if (!files_.empty()) Wake();
 }
 
@@ -63,6 +64,7 @@ void Spool::Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBa
   ++known.orders;
   orders_.push_back({inode, std::move(batches), Sequence(), absl::OkStatus(), clock_.WallNanos()});
   hurry_ |= hurry;
+  was_used_ = true;
   Wake();
 }
 
@@ -83,6 +85,15 @@ void Spool::Done(InodeId inode, Sequence sequence, uint64_t bytes, const absl::S
     rate_from_ = shipped_bytes_;
   }
   Wake();
+}
+
+void Spool::RecountRefused() {
+  absl::MutexLock lock(&mutex_);
+  if (stopped_ || contents_.refused_files == 0) return;
+  thread_.Post([this] {
+    core_->RecountRefused();
+    Work();
+  });
 }
 
 void Spool::Hurry() {
@@ -114,6 +125,8 @@ void Spool::Work() {
   }
   uint64_t put = 0;
   for (Order& order : orders) {
+    if (!order.put.empty() && hooks_.path_of)
+      core_->SetPath(order.inode, hooks_.path_of(order.inode));
     for (SpooledBatch& batch : order.put) {
       put += batch.bytes.size();
       core_->Put(order.inode, std::move(batch), order.wall_ns);
@@ -188,6 +201,11 @@ void Spool::WorkAgain(Duration at) {
 bool Spool::empty() const {
   absl::MutexLock lock(&mutex_);
   return files_.empty() && orders_.empty();
+}
+
+bool Spool::was_used() const {
+  absl::MutexLock lock(&mutex_);
+  return was_used_;
 }
 
 bool Spool::AwaitDurable(Duration wait) {

@@ -40,6 +40,8 @@ class Spool {
     std::function<std::shared_ptr<File>(const SpoolLeft&)> make_file;
     // So many bytes that were put here need not be in memory any more.
     std::function<void(uint64_t)> release;
+    // Returns the path of a file that batches were put for; empty if it is unknown. Optional.
+    std::function<std::string(InodeId)> path_of = nullptr;
   };
 
   static absl::StatusOr<std::unique_ptr<Spool>> Open(FileSystem& disk, const Clock& clock,
@@ -59,6 +61,8 @@ class Spool {
            bool hurry);
   // This one is in the file (OK), or no file will take it; so were those before it.
   void Done(InodeId inode, Sequence sequence, uint64_t bytes, const absl::Status& refusal);
+  // Counts the files in refused/ again, because an operator may have removed some.
+  void RecountRefused();
   // Somebody waits until what was put is durable.
   void Hurry();
 
@@ -71,6 +75,8 @@ class Spool {
   // Records that an earlier client has sent, or not: nobody knows.
   uint64_t records_in_doubt() const { return records_in_doubt_; }
   bool empty() const;
+  // Whether it has held any batch since Open.
+  bool was_used() const;
   // False: the disk has not taken all that was put.
   bool AwaitDurable(Duration wait);
 
@@ -113,6 +119,7 @@ class Spool {
   uint64_t ordered_bytes_ ABSL_GUARDED_BY(mutex_) = 0;  // that the core does not count yet
   uint64_t disk_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   bool hurry_ ABSL_GUARDED_BY(mutex_) = false;
+  bool was_used_ ABSL_GUARDED_BY(mutex_) = false;
   bool posted_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   Duration armed_ ABSL_GUARDED_BY(mutex_) = Duration::max();

@@ -186,6 +186,7 @@ absl::Status SpoolCore::Write(Output& output) {
   if (!entries.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(places, journal_->Append(entries));
   }
+  refused_.paths().Save([this](InodeId inode) { return queues_.contains(inode); });
   auto place = places.begin();
   for (InodeId inode : unwritten_) {
     Queue& queue = queues_.at(inode);
@@ -369,7 +370,16 @@ SpoolContents SpoolCore::GetContents() const {
   contents.refused_files = refused_files_;
   contents.trouble = trouble_;
   uint64_t oldest = std::numeric_limits<uint64_t>::max();
+  contents.held = SequenceRange::Empty();
+  const auto hold = [&held = contents.held](Sequence first, Sequence last) {
+    held = {std::min(held.oldest, first), std::max(held.newest, last)};
+  };
   for (const auto& [inode, queue] : queues_) {
+    // The next mount would find the unmarked ones again; their sequences are not kept.
+    if (!queue.unmarked.empty()) hold(Sequence(), queue.gone);
+    if (!queue.written.empty()) hold(queue.written.front().sequence, queue.written.back().sequence);
+    if (!queue.unwritten.empty())
+      hold(queue.unwritten.front().batch.sequence, queue.unwritten.back().batch.sequence);
     contents.batches += queue.size();
     if (!queue.written.empty())
       oldest = std::min(oldest, queue.written.front().written_ns);

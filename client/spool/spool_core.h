@@ -53,12 +53,15 @@ class SpoolCore {
   uint64_t RecordsInDoubt() const;
 
   void Put(InodeId inode, SpooledBatch batch, uint64_t wall_ns);
+  // Names the file, in case its records end up in refused/.
+  void SetPath(InodeId inode, const std::string& path) { refused_.paths().Set(inode, path); }
   // Somebody waits for what was put to be durable.
   void Hurry() { hurry_ = true; }
   // All of the file's up to this one are in the file, or refused.
   void Done(InodeId inode, Sequence sequence);
   // No file will ever take this one; Done comes behind it.
   void Refuse(InodeId inode, Sequence sequence, const absl::Status& why);
+  void RecountRefused() { refused_files_ = refused_.files(); }
   Output Work(Duration now);
   // When Work should be called again though nothing came; max: never.
   Duration NextWork() const;

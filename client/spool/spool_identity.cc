@@ -9,8 +9,8 @@
 namespace appendfs {
 namespace {
 
-constexpr int kIdentityVersion = 1;
-constexpr size_t kIdentityBytes = 128;  // enough for the highest numbers, and below a sector
+constexpr int kIdentityVersion = 2;
+constexpr size_t kIdentityBytes = 512;  // one sector
 
 constexpr uint64_t kSecondsUntil2025 = 1'735'689'600;
 // In 2054. What a clock says that is so far ahead would leave no numbers for the clients to come.
@@ -73,13 +73,28 @@ absl::Status SpoolIdentity::Load() {
   lines >> cluster >> cluster_uuid_ >> generation >> generation_ >> client >> id;
   if (!lines || product != "appendfs" || what != "spool" || generation != "generation")
     return MakeError(v1::INVALID, StrCat(path_, " does not say whose the spool is"));
-  client_ = ClientId(id);
+  sessions_.client = ClientId(id);
+  for (std::string key; lines >> key;) {
+    if (key == "owner") {
+      lines >> sessions_.owner >> sessions_.place;
+    } else if (key == "earlier") {
+      Earlier& earlier = sessions_.earlier.emplace_back();
+      lines >> earlier.through_generation >> id >> earlier.disputed;
+      earlier.client = ClientId(id);
+    }
+    if (!lines) return MakeError(v1::INVALID, StrCat(path_, ": its line '", key, "' is damaged"));
+  }
   return absl::OkStatus();
 }
 
 absl::Status SpoolIdentity::Save() {
-  std::string text = StrCat("appendfs spool ", kIdentityVersion, "\ncluster ", cluster_uuid_,
-                            "\ngeneration ", generation_, "\nclient ", client_);
+  std::string text =
+      StrCat("appendfs spool ", sessions_.earlier.empty() ? 1 : kIdentityVersion, "\ncluster ",
+             cluster_uuid_, "\ngeneration ", generation_, "\nclient ", sessions_.client);
+  if (!sessions_.place.empty()) text += StrCat("\nowner ", sessions_.owner, " ", sessions_.place);
+  for (const Earlier& earlier : sessions_.earlier)
+    text += StrCat("\nearlier ", earlier.through_generation, " ", earlier.client, " ",
+                   earlier.disputed ? 1 : 0);
   text.resize(std::max(text.size(), kIdentityBytes - 1), ' ');
   text += '\n';
   const absl::Status saved = ReplaceFile(disk_, path_, text);
@@ -92,18 +107,25 @@ absl::Status SpoolIdentity::Overwrite(std::string text) {
   APPENDFS_ASSIGN_OR_RETURN(const auto file, disk_.Open(path_, FileSystem::OpenMode::kReadWrite));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
   // Earlier releases have left no spaces.
-  if (text.find_last_not_of(" \n") >= size)
+  if (text.find_last_not_of(" \n") >= size || size > kIdentityBytes)
     return MakeError(v1::NO_SPACE, StrCat("write ", path_, ": the disk is full"));
   text.resize(size, ' ');
   APPENDFS_RETURN_IF_ERROR(file->Write(0, text));
   return file->Sync();
 }
 
-absl::Status SpoolIdentity::SetClient(ClientId client) {
-  const ClientId before = std::exchange(client_, client);
+absl::Status SpoolIdentity::SetSessions(Sessions sessions, bool next_generation) {
+  std::swap(sessions_, sessions);
+  const uint64_t before = std::exchange(generation_, generation_ + (next_generation ? 1 : 0));
   absl::Status saved = Save();
-  if (!saved.ok()) client_ = before;
+  if (saved.ok()) return saved;
+  sessions_ = std::move(sessions);
+  generation_ = before;
   return saved;
+}
+
+absl::Status SpoolIdentity::SetClient(ClientId client) {
+  return SetSessions({.client = client, .earlier = sessions_.earlier});
 }
 
 }  // namespace appendfs

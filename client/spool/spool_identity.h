@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "common/clock.h"
 #include "common/file_system.h"
@@ -11,20 +13,33 @@
 
 namespace appendfs {
 
-// Whose a spool's directory is, as its file `spool` says in lines of text:
+// The identity of a spool directory, stored as text in its file `spool`:
 //
-//   appendfs spool 1         the format of this file
-//   cluster UUID
-//   generation 5             of clients that have used it: each numbers its batches above the last
-//   client 17                under which it appends; 0: none yet
+//   appendfs spool 1     the format; 2 while there are `earlier` lines, which older releases would
+//   miss cluster UUID generation 5         raised by each mount; the upper bits of its batches'
+//   sequence numbers client 17            the session under which new batches are sent; 0: none yet
+//   owner 16 PLACE       the process that the master accepted as its owner, and where that ran
+//   earlier 4 12 0       batches up to generation 4 belong to client 12; 1 at the end: disputed
 //
-// Spaces fill it up, so that it never gets longer, and can be overwritten when the disk is full.
-// One client has it at a time, and each begins a generation, which is on disk before it appends.
-// Generations follow the time, in minutes: a host that is set back to a snapshot of its disk would
-// use numbers again otherwise, and the cluster take its batches for old ones.
-// Not thread-safe.
+// The file is padded with spaces so that it can be overwritten in place when the disk is full.
+// Generations follow the wall clock in minutes, so a host that is rolled back to a snapshot does
+// not reuse sequence numbers even while it cannot get a new session. Not thread-safe.
 class SpoolIdentity {
  public:
+  // A session that this directory no longer uses for new batches, but may still hold batches of.
+  struct Earlier {
+    uint64_t through_generation = 0;
+    ClientId client;
+    // Another writer has used the session, so its later batches prove nothing about ours.
+    bool disputed = false;
+  };
+  struct Sessions {
+    ClientId client;
+    uint64_t owner = 0;
+    std::string place;             // see SpoolSession::Owner
+    std::vector<Earlier> earlier;  // by rising generation
+  };
+
   // Makes the directory if need be. Errors: NOT_READY (another client has it, who is named),
   // WRONG_CLUSTER, VERSION_MISMATCH.
   static absl::StatusOr<std::unique_ptr<SpoolIdentity>> Take(FileSystem& disk,
@@ -32,10 +47,18 @@ class SpoolIdentity {
                                                              const std::string& cluster_uuid,
                                                              const Clock& clock);
 
-  ClientId client() const { return client_; }
+  ClientId client() const { return sessions_.client; }
+  const Sessions& sessions() const { return sessions_; }
+  // These are durable when they return OK, and change nothing otherwise.
+  absl::Status SetSessions(Sessions sessions, bool next_generation = false);
   absl::Status SetClient(ClientId client);
   // None of an earlier client was as high.
   Sequence first_sequence() const { return Sequence(generation_ << kBatchBits | 1); }
+  uint64_t generation() const { return generation_; }
+  static uint64_t GenerationOf(Sequence sequence) { return sequence.value() >> kBatchBits; }
+  static Sequence LastOf(uint64_t generation) {
+    return Sequence(((generation + 1) << kBatchBits) - 1);
+  }
 
  private:
   static constexpr int kBatchBits = 40;
@@ -51,7 +74,7 @@ class SpoolIdentity {
   std::unique_ptr<FileSystem::Lock> lock_;
   std::string cluster_uuid_;
   uint64_t generation_ = 0;
-  ClientId client_;
+  Sessions sessions_;
 };
 
 }  // namespace appendfs

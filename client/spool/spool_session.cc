@@ -2,6 +2,9 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
+#include <utility>
+
 #include "client/spool/spool_identity.h"
 #include "common/planted.h"
 #include "common/protocol.h"
@@ -16,61 +19,201 @@ constexpr Duration kGoodbyeToSpool = std::chrono::seconds(1);
 }  // namespace
 
 SpoolSession::SpoolSession(MasterClient& master, const Clock& clock, SpoolIdentity& identity,
-                           std::string cluster_uuid, std::string description)
+                           std::string cluster_uuid, std::string description, Owner owner)
     : master_(master),
       clock_(clock),
       identity_(identity),
       cluster_uuid_(std::move(cluster_uuid)),
       description_(std::move(description)),
-      id_(identity.client()) {}
-
-absl::StatusOr<bool> SpoolSession::Check(const v1::SpoolFill& fill, Duration deadline) {
-  const ClientId before = id();
-  if (before && !PLANTED(kSpoolUnderNewName)) {
-    v1::KeepAliveRequest request;
-    request.set_client_id(before.value());
-    *request.mutable_spool() = fill;
-    const absl::Status known = master_.Call(request, deadline).status();
-    if (!HasReason(known, v1::SESSION_EXPIRED)) return false;  // or nobody can tell
-    LOG(ERROR) << "the spool's session client=" << before
-               << " was ended by an operator: what was under way may come twice";
-  }
-  APPENDFS_RETURN_IF_ERROR(Open(deadline));
-  return bool(before);
+      owner_(std::move(owner)),
+      first_own_(identity.first_sequence()) {
+  Publish();
 }
 
-absl::Status SpoolSession::Open(Duration deadline) {
+absl::StatusOr<bool> SpoolSession::Check(const v1::SpoolFill& fill, Duration deadline,
+                                         SequenceRange held) {
+  absl::StatusOr<bool> own_ended = CheckOwn(fill, deadline);
+  const bool earlier_ended = CheckEarlier(held, deadline);
+  // No appender exists yet that could still be using a session that was just released.
+  if (!std::exchange(started_, true)) has_several_ = !identity_.sessions().earlier.empty();
+  if (earlier_ended) return true;
+  return own_ended;
+}
+
+absl::StatusOr<bool> SpoolSession::CheckOwn(const v1::SpoolFill& fill, Duration deadline) {
+  const ClientId before = id();
+  {
+    absl::MutexLock lock(&mutex_);
+    if (disputed_ == before) owned_ = false;
+  }
+  if (!owned_) {
+    const absl::Status acquired = Acquire(/*previous_has_ended=*/false, deadline);
+    if (!before && !acquired.ok()) return acquired;
+    // As during a rolling upgrade of the masters. Running without the spool would put new records
+    // ahead of the spooled ones, and a conflict with another writer is detected batch by batch.
+    LOG_IF(WARNING, !acquired.ok())
+        << "the spool continues as client=" << before
+        << " until it gets a session of its own: " << acquired.message();
+    if (id() != before && fill.bytes() == 0) return false;  // nothing to report
+  }
+  v1::KeepAliveRequest request;
+  request.set_client_id(id().value());
+  *request.mutable_spool() = fill;
+  if (!HasReason(master_.Call(request, deadline).status(), v1::SESSION_EXPIRED)) return false;
+  LOG(ERROR) << "the spool's session client=" << id()
+             << " was ended by an operator: what was under way may come twice";
+  APPENDFS_RETURN_IF_ERROR(Acquire(/*previous_has_ended=*/true, deadline));
+  return true;
+}
+
+absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
+  SpoolIdentity::Sessions sessions = identity_.sessions();
+  const ClientId previous = previous_has_ended ? ClientId() : sessions.client;
+  const bool may_resume =
+      previous && !started_ && !owner_.place.empty() && owner_.place == sessions.place;
   v1::OpenSessionRequest request;
   *request.mutable_version() = OurProtocol();
   request.set_cluster_uuid(cluster_uuid_);
   request.set_description(ToValidUtf8(description_));
   request.set_spool(true);
+  request.set_spool_owner(owner_.id);
+  if (may_resume) {
+    request.set_resume_client_id(previous.value());
+    request.set_previous_owner(sessions.owner);
+  }
   APPENDFS_ASSIGN_OR_RETURN(const v1::OpenSessionResponse response,
                             master_.Call(request, deadline));
-  const ClientId id(response.client_id());
+  const ClientId client(response.client_id());
   if (response.version().current() < kSpoolsSince) {
-    v1::CloseSessionRequest close;
-    close.set_client_id(id.value());
-    (void)master_.Call(close, clock_.Monotonic() + kGoodbyeToSpool);
+    CloseAtMaster(client, /*delivered=*/false);
     return MakeError(v1::VERSION_MISMATCH,
                      "the masters are of a release that knows no spools: upgrade them first");
   }
-  return Use(id);
-}
-
-// On disk before anything is sent under it.
-absl::Status SpoolSession::Use(ClientId id) {
-  APPENDFS_RETURN_IF_ERROR(identity_.SetClient(id));
-  absl::MutexLock lock(&mutex_);
-  id_ = id;
+  const bool leaves = previous && client != previous && !PLANTED(kSpoolUnderNewName);
+  if (leaves) {
+    absl::MutexLock lock(&mutex_);
+    const bool lost_to_another = may_resume && response.spool_owner() != 0;
+    sessions.earlier.push_back({identity_.generation() - (started_ ? 0 : 1), previous,
+                                lost_to_another || disputed_ == previous});
+  }
+  sessions.client = client;
+  sessions.owner = response.spool_owner();
+  sessions.place = sessions.owner == 0 ? "" : owner_.place;
+  // On disk before anything is sent under it.
+  if (absl::Status saved = identity_.SetSessions(std::move(sessions), leaves && started_);
+      !saved.ok()) {
+    if (client != previous) CloseAtMaster(client, /*delivered=*/false);
+    return saved;
+  }
+  LOG_IF(INFO, leaves) << "the spool appends as client=" << client << " now: client=" << previous
+                       << " may be in use by a copy of its directory";
+  owned_ = true;
+  resumed_ = client == previous;
+  Publish();
   return absl::OkStatus();
 }
 
-void SpoolSession::Close() {
+bool SpoolSession::CheckEarlier(SequenceRange held, Duration deadline) {
+  SpoolIdentity::Sessions sessions = identity_.sessions();
+  bool changed = false, ended = false;
+  for (SpoolIdentity::Earlier& earlier : std::exchange(sessions.earlier, {})) {
+    const Sequence last = SpoolIdentity::LastOf(earlier.through_generation);
+    // Batches that this process numbered may be in memory, where `held` does not see them.
+    const bool inherited = last < first_own_;
+    const bool drained = held.oldest > last && (inherited || !sessions.client);
+    absl::StatusOr<v1::SpoolState> state = v1::SpoolState();
+    if (earlier.client != sessions.client) {
+      const bool shared = inherited && !earlier.disputed && !drained;
+      state = Report(earlier.client, shared ? std::min(held.newest, last) : Sequence(), drained,
+                     deadline);
+    }
+    const bool closed = state.ok() && state->closed();
+    const bool gone = HasReason(state.status(), v1::SESSION_EXPIRED);
+    if (drained && (state.ok() || gone)) {
+      changed = true;
+      continue;
+    }
+    if (gone && sessions.client) {
+      LOG(ERROR) << "the spool's earlier session client=" << earlier.client
+                 << " has ended: its batches are sent again and may be appended twice";
+      earlier.client = sessions.client;
+      earlier.disputed = false;
+      changed = ended = true;
+    } else if (closed && std::ranges::count(delivered_, earlier.client) == 0) {
+      delivered_.push_back(earlier.client);
+    }
+    sessions.earlier.push_back(earlier);
+  }
+  // If the disk fails, the next Check finds the same and tries again.
+  if (changed && !identity_.SetSessions(std::move(sessions)).ok()) ended = false;
+  Publish();
+  return ended;
+}
+
+absl::StatusOr<v1::SpoolState> SpoolSession::Report(ClientId client, Sequence through,
+                                                    bool delivered, Duration deadline) {
+  v1::KeepAliveRequest request;
+  request.set_client_id(client.value());
+  request.mutable_inherited()->set_through_sequence(through.value());
+  request.mutable_inherited()->set_delivered(delivered);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::KeepAliveResponse response, master_.Call(request, deadline));
+  return response.spool_state();
+}
+
+void SpoolSession::Publish() {
+  absl::MutexLock lock(&mutex_);
+  // After Close the appenders still need an id to ask with.
+  if (identity_.client()) id_ = identity_.client();
+  routes_.clear();
+  for (const SpoolIdentity::Earlier& earlier : identity_.sessions().earlier) {
+    const bool delivered = std::ranges::count(delivered_, earlier.client) > 0;
+    routes_.push_back({SpoolIdentity::LastOf(earlier.through_generation),
+                       delivered ? ClientId() : earlier.client, earlier.disputed});
+    has_several_ = true;
+  }
+}
+
+SpoolSession::Route SpoolSession::RouteOf(Sequence sequence) const {
+  absl::MutexLock lock(&mutex_);
+  for (const Route& route : routes_)
+    if (sequence && sequence <= route.through) return route;
+  return {sequence, id_, id_ == disputed_};
+}
+
+ClientId SpoolSession::SenderOf(Sequence sequence) const { return RouteOf(sequence).client; }
+
+absl::StatusOr<bool> SpoolSession::IsDelivered(Sequence sequence, Duration deadline) {
+  const Route route = RouteOf(sequence);
+  if (route.disputed) return false;
+  // A spool never gives up a batch and sends those of a file in order.
+  if (sequence < first_own_ || !route.client) return true;
+  // This process did not send the later batches. A copy of the directory did, or a memory clone.
+  const absl::StatusOr<v1::SpoolState> state = Report(route.client, Sequence(), false, deadline);
+  if (HasReason(state.status(), v1::SESSION_EXPIRED)) return false;
+  if (!state.ok()) return state.status();
+  return sequence.value() <= state->copied_through();
+}
+
+void SpoolSession::OnConflict(Sequence sequence) {
+  const ClientId client = SenderOf(sequence);
+  absl::MutexLock lock(&mutex_);
+  if (client == id_) disputed_ = client;
+}
+
+void SpoolSession::Close(bool journal_used) {
   const ClientId last = id();
-  if (!last || !Use(ClientId()).ok()) return;
+  SpoolIdentity::Sessions sessions{.earlier = identity_.sessions().earlier};
+  const bool is_ours = owned_ && !RouteOf(Sequence()).disputed;
+  if (last && !is_ours) sessions.earlier.push_back({identity_.generation(), last, true});
+  if (!last || !identity_.SetSessions(std::move(sessions)).ok()) return;
+  if (is_ours) CloseAtMaster(last, journal_used || resumed_);
+  CheckEarlier(SequenceRange::Empty(), clock_.Monotonic() + kGoodbyeToSpool);
+}
+
+void SpoolSession::CloseAtMaster(ClientId client, bool delivered) {
   v1::CloseSessionRequest request;
-  request.set_client_id(last.value());
+  request.set_client_id(client.value());
+  request.set_delivered(delivered);
   (void)master_.Call(request, clock_.Monotonic() + kGoodbyeToSpool);
 }
 

@@ -1,9 +1,14 @@
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "client/append_types.h"
 #include "client/master_client.h"
+#include "client/spool/spool_types.h"
 #include "common/clock.h"
 #include "common/ids.h"
 #include "common/status.h"
@@ -12,39 +17,85 @@ namespace appendfs {
 
 class SpoolIdentity;
 
-// The name under which a spool appends: a session at the master that ends by no silence, so that
-// chunks remember which batches they have taken, however long a batch was under way. It outlives
-// the clients that use the spool, each of which has a session of its own for all else.
+// The sessions under which a spool appends (docs/design/spool.md). A spool session does not time
+// out, so chunks deduplicate its batches however late they are retried.
 //
-// An operator may end it. Then another takes its place, and what was under way may come twice.
-class SpoolSession {
+// Only the owner of a session numbers new batches under it. A mount resumes the directory's session
+// if it can prove that the previous owner has ended and the master agrees. Otherwise the directory
+// may be a copy: the mount opens a new session, and uses the old one only for the batches that it
+// found in the journal.
+//
+// Check and Close block and must not run concurrently. The other methods are thread-safe.
+class SpoolSession final : public BatchSenders {
  public:
+  struct Owner {
+    uint64_t id;  // unique among all processes: the id of the client's regular session
+    // Names the directory's lock file and the running kernel. If the previous owner recorded the
+    // same place, holding the lock proves that it has ended. Empty: unknown.
+    std::string place;
+  };
   SpoolSession(MasterClient& master, const Clock& clock, SpoolIdentity& identity,
-               std::string cluster_uuid, std::string description);
+               std::string cluster_uuid, std::string description, Owner owner = {});
 
-  // Sees to it that there is one; the master learns that its client is alive. Blocks; one call at
-  // a time. True: it replaces another that was ended. VERSION_MISMATCH: the masters are too old.
-  absl::StatusOr<bool> Check(const v1::SpoolFill& fill, Duration deadline);
-  // None: there was none yet. From any thread.
+  // Acquires a session if this process owns none, keeps it alive, and reports on the earlier ones.
+  // `held`: the sequences in the journal. Returns true if a session had been ended, so that batches
+  // may now be appended twice. VERSION_MISMATCH: the masters are too old.
+  absl::StatusOr<bool> Check(const v1::SpoolFill& fill, Duration deadline, SequenceRange held = {});
+  // The spool is empty. `journal_used`: it held batches at some time during this mount.
+  void Close(bool journal_used);
+
+  // The id for new batches; none if there is no session yet.
   ClientId id() const {
     absl::MutexLock lock(&mutex_);
     return id_;
   }
-  // The spool is empty, and perhaps nobody uses it again. Blocks.
-  void Close();
+  bool has_several() const override { return has_several_.load(); }
+  ClientId SenderOf(Sequence sequence) const override;
+
+  // A primary has forgotten this batch because later ones displaced it. Returns whether those came
+  // from this spool or a copy of it, which proves that the batch is in the file. May block.
+  absl::StatusOr<bool> IsDelivered(Sequence sequence, Duration deadline);
+  // Another writer has used this batch's id. If that is the current one, the next Check replaces
+  // it.
+  void OnConflict(Sequence sequence);
 
  private:
-  absl::Status Open(Duration deadline);
-  absl::Status Use(ClientId id);
+  struct Route {
+    Sequence through;
+    ClientId client;  // none: its owner has closed it
+    bool disputed = false;
+  };
+
+  absl::StatusOr<bool> CheckOwn(const v1::SpoolFill& fill, Duration deadline);
+  absl::Status Acquire(bool previous_has_ended, Duration deadline);
+  // Returns true if one had been ended while batches of it were left.
+  bool CheckEarlier(SequenceRange held, Duration deadline);
+  absl::StatusOr<v1::SpoolState> Report(ClientId client, Sequence through, bool delivered,
+                                        Duration deadline);
+  void CloseAtMaster(ClientId client, bool delivered);
+  // Shows the identity's current state to other threads.
+  void Publish();
+  Route RouteOf(Sequence sequence) const;
 
   MasterClient& master_;
   const Clock& clock_;
   SpoolIdentity& identity_;
   const std::string cluster_uuid_;
   const std::string description_;
+  const Owner owner_;
+  const Sequence first_own_;  // lower ones were inherited
 
+  // Used by Check and Close only.
+  bool started_ = false;  // batches may have been numbered
+  bool owned_ = false;
+  bool resumed_ = false;
+  std::vector<ClientId> delivered_;  // earlier sessions that their owners have closed
+
+  std::atomic<bool> has_several_ = false;
   mutable absl::Mutex mutex_;
   ClientId id_ ABSL_GUARDED_BY(mutex_);
+  ClientId disputed_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Route> routes_ ABSL_GUARDED_BY(mutex_);  // by rising sequence
 };
 
 }  // namespace appendfs

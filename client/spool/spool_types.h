@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 
 #include "common/clock.h"
 #include "common/ids.h"
@@ -29,6 +30,14 @@ struct SpoolLeft {
   uint64_t bytes = 0;
 };
 
+// The sequence numbers of the batches in a journal. The default says nothing about them.
+struct SequenceRange {
+  Sequence oldest, newest;
+  static SequenceRange Empty() {
+    return {Sequence(std::numeric_limits<uint64_t>::max()), Sequence()};
+  }
+};
+
 struct SpoolContents {
   uint64_t bytes = 0, batches = 0, files = 0;
   uint64_t oldest_ns = 0;        // when the oldest was written, by the wall clock; 0: none
@@ -36,6 +45,7 @@ struct SpoolContents {
   uint64_t loaded_records = 0;   // with appenders: perhaps sent
   uint64_t refused_records = 0, refused_files = 0;
   absl::Status trouble;  // of the local disk
+  SequenceRange held;    // including batches that are delivered but not yet marked so on disk
 };
 
 }  // namespace appendfs

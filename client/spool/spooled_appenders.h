@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -20,28 +21,40 @@ class SpooledAppenders {
   std::shared_ptr<Appender> Find(InodeId inode) const {
     absl::MutexLock lock(&mutex_);
     const auto found = appenders_.find(inode);
-    return found == appenders_.end() ? nullptr : found->second.lock();
+    return found == appenders_.end() ? nullptr : found->second.appender.lock();
   }
 
-  void Add(InodeId inode, const std::shared_ptr<Appender>& appender) {
+  // The path under which the file was opened; empty if it is unknown.
+  std::string PathOf(InodeId inode) const {
     absl::MutexLock lock(&mutex_);
-    appenders_[inode] = appender;
+    const auto found = appenders_.find(inode);
+    return found == appenders_.end() ? "" : found->second.path;
+  }
+
+  void Add(InodeId inode, const std::shared_ptr<Appender>& appender, std::string path) {
+    absl::MutexLock lock(&mutex_);
+    appenders_[inode] = {appender, std::move(path)};
     if (appenders_.size() < tidy_at_) return;
-    absl::erase_if(appenders_, [](const auto& one) { return one.second.expired(); });
+    absl::erase_if(appenders_, [](const auto& one) { return one.second.appender.expired(); });
     tidy_at_ = 2 * appenders_.size() + 100;
   }
 
   std::vector<std::shared_ptr<Appender>> All() const {
     std::vector<std::shared_ptr<Appender>> all;
     absl::MutexLock lock(&mutex_);
-    for (const auto& [inode, weak] : appenders_)
-      if (auto appender = weak.lock()) all.push_back(std::move(appender));
+    for (const auto& [inode, entry] : appenders_)
+      if (auto appender = entry.appender.lock()) all.push_back(std::move(appender));
     return all;
   }
 
  private:
+  struct Entry {
+    std::weak_ptr<Appender> appender;
+    std::string path;
+  };
+
   mutable absl::Mutex mutex_;
-  absl::flat_hash_map<InodeId, std::weak_ptr<Appender>> appenders_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_map<InodeId, Entry> appenders_ ABSL_GUARDED_BY(mutex_);
   size_t tidy_at_ ABSL_GUARDED_BY(mutex_) = 100;
 };
 

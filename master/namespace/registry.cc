@@ -9,6 +9,7 @@
 #include "master/namespace/incarnations.h"
 #include "master/namespace/mutations.h"
 #include "master/namespace/operation.h"
+#include "master/sessions/spool_records.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -41,6 +42,11 @@ absl::Status ForgetWhoHasNoLocks(KeyValueTransaction& tables) {
 }  // namespace
 
 absl::Status ApplyOpenSession(const v1::OpenSessionOp& request, Operation& operation) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool resumed, ResumeSpool(operation.tables, request));
+  if (resumed) {
+    operation.result.set_id(request.resume_client_id());
+    return absl::OkStatus();
+  }
   APPENDFS_ASSIGN_OR_RETURN(uint64_t client,
                             TakeNumbers(operation.tables, layout::kNextClientKey, 1));
   v1::SessionRecord record;
@@ -49,6 +55,7 @@ absl::Status ApplyOpenSession(const v1::OpenSessionOp& request, Operation& opera
   record.set_has_no_locks(true);
   record.set_identity(request.identity());
   record.set_spool(request.spool());
+  record.set_spool_owner(request.spool_owner());
   PutRecord(operation.tables, Table::kSessions, layout::IdKey(ClientId(client)), record);
   operation.result.set_id(client);
   return absl::OkStatus();
@@ -75,13 +82,19 @@ absl::Status ApplyNoteSpool(const v1::NoteSpoolOp& request, Operation& operation
     return MakeError(v1::SESSION_EXPIRED, StrCat("client ", request.client_id(), " is no spool"));
   if (request.has_silent_since_ns()) record->set_silent_since_ns(request.silent_since_ns());
   if (request.has_identity()) record->set_identity(request.identity());
+  if (request.has_superseded()) record->set_superseded(request.superseded());
+  if (request.copied_through() > record->copied_through())
+    record->set_copied_through(request.copied_through());
   PutRecord(operation.tables, Table::kSessions, key, *record);
   return absl::OkStatus();
 }
 
 absl::Status ApplyEndSessions(const v1::EndSessionsOp& request, Operation& operation) {
-  for (uint64_t number : request.client_ids())
+  for (uint64_t number : request.client_ids()) {
+    if (request.delivered())
+      APPENDFS_RETURN_IF_ERROR(PutSpoolTombstone(operation.tables, ClientId(number)));
     APPENDFS_RETURN_IF_ERROR(ForgetClient(operation.tables, ClientId(number)));
+  }
   return absl::OkStatus();
 }
 

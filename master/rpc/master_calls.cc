@@ -66,7 +66,8 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
                          request.cluster_uuid(), ": check the master's address")));
   if (request.description().size() > kMaxDescriptionBytes)
     return std::move(reply)(MakeError(v1::INVALID, "the client's description is too long"));
-  auto opened = [this, caller, reply = std::move(reply)](absl::StatusOr<ClientId> client) mutable {
+  auto opened = [this, caller, owner = request.spool_owner(),
+                 reply = std::move(reply)](absl::StatusOr<ClientId> client) mutable {
     if (!client.ok()) return std::move(reply)(client.status());
     v1::OpenSessionResponse response;
     *response.mutable_version() = OurProtocol();
@@ -76,14 +77,20 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
     response.set_session_timeout_ms(static_cast<uint32_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(parts_.sessions.timeout()).count()));
     response.set_chunk_bytes(parts_.chunk_bytes);
+    response.set_spool_owner(owner);
     NameMasters(parts_.masters, response);
     Note(*client, caller, 0, "", response);
     std::move(reply)(std::move(response));
   };
-  if (request.spool())
-    parts_.sessions.OpenSpool(request.description(), caller.identity, std::move(opened));
-  else
-    parts_.sessions.Open(request.description(), caller.identity, std::move(opened));
+  if (!request.spool())
+    return parts_.sessions.Open(request.description(), caller.identity, std::move(opened));
+  v1::OpenSessionOp spool;
+  spool.set_description(request.description());
+  spool.set_identity(caller.identity);
+  spool.set_spool_owner(request.spool_owner());
+  spool.set_resume_client_id(request.resume_client_id());
+  spool.set_previous_owner(request.previous_owner());
+  parts_.sessions.OpenSpool(std::move(spool), std::move(opened));
 }
 
 template <class Response>
@@ -97,20 +104,25 @@ void MasterCalls::Note(ClientId client, const Caller& caller, uint64_t known_sta
 absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAliveRequest& request,
                                                                const Caller& caller) {
   ClientId client(request.client_id());
+  v1::KeepAliveResponse response;
+  response.set_incarnation(parts_.incarnation);
+  NameMasters(parts_.masters, response);
+  if (request.has_inherited()) {
+    APPENDFS_ASSIGN_OR_RETURN(*response.mutable_spool_state(),
+                              parts_.sessions.NoteInherited(client, request.inherited()));
+    return response;
+  }
   APPENDFS_RETURN_IF_ERROR(request.reclaim()
                                ? parts_.sessions.Reclaim(client, ToInodes(request.open_inodes()))
                                : parts_.sessions.KeepAlive(client, caller.identity));
   if (request.has_spool()) parts_.sessions.NoteFill(client, request.spool());
-  v1::KeepAliveResponse response;
-  response.set_incarnation(parts_.incarnation);
-  NameMasters(parts_.masters, response);
   Note(client, caller, request.security_number(), request.next_key(), response);
   return response;
 }
 
 void MasterCalls::CloseSession(const v1::CloseSessionRequest& request,
                                Reply<v1::CloseSessionResponse> reply) {
-  parts_.sessions.Close(ClientId(request.client_id()),
+  parts_.sessions.Close(ClientId(request.client_id()), request.delivered(),
                         [reply = std::move(reply)](absl::Status status) mutable {
                           if (!status.ok()) return std::move(reply)(status);
                           std::move(reply)(v1::CloseSessionResponse());

@@ -13,7 +13,9 @@
 #include "absl/synchronization/mutex.h"
 #include "common/executor.h"
 #include "common/str_cat.h"
+#include "master/sessions/session_state.h"
 #include "master/sessions/spool_event.h"
+#include "master/sessions/spool_records.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -51,7 +53,9 @@ class LoggedSessions final : public Sessions {
                      .has_no_locks = is_read && (record.has_no_locks() || record.spool()),
                      .is_spool = record.spool(),
                      .silent_since_ns = record.silent_since_ns(),
-                     .identity = record.identity()};
+                     .identity = record.identity(),
+                     .copied_through = record.copied_through(),
+                     .superseded = record.superseded()};
           if (session.is_spool)
             ++spools_;
           else
@@ -116,18 +120,17 @@ class LoggedSessions final : public Sessions {
   Duration SilentFor(ClientId client) const override {
     absl::MutexLock lock(&mutex_);
     const auto found = sessions_.find(client);
-    if (found == sessions_.end()) return Duration::zero();
-    const Duration here = clock_.Monotonic() - found->second.heard;
-    const uint64_t since_ns = found->second.silent_since_ns, now_ns = clock_.WallNanos();
-    if (since_ns == 0 || since_ns > now_ns) return here;
-    return std::max<Duration>(here, std::chrono::nanoseconds(now_ns - since_ns));
+    return found == sessions_.end() ? Duration::zero() : found->second.SilentFor(clock_);
   }
 
   void Open(const std::string& description, uint64_t identity, OpenDone done) override {
-    DoOpen(description, identity, false, std::move(done));
+    v1::OpenSessionOp request;
+    request.set_description(description);
+    request.set_identity(identity);
+    DoOpen(request, std::move(done));
   }
 
-  void OpenSpool(const std::string& description, uint64_t identity, OpenDone done) override {
+  void OpenSpool(v1::OpenSessionOp request, OpenDone done) override {
     absl::Status may = options_.may_spool();
     if (may.ok() && CountSpools() >= options_.most_spools)
       may = MakeError(v1::NO_SPACE,
@@ -135,7 +138,34 @@ class LoggedSessions final : public Sessions {
                              " spools, and no more are taken: 'appendfs admin sessions --spools' "
                              "shows those whose hosts are gone, to be ended"));
     if (!may.ok()) return std::move(done)(may);
-    DoOpen(description, identity, true, std::move(done));
+    request.set_spool(true);
+    DoOpen(request, std::move(done));
+  }
+
+  absl::StatusOr<v1::SpoolState> NoteInherited(ClientId spool,
+                                               const v1::InheritedSpool& report) override {
+    v1::SpoolState state;
+    v1::NoteSpoolOp news;
+    bool is_open = false;
+    {
+      absl::MutexLock lock(&mutex_);
+      if (const auto found = sessions_.find(spool); found != sessions_.end()) {
+        Session& session = found->second;
+        if (!session.is_spool) return NoSession(spool);
+        // Whether it leaves a tombstone is not in the tables yet.
+        if (session.ending)
+          return MakeError(v1::NOT_READY, StrCat("client ", spool, " is closing"));
+        is_open = true;
+        news = session.OnInherited(report);
+        state.set_copied_through(session.copied_through);
+      }
+    }
+    if (news.ByteSizeLong() > 0) Note(spool, std::move(news));
+    if (is_open) return state;
+    APPENDFS_ASSIGN_OR_RETURN(const auto tombstone, FindSpoolTombstone(*log_.Snapshot(), spool));
+    if (!tombstone) return NoSession(spool);
+    state.set_closed(true);
+    return state;
   }
 
   bool IsSpool(ClientId client) const override {
@@ -145,12 +175,17 @@ class LoggedSessions final : public Sessions {
   }
 
   uint64_t IdentityOf(ClientId client) const override {
-    absl::MutexLock lock(&mutex_);
-    const auto found = sessions_.find(client);
-    return found == sessions_.end() ? 0 : found->second.identity;
+    {
+      absl::MutexLock lock(&mutex_);
+      if (const auto found = sessions_.find(client); found != sessions_.end())
+        return found->second.identity;
+    }
+    // A copy of a closed spool may still ask what became of its batches.
+    const auto tombstone = FindSpoolTombstone(*log_.Snapshot(), client);
+    return tombstone.ok() && *tombstone ? (*tombstone)->identity() : 0;
   }
 
-  void Close(ClientId client, CloseDone done) override {
+  void Close(ClientId client, bool delivered, CloseDone done) override {
     {
       absl::MutexLock lock(&mutex_);
       auto found = sessions_.find(client);
@@ -158,7 +193,7 @@ class LoggedSessions final : public Sessions {
         return std::move(done)(absl::OkStatus());
       found->second.ending = true;
     }
-    End({client}, std::move(done));
+    End({client}, delivered, std::move(done));
   }
 
   using Sessions::KeepAlive;
@@ -174,11 +209,9 @@ class LoggedSessions final : public Sessions {
         if (session.identity != 0 && identity != 0) session.identity = identity;
         return absl::OkStatus();
       }
-      if (session.silent_since_ns != 0) news.set_silent_since_ns(session.silent_since_ns = 0);
-      if (identity != 0 && session.identity != identity)
-        news.set_identity(session.identity = identity);
+      news = session.OnOwnerAlive(identity);
     }
-    if (news.has_silent_since_ns() || news.has_identity()) Note(client, std::move(news));
+    if (news.ByteSizeLong() > 0) Note(client, std::move(news));
     return absl::OkStatus();
   }
 
@@ -190,9 +223,9 @@ class LoggedSessions final : public Sessions {
       if (found == sessions_.end() || !found->second.is_spool) return;
       before = std::exchange(found->second.fill, fill);
     }
-    if (std::optional<ClusterEvent> event = SpoolEvent(before, fill)) {
-      event->text = StrCat(DescriptionOf(spool), ": ", event->text);
-      options_.events->Tell(*std::move(event));
+    for (ClusterEvent& event : SpoolEvents(before, fill)) {
+      event.text = StrCat(DescriptionOf(spool), ": ", event.text);
+      options_.events->Tell(std::move(event));
     }
   }
 
@@ -279,17 +312,7 @@ class LoggedSessions final : public Sessions {
   Duration timeout() const override { return options_.timeout; }
 
  private:
-  struct Session {
-    Duration heard{};                            // monotonic
-    bool has_no_locks = false;                   // and never had, says the log
-    bool is_spool = false;                       // does not end by silence
-    bool ending = false;                         // being ended in the log
-    uint64_t silent_since_ns = 0;                // a spool, says the log; 0: not for long
-    uint64_t answered_below = 0;                 // mutations
-    std::map<uint64_t, v1::MetaResult> answers;  // to mutations from there on; see Remember
-    uint64_t identity = 0;                       // of whoever opened it
-    v1::SpoolFill fill;                          // of a spool, as it said last
-  };
+  using Session = SessionState;
 
   std::string DescriptionOf(ClientId client) const {
     const absl::StatusOr<std::optional<v1::SessionRecord>> record =
@@ -298,26 +321,29 @@ class LoggedSessions final : public Sessions {
                   record.ok() && *record ? (*record)->description() : std::string());
   }
 
-  void DoOpen(const std::string& description, uint64_t identity, bool spool, OpenDone done) {
+  void DoOpen(const v1::OpenSessionOp& request, OpenDone done) {
     v1::MetaOp op;
     op.set_now_ns(clock_.WallNanos());
-    op.mutable_open_session()->set_description(description);
-    op.mutable_open_session()->set_identity(identity);
-    op.mutable_open_session()->set_spool(spool);
-    log_.Propose(std::move(op), [this, description, identity, spool, done = std::move(done)](
+    *op.mutable_open_session() = request;
+    log_.Propose(std::move(op), [this, request, done = std::move(done)](
                                     absl::StatusOr<v1::MetaResult> result) mutable {
       if (!result.ok()) return std::move(done)(result.status());
       if (result->has_error()) return std::move(done)(FromProto(result->error()));
       ClientId client(result->id());
-      LOG(INFO) << "client=" << client << (spool ? " spool" : " session")
-                << " opened: " << description;
+      LOG(INFO) << "client=" << client << (request.spool() ? " spool" : " session")
+                << (client.value() == request.resume_client_id() ? " resumed: " : " opened: ")
+                << request.description();
       {
         absl::MutexLock lock(&mutex_);
-        sessions_[client] = {.heard = clock_.Monotonic(),
-                             .has_no_locks = true,
-                             .is_spool = spool,
-                             .identity = identity};
-        spools_ += spool ? 1 : 0;
+        const auto [session, is_new] =
+            sessions_.try_emplace(client, Session{.has_no_locks = true,
+                                                  .is_spool = request.spool(),
+                                                  .identity = request.identity()});
+        session->second.heard = clock_.Monotonic();
+        session->second.silent_since_ns = 0;
+        session->second.superseded = false;
+        session->second.fill.clear_refused_records();  // the new owner counts from zero
+        spools_ += is_new && request.spool() ? 1 : 0;
       }
       std::move(done)(client);
     });
@@ -361,7 +387,7 @@ class LoggedSessions final : public Sessions {
       const auto begin = late.begin() + static_cast<std::ptrdiff_t>(i);
       const size_t count = std::min(late.size() - i, kMostAtOnce);
       End(std::vector<ClientId>(begin, begin + static_cast<std::ptrdiff_t>(count)),
-          [](absl::Status) {});
+          /*delivered=*/false, [](absl::Status) {});
     }
     for (const auto& [client, since_ns] : TakeSilentSpools()) {
       LOG(WARNING) << "client=" << client << " spool has fallen silent";
@@ -378,7 +404,11 @@ class LoggedSessions final : public Sessions {
     std::vector<ClientId> late;
     Duration now = clock_.Monotonic();
     for (auto& [client, session] : sessions_) {
-      if (session.is_spool || session.ending || now - session.heard < options_.timeout) continue;
+      const bool is_late = session.is_spool
+                               ? session.superseded && session.copied_through == 0 &&
+                                     session.SilentFor(clock_) >= options_.superseded_timeout
+                               : now - session.heard >= options_.timeout;
+      if (session.ending || !is_late) continue;
       session.ending = true;
       late.push_back(client);
     }
@@ -402,8 +432,9 @@ class LoggedSessions final : public Sessions {
 
   // Files stay open until the end is durable: otherwise a master that restarts
   // could know the session again, but not the file.
-  void End(std::vector<ClientId> clients, CloseDone done) {
+  void End(std::vector<ClientId> clients, bool delivered, CloseDone done) {
     v1::MetaOp op;
+    op.mutable_end_sessions()->set_delivered(delivered);
     op.set_now_ns(clock_.WallNanos());
     for (ClientId client : clients) op.mutable_end_sessions()->add_client_ids(client.value());
     log_.Propose(std::move(op), [this, clients = std::move(clients), done = std::move(done)](

@@ -26,6 +26,10 @@ struct SessionOptions {
   // Each is a record in the tables, and may be remembered by chunks for as long as it lives. One
   // is for a host, and 1,000 hosts are many.
   size_t most_spools = 50'000;
+  // A spool session ends after this much silence once another mount has replaced it and found none
+  // of its batches. That is normally the same host after a power loss, but the master cannot tell
+  // it from a clone whose original is only cut off, so the timeout is long.
+  Duration superseded_timeout = std::chrono::hours(30 * 24);
   // Whether whoever leads next knows them: all masters run this release. Any thread.
   std::function<absl::Status()> may_spool = [] { return absl::OkStatus(); };
   ClusterEvents* events = ClusterEvents::None();
@@ -64,12 +68,25 @@ class Sessions : public SessionTable {
   virtual void Open(const std::string& description, uint64_t identity, OpenDone done) = 0;
   // The same for a spool (docs/design/spool.md). Its session ends only when it is closed, and has
   // neither locks nor open files. NO_SPACE: there are too many.
-  virtual void OpenSpool(const std::string& description, uint64_t identity, OpenDone done) = 0;
+  // Resumes the session that `request` names instead, if its owner has not changed.
+  virtual void OpenSpool(v1::OpenSessionOp request, OpenDone done) = 0;
+  void OpenSpool(const std::string& description, uint64_t identity, OpenDone done) {
+    v1::OpenSessionOp request;
+    request.set_description(description);
+    request.set_identity(identity);
+    OpenSpool(std::move(request), std::move(done));
+  }
+  // Records what a mount reports about a spool session of which it has inherited batches.
+  // SESSION_EXPIRED: the session was ended, and nothing is known about those batches.
+  virtual absl::StatusOr<v1::SpoolState> NoteInherited(ClientId spool,
+                                                       const v1::InheritedSpool& report) = 0;
   virtual bool IsSpool(ClientId client) const = 0;
   // Whose session it is. 0: nobody's, as it was opened without an identity, or there is none.
   virtual uint64_t IdentityOf(ClientId client) const = 0;
   using CloseDone = absl::AnyInvocable<void(absl::Status) &&>;
-  virtual void Close(ClientId client, CloseDone done) = 0;
+  // `delivered`: see CloseSessionRequest.
+  virtual void Close(ClientId client, bool delivered, CloseDone done) = 0;
+  void Close(ClientId client, CloseDone done) { Close(client, false, std::move(done)); }
   // `identity`: of whoever calls, and may do so (CallGate): a spool that is nobody's becomes his,
   // and so does what was somebody else's. Error: SESSION_EXPIRED.
   virtual absl::Status KeepAlive(ClientId client, uint64_t identity) = 0;

@@ -1,6 +1,8 @@
 #include "master/sessions/spool_event.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "common/str_cat.h"
 
@@ -14,9 +16,7 @@ bool IsNearlyFull(const v1::SpoolFill& fill) {
          static_cast<double>(fill.bytes()) >= kNearlyFull * static_cast<double>(fill.room_bytes());
 }
 
-}  // namespace
-
-std::optional<ClusterEvent> SpoolEvent(const v1::SpoolFill& before, const v1::SpoolFill& now) {
+std::optional<ClusterEvent> SpoolFillEvent(const v1::SpoolFill& before, const v1::SpoolFill& now) {
   const uint64_t percent =
       std::max<uint64_t>(now.bytes() * 100 / std::max<uint64_t>(now.room_bytes(), 1), 1);
   if (IsNearlyFull(now) && !IsNearlyFull(before))
@@ -27,8 +27,25 @@ std::optional<ClusterEvent> SpoolEvent(const v1::SpoolFill& before, const v1::Sp
                         StrCat("records wait in its spool, which is ", percent, " % full")};
   if (now.bytes() == 0 && before.bytes() > 0)
     return ClusterEvent{"spool-empty", ClusterEvent::Level::kInfo,
-                        "all that waited in its spool is in the files"};
+                        now.refused_records() > 0
+                            ? "its spool is empty, except for the records in refused/"
+                            : "all that waited in its spool is in the files"};
   return std::nullopt;
+}
+
+}  // namespace
+
+std::vector<ClusterEvent> SpoolEvents(const v1::SpoolFill& before, const v1::SpoolFill& now) {
+  std::vector<ClusterEvent> events;
+  if (now.refused_records() > before.refused_records())
+    events.push_back(
+        {"spool-refused", ClusterEvent::Level::kError,
+         StrCat(now.refused_records(),
+                " spooled records could not be appended and "
+                "are in refused/ in its spool directory: append them where they belong")});
+  if (std::optional<ClusterEvent> event = SpoolFillEvent(before, now))
+    events.push_back(*std::move(event));
+  return events;
 }
 
 }  // namespace appendfs

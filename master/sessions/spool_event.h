@@ -1,6 +1,6 @@
 #pragma once
 
-#include <optional>
+#include <vector>
 
 #include "master/operations/events.h"
 #include "proto/master.pb.h"
@@ -10,6 +10,7 @@ namespace appendfs {
 // What operators are to hear when a spool that was as full as `before` is as full as `now`: that
 // records wait in it, that it is about to be full, that all of them have come. Once each, though a
 // spool says every minute how it is.
-std::optional<ClusterEvent> SpoolEvent(const v1::SpoolFill& before, const v1::SpoolFill& now);
+// Also reports records that were moved to refused/.
+std::vector<ClusterEvent> SpoolEvents(const v1::SpoolFill& before, const v1::SpoolFill& now);
 
 }  // namespace appendfs

@@ -238,6 +238,15 @@ groups:
           summary: "the spool of {{ $labels.instance }} is nearly full, with {{ $value | humanize1024 }}B"
           description: "Once it is full, what logs on that host waits. Bring the cluster back: `appendfs admin status`. If it is well, it has no room, or a quota is used up."
 
+      - alert: AppendfsSpoolRefused
+        expr: appendfs_mount_spool_refused_files > 0
+        for: 30s
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $labels.instance }} has spooled records that could not be appended to their files"
+          description: "The files were removed or sealed while the records were spooled. The only copy is in refused/ in that host's spool directory: append it where it belongs, then remove it."
+
       - alert: AppendfsSpoolStuck
         expr: appendfs_mount_spooled_seconds > 3600
         for: 5m

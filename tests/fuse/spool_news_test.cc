@@ -53,5 +53,11 @@ TEST_F(SpoolNewsTest, NoSpoolThoughAskedFor_SaysWhy) {
   EXPECT_THAT(Report(0), IsEmpty());
 }
 
+TEST_F(SpoolNewsTest, EmptyWithRefusedRecords_DoesNotClaimThatAllIsInTheFiles) {
+  Report(1);
+  now_.refused_files = 1;
+  EXPECT_THAT(Report(0), ElementsAre(HasSubstr("W spool /spool is empty, but")));
+}
+
 }  // namespace
 }  // namespace appendfs::fuse

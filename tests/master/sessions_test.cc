@@ -76,6 +76,26 @@ class SessionsTest : public ::testing::Test {
     done.WaitForNotification();
     return spool;
   }
+  ClientId Resume(ClientId spool, uint64_t previous_owner, uint64_t owner, uint64_t identity = 0) {
+    v1::OpenSessionOp request;
+    request.set_resume_client_id(spool.value());
+    request.set_previous_owner(previous_owner);
+    request.set_spool_owner(owner);
+    request.set_identity(identity);
+    absl::Notification done;
+    sessions_->OpenSpool(request, [&](absl::StatusOr<ClientId> opened) {
+      spool = opened.value();
+      done.Notify();
+    });
+    done.WaitForNotification();
+    return spool;
+  }
+  absl::StatusOr<v1::SpoolState> Inherit(ClientId spool, uint64_t through, bool delivered) {
+    v1::InheritedSpool report;
+    report.set_through_sequence(through);
+    report.set_delivered(delivered);
+    return sessions_->NoteInherited(spool, report);
+  }
   v1::MetaResult Run(v1::MetaOp op) { return ProposeAndWait(*opened_.log, std::move(op)).value(); }
   InodeId Make(ClientId client, uint64_t sequence, const std::string& name) {
     return InodeId(
@@ -404,6 +424,45 @@ TEST_F(SessionsTest, OlderReleaseLedMeanwhile_AnySessionMayHaveLocks) {
   EXPECT_THAT(sessions_->MayHaveLocks(), ElementsAre(client));
   Restart();
   EXPECT_THAT(sessions_->MayHaveLocks(), ElementsAre(client));
+}
+
+TEST_F(SessionsTest, Spool_IsResumedByOneSuccessorOnly_AlsoAfterARestart) {
+  const ClientId spool = Resume(ClientId(), 0, 100);
+  EXPECT_NE(Resume(spool, 100, 101, /*identity=*/9), spool);
+  EXPECT_EQ(Resume(spool, 100, 101), spool);
+  EXPECT_EQ(Resume(spool, 100, 101), spool) << "a retry";
+  EXPECT_EQ(sessions_->count(), 0u);
+  Restart();
+  EXPECT_NE(Resume(spool, 100, 102), spool);
+  EXPECT_EQ(Resume(spool, 101, 103), spool);
+}
+
+TEST_F(SessionsTest, ClosedSpool_CountsAsDeliveredOnlyIfItsOwnerSaidSo) {
+  const ClientId delivered = OpenSpool(5).value(), ended = OpenSpool().value();
+  sessions_->Close(delivered, /*delivered=*/true, [](const absl::Status&) {});
+  sessions_->Close(ended, [](const absl::Status&) {});
+  Run(v1::MetaOp());
+  Restart();
+  EXPECT_TRUE(Inherit(delivered, 7, false).value().closed());
+  EXPECT_EQ(sessions_->IdentityOf(delivered), 5u);
+  EXPECT_TRUE(HasReason(Inherit(ended, 7, false).status(), v1::SESSION_EXPIRED));
+}
+
+TEST_F(SessionsTest, SupersededSpool_EndsUnlessItsOwnerIsAliveOrCopiesHaveBatches) {
+  options_.superseded_timeout = std::chrono::seconds(300);
+  const ClientId gone = OpenSpool().value(), alive = OpenSpool().value();
+  const ClientId copied = OpenSpool().value();
+  ASSERT_TRUE(Inherit(copied, 7, false).ok());
+  for (ClientId spool : {gone, alive, copied}) ASSERT_TRUE(Inherit(spool, 0, true).ok());
+  ASSERT_TRUE(sessions_->KeepAlive(alive).ok());
+  Run(v1::MetaOp());
+  Restart();
+  Pass(std::chrono::seconds(299));
+  EXPECT_TRUE(sessions_->IsLive(gone));
+  Pass(std::chrono::seconds(2));
+  EXPECT_FALSE(sessions_->IsLive(gone));
+  EXPECT_TRUE(sessions_->IsLive(alive));
+  EXPECT_EQ(Inherit(copied, 0, true).value().copied_through(), 7u);
 }
 
 }  // namespace

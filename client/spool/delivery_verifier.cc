@@ -1,0 +1,106 @@
+#include "client/spool/delivery_verifier.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace appendfs {
+namespace {
+
+// Also bounds how long an unmount waits for this thread.
+constexpr Duration kVerifyTimeout = std::chrono::seconds(2);
+constexpr Duration kVerifyRetry = std::chrono::milliseconds(100);
+
+}  // namespace
+
+DeliveryVerifier::DeliveryVerifier(MasterClient& master, const Clock& clock, Executor& thread,
+                                   Spool& spool, SpoolSession& session,
+                                   std::function<void()> check_session)
+    : master_(master),
+      clock_(clock),
+      thread_(thread),
+      spool_(spool),
+      session_(session),
+      check_session_(std::move(check_session)) {}
+
+void DeliveryVerifier::Add(InodeId inode, Delivery delivery) {
+  absl::MutexLock lock(&mutex_);
+  pending_[inode].push_back(std::move(delivery));
+  Schedule(Duration::zero());
+}
+
+void DeliveryVerifier::Stop() {
+  absl::MutexLock lock(&mutex_);
+  stopped_ = true;
+}
+
+void DeliveryVerifier::Schedule(Duration delay) {
+  if (stopped_ || std::exchange(scheduled_, true)) return;
+  if (delay == Duration::zero()) return thread_.Post([this] { Run(); });
+  thread_.PostAfter(delay, [this] { Run(); });
+}
+
+void DeliveryVerifier::Run() {
+  const bool all = VerifyPending(clock_.Monotonic() + kVerifyTimeout);
+  absl::MutexLock lock(&mutex_);
+  scheduled_ = false;
+  if (!pending_.empty()) Schedule(all ? Duration::zero() : kVerifyRetry);
+}
+
+bool DeliveryVerifier::VerifyPending(Duration deadline) {
+  std::map<InodeId, std::vector<Delivery>> files;
+  {
+    absl::MutexLock lock(&mutex_);
+    files.swap(pending_);
+  }
+  bool all = true;
+  for (auto& [inode, deliveries] : files) {
+    if (clock_.Monotonic() < deadline && Verify(inode, deliveries, deadline).ok()) {
+      for (const Delivery& one : deliveries)
+        spool_.Done(inode, one.sequence, one.bytes, one.outcome);
+      continue;
+    }
+    all = false;
+    absl::MutexLock lock(&mutex_);
+    std::vector<Delivery>& newer = pending_[inode];
+    newer.insert(newer.begin(), deliveries.begin(), deliveries.end());
+  }
+  return all;
+}
+
+absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deliveries,
+                                      Duration deadline) {
+  for (Delivery& one : deliveries) {
+    if (HasReason(one.outcome, v1::SEQUENCE_FORGOTTEN)) {
+      APPENDFS_ASSIGN_OR_RETURN(const bool delivered,
+                                one.unproven ? session_.IsDelivered(one.sequence, deadline) : true);
+      one.outcome = delivered
+                        ? absl::OkStatus()
+                        : MakeError(v1::INVALID,
+                                    "another writer has used the spool's client id, as after "
+                                    "cloning a running machine, and the records may be missing");
+    }
+    if (!HasReason(one.outcome, v1::INVALID)) continue;
+    session_.OnConflict(one.sequence);
+    check_session_();
+  }
+  const auto is_appended = [](const Delivery& one) { return one.outcome.ok(); };
+  if (std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_name, HasName(inode, deadline));
+  for (Delivery& one : deliveries)
+    if (!has_name && is_appended(one))
+      one.outcome = MakeError(v1::NO_ENTRY, "the file was removed while they were in the spool");
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> DeliveryVerifier::HasName(InodeId inode, Duration deadline) {
+  v1::GetAttributesRequest request;
+  request.set_client_id(session_.id().value());
+  request.set_inode(inode.value());
+  const absl::StatusOr<v1::Entry> entry = master_.Call(request, deadline);
+  if (entry.ok()) return entry->attributes().nlink() > 0;
+  if (HasReason(entry.status(), v1::NO_ENTRY)) return false;
+  if (HasReason(entry.status(), v1::SESSION_EXPIRED)) check_session_();
+  return entry.status();
+}
+
+}  // namespace appendfs

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "absl/synchronization/mutex.h"
+#include "client/master_client.h"
+#include "client/spool/spool.h"
+#include "client/spool/spool_session.h"
+#include "common/clock.h"
+#include "common/executor.h"
+
+namespace appendfs {
+
+// Decides whether a batch that a primary has answered may be deleted from the spool, or must be
+// kept in refused/. An acknowledgement alone is not enough: a removed file takes appends for as
+// long as an open handle or the trash keeps its inode, and then the records vanish with it. So the
+// verifier asks the master after the append whether the file still has a name. Asking before would
+// miss a batch that was already on its way when the network was cut.
+//
+// Owned by the ClientSpool. Thread-safe; Add never blocks or calls back.
+class DeliveryVerifier {
+ public:
+  struct Delivery {  // see AppendBatches::Shipped
+    Sequence sequence;
+    uint64_t bytes = 0;
+    absl::Status outcome;
+    bool unproven = false;
+  };
+
+  // `thread` runs the blocking requests. `check_session` is called when the spool needs a new one.
+  DeliveryVerifier(MasterClient& master, const Clock& clock, Executor& thread, Spool& spool,
+                   SpoolSession& session, std::function<void()> check_session);
+
+  // In the order of the file's batches.
+  void Add(InodeId inode, Delivery delivery);
+  // Posts nothing to `thread` from now on.
+  void Stop();
+  // Makes one attempt for all pending batches. Those that cannot be verified stay in the spool.
+  // Runs on `thread`, or after that has ended. Returns false if any are left.
+  bool VerifyPending(Duration deadline);
+
+ private:
+  void Schedule(Duration delay) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Run();
+  // Replaces each outcome by the verdict: OK, or why the batch belongs in refused/.
+  absl::Status Verify(InodeId inode, std::vector<Delivery>& deliveries, Duration deadline);
+  absl::StatusOr<bool> HasName(InodeId inode, Duration deadline);
+
+  MasterClient& master_;
+  const Clock& clock_;
+  Executor& thread_;
+  Spool& spool_;
+  SpoolSession& session_;
+  const std::function<void()> check_session_;
+
+  absl::Mutex mutex_;
+  std::map<InodeId, std::vector<Delivery>> pending_ ABSL_GUARDED_BY(mutex_);
+  bool scheduled_ ABSL_GUARDED_BY(mutex_) = false;
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,66 @@
+#include "client/spool/spooled_paths.h"
+
+#include <sstream>
+#include <utility>
+
+#include "common/str_cat.h"
+
+namespace appendfs {
+namespace {
+
+// With ".inode-N" this stays below NAME_MAX.
+constexpr size_t kMaxEscapedBytes = 220;
+// Up to this many entries are kept though unused, so that a log which is spooled again and again
+// does not cost a rewrite of the file each time.
+constexpr size_t kMaxUnusedPaths = 1024;
+
+std::string EscapePath(std::string_view path) {
+  constexpr std::string_view kHex = "0123456789ABCDEF";
+  if (path.starts_with('/')) path.remove_prefix(1);
+  std::string name;
+  for (const char c : path) {
+    const auto byte = static_cast<unsigned char>(c);
+    // A leading dot would hide the file from `ls` and `*`.
+    if (byte <= ' ' || byte == 0x7f || c == '/' || c == '%' || (c == '.' && name.empty()))
+      name += {'%', kHex[byte >> 4], kHex[byte & 15]};
+    else
+      name += c;
+  }
+  // The end of a path says most about the file.
+  if (name.size() > kMaxEscapedBytes) name.replace(0, name.size() - kMaxEscapedBytes + 1, "~");
+  return name;
+}
+
+}  // namespace
+
+SpooledPaths::SpooledPaths(FileSystem& disk, const std::string& spool)
+    : disk_(disk), file_(spool + "/paths") {
+  std::istringstream lines(ReadWholeFile(disk_, file_).value_or(""));
+  uint64_t inode = 0;
+  for (std::string name; lines >> inode >> name;)
+    if (name.size() <= kMaxEscapedBytes && name.find('/') == std::string::npos)
+      names_[InodeId(inode)] = name;
+}
+
+void SpooledPaths::Set(InodeId inode, std::string_view path) {
+  std::string name = EscapePath(path);
+  if (name.empty() || names_[inode] == name) return;
+  names_[inode] = std::move(name);
+  changed_ = true;
+}
+
+void SpooledPaths::Save(const std::function<bool(InodeId)>& needed) {
+  if (!changed_) return;
+  if (names_.size() > kMaxUnusedPaths)
+    std::erase_if(names_, [&needed](const auto& entry) { return !needed(entry.first); });
+  std::string text;
+  for (const auto& [inode, name] : names_) text += StrCat(inode, " ", name, "\n");
+  changed_ = !ReplaceFile(disk_, file_, text).ok();
+}
+
+std::string SpooledPaths::NameOf(InodeId inode) const {
+  const auto found = names_.find(inode);
+  return found == names_.end() ? "" : found->second;
+}
+
+}  // namespace appendfs

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "common/file_system.h"
+#include "common/ids.h"
+
+namespace appendfs {
+
+// The paths of the files that have batches in a spool, for naming their files in refused/. The
+// master forgets the path of a removed file, so the spool stores it in DIR/paths, one
+// "INODE ESCAPED-PATH" per line. This is best effort: without it only the name is less helpful.
+// Part of a SpoolCore; not thread-safe.
+class SpooledPaths {
+ public:
+  // Loads what an earlier mount has saved.
+  SpooledPaths(FileSystem& disk, const std::string& spool);
+
+  // An empty path is ignored.
+  void Set(InodeId inode, std::string_view path);
+  // Writes the file if a path has changed. Entries that are not `needed` may be dropped.
+  void Save(const std::function<bool(InodeId)>& needed);
+  // The path as one file name: "web%2Fapp.log" for /web/app.log. Empty if it is unknown.
+  std::string NameOf(InodeId inode) const;
+
+ private:
+  FileSystem& disk_;
+  const std::string file_;
+  std::map<InodeId, std::string> names_;
+  bool changed_ = false;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+
+#include "common/clock.h"
+#include "proto/master.pb.h"
+#include "proto/meta_log.pb.h"
+
+namespace appendfs {
+
+// What the leader keeps in memory about one session. Owned by Sessions, under its mutex.
+struct SessionState {
+  Duration heard{};                            // monotonic
+  bool has_no_locks = false;                   // and never had, says the log
+  bool is_spool = false;                       // does not end by silence, unless superseded
+  bool ending = false;                         // being ended in the log
+  uint64_t silent_since_ns = 0;                // a spool, says the log; 0: not for long
+  uint64_t answered_below = 0;                 // mutations
+  std::map<uint64_t, v1::MetaResult> answers;  // from there on; see Sessions::Remember
+  uint64_t identity = 0;                       // of the client that opened it
+  v1::SpoolFill fill;                          // of a spool, as it reported last
+  uint64_t copied_through = 0;                 // these two: see SessionRecord
+  bool superseded = false;
+
+  Duration SilentFor(const Clock& clock) const {
+    const Duration here = clock.Monotonic() - heard;
+    const uint64_t now_ns = clock.WallNanos();
+    if (silent_since_ns == 0 || silent_since_ns > now_ns) return here;
+    return std::max<Duration>(here, std::chrono::nanoseconds(now_ns - silent_since_ns));
+  }
+
+  // These two update a spool's state and return the changes that must be logged for the next
+  // leader.
+  v1::NoteSpoolOp OnOwnerAlive(uint64_t caller) {
+    v1::NoteSpoolOp changes;
+    if (silent_since_ns != 0) changes.set_silent_since_ns(silent_since_ns = 0);
+    if (caller != 0 && identity != caller) changes.set_identity(identity = caller);
+    if (superseded) changes.set_superseded(superseded = false);
+    return changes;
+  }
+  v1::NoteSpoolOp OnInherited(const v1::InheritedSpool& report) {
+    v1::NoteSpoolOp changes;
+    if (report.through_sequence() > copied_through)
+      changes.set_copied_through(copied_through = report.through_sequence());
+    if (superseded != report.delivered()) changes.set_superseded(superseded = report.delivered());
+    return changes;
+  }
+};
+
+}  // namespace appendfs
