@@ -8,7 +8,7 @@ import signal
 import time
 from dataclasses import dataclass
 
-from chaos import damage
+from chaos import cloned_spool, damage
 from tools import wait_until
 
 HEAL_SECONDS = 90
@@ -72,6 +72,7 @@ class Injector:
             "full disk": self._fill,
             "flip in chunk": self._flip_in_chunk,
             "flip in journal": self._flip_in_journal,
+            "cloned spool": lambda fault: cloned_spool.inject(self.cluster, self.load, fault),
         }[fault.kind](fault)
         self.say(f"{fault}, {fault.lasts} s")
         self.counts[self._kind(fault)] += 1

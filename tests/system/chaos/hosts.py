@@ -68,7 +68,7 @@ class Hosts(Questions):
         self.servers = [f"cs{i + 1}" for i in range(chunkservers)]
         self.mounts = [f"mount{i + 1}" for i in range(mounts)]
         self.guest = self.mounts[-1] if closed and len(self.mounts) > 1 else None
-        self._spool = spool
+        self.spool = spool
         self._top = GUESTS_DIRECTORY if self.guest else ""
         self.network = network([*self.masters, *self.servers, *self.mounts])
         self.hosts = {}
@@ -110,7 +110,7 @@ class Hosts(Questions):
                 name, "mount", point, "",
                 [
                     STAGE / "sbin" / "mount.appendfs", source, point, "--foreground",
-                    *(["-o", f"spool={self.dir}/spool-{name}"] if self._spool else []),
+                    *(["-o", f"spool={self.dir}/spool-{name}"] if self.spool else []),
                 ],
             )
 

@@ -67,6 +67,7 @@ class Load:
         self.stop_path = scratch / "stop"
         self.writers: list[Writer] = []
         self.rotators: list[Writer] = []
+        self.finished: list[Writer] = []  # writers that a fault ran for a while
         self.readers: list[Reading] = []
         for i, mount in enumerate(cluster.mount_points):
             self._write(mount, "shared", "--fsync", "--pace", PACE)

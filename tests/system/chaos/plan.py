@@ -7,7 +7,8 @@ chunk, which byte) it draws from `salt`.
 """
 
 import random
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
 
 LONGEST_OUTAGE = 6.0  # seconds of one fault
 LONGEST_ALONE = 3.0
@@ -83,6 +84,14 @@ class Planner:
                 yield Round(number, "alone", (alone.pop(),))
             else:
                 yield self._round(number)
+
+    def with_cloned_spools(self, rounds: Iterable[Round]) -> Iterator[Round]:
+        """Adds a cloned spool before every sixth round. It lasts long enough to fill the spool."""
+        for planned in rounds:
+            if planned.number % 6 == 2:
+                fault = self._fault("cloned spool", self._random.choice(self._of["mount"]), at=0)
+                yield Round(planned.number, "clone", (replace(fault, lasts=max(fault.lasts, 2)),))
+            yield planned
 
     def _round(self, number):
         what = self._random.random()

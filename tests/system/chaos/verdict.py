@@ -108,7 +108,7 @@ class Verdict:
         return data
 
     def _acks(self, file):
-        writers = [writer for writer in self.load.writers if writer.file == file]
+        writers = [one for one in self.load.writers + self.load.finished if one.file == file]
         return {writer.name: acks for writer in writers if (acks := writer.acks())}
 
     def _examine(self, what, data, acks, first=0):
