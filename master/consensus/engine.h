@@ -74,6 +74,8 @@ class ConsensusEngine {
   // INVALID: no message of an engine's.
   static absl::StatusOr<Envelope> Read(std::string_view message);
 
+  // The election timer does not run while this master syncs its log, installs a snapshot, or waits
+  // for a vote that it has reason to expect (raft/election.go).
   virtual void Tick() = 0;
   // A message that makes no sense here is passed over.
   virtual void Step(std::string_view message) = 0;
@@ -81,7 +83,8 @@ class ConsensusEngine {
   // its disk: that it still leads in this term.
   virtual void StepBeat(MemberId leader, uint64_t term) = 0;
   virtual void StepBeatAnswer(MemberId follower, uint64_t term) = 0;
-  // The tables were copied, as a kCopy had asked for: here are their place and members.
+  // The tables were copied, as a kCopy had asked for: here are their place and members. Not between
+  // Take and Advance: a membership change of that Ready would be applied on top of these members.
   virtual void StepCopy(LogPlace place, const Members& members) = 0;
   // False: it does not lead, or is handing over.
   virtual bool Propose(std::string_view data) = 0;

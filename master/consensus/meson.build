@@ -14,7 +14,8 @@ endif
 raft_header = []
 if get_option('consensus').allowed() and go.found() and gocode != ''
   raft = custom_target('appendfs-raft',
-    input: ['raft/open.go', 'raft/raft.go', 'raft/ready.go', 'raft/threads.go'],
+    input: ['raft/election.go', 'raft/logger.go', 'raft/open.go', 'raft/raft.go', 'raft/ready.go',
+      'raft/threads.go'],
     depend_files: 'raft/raft.h',
     output: ['appendfs-raft.so', 'appendfs-raft.h'],
     command: [go, 'build', '-trimpath', '-buildmode=c-shared', '-ldflags=-s -w', '-o', '@OUTPUT0@', '@INPUT@'],

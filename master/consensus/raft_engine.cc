@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdlib>
 #include <cstring>
+#include <sstream>
 #include <string>
 #include <utility>
 
@@ -164,9 +165,14 @@ std::vector<ConsensusEngine::Progress> RaftEngine::progress() const {
   return members;
 }
 
-// Going on would break what this master has promised the others.
-void RaftEngine::Check() const {
+void RaftEngine::Check() {
+  if (char* const warnings = std::exchange(now_.warnings, nullptr)) {
+    std::istringstream lines(warnings);
+    std::free(warnings);
+    for (std::string line; std::getline(lines, line);) LOG(WARNING) << "raft: " << line;
+  }
   if (now_.failure == nullptr) return;
+  // Going on would break what this master has promised the others.
   LOG(FATAL) << "the log of master " << self_
              << " does not fit what the others know of it: " << now_.failure
              << " (if its data directory was damaged or is an older copy: remove this master, and "

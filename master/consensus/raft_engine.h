@@ -46,7 +46,7 @@ class RaftEngine final : public ConsensusEngine {
  private:
   void Order(RaftOrder order, MemberId member = MemberId());
   // After each call that may have changed something.
-  void Check() const;
+  void Check();
 
   const RaftCalls& raft_;
   const MemberId self_;

@@ -31,7 +31,7 @@ func open(self uint64, kept *C.RaftKept) (e *engine, err error) {
 		}
 	}()
 	e = &engine{storage: raft.NewMemoryStorage(), members: toConfState(&kept.members),
-		answered: map[uint64]bool{}}
+		answered: map[uint64]bool{}, election: electionTimer{expected: map[uint64]uint64{}}}
 	start, applied := uint64(kept.start.index), uint64(kept.applied)
 	term := uint64(kept.start.term)
 	e.last = start
@@ -88,7 +88,7 @@ func open(self uint64, kept *C.RaftKept) (e *engine, err error) {
 		MaxInflightMsgs:           messagesOnTheWay,
 		CheckQuorum:               true,
 		PreVote:                   true,
-		Logger:                    logger{},
+		Logger:                    &e.log,
 		DisableProposalForwarding: true,
 	})
 	return e, err

@@ -26,6 +26,8 @@ const (
 	messagesOnTheWay = 16
 	// A group has 128 KiB (master/leadership.cc); none waits behind so much.
 	uncommittedBytes = 16 << 20
+	// Of entries that a follower holds for its next write: twice what a leader should have in flight.
+	maxBacklogBytes = 2 * messagesOnTheWay * messageBytes
 )
 
 type engine struct {
@@ -36,7 +38,10 @@ type engine struct {
 	kept    raftpb.HardState // as the owner has it on disk
 	last    uint64           // entry that was taken or, by the leader, proposed
 
-	answered map[uint64]bool // a heartbeat, since the last Ready
+	answered     map[uint64]bool // a heartbeat, since the last Ready
+	backlogBytes int             // of entries received since the last Ready
+	election     electionTimer
+	log          logger
 
 	// The library refuses to change members before this entry is applied, and tells nobody.
 	ledTerm, memberChange uint64
@@ -52,7 +57,7 @@ type lockedRand struct {
 var globalRand *lockedRand
 
 func init() {
-	raft.SetLogger(logger{})
+	raft.SetLogger(&logger{}) // MemoryStorage uses this one, and only to panic
 	// The log is most of what there is, and stays: twice that would be too much.
 	debug.SetGCPercent(25)
 	// Each thread that RunOnItsThread has brought here keeps one while it waits for a disk or a
@@ -62,22 +67,6 @@ func init() {
 		runtime.GOMAXPROCS(8)
 	}
 }
-
-// Who leads and why is told by the master.
-type logger struct{}
-
-func (logger) Debug(...interface{})              {}
-func (logger) Debugf(string, ...interface{})     {}
-func (logger) Info(...interface{})               {}
-func (logger) Infof(string, ...interface{})      {}
-func (logger) Warning(...interface{})            {}
-func (logger) Warningf(string, ...interface{})   {}
-func (logger) Error(...interface{})              {}
-func (logger) Errorf(string, ...interface{})     {}
-func (logger) Fatal(v ...interface{})            { panic(fmt.Sprint(v...)) }
-func (logger) Fatalf(f string, v ...interface{}) { panic(fmt.Sprintf(f, v...)) }
-func (logger) Panic(v ...interface{})            { panic(fmt.Sprint(v...)) }
-func (logger) Panicf(f string, v ...interface{}) { panic(fmt.Sprintf(f, v...)) }
 
 // Of C's memory, for the time of a call.
 func view(b C.RaftBytes) []byte {
@@ -99,6 +88,9 @@ func find(handle C.uint64_t) *engine { return cgo.Handle(handle).Value().(*engin
 
 // To be deferred: a panic becomes a failure, which the caller knows how to tell.
 func (e *engine) tell(state *C.RaftState) {
+	if len(e.log.warnings) > 0 {
+		state.warnings = C.CString(e.log.take())
+	}
 	if failure := recover(); failure != nil {
 		state.failure = C.CString(fmt.Sprint(failure))
 		return
@@ -116,8 +108,10 @@ func (e *engine) tell(state *C.RaftState) {
 	state.applied = C.uint64_t(now.Applied)
 	state.last = C.uint64_t(e.last)
 	state.leads = flag(leads)
-	state.has_ready = flag(e.raw.HasReady())
+	state.has_ready = flag(e.hasReady())
 }
+
+func (e *engine) hasReady() bool { return e.election.resend || e.raw.HasReady() }
 
 func flag(is bool) C.uint8_t {
 	if is {
@@ -152,7 +146,7 @@ func raft_close(handle C.uint64_t) { cgo.Handle(handle).Delete() }
 func raft_tick(handle C.uint64_t, state *C.RaftState) {
 	e := find(handle)
 	defer e.tell(state)
-	e.raw.Tick()
+	e.tick()
 }
 
 //export raft_step
@@ -166,9 +160,30 @@ func raft_step(handle C.uint64_t, message C.RaftBytes, state *C.RaftState) {
 }
 
 func (e *engine) step(m raftpb.Message) {
-	if m.Type == raftpb.MsgHeartbeatResp {
+	switch m.Type {
+	case raftpb.MsgHeartbeatResp:
 		e.answered[m.From] = true
+	case raftpb.MsgApp:
+		// Raft 3.4 exceeds its in-flight limit by one message per heartbeat, so a follower whose disk
+		// hangs would run out of memory. The leader sends dropped entries again.
+		if e.backlogBytes >= maxBacklogBytes {
+			return
+		}
+		for i := range m.Entries {
+			e.backlogBytes += len(m.Entries[i].Data)
+		}
+	case raftpb.MsgAppResp:
+		// A delayed rejection would make raft 3.4 go back behind what the follower has acknowledged.
+		if m.Reject && m.Term == e.raw.BasicStatus().Term && m.RejectHint < e.progressOf(m.From).Match {
+			return
+		}
+	case raftpb.MsgTimeoutNow:
+		transfer := m
+		e.election.transfer = &transfer
+		e.resumeTransfer()
+		return
 	}
+	e.election.onReceive(&m)
 	e.raw.Step(m)
 }
 
@@ -196,6 +211,9 @@ func raft_copied(handle C.uint64_t, place C.RaftPlace, members *C.RaftMembers, s
 	e.raw.Step(raftpb.Message{Type: raftpb.MsgSnap, From: now.Lead, Term: now.Term,
 		Snapshot: raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{
 			ConfState: toConfState(members), Index: uint64(place.index), Term: uint64(place.term)}}})
+	if committed := e.raw.BasicStatus().Commit; committed > now.Commit {
+		e.election.snapshot = committed
+	}
 }
 
 //export raft_propose
@@ -280,6 +298,8 @@ func raft_advance(handle C.uint64_t, state *C.RaftState) {
 	}
 	e.raw.Advance(e.ready)
 	e.ready = raft.Ready{}
+	e.election.writing = false
+	e.resumeTransfer()
 }
 
 //export raft_apply_member

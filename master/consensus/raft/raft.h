@@ -30,7 +30,8 @@ typedef struct RaftKept {
 typedef struct RaftState {
   uint64_t term, leader, committed, applied, last;
   uint8_t leads, has_ready;
-  char* failure;  // malloc'ed: the library gave up; no further call may follow
+  char* failure;   // malloc'ed: the library gave up; no further call may follow
+  char* warnings;  // malloc'ed lines for the log, or unchanged if there are none
 } RaftState;
 typedef struct RaftProgress {
   uint64_t member, confirmed;

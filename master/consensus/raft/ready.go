@@ -69,7 +69,7 @@ func (e *engine) canWait(m *raftpb.Message) bool {
 func raft_take(handle C.uint64_t, state *C.RaftState) (taken C.RaftBytes) {
 	e := find(handle)
 	defer e.tell(state)
-	if !e.raw.HasReady() {
+	if !e.hasReady() {
 		return taken
 	}
 	e.ready = e.raw.Ready()
@@ -82,8 +82,10 @@ func raft_take(handle C.uint64_t, state *C.RaftState) (taken C.RaftBytes) {
 			messages = append(messages, m)
 		}
 	}
-	e.answered = map[uint64]bool{}
+	messages = e.election.onSend(messages, e.raw.BasicStatus())
+	e.answered, e.backlogBytes = map[uint64]bool{}, 0
 	hardState := e.hardState()
+	e.election.writing = !raft.IsEmptyHardState(hardState) || len(ready.Entries) > 0
 	size := 5*8 + hardState.Size()
 	for i := range ready.Entries {
 		size += 2*8 + ready.Entries[i].Size()
