@@ -100,6 +100,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.OpenSessionRequest.spool_owner", 8},
     {"appendfs.v1.OpenSessionResponse.spool_owner", 8},
     {"appendfs.v1.SpoolFill.refused_records", 8},
+    {"appendfs.v1.ConsensusMessage.rollback", 8},
+    {"appendfs.v1.MasterState.rolled_back", 8},
 };
 constexpr int kNobodysField = 15'000;
 

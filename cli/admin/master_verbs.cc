@@ -27,6 +27,7 @@ bool IsKnown(const v1::ListMastersResponse& list, const v1::MasterState& master)
 
 std::string RoleOf(const v1::ListMastersResponse& list, const v1::MasterState& master) {
   if (master.leads()) return "leads";
+  if (master.rolled_back()) return "refused";
   if (!IsKnown(list, master)) return "unknown";
   if (!master.reachable()) return "away";
   return master.member().votes() ? "follows" : "learns";
@@ -47,6 +48,7 @@ Json ToJson(const v1::ListMastersResponse& list, const v1::MasterState& master) 
           {"silent_ms", master.silent_ms()},
           {"log_sync_us", master.sync_us()},
           {"tables_differ", master.differs()},
+          {"rolled_back", master.rolled_back()},
           {"disk_full", master.disk_full()},
           {"version", master.program_version()},
           {"identity", master.identity() ? Json(master.identity()) : Json()}};

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "common/planted.h"
+#include "master/consensus/master_list.h"
 
 namespace appendfs {
 namespace {
@@ -15,23 +16,6 @@ constexpr uint64_t kRetryCopyTicks = 33;
 constexpr Duration kOthersStand = std::chrono::milliseconds(1500);
 // Whoever has no vote never stands for election, and the engine would name for ever who led last.
 constexpr Duration kLost = std::chrono::seconds(1);
-
-void Put(v1::MasterList& masters, const v1::MasterMember& member) {
-  masters.set_next_member_id(std::max(masters.next_member_id(), member.member_id() + 1));
-  for (v1::MasterMember& there : *masters.mutable_masters())
-    if (there.member_id() == member.member_id()) {
-      there = member;
-      return;
-    }
-  *masters.add_masters() = member;
-}
-
-void Remove(v1::MasterList& masters, uint64_t member) {
-  auto& all = *masters.mutable_masters();
-  all.erase(std::remove_if(all.begin(), all.end(),
-                           [&](const v1::MasterMember& one) { return one.member_id() == member; }),
-            all.end());
-}
 
 bool HasCaughtUp(const ConsensusEngine::Progress& member, const ConsensusEngine::State& leader) {
   return !member.copies && member.confirmed + ConsensusCore::kCaughtUp >= leader.last;
@@ -58,12 +42,13 @@ ConsensusCore::ConsensusCore(MemberId self, std::unique_ptr<ConsensusEngine> eng
     : self_(self),
       engine_(std::move(engine)),
       kept_(kept, keeping),
+      rollback_(self, kept),
       masters_(std::move(masters)),
       last_tick_(now),
       // It may have promised something just before it was started again.
       no_vote_until_(PLANTED(kVoteAfterStart) ? now : now + kPromise) {
   const ConsensusEngine::Members members = MembersOf(masters_);
-  if (members.voters == std::vector{self_}) engine_->Campaign();
+  if (members.voters == std::vector{self_} && !rollback_.rolled_back()) engine_->Campaign();
 }
 
 void ConsensusCore::Tick(Duration now) {
@@ -73,21 +58,34 @@ void ConsensusCore::Tick(Duration now) {
       engine_->Tick();
   last_tick_ = now;
   ++ticks_;
-  engine_->Tick();
+  if (!rollback_.rolled_back()) engine_->Tick();
   const ConsensusEngine::State state = engine_->state();
   if (state.leads)
     LookAfterOthers(state, now);
   else
     spare_ = MemberId();
   GoOnHandingOver(state, now);
+  rollback_.Tick(masters_, state, now);
+  // A follower's heartbeats carry its rollback status to masters that it would not talk to.
+  if (!state.leads && ticks_ % kBeatTicks == 0 && rollback_.AnyRolledBack(now)) SendHeartbeats(now);
+}
+
+void ConsensusCore::SendHeartbeats(Duration now) {
+  for (const v1::MasterMember& master : masters_.masters())
+    if (const MemberId peer(master.member_id()); peer != self_)
+      urgent_.push_back(To(peer, /*urgent=*/true, "", now));
+}
+
+// Not up to the commit index: raft counts the leader's own entries before they are synced.
+void ConsensusCore::RecordAcknowledged(const ConsensusEngine::State& state) {
+  for (const ConsensusEngine::Progress& member : engine_->progress())
+    rollback_.RecordAcknowledged(member.member, std::min(member.confirmed, state.applied));
 }
 
 void ConsensusCore::LookAfterOthers(const ConsensusEngine::State& state, Duration now) {
   if (std::exchange(led_term_, state.term) != state.term) led_since_ = now;
-  if (ticks_ % kBeatTicks == 0)
-    for (const v1::MasterMember& master : masters_.masters())
-      if (const MemberId peer(master.member_id()); peer != self_)
-        urgent_.push_back(To(peer, /*urgent=*/true, "", now));
+  RecordAcknowledged(state);
+  if (ticks_ % kBeatTicks == 0) SendHeartbeats(now);
   const auto voters = std::count_if(masters_.masters().begin(), masters_.masters().end(),
                                     [](const v1::MasterMember& master) { return master.votes(); });
   // Of an even number one more is needed: not for long.
@@ -140,7 +138,10 @@ MemberId ConsensusCore::FindSpare(const ConsensusEngine::State& state, Duration 
 ConsensusCore::Message ConsensusCore::To(MemberId peer, bool urgent, std::string raft,
                                          Duration now) {
   Message message{.peer = peer, .urgent = urgent, .raft = std::move(raft)};
-  if (const ConsensusEngine::State state = engine_->state(); state.leads) {
+  const ConsensusEngine::State state = engine_->state();
+  message.rollback = rollback_.Status(state.committed);
+  if (rollback_.rolled_back()) return message;
+  if (state.leads) {
     message.term = state.term;
     message.sent = now;
     // His own vote, too, is needed by some who would follow him, and a later term may end his at
@@ -156,6 +157,7 @@ ConsensusCore::Message ConsensusCore::To(MemberId peer, bool urgent, std::string
 
 void ConsensusCore::Receive(Message message, Duration now) {
   if (message.raft.empty()) {
+    if (!CheckForRollback(message, 0, now)) return;
     if (message.term != 0) engine_->StepBeat(message.peer, message.term);
     const ConsensusEngine::State state = engine_->state();
     HearLeader(message, state, now);
@@ -165,6 +167,9 @@ void ConsensusCore::Receive(Message message, Duration now) {
   }
   const absl::StatusOr<ConsensusEngine::Envelope> envelope = ConsensusEngine::Read(message.raft);
   if (!envelope.ok() || envelope->from != message.peer) return;
+  // The commit index in a heartbeat never exceeds what the follower has acknowledged.
+  const bool is_heartbeat = envelope->kind == ConsensusEngine::MessageKind::kHeartbeat;
+  if (!CheckForRollback(message, is_heartbeat ? envelope->committed : 0, now)) return;
   // Whoever led has given up what he was promised when he hands over.
   if (envelope->kind == ConsensusEngine::MessageKind::kVoteRequest && !envelope->handed_over &&
       now < no_vote_until_)
@@ -178,6 +183,15 @@ void ConsensusCore::Receive(Message message, Duration now) {
   const ConsensusEngine::State state = engine_->state();
   if (IsFromLeader(envelope->kind)) HearLeader(message, state, now);
   HearAnswer(message, state);
+}
+
+bool ConsensusCore::CheckForRollback(const Message& message, uint64_t acknowledged, Duration now) {
+  if (message.rollback)
+    rollback_.Receive(message.peer, *message.rollback, message.term != 0, masters_, now);
+  if (!message.rollback || message.rollback->acknowledged().epoch() == rollback_.epoch())
+    rollback_.RecordAcknowledged(self_, acknowledged);
+  if (rollback_.rolled_back() && engine_->state().leads) engine_->StepDown();
+  return !rollback_.rolled_back() && acknowledged <= rollback_.last_index();
 }
 
 void ConsensusCore::HearLeader(const Message& message, const ConsensusEngine::State& state,
@@ -223,17 +237,21 @@ void ConsensusCore::Renew(MemberId from, Duration now) {
 void ConsensusCore::Copied(LogPlace place, v1::MasterList masters) {
   if (!copying_) return;
   if (std::exchange(copying_->renews, false)) {
-    renewal_ = Renewal{place, std::move(masters)};
+    renewal_ = CopiedTables{place, std::move(masters)};
     return copying_.reset();
   }
-  engine_->StepCopy(place, MembersOf(masters));
-  copying_.reset();
-  copied_ = std::move(masters);
+  copied_ = CopiedTables{place, std::move(masters)};
+}
+
+bool ConsensusCore::CopiesFromFormerLeader() const {
+  const MemberId leader = engine_->state().leader;
+  return copying_ && !copied_ && leader && leader != copying_->from;
 }
 
 std::optional<uint64_t> ConsensusCore::FindAgreed(Duration now) const {
   const ConsensusEngine::State state = engine_->state();
   if (state.leads) return state.committed;
+  if (rollback_.rolled_back()) return std::nullopt;
   if (copying_ || renewal_ || heard_committed_ == 0 || now - led_at_ > kLost) return std::nullopt;
   return std::max(heard_committed_, state.committed);
 }
@@ -296,6 +314,9 @@ void ConsensusCore::GoOnHandingOver(const ConsensusEngine::State& state, Duratio
 std::optional<ConsensusCore::Work> ConsensusCore::Take(Duration now) {
   if (!HasWork()) return std::nullopt;
   if (MayRenew()) return TakeRenewal();
+  if (copied_) copying_.reset();
+  if (copied_ && !rollback_.rolled_back())
+    engine_->StepCopy(copied_->place, MembersOf(copied_->masters));
   Work work;
   Doing doing{engine_->Take(), std::nullopt};
   if (doing.ready) {
@@ -304,6 +325,7 @@ std::optional<ConsensusCore::Work> ConsensusCore::Take(Duration now) {
     work.install = ready.copy;
     if (!PLANTED(kForgetVote)) work.hard_state = std::move(ready.hard_state);
     kept_.Add(ready.entries);
+    if (!ready.entries.empty()) rollback_.SetLastIndex(ready.entries.back().index);
     work.entries = std::move(ready.entries);
     AddMessages(std::move(ready.messages), work, now);
     for (ConsensusEngine::Committed& committed : ready.committed) {
@@ -313,6 +335,8 @@ std::optional<ConsensusCore::Work> ConsensusCore::Take(Duration now) {
     }
     work.trim = doing.trim = kept_.FindTrim(*engine_, now);
   }
+  work.hard_state =
+      rollback_.TakeStateToWrite(std::move(work.hard_state), !work.entries.empty(), now);
   work.drop_copy = copied_ && !work.install;
   copied_.reset();
   doing_ = std::move(doing);
@@ -322,7 +346,7 @@ std::optional<ConsensusCore::Work> ConsensusCore::Take(Duration now) {
 // What is applied here is agreed upon, and so is what the copy has: only what comes after it is to
 // be done again.
 ConsensusCore::Work ConsensusCore::TakeRenewal() {
-  const Renewal renewal = *std::exchange(renewal_, std::nullopt);
+  const CopiedTables renewal = *std::exchange(renewal_, std::nullopt);
   doing_.emplace();
   Work work;
   work.drop_copy =
@@ -336,17 +360,18 @@ ConsensusCore::Work ConsensusCore::TakeRenewal() {
 }
 
 void ConsensusCore::Install(LogPlace place) {
-  if (copied_) masters_ = *copied_;
+  if (copied_) masters_ = copied_->masters;
   renewal_.reset();
   unsettled_ = MemberId();
   kept_.BeginAt(place.index);
+  rollback_.SetLastIndex(place.index);
 }
 
 // What a leader sends may leave before his own disk has it: it counts only once that is so, too.
 void ConsensusCore::AddMessages(std::vector<ConsensusEngine::Message> messages, Work& work,
                                 Duration now) {
   for (ConsensusEngine::Message& message : messages) {
-    if (StandsAside(message, now)) continue;
+    if (rollback_.rolled_back() || StandsAside(message, now)) continue;
     const bool first = IsFromLeader(message.kind) || PLANTED(kAnswerUnsynced);
     const bool entries = message.kind == ConsensusEngine::MessageKind::kEntries;
     Message& added = (first ? work.first : work.then)
@@ -357,8 +382,9 @@ void ConsensusCore::AddMessages(std::vector<ConsensusEngine::Message> messages, 
 
 // Whoever leads and hands over to it knows what he does.
 bool ConsensusCore::StandsAside(const ConsensusEngine::Message& message, Duration now) const {
-  if (!slow_ || message.kind != ConsensusEngine::MessageKind::kVoteRequest) return false;
-  if (now >= led_at_ + kOthersStand) return false;
+  if (message.kind != ConsensusEngine::MessageKind::kVoteRequest) return false;
+  if (!rollback_.MayCampaign()) return true;
+  if (!slow_ || now >= led_at_ + kOthersStand) return false;
   const absl::StatusOr<ConsensusEngine::Envelope> envelope = ConsensusEngine::Read(message.bytes);
   return envelope.ok() && !envelope->handed_over;
 }
@@ -368,8 +394,8 @@ ConsensusCore::Entry ConsensusCore::ToEntry(ConsensusEngine::Committed& committe
   if (committed.kind != ConsensusEngine::Committed::Kind::kMember) return entry;
   v1::MasterChange change;
   if (change.ParseFromString(entry.data)) {
-    if (change.has_put()) Put(masters_, change.put());
-    if (change.removed() != 0) Remove(masters_, change.removed());
+    if (change.has_put()) PutMember(masters_, change.put());
+    if (change.removed() != 0) RemoveMember(masters_, change.removed());
     if (MemberId(change.removed()) == self_) removed_ = true;
   }
   entry.masters = masters_;
@@ -398,6 +424,7 @@ void ConsensusCore::Done(Duration now) {
   // Whoever has an entry behind a change knows that it was agreed upon, and stands for election by
   // it. If this leader is lost before, those that are left may need him.
   if (state.leads && changed) engine_->Propose("");
+  if (state.leads && !doing.ready->committed.empty()) RecordAcknowledged(state);
   GoOnHandingOver(state, now);
 }
 

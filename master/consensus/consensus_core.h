@@ -13,6 +13,7 @@
 #include "common/clock.h"
 #include "master/consensus/engine.h"
 #include "master/consensus/kept_log.h"
+#include "master/consensus/rollback_detector.h"
 #include "proto/consensus.pb.h"
 #include "proto/masters.pb.h"
 
@@ -52,6 +53,7 @@ class ConsensusCore {
     Duration sent{};
     uint64_t heard_term = 0;  // the newest of these two that the sender has heard
     Duration heard{};
+    std::optional<v1::RollbackStatus> rollback;  // absent from older releases
   };
 
   // An entry that a majority has, for the tables.
@@ -108,7 +110,9 @@ class ConsensusCore {
   // What may leave at once; to be asked for after each call above.
   std::vector<Message> TakeUrgent() { return std::exchange(urgent_, {}); }
   // Whether Take has something.
-  bool HasWork() const { return !doing_ && (copied_ || MayRenew() || engine_->HasReady()); }
+  bool HasWork() const {
+    return !doing_ && (copied_ || MayRenew() || engine_->HasReady() || rollback_.NeedsWrite());
+  }
   // None: nothing to do, or the last piece is not done yet.
   std::optional<Work> Take(Duration now);
   void Done(Duration now);
@@ -130,6 +134,9 @@ class ConsensusCore {
   std::optional<CopyOrder> TakeCopyOrder();
   void Copied(LogPlace place, v1::MasterList masters);
   void CopyFailed() { copying_.reset(); }
+  // Whether the tables are being copied from a master that another leader has replaced. That
+  // master may hang, and the new leader may need this one for its quorum.
+  bool CopiesFromFormerLeader() const;
   // The entry up to which the tables have all that was agreed upon, as the leader said last. None:
   // it has not said so since the start, or others take the place of these tables.
   std::optional<uint64_t> FindAgreed(Duration now) const;
@@ -149,6 +156,8 @@ class ConsensusCore {
   // could follow. Until then this leader must not be lost.
   MemberId unsettled() const { return unsettled_; }
   bool removed() const { return removed_; }
+  // While it says that this master was rolled back, this master takes no part in the consensus.
+  const RollbackDetector& rollback() const { return rollback_; }
   std::vector<ConsensusEngine::Progress> progress() const { return engine_->progress(); }
   ConsensusEngine::State state() const { return engine_->state(); }
 
@@ -170,12 +179,17 @@ class ConsensusCore {
     bool ordered = false;
     bool renews = false;
   };
-  struct Renewal {
+  struct CopiedTables {
     LogPlace place;
     v1::MasterList masters;
   };
 
   Message To(MemberId peer, bool urgent, std::string raft, Duration now);
+  // Returns whether the message may go to the engine. `acknowledged`: an entry that the message
+  // says this master has stored.
+  bool CheckForRollback(const Message& message, uint64_t acknowledged, Duration now);
+  void RecordAcknowledged(const ConsensusEngine::State& state);
+  void SendHeartbeats(Duration now);
   void HearLeader(const Message& message, const ConsensusEngine::State& state, Duration now);
   void HearAnswer(const Message& message, const ConsensusEngine::State& state);
   void ReceiveCopy(const Message& message, const ConsensusEngine::Envelope& envelope);
@@ -201,6 +215,7 @@ class ConsensusCore {
   const MemberId self_;
   const std::unique_ptr<ConsensusEngine> engine_;
   KeptLog kept_;
+  RollbackDetector rollback_;
   v1::MasterList masters_;
   MemberId unsettled_;
   MemberId spare_;  // agreement does not wait for it
@@ -222,8 +237,8 @@ class ConsensusCore {
   Duration leased_before_change_{};
   uint64_t heard_committed_ = 0;  // the highest that somebody who led has told of
   std::optional<Copying> copying_;
-  std::optional<v1::MasterList> copied_;  // those of a copy that the engine was told of
-  std::optional<Renewal> renewal_;        // tables that are here, and wait for ours to be as far
+  std::optional<CopiedTables> copied_;   // a snapshot that waits for the work under way to end
+  std::optional<CopiedTables> renewal_;  // tables that are here, and wait for ours to be as far
 
   std::vector<Message> urgent_;
   // The work that was taken.

@@ -1,5 +1,7 @@
 #include "master/consensus/master_list.h"
 
+#include <algorithm>
+
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -8,6 +10,23 @@ const v1::MasterMember* FindMember(const v1::MasterList& masters, MemberId maste
   for (const v1::MasterMember& member : masters.masters())
     if (MemberId(member.member_id()) == master) return &member;
   return nullptr;
+}
+
+void PutMember(v1::MasterList& masters, const v1::MasterMember& member) {
+  masters.set_next_member_id(std::max(masters.next_member_id(), member.member_id() + 1));
+  for (v1::MasterMember& there : *masters.mutable_masters())
+    if (there.member_id() == member.member_id()) {
+      there = member;
+      return;
+    }
+  *masters.add_masters() = member;
+}
+
+void RemoveMember(v1::MasterList& masters, uint64_t member) {
+  auto& all = *masters.mutable_masters();
+  all.erase(std::remove_if(all.begin(), all.end(),
+                           [&](const v1::MasterMember& one) { return one.member_id() == member; }),
+            all.end());
 }
 
 absl::Status CheckNotRemoved(const v1::MasterList& masters, MemberId master) {

@@ -9,6 +9,9 @@ namespace appendfs {
 
 // Null: it is none of them.
 const v1::MasterMember* FindMember(const v1::MasterList& masters, MemberId master);
+// Adds the member, or replaces the one with the same id.
+void PutMember(v1::MasterList& masters, const v1::MasterMember& member);
+void RemoveMember(v1::MasterList& masters, uint64_t member);
 
 // WRONG_SERVER: it was one of them once. Numbers are not used twice: one that is higher than all
 // that were is of a newer master, of which this list does not know yet.

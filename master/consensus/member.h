@@ -30,6 +30,8 @@ class Member : public LeaderLease {
     virtual absl::Status CopyTo(MemberTables& tables, const std::string& address,
                                 uint64_t least_index,
                                 std::unique_ptr<MemberTables::Copy>& copy) = 0;
+    // Makes the CopyTo that is under way fail if it has waited this long for the other master.
+    virtual void CancelIfStalled(Duration timeout) = 0;
     virtual void Stop() = 0;
   };
   struct Options {

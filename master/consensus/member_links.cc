@@ -63,6 +63,7 @@ void MemberLinks::SendNow(std::vector<ConsensusCore::Message> messages) {
     header.set_sent_ns(static_cast<uint64_t>(message.sent.count()));
     header.set_heard_term(message.heard_term);
     header.set_heard_ns(static_cast<uint64_t>(message.heard.count()));
+    if (message.rollback) *header.mutable_rollback() = *std::move(message.rollback);
     link->Send(std::move(header), Buffer::From(std::move(message.raft)));
   }
 }

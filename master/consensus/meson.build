@@ -42,6 +42,7 @@ consensus_engine = declare_dependency(link_with: consensus_engine_lib, sources: 
 # Programs that are not installed find the library there.
 with_engine = declare_dependency(dependencies: consensus_engine, link_args: '-Wl,-rpath,' + raft_directory)
 consensus_core_lib = static_library('appendfs_consensus_core', 'consensus_core.cc', 'kept_log.cc',
+  'master_list.cc', 'rollback_detector.cc',
   include_directories: root,
   dependencies: consensus_engine)
 consensus_core = declare_dependency(link_with: consensus_core_lib, dependencies: consensus_engine)
@@ -59,7 +60,6 @@ member_tables = declare_dependency(link_with: member_tables_lib,
 consensus_member_lib = static_library('appendfs_consensus_member',
   'consensus_worker.cc',
   'master_changes.cc',
-  'master_list.cc',
   'member.cc',
   'member_link.cc',
   'member_links.cc',

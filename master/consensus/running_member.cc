@@ -19,6 +19,9 @@ namespace appendfs {
 namespace {
 
 constexpr Duration kSecond = std::chrono::seconds(1);
+// A copy from a former leader goes on while it makes progress, because large tables take minutes.
+constexpr Duration kCopyStallTimeout = std::chrono::seconds(1);
+constexpr Duration kRepeatRollbackError = std::chrono::minutes(1);
 
 v1::ConsensusHello HelloOf(const ConsensusLog::Self& self, const std::string& address) {
   v1::ConsensusHello hello;
@@ -62,6 +65,7 @@ RunningMember::RunningMember(const Parts& parts, Options options,
       comparison_(parts_, options_.compare_every) {
   const v1::MasterList masters = parts.tables.masters();
   worker_.SetMasters(masters.masters().empty() ? self_.masters : masters);
+  rollback_epoch_ = core_.Look([](const ConsensusCore& core) { return core.rollback().epoch(); });
   worker_.Begin();
   timekeeper_ = std::thread([this] { ConsensusEngine::RunOnItsThread([this] { KeepTime(); }); });
 }
@@ -93,6 +97,26 @@ void RunningMember::LookAround() {
   CallIfAllAreSilent();
   CompareDisks();
   comparison_.Look();
+  if (core_.Look([](const ConsensusCore& core) { return core.CopiesFromFormerLeader(); }))
+    parts_.source.CancelIfStalled(kCopyStallTimeout);
+  LogRollback();
+}
+
+void RunningMember::LogRollback() {
+  const auto [last, acknowledged, epoch] = core_.Look([](const ConsensusCore& core) {
+    const RollbackDetector& rollback = core.rollback();
+    return std::tuple(rollback.last_index(), rollback.acknowledged_index(), rollback.epoch());
+  });
+  LOG_IF(WARNING, std::exchange(rollback_epoch_, epoch) < epoch)
+      << "most masters were started on old copies of their data directories; the masters continue "
+         "with the newest log that any of them has";
+  const Duration now = clock_.Monotonic();
+  if (acknowledged <= last || now < next_rollback_error_) return;
+  next_rollback_error_ = now + kRepeatRollbackError;
+  LOG(ERROR) << "this master is refused because its data directory is an old copy: its log ends at "
+             << "entry " << last << ", but it has acknowledged entry " << acknowledged
+             << ". It does not vote or count for a quorum. Start it with its newest data "
+                "directory, or with an empty directory and --join";
 }
 
 // Who has no vote asks nobody for his, and would not hear that it was removed.
@@ -220,9 +244,13 @@ absl::Status RunningMember::Receive(const v1::ConsensusMessage& header,
 v1::ListMastersResponse RunningMember::List() const {
   const v1::MasterList masters = roll_.masters();
   std::map<MemberId, Duration> heard_by;
+  std::map<MemberId, bool> rolled_back;
   const auto [last, unsettled, progress] = core_.Look([&](const ConsensusCore& core) {
-    for (const v1::MasterMember& master : masters.masters())
-      heard_by[MemberId(master.member_id())] = core.HeardBy(MemberId(master.member_id()));
+    for (const v1::MasterMember& master : masters.masters()) {
+      const MemberId member(master.member_id());
+      heard_by[member] = core.HeardBy(member);
+      rolled_back[member] = core.rollback().IsRolledBack(member, clock_.Monotonic());
+    }
     return std::tuple(core.state().last, core.unsettled(), core.progress());
   });
   v1::ListMastersResponse list;
@@ -236,13 +264,14 @@ v1::ListMastersResponse RunningMember::List() const {
     *state.mutable_member() = master;
     if (member == unsettled) state.mutable_member()->set_votes(false);
     state.set_leads(member == leader);
+    state.set_rolled_back(rolled_back[member]);
     state.set_differs(comparison_.Differs(member));
     for (const ConsensusEngine::Progress& one : progress)
       // What it has of the log is of no use to whoever copies the tables.
       if (one.member == member)
         state.set_behind(one.copies ? last : last - std::min(last, one.confirmed));
     if (member == self_.member) {
-      state.set_reachable(true);
+      state.set_reachable(!state.rolled_back());
       state.set_sync_us(worker_.storage().syncs().Slowest(clock_.Monotonic()));
       state.set_usual_sync_us(worker_.storage().syncs().Usual(clock_.Monotonic()));
       state.set_program_version(APPENDFS_VERSION);
@@ -252,7 +281,7 @@ v1::ListMastersResponse RunningMember::List() const {
     const MemberLinks::News news = links_.news(member);
     // Who calls this leader, and does not hear it, is of no use to it.
     const Duration heard = std::min(news.heard, heard_by[member]), now = clock_.Monotonic();
-    state.set_reachable(heard > now - kSecond);
+    state.set_reachable(heard > now - kSecond && !state.rolled_back());
     if (heard != Duration::min())
       state.set_silent_ms(static_cast<uint64_t>(
           std::chrono::duration_cast<std::chrono::milliseconds>(now - heard).count()));

@@ -69,6 +69,7 @@ class RunningMember final : public Member, SharedCore::Outlet, MemberStream::Sin
   void LookAround();
   void CallIfAllAreSilent();
   void CompareDisks();
+  void LogRollback();
 
   const BootClock clock_{};
   const Options options_;
@@ -82,6 +83,9 @@ class RunningMember final : public Member, SharedCore::Outlet, MemberStream::Sin
   ConsensusWorker worker_;
   MasterChanges changes_;
   TablesComparison comparison_;
+  // Only the timekeeper uses these, once it runs.
+  uint64_t rollback_epoch_ = 0;
+  Duration next_rollback_error_{};
   std::thread timekeeper_;  // last: it uses all of the above
 };
 

@@ -95,6 +95,9 @@ void AddMembers(const v1::ListMastersResponse& masters, std::vector<MetricFamily
                              "1: the master's tables are not those that most masters have.");
   auto full =
       GaugeFamily("appendfs_member_disk_full", "1: the master's disk has no room for more names.");
+  auto rolled_back =
+      GaugeFamily("appendfs_member_rolled_back",
+                  "1: the master is refused because its data directory is an old copy.");
   for (const v1::MasterState& master : masters.masters()) {
     const std::vector<Label> labels = {{"member", std::to_string(master.member().member_id())},
                                        {"address", master.member().address()}};
@@ -103,8 +106,10 @@ void AddMembers(const v1::ListMastersResponse& masters, std::vector<MetricFamily
     sync.metric.push_back(GaugeValue(static_cast<double>(master.sync_us()) / 1e6, labels));
     differs.metric.push_back(GaugeValue(master.differs() ? 1 : 0, labels));
     full.metric.push_back(GaugeValue(master.disk_full() ? 1 : 0, labels));
+    rolled_back.metric.push_back(GaugeValue(master.rolled_back() ? 1 : 0, labels));
   }
-  for (auto* family : {&up, &behind, &sync, &differs, &full}) all.push_back(std::move(*family));
+  for (auto* family : {&up, &behind, &sync, &differs, &full, &rolled_back})
+    all.push_back(std::move(*family));
 }
 
 }  // namespace

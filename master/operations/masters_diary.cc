@@ -20,7 +20,10 @@ void MastersDiary::Look(const v1::ListMastersResponse& masters) {
     if (before == known_.end() && !known_.empty())
       Tell("master-joined", ClusterEvent::Level::kInfo, StrCat("master ", address, " has joined"));
     const bool was_away = before != known_.end() && before->second.away;
-    if (away && !was_away)
+    const bool was_rolled_back = before != known_.end() && before->second.rolled_back;
+    if (master.rolled_back() && !was_rolled_back)
+      Tell("master-rolled-back", ClusterEvent::Level::kError, DescribeRollback(master));
+    else if (away && !was_away)
       Tell("master-away", ClusterEvent::Level::kWarning,
            StrCat("master ", address, " does not answer any more"));
     if (!away && was_away)
@@ -33,7 +36,7 @@ void MastersDiary::Look(const v1::ListMastersResponse& masters) {
     if (!master.differs() && differed && !away)
       Tell("master-tables-agree", ClusterEvent::Level::kInfo,
            StrCat("master ", address, " does not differ from the others any more"));
-    now[master.member().member_id()] = {address, away, master.differs()};
+    now[master.member().member_id()] = {address, away, master.differs(), master.rolled_back()};
   }
   for (const auto& [member, master] : known_)
     if (!now.contains(member))

@@ -21,7 +21,7 @@ class MastersDiary {
  private:
   struct Known {
     std::string address;
-    bool away = false, differs = false;
+    bool away = false, differs = false, rolled_back = false;
   };
   void Tell(const char* kind, ClusterEvent::Level level, const std::string& text);
 

@@ -16,7 +16,13 @@ std::string Describe(const v1::MasterState& master) {
 }  // namespace
 
 bool IsAway(const v1::MasterState& master) {
+  if (master.rolled_back()) return true;
   return !master.reachable() && (master.silent_ms() == 0 || master.silent_ms() >= kAwayMs);
+}
+
+std::string DescribeRollback(const v1::MasterState& master) {
+  return StrCat(Describe(master), " is refused because its data directory is an old copy: start ",
+                "it with its newest data directory, or with an empty directory and --join");
 }
 
 std::vector<std::string> JudgeMasters(const v1::ListMastersResponse& list) {
@@ -32,7 +38,9 @@ std::vector<std::string> JudgeMasters(const v1::ListMastersResponse& list) {
                              " masters are left: if one more is lost, names cannot be ",
                              "changed until it returns; bring back what is away"));
   for (const v1::MasterState& master : list.masters())
-    if (IsAway(master))
+    if (master.rolled_back())
+      reasons.push_back(DescribeRollback(master));
+    else if (IsAway(master))
       reasons.push_back(StrCat(Describe(master), " is away: start it again on its machine; if it ",
                                "will not come back, start another one with --join, then 'appendfs ",
                                "admin masters remove ", master.member().address(), "'"));

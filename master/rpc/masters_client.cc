@@ -2,10 +2,12 @@
 
 #include <grpcpp/client_context.h>
 
+#include <optional>
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "common/clock.h"
 #include "common/crc32c.h"
 #include "common/protocol.h"
 #include "common/rpc/channel.h"
@@ -49,6 +51,7 @@ class TablesDownload final : public Member::TablesSource {
     request.set_least_index(least_index);
     grpc::ClientContext context;
     if (!Begin(&context)) return MakeError(v1::INTERRUPTED, "this master ends");
+    SetWaiting(true);  // connecting to a master that hangs blocks, too
     const auto pieces = stub->CopyTables(&context, request);
     absl::StatusOr<bool> whole = [&] {
       PieceWatch watch(kPiecePatience, [&context] { context.TryCancel(); });
@@ -66,6 +69,12 @@ class TablesDownload final : public Member::TablesSource {
                : MakeError(v1::INPUT_OUTPUT, StrCat("master ", address, " sent half its tables"));
   }
 
+  void CancelIfStalled(Duration timeout) override {
+    absl::MutexLock lock(&mutex_);
+    if (under_way_ && waiting_since_ && clock_.Monotonic() - *waiting_since_ >= timeout)
+      under_way_->TryCancel();
+  }
+
   void Stop() override {
     absl::MutexLock lock(&mutex_);
     stopped_ = true;
@@ -76,18 +85,25 @@ class TablesDownload final : public Member::TablesSource {
   bool Begin(grpc::ClientContext* context) {
     absl::MutexLock lock(&mutex_);
     under_way_ = context;
+    waiting_since_.reset();
     return !stopped_;
   }
 
+  // Time spent on the local disk is not a stall of the other master.
+  void SetWaiting(bool waiting) {
+    absl::MutexLock lock(&mutex_);
+    waiting_since_ = waiting ? std::optional(clock_.Monotonic()) : std::nullopt;
+  }
+
   // False: the pieces end too early, and the call may say why.
-  static absl::StatusOr<bool> Take(grpc::ClientReader<v1::CopyTablesPiece>& pieces,
-                                   PieceWatch& watch, MemberTables& tables,
-                                   std::unique_ptr<MemberTables::Copy>& copy) {
+  absl::StatusOr<bool> Take(grpc::ClientReader<v1::CopyTablesPiece>& pieces, PieceWatch& watch,
+                            MemberTables& tables, std::unique_ptr<MemberTables::Copy>& copy) {
     uint64_t bytes = 0;
     uint32_t sum = 0;
     v1::CopyTablesPiece piece;
     while (pieces.Read(&piece)) {
       watch.OnPiece();
+      SetWaiting(false);
       if (!copy) {
         APPENDFS_ASSIGN_OR_RETURN(copy, tables.BeginCopy(piece.bytes()));
       } else if (piece.data().empty()) {
@@ -98,15 +114,18 @@ class TablesDownload final : public Member::TablesSource {
       APPENDFS_RETURN_IF_ERROR(copy->Add(piece.data()));
       bytes += piece.data().size();
       sum = ExtendCrc32c(sum, piece.data());
+      SetWaiting(true);
     }
     return false;
   }
 
   const std::string cluster_uuid_;
   const std::shared_ptr<Credentials> credentials_;
+  const SystemClock clock_{};
   absl::Mutex mutex_;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   grpc::ClientContext* under_way_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  std::optional<Duration> waiting_since_ ABSL_GUARDED_BY(mutex_);  // for the next piece
 };
 
 }  // namespace

@@ -28,7 +28,8 @@ namespace {
 //   masters              MasterList: those it joined
 //   member               number: which of them it is
 //   start                index | term: what comes before the first entry
-//   state                the engine's newest state, with its vote
+//   state                the engine's newest state, with its vote, followed by
+//                        StoredConsensusState (proto/consensus.proto)
 constexpr char kClusterKey[] = "cluster", kMastersKey[] = "masters", kMemberKey[] = "member",
                kStartKey[] = "start", kStateKey[] = "state";
 

@@ -76,6 +76,14 @@ groups:
           summary: "the disk of master {{ $labels.address }} is full"
           description: "Make room there. It cannot lead, and ends once its log has no room either."
 
+      - alert: AppendfsMasterRolledBack
+        expr: appendfs_member_rolled_back == 1
+        labels:
+          severity: warn
+        annotations:
+          summary: "master {{ $labels.address }} is refused because its data directory is an old copy"
+          description: "It does not vote or count for a quorum. Start it with its newest data directory, or with an empty directory and --join."
+
       - alert: AppendfsMasterTablesDiffer
         expr: appendfs_member_tables_differ == 1
         labels:

@@ -47,6 +47,17 @@ TEST(JudgeMastersTest, OneOfThreeAway_NoMoreMayBeLost) {
                                                     HasSubstr("masters remove m3:9400"))));
 }
 
+TEST(JudgeMastersTest, RolledBack_DoesNotCountAndNamesTheRemedy) {
+  v1::ListMastersResponse list = Masters(3);
+  list.mutable_masters(2)->set_reachable(false);
+  list.mutable_masters(2)->set_silent_ms(10);
+  list.mutable_masters(2)->set_rolled_back(true);
+  EXPECT_THAT(JudgeMasters(list),
+              ElementsAre(HasSubstr("2 of 3 masters are left"),
+                          AllOf(HasSubstr("m3:9400 is refused"), HasSubstr("--join"))));
+  EXPECT_THAT(ShowMasters(list, 1).text(), HasSubstr(">refused<"));
+}
+
 TEST(JudgeMastersTest, OneOfFiveAway_AnotherOneMayBeLost) {
   v1::ListMastersResponse list = Masters(5);
   TakeAway(*list.mutable_masters(2));

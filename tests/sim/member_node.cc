@@ -191,6 +191,8 @@ void MemberNode::Send(std::vector<ConsensusCore::Message> messages) {
 
 void MemberNode::Hear(ConsensusCore::Message message) {
   core_->Receive(std::move(message), clock_.Monotonic());
+  if (core_->rollback().rolled_back())
+    world_.kernel.Fail(StrCat(host.name, " is wrongly refused as rolled back"));
   GoOn();
 }
 
@@ -259,7 +261,9 @@ void MemberNode::Write(const std::shared_ptr<ConsensusCore::Work>& work) {
   Kernel& kernel = world_.kernel;
   writing_ = work;
   const bool slow = host.slow_disk_until > kernel.now() || kernel.Chance(0.05);
-  const Duration sync = kernel.Between(microseconds(100), milliseconds(slow ? 50 : 1));
+  const Duration sync = throttled_until > kernel.now()
+                            ? kernel.Between(milliseconds(200), milliseconds(1000))
+                            : kernel.Between(microseconds(100), milliseconds(slow ? 50 : 1));
   kernel.After(sync, &host, [this, work] {
     writing_ = nullptr;
     (void)log_.Write(work->hard_state, work->entries);

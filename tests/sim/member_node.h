@@ -39,6 +39,8 @@ class MemberNode final : public MasterNode, private KnownMasters {
   // Called once: when it is elected, has made entries durable, or has a change in its tables of
   // which nobody has been told.
   std::function<void()> on_elected, on_synced, on_applied;
+  // Until then, syncs of its log may take longer than the election timeout.
+  Duration throttled_until{};
 
   // What differs between its image of the chunks and its tables; empty: nothing.
   std::string DifferenceOfImage() const;

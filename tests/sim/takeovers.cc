@@ -102,8 +102,12 @@ void Takeovers::DieBetween() {
   Three three;
   if (!Find(three)) return;
   MemberNode& leader = *three.leader;
-  auto die = [this, &leader] {
+  auto die = [this, &leader, three] {
     kernel_.counts["leaders killed between sync and answer"]++;
+    if (kernel_.Chance(0.2)) {
+      kernel_.counts["elections with throttled disks"]++;
+      three.one->throttled_until = three.other->throttled_until = kernel_.now() + seconds(2);
+    }
     kernel_.After({}, nullptr, [this, &leader] {
       stage_.machines.crash_master(leader, kernel_.Chance(0.5), stage_.Between(1, 2000));
     });

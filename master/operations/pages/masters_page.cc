@@ -23,6 +23,7 @@ Html LinkTo(const v1::MasterState& master, int http_distance) {
 // `known`: whoever made the list knows what this one does.
 Html RoleOf(const v1::MasterState& master, bool known) {
   if (master.leads()) return HtmlOf("<i class=\"ok\">leads</i>"_html);
+  if (master.rolled_back()) return HtmlOf("<i class=\"critical\">refused</i>"_html);
   if (!known) return HtmlOf("–");
   if (!master.reachable()) return HtmlOf("<i class=\"critical\">away</i>"_html);
   if (!master.member().votes()) return HtmlOf("<i class=\"odd\">learns</i>"_html);

@@ -28,6 +28,7 @@ class Trio {
    public:
     absl::Status CopyTo(MemberTables& tables, const std::string& address, uint64_t least_index,
                         std::unique_ptr<MemberTables::Copy>& copy) override;
+    void CancelIfStalled(Duration) override {}
     void Stop() override {}
   };
   struct Master {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,8 +18,8 @@ namespace appendfs {
 inline constexpr MemberId kFirst{1}, kSecond{2}, kThird{3};
 inline constexpr Duration kStep = ConsensusCore::kTick;
 
-// Masters whose disks and links take no time. What they say to each other arrives with the next
-// step.
+// Masters whose links take no time, nor their disks unless a test sets `sync_time`. What they say
+// to each other arrives with the next step.
 class ConsensusCoreTest : public ::testing::Test {
  protected:
   struct Master {
@@ -26,6 +27,9 @@ class ConsensusCoreTest : public ::testing::Test {
     std::unique_ptr<ConsensusCore> core;
     std::vector<std::string> tables;
     std::vector<LogPlace> trims;
+    Duration sync_time{};
+    std::optional<ConsensusCore::Work> writing;
+    Duration written_at{};  // when `writing` is durable
   };
 
   void SetUp() override {
@@ -40,10 +44,13 @@ class ConsensusCoreTest : public ::testing::Test {
     return member;
   }
   void Start(MemberId id, int voters) {
+    Restart(id, {.start = voters > 0 ? kLogBegins : LogPlace()}, voters);
+  }
+  // As after a power loss: the master has only what `kept` holds.
+  void Restart(MemberId id, ConsensusEngine::Kept kept, int voters = 3) {
     v1::MasterList masters;
     for (int i = 1; i <= voters; ++i) *masters.add_masters() = Member(MemberId(i), true);
-    Master& master = masters_[id];
-    master.kept.start = voters > 0 ? kLogBegins : LogPlace();
+    Master& master = masters_[id] = Master{.kept = std::move(kept)};
     absl::StatusOr<std::unique_ptr<ConsensusEngine>> engine = ConsensusEngine::Open(
         id, master.kept, ConsensusCore::MembersOf(masters), master.kept.start.index);
     ASSERT_TRUE(engine.ok()) << engine.status();
@@ -56,14 +63,35 @@ class ConsensusCoreTest : public ::testing::Test {
 
   void Post(MemberId from, std::vector<ConsensusCore::Message> messages) {
     for (ConsensusCore::Message& message : messages)
-      if (from != away_ && message.peer != away_)
+      if (from != away_ && message.peer != away_ && (!delivers_ || delivers_(from, message)))
         posted_.emplace_back(std::exchange(message.peer, from), std::move(message));
+  }
+  // None: there is no work, or it waits for the disk.
+  std::optional<ConsensusCore::Work> NextDurableWork(MemberId id) {
+    Master& master = masters_[id];
+    if (!master.writing) {
+      master.writing = master.core->Take(now_);
+      if (!master.writing) return std::nullopt;
+      Post(id, std::move(master.writing->first));
+      const ConsensusCore::Work& work = *master.writing;
+      const bool syncs = work.install || !work.hard_state.empty() || !work.entries.empty();
+      master.written_at = now_ + (syncs ? master.sync_time : Duration::zero());
+    }
+    if (now_ < master.written_at) return std::nullopt;
+    const ConsensusCore::Work& work = *master.writing;
+    ConsensusEngine::Kept& kept = master.kept;
+    if (work.install) kept = {.start = *work.install, .hard_state = kept.hard_state};
+    if (!work.hard_state.empty()) kept.hard_state = work.hard_state;
+    for (const ConsensusEngine::Entry& entry : work.entries) {
+      kept.entries.resize(entry.index - kept.start.index - 1);
+      kept.entries.push_back(entry.bytes);
+    }
+    return std::exchange(master.writing, std::nullopt);
   }
   void Work(MemberId id) {
     Master& master = masters_[id];
     Post(id, master.core->TakeUrgent());
-    while (std::optional<ConsensusCore::Work> work = master.core->Take(now_)) {
-      Post(id, std::move(work->first));
+    while (std::optional<ConsensusCore::Work> work = NextDurableWork(id)) {
       Post(id, std::move(work->then));
       for (ConsensusCore::Entry& entry : work->apply) {
         if (!entry.masters && !entry.data.empty()) master.tables.push_back(std::move(entry.data));
@@ -132,6 +160,8 @@ class ConsensusCoreTest : public ::testing::Test {
   std::map<MemberId, Master> masters_;
   std::vector<std::pair<MemberId, ConsensusCore::Message>> posted_;
   MemberId away_;
+  // May change a message. False: it is lost.
+  std::function<bool(MemberId from, ConsensusCore::Message&)> delivers_;
   std::function<bool()> is_lost_when_;  // the first one is away from then on
 };
 

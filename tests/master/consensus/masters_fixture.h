@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <map>
@@ -53,6 +54,8 @@ class Masters : public testing::Test {
   const TempDir dir_;
   const std::unique_ptr<FileSystem> files_ = MakePosixFileSystem();
   Duration compare_every_ = std::chrono::hours(1);  // of those that are started from now on
+  std::atomic<uint64_t> hangs_in_copy_ = 0;  // this master sends nothing when asked for its tables
+  std::atomic<bool> a_copy_hangs_ = false;
 
   ~Masters() override {
     for (auto& [id, master] : masters_) Stop(id);
@@ -251,6 +254,7 @@ class Masters : public testing::Test {
     absl::Status CopyTo(MemberTables& tables, const std::string& address, uint64_t least_index,
                         std::unique_ptr<MemberTables::Copy>& copy) override {
       for (auto& [id, master] : masters_.masters_) {
+        if (master->address == address && id == masters_.hangs_in_copy_) return Hang();
         if (master->address != address || master->tables->place().index < least_index) continue;
         master->member->KeepLogFrom(master->tables->place());
         APPENDFS_ASSIGN_OR_RETURN(copy, tables.BeginCopy(0));
@@ -263,10 +267,19 @@ class Masters : public testing::Test {
       }
       return MakeError(v1::UNREACHABLE, "no such tables");
     }
-    void Stop() override {}
+    void CancelIfStalled(Duration) override { cancelled_ = true; }
+    void Stop() override { cancelled_ = true; }
 
    private:
+    absl::Status Hang() {
+      cancelled_ = false;
+      masters_.a_copy_hangs_ = true;
+      EXPECT_TRUE(Soon([&] { return cancelled_.load(); }));
+      return MakeError(v1::INTERRUPTED, "cancelled");
+    }
+
     Masters& masters_;
+    std::atomic<bool> cancelled_ = false;
   };
 
   // Between two masters: lets through what nobody has unplugged.

@@ -229,6 +229,23 @@ TEST_F(Masters, Follower_AwayForLongerThanTheLogIsKept_CopiesTheTables) {
   EXPECT_TRUE(Put(Leader(), "a", "newer").ok());
 }
 
+// The new leader needs the copying master for its quorum.
+TEST_F(Masters, Leader_HangsWhileItsTablesAreCopied_CopyStartsAgainFromTheNewLeader) {
+  Begin(3);
+  const uint64_t away = Follower();
+  Stop(away);
+  const std::string much(1 << 20, 'x');
+  for (uint64_t bytes = 0; bytes < LogKeeping().most + (20 << 20); bytes += much.size())
+    ASSERT_TRUE(Put(Leader(), "a", much).ok());
+  const uint64_t leader = hangs_in_copy_ = Leader();
+  Start(away);
+  ASSERT_TRUE(Soon([&] { return a_copy_hangs_.load(); }));
+  Unplug(leader);
+  const uint64_t next = Leader(/*but=*/leader);
+  ASSERT_NE(next, 0u);
+  EXPECT_TRUE(Put(next, "a", "newer").ok());
+}
+
 TEST_F(Masters, Remove_Follower_LearnsThatItWasAndStops) {
   Begin(3);
   const uint64_t leader = Leader(), gone = Follower();

@@ -1,6 +1,6 @@
 test('consensus', executable('consensus_test', 'consensus_core_log_test.cc',
-    'consensus_core_test.cc', 'engine_test.cc', 'signals_test.cc',
-    'raft_guards_test.cc',
+    'consensus_core_test.cc', 'engine_test.cc', 'signals_test.cc', 'election_test.cc',
+    'raft_guards_test.cc', 'rollback_test.cc',
     include_directories: root, dependencies: [consensus_core, program, with_engine, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('consensus_member', executable('consensus_member_test', 'member_test.cc',

@@ -1,6 +1,7 @@
 """What operators do with several masters, and what those who write notice of it."""
 
 import os
+import shutil
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -111,6 +112,47 @@ def test_a_master_is_replaced_while_names_change(three: Cluster) -> None:
         go_on(rounds)
     assert address not in three.master_states()
     assert len(three.master_states()) == 2
+
+
+def test_a_follower_on_an_old_copy_is_refused_until_it_has_its_newest_directory(
+    three: Cluster, tmp_path: Path
+) -> None:
+    name = next(name for name in ("master2", "master3") if name != leader_of(three))
+    address, directory = three.process(name)["address"], three.dir / name
+    three.kill(name)
+    shutil.copytree(directory, tmp_path / "old", ignore=shutil.ignore_patterns("*.sock"))
+    three.restart(name)
+    append(three.m / "log", "1\n")
+    wait_until(
+        lambda: three.all_masters_vote(3) and three.master_states()[address]["entries_behind"] == 0,
+        SECONDS, "the follower has acknowledged the new file",
+    )
+    three.kill(name)
+    shutil.move(directory, tmp_path / "newest")
+    shutil.move(tmp_path / "old", directory)
+    three.restart(name)
+
+    def is_refused() -> bool:
+        return bool(three.master_states()[address]["role"] == "refused")
+
+    wait_until(is_refused, SECONDS, "the follower is refused")
+    three.cli("admin", "masters", "lead")
+    append(three.m / "log", "2\n")
+    wait_until(is_refused, SECONDS, "the next leader refuses the follower")
+    assert any(f"{address} is refused" in reason for reason in three.admin_status()["reasons"])
+    log = three.dir / "log" / f"{name}.log"
+    wait_until(lambda: "is an old copy" in log.read_text(), SECONDS, "its log names the cause")
+    wait_until(
+        lambda: "master-rolled-back" in three.cli("admin", "events", "--json").stdout,
+        SECONDS, "the leader reports an event",
+    )
+
+    three.kill(name)
+    shutil.rmtree(directory)
+    shutil.move(tmp_path / "newest", directory)
+    three.restart(name)
+    wait_until(lambda: three.all_masters_vote(3), SECONDS, "the follower votes again")
+    assert not three.master_states()[address]["rolled_back"]
 
 
 def test_one_master_becomes_three_while_names_change() -> None:

@@ -64,6 +64,7 @@ def check_firing(tmp_path, series, minutes, alerts):
     ({"up": 1, "behind_changes": 5000}, "AppendfsMasterBehind"),
     ({"up": 1, "sync_seconds": 0.9}, "AppendfsMasterDiskSlow"),
     ({"up": 1, "disk_full": 1}, "AppendfsMasterDiskFull"),
+    ({"rolled_back": 1}, "AppendfsMasterRolledBack"),
 ])
 def test_a_master_that_is_not_well_sets_off_the_alert_that_says_why(tmp_path, member, alert):
     series = {f'appendfs_member_{name}{{address="m3:9400"}}': f"{value}x10"
