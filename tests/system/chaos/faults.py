@@ -8,7 +8,7 @@ import signal
 import time
 from dataclasses import dataclass
 
-from chaos import cloned_spool, damage
+from chaos import cloned_spool, damage, slow_disks
 from tools import wait_until
 
 HEAL_SECONDS = 90
@@ -70,6 +70,7 @@ class Injector:
             "partition": self._partition,
             "one-way partition": self._one_way_partition,
             "full disk": self._fill,
+            "slow disk": lambda slow: slow_disks.inject(self.cluster, self.load.scratch, slow),
             "flip in chunk": self._flip_in_chunk,
             "flip in journal": self._flip_in_journal,
             "cloned spool": lambda fault: cloned_spool.inject(self.cluster, self.load, fault),

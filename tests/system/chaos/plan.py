@@ -22,6 +22,7 @@ TEMPORARY = {
     "reset connections": (1, ("server", "master", "mount")),
     "unplug": (2, ("server", "master", "mount")),
     "full disk": (1, ("server",)),
+    "slow disk": (2, ("server", "master")),
 }
 PARTITIONS = {"partition": 3, "one-way partition": 3}
 # Who may be unable to talk to whom.
@@ -102,6 +103,8 @@ class Planner:
             return Round(number, "damage", self._damage())
         if what < 0.5:
             return Round(number, "interrupted recovery", self._interrupted_recovery())
+        if what > 0.85 and len(self._of["master"]) > 1:
+            return Round(number, "slow election", self._slow_election())
         return Round(number, "some", self._some())
 
     # --- rounds ------------------------------------------------------------------------
@@ -156,6 +159,17 @@ class Planner:
             self._fault(kind, self._random.choice(self._of["server"]), at=0),
             self._fault("kill", master, at=self._random.uniform(begin, end), longest=1.0),
         ] + self._partitions(1))
+
+    def _slow_election(self) -> tuple[Fault, ...]:
+        """One master, which may be the leader, hangs while the disks of all others are slow."""
+        lost = self._random.choice(self._of["master"])
+        return tuple(
+            replace(
+                self._fault("pause" if name == lost else "slow disk", name, at=0),
+                lasts=LONGEST_OUTAGE,
+            )
+            for name in self._of["master"]
+        )
 
     # --- faults ------------------------------------------------------------------------
 

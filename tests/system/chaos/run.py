@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from chaos import disks, report
+from chaos import disks, report, slow_disks
 from chaos.faults import Injector
 from chaos.hosts import DIRECTORY, GUESTS_DIRECTORY, Hosts, master_names
 from chaos.load import Load
@@ -58,7 +58,7 @@ def run_chaos(settings, say=print):
     try:
         cluster = Hosts(
             settings.servers, MOUNTS, CHUNK_BYTES, settings.power_loss,
-            {**(CLOSED if settings.closed else {}), **planted},
+            {**(CLOSED if settings.closed else {}), **planted, **slow_disks.prepare(scratch)},
             # With power loss a full disk would show at a sync, not at a write, and fail that
             # server.
             disks.prepare(names + (masters if len(masters) > 1 else [])) if full_disks else None,
