@@ -14,6 +14,7 @@ namespace appendfs {
 class QueueBudget {
  public:
   explicit QueueBudget(uint64_t limit) : limit_(limit) {}
+  virtual ~QueueBudget() = default;
 
   // Takes `bytes`, waiting up to `wait` for room; false if there came none, or
   // if interrupted. One record is let in however large it is.
@@ -25,8 +26,8 @@ class QueueBudget {
   // For who has found room, though others may have taken it since: goes beyond the limit then.
   void Take(uint64_t bytes) { used_.fetch_add(bytes); }
 
-  // Waits for the same room without taking it.
-  bool AwaitRoom(uint64_t bytes, Duration wait) {
+  // Waits for the same room without taking it. Virtual so that a test can wait on a fake clock.
+  virtual bool AwaitRoom(uint64_t bytes, Duration wait) {
     auto room = [this, bytes] { return HasRoom(used_.load(), bytes); };
     return room() || AwaitUntil(room, bytes, wait);
   }

@@ -109,9 +109,16 @@ class ModelFile {
   std::deque<Accepted> pending_;
 };
 
+enum class Faults {
+  kAll,
+  // Without the three causes that may fail a record: a stall longer than the timeout, an expired
+  // session, and a writer that is faster than the model's network, about 8 messages a second.
+  kRecoverable,
+};
+
 class Scenario {
  public:
-  explicit Scenario(uint64_t seed) : random_(seed), file_(random_) {
+  Scenario(uint64_t seed, Faults faults) : faults_(faults), random_(seed), file_(random_) {
     AppenderOptions options;
     options.batch_bytes = 64;
     options.small_batch_bytes = 16;
@@ -153,6 +160,8 @@ class Scenario {
   }
 
  private:
+  static constexpr size_t kMaxUnanswered = 8;
+
   struct Outgoing {
     ClientId client;
     OutgoingBatch batch;
@@ -164,6 +173,7 @@ class Scenario {
 
   void QueueRecord() {
     size_t index = records_.size();
+    if (faults_ == Faults::kRecoverable && index - answered_ >= kMaxUnanswered) return;
     std::string record = StrCat("<", index, std::string(random_() % 20, '.'), ">");
     records_.push_back({record, std::nullopt});
     core_->Queue(
@@ -221,10 +231,10 @@ class Scenario {
         break;
       case 2: file_.Recover(); break;
       case 3:
-        if (random_() % 10 == 0) now_ += std::chrono::seconds(31);
+        if (faults_ == Faults::kAll && random_() % 10 == 0) now_ += std::chrono::seconds(31);
         break;
       case 4:
-        if (random_() % 10 == 0) {
+        if (faults_ == Faults::kAll && random_() % 10 == 0) {
           file_.Recover();
           core_->OnSession(ClientId(++client_));
         }
@@ -269,6 +279,9 @@ class Scenario {
         EXPECT_TRUE(HasReason(record.answer->status(), v1::IN_DOUBT)) << record.answer->status();
       }
     }
+    if (faults_ == Faults::kRecoverable) {
+      EXPECT_EQ(acknowledged_, records_.size());
+    }
     EXPECT_GT(acknowledged_, records_.size() / 8);
   }
 
@@ -277,6 +290,7 @@ class Scenario {
     std::optional<absl::StatusOr<FileOffset>> answer;
   };
 
+  const Faults faults_;
   std::mt19937_64 random_;
   ModelFile file_;
   SequenceSource sequences_;
@@ -292,15 +306,23 @@ class Scenario {
   size_t acknowledged_ = 0;
 };
 
-TEST(AppenderModel, LossesFailuresAndRolls_ExactlyOnceInOrderAtTheRightOffset) {
+void RunSeeds(Faults faults) {
   const char* fixed = std::getenv("APPENDFS_TEST_SEED");
   uint64_t first = fixed ? std::strtoull(fixed, nullptr, 10) : 1;
   uint64_t count = fixed ? 1 : 300;
   for (uint64_t seed = first; seed < first + count; ++seed) {
     SCOPED_TRACE(StrCat("APPENDFS_TEST_SEED=", seed));
-    Scenario(seed).Go();
+    Scenario(seed, faults).Go();
     if (testing::Test::HasFailure()) return;
   }
+}
+
+TEST(AppenderModel, LossesFailuresAndRolls_ExactlyOnceInOrderAtTheRightOffset) {
+  RunSeeds(Faults::kAll);
+}
+
+TEST(AppenderModel, RecoverableFaults_EveryRecordIsAcknowledgedBeforeItsTimeout) {
+  RunSeeds(Faults::kRecoverable);
 }
 
 }  // namespace

@@ -15,8 +15,8 @@ from tools import Acks, finish_writer, run, start_writer, wait_until
 
 WRITERS = 4
 AWAY_SECONDS = 5
-# 100 ms is what writers are promised. Here others may have the processors, and a mount without a
-# spool waits for as long as the cluster is away.
+# Only shows that writers do not wait for the cluster. The promise of 100 ms is tested on a fake
+# clock, in tests/client/spool/spool_pause_test.cc.
 LONGEST_PAUSE = 2
 
 
