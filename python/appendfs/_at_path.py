@@ -14,19 +14,16 @@ class FileAtPath:
     """Appends to a file, and goes on in a new one at its path when it was renamed or removed. The
     open file would take more, which nobody would find. Of one thread."""
 
-    def __init__(self, client: Client, path: str) -> None:
+    def __init__(self, client: Client, path: str, look_seconds: float) -> None:
         self._client = client
+        self._look_seconds = look_seconds
         self._path = path
         self._file = self._open()
-        self._look_at = time.monotonic() + LOOK_SECONDS
+        self._look_at = time.monotonic() + self._look_seconds
 
     @property
     def record_limit(self) -> int:
         return self._file.record_limit
-
-    def append(self, record: bytes | memoryview) -> int:
-        self._look()
-        return self._file.append(record)
 
     def write(self, data: memoryview) -> int:
         self._look()
@@ -48,7 +45,7 @@ class FileAtPath:
         except OSError:  # as while no master is there, without whom the open one takes more
             return
         finally:
-            self._look_at = time.monotonic() + LOOK_SECONDS
+            self._look_at = time.monotonic() + self._look_seconds
         with contextlib.suppress(OSError):  # each append has told its own failure
             self._file.close()
         self._file = file

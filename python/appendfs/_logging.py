@@ -1,81 +1,80 @@
 """For the standard library's logging."""
 
-import contextlib
-import copy
-import errno
+import atexit
 import logging
 import os
-import sys
-import threading
 import time
 import weakref
-from collections import deque
+from collections.abc import Callable
 
-from appendfs._at_path import FileAtPath
-from appendfs._client import Client, connect
-from appendfs._library import InDoubtError
-from appendfs._relay import Relay
+from appendfs import _at_path
+from appendfs._client import Client
+from appendfs._log_process import WriterProcess
+from appendfs._log_queue import DROP_COUNT, LogQueue
+from appendfs._log_writer import WriterConfig, warn
 
-RETRY_SECONDS = 0.2
-LONGEST_RETRY_SECONDS = 10.0  # while what is at the path takes nothing
+# The writer warns when the cluster has not answered for `max_wait`, but within these limits.
+MIN_STALL_SECONDS, MAX_STALL_SECONDS = 1.0, 5.0
+# How long the writer outlives the program without progress: enough for a master failover.
+LINGER_SECONDS = 10.0
 
-# By these what is open says that it takes nothing more: it was sealed, its directory removed, or
-# whoever appended for us killed. What is at the path now may.
-ENDED = (errno.EPERM, errno.ENOENT, errno.EPIPE)
+CHECK_WRITER_SECONDS = 0.01
+MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.0001, 0.02
+# Stands for the count in a drop notice. It is a number so that any formatter leaves it as it is.
+COUNT_PLACEHOLDER = 918273645546372819
+HOST_PID_NAMESPACE = 0xEFFFFFFC  # the inode number that Linux gives it
 
 
 class LogHandler(logging.Handler):
-    """Appends log records to a file of the cluster, and never keeps a program waiting for longer
-    than `max_wait` seconds.
+    """Appends log records to a file of the cluster. No call blocks for longer than `max_wait`
+    seconds.
 
-    A thread of its own connects, when there is something to append, and appends. While the cluster
-    is away, up to `queue_bytes` wait for it; when there is no room for another record within
-    `max_wait`, it is dropped, and the next ones are at once until something was appended. `dropped`
-    counts them, and a line in the log tells how many are missing there. flush() and close() wait as
-    long at most. A record that may have been appended is appended again: rather twice than never.
+    A record is in a queue in shared memory when the logging call returns, and a separate writer
+    process appends it. So, as with logging.FileHandler, the record survives os._exit and SIGKILL,
+    forked processes can use the handler, and logging after close() reopens it.
 
-    It goes on in a process that is forked, also if its parent had connected: then another process
-    appends for it, a Python of its own.
+    The end of a container kills the writer too. With `sync=True` each call waits until its record
+    is durable. That is the default for the main process of a container and for children of PID 1
+    there. flush() and close() always wait.
 
-    It looks once a minute whether its file was renamed or removed, and goes on in a new one at
-    `path`; if it was sealed, too, at once.
+    When the writer fails or the cluster does not answer, the handler says so on stderr and queues
+    up to `queue_bytes`. A record that finds no room within `max_wait` is dropped, and later ones
+    are dropped without waiting until the writer makes progress. `dropped` counts them for this
+    process, and a line in the log says how many are missing. After the program has exited, the
+    writer gives up when it has made no progress for 10 seconds, and reports the loss on stderr.
+    An append whose outcome is unknown is repeated, so an outage can duplicate lines.
 
-    `options` are those of appendfs.connect, unless there is a `client`."""
+    The writer checks once a minute whether the file was renamed or removed, and then continues in
+    a new file at `path`. It does so at once if the file was sealed.
+
+    `options` are those of appendfs.connect. With `client`, the writer connects with the arguments
+    of that client."""
 
     terminator = "\n"
 
     def __init__(
         self, path: str, master: str | None = None, *, client: Client | None = None,
         level: int | str = logging.NOTSET, max_wait: float = 1.0, queue_bytes: int = 8 << 20,
-        **options: str | float,
+        sync: bool | None = None, **options: str | float,
     ) -> None:
         super().__init__(level)
         self.path = path
         self.max_wait = max_wait
         self.queue_bytes = queue_bytes
-        self._arguments = client._arguments if client else (master, options)
-        self._client = copy.copy(client)  # which goes on when the program closes its own
-        self._begin()
-        _handlers.add(self)
-
-    def _begin(self) -> None:
-        """Also in a child process: what was queued is its parent's."""
+        self.sync = _ends_with_container() if sync is None else sync
         self.dropped = 0
-        self._told = 0  # of the dropped ones
-        self._file: FileAtPath | Relay | None = None
-        self._thread: threading.Thread | None = None
-        self._ending = False
-        self._why = ""  # the last failure
-        self._changed = threading.Condition()
-        # Those that are being appended stay until they are. A number: so many were dropped there.
-        self._lines: deque[bytes | int] = deque()
-        self._bytes = 0
-        self._is_stuck = False  # a record has waited in vain, and nothing was appended since
-
-    # --- the program's threads ----------------------------------------------------
+        self._arguments = client._arguments if client else (master, options)
+        self._writer: WriterProcess | None = None
+        self._was_closed = False
+        self._check_writer_at = 0.0
+        self._flush_timed_out_at = float("-inf")
+        _handlers.add(self)
+        # Now rather than at the first record, so that forked workers share one writer and their
+        # records keep their order.
+        self._open()
 
     def handle(self, record: logging.LogRecord) -> bool:
-        # Without the handler's lock: whoever waited for it would wait for the others' waits, too.
+        # Without the handler's lock: a thread would wait for the timeouts of all threads before it.
         passed = self.filter(record)
         if isinstance(passed, logging.LogRecord):
             record = passed
@@ -86,178 +85,154 @@ class LogHandler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         try:
             line = self._line(record)
-        except Exception:  # as every handler does: a bad format string is no reason to fail
+        except Exception:  # as in every handler, a bad format string must not fail the program
             self.handleError(record)
             return
-        with self._changed:
-            if self._thread is None and not self._ending:
-                self._start()
-            patience = 0 if self._is_stuck else self.max_wait
-            room = self._changed.wait_for(lambda: self._has_room(len(line)), patience)
-            if not room or self._ending:
-                self._is_stuck = True
-                self._drop()
-                return
-            self._lines.append(line)
-            self._bytes += len(line)
-            self._changed.notify_all()
-
-    def _start(self) -> None:
-        thread = threading.Thread(target=self._work, name=f"appendfs {self.path}", daemon=True)
         try:
-            thread.start()
-        except RuntimeError as error:  # there are too many: the next record tries again
-            self._why = str(error)
-            return
-        self._thread = thread
-        _close_at_workers_end()
+            self._enqueue(self._open(), line)
+        except Exception:
+            self.dropped += 1
+            self.handleError(record)
 
-    def _drop(self) -> None:
-        self.dropped += 1
-        if self._ending:
-            return
-        before = self._lines[-1] if self._lines else b""
-        if isinstance(before, int):
-            self._lines[-1] = before + 1
-        else:
-            self._lines.append(1)
+    def flush(self) -> None:
+        """Waits until all queued records are durable, for `max_wait` at most."""
+        writer = self._writer
+        if writer is not None and writer.queue.is_open():
+            if not self._wait_durable(writer, time.monotonic() + self.max_wait):
+                self._flush_timed_out_at = time.monotonic()
+
+    def close(self) -> None:
+        """Flushes and releases the writer process. A later record starts another one:
+        logging.config.dictConfig closes all handlers but leaves them in use."""
+        # logging.shutdown calls flush() and then close(). One timeout is enough.
+        if time.monotonic() - self._flush_timed_out_at >= self.max_wait:
+            self.flush()
+        writer = self._writer
+        # A writer with a backlog is kept, or a second one could overtake it with later records.
+        if writer is None or not writer.queue.is_open() or writer.queue.durable == writer.queue.end:
+            self._writer = None
+        self._was_closed = True
+        super().close()
 
     def _line(self, record: logging.LogRecord) -> bytes:
         return (self.format(record) + self.terminator).encode("utf-8", "backslashreplace")
 
-    def _has_room(self, size: int) -> bool:
-        return self._ending or self._bytes == 0 or self._bytes + size <= self.queue_bytes
-
-    def flush(self) -> None:
-        """Waits until everything is durable, `max_wait` at most."""
-        with self._changed:
-            self._changed.wait_for(lambda: not self._lines, self.max_wait)
-
-    def close(self) -> None:
-        self.flush()
-        with self._changed:
-            self._ending = True
-            self.dropped += sum(isinstance(line, bytes) for line in self._lines)
-            self._lines.clear()
-            self._bytes = 0
-            self._changed.notify_all()
-        if self.dropped > self._told and logging.raiseExceptions and sys.stderr:
-            print(
-                f"{self.path}: {self.dropped - self._told} log records were dropped: "
-                f"{self._why or 'the cluster was too slow'}", file=sys.stderr,
-            )
-            self._told = self.dropped
-        super().close()
-
-    # --- its own thread -------------------------------------------------------------
-
-    def _work(self) -> None:
-        pause = RETRY_SECONDS
-        while True:
-            with self._changed:
-                self._changed.wait_for(lambda: self._lines or self._ending)
-                if not self._lines:
-                    break
-            try:
-                self._append_some(self._opened())
-                pause = RETRY_SECONDS
-            except InDoubtError as error:
-                self._why = str(error)
-            except Exception as error:  # without this thread each log call would wait
-                self._why = str(error)
-                ended = isinstance(error, OSError) and error.errno in ENDED
-                if ended:
-                    self._close_file()
-                time.sleep(pause)
-                # Each attempt to open a sealed file may start a process.
-                pause = min(2 * pause, LONGEST_RETRY_SECONDS) if ended else RETRY_SECONDS
-        self._close_file()
-
-    def _close_file(self) -> None:
-        file, self._file = self._file, None
-        if file is not None:
-            with contextlib.suppress(OSError):  # each append has told its own failure
-                file.close()
-
-    def _opened(self) -> FileAtPath | Relay:
-        if self._file is None:
-            self._file = self._open_or_relay()
-        return self._file
-
-    def _open_or_relay(self) -> FileAtPath | Relay:
-        master, options = self._arguments
+    def _open(self) -> WriterProcess:
+        writer = self._writer
+        if writer is not None and self._writer_path == self.path and writer.queue.is_open():
+            return writer
+        self.acquire()
         try:
-            return FileAtPath(self._client or connect(master, **options), self.path)
-        except OSError as error:
-            if error.errno != errno.EOWNERDEAD:
-                raise
-        return Relay(self.path, master, options)
+            if self._writer is writer or self._writer is None:  # else another thread was first
+                self._stalled_at = 0  # the durable offset when a call last timed out
+                self._notice_end = 0  # the queue offset after this process's last drop notice
+                self._writer_path: str = self.path
+                self._writer = WriterProcess(self._config(), LogQueue.create())
+            return self._writer
+        finally:
+            self.release()
 
-    def _append_some(self, file: FileAtPath | Relay) -> None:
-        """As many lines as one record holds: they are whole, or not there. Or the line that tells
-        how many are missing."""
-        limit = file.record_limit
-        with self._changed:
-            first = self._lines[0] if self._lines else b""
-            lines: list[bytes] = []
-            size = 0
-            for line in self._lines:
-                if isinstance(line, int) or (lines and size + len(line) > limit):
-                    break
-                lines.append(line)
-                size += len(line)
-        missing = first if isinstance(first, int) else 0
-        rest = memoryview(self._line_of_missing(missing) if missing else b"".join(lines))
-        while rest:  # once, unless a line is longer than any record
-            rest = rest[file.write(rest):]
-        with self._changed:
-            self._told += missing
-            if missing and self._lines:  # close() may have given them up
-                self._take_told(missing)
-            for line in lines[: len(self._lines)]:
-                self._lines.popleft()
-                self._bytes -= len(line)
-            self._is_stuck = False
-            self._changed.notify_all()
+    def _config(self) -> WriterConfig:
+        master, options = self._arguments
+        return WriterConfig(
+            path=os.fsdecode(self.path), master=master,
+            options={name: str(value) for name, value in options.items()},
+            rotation_check_seconds=_at_path.LOOK_SECONDS,
+            stall_seconds=min(max(self.max_wait, MIN_STALL_SECONDS), MAX_STALL_SECONDS),
+            linger_seconds=LINGER_SECONDS, quiet=not logging.raiseExceptions,
+        )
 
-    def _take_told(self, missing: int) -> None:
-        dropped = self._lines.popleft()
-        assert isinstance(dropped, int)
-        if dropped > missing:  # more since
-            self._lines.appendleft(dropped - missing)
+    def _enqueue(self, writer: WriterProcess, line: bytes) -> None:
+        queue = writer.queue
+        now, end, durable = time.monotonic(), queue.end, queue.durable
+        # One timeout per outage: after it, calls do not wait until the writer has made progress.
+        deadline = now if durable == self._stalled_at else now + self.max_wait
+        limit = max(self.queue_bytes, 1)
+        if end - durable >= limit:
+            if not _wait(writer, lambda: queue.end - queue.durable < limit, deadline):
+                self._stalled_at = queue.durable
+                return self._drop(writer)
+            end = 0  # the writer may have gone idle meanwhile
+        queue.put(line)
+        # A writer with unread records finds this one without a wakeup, unless it has died.
+        if queue.taken >= end or now >= self._check_writer_at:
+            self._check_writer_at = now + CHECK_WRITER_SECONDS
+            writer.wake()
+        if self.sync and not self._wait_durable(writer, deadline):
+            self._stalled_at = queue.durable
 
-    def _line_of_missing(self, missing: int) -> bytes:
+    @staticmethod
+    def _wait_durable(writer: WriterProcess, deadline: float) -> bool:
+        end = writer.queue.end
+        return _wait(writer, lambda: writer.queue.durable >= end, deadline)
+
+    def _drop(self, writer: WriterProcess) -> None:
+        queue = writer.queue
+        queue.count_drop()
+        if queue.taken >= self._notice_end:  # else the notice in the queue will count this one
+            queue.put(self._drop_notice())
+            self._notice_end = queue.end
+            if logging.raiseExceptions:
+                warn(
+                    writer.config.path,
+                    f"dropping log records: the queue is full (queue_bytes={self.queue_bytes})",
+                )
+        writer.wake()
+        self.dropped += 1
+
+    def _drop_notice(self) -> bytes:
         record = logging.LogRecord(
             "appendfs", logging.WARNING, __file__, 0,
-            "%d log records are missing here: the cluster did not take them in time", (missing,),
-            None,
+            "%d log records are missing here: the cluster did not take them in time",
+            (COUNT_PLACEHOLDER,), None,
         )
         try:
-            return self._line(record)
+            line = self._line(record)
         except Exception:  # the format may need what the program's filters add
-            return f"{record.getMessage()}{self.terminator}".encode()
+            line = f"{record.getMessage()}{self.terminator}".encode()
+        return line.replace(b"%d" % COUNT_PLACEHOLDER, DROP_COUNT)
+
+
+def _wait(writer: WriterProcess, condition: Callable[[], bool], deadline: float) -> bool:
+    """Polls with time.sleep, which under gevent lets the other greenlets run."""
+    pause = MIN_POLL_SECONDS
+    while not condition():
+        left = deadline - time.monotonic()
+        if left <= 0:
+            return False
+        writer.wake()
+        time.sleep(min(pause, left))
+        pause = min(1.25 * pause, MAX_POLL_SECONDS)
+    return True
+
+
+def _ends_with_container() -> bool:
+    """Whether this process is PID 1 of a container or a child of it, as under `docker run --init`.
+    When PID 1 exits, the kernel kills the writer before it can empty the queue."""
+    if os.getpid() == 1:
+        return True
+    if os.getppid() != 1 or os.path.isdir("/run/systemd/system"):  # systemd outlives its services
+        return False
+    try:
+        return os.stat("/proc/self/ns/pid").st_ino != HOST_PID_NAMESPACE
+    except OSError:
+        return False
 
 
 _handlers: "weakref.WeakSet[LogHandler]" = weakref.WeakSet()
 
 
-def _close_all() -> None:
+@atexit.register
+def _close_reopened_handlers() -> None:
+    """logging.shutdown no longer knows a handler that dictConfig has closed."""
     for handler in list(_handlers):
-        handler.close()
+        if handler._was_closed:
+            handler.close()
 
 
-def _close_at_workers_end() -> None:
-    """A process of multiprocessing ends without logging.shutdown."""
-    multiprocessing = sys.modules.get("multiprocessing")  # there, if this is such a process
-    parent_process = getattr(multiprocessing, "parent_process", None)  # or still being imported
-    if multiprocessing and parent_process and parent_process():
-        # Behind all others', which may still log.
-        multiprocessing.util.Finalize(None, _close_all, exitpriority=-100)
-
-
-def _begin_in_child() -> None:
+def _reset_drop_counts() -> None:
     for handler in list(_handlers):
-        handler._begin()
+        handler.dropped = 0
 
 
-os.register_at_fork(after_in_child=_begin_in_child)
+os.register_at_fork(after_in_child=_reset_drop_counts)

@@ -24,6 +24,8 @@ TEST_PACKAGES=(
   libivykis0 libnet1 libwrap0 libjson-c5 libpcre3 libglib2.0-0
   # programs in Go, and the manifests of containers
   golang-go python3-yaml
+  # appendfs.LogHandler in a program that uses greenlets
+  python3-gevent
   # the status page, in a browser
   chromium chromium-driver python3-selenium
 )
