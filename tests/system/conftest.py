@@ -14,6 +14,7 @@ import threading
 import pytest
 
 import own_mounts
+import reruns
 from cluster import APPENDFS, ENGINE, STAGE, Cluster, live_clusters
 from here import Here
 from tools import unchanged
@@ -52,6 +53,7 @@ def pytest_configure(config):
         "alone: fills disks, takes all cores or measures; ./dev test runs no other test beside it",
     )
     config.addinivalue_line("markers", "several_masters: needs the consensus engine")
+    config.addinivalue_line("markers", reruns.MARKER)
 
 
 def pytest_sessionstart(session):
@@ -62,6 +64,8 @@ def pytest_sessionstart(session):
 
 def pytest_collection_modifyitems(items):
     items.sort(key=lambda item: item.path.stem not in LONGEST)
+    for item in items:
+        reruns.apply_marker(item)
     reason = reason_to_skip()
     if reason:
         for item in items:
@@ -96,6 +100,7 @@ def pytest_terminal_summary(terminalreporter):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
+    reruns.record(item, call)
     outcome = yield
     report = outcome.get_result()
     if report.when != "teardown":

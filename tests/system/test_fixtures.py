@@ -2,12 +2,10 @@
 
 import contextlib
 import os
-import sys
 from pathlib import Path
 
 from cluster import Cluster
 from ports import claim
-from tools import HERE, run
 
 
 def test_mounts_of_a_test_are_seen_by_no_other_process(cluster):
@@ -22,31 +20,3 @@ def test_open_cluster_on_the_port_of_one_that_was_closed_lets_commands_in(monkey
     monkeypatch.setattr("cluster.first_port", lambda: claim(range(port, port + 1)))
     with contextlib.closing(Cluster(chunkservers=2, mounts=0, closed=False)) as second:
         assert second.admin_status()["servers_alive"] == 2
-
-
-FAILS_ONCE = """
-import pytest
-
-tries = []
-
-@pytest.fixture(scope="module")
-def shared():
-    return []
-
-def test_fails_once(shared):
-    shared.append("line")
-    tries.append(None)
-    assert shared == ["line"] and len(tries) == 2
-
-def test_behind_it(shared):
-    assert shared == ["line"]
-"""
-
-
-def test_second_try_does_not_find_what_the_first_has_left(tmp_path):
-    (tmp_path / "test_once.py").write_text(FAILS_ONCE)
-    said = run(
-        sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "conftest",
-        "--reruns", "1", cwd=tmp_path, env={**os.environ, "PYTHONPATH": str(HERE)},
-    ).stdout
-    assert "2 passed, 1 rerun" in said

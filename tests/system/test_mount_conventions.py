@@ -72,6 +72,13 @@ layers=lowerdir=/usr/sbin,upperdir="$SCRATCH"/upper,workdir="$SCRATCH"/work
 mount -t overlay -o "$layers" none /usr/sbin
 ln -sf "$STAGE"/sbin/mount.appendfs "$STAGE"/sbin/mount.fuse.appendfs /usr/sbin/
 trap '! mountpoint -q "$POINT" || umount -l "$POINT"' EXIT
+# fails_with MESSAGE COMMAND...: `set -e` would ignore a command that is negated.
+fails_with() {
+  local message=$1 output
+  shift
+  if output=$(LC_ALL=C "$@" 2>&1); then echo "$*: succeeded" >&2; exit 1; fi
+  [[ $output == *"$message"* ]] || { echo "$*: failed with: $output" >&2; exit 1; }
+}
 """
 
 
@@ -95,7 +102,7 @@ def test_mount_is_made_read_only_for_a_while(installed):
     installed("""
         mount -t appendfs -o noexec $MASTER $POINT
         mount -o remount,ro $POINT
-        ! touch $POINT/refused 2>/dev/null
+        fails_with 'Read-only file system' touch $POINT/refused
         mount -o remount,rw $POINT
         touch $POINT/made-again
         findmnt -no OPTIONS $POINT | grep -w noexec
@@ -134,7 +141,7 @@ def test_every_flag_of_mount_is_taken(installed):
         mount -t appendfs -o nodiratime,norelatime,lazytime,nosymfollow,nosuid $MASTER $POINT
         findmnt -no OPTIONS $POINT
         umount $POINT
-        ! mount -t appendfs -o vers=4.2 $MASTER $POINT
+        fails_with vers mount -t appendfs -o vers=4.2 $MASTER $POINT
         mount -s -t appendfs -o vers=4.2 $MASTER $POINT
         mountpoint $POINT
     """)
@@ -148,7 +155,7 @@ def test_mounted_in_the_mount_namespace_of_another_process(installed, point):
         trap 'kill $other' EXIT
         until [ "$(readlink /proc/$other/ns/mnt)" != "$(readlink /proc/self/ns/mnt)" ]; do :; done
         mount -N $other -t appendfs $MASTER $POINT
-        ! mountpoint $POINT
+        fails_with 'is not a mountpoint' mountpoint $POINT
         nsenter --mount --target $other mountpoint $POINT
         nsenter --mount --target $other umount $POINT
     """)
@@ -184,7 +191,7 @@ def test_closed_standard_descriptors_do_no_harm(cluster, point, closed):
 def test_daemon_keeps_nothing_of_who_started_it(cluster, point, tmp_path):
     lock = tmp_path / "lock"
     run(
-        "bash", "-c", f"exec 9>'{lock}'; flock 9; '{MOUNT}' {cluster.master} '{point}'",
+        "bash", "-ec", f"exec 9>'{lock}'; flock 9; '{MOUNT}' {cluster.master} '{point}'",
         env=environment(),
     )
     run("flock", "--nonblock", lock, "true")

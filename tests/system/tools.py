@@ -50,9 +50,9 @@ def run(*command, check=True, timeout=60, **options):
 
 
 def bash(script, cwd=None, check=True, timeout=60, **options):
-    return run(
-        "bash", "-c", "set -o pipefail; " + script, cwd=cwd, check=check, timeout=timeout, **options
-    )
+    """With `check`, every command of the script must succeed, not only the last one."""
+    prefix = "set -e -o pipefail; " if check else "set -o pipefail; "
+    return run("bash", "-c", prefix + script, cwd=cwd, check=check, timeout=timeout, **options)
 
 
 @contextlib.contextmanager

@@ -1,7 +1,7 @@
 # Sourced by ./dev: checks of the sources.
 
 PARTS=(common master chunkserver client fuse cli)
-CHECKS=(format include-rule usings clocks names pages lint tidy)
+CHECKS=(format include-rule usings clocks names pages negations lint tidy)
 
 check_format() {
   git ls-files '*.h' '*.cc' | xargs clang-format --dry-run -Werror
@@ -32,6 +32,11 @@ check_pages() {
   python3 tools/dev/references.py .
 }
 
+# No test and no script asserts with `! command`, which `set -e` ignores.
+check_negations() {
+  git ls-files 'tests/*.py' '*.sh' dev .ci/run | xargs python3 tools/dev/ignored_status.py
+}
+
 # Python and shell. Of Python that is no test the types, too.
 check_lint() {
   local python typed shell code=0
@@ -60,6 +65,7 @@ run_check() {
     clocks) check_clocks ;;
     names) check_names ;;
     pages) check_pages ;;
+    negations) check_negations ;;
     lint) check_lint ;;
     tidy) check_clang tidy ;;
     thread-safety) check_clang syntax ;;

@@ -41,12 +41,10 @@ simulation_tests() {
 }
 
 # pytest_system NAME WHERE FILTER OPTION...: what it found goes to NAME.xml.
-# A gate for changes runs hundreds of clusters on a machine that others use, too: there a test
-# that fails has a second try, and both are reported. Lost data has none (test_chaos.py).
+# A failed test is rerun only if it is marked with a reason (tests/system/reruns.py).
 pytest_system() {
   local name=$1 where=$2 filter=$3 code=0
   shift 3
-  [ -z "${CI:-}" ] || set -- --reruns 1 "$@"
   # Where it sees CI, pytest prints the whole difference of two logs, which hides the rest.
   APPENDFS_STAGE=$PWD/$STAGE env -u CI $PYTHON -m pytest "$where" -q -p no:cacheprovider \
     --junitxml="$BUILD/$name.xml" ${filter:+-k "$filter"} "$@" </dev/null || code=$?

@@ -141,7 +141,9 @@ JOURNALD = Path("/lib/systemd/systemd-journald")
 # A journal of its own in a name space of its own: the machine's, if it has one, is left alone.
 OWN_JOURNAL = """
 set -e
-mount --make-rprivate / && mount -t tmpfs tmpfs /run && mkdir -p /run/systemd /run/log/journal
+mount --make-rprivate /
+mount -t tmpfs tmpfs /run
+mkdir -p /run/systemd /run/log/journal
 setpriv --pdeathsig KILL {journald} &
 for i in $(seq 300); do [ -S /run/systemd/journal/stdout ] && break; sleep 0.1; done
 systemd-cat sh -c 'for i in $(seq 0 99); do echo line number $i; done'
