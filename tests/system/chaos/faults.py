@@ -8,7 +8,7 @@ import signal
 import time
 from dataclasses import dataclass
 
-from chaos import cloned_spool, damage, slow_disks
+from chaos import cloned_spool, damage, rolled_back_masters, slow_disks
 from tools import wait_until
 
 HEAL_SECONDS = 90
@@ -73,6 +73,7 @@ class Injector:
             "slow disk": lambda slow: slow_disks.inject(self.cluster, self.load.scratch, slow),
             "flip in chunk": self._flip_in_chunk,
             "flip in journal": self._flip_in_journal,
+            "rollback": lambda _: rolled_back_masters.roll_back(self.cluster),
             "cloned spool": lambda fault: cloned_spool.inject(self.cluster, self.load, fault),
         }[fault.kind](fault)
         self.say(f"{fault}, {fault.lasts} s")

@@ -199,6 +199,11 @@ class Hosts(Questions):
         if self.hosts[name].alive():
             self.hosts[name].process.send_signal(number)
 
+    def is_stopped(self, name: str) -> bool:
+        """Whether SIGSTOP has reached all threads of the process."""
+        threads = Path(f"/proc/{self.hosts[name].process.pid}/task").glob("*/stat")
+        return all(stat.read_text().rsplit(")", 1)[1].split()[0] == "T" for stat in threads)
+
     def wait_ended(self, name, seconds=STOP_SECONDS):
         wait_until(lambda: not self.hosts[name].alive(), seconds, f"{name} has ended")
 

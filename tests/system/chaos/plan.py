@@ -94,6 +94,15 @@ class Planner:
                 yield Round(planned.number, "clone", (replace(fault, lasts=max(fault.lasts, 2)),))
             yield planned
 
+    def with_rollbacks(self, rounds: Iterable[Round]) -> Iterator[Round]:
+        """Adds a rollback of all masters before every ninth round."""
+        for planned in rounds:
+            if planned.number % 9 == 4:
+                yield Round(planned.number, "rollback", (
+                    self._fault("rollback", self._of["master"][0], at=0, longest=LONGEST_ALONE),
+                ))
+            yield planned
+
     def _round(self, number):
         what = self._random.random()
         if what < self._everybody_share:

@@ -98,7 +98,7 @@ def _rounds(planner, load, injector, tell, end):
     number = 0
     try:
         load.wait_for_progress(PROGRESS_SECONDS)
-        rounds = planner.rounds()
+        rounds = planner.with_rollbacks(planner.rounds())
         for planned in planner.with_cloned_spools(rounds) if injector.cluster.spool else rounds:
             if time.monotonic() >= end:
                 return []
