@@ -87,6 +87,7 @@ sessions_lib = static_library('appendfs_sessions',
   'sessions/open_inodes.cc',
   'sessions/sessions.cc',
   'sessions/spool_event.cc',
+  'sessions/contended_names.cc',
   include_directories: root,
   dependencies: [master_namespace, glog])
 master_sessions = declare_dependency(link_with: sessions_lib,

@@ -167,7 +167,8 @@ absl::Status ApplyUnlink(const v1::UnlinkRequest& request, Operation& operation)
     APPENDFS_RETURN_IF_ERROR(CheckNoGuests(tables, record));
     APPENDFS_RETURN_IF_ERROR(CheckMayMove(tables, inode));
   }
-  APPENDFS_RETURN_IF_ERROR(CheckMayGo(tables, inode, request.name(), QuotaBelow(directory)));
+  APPENDFS_RETURN_IF_ERROR(
+      CheckMayGo(tables, inode, request.name(), QuotaBelow(directory), IsOpen(operation, inode)));
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, request.name(), {inode, dentry.type()}));
   operation.result.mutable_unlink()->set_inode(inode.value());
   return DropLink(operation, inode, parent, request.name());

@@ -11,11 +11,6 @@
 namespace appendfs {
 namespace {
 
-bool IsOpen(const Operation& operation, InodeId inode) {
-  const auto& open = operation.op.open_inodes();
-  return std::find(open.begin(), open.end(), inode.value()) != open.end();
-}
-
 // The inode that loses its last name if (parent, name) is removed or replaced.
 absl::StatusOr<std::vector<InodeId>> LosingLastName(const KeyValueReader& tables, InodeId parent,
                                                     std::string_view name, InodeId except) {
@@ -44,7 +39,44 @@ absl::Status DiscardChunksOf(Operation& operation, InodeId inode) {
   return absl::OkStatus();
 }
 
+// What to record about a file that loses its last name; nothing if it will never enter the trash.
+// An open file under retention is recorded even if the trash is off, because it can still grow.
+absl::StatusOr<std::optional<v1::TrashRecord>> DescribeRemoval(Operation& operation,
+                                                               const v1::InodeRecord& record,
+                                                               InodeId parent,
+                                                               std::string_view name) {
+  if (record.attributes().type() != v1::REGULAR) return std::nullopt;
+  APPENDFS_ASSIGN_OR_RETURN(uint64_t keep_seconds, TrashKeepSeconds(operation.tables));
+  if (record.unfinished_name() == name) keep_seconds = 0;  // an aborted copy is not worth restoring
+  if (keep_seconds == 0) {
+    if (!IsOpen(operation, InodeId(record.attributes().inode())) || IsHalfACopy(record, name))
+      return std::nullopt;
+    APPENDFS_ASSIGN_OR_RETURN(const Retention retention,
+                              RetentionFrom(operation.tables, record.quota()));
+    if (retention.keep_seconds == 0) return std::nullopt;
+  }
+  return DescribeForTrash(operation, parent, name, keep_seconds);
+}
+
+// How long the trash keeps an orphan that is no longer open; 0: it is purged. A file that was
+// removed after its retention had expired is under retention again if it was appended to since.
+absl::StatusOr<uint64_t> OrphanKeepSeconds(const KeyValueReader& tables,
+                                           const v1::InodeRecord& record,
+                                           const v1::TrashRecord& orphan) {
+  if (orphan.path().empty()) return 0;
+  APPENDFS_ASSIGN_OR_RETURN(const Retention retention, RetentionFrom(tables, record.quota()));
+  if (retention.keep_seconds == 0) return orphan.keep_seconds();
+  APPENDFS_ASSIGN_OR_RETURN(const v1::FileRetention standing,
+                            StandingOf(tables, record, retention));
+  return std::max(orphan.keep_seconds(), standing.left_seconds());
+}
+
 }  // namespace
+
+bool IsOpen(const Operation& operation, InodeId inode) {
+  const auto& open = operation.op.open_inodes();
+  return std::find(open.begin(), open.end(), inode.value()) != open.end();
+}
 
 absl::Status Purge(Operation& operation, const v1::InodeRecord& inode_record) {
   InodeId inode(inode_record.attributes().inode());
@@ -67,10 +99,7 @@ absl::Status DropLink(Operation& operation, InodeId inode, InodeId parent, std::
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory,
                               GetDirectory(operation.tables, parent));
     APPENDFS_RETURN_IF_ERROR(ChargeByName(operation.tables, record, QuotaBelow(directory)));
-    // Nobody wants half a copy back.
-    if (record.unfinished_name() != name) {
-      APPENDFS_ASSIGN_OR_RETURN(trash, DescribeForTrash(operation, attributes, parent, name));
-    }
+    APPENDFS_ASSIGN_OR_RETURN(trash, DescribeRemoval(operation, record, parent, name));
     if (!IsOpen(operation, inode))
       return trash ? MoveToTrash(operation, record, *trash) : Purge(operation, record);
   }
@@ -119,6 +148,27 @@ absl::StatusOr<std::vector<InodeId>> InodesLosingLastName(const v1::MetaOp& op,
   }
 }
 
+absl::StatusOr<std::vector<InodeId>> FilesCheckedByRetention(const v1::MetaOp& op,
+                                                             const KeyValueReader& tables) {
+  std::vector<InodeId> files;
+  if (!op.has_unlink() && !op.has_rename()) return files;
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t retained_time, RetainedTime(tables));
+  if (retained_time == 0) return files;
+  const auto add = [&](uint64_t parent, std::string_view name) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::DentryRecord> dentry,
+                              FindDentry(tables, InodeId(parent), name));
+    if (dentry && dentry->type() == v1::REGULAR) files.emplace_back(dentry->inode());
+    return absl::OkStatus();
+  };
+  if (op.has_unlink()) {
+    APPENDFS_RETURN_IF_ERROR(add(op.unlink().parent(), op.unlink().name()));
+  } else {
+    APPENDFS_RETURN_IF_ERROR(add(op.rename().parent(), op.rename().name()));
+    APPENDFS_RETURN_IF_ERROR(add(op.rename().new_parent(), op.rename().new_name()));
+  }
+  return files;
+}
+
 void DiscardChunk(Operation& operation, const v1::Chunk& chunk, uint64_t keep_until_ns) {
   ChunkHandle handle(chunk.handle());
   v1::GarbageRecord garbage;
@@ -145,7 +195,12 @@ absl::Status ApplyPurgeOrphans(const v1::PurgeOrphansOp& request, Operation& ope
                               FindInode(operation.tables, inode));
     if (!record) {  // it has been purged but for its last chunks
       APPENDFS_RETURN_IF_ERROR(DiscardChunksOf(operation, inode));
-    } else if (orphan->keep_seconds() != 0) {
+      continue;
+    }
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep_seconds,
+                              OrphanKeepSeconds(operation.tables, *record, *orphan));
+    if (keep_seconds != 0) {
+      orphan->set_keep_seconds(keep_seconds);
       APPENDFS_RETURN_IF_ERROR(MoveToTrash(operation, *record, *orphan));
       bytes += record->ByteSizeLong();
     } else {

@@ -9,6 +9,9 @@
 
 namespace appendfs {
 
+// Whether a client may have the inode open (MetaOp.open_inodes).
+bool IsOpen(const Operation& operation, InodeId inode);
+
 // Removing a name takes a link from its inode (the name itself is gone
 // already, directories.h). An inode without links is purged, or goes to the
 // trash; a file that is open (MetaOp.open_inodes) becomes an orphan first.
@@ -30,6 +33,11 @@ absl::Status CheckEmpty(const v1::InodeRecord& directory);
 // `tables` now: whoever fills in MetaOp.open_inodes asks about these.
 absl::StatusOr<std::vector<InodeId>> InodesLosingLastName(const v1::MetaOp& op,
                                                           const KeyValueReader& tables);
+
+// The files that `op` would rename or take any name from. Retention needs to know which of them are
+// open, so they belong in MetaOp.open_inodes too. Empty in a cluster that never used retention.
+absl::StatusOr<std::vector<InodeId>> FilesCheckedByRetention(const v1::MetaOp& op,
+                                                             const KeyValueReader& tables);
 
 // Removes the extended attributes of an inode that is purged (xattrs.cc).
 absl::Status DiscardXattrs(Operation& operation, const v1::InodeRecord& record);

@@ -54,10 +54,12 @@ absl::Status Touch(Operation& operation, InodeId inode, const Place& place) {
 }
 
 // What forbids it to have its name there instead.
-absl::Status CheckMayChange(const KeyValueReader& tables, Target moved, const Place& from,
+absl::Status CheckMayChange(const Operation& operation, Target moved, const Place& from,
                             const Place& to) {
   if (from.quota == to.quota) return absl::OkStatus();
-  APPENDFS_RETURN_IF_ERROR(CheckMayLeave(tables, moved.inode, from.name, from.quota, to.quota));
+  const KeyValueReader& tables = operation.tables;
+  APPENDFS_RETURN_IF_ERROR(CheckMayLeave(tables, moved.inode, from.name, from.quota, to.quota,
+                                         IsOpen(operation, moved.inode)));
   if (moved.type == v1::DIRECTORY) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(tables, moved.inode));
   if (record.attributes().nlink() <= 1) return absl::OkStatus();
@@ -74,8 +76,8 @@ absl::Status Exchange(Operation& operation, const Place& from, Target source, co
                       Target target) {
   APPENDFS_RETURN_IF_ERROR(CheckMove(operation.tables, source, from.parent, to.parent));
   APPENDFS_RETURN_IF_ERROR(CheckMove(operation.tables, target, to.parent, from.parent));
-  APPENDFS_RETURN_IF_ERROR(CheckMayChange(operation.tables, source, from, to));
-  APPENDFS_RETURN_IF_ERROR(CheckMayChange(operation.tables, target, to, from));
+  APPENDFS_RETURN_IF_ERROR(CheckMayChange(operation, source, from, to));
+  APPENDFS_RETURN_IF_ERROR(CheckMayChange(operation, target, to, from));
   APPENDFS_RETURN_IF_ERROR(CheckSpace(operation.tables, source.inode, from, to, target.inode));
   APPENDFS_RETURN_IF_ERROR(CheckSpace(operation.tables, target.inode, to, from, source.inode));
   APPENDFS_RETURN_IF_ERROR(ReplaceName(operation, from.parent, from.name, source, target));
@@ -100,9 +102,10 @@ absl::Status Move(Operation& operation, const Place& from, Target source, const 
                   std::optional<Target> target) {
   APPENDFS_RETURN_IF_ERROR(CheckMove(operation.tables, source, from.parent, to.parent));
   if (target) APPENDFS_RETURN_IF_ERROR(CheckReplaceable(operation, source, to, *target));
-  APPENDFS_RETURN_IF_ERROR(CheckMayChange(operation.tables, source, from, to));
+  APPENDFS_RETURN_IF_ERROR(CheckMayChange(operation, source, from, to));
   if (target)
-    APPENDFS_RETURN_IF_ERROR(CheckMayGo(operation.tables, target->inode, to.name, to.quota));
+    APPENDFS_RETURN_IF_ERROR(CheckMayGo(operation.tables, target->inode, to.name, to.quota,
+                                        IsOpen(operation, target->inode)));
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, from.parent, from.name, source));
   if (target) {
     APPENDFS_RETURN_IF_ERROR(ReplaceName(operation, to.parent, to.name, *target, source));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/counted.h"
+#include "common/open_file_refusal.h"
 #include "common/unfinished_copy.h"
 #include "master/namespace/format.h"
 #include "master/namespace/paths.h"
@@ -28,13 +29,6 @@ absl::StatusOr<bool> IsAtRest(const KeyValueReader& tables, const v1::InodeRecor
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::ChunkRecord> tail,
                             FindChunk(tables, ChunkHandle(file.tail_handle())));
   return tail && tail->chunk().state() == v1::PARKED;
-}
-
-// Nothing to keep. What it is called counts, too: else somebody could make tomorrow's log as a copy
-// today, and remove it when others have written to it.
-bool IsHalfACopy(const v1::InodeRecord& file, std::string_view name) {
-  return file.unfinished_name() == name && file.attributes().nlink() == 1 &&
-         name.find(kUnfinishedCopy) != name.npos;
 }
 
 absl::StatusOr<std::string> DirectoryPath(const KeyValueReader& tables, InodeId directory) {
@@ -172,16 +166,28 @@ absl::StatusOr<v1::FileRetention> StandingOf(const KeyValueReader& tables,
 
 // --- what is refused -----------------------------------------------------------
 
+// Nothing to keep. What it is called counts, too: else somebody could make tomorrow's log as a copy
+// today, and remove it when others have written to it.
+bool IsHalfACopy(const v1::InodeRecord& file, std::string_view name) {
+  return file.unfinished_name() == name && file.attributes().nlink() == 1 &&
+         name.find(kUnfinishedCopy) != name.npos;
+}
+
 absl::Status CheckMayGo(const KeyValueReader& tables, InodeId inode, std::string_view name,
-                        uint64_t quota) {
+                        uint64_t quota, bool is_open) {
   APPENDFS_ASSIGN_OR_RETURN(const Retention retention, RetentionFrom(tables, quota));
   if (retention.keep_seconds == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInodeOrTrashed(tables, inode));
   if (file.attributes().type() != v1::REGULAR) return absl::OkStatus();
   if (IsHalfACopy(file, name)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::FileRetention standing, StandingOf(tables, file, retention));
-  if (!standing.open() && standing.left_seconds() == 0) return absl::OkStatus();
+  const bool is_expired = !standing.open() && standing.left_seconds() == 0;
+  const bool awaits_first_append = is_open && BytesCharged(file) == 0 && !file.sealed();
+  if (is_expired && !awaits_first_append) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string said, SaidBy(tables, retention));
+  if (is_expired)
+    return MakeError(v1::NOT_PERMITTED, StrCat("'", name, "' ", kOpenFileRefusal, ", and ", said,
+                                               ": retry when the file is closed"));
   return MakeError(v1::NOT_PERMITTED,
                    standing.open() ? StrCat("'", name, "' is still open to appends, and ", said)
                                    : StrCat("'", name, "' is kept for another ",
@@ -189,7 +195,7 @@ absl::Status CheckMayGo(const KeyValueReader& tables, InodeId inode, std::string
 }
 
 absl::Status CheckMayLeave(const KeyValueReader& tables, InodeId inode, std::string_view name,
-                           uint64_t from_quota, uint64_t to_quota) {
+                           uint64_t from_quota, uint64_t to_quota, bool is_open) {
   if (from_quota == to_quota) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const Retention from, RetentionFrom(tables, from_quota));
   if (from.keep_seconds == 0) return absl::OkStatus();
@@ -197,7 +203,7 @@ absl::Status CheckMayLeave(const KeyValueReader& tables, InodeId inode, std::str
   if (to.kept_by == from.kept_by && SealsAsSoon(to, from)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInodeOrTrashed(tables, inode));
   if (record.attributes().type() != v1::DIRECTORY)
-    return CheckMayGo(tables, inode, name, from_quota);
+    return CheckMayGo(tables, inode, name, from_quota, is_open);
   if (record.attributes().sealed_bytes() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string said, SaidBy(tables, from));
   return MakeError(v1::NOT_PERMITTED, StrCat("'", name, "' is a directory that is not empty, and ",

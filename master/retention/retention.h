@@ -45,12 +45,16 @@ absl::StatusOr<v1::FileRetention> StandingOf(const KeyValueReader& tables,
                                              const v1::InodeRecord& file,
                                              const Retention& retention);
 
+// Whether the file is a temporary one of `appendfs put`, which retention does not protect.
+bool IsHalfACopy(const v1::InodeRecord& file, std::string_view name);
+
 // NOT_PERMITTED: a file in a directory whose names are charged to `quota` cannot lose its name yet.
+// `is_open`: a client may have it open. That protects an empty file, such as a log just rotated.
 absl::Status CheckMayGo(const KeyValueReader& tables, InodeId inode, std::string_view name,
-                        uint64_t quota);
+                        uint64_t quota, bool is_open = false);
 // NOT_PERMITTED: it cannot get a name where names are charged to another quota instead.
 absl::Status CheckMayLeave(const KeyValueReader& tables, InodeId inode, std::string_view name,
-                           uint64_t from_quota, uint64_t to_quota);
+                           uint64_t from_quota, uint64_t to_quota, bool is_open = false);
 // Charges an inode to the quota of one of its names (MoveToQuota). Files had names in several
 // directories before one of those kept its files: they stay with the one that does so longest, or
 // another name would free them. The caller puts the record.

@@ -34,8 +34,10 @@ absl::Status OpenInodes::Open(ClientId client, InodeId inode) {
   auto decided = [this, inode]()
                      ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return !deciding_.contains(inode); };
   mutex_.Await(absl::Condition(&decided));
-  if (gone_.contains(inode))
+  if (gone_.contains(inode)) {
+    contended_.OnOpenRefused(inode);
     return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, ": no such file or directory"));
+  }
   OpenLocked(client, inode);
   return absl::OkStatus();
 }
@@ -87,10 +89,14 @@ size_t OpenInodes::CountOpen(ClientId client) const {
 absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
   op.clear_open_inodes();
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> losing, InodesLosingLastName(op, tables));
-  if (losing.empty()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> checked, FilesCheckedByRetention(op, tables));
+  if (losing.empty() && checked.empty()) return absl::OkStatus();
   absl::MutexLock lock(&mutex_);
+  for (InodeId inode : checked)
+    if (IsOpenLocked(inode) && std::ranges::find(losing, inode) == losing.end())
+      op.add_open_inodes(inode.value());
   for (InodeId inode : losing) {
-    if (IsOpenLocked(inode)) {
+    if (IsOpenLocked(inode) || contended_.IsContended(op)) {
       op.add_open_inodes(inode.value());
       AddOrphanLocked(inode);
     } else {
@@ -108,8 +114,11 @@ void OpenInodes::Applied(const v1::MetaOp& op, const v1::MetaResult& result) {
     AddOrphanLocked(InodeId(orphans[i]));
     deciding_.erase(InodeId(orphans[i]));
   }
-  for (InodeId inode : deciding_)
-    if (HasTaken(op, result, inode)) gone_.insert(inode);
+  for (InodeId inode : deciding_) {
+    if (!HasTaken(op, result, inode)) continue;
+    gone_.insert(inode);
+    contended_.OnPurged(inode, op);
+  }
   // Something of one of them may be left.
   if (result.garbage_size() >= kMostDiscarded) {
     for (InodeId inode : deciding_) AddOrphanLocked(inode);
@@ -124,6 +133,7 @@ void OpenInodes::Applied(const v1::MetaOp& op, const v1::MetaResult& result) {
 void OpenInodes::Committed() {
   absl::MutexLock lock(&mutex_);
   gone_.clear();
+  contended_.OnCommitted();
 }
 
 bool OpenInodes::IsOpenLocked(InodeId inode) const {

@@ -9,6 +9,7 @@
 #include "absl/synchronization/mutex.h"
 #include "common/ids.h"
 #include "common/status.h"
+#include "master/sessions/contended_names.h"
 #include "master/tables/meta_log.h"
 
 namespace appendfs {
@@ -68,6 +69,7 @@ class OpenInodes final : public MetaLogGate {
   absl::flat_hash_set<InodeId> deciding_ ABSL_GUARDED_BY(mutex_);
   // Purged by operations that do not show in snapshots yet.
   absl::flat_hash_set<InodeId> gone_ ABSL_GUARDED_BY(mutex_);
+  ContendedNames contended_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace appendfs

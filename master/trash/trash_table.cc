@@ -29,20 +29,15 @@ absl::StatusOr<std::string> DescribeClient(const Operation& operation) {
 
 }  // namespace
 
-absl::StatusOr<std::optional<v1::TrashRecord>> DescribeForTrash(Operation& operation,
-                                                                const v1::Attributes& attributes,
-                                                                InodeId parent,
-                                                                std::string_view name) {
-  if (attributes.type() != v1::REGULAR) return std::nullopt;
-  APPENDFS_ASSIGN_OR_RETURN(uint64_t keep, TrashKeepSeconds(operation.tables));
-  if (keep == 0) return std::nullopt;
+absl::StatusOr<v1::TrashRecord> DescribeForTrash(Operation& operation, InodeId parent,
+                                                 std::string_view name, uint64_t keep_seconds) {
   v1::TrashRecord trash;
   APPENDFS_ASSIGN_OR_RETURN(std::string path,
                             PathOfDirectory(operation.tables, parent, &operation.tables));
   trash.set_path(StrCat(path, "/", name));
   APPENDFS_ASSIGN_OR_RETURN(*trash.mutable_deleted_by(), DescribeClient(operation));
   trash.set_deleted_ns(operation.now_ns());
-  trash.set_keep_seconds(keep);
+  trash.set_keep_seconds(keep_seconds);
   return trash;
 }
 

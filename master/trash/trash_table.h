@@ -14,12 +14,9 @@ namespace appendfs {
 // have, until the time that was set for them is over or room runs out. To
 // everybody else they are gone: no call finds their inode (master/tables/records.h).
 
-// What the trash would keep of a file that loses its last name; nullopt: it is
-// purged instead.
-absl::StatusOr<std::optional<v1::TrashRecord>> DescribeForTrash(Operation& operation,
-                                                                const v1::Attributes& attributes,
-                                                                InodeId parent,
-                                                                std::string_view name);
+// The trash record of a file that loses its last name, (parent, name), in this operation.
+absl::StatusOr<v1::TrashRecord> DescribeForTrash(Operation& operation, InodeId parent,
+                                                 std::string_view name, uint64_t keep_seconds);
 absl::Status MoveToTrash(Operation& operation, v1::InodeRecord& record,
                          const v1::TrashRecord& trash);
 

@@ -132,6 +132,60 @@ TEST_F(OpenFilesGateTest, OpenWhileItIsDecided_WaitsAndFindsItGone) {
   EXPECT_FALSE(files_.IsOpen(inode_));
 }
 
+TEST_F(OpenFilesGateTest, NameThatMadeAnOpenFail_LeavesOrphansForAWhile) {
+  const auto is_orphaned = [this](uint64_t now_ns) {
+    v1::MetaOp op = UnlinkFileOp(client_, ++sequence_, "f");
+    op.set_now_ns(now_ns);
+    EXPECT_TRUE(files_.Prepare(op, *opened_.log->Snapshot()).ok());
+    v1::MetaResult result;
+    result.mutable_unlink()->set_inode(inode_.value());
+    files_.Applied(op, result);
+    return !op.open_inodes().empty();
+  };
+  constexpr uint64_t kSecondNs = 1'000'000'000;
+  EXPECT_FALSE(is_orphaned(100 * kSecondNs));
+  files_.Committed();
+  EXPECT_FALSE(is_orphaned(100 * kSecondNs)) << "no open has failed yet";
+  EXPECT_TRUE(HasReason(files_.Open(kOne, inode_), v1::NO_ENTRY));
+  files_.Committed();
+
+  EXPECT_TRUE(is_orphaned(101 * kSecondNs));
+  EXPECT_TRUE(files_.Open(kOne, inode_).ok()) << "although its removal is not committed";
+  files_.Committed();
+  files_.Close(kOne, inode_);
+  EXPECT_THAT(files_.TakeOrphans(), ElementsAre(inode_));
+  EXPECT_FALSE(is_orphaned(110 * kSecondNs));
+}
+
+TEST_F(OpenFilesGateTest, EmptyFileUnderRetention_StaysWhileAClientMayHaveItOpen) {
+  v1::MetaOp make = MakeFileOp(client_, ++sequence_, "audit");
+  make.mutable_make_node()->set_type(v1::DIRECTORY);
+  const uint64_t audit = Run(make).make_node().entry().attributes().inode();
+  v1::MetaOp retain;
+  retain.mutable_set_retention()->set_inode(audit);
+  retain.mutable_set_retention()->set_keep_seconds(100);
+  ASSERT_FALSE(Run(retain).has_error());
+  const auto move = [this](uint64_t from, uint64_t to) {
+    v1::MetaOp op;
+    v1::RenameRequest& rename = *op.mutable_rename();
+    *rename.mutable_mutation() = UnlinkFileOp(client_, ++sequence_, "").unlink().mutation();
+    rename.set_parent(from);
+    rename.set_name("f");
+    rename.set_new_parent(to);
+    rename.set_new_name("f");
+    return Run(op).error().reason();
+  };
+  const uint64_t root = kRootInode.value();
+  ASSERT_EQ(move(root, audit), v1::REASON_UNSPECIFIED);
+
+  files_.ExpectReclaim(kOne);  // as after a failover
+  EXPECT_EQ(move(audit, root), v1::NOT_PERMITTED);
+  files_.Reclaim(kOne, {inode_});
+  EXPECT_EQ(move(audit, root), v1::NOT_PERMITTED);
+  files_.Close(kOne, inode_);
+  EXPECT_EQ(move(audit, root), v1::REASON_UNSPECIFIED);
+}
+
 TEST_F(OpenFilesGateTest, RefusedUnlink_LeavesTheFileToBeOpened) {
   std::unique_ptr<KeyValueReader> tables = opened_.log->Snapshot();
   v1::MetaOp op = UnlinkFileOp(client_, ++sequence_, "f");
