@@ -14,6 +14,7 @@
 #include "cli/json.h"
 #include "cli/local_io.h"
 #include "cli/paths.h"
+#include "client/path.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -160,14 +161,16 @@ class Splitter {
 
 absl::StatusOr<std::shared_ptr<File>> OpenForAppend(Client& client, const std::string& path,
                                                     bool create) {
-  absl::StatusOr<Resolved> there = FollowNames(client, path);
-  if (there.ok() && there->status.type == v1::DIRECTORY)
-    return MakeError(v1::IS_DIRECTORY, StrCat(PrintableName(path), ": is a directory"));
-  if (there.ok()) {
+  for (int attempt = 1;; ++attempt) {
+    const absl::StatusOr<Resolved> there = FollowNames(client, path);
+    if (create && HasReason(there.status(), v1::NO_ENTRY)) break;
+    if (!there.ok()) return there.status();
+    if (there->status.type == v1::DIRECTORY)
+      return MakeError(v1::IS_DIRECTORY, StrCat(PrintableName(path), ": is a directory"));
     APPENDFS_RETURN_IF_ERROR(MayOpen(there->status, Access::kWrite, path));
-    return client.OpenInode(there->status.inode);
+    absl::StatusOr<std::shared_ptr<File>> file = client.OpenInode(there->status.inode);
+    if (!HasReason(file.status(), v1::NO_ENTRY) || attempt == kMaxLookupAttempts) return file;
   }
-  if (!create || !HasReason(there.status(), v1::NO_ENTRY)) return there.status();
   APPENDFS_ASSIGN_OR_RETURN(Place place, FindFilePlace(client, path));
   APPENDFS_RETURN_IF_ERROR(MayMake(client, place));
   NodeSpec spec{.mode = 0666 & ~Umask(),

@@ -86,8 +86,11 @@ absl::Status MakeOne(Client& client, const std::string& path, uint32_t mode) {
 
 absl::StatusOr<uint64_t> Remove(Client& client, const std::string& path, RemoveOptions options,
                                 const std::function<void(const absl::Status&)>& report) {
-  absl::StatusOr<Place> place = FindPlace(client, path);
-  if (options.force && HasReason(place.status(), v1::NO_ENTRY)) return 0;
+  absl::StatusOr<Place> place = FindEntry(client, path);
+  // As in rm(1), a path that treats a file as a directory counts as missing.
+  const bool is_missing =
+      HasReason(place.status(), v1::NO_ENTRY) || HasReason(place.status(), v1::NOT_DIRECTORY);
+  if (options.force && is_missing) return 0;
   if (!place.ok()) return place.status();
   absl::StatusOr<FileStatus> status = client.Lookup(place->parent, place->name);
   if (options.force && HasReason(status.status(), v1::NO_ENTRY)) return 0;
@@ -110,11 +113,13 @@ absl::StatusOr<uint64_t> Remove(Client& client, const std::string& path, RemoveO
 
 absl::StatusOr<std::string> Move(Client& client, const std::string& from, const std::string& to,
                                  Client::RenameFlags flags) {
-  APPENDFS_ASSIGN_OR_RETURN(Place source, FindPlace(client, from));
+  APPENDFS_ASSIGN_OR_RETURN(Place source, FindEntry(client, from));
   absl::StatusOr<Resolved> there = FollowNames(client, to);
   if (!there.ok() && !HasReason(there.status(), v1::NO_ENTRY)) return there.status();
   Place target;
-  if (there.ok() && there->status.type == v1::DIRECTORY && !flags.exchange) {
+  if (flags.exchange) {
+    APPENDFS_ASSIGN_OR_RETURN(target, FindEntry(client, to));
+  } else if (there.ok() && there->status.type == v1::DIRECTORY) {
     target = {there->status.inode, there->path, source.name};
   } else {
     auto* find = &FindPlace;
@@ -136,7 +141,8 @@ absl::StatusOr<std::string> Move(Client& client, const std::string& from, const 
 
 absl::Status MakeDirectory(Client& client, const std::string& path, MakeDirectoryOptions options) {
   if (!options.parents) return MakeOne(client, path, options.mode);
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> parts, PartsOf(path));
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> parts, PartsOf(path));
+  if (!parts.empty() && parts.back() == ".") parts.pop_back();
   // From the left: the first missing part and everything after it.
   std::string part;
   for (size_t i = 0; i < parts.size(); ++i) {

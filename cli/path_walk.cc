@@ -13,12 +13,14 @@ namespace appendfs::cli {
 absl::StatusOr<std::vector<std::string>> PartsOf(std::string_view path) {
   if (path.empty()) return MakeError(v1::INVALID, "the path is empty: write /DIR/FILE");
   if (path.find('\0') != path.npos) return MakeError(v1::INVALID, "the path has a NUL byte in it");
+  const bool requires_directory = RequiresDirectory(path);
   std::vector<std::string> parts;
   while (!path.empty()) {
     const std::string_view part = path.substr(0, path.find('/'));
     path.remove_prefix(std::min(path.size(), part.size() + 1));
     if (!part.empty() && part != ".") parts.emplace_back(part);
   }
+  if (requires_directory && !parts.empty() && parts.back() != "..") parts.emplace_back(".");
   return parts;
 }
 
@@ -30,6 +32,7 @@ absl::Status PathWalk::Go(const std::vector<std::string>& parts, bool follow_las
     const std::string name = std::move(left.front());
     left.pop_front();
     if (status().type != v1::DIRECTORY) return MakeError(v1::NOT_DIRECTORY, "not a directory");
+    if (name == ".") continue;
     if (name == "..") {
       if (way_.size() > 1) way_.pop_back();
       continue;

@@ -8,7 +8,8 @@
 
 namespace appendfs::cli {
 
-// The parts of a path, without dots that mean nothing. Error: INVALID (empty, or a NUL in it).
+// The components of a path. "." is dropped, except that a path which ends in "/" or "/." gets one
+// final ".": the component before it must be a directory. Error: INVALID (empty, or a NUL in it).
 absl::StatusOr<std::vector<std::string>> PartsOf(std::string_view path);
 
 // Goes through the namespace from its root as path_resolution(7) says: symlinks are followed where

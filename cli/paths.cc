@@ -5,6 +5,7 @@
 
 #include "cli/format.h"
 #include "cli/path_walk.h"
+#include "client/path.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -24,13 +25,16 @@ absl::StatusOr<Resolved> Reach(Client& client, std::string_view path, bool follo
   return Resolved{walk.path(), walk.status()};
 }
 
-absl::StatusOr<Resolved> WithSize(Client& client, std::string_view path,
-                                  absl::StatusOr<Resolved> found) {
-  if (!found.ok() || !found->status.growing) return found;
-  absl::StatusOr<FileStatus> status = client.Stat(found->status.inode);
-  if (!status.ok()) return About(path, status.status());
-  found->status = *std::move(status);
-  return found;
+absl::StatusOr<Resolved> ReachWithSize(Client& client, std::string_view path, bool follow_last) {
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<Resolved> found = Reach(client, path, follow_last);
+    if (!found.ok() || !found->status.growing) return found;
+    absl::StatusOr<FileStatus> status = client.Stat(found->status.inode);
+    if (HasReason(status.status(), v1::NO_ENTRY) && attempt < kMaxLookupAttempts) continue;
+    if (!status.ok()) return About(path, status.status());
+    found->status = *std::move(status);
+    return found;
+  }
 }
 
 }  // namespace
@@ -39,6 +43,7 @@ absl::StatusOr<std::string> NormalizePath(std::string_view path) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> parts, PartsOf(path));
   std::vector<std::string> left;
   for (const std::string& part : parts) {
+    if (part == ".") continue;
     if (part != "..")
       left.push_back(part);
     else if (!left.empty())
@@ -58,11 +63,11 @@ std::string Join(std::string_view parent, std::string_view name) {
 }
 
 absl::StatusOr<Resolved> Follow(Client& client, std::string_view path) {
-  return WithSize(client, path, Reach(client, path, /*follow_last=*/true));
+  return ReachWithSize(client, path, /*follow_last=*/true);
 }
 
 absl::StatusOr<Resolved> FollowButLast(Client& client, std::string_view path) {
-  return WithSize(client, path, Reach(client, path, /*follow_last=*/false));
+  return ReachWithSize(client, path, /*follow_last=*/false);
 }
 
 absl::StatusOr<Resolved> FollowNames(Client& client, std::string_view path) {
@@ -72,12 +77,13 @@ absl::StatusOr<Resolved> FollowNames(Client& client, std::string_view path) {
 absl::StatusOr<Place> FindPlace(Client& client, std::string_view path) {
   APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> parts, PartsOf(path));
   PathWalk walk(client);
-  if (parts.empty() || parts.back() == "..") {  // has a name only where it leads
+  if (parts.empty() || EndsInDots(path)) {  // has a name only where it leads
     const absl::Status gone = walk.Go(parts);
     if (!gone.ok()) return About(path, gone);
     if (walk.name().empty()) return About(path, MakeError(v1::INVALID, "is the root directory"));
     return Place{walk.parent(), walk.parent_path(), walk.name()};
   }
+  if (parts.back() == ".") parts.pop_back();  // stands for a trailing slash
   std::string name = std::move(parts.back());
   parts.pop_back();
   const absl::Status gone = walk.Go(parts);
@@ -85,6 +91,18 @@ absl::StatusOr<Place> FindPlace(Client& client, std::string_view path) {
   if (walk.status().type != v1::DIRECTORY)
     return About(JoinParts(parts), MakeError(v1::NOT_DIRECTORY, "not a directory"));
   return Place{walk.status().inode, walk.path(), std::move(name)};
+}
+
+absl::StatusOr<Place> FindEntry(Client& client, std::string_view path) {
+  APPENDFS_ASSIGN_OR_RETURN(Place place, FindPlace(client, path));
+  if (EndsInDots(path))
+    return About(path, MakeError(v1::INVALID,
+                                 "refusing to remove or rename '.' or '..'; name the directory"));
+  if (!RequiresDirectory(path)) return place;
+  const absl::StatusOr<FileStatus> status = client.Lookup(place.parent, place.name);
+  if (!status.ok()) return About(path, status.status());
+  if (status->type == v1::DIRECTORY) return place;
+  return About(path, MakeError(v1::NOT_DIRECTORY, "not a directory"));
 }
 
 absl::StatusOr<Place> FindFilePlace(Client& client, std::string_view path) {

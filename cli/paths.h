@@ -42,6 +42,11 @@ struct Place {
 // Errors: NO_ENTRY or NOT_DIRECTORY about the parent; INVALID for the root.
 absl::StatusOr<Place> FindPlace(Client& client, std::string_view path);
 
+// The same for an entry that is to be removed or renamed. Further errors: INVALID if the path ends
+// in "." or ".."; NO_ENTRY or NOT_DIRECTORY if it ends in a slash and the entry itself is not a
+// directory (a symlink to one is not).
+absl::StatusOr<Place> FindEntry(Client& client, std::string_view path);
+
 // The same for a new file. NO_ENTRY: "NAME/" says that there is a directory, and there is none.
 absl::StatusOr<Place> FindFilePlace(Client& client, std::string_view path);
 

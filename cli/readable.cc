@@ -5,6 +5,7 @@
 #include "cli/access.h"
 #include "cli/format.h"
 #include "cli/paths.h"
+#include "client/path.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -22,15 +23,18 @@ absl::StatusOr<Readable> AsReadable(std::string path, std::shared_ptr<File> file
 }
 
 absl::StatusOr<Readable> OpenReadable(Client& client, std::string_view path) {
-  APPENDFS_ASSIGN_OR_RETURN(Resolved found, FollowNames(client, path));
-  if (found.status.type == v1::DIRECTORY)
-    return MakeError(v1::IS_DIRECTORY, StrCat(PrintableName(path), ": is a directory"));
-  APPENDFS_RETURN_IF_ERROR(MayOpen(found.status, Access::kRead, path));
-  absl::StatusOr<std::shared_ptr<File>> file = client.OpenInode(found.status.inode);
-  if (!file.ok()) return About(path, file.status());
-  APPENDFS_ASSIGN_OR_RETURN(Readable readable, AsReadable(std::string(path), *std::move(file)));
-  readable.path = std::move(found.path);
-  return readable;
+  for (int attempt = 1;; ++attempt) {
+    APPENDFS_ASSIGN_OR_RETURN(Resolved found, FollowNames(client, path));
+    if (found.status.type == v1::DIRECTORY)
+      return MakeError(v1::IS_DIRECTORY, StrCat(PrintableName(path), ": is a directory"));
+    APPENDFS_RETURN_IF_ERROR(MayOpen(found.status, Access::kRead, path));
+    absl::StatusOr<std::shared_ptr<File>> file = client.OpenInode(found.status.inode);
+    if (HasReason(file.status(), v1::NO_ENTRY) && attempt < kMaxLookupAttempts) continue;
+    if (!file.ok()) return About(path, file.status());
+    APPENDFS_ASSIGN_OR_RETURN(Readable readable, AsReadable(std::string(path), *std::move(file)));
+    readable.path = std::move(found.path);
+    return readable;
+  }
 }
 
 }  // namespace appendfs::cli

@@ -11,6 +11,7 @@
 #include "cli/format.h"
 #include "cli/json.h"
 #include "cli/paths.h"
+#include "client/path.h"
 #include "common/counted.h"
 #include "common/quantity.h"
 #include "common/str_cat.h"
@@ -86,6 +87,17 @@ absl::StatusOr<ExitCode> List(const Master& master, const std::string& below, Ou
   return ExitCode::kDone;
 }
 
+// The path under which the file with this id was removed. Error: NO_ENTRY.
+absl::StatusOr<std::string> FindRemovedPath(const Master& master, uint64_t inode) {
+  std::string path;
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, "", [&](v1::ListTrashResponse& page) {
+    for (const v1::TrashedFile& file : page.files())
+      if (file.inode() == inode) path = file.path();
+  }));
+  if (path.empty()) return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, " is not in the trash"));
+  return path;
+}
+
 struct RestoreOptions {
   std::string what, to;
 };
@@ -105,6 +117,8 @@ absl::StatusOr<ExitCode> Restore(const Master& master, const RestoreOptions& opt
       std::move(page.mutable_files()->begin(), page.mutable_files()->end(),
                 std::back_inserter(removed));
     }));
+    if (RequiresDirectory(options.what))
+      std::erase_if(removed, [&](const v1::TrashedFile& file) { return file.path() == path; });
     files = ChooseToRestore(path, removed);
     if (files.empty())
       return MakeError(v1::NO_ENTRY, StrCat(PrintableName(path),
@@ -114,6 +128,13 @@ absl::StatusOr<ExitCode> Restore(const Master& master, const RestoreOptions& opt
 
   // A directory goes to another place as it was.
   const bool tree = files.size() > 1 || (!path.empty() && files[0].path() != path);
+  // "--to DIR/" names a directory even if it does not exist yet.
+  if (!tree && !to.empty() && RequiresDirectory(options.to)) {
+    absl::StatusOr<std::string> removed_as = files[0].path();
+    if (path.empty()) removed_as = FindRemovedPath(master, inode);
+    if (!removed_as.ok()) return removed_as.status();
+    to = Join(to, Split(*removed_as).name);
+  }
   Json restored = Json::array();
   ExitCode first = ExitCode::kDone;
   for (const v1::TrashedFile& file : files) {
@@ -146,10 +167,29 @@ struct PurgeOptions {
   bool all = false;
 };
 
+// Paths in the trash may no longer exist, so they are matched as text. A purge cannot be undone:
+// it refuses a path whose text would select more than its components name.
+absl::Status CheckPathToPurge(const Master& master, const std::string& typed) {
+  if (EndsInDots(typed) || HasDotDot(typed))
+    return About(typed, MakeError(v1::INVALID,
+                                  "refusing to purge '.' or a path with '..'; name the directory"));
+  if (!RequiresDirectory(typed)) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const std::string path, NormalizePath(typed));
+  bool is_file = false;
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, [&](v1::ListTrashResponse& page) {
+    for (const v1::TrashedFile& file : page.files()) is_file |= file.path() == path;
+  }));
+  if (!is_file) return absl::OkStatus();
+  return About(typed, MakeError(v1::NOT_DIRECTORY,
+                                "the trash has a file of this name; leave out the slash to purge "
+                                "that file too"));
+}
+
 absl::StatusOr<ExitCode> Purge(const Master& master, const PurgeOptions& options, Output& output) {
   if (options.path.empty() && options.older_than.empty() && !options.all)
     return MakeError(v1::INVALID,
                      "purge deletes for good: name a PATH, a time with --older-than, or --all");
+  APPENDFS_RETURN_IF_ERROR(CheckPathToPurge(master, options.path));
   v1::PurgeTrashRequest request;
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(), PathOrAll(options.path));
   if (!options.older_than.empty()) {

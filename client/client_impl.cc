@@ -5,11 +5,34 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/backoff.h"
 #include "common/boot_clock.h"
 #include "common/interruption.h"
+#include "common/open_file_refusal.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
+namespace {
+
+// The master hears of a close 20 to 120 ms late (OpenFiles). Without these retries, 775 ms in all,
+// `touch f; rm f` would fail in a directory under retention.
+constexpr int kOpenFileAttempts = 6;
+constexpr Duration kFirstOpenFilePause = std::chrono::milliseconds(25);
+constexpr Duration kMaxOpenFilePause = std::chrono::milliseconds(400);
+
+// Sends an unlink or a rename, and retries briefly if the file may just have been closed.
+template <class Request>
+auto MutateAfterClose(ClientParts& parts, const Request& request) {
+  Backoff backoff(kFirstOpenFilePause, kMaxOpenFilePause);
+  for (int attempt = 1;; ++attempt) {
+    auto response = parts.session().Mutate(Request(request), parts.Deadline());
+    if (!IsOpenFileRefusal(response.status()) || attempt == kOpenFileAttempts ||
+        !backoff.Pause(kMaxOpenFilePause))
+      return response;
+  }
+}
+
+}  // namespace
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(ClientOptions options) {
   APPENDFS_ASSIGN_OR_RETURN(auto parts, ClientParts::Connect(std::move(options)));
@@ -38,21 +61,38 @@ absl::StatusOr<v1::Entry> ClientImpl::LookupEntry(InodeId parent, std::string_vi
 }
 
 absl::StatusOr<FileStatus> ClientImpl::Resolve(std::string_view path) {
-  APPENDFS_ASSIGN_OR_RETURN(ResolvedPath found, ResolvePath(*this, path, /*follow_last=*/false));
-  if (!found.entry)
-    return MakeError(v1::NO_ENTRY, StrCat("'", path, "': no such file or directory"));
-  return statuses_.Complete(*found.entry, Deadline());
+  for (int attempt = 1;; ++attempt) {
+    APPENDFS_ASSIGN_OR_RETURN(ResolvedPath found, ResolvePath(*this, path, /*follow_last=*/false));
+    if (!found.entry)
+      return MakeError(v1::NO_ENTRY, StrCat("'", path, "': no such file or directory"));
+    absl::StatusOr<FileStatus> status = statuses_.Complete(*found.entry, Deadline());
+    if (!HasReason(status.status(), v1::NO_ENTRY) || attempt == kMaxLookupAttempts) return status;
+  }
 }
 
 absl::StatusOr<std::shared_ptr<File>> ClientImpl::Open(std::string_view path,
                                                        const OpenOptions& options) {
-  // As open(2): who wants to be the one who makes it is not led elsewhere by a link.
+  // As in open(2), an exclusive create does not follow a symlink in the last component.
   const bool must_make = options.create && options.exclusive;
-  APPENDFS_ASSIGN_OR_RETURN(ResolvedPath found,
-                            ResolvePath(*this, path, /*follow_last=*/!must_make));
-  if (!found.entry) {
-    if (!options.create)
+  for (int attempt = 1;; ++attempt) {
+    APPENDFS_ASSIGN_OR_RETURN(const ResolvedPath found,
+                              ResolvePath(*this, path, /*follow_last=*/!must_make));
+    if (!found.entry && !options.create)
       return MakeError(v1::NO_ENTRY, StrCat("'", path, "': no such file or directory"));
+    absl::StatusOr<std::shared_ptr<File>> file = OpenResolved(path, found, options);
+    const bool lost_race = HasReason(file.status(), v1::NO_ENTRY) ||
+                           (!must_make && HasReason(file.status(), v1::ENTRY_EXISTS));
+    if (!lost_race || attempt == kMaxLookupAttempts) return file;
+  }
+}
+
+absl::StatusOr<std::shared_ptr<File>> ClientImpl::OpenResolved(std::string_view path,
+                                                               const ResolvedPath& found,
+                                                               const OpenOptions& options) {
+  if (!found.entry) {
+    if (found.requires_directory)
+      return MakeError(v1::IS_DIRECTORY,
+                       StrCat("'", path, "': a path that ends in a slash cannot name a new file"));
     NodeSpec spec;
     spec.mode = options.mode;
     spec.uid = geteuid();
@@ -63,7 +103,8 @@ absl::StatusOr<std::shared_ptr<File>> ClientImpl::Open(std::string_view path,
     return OpenInode(made.status.inode, /*already_registered=*/true);
   }
   const v1::Attributes& attributes = found.entry->attributes();
-  if (must_make) return MakeError(v1::ENTRY_EXISTS, StrCat("'", path, "': file exists"));
+  if (options.create && options.exclusive)
+    return MakeError(v1::ENTRY_EXISTS, StrCat("'", path, "': file exists"));
   if (attributes.type() == v1::DIRECTORY)
     return MakeError(v1::IS_DIRECTORY, StrCat("'", path, "': is a directory"));
   if (attributes.type() != v1::REGULAR)
@@ -190,7 +231,7 @@ absl::Status ClientImpl::Remove(InodeId parent, std::string_view name, bool dire
   request.set_name(std::string(name));
   request.set_directory(directory);
   const MetaCache::Ticket ticket = parts_->Ticket();
-  const auto response = session_.Mutate(std::move(request), Deadline());
+  const auto response = MutateAfterClose(*parts_, request);
   AfterFailure(response.status());
   if (kept_ && response.ok())
     kept_->Removed(ticket, parent, name, InodeId(response->inode()), response->after());
@@ -213,7 +254,7 @@ absl::Status ClientImpl::Rename(InodeId parent, std::string_view name, InodeId n
   request.set_no_replace(flags.no_replace);
   request.set_exchange(flags.exchange);
   const MetaCache::Ticket ticket = parts_->Ticket();
-  const auto response = session_.Mutate(std::move(request), Deadline());
+  const auto response = MutateAfterClose(*parts_, request);
   AfterFailure(response.status());
   if (response.ok()) parts_->NoteName(new_parent, new_name, response->inode());
   if (kept_ && response.ok())

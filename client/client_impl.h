@@ -98,6 +98,9 @@ class ClientImpl final : public Client, PathNodes {
   // will be, and then its answer finds nobody waiting and drops what is kept.
   void AfterFailure(const absl::Status& status);
   void AfterChange(const absl::Status& status, const std::vector<InodeId>& inodes);
+  absl::StatusOr<std::shared_ptr<File>> OpenResolved(std::string_view path,
+                                                     const ResolvedPath& found,
+                                                     const OpenOptions& options);
   absl::Status Remove(InodeId parent, std::string_view name, bool directory);
 
   const std::unique_ptr<ClientParts> parts_;

@@ -9,19 +9,36 @@
 namespace appendfs {
 namespace {
 
-// Puts the components of `path` in front of what is still to be walked.
+// Puts the components of `path` in front of what is still to be walked. "." is kept, because the
+// component before it must be a directory.
 void PushFront(std::string_view path, std::deque<std::string>& todo) {
   std::vector<std::string> parts;
   while (!path.empty()) {
     size_t slash = path.find('/');
     std::string_view part = path.substr(0, slash);
-    if (!part.empty() && part != ".") parts.emplace_back(part);
+    if (!part.empty()) parts.emplace_back(part);
     path.remove_prefix(slash == std::string_view::npos ? path.size() : slash + 1);
   }
   todo.insert(todo.begin(), parts.begin(), parts.end());
 }
 
 }  // namespace
+
+std::string_view LastComponent(std::string_view path) {
+  while (path.ends_with('/')) path.remove_suffix(1);
+  return path.substr(path.rfind('/') + 1);  // npos + 1 is 0
+}
+
+bool EndsInDots(std::string_view path) {
+  const std::string_view last = LastComponent(path);
+  return last == "." || last == "..";
+}
+
+bool RequiresDirectory(std::string_view path) { return path.ends_with('/') || EndsInDots(path); }
+
+bool HasDotDot(std::string_view path) {
+  return StrCat("/", path, "/").find("/../") != std::string::npos;
+}
 
 absl::Status TooManySymlinks(std::string_view path) {
   return MakeError(v1::SYMLINK_LOOP,
@@ -41,6 +58,7 @@ absl::StatusOr<ResolvedPath> ResolvePath(PathNodes& nodes, std::string_view path
   while (!todo.empty()) {
     std::string name = std::move(todo.front());
     todo.pop_front();
+    if (name == ".") continue;
     if (name == "..") {
       if (walked.size() > 1) walked.pop_back();
       continue;
@@ -50,7 +68,7 @@ absl::StatusOr<ResolvedPath> ResolvePath(PathNodes& nodes, std::string_view path
     bool last = todo.empty();
     if (!entry.ok()) {
       if (last && HasReason(entry.status(), v1::NO_ENTRY))
-        return ResolvedPath{std::nullopt, parent, std::move(name)};
+        return ResolvedPath{std::nullopt, parent, std::move(name), must_be_directory};
       return entry.status();
     }
     v1::FileType type = entry->attributes().type();
@@ -59,6 +77,7 @@ absl::StatusOr<ResolvedPath> ResolvePath(PathNodes& nodes, std::string_view path
       APPENDFS_ASSIGN_OR_RETURN(std::string target,
                                 nodes.ReadSymlink(InodeId(entry->attributes().inode())));
       if (!target.empty() && target.front() == '/') walked.resize(1);
+      if (last && target.ends_with('/')) must_be_directory = true;
       PushFront(target, todo);
       continue;
     }

@@ -14,6 +14,20 @@ inline constexpr int kMaxSymlinks = 40;  // as path_resolution(7)
 // SYMLINK_LOOP, about a path that has more of them on its way.
 absl::Status TooManySymlinks(std::string_view path);
 
+// The last component of `path` without trailing slashes: "b" for "/a/b//", empty for "/".
+std::string_view LastComponent(std::string_view path);
+// Whether the last component is "." or "..". Such a path does not name a directory entry, so it
+// cannot be removed, renamed or created.
+bool EndsInDots(std::string_view path);
+// Whether `path` can only name a directory: it ends in a slash, "." or "..".
+bool RequiresDirectory(std::string_view path);
+// Whether any component is "..".
+bool HasDotDot(std::string_view path);
+
+// How often a call by path starts over because another client removed or replaced the file between
+// the lookup and the request for its inode. The bound only guards against a livelock.
+inline constexpr int kMaxLookupAttempts = 100;
+
 // The namespace as path resolution asks it.
 class PathNodes {
  public:
@@ -24,9 +38,10 @@ class PathNodes {
 };
 
 struct ResolvedPath {
-  std::optional<v1::Entry> entry;  // nothing: only the last component is missing
-  InodeId parent;                  // where the last component is, or would be
-  std::string name;                // its name there; empty for "/" and ".."
+  std::optional<v1::Entry> entry;   // nothing: only the last component is missing
+  InodeId parent;                   // where the last component is, or would be
+  std::string name;                 // its name there; empty for "/", "." and ".."
+  bool requires_directory = false;  // the missing component is followed by a slash
 };
 
 // Walks an absolute path (path_resolution(7)): symlinks on the way are

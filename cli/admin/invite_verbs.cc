@@ -11,6 +11,7 @@
 #include "cli/format.h"
 #include "cli/json.h"
 #include "cli/paths.h"
+#include "client/path.h"
 #include "common/quantity.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
@@ -31,6 +32,9 @@ struct InviteOptions {
 
 // What is not said is not restricted.
 absl::Status SetExport(const InviteOptions& options, v1::InviteRequest& request) {
+  // The directory may not exist yet, so ".." cannot be checked, and it would widen the grant.
+  if (options.directory && HasDotDot(*options.directory))
+    return About(*options.directory, MakeError(v1::INVALID, "write --directory without '..'"));
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(),
                             NormalizePath(options.directory.value_or("/")));
   v1::Export& terms = *request.mutable_export_();

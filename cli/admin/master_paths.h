@@ -14,9 +14,9 @@ class MasterPaths {
  public:
   explicit MasterPaths(const Context& context) : context_(context) {}
 
-  // What is not there, or may not be looked for, is left to the master, with dots taken literally:
-  // viewers may not ask for names, nor who comes through a master's socket. Errors: INVALID as
-  // NormalizePath, and those that say that the master is away.
+  // A path that is missing, or that the caller may not look up (viewers, and callers on a master's
+  // socket), is passed on unresolved for the master to judge. Errors: INVALID as NormalizePath,
+  // NOT_DIRECTORY, and those that say that the master is away.
   absl::StatusOr<std::string> Find(const std::string& path);
 
  private:

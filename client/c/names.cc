@@ -8,6 +8,7 @@
 #include "client/c/functions.h"
 #include "client/c/handles.h"
 #include "client/c/places.h"
+#include "client/path.h"
 #include "common/str_cat.h"
 
 namespace appendfs::c {
@@ -39,6 +40,26 @@ void Tell(const FileStatus& from, appendfs_status* to, size_t size) {
   std::memcpy(to, &all, std::min(size, sizeof all));
 }
 
+// False for "/", "." and "..", which name a directory but no entry in its parent.
+bool IsEntry(const NamePlace& place) { return !place.name.empty() && !EndsInDots(place.name); }
+
+absl::Status Refuse(Reason reason, std::string_view path, std::string_view why) {
+  return MakeError(reason, StrCat("'", path, "': ", why));
+}
+
+// What a trailing slash demands of an entry. A symlink is not followed, as in unlink(2).
+absl::Status CheckIsDirectory(Client& client, const NamePlace& place, std::string_view path) {
+  const absl::StatusOr<FileStatus> found = client.Lookup(place.parent, place.name);
+  if (!found.ok()) return About(path, found.status());
+  return found->type == v1::DIRECTORY ? absl::OkStatus()
+                                      : Refuse(v1::NOT_DIRECTORY, path, "not a directory");
+}
+
+absl::Status CheckMayRename(const NamePlace& place, std::string_view path) {
+  if (IsEntry(place)) return absl::OkStatus();
+  return Refuse(v1::INVALID, path, "'/', '.' and '..' cannot be renamed or replaced");
+}
+
 }  // namespace
 
 absl::Status LinkStat(appendfs_client* client, const char* path, appendfs_status* status,
@@ -55,6 +76,7 @@ absl::Status Stat(appendfs_client* client, const char* path, appendfs_status* st
 }
 
 absl::StatusOr<appendfs_directory*> OpenDirectory(appendfs_client* client, const char* path) {
+  if (*path == '\0') return Refuse(v1::INVALID, path, "is not an absolute path");
   // With a slash behind it a symbolic link is followed, and a file refused.
   const absl::StatusOr<FileStatus> found = client->client->Resolve(StrCat(path, "/"));
   if (!found.ok()) return About(path, found.status());
@@ -91,6 +113,7 @@ absl::StatusOr<int> ReadDirectory(appendfs_directory* directory, const char** na
 
 absl::Status MakeDirectory(appendfs_client* client, const char* path, mode_t mode) {
   APPENDFS_ASSIGN_OR_RETURN(const NamePlace place, FindPlace(*client->client, path));
+  if (!IsEntry(place)) return Refuse(v1::ENTRY_EXISTS, path, "file exists");
   const NodeSpec spec{
       .type = v1::DIRECTORY, .mode = mode & 07777, .uid = geteuid(), .gid = getegid()};
   return About(path, client->client->MakeNode(place.parent, place.name, spec).status());
@@ -98,6 +121,11 @@ absl::Status MakeDirectory(appendfs_client* client, const char* path, mode_t mod
 
 absl::Status MakeSymlink(appendfs_client* client, const char* target, const char* path) {
   APPENDFS_ASSIGN_OR_RETURN(const NamePlace place, FindPlace(*client->client, path));
+  if (!IsEntry(place)) return Refuse(v1::ENTRY_EXISTS, path, "file exists");
+  if (RequiresDirectory(path)) {
+    const absl::Status found = client->client->Lookup(place.parent, place.name).status();
+    return found.ok() ? Refuse(v1::ENTRY_EXISTS, path, "file exists") : About(path, found);
+  }
   const NodeSpec spec{.type = v1::SYMLINK,
                       .mode = 0777,
                       .uid = geteuid(),
@@ -108,17 +136,28 @@ absl::Status MakeSymlink(appendfs_client* client, const char* target, const char
 
 absl::Status RemoveDirectory(appendfs_client* client, const char* path) {
   APPENDFS_ASSIGN_OR_RETURN(const NamePlace place, FindPlace(*client->client, path));
+  if (!IsEntry(place))
+    return Refuse(place.name == ".." ? v1::DIRECTORY_NOT_EMPTY : v1::INVALID, path,
+                  "'/', '.' and '..' cannot be removed");
   return About(path, client->client->RemoveDirectory(place.parent, place.name));
 }
 
 absl::Status Unlink(appendfs_client* client, const char* path) {
   APPENDFS_ASSIGN_OR_RETURN(const NamePlace place, FindPlace(*client->client, path));
+  if (RequiresDirectory(path)) {
+    if (IsEntry(place)) APPENDFS_RETURN_IF_ERROR(CheckIsDirectory(*client->client, place, path));
+    return Refuse(v1::IS_DIRECTORY, path, "is a directory");
+  }
   return About(path, client->client->Unlink(place.parent, place.name));
 }
 
 absl::Status Rename(appendfs_client* client, const char* from, const char* to) {
   APPENDFS_ASSIGN_OR_RETURN(const NamePlace old_place, FindPlace(*client->client, from));
   APPENDFS_ASSIGN_OR_RETURN(const NamePlace new_place, FindPlace(*client->client, to));
+  APPENDFS_RETURN_IF_ERROR(CheckMayRename(old_place, from));
+  APPENDFS_RETURN_IF_ERROR(CheckMayRename(new_place, to));
+  if (RequiresDirectory(from) || RequiresDirectory(to))
+    APPENDFS_RETURN_IF_ERROR(CheckIsDirectory(*client->client, old_place, from));
   return About(from, client->client->Rename(old_place.parent, old_place.name, new_place.parent,
                                             new_place.name, {}));
 }

@@ -30,7 +30,6 @@ absl::StatusOr<NamePlace> FindPlace(Client& client, std::string_view path) {
   SplitName split = SplitLast(path);
   if (!path.starts_with('/'))
     return MakeError(v1::INVALID, StrCat("'", path, "' is not an absolute path"));
-  if (split.name.empty()) return MakeError(v1::INVALID, "'/' is always there");
   const absl::StatusOr<FileStatus> directory = client.Resolve(split.directory);
   if (!directory.ok()) return About(path, directory.status());
   return NamePlace{directory->inode, std::move(split.name)};

@@ -12,7 +12,8 @@ struct NamePlace {
   InodeId parent;
   std::string name;
 };
-// Errors: INVALID for what has no name, such as "/".
+// The name may be "." or "..", and is empty for "/". Trailing slashes are left to the caller.
+// Errors: INVALID for a path that is not absolute; those of resolving the parent directory.
 absl::StatusOr<NamePlace> FindPlace(Client& client, std::string_view path);
 
 // What is at a path, or where the symbolic links there lead to.

@@ -388,6 +388,33 @@ TEST_F(Verbs, Rm_SymlinkToDirectory_RemovesTheLinkOnly) {
   EXPECT_TRUE(client_.Has("/d/f"));
 }
 
+TEST_F(Verbs, Rm_PathEndingInDots_IsRefusedEvenIfForced) {
+  for (const char* directory : {"/logs", "/logs/web"}) client_.Add(directory, "", v1::DIRECTORY);
+  for (const char* path : {"/logs/web/..", "/logs/web/../", "/logs/web/.", "/logs/web/.//", "."}) {
+    const absl::Status refused = Remove(path, {.recursive = true, .force = true}).status();
+    EXPECT_TRUE(HasReason(refused, v1::INVALID)) << path << ": " << refused;
+    EXPECT_TRUE(client_.Has("/logs/web")) << path;
+  }
+  EXPECT_EQ(Remove("/logs/web/../web/", {.recursive = true}).value(), 1u);
+}
+
+TEST_F(Verbs, RmAndMv_TrailingSlashAfterAFileOrSymlink_ChangeNothing) {
+  client_.Add("/d", "", v1::DIRECTORY);
+  client_.Add("/d/f", "");
+  client_.Add("/l", "/d", v1::SYMLINK);
+  for (const char* path : {"/d/f/", "/l/"}) {
+    EXPECT_TRUE(HasReason(Remove(path, {.recursive = true}).status(), v1::NOT_DIRECTORY)) << path;
+    EXPECT_EQ(Remove(path, {.recursive = true, .force = true}).value(), 0u) << path;
+    EXPECT_TRUE(HasReason(Move(client_, path, "/new", {}).status(), v1::NOT_DIRECTORY)) << path;
+    EXPECT_TRUE(
+        HasReason(Move(client_, "/d", path, {.exchange = true}).status(), v1::NOT_DIRECTORY))
+        << path;
+  }
+  EXPECT_TRUE(HasReason(Move(client_, "/d/f", "/d/.", {.exchange = true}).status(), v1::INVALID));
+  EXPECT_TRUE(client_.Has("/d/f"));
+  EXPECT_TRUE(client_.Has("/l"));
+}
+
 TEST_F(Verbs, Mv_ToDirectory_GoesInto) {
   client_.Add("/d", "", v1::DIRECTORY);
   client_.Add("/a", "x");

@@ -82,6 +82,27 @@ TEST_F(PathTest, WrongPaths_SayWhy) {
   EXPECT_EQ(Error("/web/access.log/"), v1::NOT_DIRECTORY);
 }
 
+TEST_F(PathTest, DotOrSlashAtTheEnd_RequiresADirectory) {
+  nodes_.Add(1, "to_file", v1::SYMLINK, "web/access.log/");
+  nodes_.Add(1, "to_directory", v1::SYMLINK, "web");
+  EXPECT_EQ(Error("/web/access.log/."), v1::NOT_DIRECTORY);
+  EXPECT_EQ(Error("/web/access.log/.."), v1::NOT_DIRECTORY);
+  EXPECT_EQ(Error("/to_file"), v1::NOT_DIRECTORY);
+  EXPECT_EQ(Error("/none/."), v1::NO_ENTRY);
+  EXPECT_EQ(Inode("/to_directory/.", /*follow=*/false), web_);
+  EXPECT_TRUE(ResolvePath(nodes_, "/none/", true)->requires_directory);
+  EXPECT_FALSE(ResolvePath(nodes_, "/none", true)->requires_directory);
+}
+
+TEST(PathText, Dots_CountOnlyAsWholeComponents) {
+  for (const char* path : {".", "..", "/a/.", "/a/..//", "a/./"})
+    EXPECT_TRUE(EndsInDots(path)) << path;
+  for (const char* path : {"", "/", "/a.", "/...", "/../a", "/.a/"})
+    EXPECT_FALSE(EndsInDots(path)) << path;
+  for (const char* path : {"..", "../a", "/a/../b", "/a/.."}) EXPECT_TRUE(HasDotDot(path)) << path;
+  for (const char* path : {"", "/a..", "/..a/b", "/.../."}) EXPECT_FALSE(HasDotDot(path)) << path;
+}
+
 TEST_F(PathTest, Symlinks_AreFollowedOnTheWay) {
   nodes_.Add(web_, "up", v1::SYMLINK, "../web/deep");
   uint64_t inner = nodes_.Add(deep_, "inner", v1::REGULAR);

@@ -69,6 +69,23 @@ def test_the_refusal_says_why(audited: Cluster) -> None:
     assert "why" in said.stderr and "'/audit' keeps files until 365 days" in said.stderr
 
 
+def test_an_empty_log_stays_while_its_writer_has_it_open(audited: Cluster) -> None:
+    with open(audited.m / "audit" / "fresh", "ab", buffering=0) as writer:
+        said = audited.cli("rm", "/audit/fresh", check=False)
+        assert said.returncode == REFUSED and "open on a client" in said.stderr
+        with fails_with(errno.EPERM):
+            (audited.m2 / "audit" / "fresh").rename(audited.m2 / "fresh")
+        writer.write(b"line\n")
+        os.fsync(writer.fileno())
+    assert (audited.m2 / "audit" / "fresh").read_bytes() == b"line\n"
+
+
+def test_an_empty_file_can_be_removed_right_after_it_is_closed(audited: Cluster) -> None:
+    for remover in (audited.m, audited.m2):
+        (audited.m / "audit" / "scratch").touch()
+        (remover / "audit" / "scratch").unlink()
+
+
 def test_logs_are_rotated_and_appended_to(audited: Cluster) -> None:
     directory = audited.m / "audit" / "rotated"
     directory.mkdir()
