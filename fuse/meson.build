@@ -41,6 +41,7 @@ fuse_lib = static_library('appendfs_fuse',
   'spool_watch.cc',
   'stop_signals.cc',
   'write_position.cc',
+  'lookup_pins.cc',
   include_directories: root,
   dependencies: [common, fuse3, glog, http, rpc])
 fuse = declare_dependency(link_with: fuse_lib, dependencies: [common, glog, http, rpc, threads])

@@ -9,6 +9,13 @@
 
 namespace appendfs::fuse {
 
+bool MountState::IsBlocked(pid_t thread) const {
+  const Duration begun_before = calls->Now() - std::chrono::seconds(1);
+  return std::ranges::any_of(calls->UnderWay(), [&](const std::shared_ptr<Call>& call) {
+    return call->caller == thread && call->begun < begun_before;
+  });
+}
+
 FileStatus MountState::ObserveKnown(const FileStatus& status) {
   FileStatus shown = inodes.Observe(status);
   const std::shared_ptr<File> file = inodes.OpenFile(shown.inode);
@@ -33,7 +40,6 @@ void MountState::WaitToUnlock(File& file, Durable where, bool killed) {
 }
 
 bool MountState::FlushAll(std::chrono::milliseconds bound) {
-  const SystemClock clock;
   const Duration deadline = clock.Monotonic() + bound;
   // Hurries it; files whose last user was killed are not among these.
   for (const std::shared_ptr<File>& file : inodes.OpenFiles()) file->FlushAsync([] {});

@@ -15,6 +15,7 @@
 #include "fuse/inode_map.h"
 #include "fuse/interrupt_watch.h"
 #include "fuse/kernel_leases.h"
+#include "fuse/lookup_pins.h"
 #include "fuse/options.h"
 #include "fuse/spool_watch.h"
 
@@ -30,6 +31,8 @@ struct MountState {
         init_reply(InitReply::WantedBy(options.read_only, /*has_all=*/root == client.root())),
         inodes(root),
         leases(client, inodes),
+        pins(client, clock, MakeThreadExecutor("lookup-pins"),
+             [this](pid_t thread) { return IsBlocked(thread); }),
         spool(client, !options.spool.empty()) {}
 
   Client& client;
@@ -38,15 +41,20 @@ struct MountState {
   // Called once, when the kernel and the mount have agreed on the protocol.
   std::function<void()> on_serving;
 
-  const Duration begun = SystemClock().Monotonic();
+  const SystemClock clock{};
+  const Duration begun = clock.Monotonic();
   std::atomic<bool> leaving = false;  // nothing new is served, what is queued is flushed
   const std::shared_ptr<Calls> calls = std::make_shared<Calls>();
   InterruptWatch interrupts;
   InodeMap inodes;
   KernelLeases leases;  // begins with the session
+  LookupPins pins;
   HandleSet<FileHandle> files;
   HandleSet<DirectoryHandle> directories;
   SpoolWatch spool;
+
+  // Whether a request of this thread has been under way for more than a second.
+  bool IsBlocked(pid_t thread) const;
 
   // What fsync(2) and close(2) wait for.
   Durable EnoughToSync() const {

@@ -78,6 +78,16 @@ absl::StatusOr<FileStatus> Change(MountState& state, InodeId inode, const struct
   return changed;
 }
 
+// The caller's pinned copy of a symlink, if `status` says that the symlink is gone.
+std::optional<LookupPins::Pin> FindRemovedSymlink(fuse_req_t request, InodeId inode,
+                                                  const absl::Status& status) {
+  if (!HasReason(status, v1::NO_ENTRY)) return std::nullopt;
+  std::optional<LookupPins::Pin> pin =
+      StateOf(request).pins.Find(fuse_req_ctx(request)->pid, inode);
+  if (pin && pin->status.type != v1::SYMLINK) pin.reset();
+  return pin;
+}
+
 void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info*) {
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node);
@@ -91,6 +101,11 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info*) {
   const uint64_t ticket = state.client.DrawTicket();
   const uint64_t seen = state.inodes.LargestSize(inode);
   absl::StatusOr<FileStatus> status = state.Stat(inode);
+  if (const auto link = FindRemovedSymlink(request, inode, status.status())) {
+    const struct stat attributes = ToStat(link->status);
+    fuse_reply_attr(request, &attributes, 0);
+    return;
+  }
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
   ReplyAttributes(request, *status, ticket, seen);
 }
@@ -108,7 +123,9 @@ void SetAttributes(fuse_req_t request, fuse_ino_t node, struct stat* wanted, int
 
 void ReadLink(fuse_req_t request, fuse_ino_t node) {
   MountState& state = StateOf(request);
-  absl::StatusOr<std::string> target = state.client.ReadLink(state.inodes.ToInode(node));
+  const InodeId inode = state.inodes.ToInode(node);
+  absl::StatusOr<std::string> target = state.client.ReadLink(inode);
+  if (const auto link = FindRemovedSymlink(request, inode, target.status())) target = link->target;
   if (!target.ok()) return ReplyInodeStatus(request, target.status());
   fuse_reply_readlink(request, target->c_str());
 }

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "common/str_cat.h"
 #include "fuse/operations.h"
@@ -90,19 +91,40 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   if (!access.ok()) return ReplyInodeStatus(request, access.status());
   if (info->flags & O_TRUNC) Touch(state, inode);
   AddHandle(state, inode, *std::move(file), *access, info);
+  state.pins.EndRetry(fuse_req_ctx(request)->pid);
   if (fuse_reply_open(request, info) == -ENOENT) RemoveHandle(state, inode, info);
+}
+
+// The permission bits that a file's owner needs to open it with these flags.
+uint32_t OwnerBitsFor(int flags) {
+  return (IsWritable(flags) ? 0200 : 0) | ((flags & O_ACCMODE) != O_WRONLY ? 0400 : 0);
 }
 
 // Whether the caller may open a file that somebody else created between the
 // kernel's lookup and this create; the kernel has checked only the directory.
 bool MayOpenUnchecked(const fuse_ctx& caller, const FileStatus& status, int flags) {
   if (caller.uid == 0) return true;
-  const uint32_t wanted =
-      (IsWritable(flags) ? 0200 : 0) | ((flags & O_ACCMODE) != O_WRONLY ? 0400 : 0);
+  const uint32_t wanted = OwnerBitsFor(flags);
   if (caller.uid == status.uid) return (status.mode & wanted) == wanted;
   // What both the group and all others may. On hosts where everybody has one owner's rights it is
   // what he may.
   return (status.mode << 3 & wanted) == wanted && (status.mode << 6 & wanted) == wanted;
+}
+
+// The same check with the caller's groups, for a retry that cannot be left to the kernel again.
+bool MayOpenByGroup(fuse_req_t request, const FileStatus& status, int flags) {
+  const fuse_ctx& caller = *fuse_req_ctx(request);
+  if (caller.uid == status.uid) return false;
+  bool is_member = caller.gid == status.gid;
+  if (!is_member) {
+    const int count = fuse_req_getgroups(request, 0, nullptr);
+    if (count < 0) return false;
+    std::vector<gid_t> groups(static_cast<size_t>(count));
+    if (fuse_req_getgroups(request, count, groups.data()) != count) return false;
+    is_member = std::ranges::find(groups, status.gid) != groups.end();
+  }
+  const uint32_t wanted = OwnerBitsFor(flags);
+  return (status.mode << (is_member ? 3 : 6) & wanted) == wanted;
 }
 
 void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode,
@@ -122,27 +144,23 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
                                                              .appends = IsWritable(info->flags)});
   // Something else has the name by now, or the parent is gone: ESTALE makes
   // the kernel look again.
-  if (!exclusive && HasReason(made.status(), v1::ENTRY_EXISTS)) {
-    fuse_reply_err(request, ESTALE);
-    return;
-  }
+  if (!exclusive && HasReason(made.status(), v1::ENTRY_EXISTS)) return ReplyStale(request);
   if (!made.ok()) return ReplyInodeStatus(request, made.status());
   FileStatus& status = made->status;
-  if (status.type != v1::REGULAR) {
-    fuse_reply_err(request, ESTALE);
-    return;
-  }
+  if (status.type != v1::REGULAR) return ReplyStale(request);
   absl::StatusOr<std::shared_ptr<File>> file =
       state.client.OpenInode(status.inode, /*already_registered=*/true);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   if (!made->created && !MayOpenUnchecked(*caller, status, info->flags)) {
-    fuse_reply_err(request, ESTALE);
-    return;
+    if (!state.pins.IsRetrying(caller->pid)) return ReplyStale(request);
+    if (!MayOpenByGroup(request, status, info->flags))
+      return ReplyStatus(request, MakeError(v1::ACCESS_DENIED, "permission denied"));
   }
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, made->created);
   if (!access.ok()) return ReplyStatus(request, access.status());
 
   AddHandle(state, status.inode, *std::move(file), *access, info);
+  state.pins.EndRetry(caller->pid);
   state.inodes.AddLookups(status.inode);
   const FileStatus shown = state.ObserveKnown(status);
   fuse_entry_param entry = MakeEntry(state, shown);

@@ -24,11 +24,12 @@ void Lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
   MountState& state = StateOf(request);
   if (absl::Status bad = CheckName(name); !bad.ok()) return ReplyStatus(request, bad);
   const uint64_t ticket = state.client.DrawTicket();
-  const auto opens = [caller = fuse_req_ctx(request)->pid] { return OpensToAppend(caller); };
+  const pid_t caller = fuse_req_ctx(request)->pid;
+  const auto opens = [caller] { return OpensToAppend(caller); };
   const InodeId directory = state.inodes.ToInode(parent);
-  const absl::StatusOr<FileStatus> status = IsDots(name)
-                                                ? FindByHandle(state, directory, name)
-                                                : state.client.LookupToOpen(directory, name, opens);
+  const auto lookup = [&] { return state.client.LookupToOpen(directory, name, opens); };
+  const absl::StatusOr<FileStatus> status =
+      IsDots(name) ? FindByHandle(state, directory, name) : state.pins.Lookup(caller, lookup);
   if (!status.ok()) return ReplyStatus(request, status.status());
   ReplyEntry(request, *status, ticket);
 }
@@ -81,6 +82,9 @@ void Link(fuse_req_t request, fuse_ino_t node, fuse_ino_t parent, const char* na
   if (absl::Status bad = CheckName(name); !bad.ok()) return ReplyStatus(request, bad);
   const absl::StatusOr<FileStatus> status =
       state.client.Link(state.inodes.ToInode(node), state.inodes.ToInode(parent), name);
+  // A pinned file that has lost its last name gives ENOENT, as on a local file system.
+  if (!status.ok() && state.pins.Find(fuse_req_ctx(request)->pid, state.inodes.ToInode(node)))
+    return ReplyStatus(request, status.status());
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
   ReplyEntry(request, *status);
 }

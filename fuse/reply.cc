@@ -20,8 +20,14 @@ void ReplyStatus(fuse_req_t request, const absl::Status& status) {
   fuse_reply_err(request, ToErrno(status));
 }
 
+void ReplyStale(fuse_req_t request) {
+  StateOf(request).pins.BeginRetry(fuse_req_ctx(request)->pid);
+  fuse_reply_err(request, ESTALE);
+}
+
 void ReplyInodeStatus(fuse_req_t request, const absl::Status& status) {
-  fuse_reply_err(request, HasReason(status, v1::NO_ENTRY) ? ESTALE : ToErrno(status));
+  if (HasReason(status, v1::NO_ENTRY)) return ReplyStale(request);
+  ReplyStatus(request, status);
 }
 
 fuse_entry_param MakeEntry(const MountState& state, const FileStatus& status) {

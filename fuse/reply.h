@@ -31,6 +31,8 @@ void ReplyStatus(fuse_req_t request, const absl::Status& status);
 // gone: ESTALE makes the kernel look the name up once more, so that a program
 // that opens a file while another is renamed over it gets the other.
 void ReplyInodeStatus(fuse_req_t request, const absl::Status& status);
+// Answers ESTALE, and has the lookups of the kernel's retry pinned (LookupPins).
+void ReplyStale(fuse_req_t request);
 
 // A name's inode: counts a lookup, unless the kernel did not take the answer.
 // With the ticket that was drawn before the status was asked for, if the kernel

@@ -3,7 +3,7 @@ test('fuse', executable('fuse_test',
     'file_handle_spool_test.cc', 'file_handle_test.cc',
     'init_reply_test.cc', 'inode_map_test.cc', 'interrupt_watch_test.cc', 'kernel_leases_test.cc', 'kernel_patience_test.cc',
     'options_test.cc', 'outlook_test.cc', 'request_threads_test.cc', 'spool_news_test.cc',
-    'write_position_test.cc',
+    'write_position_test.cc', 'lookup_pins_test.cc',
     dependencies: [fuse, gtest, gmock], override_options: unoptimized), suite: 'unit', protocol: 'gtest')
 
 # Mounts of this process that the kernel serves, each with one client in memory.

@@ -8,7 +8,9 @@ import random
 import stat
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
+from here import Here
 from tools import fails_with, wait_until
 
 
@@ -303,3 +305,25 @@ def test_directory_renamed_while_it_is_listed_keeps_its_new_name(here):
         new.rename(current)
         assert current.name in [entry.name for entry in listing]
         assert (current.stat().st_ino, old.stat().st_ino) == (will_be, was)
+
+
+def test_file_that_is_replaced_over_and_over_is_never_stale(here: Here) -> None:
+    """The kernel repeats a system call only once after ESTALE."""
+
+    def replace(directory: str) -> None:
+        (here.m2 / directory).mkdir()
+        for _ in range(150):
+            os.mknod(here.m2 / directory / "next")
+            os.rename(here.m2 / directory / "next", here.m2 / "log")
+
+    log = here.m / "log"
+    log.touch()
+    with ThreadPoolExecutor() as pool:
+        renames = [pool.submit(replace, directory) for directory in ("a", "b")]
+        while not all(one.done() for one in renames):
+            os.close(os.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT))
+            os.close(os.open(log, os.O_RDONLY))
+            os.stat(log)
+            os.chmod(log, 0o644)
+        for one in renames:
+            one.result()

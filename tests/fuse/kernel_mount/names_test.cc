@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <functional>
 #include <set>
 #include <string>
 #include <thread>
@@ -41,6 +42,31 @@ TEST_F(KernelMountTest, FileReplacedBetweenLookupAndOpen_OpensTheNewOne) {
   client_.BeforeNextOpen(
       [this] { EXPECT_TRUE(client_.Rename(kRootInode, "b", kRootInode, "a", {}).ok()); });
   EXPECT_EQ(Content("a"), "new");
+}
+
+// The kernel retries only once after ESTALE. Bit N of a pattern replaces the file just before the
+// mount's Nth attempt to open it.
+TEST_F(KernelMountTest, FileReplacedAgainAndAgain_IsStillOpened) {
+  Create("a", "");
+  std::function<void(unsigned)> replace_before_opens = [&](unsigned pattern) {
+    client_.BeforeNextOpen([&, pattern] {
+      if (pattern & 1) {
+        EXPECT_TRUE(client_.MakeNode(kRootInode, "b", {}).ok());
+        EXPECT_TRUE(client_.Rename(kRootInode, "b", kRootInode, "a", {}).ok());
+      }
+      if (pattern > 1) replace_before_opens(pattern >> 1);
+    });
+  };
+  for (const int flags : {O_WRONLY | O_APPEND | O_CREAT, O_RDONLY}) {
+    for (unsigned pattern = 1; pattern < 32; pattern += 2) {
+      AwaitReleases();
+      replace_before_opens(pattern);
+      const int fd = Open("a", flags);
+      EXPECT_GE(fd, 0) << "pattern " << pattern << ": " << std::strerror(errno);
+      client_.BeforeNextOpen(nullptr);
+      if (fd >= 0) close(fd);
+    }
+  }
 }
 
 TEST_F(KernelMountTest, FileRemovedBetweenLookupAndOpen_IsNotFound) {
