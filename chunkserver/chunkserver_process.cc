@@ -64,10 +64,6 @@ constexpr Duration kSlowAppend = std::chrono::seconds(1);  // unless operators s
 constexpr Duration kJoinPatience = std::chrono::seconds(5);
 constexpr char kUsualMaster[] = "127.0.0.1:9400";
 
-absl::StatusOr<KeptIdentity> JoinAsThisHost(const JoinLine& invitation) {
-  return Join(invitation, HostSubjectName(), kJoinPatience);
-}
-
 }  // namespace
 
 // In the order of construction; Stop takes them down.
@@ -92,6 +88,7 @@ struct ChunkserverProcess::Parts {
   const std::shared_ptr<RpcMetrics> rpc_metrics = std::make_shared<RpcMetrics>();
   const std::shared_ptr<Credentials> credentials = std::make_shared<Credentials>();
   GrantKeyring grant_keys;
+  ClusterJoiner joiner;
   std::unique_ptr<IdentityKeeper> identity;
   std::unique_ptr<ChunkStore> store;
   std::unique_ptr<GrantVerifier> grants;
@@ -128,9 +125,12 @@ struct ChunkserverProcess::Parts {
 
 // Before anybody is spoken to.
 absl::Status ChunkserverProcess::Parts::Identify(const ChunkserverOptions& options) {
-  identity =
-      std::make_unique<IdentityKeeper>(IdentityCopies(*fs, options.data_dirs, options.identity),
-                                       credentials, grant_keys, JoinAsThisHost);
+  const auto join = [this](const JoinLine& line) {
+    return joiner.Join(line, HostSubjectName(), {v1::ROLE_SERVER, identity->cluster_uuid()},
+                       kJoinPatience);
+  };
+  identity = std::make_unique<IdentityKeeper>(
+      IdentityCopies(*fs, options.data_dirs, options.identity), credentials, grant_keys, join);
   identity->OnJoined([this] { heartbeat->RegisterAgain(); });
   APPENDFS_ASSIGN_OR_RETURN(std::optional<JoinLine> invitation, JoinLineFrom(*fs, options.join));
   APPENDFS_RETURN_IF_ERROR(identity->Load(std::move(invitation)));

@@ -1,6 +1,12 @@
 #include "cli/join_verb.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <memory>
 #include <vector>
@@ -10,7 +16,9 @@
 #include "cli/secret_line.h"
 #include "client/local_host.h"
 #include "client/own_credentials.h"
+#include "common/descriptor.h"
 #include "common/link/join.h"
+#include "common/security/saved_identities.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -36,6 +44,28 @@ std::string LocalNames(const std::string& masters) {
   return local;
 }
 
+// Writes a scratch file where the identity will go: an identity that cannot be saved would cost the
+// invitation. `file` is --identity, or empty for the saved identities.
+absl::Status CheckCanSave(const std::string& file, v1::Role role) {
+  std::string scratch = file;
+  if (file.empty()) {
+    if (role == v1::ROLE_UNSPECIFIED) return absl::OkStatus();  // the directory depends on it
+    APPENDFS_ASSIGN_OR_RETURN(scratch, SavedIdentities::OfThisUser().MakeDirectoryFor(role));
+    scratch += "/identity";
+  } else {
+    std::error_code reported_below;
+    if (std::filesystem::is_directory(file, reported_below))
+      return ErrnoError("create", file, EISDIR);
+    std::filesystem::create_directories(std::filesystem::path(file).parent_path(), reported_below);
+  }
+  const std::string shown = scratch;
+  scratch += ".XXXXXX";
+  const Descriptor created(mkostemp(scratch.data(), O_CLOEXEC));
+  if (created.get() < 0) return ErrnoError("create", shown, errno);
+  unlink(scratch.c_str());
+  return write(created.get(), "\n", 1) == 1 ? absl::OkStatus() : ErrnoError("write", shown, errno);
+}
+
 absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArguments& arguments) {
   if (!arguments.typed_line.empty())
     return MakeError(
@@ -49,6 +79,10 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
       const std::string text,
       ReadSecretLine("The invitation, a line that 'appendfs admin invite' has printed: "));
   APPENDFS_ASSIGN_OR_RETURN(const JoinLine line, ParseJoinLine(text));
+  if (const absl::Status can = CheckCanSave(context.identity, InvitedRole(line)); !can.ok())
+    return MakeError(ReasonOf(can), StrCat("the identity could not be saved, so the invitation "
+                                           "was not used: ",
+                                           can.message()));
   APPENDFS_ASSIGN_OR_RETURN(KeptIdentity kept, Join(line, name, options.timeout));
   std::string masters = kept.masters;
   AddMasters(LocalNames(masters), kept);

@@ -3,9 +3,13 @@
 #include <chrono>
 #include <memory>
 
+#include "absl/strings/ascii.h"
+#include "common/file_system.h"
 #include "common/option_values.h"
 #include "common/security/join_line.h"
 #include "common/server_file_system.h"
+#include "common/str_cat.h"
+#include "master/tables/data_directory.h"
 
 namespace appendfs {
 namespace {
@@ -39,6 +43,13 @@ CLI::Validator AddressesOrInvitation() {
                                                                             : addresses(text);
       },
       "");
+}
+
+// A missing file, or one that says "none" as the systemd unit's fallback does, means that there is
+// no invitation. An empty one is what a failed `appendfs admin invite master > FILE` leaves behind.
+bool IsEmptyFile(FileSystem& files, const std::string& path) {
+  const absl::StatusOr<std::string> text = ReadWholeFile(files, path);
+  return text.ok() && absl::StripAsciiWhitespace(*text).empty();
 }
 
 }  // namespace
@@ -138,8 +149,19 @@ absl::Status TakeJoin(CommandLine& line) {
   }
   const std::unique_ptr<FileSystem> files = MakeServerFileSystem();
   APPENDFS_ASSIGN_OR_RETURN(line.options.invitation, JoinLineFrom(*files, line.join));
-  if (line.options.invitation) line.options.join = line.options.invitation->masters;
-  return absl::OkStatus();
+  if (line.options.invitation) {
+    line.options.join = line.options.invitation->masters;
+    return absl::OkStatus();
+  }
+  if (line.join == kNoInvitation || !IsEmptyFile(*files, line.join)) return absl::OkStatus();
+  // An unreadable directory is reported when the master opens it.
+  if (HoldsMetadata(*files, line.options.data_dir).value_or(true)) return absl::OkStatus();
+  return MakeError(
+      v1::INVALID,
+      StrCat("the join file ", line.join,
+             " (with systemd: /etc/appendfs/master.join) is empty, so this master does "
+             "not know which cluster to join: write the line from 'appendfs admin invite master' "
+             "to it, or remove it to begin a new cluster"));
 }
 
 }  // namespace appendfs

@@ -1,17 +1,21 @@
 #pragma once
 
-#include <string>
-
-#include "common/security/join_line.h"
+#include "common/file_system.h"
+#include "common/security/credentials.h"
 #include "common/status.h"
 #include "master/identities/own_identity.h"
+#include "master/master_options.h"
 
 namespace appendfs {
 
-// Gives a master the identity that it is invited to. `wanted`: the only cluster that it may be;
-// empty: any. `waits`: for the masters of that cluster, as long as they are away; else two seconds.
-// Errors: those of Join, and only such as do not pass if it waits; WRONG_CLUSTER.
-absl::Status TakeInvitation(const JoinLine& line, const std::string& wanted, OwnIdentity& identity,
-                            bool waits);
+// Loads a master's identity at startup, and exchanges the invitation in `options` for one if the
+// master needs it. An invitation that is not used is logged with the reason. With an empty data
+// directory it waits for as long as the inviting masters are unreachable.
+//
+// Errors: those of OwnIdentity::Load and ClusterJoiner::Join; WRONG_CLUSTER if the data directory
+// holds another cluster than the inviting one; INVALID if the master would bootstrap a new cluster
+// in a directory that has begun to join another.
+absl::Status LoadOrJoin(const MasterOptions& options, FileSystem& files, OwnIdentity& identity,
+                        const Credentials& credentials);
 
 }  // namespace appendfs

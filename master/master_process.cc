@@ -12,11 +12,9 @@
 #include "common/http/operations_port.h"
 #include "common/http/rpc_metrics.h"
 #include "common/log_level.h"
-#include "common/security/authority.h"
 #include "common/security/credentials.h"
 #include "common/server_file_system.h"
 #include "common/str_cat.h"
-#include "master/consensus/consensus_log.h"
 #include "master/first_identity.h"
 #include "master/identities/own_identity.h"
 #include "master/identity_follower.h"
@@ -58,7 +56,7 @@ class RunningMaster final : public MasterProcess {
     // Before the tables: the message says who has them.
     APPENDFS_RETURN_IF_ERROR(files_->MakeDirectory(options_.data_dir));
     APPENDFS_ASSIGN_OR_RETURN(lock_, files_->LockFile(options_.data_dir + "/master.lock"));
-    APPENDFS_RETURN_IF_ERROR(BeginIdentity());
+    APPENDFS_RETURN_IF_ERROR(LoadOrJoin(options_, *files_, identity_, *credentials_));
     events_ = std::make_unique<EventLog>(*files_, options_.data_dir, clock_);
     audit_ = std::make_unique<AuditLog>(*files_, options_.data_dir, clock_);
     room_ = std::make_unique<DiskRoom>(*files_, options_.data_dir, clock_, *events_);
@@ -115,25 +113,6 @@ class RunningMaster final : public MasterProcess {
                " (--cluster): is its disk mounted? If it is lost, have this master join the others "
                "(--join) or restore a backup (--restore). To begin a new cluster, name none: the "
                "systemd unit keeps the name in /var/lib/appendfs-cluster/master"));
-  }
-  absl::Status BeginIdentity() {
-    APPENDFS_RETURN_IF_ERROR(identity_.Load());
-    if (!options_.invitation) return absl::OkStatus();
-    // One that is alone signs for itself, also if it was restored where a line has been left.
-    APPENDFS_ASSIGN_OR_RETURN(const bool holds, HoldsMetadata(*files_, options_.data_dir));
-    APPENDFS_ASSIGN_OR_RETURN(const bool is_member, HasConsensusLog(*files_, options_.data_dir));
-    if (holds && !is_member) return absl::OkStatus();
-    // A restored cluster has another authority, and all join anew.
-    const auto identity = credentials_->identity();
-    if (identity && KeyHash(identity->authority()).value_or("") == options_.invitation->authority)
-      return absl::OkStatus();
-    // Or the authority was replaced since, and this line is of no use: what is here is enough.
-    const bool can_do_without = holds && identity != nullptr;
-    absl::Status taken =
-        TakeInvitation(*options_.invitation, options_.cluster, identity_, !can_do_without);
-    if (taken.ok() || !can_do_without) return taken;
-    LOG(WARNING) << "goes on with the identity that it has: " << taken.message();
-    return absl::OkStatus();
   }
   absl::Status StartMastership() {
     const absl::Status started = mastership_.Start({.options = options_,

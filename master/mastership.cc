@@ -17,6 +17,7 @@
 #include "master/consensus/engine.h"
 #include "master/identities/identities.h"
 #include "master/identities/identity_table.h"
+#include "master/loopback_address.h"
 #include "master/namespace/format.h"
 #include "master/rpc/client_stream.h"
 #include "master/rpc/masters_client.h"
@@ -30,11 +31,7 @@ constexpr absl::Duration kAskAgain = absl::Milliseconds(200);  // whom it wants 
 constexpr int kTellAgain = 50;                                 // of these times
 // How long the others may take a master for running whose process was killed.
 constexpr Duration kStaysKnown = std::chrono::seconds(3);
-
-bool IsThisMachineOnly(std::string_view address) {
-  return address.starts_with("127.") || address.starts_with("localhost:") ||
-         address.starts_with("[::1]:");
-}
+constexpr absl::Duration kIdentitySyncTimeout = absl::Seconds(3);
 
 const v1::MasterState* FindMaster(const v1::ListMastersResponse& list, uint64_t member,
                                   std::string_view address) {
@@ -57,6 +54,18 @@ absl::Status CheckFits(const v1::JoinMastersRequest& wanted, const std::string& 
   return absl::OkStatus();
 }
 
+// If this leader does not finish in time, it or its successor catches up at a later tick.
+void SyncMasterIdentities(Lent<Leadership>& leading) {
+  const auto synced = std::make_shared<absl::Notification>();
+  {
+    // Not borrowed during the wait: a leader that steps down must get it back.
+    const auto leader = leading.Borrow();
+    if (!leader || !leader->identities()) return;
+    leader->identities()->SyncMasterIdentities([synced] { synced->Notify(); });
+  }
+  synced->WaitForNotificationWithTimeout(kIdentitySyncTimeout);
+}
+
 }  // namespace
 
 // --- begin and end -------------------------------------------------------------------------
@@ -76,6 +85,8 @@ absl::Status Mastership::StartAsItIs() {
   APPENDFS_ASSIGN_OR_RETURN(const bool is_member, HasConsensusLog(parts.files, data_dir));
   APPENDFS_ASSIGN_OR_RETURN(const bool holds, HoldsMetadata(parts.files, data_dir));
   if (!is_member && (holds || parts.options.join.empty())) {
+    LOG_IF(INFO, !parts.options.join.empty() && !parts.options.invitation)
+        << "--join is ignored: " << data_dir << " already holds a cluster";
     APPENDFS_RETURN_IF_ERROR(StartAlone(nullptr));
     APPENDFS_RETURN_IF_ERROR(Listen());
     APPENDFS_RETURN_IF_ERROR(BeginIdentity());
@@ -113,7 +124,7 @@ absl::Status Mastership::BeginIdentity() {
   if (options.closed)
     LOG(WARNING) << "this cluster is open, although new ones are closed here (--closed): close it "
                     "with 'appendfs admin close'";
-  if (is_new && !IsThisMachineOnly(address_))
+  if (is_new && !IsLoopbackAddress(address_))
     parts_->events.Tell({"cluster-open", ClusterEvent::Level::kWarning,
                          StrCat("whoever reaches ", address_,
                                 " can read, change and remove everything: close this cluster with "
@@ -315,7 +326,7 @@ absl::StatusOr<v1::JoinMastersResponse> Mastership::Join(const v1::JoinMastersRe
                                                          const std::optional<Subject>& caller) {
   APPENDFS_RETURN_IF_ERROR(CheckStarted());
   const std::string& address = request.address();
-  if (const bool here = IsThisMachineOnly(address_); here != IsThisMachineOnly(address))
+  if (const bool here = IsLoopbackAddress(address_); here != IsLoopbackAddress(address))
     return MakeError(
         v1::INVALID,
         StrCat(here ? "this master" : "the new master", " serves at ", here ? address_ : address,
@@ -366,11 +377,14 @@ absl::StatusOr<v1::RemoveMasterResponse> Mastership::Remove(const v1::RemoveMast
                                           ": see 'appendfs admin masters'"));
   if (!member_) return response;  // asked again
   Member& member = member_->member();
+  // The identity of a master that has only just joined may not be recorded as its own yet.
+  SyncMasterIdentities(parts_->leading);
   if (there && list.masters_size() > 1)
     APPENDFS_RETURN_IF_ERROR(member.Remove(MemberId(there->member().member_id())));
   *response.mutable_left() = member.masters().masters();
   // Also if nobody was removed: nobody had joined yet, or this process ended before it got here.
   if (response.left_size() == 1) APPENDFS_RETURN_IF_ERROR(BeAloneAgain());
+  SyncMasterIdentities(parts_->leading);  // revokes the identity before the reply
   return response;
 }
 

@@ -112,6 +112,7 @@ identities_lib = static_library('appendfs_identities',
   'identities/own_identity.cc',
   'identities/server_bindings.cc',
   'identities/signing.cc',
+  'identities/removed_masters.cc',
   include_directories: root,
   dependencies: [master_namespace, security])
 master_identities = declare_dependency(link_with: identities_lib,

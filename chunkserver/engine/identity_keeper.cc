@@ -141,6 +141,10 @@ void IdentityKeeper::TakeInvitation(const std::string& line) {
 void IdentityKeeper::OnState(const v1::SecurityState& state) {
   if (credentials_->identity() == nullptr) return;
   // It is let in as who it is. From here on it does not join anew, beside Keep.
+  LOG_IF(INFO, invitation_.has_value())
+      << "the invitation (--join) to " << invitation_->masters << " is not used: this server "
+      << "already has a valid identity of cluster "
+      << credentials_->identity()->subject().cluster_uuid;
   invitation_.reset();
   credentials_->Learn(state);
   if (kept_number() != credentials_->state_number()) KeepSoon();

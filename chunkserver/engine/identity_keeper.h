@@ -67,6 +67,9 @@ class IdentityKeeper {
   uint64_t kept_grant_key() const { return kept_grant_key_.load(); }
   bool is_closed() const { return credentials_->refuses_open(); }
 
+  // Of the data directories, as given to Settle; empty if they are new.
+  const std::string& cluster_uuid() const { return cluster_uuid_; }
+
  private:
   absl::Status Join(const JoinLine& invitation);
   void TakeInvitation(const std::string& line);  // in the background, like Keep once it runs

@@ -1,8 +1,13 @@
 // Verbs about the masters: who they are, who leads, and how their number changes.
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
+#include <iostream>
+#include <string>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "cli/admin/ask.h"
@@ -80,10 +85,30 @@ absl::StatusOr<v1::MasterMember> FindMaster(const v1::ListMastersResponse& list,
                    StrCat("there is no master ", address, ": 'appendfs admin masters' lists them"));
 }
 
+// Two masters tolerate no failure, which is worse than one: either of two machines stops the
+// cluster. A script cannot answer, so it only gets the warning.
+absl::Status ConfirmLeavingTwo(const std::string& name, const Output& output) {
+  const bool asks = isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1;
+  if (!asks && output.json) return absl::OkStatus();  // standard error carries JSON, too
+  std::cerr << "warning: removing " << name
+            << " leaves two masters, and metadata operations stop if either of them fails. To "
+               "replace a master, add the new one first.\n";
+  if (!asks) return absl::OkStatus();
+  std::cerr << "Remove it anyway? [y/N] " << std::flush;
+  std::string answer;
+  std::getline(std::cin, answer);
+  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
+  if (answer == "y" || answer == "yes") return absl::OkStatus();
+  return MakeError(v1::NOT_PERMITTED, StrCat("master ", name, " was not removed"));
+}
+
 // Removing the last but one makes the last one a master alone.
-absl::StatusOr<ExitCode> Remove(const Master& master, const std::string& name, Output& output) {
+absl::StatusOr<ExitCode> Remove(const Master& master, const std::string& name, bool is_confirmed,
+                                Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(const auto list, master.Call(v1::ListMastersRequest()));
   APPENDFS_ASSIGN_OR_RETURN(const v1::MasterMember member, FindMaster(list, name));
+  if (list.masters_size() == 3 && !is_confirmed)
+    APPENDFS_RETURN_IF_ERROR(ConfirmLeavingTwo(name, output));
   v1::RemoveMasterRequest request;
   request.set_member_id(member.member_id());
   APPENDFS_RETURN_IF_ERROR(Insist(master, request).status());
@@ -197,9 +222,14 @@ void AddMasterVerbs(CLI::App& admin, Context& context) {
       [](const Master& master, const std::string&, Output& output) {
         return Begin(master, output);
       });
-  add("remove", "Have one be a master no more, for good", Remove)
-      ->add_option("ADDRESS", *address, "As 'appendfs admin masters' shows it")
-      ->required();
+  const auto is_confirmed = std::make_shared<bool>(false);
+  CLI::App* const remove =
+      add("remove", "Remove a master for good, and revoke its identity",
+          [is_confirmed](const Master& master, const std::string& name, Output& output) {
+            return Remove(master, name, *is_confirmed, output);
+          });
+  remove->add_flag("-y,--yes", *is_confirmed, "Do not ask before going from three masters to two");
+  remove->add_option("ADDRESS", *address, "As 'appendfs admin masters' shows it")->required();
   add("lead", "Have another master lead", Lead)
       ->add_option("ADDRESS", *address, "This one; not given: whichever is the furthest");
 }

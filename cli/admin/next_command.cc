@@ -20,6 +20,7 @@ constexpr Step kSteps[] = {
     {"'appendfs admin masters remove", "admin masters"},
     {"is away, in maintenance", "admin servers"},
     {" is starting, ", "admin servers"},
+    {" has no identity in this closed cluster", "admin identities"},
     {" is away: ", "admin events --kind server-lost"},
     {" is not used: ", "admin disks"},
     {"cannot be reached from the master", "admin events --kind server-unreachable"},

@@ -5,7 +5,9 @@
 #include <memory>
 #include <set>
 #include <utility>
+#include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
@@ -24,6 +26,7 @@ namespace {
 
 constexpr Duration kPause = std::chrono::milliseconds(200);  // between rounds
 constexpr Duration kOneMaster = std::chrono::seconds(10);    // it writes the log before it answers
+constexpr Duration kHandshakePoll = std::chrono::milliseconds(2);
 
 // One question, of one master.
 class Joining final : public FrameLink::Owner {
@@ -43,6 +46,17 @@ class Joining final : public FrameLink::Owner {
     return answer_;
   }
 
+  // The master at the other end of `link`, once the TLS handshake has authenticated it.
+  absl::StatusOr<Subject> AwaitPeer(const FrameLink& link, Duration patience) {
+    const SystemClock clock;
+    for (const Duration until = clock.Monotonic() + patience; clock.Monotonic() < until;) {
+      if (const std::shared_ptr<const Subject> peer = link.peer()) return *peer;
+      const absl::Status closed = Await(kHandshakePoll).status();
+      if (!closed.ok() && !HasReason(closed, v1::TIMED_OUT)) return closed;
+    }
+    return MakeError(v1::TIMED_OUT, "no answer");
+  }
+
  private:
   void End(absl::StatusOr<v1::JoinAnswer> answer) {
     absl::MutexLock lock(&mutex_);
@@ -54,19 +68,45 @@ class Joining final : public FrameLink::Owner {
   absl::StatusOr<v1::JoinAnswer> answer_ ABSL_GUARDED_BY(mutex_);
 };
 
-absl::StatusOr<v1::JoinAnswer> Ask(IoThreads& threads, const std::string& master,
-                                   std::shared_ptr<const TlsContext> context,
-                                   const v1::JoinCall& call, Duration patience) {
-  const auto link = std::make_shared<TcpLink>(
+std::shared_ptr<FrameLink> ConnectToJoin(IoThreads& threads, const std::string& master,
+                                         std::shared_ptr<const TlsContext> context,
+                                         std::shared_ptr<Joining> owner) {
+  auto link = std::make_shared<TcpLink>(
       threads, master, LinkKind::kJoin,
       TcpLink::Security{nullptr, MakeTlsSession(std::move(context), LinkKind::kJoin, false)});
   threads.Add(link);
+  link->Begin(std::move(owner));
+  return link;
+}
+
+// `cluster_uuid`: the only cluster that gets the secret; empty: any.
+absl::StatusOr<v1::JoinAnswer> Ask(IoThreads& threads, const std::string& master,
+                                   std::shared_ptr<const TlsContext> context,
+                                   const v1::JoinCall& call, const std::string& cluster_uuid,
+                                   Duration patience) {
   const auto joining = std::make_shared<Joining>();
-  link->Begin(joining);
+  const auto link = ConnectToJoin(threads, master, std::move(context), joining);
+  const absl::Cleanup close = [&link] { link->Close(); };
+  const SystemClock clock;
+  const Duration until = clock.Monotonic() + patience;
+  if (!cluster_uuid.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(const Subject peer, joining->AwaitPeer(*link, patience));
+    if (peer.cluster_uuid != cluster_uuid)
+      return MakeError(v1::WRONG_CLUSTER, StrCat("the invitation is to cluster ", peer.cluster_uuid,
+                                                 ", but this server belongs to cluster ",
+                                                 cluster_uuid, "; the invitation was not used"));
+  }
   link->Write(call, {});  // leaves once the master has proven to be one
-  absl::StatusOr<v1::JoinAnswer> answer = joining->Await(patience);
-  link->Close();
-  return answer;
+  return joining->Await(until - clock.Monotonic());
+}
+
+absl::Status CheckInvitedRole(v1::Role invited, v1::Role required) {
+  if (invited == v1::ROLE_UNSPECIFIED || required == v1::ROLE_UNSPECIFIED || invited == required)
+    return absl::OkStatus();
+  return MakeError(
+      v1::INVALID,
+      StrCat("the invitation is for the role ", RoleName(invited), ", and a ", RoleName(required),
+             " needs a line from 'appendfs admin invite ", RoleName(required), "'"));
 }
 
 absl::StatusOr<KeptIdentity> Keep(const JoinLine& line, const NewKey& key,
@@ -98,13 +138,11 @@ absl::Status Failed(const JoinLine& line, const absl::Status& why) {
                    StrCat("join the cluster of ", line.masters, ": ", FromAbsl(why.message())));
 }
 
-}  // namespace
-
-absl::StatusOr<KeptIdentity> Join(const JoinLine& line, const std::string& name,
-                                  Duration patience) {
+absl::StatusOr<KeptIdentity> JoinWithKey(const JoinLine& line, const std::string& name,
+                                         const NewKey& key, const std::string& cluster_uuid,
+                                         Duration patience) {
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<const TlsContext> context,
                             TlsContext::ToJoin(line.authority));
-  APPENDFS_ASSIGN_OR_RETURN(const NewKey key, NewKey::Make());
   v1::JoinCall call;
   *call.mutable_version() = OurProtocol();
   call.set_secret(line.secret);
@@ -123,18 +161,69 @@ absl::StatusOr<KeptIdentity> Join(const JoinLine& line, const std::string& name,
       const Duration left = until - clock.Monotonic();
       if (left <= Duration::zero()) return Failed(line, last);
       if (!asked.insert(masters.front()).second) continue;
-      const auto answer = Ask(threads, masters.front(), context, call, std::min(left, kOneMaster));
+      const auto answer =
+          Ask(threads, masters.front(), context, call, cluster_uuid, std::min(left, kOneMaster));
       if (answer.ok() && !answer->has_refusal()) return Keep(line, key, *answer);
       last = answer.ok() ? FromProto(answer->refusal()) : answer.status();
       if (!answer.ok() && HasReason(last, v1::ACCESS_DENIED)) last = NotOfThatAuthority(last);
       may_change |= IsTransient(last);
-      if (answer.ok() && !IsTransient(last)) return Failed(line, last);
+      if (answer.ok() ? !IsTransient(last) : HasReason(last, v1::WRONG_CLUSTER))
+        return Failed(line, last);
       // One that does not lead says who does.
       if (answer.ok())
         masters.insert(masters.begin() + 1, answer->masters().begin(), answer->masters().end());
     }
   }
   return Failed(line, last);
+}
+
+}  // namespace
+
+absl::StatusOr<NewKey> ClusterJoiner::PendingKey() {
+  absl::MutexLock lock(&mutex_);
+  if (!key_) {
+    APPENDFS_ASSIGN_OR_RETURN(key_, NewKey::Make());
+  }
+  return *key_;
+}
+
+absl::StatusOr<KeptIdentity> ClusterJoiner::Join(const JoinLine& line, const std::string& name,
+                                                 const JoinRequirements& required,
+                                                 Duration patience) {
+  APPENDFS_RETURN_IF_ERROR(CheckInvitedRole(InvitedRole(line), required.role));
+  APPENDFS_ASSIGN_OR_RETURN(const NewKey key, PendingKey());
+  APPENDFS_ASSIGN_OR_RETURN(KeptIdentity joined,
+                            JoinWithKey(line, name, key, required.cluster_uuid, patience));
+  {
+    absl::MutexLock lock(&mutex_);
+    key_.reset();
+  }
+  // The invitations of older masters do not show their role.
+  APPENDFS_RETURN_IF_ERROR(CheckInvitedRole(joined.identity->subject().role, required.role));
+  return joined;
+}
+
+absl::StatusOr<std::string> FindInvitingCluster(const JoinLine& line, Duration patience) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<const TlsContext> context,
+                            TlsContext::ToJoin(line.authority));
+  IoThreads threads("join");
+  const std::vector<std::string> masters = absl::StrSplit(line.masters, ',');
+  absl::Status last;
+  for (const std::string& master : masters) {
+    const auto joining = std::make_shared<Joining>();
+    const auto link = ConnectToJoin(threads, master, context, joining);
+    const absl::StatusOr<Subject> peer =
+        joining->AwaitPeer(*link, patience / static_cast<int64_t>(masters.size()));
+    link->Close();
+    if (peer.ok()) return peer->cluster_uuid;
+    last = peer.status();
+  }
+  return Failed(line, last);
+}
+
+absl::StatusOr<KeptIdentity> Join(const JoinLine& line, const std::string& name,
+                                  Duration patience) {
+  return ClusterJoiner().Join(line, name, {}, patience);
 }
 
 }  // namespace appendfs

@@ -210,7 +210,8 @@ class TcpSharedPort final : public SharedPort,
                                            << ": " << denied.message();
                    self->TellOfRefusal(*stranger, tls->peer().get(), denied);
                  }
-                 if (status.ok()) return stranger->Refuse(denied, tls.get());
+                 if (status.ok())
+                   return stranger->Refuse(self->RefusalFor(kind, *tls->peer(), denied), tls.get());
                  stranger->Leave();
                });
   }
@@ -223,6 +224,23 @@ class TcpSharedPort final : public SharedPort,
                     .act = "link",
                     .target = "",
                     .result = why});
+  }
+
+  // The identity of a master is revoked when it is removed, so its consensus links never get far
+  // enough to be told of the removal. WRONG_SERVER makes it exit instead of retrying forever.
+  absl::Status RefusalFor(LinkKind kind, const Subject& caller, const absl::Status& denied) const {
+    const Credentials& credentials = *threads_.credentials();
+    const std::shared_ptr<const Identity> own = credentials.identity();
+    if (kind != LinkKind::kConsensus || caller.role != v1::ROLE_MASTER || own == nullptr ||
+        own->subject().cluster_uuid != caller.cluster_uuid)
+      return denied;
+    const v1::SecurityState state = credentials.state();
+    if (std::ranges::count(state.ended(), caller.number) == 0) return denied;
+    return MakeError(v1::WRONG_SERVER,
+                     StrCat("master ", caller.name,
+                            " was removed from its cluster, and its identity has been ended: to "
+                            "have it back, join it anew, with an empty directory and a line from "
+                            "'appendfs admin invite master'"));
   }
 
   absl::Status MayEnter(LinkKind kind, const Subject* caller) const {

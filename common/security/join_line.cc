@@ -1,5 +1,7 @@
 #include "common/security/join_line.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -7,6 +9,8 @@
 #include "absl/strings/str_split.h"
 #include "common/address.h"
 #include "common/file_system.h"
+#include "common/security/secrets.h"
+#include "common/security/subject.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -14,7 +18,8 @@ namespace {
 
 constexpr std::string_view kVariable = "APPENDFS_JOIN=";
 constexpr std::string_view kNone = "none";
-constexpr size_t kHashCharacters = 43;  // SHA-256 in Base64
+constexpr size_t kHashCharacters = 43;    // SHA-256 in Base64
+constexpr size_t kRandomCharacters = 43;  // of NewSecret
 
 bool IsWebSafeBase64(std::string_view text) {
   return std::ranges::all_of(text, [](char c) {
@@ -23,6 +28,15 @@ bool IsWebSafeBase64(std::string_view text) {
 }
 
 }  // namespace
+
+std::string NewInvitationSecret(v1::Role role) { return StrCat(RoleName(role), "_", NewSecret()); }
+
+v1::Role InvitedRole(const JoinLine& line) {
+  const std::string_view secret = line.secret;
+  if (secret.size() <= kRandomCharacters) return v1::ROLE_UNSPECIFIED;
+  return ParseRole(secret.substr(0, secret.size() - kRandomCharacters - 1))
+      .value_or(v1::ROLE_UNSPECIFIED);
+}
 
 std::string ToText(const JoinLine& line) {
   return StrCat(line.masters, "/", line.authority, "/", line.secret);
@@ -53,11 +67,13 @@ absl::StatusOr<std::optional<JoinLine>> JoinLineFrom(FileSystem& files, const st
   std::string text = given;
   if (given.starts_with('/')) {
     absl::StatusOr<std::string> read = ReadWholeFile(files, given);
-    if (HasReason(read.status(), v1::NO_ENTRY)) return std::nullopt;
+    if (HasReason(read.status(), v1::NO_ENTRY)) read = std::string();
     APPENDFS_RETURN_IF_ERROR(read.status());
     text = *std::move(read);
   }
   absl::StripAsciiWhitespace(&text);
+  LOG_IF(WARNING, text.empty() && !given.empty())
+      << "the join file " << given << " (--join) is empty or missing, so there is no invitation";
   if (text.empty() || text == kNone) return std::nullopt;
   return ParseJoinLine(text);
 }

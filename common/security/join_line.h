@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "common/status.h"
+#include "proto/security.pb.h"
 
 namespace appendfs {
 
@@ -17,6 +18,12 @@ struct JoinLine {
   std::string authority;  // KeyHash of whoever signs for the masters
   std::string secret;     // sent only to whom that authority has signed a master's certificate
 };
+
+// A secret for a new invitation: "ROLE_" and 43 random characters. The prefix lets a program reject
+// an invitation for another role without using it up. The master does not rely on it.
+std::string NewInvitationSecret(v1::Role role);
+// ROLE_UNSPECIFIED if the secret has no prefix, as those of older masters.
+v1::Role InvitedRole(const JoinLine& line);
 
 std::string ToText(const JoinLine& line);
 // INVALID says what is wrong, without the secret. "APPENDFS_JOIN=" may stand before it.

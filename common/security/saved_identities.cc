@@ -69,15 +69,20 @@ absl::StatusOr<std::optional<KeptIdentity>> SavedIdentities::Find(const std::str
   return first;
 }
 
-absl::StatusOr<std::string> SavedIdentities::Save(const KeptIdentity& kept) const {
-  const Subject& subject = kept.identity->subject();
-  const bool is_mount = IsOfHost(subject.role), is_host = is_mount && ::geteuid() == 0;
-  const std::string& directory = is_host ? shared_ : own_;
+absl::StatusOr<std::string> SavedIdentities::MakeDirectoryFor(v1::Role role) const {
+  const std::string& directory = IsOfHost(role) && ::geteuid() == 0 ? shared_ : own_;
   if (directory.empty())
     return MakeError(v1::NO_ENTRY, "this user has no home to keep an identity in: set HOME");
   std::error_code error;
   fs::create_directories(directory, error);
   if (error) return ErrnoError("make directory", directory, error.value());
+  return directory;
+}
+
+absl::StatusOr<std::string> SavedIdentities::Save(const KeptIdentity& kept) const {
+  const Subject& subject = kept.identity->subject();
+  const bool is_mount = IsOfHost(subject.role), is_host = is_mount && ::geteuid() == 0;
+  APPENDFS_ASSIGN_OR_RETURN(const std::string directory, MakeDirectoryFor(subject.role));
   // A mount that joins by itself must not take its user's place.
   std::string path =
       StrCat(directory, "/", subject.cluster_uuid, is_mount && !is_host ? "-mount" : "", kSuffix);

@@ -31,6 +31,8 @@ class SavedIdentities {
   // For its cluster; the path. What root joins as a mount or a guest is the host's, the rest one's
   // own.
   absl::StatusOr<std::string> Save(const KeptIdentity& kept) const;
+  // The directory in which Save puts an identity of this role; created if it is missing.
+  absl::StatusOr<std::string> MakeDirectoryFor(v1::Role role) const;
 
  private:
   const std::string own_, shared_;

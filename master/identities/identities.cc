@@ -9,6 +9,7 @@
 #include "common/str_cat.h"
 #include "master/identities/identity_lists.h"
 #include "master/identities/identity_table.h"
+#include "master/identities/removed_masters.h"
 
 namespace appendfs {
 namespace {
@@ -50,6 +51,7 @@ void Identities::Tick() {
   log_.Refresh();
   if (State().number() != 0) {
     arrivals_.Note([] {});
+    RevokeIdentitiesOfRemovedMasters(parts_, log_, [] {});
     if (invitations_.SinceAged() >= kAgeEvery) invitations_.Age();
     exports_.Tick();
     grant_keys_.Tick();
@@ -69,6 +71,15 @@ absl::Status Identities::BeginClosed() {
   });
   done.WaitForNotification();
   return status;
+}
+
+void Identities::SyncMasterIdentities(absl::AnyInvocable<void() &&> done) {
+  work_.Post([this, done = std::move(done)]() mutable {
+    if (State().number() == 0) return std::move(done)();
+    arrivals_.Note([this, done = std::move(done)]() mutable {
+      RevokeIdentitiesOfRemovedMasters(parts_, log_, std::move(done));
+    });
+  });
 }
 
 v1::SecurityState Identities::NewsFor(v1::Role role, const KeyRenewals::Holder& caller,

@@ -93,6 +93,9 @@ class Identities {
 
   // A new cluster is to be closed before anybody is served. Blocks for the log.
   absl::Status BeginClosed();
+  // Records which master has which identity, and revokes those of removed masters. Every tick does
+  // the same; this does it now.
+  void SyncMasterIdentities(absl::AnyInvocable<void() &&> done);
 
  private:
   void Tick();

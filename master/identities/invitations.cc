@@ -74,7 +74,7 @@ void Invitations::Add(const v1::InviteRequest& request, const Author& author,
   if (!authority.ok()) return std::move(done)(authority.status());
   const absl::StatusOr<std::string> hash = KeyHash((*authority)->certificate());
   if (!hash.ok()) return std::move(done)(hash.status());
-  JoinLine line{absl::StrJoin(parts_.addresses(), ","), *hash, NewSecret()};
+  JoinLine line{absl::StrJoin(parts_.addresses(), ","), *hash, NewInvitationSecret(request.role())};
 
   // The time until now is not the new one's.
   Age();

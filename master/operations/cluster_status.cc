@@ -1,5 +1,6 @@
 #include "master/operations/cluster_status.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -30,10 +31,33 @@ void AddMasters(const MasterParts& parts, v1::GetStatusResponse& status) {
   }
 }
 
+// In a closed cluster a chunkserver without an identity cannot connect, however healthy it is. That
+// holds for all of them after a restore. The chunk manager only sees that they are away, and its
+// advice to forget them would lose their data.
+void AdviseInvitingServers(const MasterParts& parts, const v1::ListIdentitiesResponse& list,
+                           v1::GetStatusResponse& status) {
+  if (!list.refuses_open() || status.reasons().empty()) return;
+  const v1::ListServersResponse servers = parts.chunks.ListServers();
+  for (const v1::ServerInfo& server : servers.servers()) {
+    const bool has_identity = std::ranges::any_of(list.identities(), [&](const auto& identity) {
+      return !identity.ended() && identity.server_id() == server.server_id();
+    });
+    if (has_identity) continue;
+    const std::string forget = StrCat("'appendfs admin forget ", server.server_id(), "'");
+    for (std::string& reason : *status.mutable_reasons())
+      if (reason.find(forget) != std::string::npos)
+        reason = StrCat("chunkserver ", server.server_id(), " (", server.address(),
+                        ") is away and has no identity in this closed cluster (a backup holds "
+                        "none): invite it again with 'appendfs admin invite server', put the line "
+                        "in its join file and restart it; it keeps its data");
+  }
+}
+
 absl::Status AddSecurity(const MasterParts& parts, v1::GetStatusResponse& status) {
   if (!parts.identities || parts.identities->State().number() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::ListIdentitiesResponse list, parts.identities->List());
   status.set_closed(list.refuses_open());
+  AdviseInvitingServers(parts, list, status);
   for (const v1::IdentityInfo& identity : list.identities())
     status.set_identities(status.identities() + (identity.ended() ? 0 : 1));
   status.set_open_programs(static_cast<uint32_t>(list.open_size()));

@@ -131,4 +131,9 @@ absl::Status NoteCluster(FileSystem& files, const std::string& directory,
   return there.ok() && *there == line ? absl::OkStatus() : ReplaceFile(files, path, line);
 }
 
+std::string NotedCluster(FileSystem& files, const std::string& directory) {
+  const std::string line = ReadWholeFile(files, StrCat(directory, "/", kClusterFile)).value_or("");
+  return line.substr(0, line.find('\n'));
+}
+
 }  // namespace appendfs

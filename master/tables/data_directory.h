@@ -44,5 +44,7 @@ std::string MemberFileOf(const std::string& data_dir);
 // starts it: a line with the uuid.
 absl::Status NoteCluster(FileSystem& files, const std::string& directory,
                          const std::string& cluster_uuid);
+// The uuid that NoteCluster wrote; empty if it cannot be read.
+std::string NotedCluster(FileSystem& files, const std::string& directory);
 
 }  // namespace appendfs

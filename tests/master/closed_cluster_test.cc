@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <utility>
@@ -314,6 +315,84 @@ TEST_F(ClosedClusterTest, OneMoreMaster_TakesAnInvitation) {
   const absl::Status joined = Begin(stranger, options);
   ASSERT_TRUE(joined.ok()) << joined;
   EXPECT_EQ(stranger.process->cluster_uuid(), first.process->cluster_uuid());
+}
+
+TEST_F(ClosedClusterTest, JoinThatCannotSucceed_DoesNotUseTheInvitationUp) {
+  const Master& first = AddClosed();
+  Master& second = Place();
+  MasterOptions options;
+  options.join = first.address;
+  const JoinLine for_a_server = Invite(first, v1::ROLE_SERVER);
+  options.invitation = for_a_server;
+  EXPECT_THAT(std::string(Begin(second, options).message()), HasSubstr("for the role server"));
+  EXPECT_TRUE(Join(for_a_server, "cs1", seconds(20)).ok());
+
+  options.invitation = Invite(first, v1::ROLE_MASTER);
+  options.cluster = "00000000-0000-4000-8000-000000000000";
+  EXPECT_TRUE(HasReason(Begin(second, options), v1::WRONG_CLUSTER));
+  options.cluster.clear();
+  second.address = first.address;  // the port is in use
+  EXPECT_FALSE(Begin(second, options).ok());
+
+  const absl::Status joined = Begin(Place(), options);
+  EXPECT_TRUE(joined.ok()) << joined;
+}
+
+TEST_F(ClosedClusterTest, MasterThatBootstrappedByMistake_RefusesToIgnoreAnInvitation) {
+  const Master& first = AddClosed();
+  Master& second = AddClosed();
+  const std::string own = second.process->cluster_uuid();
+  second.process.reset();
+  MasterOptions options;
+  options.join = first.address;
+  options.invitation = Invite(first, v1::ROLE_MASTER);
+  const absl::Status refused = Begin(second, options);
+  EXPECT_TRUE(HasReason(refused, v1::WRONG_CLUSTER)) << refused;
+  EXPECT_THAT(std::string(refused.message()), HasSubstr(own));
+  EXPECT_THAT(std::string(refused.message()), HasSubstr(first.process->cluster_uuid()));
+  const absl::Status joined = Begin(Place(), options);
+  EXPECT_TRUE(joined.ok()) << joined;
+}
+
+TEST_F(ClosedClusterTest, DirectoryOfAnUnfinishedJoin_BootstrapsNoCluster) {
+  const KeptIdentity kept = Join(Invite(AddClosed(), v1::ROLE_MASTER), "m2", seconds(20)).value();
+  Master& second = Place();
+  ASSERT_TRUE(WriteIdentityFile(second.directory / "identity.pem", kept).ok());
+  EXPECT_THAT(std::string(Begin(second, Closed()).message()), HasSubstr("finish joining"));
+}
+
+TEST_F(ClosedClusterTest, MasterRemovedWhileItIsDown_IsRevokedAndToldWhenItReturns) {
+  const Master& first = AddClosed();
+  Master& second = Place();
+  MasterOptions options;
+  options.join = first.address;
+  options.invitation = Invite(first, v1::ROLE_MASTER);
+  ASSERT_TRUE(Begin(second, options).ok());
+  const uint64_t number =
+      ReadIdentityFile(second.directory / "identity.pem").value().identity->subject().number;
+  const auto find_identity = [&] {
+    v1::ListIdentitiesResponse list;
+    (void)AskLocally<v1::Identities>(first, v1::ListIdentitiesRequest(), list,
+                                     &v1::Identities::Stub::ListIdentities);
+    for (const v1::IdentityInfo& identity : list.identities())
+      if (identity.number() == number) return identity;
+    return v1::IdentityInfo();
+  };
+  ASSERT_TRUE(WaitUntil([&] { return find_identity().connected(); }));
+  Invite(first, v1::ROLE_VIEWER);  // makes the leader record the identities of connected masters
+  second.process.reset();
+
+  v1::RemoveMasterRequest remove;
+  remove.set_address(second.address);
+  v1::RemoveMasterResponse left;
+  // Becoming standalone again may cut off the reply.
+  (void)AskLocally<v1::Masters>(first, remove, left, &v1::Masters::Stub::Remove);
+  EXPECT_TRUE(WaitUntil([&] { return find_identity().ended(); }));
+
+  const auto reason = std::make_shared<std::atomic<Reason>>(v1::REASON_UNSPECIFIED);
+  options.on_failure = [reason](const absl::Status& why) { *reason = ReasonOf(why); };
+  ASSERT_TRUE(Begin(second, options).ok());
+  EXPECT_TRUE(WaitUntil([&] { return *reason == v1::WRONG_SERVER; }));
 }
 
 // Nobody removes the line with which it came, and each start hands it over.

@@ -68,6 +68,29 @@ TEST_F(SeveralIdentitiesTest, MasterThatWasMadeAnew_HasOnlyItsNewOne) {
   EXPECT_THAT(identities_->State().open_servers(), IsEmpty());
 }
 
+TEST_F(SeveralIdentitiesTest, RemovedMaster_LosesItsIdentityAlsoAfterAFailover) {
+  const uint64_t second = JoinAs(v1::ROLE_MASTER, "m2"), joining = JoinAs(v1::ROLE_MASTER, "m3");
+  connected_.programs = {{.role = v1::ROLE_MASTER, .description = "m2:9400", .identity = second}};
+  Pass(seconds(3));
+  connected_.programs.clear();
+  Pass(seconds(3));
+  EXPECT_THAT(identities_->State().ended(), Not(Contains(second))) << "it is only away";
+
+  v1::MasterList list = GetMasters(*tables_).value();
+  list.mutable_masters()->RemoveLast();
+  Overlay changes(tables_.get());
+  PutRecord(changes, Table::kMeta, layout::kMastersKey, list);
+  ASSERT_TRUE(tables_->Commit(changes).ok());
+  masters_.list.mutable_masters()->RemoveLast();
+  addresses_.pop_back();
+  Lead();
+  Pass(seconds(3));
+  const v1::SecurityState state = identities_->State();
+  EXPECT_THAT(state.ended(), Contains(second));
+  EXPECT_THAT(state.ended(), Not(Contains(joining)));
+  EXPECT_THAT(state.ended(), Not(Contains(credentials_.identity()->subject().number)));
+}
+
 TEST_F(SeveralIdentitiesTest, MasterWithoutOneInAClosedCluster_LetsNobodyIn) {
   connected_.programs = {{.role = v1::ROLE_MASTER, .description = "m2:9400"}};
   ASSERT_TRUE(Close(/*refuse=*/true, /*although=*/true)->closed());

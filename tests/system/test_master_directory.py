@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import STAGE, environment
+from cluster import APPENDFS, STAGE, environment
 from ports import free_port
 from tools import daemon, run, wait_until
 
@@ -74,6 +74,24 @@ def test_named_cluster_is_the_only_one_served(stopped, tmp_path):
     said = refusal(tmp_path / "none", "--cluster", uuid)
     assert uuid in said and "mounted?" in said and "--join" in said and "--restore" in said
     assert not (tmp_path / "none").exists()
+
+
+def test_empty_join_file_begins_no_cluster(stopped: tuple[Path, str], tmp_path: Path) -> None:
+    join_file = tmp_path / "master.join"
+    for text in ("", "\n", "appendfs: no answer from the master\n"):
+        join_file.write_text(text)
+        result = run(
+            MASTER, "--data-dir", tmp_path / "new", "--listen", "127.0.0.1:0", check=False,
+            env=environment(APPENDFS_DEFAULT_JOIN=str(join_file)),
+        )
+        assert result.returncode == 2 and "appendfs admin invite" in result.stderr
+        assert not (tmp_path / "new").exists()
+
+    # A master that has its metadata does not depend on the file.
+    join_file.write_text("")
+    address = f"127.0.0.1:{free_port()}"
+    with serving(stopped[0], address, APPENDFS_DEFAULT_JOIN=str(join_file)):
+        wait_until(lambda: run(APPENDFS, "ls", "/", env=environment(APPENDFS_MASTER=address)))
 
 
 def test_unit_names_the_cluster_from_the_second_start_on(stopped, tmp_path):

@@ -29,6 +29,10 @@ class FakeMaster {
 
   std::string address() const { return server_.address(); }
   int asked() const { return asked_; }
+  std::string last_key() const {
+    absl::MutexLock lock(&mutex_);
+    return last_key_;
+  }
 
  private:
   struct Stream final : FrameLink::Owner {
@@ -45,6 +49,10 @@ class FakeMaster {
 
   v1::JoinAnswer Answer(const v1::JoinCall& call) {
     ++asked_;
+    {
+      absl::MutexLock lock(&mutex_);
+      last_key_ = call.public_key();
+    }
     v1::JoinAnswer answer;
     if (!leader_.empty()) {
       *answer.mutable_refusal() = ToProto(MakeError(v1::NOT_LEADER, "this master does not lead"));
@@ -64,6 +72,8 @@ class FakeMaster {
   TestCluster& cluster_;
   const std::string leader_;
   std::atomic<int> asked_ = 0;
+  mutable absl::Mutex mutex_;
+  std::string last_key_ ABSL_GUARDED_BY(mutex_);
   LinkServer server_;
 };
 
@@ -110,6 +120,32 @@ TEST_F(JoinTest, MasterOfAnotherAuthority_NeverSeesTheSecret) {
   const auto refused = Join(Line(relay.address()), "cs1", kPatience);
   EXPECT_EQ(ReasonOf(refused.status()), v1::ACCESS_DENIED) << refused.status();
   EXPECT_EQ(relay.asked(), 0);
+}
+
+TEST_F(JoinTest, InvitationForAnotherClusterOrRole_IsNotSent) {
+  JoinLine line = Line(master_.address());
+  ClusterJoiner joiner;
+  EXPECT_EQ(ReasonOf(joiner.Join(line, "cs1", {.cluster_uuid = "cluster-2"}, kPatience).status()),
+            v1::WRONG_CLUSTER);
+  EXPECT_EQ(FindInvitingCluster(line, kPatience).value(), "cluster-1");
+  line.secret = NewInvitationSecret(v1::ROLE_MOUNT);
+  EXPECT_EQ(ReasonOf(joiner.Join(line, "cs1", {.role = v1::ROLE_SERVER}, kPatience).status()),
+            v1::INVALID);
+  EXPECT_EQ(master_.asked(), 0);
+}
+
+// The master repeats a lost reply only for the same key.
+TEST_F(JoinTest, Retry_UsesTheSameKeyUntilItSucceeds) {
+  FakeMaster deposed(cluster_, "m2", FakeMaster(cluster_, "m3").address());
+  ClusterJoiner joiner;
+  while (deposed.asked() == 0)
+    ASSERT_FALSE(
+        joiner.Join(Line(deposed.address()), "cs1", {}, std::chrono::milliseconds(200)).ok());
+  const JoinRequirements required{v1::ROLE_SERVER, "cluster-1"};
+  ASSERT_TRUE(joiner.Join(Line(master_.address()), "cs1", required, kPatience).ok());
+  EXPECT_EQ(master_.last_key(), deposed.last_key());
+  ASSERT_TRUE(joiner.Join(Line(master_.address()), "cs1", required, kPatience).ok());
+  EXPECT_NE(master_.last_key(), deposed.last_key());
 }
 
 TEST_F(JoinTest, NobodyThere_NamesTheMasters) {

@@ -65,6 +65,16 @@ TEST(JoinLine, From_LineOrFile_IsRead) {
   EXPECT_TRUE(HasReason(JoinLineFrom(*files, "m1").status(), v1::INVALID));
 }
 
+TEST(JoinLine, InvitedRole_IsReadFromThePrefixOfTheSecret) {
+  for (const v1::Role role : {v1::ROLE_MASTER, v1::ROLE_SERVER, v1::ROLE_GUEST}) {
+    const std::string text = StrCat("m1:9400/", kHash, "/", NewInvitationSecret(role));
+    EXPECT_EQ(InvitedRole(ParseJoinLine(text).value()), role);
+  }
+  for (const std::string& secret :
+       {NewSecret(), "master_" + NewSecret().substr(7), "x" + NewSecret(), "other_" + NewSecret()})
+    EXPECT_EQ(InvitedRole({.secret = secret}), v1::ROLE_UNSPECIFIED) << secret;
+}
+
 TEST(Secrets, NewSecret_Two_Differ) {
   EXPECT_EQ(NewSecret().size(), 43u);
   EXPECT_NE(NewSecret(), NewSecret());
