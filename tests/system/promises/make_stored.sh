@@ -2,10 +2,18 @@
 # Makes what a user of a release leaves behind, for later releases to open:
 #   make_stored.sh STAGE OUT
 # STAGE is its installed tree (bin, sbin); OUT a directory for stopped.tar.xz, crashed.tar.xz and
-# what they must show: expected.json, quotas.json, acknowledged. Needs root and /dev/fuse.
+# what they must show: expected.json, quotas.json, acknowledged; and for the closed cluster,
+# closed.tar.xz and closed.json. Needs root and /dev/fuse.
 # The paths inside are fixed, for a cluster's file names its directories; who opens it elsewhere
 # rewrites that file.
 set -eu -o pipefail
+# In namespaces of its own the fixed ports are free, the data gets no real host name, and no
+# process outlives the script.
+if [ $$ -ne 1 ]; then
+  exec unshare --net --uts --pid --fork --mount-proc bash "$0" "$@"
+fi
+hostname stored
+ip link set lo up
 stage=$(realpath "$1")
 out=$(realpath -m "$2")
 here=$(cd "$(dirname "$0")" && pwd)
@@ -22,6 +30,12 @@ clean_up() {
   rm -rf "$root"
 }
 trap clean_up EXIT
+
+# archive NAME: without the programs' logs, which name the paths of this machine.
+archive() {
+  XZ_OPT=-6 tar -C /tmp --exclude=appendfs-compat/d/log --warning=no-file-ignored \
+    -cJf "$out/$1.tar.xz" appendfs-compat/d
+}
 
 appendfs cluster start --dir "$dir" --chunkservers 3 --chunk-bytes 1M --port 23400 --mount "$mount" >/dev/null
 cd "$mount"
@@ -82,9 +96,13 @@ kill -9 $pids
 wait $writer || true
 umount -l "$mount" 2>/dev/null || true
 cp "$root/acknowledged" "$out/acknowledged"
-XZ_OPT=-6 tar -C /tmp -cJf "$out/crashed.tar.xz" appendfs-compat/d
+archive crashed
 
 appendfs cluster start --dir "$dir" >/dev/null
 sleep 3 # in which it mends itself
 appendfs cluster stop --dir "$dir" >/dev/null
-XZ_OPT=-6 tar -C /tmp -cJf "$out/stopped.tar.xz" appendfs-compat/d
+archive stopped
+
+rm -rf "$dir"
+APPENDFS_STAGE=$stage PYTHONPATH=$here/.. python3 -B -m promises.make_stored_closed "$out"
+archive closed

@@ -89,7 +89,8 @@ def test_its_master_becomes_the_first_of_three(
     check_it_goes_on(cluster)
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
+# Later releases have compressed chunks of their own (test_stored_closed.py).
+@pytest.mark.parametrize("release", RELEASES[:1], ids=lambda release: release.name)
 def test_its_chunks_are_compressed_in_place(
     open_stored: Callable[[Path], StoredCluster], release: Path
 ) -> None:

@@ -118,7 +118,8 @@ def test_closing_three_masters_disturbs_nobody(tmp_path: Path) -> None:
         cluster.close()
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
+# One release only: the test waits for the session of the stored mount to expire.
+@pytest.mark.parametrize("release", RELEASES[:1], ids=lambda release: release.name)
 def test_a_cluster_of_a_release_is_upgraded_and_closed(release: Path, tmp_path: Path) -> None:
     cluster = StoredCluster(release / "stopped.tar.xz")
     try:
