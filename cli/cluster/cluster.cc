@@ -88,12 +88,25 @@ absl::Status GiveRootTo(const std::string& master, const std::string& identity, 
   return client->SetAttributes(root.inode, owner).status();
 }
 
+// Whether the master that made the list reports that it was rolled back.
+bool IsRefused(const v1::ListMastersResponse& list) {
+  return std::ranges::any_of(list.masters(), [&](const v1::MasterState& one) {
+    return one.member().member_id() == list.self() && one.rolled_back();
+  });
+}
+
 // Whether a master serves alone, or has a vote among others and knows who leads: from then on
 // another one may be stopped. Of an even number one waits for his vote. `running`: so many masters
-// run here.
-bool IsMasterReady(const std::string& address, int running, const CallOptions& calls) {
+// run here. A master that is refused will never be ready: it is left running, with a `warning`.
+bool IsMasterReady(const std::string& address, int running, const CallOptions& calls,
+                   std::string& warning) {
   const Master master(address, calls);
   const absl::StatusOr<v1::ListMastersResponse> list = master.Call(v1::ListMastersRequest());
+  if (list.ok() && IsRefused(*list)) {
+    warning = StrCat("master ", address, " is refused because its data directory is an old copy: ",
+                     "see 'appendfs admin status'");
+    return true;
+  }
   if (!list.ok() || list->incarnation() == 0) return false;
   if (list->masters().empty()) return master.Call(v1::GetStatusRequest()).ok();
   int voters = 0;
@@ -288,7 +301,7 @@ bool Cluster::IsReady(const ClusterProcess& process, Clock::time_point launched)
     const auto running = std::ranges::count_if(layout_.processes, [](const ClusterProcess& one) {
       return one.role == "master" && !Gone(one);
     });
-    return IsMasterReady(process.address, static_cast<int>(running), *calls);
+    return IsMasterReady(process.address, static_cast<int>(running), *calls, warning_);
   }
   const Master master(MasterAddress(), *calls);
   absl::StatusOr<v1::ListServersResponse> servers = master.Call(v1::ListServersRequest());

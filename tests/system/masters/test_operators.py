@@ -130,7 +130,7 @@ def test_a_follower_on_an_old_copy_is_refused_until_it_has_its_newest_directory(
     three.kill(name)
     shutil.move(directory, tmp_path / "newest")
     shutil.move(tmp_path / "old", directory)
-    three.restart(name)
+    assert "is an old copy" in three.cli("cluster", "restart", name, "--dir", three.dir).stderr
 
     def is_refused() -> bool:
         return bool(three.master_states()[address]["role"] == "refused")
