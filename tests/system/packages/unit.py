@@ -6,6 +6,8 @@ import shlex
 from packages.machine import Daemon, Machine
 
 READ_IF_THERE = '[ ! -e "$0" ] || cat "$0"'
+# systemd falls back to SetCredential only for a missing file, not for an empty one.
+READ_OR_DEFAULT = 'if [ -e "$0" ]; then cat "$0"; else printf %s "$1"; fi'
 
 
 class Unit:
@@ -40,7 +42,7 @@ class Unit:
         defaults = dict(one.split(":", 1) for one in self.all("SetCredential"))
         self._machine.run("mkdir", "-p", self._credentials)
         for name, path in (one.split(":", 1) for one in self.all("LoadCredential")):
-            secret = self._machine.run("bash", "-c", READ_IF_THERE, path) or defaults[name]
+            secret = self._machine.run("bash", "-c", READ_OR_DEFAULT, path, defaults[name])
             mine = f"{self._credentials}/{name}"
             self._machine.run("install", "-o", user, "-m", "400", "/dev/stdin", f"{mine}.new",
                               input=secret)
