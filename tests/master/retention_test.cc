@@ -4,62 +4,16 @@
 
 #include <gmock/gmock.h>
 
-#include "common/open_file_refusal.h"
 #include "master/retention/accepted_batches.h"
 #include "master/retention/retention_list.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
-#include "master/trash/trash_table.h"
-#include "tests/master/quota_check.h"
+#include "tests/master/retention_fixture.h"
 
 namespace appendfs {
 namespace {
 
 using ::testing::HasSubstr;
-
-constexpr uint64_t kKeep = 100, kYear = 365 * 86'400;
-
-class RetentionTest : public ::testing::Test {
- protected:
-  RetentionTest() {
-    EXPECT_EQ(Retain(audit_, kKeep), v1::REASON_UNSPECIFIED);
-    CountAll(ns_);
-  }
-
-  Reason Retain(uint64_t directory, std::optional<uint64_t> keep,
-                std::optional<uint64_t> seal_after = std::nullopt, bool may_shorten = false) {
-    v1::MetaOp op;
-    v1::SetRetentionOp& set = *op.mutable_set_retention();
-    set.set_inode(directory);
-    if (keep) set.set_keep_seconds(*keep);
-    if (seal_after) set.set_seal_after_seconds(*seal_after);
-    set.set_may_shorten(may_shorten);
-    return ns_.ReasonRun(op);
-  }
-  void Pass(uint64_t seconds) {
-    v1::MetaOp op;
-    op.mutable_pass_time()->set_passed_ms(seconds * 1000);
-    EXPECT_FALSE(ns_.Run(op).has_error());
-  }
-  uint64_t FileOf(uint64_t parent, const std::string& name) {
-    const uint64_t file = ns_.Make(parent, name);
-    ns_.Seal(ns_.Allocate(file), 10);
-    return file;
-  }
-  v1::MetaResult SealFile(uint64_t file) {
-    v1::MetaOp op;
-    op.mutable_seal_file()->set_inode(file);
-    return ns_.Run(op);
-  }
-  absl::Status MayGrow(uint64_t file) {
-    return CheckMayGrow(ns_.tables(), GetInode(ns_.tables(), InodeId(file)).value());
-  }
-
-  TinyNamespace ns_;
-  const uint64_t audit_ = ns_.Make(kRoot, "audit", v1::DIRECTORY);
-  const uint64_t below_ = ns_.Make(audit_, "below", v1::DIRECTORY);
-  const uint64_t file_ = FileOf(below_, "a.log");
-};
 
 TEST_F(RetentionTest, File_CannotGoBeforeItsTime) {
   FileOf(kRoot, "new");
@@ -224,64 +178,6 @@ TEST_F(RetentionTest, WhatHoldsNoData_IsFree) {
   EXPECT_EQ(ns_.ReasonRun(ns_.UnlinkOp(audit_, "link")), v1::REASON_UNSPECIFIED);
   EXPECT_EQ(ns_.ReasonRun(ns_.RenameOp(audit_, "directory", kRoot, "directory")),
             v1::REASON_UNSPECIFIED);
-}
-
-TEST_F(RetentionTest, EmptyFileThatIsOpen_CannotBeRemovedReplacedOrMovedOut) {
-  const uint64_t log = ns_.Make(audit_, "log");
-  ns_.Make(kRoot, "new");
-  const auto run_while_open = [&](v1::MetaOp op) {
-    op.add_open_inodes(log);
-    const v1::MetaResult result = ns_.Run(op);
-    return result.has_error() ? FromProto(result.error()) : absl::OkStatus();
-  };
-  for (const v1::MetaOp& attempt :
-       {ns_.UnlinkOp(audit_, "log"), ns_.RenameOp(kRoot, "new", audit_, "log"),
-        ns_.RenameOp(audit_, "log", kRoot, "away"),
-        ns_.RenameOp(audit_, "log", kRoot, "new", TinyNamespace::kExchange),
-        ns_.RenameOp(kRoot, "new", audit_, "log", TinyNamespace::kExchange)})
-    EXPECT_TRUE(IsOpenFileRefusal(run_while_open(attempt))) << attempt.ShortDebugString();
-  EXPECT_TRUE(run_while_open(ns_.RenameOp(audit_, "log", below_, "log.1")).ok());
-  EXPECT_FALSE(SealFile(log).has_error());
-  EXPECT_TRUE(run_while_open(ns_.UnlinkOp(below_, "log.1")).ok()) << "it cannot grow any more";
-}
-
-class RemovedOpenFileTest : public RetentionTest {
- protected:
-  RemovedOpenFileTest() {
-    Pass(kKeep + 1);
-    v1::MetaOp unlink = ns_.UnlinkOp(below_, "a.log");
-    unlink.add_open_inodes(file_);
-    EXPECT_FALSE(ns_.Run(unlink).has_error());
-  }
-  v1::MetaResult Close() {
-    v1::MetaOp op;
-    op.mutable_purge_orphans()->add_inodes(file_);
-    return ns_.Run(op);
-  }
-  uint64_t PurgeTrash() {
-    v1::MetaOp op;
-    op.mutable_purge_trash()->add_inodes(file_);
-    return ns_.Run(op).id();
-  }
-};
-
-TEST_F(RemovedOpenFileTest, NotAppendedTo_IsPurgedAtClose) {
-  EXPECT_EQ(Close().garbage_size(), 1);
-  EXPECT_FALSE(GetInodeOrTrashed(ns_.tables(), InodeId(file_)).ok());
-}
-
-TEST_F(RemovedOpenFileTest, AppendedTo_IsKeptInTheTrashAlthoughThatIsOff) {
-  ns_.Seal(ns_.Allocate(file_, GetInode(ns_.tables(), InodeId(file_))->tail_handle()), 5);
-  EXPECT_EQ(Close().garbage_size(), 0);
-  std::vector<std::string> trashed;
-  ASSERT_TRUE(ScanTrash(ns_.tables(), "", [&](TrashEntry& entry) {
-                trashed.push_back(entry.record.path());
-                return true;
-              }).ok());
-  EXPECT_THAT(trashed, ::testing::ElementsAre("/audit/below/a.log"));
-  EXPECT_EQ(PurgeTrash(), 0u);
-  Pass(kKeep + 1);
-  EXPECT_EQ(PurgeTrash(), 1u);
 }
 
 TEST_F(RetentionTest, UnfinishedCopy_IsFreeUntilItIsWhole) {
