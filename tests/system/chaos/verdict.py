@@ -8,7 +8,7 @@ import subprocess
 from chaos.damage import chunk_files, plain_bytes
 from cluster import STAGE
 from lines import ends, examine
-from tools import run
+from tools import run, wait_until
 
 CHUNKSERVER = STAGE / "sbin" / "appendfs-chunkserver"
 HEALTHY_SECONDS = 150
@@ -48,6 +48,7 @@ class Verdict:
     def reach(self):
         """All problems, in words. Stops the cluster in between."""
         self._attempt(lambda: self.cluster.wait_healthy(HEALTHY_SECONDS))
+        self._attempt(self._empty_quarantine)
         for file in self.load.files:
             self._attempt(lambda file=file: self._check_file(file))
         for rotator in self.load.rotators:
@@ -75,6 +76,21 @@ class Verdict:
         directory.mkdir()
         for file, data in self._contents.items():
             (directory / file).write_bytes(data)
+
+    def _empty_quarantine(self) -> None:
+        """No file may need what is in quarantine. The master does not repair such replicas, so the
+        offline check would otherwise find the damage that faults have done to them."""
+
+        def replicas() -> int:
+            return sum(server["chunks"] for server in self.cluster.json("admin", "servers"))
+
+        expected = replicas() - self.cluster.admin_status()["quarantined_replicas"]
+        self.cluster.cli("admin", "config", "set", "quarantine-keep", "0s")
+        wait_until(
+            lambda: self.cluster.admin_status()["quarantined_replicas"] == 0
+            and replicas() <= expected,
+            HEALTHY_SECONDS, "the quarantined replicas are deleted",
+        )
 
     def _attempt(self, step):
         try:
