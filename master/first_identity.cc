@@ -103,7 +103,7 @@ absl::Status LoadOrJoin(const MasterOptions& options, FileSystem& files, OwnIden
                " but no metadata: finish joining with --join, or remove identity.pem "
                "to begin a new cluster"));
   }
-  // A restored cluster has another authority, and every master joins anew.
+  // A restored cluster has another authority, and every master joins again.
   if (own != nullptr && own->subject().role == v1::ROLE_MASTER &&
       KeyHash(own->authority()).value_or("") == options.invitation->authority) {
     LOG(INFO) << "the invitation (--join) is not needed: " << options.data_dir

@@ -166,8 +166,8 @@ absl::StatusOr<v1::FileRetention> StandingOf(const KeyValueReader& tables,
 
 // --- what is refused -----------------------------------------------------------
 
-// Nothing to keep. What it is called counts, too: else somebody could make tomorrow's log as a copy
-// today, and remove it when others have written to it.
+// An unfinished copy is not retained. The name must match, too: otherwise a client could create
+// tomorrow's log as a copy today, and remove it after other clients have written to it.
 bool IsHalfACopy(const v1::InodeRecord& file, std::string_view name) {
   return file.unfinished_name() == name && file.attributes().nlink() == 1 &&
          name.find(kUnfinishedCopy) != name.npos;

@@ -82,7 +82,7 @@ class EngineTest : public ::testing::Test {
   }
   FakeMember& operator[](MemberId id) { return masters_[id]; }
 
-  // Until nobody has anything to do. Whoever is away hears and says nothing.
+  // Runs until no master has work left. A master that is away sends and receives nothing.
   // Followers hear how far entries are committed with the next ones, or with a heartbeat.
   void Settle() {
     Exchange();
