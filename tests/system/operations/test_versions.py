@@ -50,7 +50,7 @@ def test_a_cluster_in_the_middle_of_an_upgrade(make_cluster, versions, closed):
 
 def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
-    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="10-11")
+    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="11-12")
     server = run(
         STAGE / "sbin" / "appendfs-chunkserver", "--data-dir", tmp_path / "d", "--listen",
         f"127.0.0.1:{free_port()}", "--http", "none", check=False, env=far,
@@ -58,4 +58,4 @@ def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     command = run(APPENDFS, "ls", "/", check=False, env=far)
     for said in (server, command):
         assert said.returncode != 0
-        assert "protocol 10-11" in said.stderr and "1-9" in said.stderr, said.stderr
+        assert "protocol 11-12" in said.stderr and "1-10" in said.stderr, said.stderr
