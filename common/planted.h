@@ -38,6 +38,7 @@
   X(kIgnoreFailedSync, 0, "continue after a failed sync") \
   X(kBelieveNextSync, 0, "trust the sync that follows a failed one") \
   X(kReplayStaleTail, 0, "replay stale data in a reused journal segment") \
+  X(kVoteForNextInChain, 0, "count a forwarding replica's vote for the next replica too") \
   X(kResendRecut, 0, "change a batch's boundaries when it is resent") \
   X(kRenumberRefused, 0, "send a batch under a new sequence after its grant was refused") \
   X(kRepeatMutation, 0, "apply a retried namespace operation twice") \

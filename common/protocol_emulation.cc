@@ -105,6 +105,9 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.DataAnswer.time_index", 9},
     {"appendfs.v1.DataCall.time_index", 9},
     {"appendfs.v1.FilePlan.is_final", 9},
+    {"appendfs.v1.ReadyBatch.forward_to", 10},
+    {"appendfs.v1.ReadyBatch.forwarded_for", 10},
+    {"appendfs.v1.ReplicateReply.supports_forwarding", 10},
 };
 constexpr int kUnknownField = 15'000;
 
