@@ -77,7 +77,9 @@
   X(kAnswerUnagreed, 0, "acknowledge a change before a quorum of masters has it") \
   X(kFailInDoubt, 0, "report failure for a change that the next leader may have") \
   X(kRefuseInDoubt, 0, "report refusal of a change that the next leader may have") \
-  X(kCopyIntoOldTables, 0, "copy another master's tables into the old ones")
+  X(kCopyIntoOldTables, 0, "copy another master's tables into the old ones") \
+  X(kRepairOutsideCopyset, 0, "re-replicate to a server outside the chunk's copyset") \
+  X(kForgetCopysets, 0, "plan new copysets after a failover")
 // clang-format on
 
 namespace appendfs {
