@@ -108,6 +108,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.ReadyBatch.forward_to", 10},
     {"appendfs.v1.ReadyBatch.forwarded_for", 10},
     {"appendfs.v1.ReplicateReply.supports_forwarding", 10},
+    {"appendfs.v1.KeepAliveRequest.path_claim", 10},
+    {"appendfs.v1.KeepAliveResponse.path_claim", 10},
 };
 constexpr int kUnknownField = 15'000;
 
