@@ -47,6 +47,7 @@
   X(kMergeMemories, 2, "merge the dedup tables of all replicas that ever responded") \
   X(kForgetOnReopen, 0, "drop the dedup table on a reopen") \
   X(kForgetTooEarly, 0, "open a tail for a client after dropping its dedup entries") \
+  X(kDropQueuedRecovery, 0, "never start a recovery that was queued for the background") \
   X(kForgetOnPark, 0, "drop the dedup table when a parked chunk is sealed") \
   X(kOpenTwice, 0, "execute a duplicate open command") \
   X(kForgetOlder, 2, "pass on a chunk's own dedup entries but not inherited ones") \
