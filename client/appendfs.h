@@ -392,6 +392,11 @@ class Client {
   // empty address means that the server is not connected. Always queries the master; meant for
   // diagnostics.
   virtual absl::StatusOr<std::vector<v1::Chunk>> Chunks(InodeId inode) = 0;
+  // Like Chunks, but returns only one page of consecutive chunks, whatever the size of the file.
+  // The page contains the chunk with the byte at `offset`, or else the file's last chunk.
+  virtual absl::StatusOr<std::vector<v1::Chunk>> ChunksAt(InodeId inode, FileOffset /*offset*/) {
+    return Chunks(inode);
+  }
 
   // Asks the chunkserver at `address` to search one of its chunks (search.proto), and waits for at
   // most `timeout`. `found` receives the response's payload, which has not been verified yet.
@@ -409,6 +414,11 @@ class Client {
   // Like OpenInode, for a caller that will probably read the file from its start. If the file is
   // known to be small, its contents are prefetched during the open.
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode) {
+    return OpenInode(inode);
+  }
+  // Like OpenInode, for a caller that will probably only append. The open gets only the file's last
+  // chunk from the master, so a read of earlier bytes takes another request.
+  virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId inode) {
     return OpenInode(inode);
   }
 

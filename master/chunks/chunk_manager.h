@@ -46,6 +46,8 @@ struct ChunkManagerOptions {
   // chunkservers can reveal that the metadata was rolled back.
   Duration rollback_check = std::chrono::seconds(3);
   Duration quarantine = kDefaultQuarantine;  // how long replicas of unknown chunks are kept
+  // Recoveries that no client waits for are queued while this many are making progress.
+  size_t max_background_recoveries = 256;
   RepairOptions repair;
   MisplacedOptions misplaced;
   MergeOptions merging;
@@ -94,6 +96,10 @@ class ChunkManager {
   // Fills in the replicas of a chunk that was read from the tables, with their current addresses:
   // the members of an open chunk, or the known holders of a sealed one.
   virtual void FillLocations(v1::Chunk& chunk) const = 0;
+
+  // Called when a client needs the length of an unsealed chunk. If the chunk's recovery is queued,
+  // starts it now. Takes no lock while no recovery is queued.
+  virtual void ExpediteRecovery(ChunkHandle) {}
 
   // Hints that a file is about to be created, probably with this inode, and then appended to. Its
   // first chunk is created in advance, and discarded if no client requests it.
