@@ -80,7 +80,11 @@
   X(kRefuseInDoubt, 0, "report refusal of a change that the next leader may have") \
   X(kCopyIntoOldTables, 0, "copy another master's tables into the old ones") \
   X(kRepairOutsideCopyset, 0, "re-replicate to a server outside the chunk's copyset") \
-  X(kForgetCopysets, 0, "plan new copysets after a failover")
+  X(kForgetCopysets, 0, "plan new copysets after a failover") \
+  X(kExpireGrown, 0, "expire a file that has grown since the scan") \
+  X(kExpireOpen, 0, "expire a file that was opened since the scan") \
+  X(kExpireCountsTrash, 0, "count the trash for an expiry rule's size limit") \
+  X(kIgnoreForeignMark, 0, "write to a bucket prefix that another cluster has marked")
 // clang-format on
 
 namespace appendfs {

@@ -15,7 +15,9 @@
 
 namespace appendfs {
 
+class Archiver;
 class Credentials;
+class ExpiryDriver;
 class Identities;
 class PeerRegistry;
 
@@ -37,6 +39,9 @@ struct LeaderContext {
   Identities* identities = nullptr;
   PeerRegistry* peers = nullptr;
   std::shared_ptr<Credentials> credentials;  // this process's TLS credentials; may be null
+  // Background jobs that contribute to the cluster's status. Null if they do not run.
+  const ExpiryDriver* expiry = nullptr;
+  const Archiver* archiver = nullptr;
 };
 
 }  // namespace appendfs

@@ -60,6 +60,7 @@ struct LeaderOptions {
   // Seconds for which small chunks are kept after they have been merged.
   uint64_t keep_merged_seconds = 24 * 3600;
   uint64_t grant_key_seconds = 12 * 3600;  // rotation period of the key that signs grants
+  std::string archive_file;  // the file with the bucket and its keys; empty for no archive
 };
 
 // The process-wide objects and callbacks that a LeaderState uses. All of them outlive every

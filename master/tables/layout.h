@@ -27,7 +27,8 @@
 //   format_version   number: kFormatStandalone, or kFormatReplicated on replicated masters;
 //                    kFormatWithAuthority in both cases, while there is a CA;
 //                    kFormatWithRetention in all cases, once retention has been used, and
-//                    kFormatWithDigests once SHA-256 digests are stored
+//                    kFormatWithDigests once SHA-256 digests are stored;
+//                    kFormatWithExpiry while there is an expiry rule
 //   cluster_uuid     text, 36 characters, generated at the first start
 //   applied_index    number: index of the last operation applied
 //   incarnation      number: increases each time a master becomes the leader
@@ -61,6 +62,8 @@
 //   retained_time    number: the milliseconds for which the cluster has had a leader since a
 //                    directory was first retained or a file sealed; absent: neither happened
 //   digests          empty: some chunks have a SHA-256 digest; absent: none ever had
+//   expiry           empty: some directory may have an expiry rule; absent: none has
+//   archive          ArchiveRecord; absent: the cluster has never written to a bucket
 //   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0
@@ -79,7 +82,7 @@ namespace appendfs::layout {
 
 // The newest format that this master can read. It is raised when an older master could misread the
 // tables; a master refuses tables with a newer format.
-inline constexpr uint64_t kFormatVersion = 5;
+inline constexpr uint64_t kFormatVersion = 6;
 // The tables of a replicated master are complete only together with its Raft log, so they have
 // their own format.
 inline constexpr uint64_t kFormatStandalone = 1, kFormatReplicated = 2;
@@ -89,6 +92,8 @@ inline constexpr uint64_t kFormatWithAuthority = 3;
 inline constexpr uint64_t kFormatWithRetention = 4;
 // A release that does not know SHA-256 digests would lose them, and could not apply the Raft log.
 inline constexpr uint64_t kFormatWithDigests = 5;
+// A release that does not know expiry rules would ignore them, and drop some.
+inline constexpr uint64_t kFormatWithExpiry = 6;
 
 inline constexpr std::string_view kFormatVersionKey = "format_version";
 inline constexpr std::string_view kClusterUuidKey = "cluster_uuid";
@@ -119,6 +124,8 @@ inline constexpr std::string_view kInvitationPrefix = "invitation.";
 inline constexpr std::string_view kGrantKeysKey = "grant_keys";
 inline constexpr std::string_view kRetainedTimeKey = "retained_time";
 inline constexpr std::string_view kDigestsKey = "digests";
+inline constexpr std::string_view kExpiryKey = "expiry";
+inline constexpr std::string_view kArchiveKey = "archive";
 
 // Encodes a number for a key, or for a value of the meta table: 8 bytes, big-endian.
 std::string EncodeNumber(uint64_t number);

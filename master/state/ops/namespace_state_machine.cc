@@ -71,6 +71,9 @@ absl::Status Dispatch(Operation& operation) {
       return ApplyReplaceAuthority(op.replace_authority(), operation);
     case v1::MetaOp::kNoteOutsider: return ApplyNoteOutsider(op.note_outsider(), operation);
     case v1::MetaOp::kReleaseExports: return ApplyReleaseExports(operation);
+    case v1::MetaOp::kSetExpiry:
+    case v1::MetaOp::kExpire:
+    case v1::MetaOp::kSetArchive:
     case v1::MetaOp::OP_NOT_SET: break;
   }
   return MakeError(v1::INVALID, "this master does not support the operation");

@@ -101,4 +101,8 @@ absl::Status ApplyNoteDigests(const v1::NoteDigestsOp& request, Operation& opera
 // The compression policy (compression_operations.cc).
 absl::Status ApplySetCompression(const v1::SetCompressionOp& request, Operation& operation);
 
+// Expiry (expiry_operations.cc).
+absl::Status ApplySetExpiry(const v1::SetExpiryOp& request, Operation& operation);
+absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation);
+
 }  // namespace appendfs
