@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <fstream>
 #include <sstream>
+#include <string_view>
 
 namespace appendfs {
 namespace {
@@ -50,12 +51,22 @@ void ReadNetwork(const std::string& path, MachineCounters& machine) {
   }
 }
 
+// The kernel names a partition by appending its number to the disk's name, after a "p" if that name
+// ends with a digit. So sda1 and nvme0n1p1 are partitions, but sdaa and nvme0n10 are disks.
+bool IsPartitionOf(std::string_view name, std::string disk) {
+  constexpr std::string_view kDigits = "0123456789";
+  if (disk.empty()) return false;
+  if (kDigits.find(disk.back()) != std::string_view::npos) disk += 'p';
+  return name.size() > disk.size() && name.starts_with(disk) &&
+         name.find_first_not_of(kDigits, disk.size()) == std::string_view::npos;
+}
+
 // Returns false for a partition of the disk listed before it, and for a virtual device such as a
 // loop, RAID or device-mapper device, because their bytes would be counted twice.
 bool IsWholeDisk(const std::string& name, const std::string& last_whole) {
   for (const char* prefix : {"loop", "ram", "zram", "dm-", "md"})
     if (name.starts_with(prefix)) return false;
-  return last_whole.empty() || !name.starts_with(last_whole);
+  return !IsPartitionOf(name, last_whole);
 }
 
 void ReadDisks(const std::string& path, const std::vector<DeviceNumber>& devices,

@@ -93,6 +93,15 @@ TEST_F(LoadMeterTest, CountersReset_RatesAreZero) {
   EXPECT_EQ(meter.Measure().disk_busy(), 0);
 }
 
+TEST_F(LoadMeterTest, DiskNameStartsWithAnotherDisksName_IsNotTakenForAPartition) {
+  std::string lines;
+  for (const char* name :
+       {"sda", "sda1", "sda12", "sdaa", "sdaa1", "nvme0n1", "nvme0n1p1", "nvme0n10", "nvme0n10p2"})
+    lines += StrCat("8 0 ", name, " 1 0 1 0 1 0 1 0 0 1 0\n");
+  Write("diskstats", lines);
+  EXPECT_EQ(ReadMachine(proc_, {}).disks.size(), 4u);
+}
+
 TEST_F(LoadMeterTest, NoProc_ReportsZero) {
   LoadMeter meter(clock_, counters_, {}, "/no/such/directory");
   EXPECT_EQ(meter.Measure().memory_bytes(), 0u);
