@@ -1,5 +1,6 @@
 #include "client/append/append_stream.h"
 
+#include <atomic>
 #include <deque>
 #include <map>
 #include <utility>
@@ -14,7 +15,9 @@
 namespace appendfs {
 namespace {
 
-constexpr uint64_t kMessageBytes = 4ull << 20;  // maximum payload of one message
+// The maximum payload of one message. The primary replicates a message only when all of it has
+// arrived, so the client's link is idle for the time of one message at the end of each chunk.
+constexpr uint64_t kMessageBytes = 1ull << 20;
 constexpr size_t kMessageBatches = 4096;
 // Minimum interval between messages that no caller waits for, across all files. With it, 1,000
 // files that get 20 lines each reach 22,000 lines/s; sending each batch immediately gives 9,000.
@@ -103,6 +106,8 @@ class LinkAppendStream final : public AppendStream,
     Flush();
   }
 
+  Duration unanswered_since() const override { return unanswered_since_.load(); }
+
   void OnWritten() override {
     {
       absl::MutexLock lock(&mutex_);
@@ -172,6 +177,7 @@ class LinkAppendStream final : public AppendStream,
     if (ShouldLinger(now)) return false;
     writing_ = true;
     coalescer_.OnSent(now);
+    if (now < unanswered_since_.load()) unanswered_since_ = now;
     uint64_t bytes = 0;
     while (!waiting_.empty() && payload.size() < kMessageBatches &&
            (payload.empty() || bytes + waiting_.front().payload.size() <= kMessageBytes)) {
@@ -202,6 +208,7 @@ class LinkAppendStream final : public AppendStream,
     {  // Count all outcomes before the first writer can queue its next batch.
       const Duration now = clock_.Monotonic();
       absl::MutexLock lock(&mutex_);
+      unanswered_since_ = Duration::max();
       for (const v1::AppendOutcome& outcome : reply.outcomes())
         coalescer_.OnAnswered(ChunkHandle(outcome.handle()), now);
     }
@@ -227,6 +234,7 @@ class LinkAppendStream final : public AppendStream,
   const std::string address_;
   const AppendStreams::Appended appended_;
   const std::shared_ptr<FrameLink> link_;
+  std::atomic<Duration> unanswered_since_{Duration::max()};  // written under mutex_
 
   absl::Mutex mutex_;
   std::deque<OutgoingBatch> waiting_ ABSL_GUARDED_BY(mutex_);

@@ -48,6 +48,9 @@ class AppendStream {
   // Like Flush, when no caller is waiting. Such messages are sent at least a millisecond or two
   // apart, so that many files with occasional appends share them.
   virtual void FlushSoon() { Flush(); }
+  // Returns the time of the first message, for any file, that was sent after the chunkserver's last
+  // reply. Returns Duration::max() if there is none.
+  virtual Duration unanswered_since() const { return Duration::max(); }
 };
 
 // Creates and caches the append streams. Thread-safe. The destructor closes all streams; their last

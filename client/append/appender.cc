@@ -328,6 +328,7 @@ void Appender::Step() {
     awaited_ |= output.awaited;
     if (stream_ != nullptr && stream_->Send(std::move(output.send))) {
       unflushed_ = stream_;
+      core_.OnPrimarySilentSince(stream_->unanswered_since());
       break;
     }
     core_.OnBroken(attached_->handle, attached_->epoch,

@@ -229,6 +229,7 @@ void AppenderCore::OnTail(ClientId requested_as, const AppendTail& tail, Duratio
   if (tail_) LoseTail(v1::STALE_EPOCH, absl::OkStatus(), now);
   space_.OnTail(tail);
   tail_ = tail;
+  primary_silent_since_ = Duration::max();
   ending_ = false;
   in_doubt_tail_ = {};  // the new epoch fences late copies of batches in doubt
 }
@@ -273,6 +274,7 @@ void AppenderCore::OnOutcome(ChunkHandle handle, Epoch epoch, Sequence sequence,
     space_.OnAppended(outcome->bytes() + batch.size());
     failures_ = 0;
     last_progress_ = now;
+    primary_silent_since_ = Duration::max();
     Complete(batch, outcome);
     return;
   }
@@ -423,7 +425,7 @@ void AppenderCore::MaybeRequestTail(Output& output, Duration now) {
     output.tail_request = failed_tail_;
   } else if (needs_grant_) {
     output.tail_request = OpenTailParams{tail_->handle, tail_->epoch, v1::GRANT_OUTDATED};
-  } else if (queue_.in_flight() > 0 && now - last_progress_ >= options_.check_tail_after) {
+  } else if (queue_.in_flight() > 0 && now >= TailCheckTime()) {
     output.tail_request = OpenTailParams{tail_->handle, tail_->epoch, v1::TIMED_OUT};
     next_request_at_ = now + options_.check_tail_after / 2;
   } else {
@@ -470,7 +472,7 @@ Duration AppenderCore::NextWake(Duration now) const {
   if (!requesting_tail_ && (!tail_ || needs_grant_))
     wake = std::min(wake, std::max(next_request_at_, now));
   if (tail_ && queue_.in_flight() > 0)
-    wake = std::min(wake, std::max(last_progress_ + options_.check_tail_after, next_request_at_));
+    wake = std::min(wake, std::max(TailCheckTime(), next_request_at_));
   if (tail_ && !needs_grant_ && queue_.in_flight() == 0 && !queue_.all_sent())
     wake = std::min(wake, send_policy_.next_small_batch_at());
   if (spill_policy_.possible())

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -121,6 +122,10 @@ class AppenderCore {
                  const absl::StatusOr<FileOffset>& outcome, Duration now);
   // The primary asks writers to move on to a new chunk. The next batch closes this one.
   void OnEnding(ChunkHandle handle, Epoch epoch);
+  // The tail's primary has not replied to this client, for any file, since this time. The tail is
+  // then checked sooner. Otherwise a program that writes to several files in turn would wait for a
+  // full timeout in each of them.
+  void OnPrimarySilentSince(Duration since) { primary_silent_since_ = since; }
   // The connection to this tail has failed, and no more outcomes will arrive on it.
   void OnBroken(ChunkHandle handle, Epoch epoch, const absl::Status& why, Duration now);
   // The old session has expired. Batches sent under it cannot be retried.
@@ -186,6 +191,9 @@ class AppenderCore {
   bool FitsAfterInFlight(const Batch& batch) const;
   bool ClosesChunk();
   Duration SpillTime() const;
+  Duration TailCheckTime() const {
+    return std::min(last_progress_, primary_silent_since_) + options_.check_tail_after;
+  }
   void Complete(Batch& batch, absl::StatusOr<FileOffset> outcome);
   void FailFrom(size_t index, const absl::Status& status);
   void FailConditional(size_t index, const absl::Status& status);
@@ -221,6 +229,7 @@ class AppenderCore {
   int failures_ = 0;            // consecutive failures of tails or tail requests
   absl::Status last_failure_;
   Duration last_progress_{};  // time of the last outcome, or of a send with nothing in flight
+  Duration primary_silent_since_ = Duration::max();
 };
 
 }  // namespace appendfs

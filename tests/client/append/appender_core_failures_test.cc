@@ -166,6 +166,21 @@ TEST_F(AppenderCoreTest, UnresponsiveTail_IsCheckedThenAbandoned) {
   EXPECT_EQ(tail_request_->failed_reason, v1::UNREACHABLE);
 }
 
+TEST_F(AppenderCoreTest, PrimarySilentForOtherFiles_TailIsCheckedWithoutAnotherTimeout) {
+  Tail(kFirst);
+  Append("a");
+  core_.OnPrimarySilentSince(now_ - options_.check_tail_after);
+  EXPECT_LT(core_.NextWake(now_), now_ + std::chrono::milliseconds(1));
+  Poll();
+  ASSERT_TRUE(tail_request_);
+  EXPECT_EQ(tail_request_->failed_reason, v1::TIMED_OUT);
+  Tail(kSecond);
+  ASSERT_EQ(sent_.size(), 1u);
+  now_ += options_.check_tail_after - std::chrono::milliseconds(1);
+  Poll();
+  EXPECT_FALSE(tail_request_) << "the new primary gets the full time";
+}
+
 TEST_F(AppenderCoreTest, UnresponsiveTailReplacedByMaster_BatchesMove) {
   Tail(kFirst);
   Append("a");
