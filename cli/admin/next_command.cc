@@ -31,6 +31,7 @@ constexpr Step kSteps[] = {
     {" is not used: ", "admin disks"},
     {" is unreachable from the master", "admin events --kind server-unreachable",
      "cannot be reached from the master"},
+    {" is slow, and is not used as a primary", "admin events --kind server-slow"},
     {"has no free space for another chunk", "admin disks", "has no room for another chunk"},
     {"a copy of chunkserver ", "admin events --kind server-cloned"},
     {"safe mode: ", "admin safe-mode"},

@@ -18,7 +18,7 @@ std::string StateOf(const v1::ServerInfo& server) {
   const std::string_view state = !server.alive()                 ? "dead"
                                  : !server.unreachable().empty() ? "unreachable"
                                                                  : "alive";
-  return StrCat(state, server.draining() ? ", draining" : "",
+  return StrCat(state, server.slow().empty() ? "" : ", slow", server.draining() ? ", draining" : "",
                 server.maintenance_left_ms() ? ", in maintenance" : "");
 }
 
@@ -57,6 +57,10 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
             {"closed", status.closed()},
             {"identities", status.identities()},
             {"open_programs", status.open_programs()}};
+  json["slow_servers"] = Json::array();
+  for (const v1::ServerAddress& server : status.slow_servers())
+    json["slow_servers"].push_back(
+        {{"server_id", server.server_id()}, {"address", server.address()}});
   json["next_commands"] = Json::array();
   for (const std::string& reason : status.reasons()) {
     json["reasons"].push_back(reason);
@@ -76,6 +80,7 @@ void PrintServers(const v1::ListServersResponse& servers, Output& output) {
                       {"domain", server.domain()},
                       {"alive", server.alive()},
                       {"unreachable", server.unreachable()},
+                      {"slow", server.slow()},
                       {"draining", server.draining()},
                       {"maintenance_left_ms", server.maintenance_left_ms()},
                       {"chunks", server.chunks()},

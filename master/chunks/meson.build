@@ -56,6 +56,8 @@ master_chunks_lib = static_library('appendfs_master_chunks',
   'tails/chunk_creation.cc',
   'tails/tail_opener.cc',
   'tails/tail_driver.cc',
+  'registry/slow_server_detector.cc',
+  'registry/slow_server_driver.cc',
   include_directories: root,
   dependencies: [master_state, links, rpc])
 master_chunks = declare_dependency(link_with: master_chunks_lib,

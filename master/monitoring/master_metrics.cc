@@ -68,6 +68,8 @@ void AddServers(const v1::ListServersResponse& servers, std::vector<MetricFamily
   auto up = GaugeFamily("appendfs_server_up", "1 if the chunkserver is sending heartbeats.");
   auto reached = GaugeFamily("appendfs_server_reached",
                              "0 if the chunkserver is up but the master cannot reach it.");
+  auto slow = GaugeFamily("appendfs_server_slow",
+                          "1 if the chunkserver is too slow to be used as a primary.");
   auto age = GaugeFamily("appendfs_server_heartbeat_age_seconds",
                          "Time since the chunkserver's last heartbeat.");
   auto replicas = GaugeFamily("appendfs_server_replicas", "Replicas that the chunkserver reports.");
@@ -80,12 +82,13 @@ void AddServers(const v1::ListServersResponse& servers, std::vector<MetricFamily
                                        {"address", server.address()}};
     up.metric.push_back(GaugeValue(server.alive() ? 1 : 0, labels));
     reached.metric.push_back(GaugeValue(server.unreachable().empty() ? 1 : 0, labels));
+    slow.metric.push_back(GaugeValue(server.slow().empty() ? 0 : 1, labels));
     age.metric.push_back(GaugeValue(static_cast<double>(server.heartbeat_age_ms()) / 1000, labels));
     replicas.metric.push_back(GaugeValue(static_cast<double>(server.chunks()), labels));
     capacity.metric.push_back(GaugeValue(static_cast<double>(server.capacity_bytes()), labels));
     available.metric.push_back(GaugeValue(static_cast<double>(server.available_bytes()), labels));
   }
-  for (auto* family : {&up, &reached, &age, &replicas, &capacity, &available})
+  for (auto* family : {&up, &reached, &slow, &age, &replicas, &capacity, &available})
     all.push_back(std::move(*family));
 }
 

@@ -50,6 +50,11 @@ uint64_t Rank(ClientId writer, ServerId server) {
 }  // namespace
 
 ServerId ChoosePrimary(std::span<const PlacementCandidate> members, PrimaryHint hint) {
+  if (std::ranges::any_of(members, &PlacementCandidate::slow)) {
+    std::vector<PlacementCandidate> others(members.begin(), members.end());
+    std::erase_if(others, [](const PlacementCandidate& member) { return member.slow; });
+    if (!others.empty()) return ChoosePrimary(others, hint);
+  }
   const PlacementCandidate& idlest = *std::ranges::min_element(
       members, {}, [](const auto& member) { return std::tuple(member.suspect, member.primaries); });
   const auto is_fit = [&](const PlacementCandidate& member) {

@@ -36,8 +36,8 @@ constexpr Duration kRestartOverlap = std::chrono::seconds(1);
 constexpr size_t kMaxEarlierStarts = 8;
 
 // Above these rates a primary is busy, and gets no more than its share of new chunks. A primary
-// sends each byte twice, so the byte rate is a seventh of a gigabit link. The batch rate is three
-// times what 16 writers with fsync send.
+// sends small batches twice, so the byte rate is a seventh of a gigabit link. The batch rate is
+// three times what 16 writers with fsync send.
 constexpr uint64_t kBusyBytesPerSecond = 8 << 20;
 constexpr double kBusyBatchesPerSecond = 30'000;
 
@@ -52,7 +52,8 @@ PlacementCandidate CandidateOf(const ServerState& server, Duration now) {
                      !server.reachability.error.empty(),
           .domain = server.domain_ids,
           .busy = server.pressure && (server.pressure->append_byte_rate() >= kBusyBytesPerSecond ||
-                                      server.pressure->append_rate() >= kBusyBatchesPerSecond)};
+                                      server.pressure->append_rate() >= kBusyBatchesPerSecond),
+          .slow = !server.slow.empty()};
 }
 
 }  // namespace
@@ -265,7 +266,9 @@ ServerId ServerTable::ChoosePrimary(std::span<const ServerId> members, Duration 
   const auto penalty = [&](ServerId id) {
     const ServerState* server = Find(id);
     const bool fresh = server && server->started && now - *server->started < kRecentStart;
-    return std::tuple(!server || !server->alive || now < server->suspect_until, fresh);
+    const bool down = !server || !server->alive;
+    return std::tuple(down, down || !server->slow.empty(), down || now < server->suspect_until,
+                      fresh);
   };
   const auto min_penalty = penalty(*std::ranges::min_element(members, {}, penalty));
   std::vector<PlacementCandidate> fit;

@@ -71,6 +71,8 @@ struct ServerState {
     std::string error;
   };
   Reachability reachability;
+  // Why the server is too slow to be a primary (SlowServerDetector); empty if it is not.
+  std::string slow;
 
   // Another process that claims this server's id, most likely from a copy of its data directory.
   struct DuplicateServer {
@@ -199,6 +201,7 @@ class ServerTable {
   void SetReported(ServerId id);
   void SetDraining(ServerId id, bool draining);
   void SetDrainReported(ServerId id);
+  void SetSlow(ServerId id, const std::string& why) { Ensure(id).slow = why; }
   void SetDrainedDisks(ServerId id, const v1::DiskIds& disks);
   // Sets the end of the maintenance, in monotonic time. nullopt ends it now.
   void SetMaintenance(ServerId id, std::optional<Duration> until);

@@ -30,6 +30,7 @@ v1::HeartbeatResponse HeartbeatMonitor::OnHeartbeat(const v1::HeartbeatRequest& 
     return response;
   }
   cluster_.AddPosition(response);
+  slow_servers_.OnHeartbeat(*cluster_.servers.Find(id), now);
   // A server reports only its traffic as primary. It receives about twice as much again as a
   // replica.
   repair_.throttle().SetAppendRate(id, kReplicationFactor * request.pressure().append_byte_rate());
@@ -64,6 +65,7 @@ void HeartbeatMonitor::OnTick(Duration now) {
   if (!cluster_.rollback().empty()) return;
   for (ServerId server : cluster_.servers.Tick(now)) DeclareDead(server, now);
   for (ServerId server : cluster_.servers.TakeDueProbes(now)) Probe(server);
+  slow_servers_.OnTick(now);
 }
 
 void HeartbeatMonitor::DeclareDead(ServerId server, Duration now) {

@@ -5,6 +5,7 @@
 #include "master/chunks/recovery/recovery_driver.h"
 #include "master/chunks/registry/chunk_report_processor.h"
 #include "master/chunks/registry/rollback_guard.h"
+#include "master/chunks/registry/slow_server_driver.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "proto/registry.pb.h"
 
@@ -22,7 +23,8 @@ class HeartbeatMonitor {
         misplaced_chunks_(misplaced_chunks),
         repair_(repair),
         report_processor_(report_processor),
-        rollback_(rollback) {}
+        rollback_(rollback),
+        slow_servers_(cluster, recovery_driver) {}
 
   v1::HeartbeatResponse OnHeartbeat(const v1::HeartbeatRequest& request) CLUSTER_LOCKED;
   void OnTick(Duration now) CLUSTER_LOCKED;
@@ -40,6 +42,7 @@ class HeartbeatMonitor {
   RepairPlanner& repair_;
   ChunkReportProcessor& report_processor_;
   RollbackGuard& rollback_;
+  SlowServerDriver slow_servers_;
 };
 
 }  // namespace appendfs

@@ -50,6 +50,14 @@ void AddLiveServerProblems(const ServerState& server, uint64_t chunk_bytes,
                "heartbeats arrive (", server.reachability.error,
                "): check that its name resolves on the master's machine and its port is open; see ",
                "appendfs-chunkserver --advertise"));
+  if (!server.slow.empty()) {
+    v1::ServerAddress& slow = *status.add_slow_servers();
+    slow.set_server_id(server.id.value());
+    slow.set_address(server.address);
+    status.add_reasons(StrCat(Describe(server), " is slow, and is not used as a primary (",
+                              server.slow,
+                              "): check its machine for swapping, CPU limits and packet loss"));
+  }
   if (server.available_bytes <= chunk_bytes && HasDisk(server))
     status.add_reasons(StrCat(Describe(server), " has no free space for another chunk: ",
                               Mebibytes(server.available_bytes), " of ",

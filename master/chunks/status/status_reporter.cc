@@ -47,6 +47,7 @@ v1::ListServersResponse StatusReporter::ListServers() const {
     info.set_domain(server.domain);
     info.set_draining(server.draining);
     info.set_unreachable(server.alive ? server.reachability.error : "");
+    info.set_slow(server.alive ? server.slow : "");
     if (server.InMaintenance(now))
       info.set_maintenance_left_ms(Milliseconds(*server.maintenance - now));
     info.set_heartbeat_age_ms(Milliseconds(now - server.last_contact));

@@ -27,6 +27,7 @@ Html StateOf(const v1::ServerInfo& server) {
         "</i> <small>for "_html, FormatTimeSpan(server.maintenance_left_ms()), "</small>"_html);
   if (!server.alive()) return HtmlOf("<i class=\"critical\">down</i>"_html);
   if (!server.unreachable().empty()) return HtmlOf("<i class=\"critical\">unreachable</i>"_html);
+  if (!server.slow().empty()) return HtmlOf("<i class=\"odd\">slow</i>"_html);
   if (server.draining()) return HtmlOf("<i class=\"odd\">draining</i>"_html);
   return HtmlOf("<i class=\"ok\">alive</i>"_html);
 }
