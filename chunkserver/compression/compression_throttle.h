@@ -1,41 +1,58 @@
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 
 #include "common/clock.h"
 
 namespace appendfs {
 
-// Computes how long the compressor pauses after each step of its work. A low thread priority is not
-// enough: with three servers compressing on two cores without pauses, the rate of appends with
-// fsync drops to a third, even under SCHED_IDLE. Owned by the Compressor. Has no threads or clock,
-// and is not thread-safe.
+// Computes the CPU budget of compression, and from it the number of threads and their pauses. The
+// budget is just enough to compress the recently written data within a catch-up time, so it follows
+// the ingest rate. The catch-up time grows with the server's other I/O, which spreads a burst of
+// data over minutes while clients are waiting for syncs. A low thread priority is not enough for
+// that: with three servers compressing on two cores without pauses, the rate of appends with fsync
+// drops to a third, even under SCHED_IDLE.
+//
+// Owned by the Compressor. Has no threads or clock, and is not thread-safe.
 class CompressionThrottle {
  public:
-  // The CPU budget of compression while the disks have other I/O, in percent of all cores.
-  static constexpr unsigned kPercentOfMachine = 2;
-  static constexpr size_t kManyReplicas = 16;
-  // The throttle is lifted when a backlog exists and free space has dropped by this many bytes.
-  static constexpr uint64_t kMaxFreeSpaceDrop = 1 << 30;
+  // The budget that is always available, in parts of all cores. It is the only one for old data.
+  static constexpr double kBaseShare = 0.02;
+  static constexpr unsigned kMaxThreads = 8;
   static constexpr Duration kMaxDelay = std::chrono::seconds(1);
 
   explicit CompressionThrottle(unsigned processors);
 
-  struct Step {
-    Duration took{};
-    bool disks_busy = false;  // the disks had other I/O since the previous step
-    size_t waiting = 0;       // replicas queued for compression
+  struct Load {
+    uint64_t recent_backlog_bytes = 0;  // recently written data that waits for compression
+    uint64_t other_operations = 0;      // counts the store's reads and commits for anything else
     uint64_t available_bytes = 0, total_bytes = 0;  // space summed over all disks
   };
-  Duration DelayAfter(const Step& step);
+  void Update(const Load& load, Duration now);
+  // Records that the steps for a replica of `bytes` took this long in total, without the pauses.
+  void OnCompressed(uint64_t bytes, Duration took);
+
+  // Returns how many replicas may be compressed at the same time.
+  unsigned threads() const;
+  // Returns how long a thread pauses after a step that took this long.
+  Duration DelayAfter(Duration took) const;
 
  private:
-  // Returns true if the disks may fill up before the backlog of replicas has been compressed.
-  bool IsRunningOutOfSpace(const Step& step);
+  double Cores() const;
 
-  const unsigned percent_;       // percent of the time spent compressing
-  uint64_t peak_available_ = 0;  // highest free space since the backlog formed
+  const double base_cores_, max_cores_;
+  // Sums over the last few replicas; their quotient is the speed of one thread. The initial values
+  // are the speed of the default level on log lines, with little weight.
+  double compressed_bytes_ = 3.7e6, compressed_seconds_ = 0.1;
+  // The largest recent backlog since it was last empty. A budget in proportion to the current
+  // backlog would shrink with it, and never finish.
+  uint64_t peak_backlog_bytes_ = 0;
+  bool disks_busy_ = false;  // the disks had other I/O between the last two updates
+  bool low_on_space_ = false;
+  uint64_t operations_ = 0;
+  double operation_rate_ = 0;  // per second, between the last two samples
+  uint64_t sampled_operations_ = 0;
+  Duration sampled_at_{};
 };
 
 }  // namespace appendfs

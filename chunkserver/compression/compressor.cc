@@ -5,32 +5,44 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <limits>
+#include <optional>
 #include <utility>
 
 namespace appendfs {
 namespace {
 
-constexpr size_t kMaxCandidates = 16, kMaxTasks = 32, kScanPageSize = 256;
-constexpr Duration kRescanInterval = std::chrono::seconds(20);  // pause between candidate scans
+constexpr size_t kMaxCandidates = 16, kScanPageSize = 256;
+// The pause between candidate scans. The short one applies for a while after a scan has found new
+// work, because more chunks are then likely to be sealed soon.
+constexpr Duration kRescanInterval = std::chrono::seconds(20);
+constexpr Duration kShortRescanInterval = std::chrono::seconds(2);
 constexpr Duration kRetryDelay = std::chrono::minutes(1);
 constexpr uint64_t kMinIdleNanos = 3600ull * 1'000'000'000;
+// Data of this age still counts as ingest. That includes chunks that were sealed for being idle.
+constexpr uint64_t kRecentNanos = 2 * kMinIdleNanos;
 constexpr uint64_t kMinReplicaBytes = 32 << 10;  // smaller replicas would save too little
+constexpr ChunkHandle kLastHandle{std::numeric_limits<uint64_t>::max()};
 
 }  // namespace
 
-Compressor::Compressor(ChunkStore& store, const Clock& clock)
-    : store_(store),
-      clock_(clock),
-      replica_compressor_(store, clock, [this](Duration took) { Pause(took); }),
-      thread_([this] { Run(); }) {}
+Compressor::Compressor(ChunkStore& store, const Clock& clock, unsigned processors)
+    : store_(store), clock_(clock), throttle_(processors) {}
 
 Compressor::~Compressor() {
+  std::vector<std::unique_ptr<Worker>> workers;
   {
     absl::MutexLock lock(&mutex_);
     stopping_ = true;
+    workers.swap(workers_);
   }
-  replica_compressor_.Stop();
-  thread_.join();
+  for (const auto& worker : workers) worker->compressor->Stop();
+  for (const auto& worker : workers) worker->thread.join();
+}
+
+uint64_t Compressor::backlog_bytes() const {
+  absl::MutexLock lock(&mutex_);
+  return backlog_.bytes();
 }
 
 bool Compressor::IsCandidate(const ReplicaState& state) const {
@@ -38,15 +50,14 @@ bool Compressor::IsCandidate(const ReplicaState& state) const {
   if (state.damaged || state.stored_bytes > 0 || state.durable_length < kMinReplicaBytes)
     return false;
   if (!state.sealed && clock_.WallNanos() < state.mtime_ns + kMinIdleNanos) return false;
-  return !useless_.contains(handle) &&
-         std::ranges::none_of(tasks_, [&](const Task& task) { return task.handle == handle; });
+  return !useless_.contains(handle) && !backlog_.IsRunning(handle);
 }
 
 std::vector<ChunkHandle> Compressor::Candidates() {
   ChunkHandle after;
   {
     absl::MutexLock lock(&mutex_);
-    if (tasks_.size() >= kMaxTasks || clock_.Monotonic() < next_scan_) return {};
+    if (clock_.Monotonic() < next_scan_) return {};
     after = after_;
   }
   const std::vector<ReplicaState> page = store_.List(after, kScanPageSize);
@@ -56,49 +67,100 @@ std::vector<ChunkHandle> Compressor::Candidates() {
     after_ = state.identity.handle;
     if (IsCandidate(state)) found.push_back(after_);
     if (useless_.contains(after_)) useless_seen_.insert(after_);
-    if (found.size() == kMaxCandidates) return found;
+    if (found.size() == kMaxCandidates) break;
   }
-  if (page.size() == kScanPageSize) return found;
+  const bool has_more = found.size() == kMaxCandidates || page.size() == kScanPageSize;
+  // Drop the replicas that were deleted or damaged while they waited.
+  backlog_.RemoveIf(after, has_more ? after_ : kLastHandle,
+                    [&](ChunkHandle handle) { return std::ranges::count(found, handle) == 0; });
+  if (has_more) return found;
   after_ = ChunkHandle();
   useless_ = std::exchange(useless_seen_, {});
-  // Advise() cancels this pause if the master selects a replica.
-  next_scan_ = clock_.Monotonic() + kRescanInterval;
+  // Advise() cancels this pause if the master selects a new replica.
+  const Duration now = clock_.Monotonic();
+  next_scan_ = now + (now < scan_often_until_ ? kShortRescanInterval : kRescanInterval);
   return found;
 }
 
 void Compressor::Advise(std::span<const ChunkHandle> handles, std::span<const uint32_t> levels) {
-  absl::MutexLock lock(&mutex_);
-  if (levels.empty()) next_scan_ = clock_.Monotonic() + kRescanInterval;
+  std::vector<Task> tasks;
   for (size_t i = 0; i < std::min(handles.size(), levels.size()); ++i) {
+    Task& task = tasks.emplace_back(Task{handles[i]});
     if (levels[i] == 0) continue;
-    tasks_.push_back({handles[i], static_cast<int>(levels[i])});
-    next_scan_ = Duration::zero();
+    const absl::StatusOr<ReplicaState> state = store_.State(handles[i]);
+    if (!state.ok() || state->stored_bytes > 0) continue;
+    task.level = static_cast<int>(levels[i]);
+    task.bytes = state->durable_length;
+    task.recent = clock_.WallNanos() < state->mtime_ns + kRecentNanos;
+  }
+  const ChunkStore::Usage usage = store_.usage();
+  absl::MutexLock lock(&mutex_);
+  if (levels.empty()) {
+    next_scan_ = clock_.Monotonic() + kRescanInterval;
+    backlog_.RemoveIf(ChunkHandle(), kLastHandle, [](ChunkHandle) { return true; });
+  }
+  for (const Task& task : tasks) {
+    if (task.level == 0 || useless_.contains(task.handle)) {
+      backlog_.Remove(task.handle);
+    } else if (backlog_.Put(task)) {
+      next_scan_ = Duration::zero();
+      scan_often_until_ = clock_.Monotonic() + kRescanInterval;
+    }
+  }
+  UpdateThrottle(usage);
+}
+
+// Passes the current load to the throttle, and starts the threads that it allows.
+void Compressor::UpdateThrottle(const ChunkStore::Usage& usage) {
+  if (stopping_) return;
+  uint64_t own_uses = 0;
+  for (const auto& worker : workers_) own_uses += worker->compressor->own_uses();
+  throttle_.Update({.recent_backlog_bytes = backlog_.recent_bytes(),
+                    .other_operations = usage.uses - std::min(usage.uses, own_uses),
+                    .available_bytes = usage.available_bytes,
+                    .total_bytes = usage.total_bytes},
+                   clock_.Monotonic());
+  const size_t tasks = backlog_.waiting() + backlog_.running();
+  while (workers_.size() < std::min<size_t>(throttle_.threads(), tasks)) {
+    Worker& worker = *workers_.emplace_back(std::make_unique<Worker>());
+    worker.compressor =
+        std::make_unique<ReplicaCompressor>(store_, clock_, [this, &worker](Duration took) {
+          worker.busy += took;
+          Pause(took);
+        });
+    worker.thread = std::thread([this, &worker] { Run(worker); });
   }
 }
 
-void Compressor::Run() {
+void Compressor::Run(Worker& worker) {
   pthread_setname_np(pthread_self(), "compressor");
   for (;;) {
-    Task task;
+    std::optional<Task> task;
     {
       absl::MutexLock lock(&mutex_);
       const auto has_work_or_stop = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-        return stopping_ || !tasks_.empty();
+        return stopping_ || (backlog_.waiting() > 0 && backlog_.running() < throttle_.threads());
       };
       mutex_.Await(absl::Condition(&has_work_or_stop));
-      if (stopping_) return;
-      task = tasks_.front();
+      if (!stopping_) task = backlog_.Start();
     }
-    Compress(task);
+    if (!task) return;
+    Compress(worker, *task);
+    const ChunkStore::Usage usage = store_.usage();
     absl::MutexLock lock(&mutex_);
-    tasks_.pop_front();
+    backlog_.Finish(task->handle);
+    UpdateThrottle(usage);
   }
 }
 
-void Compressor::Compress(const Task& task) {
+void Compressor::Compress(Worker& worker, const Task& task) {
+  worker.busy = Duration::zero();
   const absl::StatusOr<ReplicaCompressor::Outcome> outcome =
-      replica_compressor_.Compress(task.handle, task.level);
-  if (outcome.ok() && *outcome == ReplicaCompressor::Outcome::kCompressed) return;
+      worker.compressor->Compress(task.handle, task.level);
+  if (outcome.ok() && *outcome == ReplicaCompressor::Outcome::kCompressed) {
+    absl::MutexLock lock(&mutex_);
+    return throttle_.OnCompressed(task.bytes, worker.busy);
+  }
   if (outcome.ok() || HasReason(outcome.status(), v1::CHECKSUM_MISMATCH)) {
     if (!outcome.ok()) LOG(ERROR) << outcome.status().message();
     absl::MutexLock lock(&mutex_);
@@ -119,16 +181,10 @@ void Compressor::Compress(const Task& task) {
 
 void Compressor::Pause(Duration took) {
   const ChunkStore::Usage usage = store_.usage();
-  const uint64_t used = usage.uses - replica_compressor_.own_uses();
   absl::MutexLock lock(&mutex_);
-  const Duration delay =
-      throttle_.DelayAfter({.took = took,
-                            .disks_busy = std::exchange(used_before_, used) != used,
-                            .waiting = tasks_.size(),
-                            .available_bytes = usage.available_bytes,
-                            .total_bytes = usage.total_bytes});
+  UpdateThrottle(usage);
   const auto stops = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return stopping_; };
-  mutex_.AwaitWithTimeout(absl::Condition(&stops), absl::FromChrono(delay));
+  mutex_.AwaitWithTimeout(absl::Condition(&stops), absl::FromChrono(throttle_.DelayAfter(took)));
 }
 
 }  // namespace appendfs

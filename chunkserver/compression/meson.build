@@ -3,6 +3,7 @@ chunkserver_compression_lib = static_library('appendfs_chunkserver_compression',
   'compression_throttle.cc',
   'compressor.cc',
   'replica_compressor.cc',
+  'compression_backlog.cc',
   include_directories: root,
   dependencies: chunkserver_search)
 chunkserver_compression = declare_dependency(link_with: chunkserver_compression_lib,

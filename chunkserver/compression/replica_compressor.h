@@ -18,7 +18,7 @@ class WordTableBuilder;
 // Compresses one replica frame by frame, if samples show that it is worth it. CPU-heavy work runs
 // on a low-priority thread. That thread never holds a store lock, because other threads would block
 // for as long as it waits for a CPU (priority inversion). Owned by the Compressor. Not thread-safe,
-// except for Stop().
+// except for Stop() and own_uses().
 class ReplicaCompressor {
  public:
   // Called with the duration of each step. Sleeps to throttle the compression.
@@ -48,7 +48,7 @@ class ReplicaCompressor {
   ChunkStore& store_;
   const Clock& clock_;
   PauseCallback pause_;
-  uint64_t own_uses_ = 0;
+  std::atomic<uint64_t> own_uses_{0};
   std::atomic<bool> stopping_{false};
   // Declared last, because the executor's tasks use the other members.
   const std::unique_ptr<Executor> background_;

@@ -2,60 +2,94 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 namespace appendfs {
 namespace {
 
 using std::chrono::milliseconds;
+using std::chrono::seconds;
 
-constexpr uint64_t kGiB = 1 << 30;
+// Drives a throttle second by second, on a server whose threads compress 40 MB/s each.
+class ThrottledServer {
+ public:
+  static constexpr double kThreadSpeed = 40e6;
 
-// Returns a step on a busy server with a backlog and 100 GiB of disks.
-CompressionThrottle::Step Busy(uint64_t available_gib = 50) {
-  return {.took = milliseconds(10),
-          .disks_busy = true,
-          .waiting = CompressionThrottle::kManyReplicas,
-          .available_bytes = available_gib * kGiB,
-          .total_bytes = 100 * kGiB};
+  ThrottledServer(unsigned processors, uint64_t operations_per_second)
+      : throttle(processors), operation_rate_(operations_per_second) {
+    throttle.OnCompressed(4'000'000'000, seconds(100));
+  }
+  // Returns the cores that compression was allowed in the last second.
+  double Run(int duration_seconds, double ingest_rate) {
+    double cores = 0;
+    for (int i = 0; i < duration_seconds; ++i) {
+      backlog += ingest_rate;
+      load.recent_backlog_bytes = static_cast<uint64_t>(backlog);
+      load.other_operations += operation_rate_;
+      throttle.Update(load, now_ += seconds(1));
+      const Duration step = milliseconds(1);
+      cores = throttle.threads() * ToSeconds(step) / ToSeconds(step + throttle.DelayAfter(step));
+      backlog = std::max(0.0, backlog - cores * kThreadSpeed);
+    }
+    return cores;
+  }
+
+  CompressionThrottle throttle;
+  CompressionThrottle::Load load{.available_bytes = 50, .total_bytes = 100};
+  double backlog = 0;
+
+ private:
+  const uint64_t operation_rate_;
+  Duration now_{};
+};
+
+TEST(CompressionThrottle, OnlyOldData_StaysWithinTheBaseShare) {
+  EXPECT_NEAR(ThrottledServer(0, 10).Run(1, 0), 0.02, 0.001);  // unknown CPU count
+  EXPECT_NEAR(ThrottledServer(2, 10).Run(1, 0), 0.04, 0.001);
+  EXPECT_NEAR(ThrottledServer(128, 10).Run(1, 0), 1, 0.001);
 }
 
-TEST(CompressionThrottle, DisksBusy_StaysWithinCpuShareDespiteBacklog) {
-  EXPECT_EQ(CompressionThrottle(0).DelayAfter(Busy()), milliseconds(490));  // unknown CPU count
-  EXPECT_EQ(CompressionThrottle(2).DelayAfter(Busy()), milliseconds(240));
-  EXPECT_EQ(CompressionThrottle(25).DelayAfter(Busy()), milliseconds(10));
-  EXPECT_EQ(CompressionThrottle(128).DelayAfter(Busy()), milliseconds(0));
+TEST(CompressionThrottle, SteadyIngest_IsFollowedWithNoMoreCoresThanItNeeds) {
+  for (const double rate : {5e6, 30e6, 110e6}) {
+    ThrottledServer server(8, 100);
+    EXPECT_NEAR(server.Run(600, rate), std::max(0.16, rate / ThrottledServer::kThreadSpeed), 0.05);
+    EXPECT_LT(server.backlog, 20 * rate);
+  }
 }
 
-TEST(CompressionThrottle, DisksIdle_DoesNotPause) {
-  CompressionThrottle::Step step = Busy();
-  step.disks_busy = false;
-  EXPECT_EQ(CompressionThrottle(2).DelayAfter(step), milliseconds(0));
+TEST(CompressionThrottle, IngestAboveCapacity_UsesHalfOfTheCores) {
+  EXPECT_EQ(ThrottledServer(2, 100).Run(600, 1e9), 1);
+  EXPECT_EQ(ThrottledServer(8, 100).Run(600, 1e9), 4);
+  EXPECT_EQ(ThrottledServer(128, 100).Run(600, 1e9), CompressionThrottle::kMaxThreads);
 }
+
+TEST(CompressionThrottle, BurstBesideALightWriter_IsFinishedSoon) {
+  ThrottledServer server(2, 20);
+  server.Run(1, 100e6);
+  server.Run(12, 0);
+  EXPECT_EQ(server.backlog, 0);
+  EXPECT_NEAR(server.Run(1, 0), 0.04, 0.001);
+}
+
+TEST(CompressionThrottle, BurstBesideManySyncs_IsSpreadOverMinutes) {
+  ThrottledServer server(2, 5000);
+  EXPECT_LT(server.Run(1, 1e9), 0.13);
+  server.Run(300, 0);
+  EXPECT_EQ(server.backlog, 0);
+}
+
+TEST(CompressionThrottle, DisksIdle_DoesNotPause) { EXPECT_EQ(ThrottledServer(2, 0).Run(1, 0), 1); }
 
 TEST(CompressionThrottle, StepThatWaitedForCpu_DelayIsCapped) {
-  CompressionThrottle::Step step = Busy();
-  step.took = std::chrono::minutes(1);
-  EXPECT_EQ(CompressionThrottle(2).DelayAfter(step), CompressionThrottle::kMaxDelay);
+  ThrottledServer server(2, 10);
+  server.Run(1, 0);
+  EXPECT_EQ(server.throttle.DelayAfter(std::chrono::minutes(1)), CompressionThrottle::kMaxDelay);
 }
 
-TEST(CompressionThrottle, DisksFillDuringBacklog_UnthrottledUntilSpaceRecovers) {
-  CompressionThrottle throttle(2);
-  EXPECT_GT(throttle.DelayAfter(Busy(50)), milliseconds(0));
-  EXPECT_GT(throttle.DelayAfter(Busy(49)), milliseconds(0));
-  EXPECT_EQ(throttle.DelayAfter(Busy(48)), milliseconds(0));
-  EXPECT_GT(throttle.DelayAfter(Busy(49)), milliseconds(0));
-}
-
-TEST(CompressionThrottle, BacklogCleared_ResetsPeakFreeSpace) {
-  CompressionThrottle throttle(2);
-  throttle.DelayAfter(Busy(50));
-  CompressionThrottle::Step few = Busy(30);
-  few.waiting = 1;
-  EXPECT_GT(throttle.DelayAfter(few), milliseconds(0));
-  EXPECT_GT(throttle.DelayAfter(Busy(30)), milliseconds(0));
-}
-
-TEST(CompressionThrottle, DisksNearlyFullDuringBacklog_Unthrottled) {
-  EXPECT_EQ(CompressionThrottle(2).DelayAfter(Busy(9)), milliseconds(0));
+TEST(CompressionThrottle, DisksNearlyFull_UsesTheWholeBudget) {
+  ThrottledServer server(8, 5000);
+  server.load.available_bytes = 9;
+  EXPECT_EQ(server.Run(1, 0), 4);
 }
 
 }  // namespace

@@ -118,6 +118,32 @@ TEST_F(CompressorTest, IncompressibleReplica_StaysRawAndIsNotOfferedAgain) {
   EXPECT_THAT(compressor_->Candidates(), IsEmpty());
 }
 
+TEST_F(CompressorTest, Backlog_CountsSelectedReplicasUntilTheyAreDone) {
+  Make(kA, lines_.substr(0, 200'000), /*sealed=*/true);
+  Make(kB, lines_.substr(0, 100'000), /*sealed=*/true);
+  compressor_->Advise(compressor_->Candidates(), std::vector<uint32_t>{3, 3});
+  ASSERT_TRUE(WaitUntil([&] { return compressor_->backlog_bytes() == 0; }));
+  EXPECT_TRUE(IsCompressed(kA) && IsCompressed(kB));
+}
+
+TEST(CompressionBacklog, RecentReplicasGoFirst_AndObsoleteOnesAreDropped) {
+  CompressionBacklog backlog;
+  EXPECT_TRUE(backlog.Put({ChunkHandle(1), 3, 1, /*recent=*/false}));
+  EXPECT_TRUE(backlog.Put({ChunkHandle(2), 3, 10, /*recent=*/false}));
+  EXPECT_TRUE(backlog.Put({ChunkHandle(3), 3, 100, /*recent=*/true}));
+  EXPECT_FALSE(backlog.Put({ChunkHandle(1), 19, 1, /*recent=*/false}));
+  EXPECT_EQ(backlog.Start().value().handle, ChunkHandle(3));
+  EXPECT_FALSE(backlog.Put({ChunkHandle(3), 3, 100, /*recent=*/true})) << "it is running";
+  EXPECT_EQ(backlog.bytes(), 111u);
+  EXPECT_EQ(backlog.recent_bytes(), 100u);
+  backlog.RemoveIf(ChunkHandle(1), ChunkHandle(3), [](ChunkHandle) { return true; });
+  EXPECT_EQ(backlog.bytes(), 101u);
+  backlog.Finish(ChunkHandle(3));
+  EXPECT_EQ(backlog.bytes(), 1u);
+  EXPECT_EQ(backlog.Start().value().level, 19);
+  EXPECT_FALSE(backlog.Start());
+}
+
 TEST_F(CompressorTest, StoppedMidway_LeavesNoTemporaryFile) {
   Make(kA, ManyLines(10'000'000), /*sealed=*/true);
   compressor_->Advise(std::vector{kA}, std::vector<uint32_t>{19});
