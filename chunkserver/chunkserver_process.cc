@@ -188,6 +188,11 @@ absl::Status ChunkserverProcess::Components::Start(
   reader = std::make_unique<ChunkReader>(*engine, *store, readers.get());
   searcher = std::make_unique<LineSearcher>(*reader, *store);
   compressor = std::make_unique<Compressor>(*store, clock);
+  metrics->SetActivityCallback([this] {
+    const ForwardingCounters forwarding = engine->forwarding_counters();
+    return ServerMetrics::Activity{forwarding.forwarded_bytes, forwarding.resent_bytes,
+                                   compressor->backlog_bytes()};
+  });
   fetcher = std::make_unique<FetchClient>(*membership, *links, *timers, clock);
   reconciler = std::make_unique<ReplicaReconciler>(*engine, *store, *fetcher);
   command_handler = std::make_unique<CommandHandler>(*engine, *store, *reconciler, *membership);

@@ -5,6 +5,8 @@ chunkserver_core_lib = static_library('appendfs_chunkserver_core',
   'replica.cc',
   'sequencer.cc',
   'time_index.cc',
+  'chain_policy.cc',
+  'replication_chain.cc',
   include_directories: root,
   dependencies: common)
 chunkserver_core = declare_dependency(link_with: chunkserver_core_lib, dependencies: common)

@@ -46,6 +46,7 @@ struct ClientOutcome {
   uint64_t released_bytes = 0;  // bytes returned to the stream's memory budget
   uint32_t bytes = 0;           // length of the batch, if `status` is OK
   bool ending = false;          // asks the client to close the chunk with a later batch
+  bool repeated = false;        // the batch was a retry of one that had already been committed
 };
 
 // READY: a batch with the offset that the primary assigned to it.
@@ -59,6 +60,8 @@ struct Ready {
   Sequence sequence;
   uint64_t mtime_ns = 0;
   bool intact = true;
+  ServerId forward_to;     // if set, the receiver forwards the batch to this member
+  ServerId forwarded_for;  // set in a forwarded batch: the primary, which receives the votes
 };
 
 struct Commit {

@@ -18,6 +18,7 @@ Sequencer::Sequencer(Setup setup, const Options& options, Output& output)
       capacity_(setup.capacity),
       self_(setup.self),
       options_(options),
+      chain_policy_(setup.chain_policy),
       output_(output),
       dedup_table_(std::move(setup.dedup_table)),
       new_clients_(dedup_table_.ClientsSince(setup.base_offset)),
@@ -57,7 +58,7 @@ void Sequencer::Append(const ClientBatch& batch, uint64_t wall_ns, Duration now)
                          " is older than the entries in the deduplication table")));
   }
   if (absl::Status status = Accept(batch); !status.ok()) return Refuse(batch, std::move(status));
-  Order(batch, wall_ns);
+  Order(batch, wall_ns, now);
   if (batch.closes || time_spans_ >= options_.max_time_spans) Close();
   UpdateLag(now);
 }
@@ -84,6 +85,7 @@ ChunkEvent Sequencer::FullEvent(std::vector<ServerId> holders) const {
 bool Sequencer::EndIfDone() {
   if (!full_ || end_ != nullptr || committed_ < accepted_ || LocalDurable() < accepted_)
     return false;
+  if (chain_ != nullptr && chain_->IsCatchingUp()) return false;
   std::vector<ServerId> holders;
   for (const Member& member : members_)
     if (member.durable >= accepted_) holders.push_back(member.id);
@@ -138,7 +140,8 @@ void Sequencer::AnswerDuplicate(const ClientBatch& batch, const DedupTable::Outc
     uint64_t mtime_ns = committed_mtime_ns_ != 0 ? committed_mtime_ns_ : accepted_mtime_ns_;
     return output_.AnswerClient(batch.stream,
                                 {batch.handle, batch.epoch, batch.sequence, known.offset, mtime_ns,
-                                 absl::OkStatus(), batch.payload.size(), known.length, ending_});
+                                 absl::OkStatus(), batch.payload.size(), known.length, ending_,
+                                 /*repeated=*/true});
   }
   uint64_t offset = known.offset - base_offset_;
   auto waiting = std::lower_bound(
@@ -160,7 +163,7 @@ void Sequencer::AnswerDuplicate(const ClientBatch& batch, const DedupTable::Outc
   waiting->charge = batch.payload.size();
 }
 
-void Sequencer::Order(const ClientBatch& batch, uint64_t wall_ns) {
+void Sequencer::Order(const ClientBatch& batch, uint64_t wall_ns, Duration now) {
   if (accepted_ == 0 || TimeIndex::SecondOf(wall_ns) > TimeIndex::SecondOf(accepted_mtime_ns_))
     ++time_spans_;
   accepted_mtime_ns_ = std::max(accepted_mtime_ns_, wall_ns);
@@ -172,12 +175,54 @@ void Sequencer::Order(const ClientBatch& batch, uint64_t wall_ns) {
   pending_.push_back(
       {batch.client, batch.sequence, accepted_, length, accepted_mtime_ns_, batch.stream, length});
   accepted_ += length;
+  if (TryPipeline(ready, now)) return;
   const bool may_linger = length < options_.max_linger_bytes;
   for (const Member& member : members_) {
     if (member.lagging) continue;
     const bool soon = may_linger && member.id == non_quorum_member_;
     output_.SendReady(member.id, ready, soon ? Output::When::kSoon : Output::When::kNow);
   }
+}
+
+// Sends the batch to the local and the middle replica only. Returns false, and sends nothing, if
+// the batch must go to all members directly.
+bool Sequencer::TryPipeline(const Ready& ready, Duration now) {
+  if (chain_policy_ == nullptr || !chain_policy_->IsLarge(ready.payload.size()) ||
+      members_.size() != kReplicationFactor || degraded())
+    return false;
+  const ChainRoute route = ChainPolicy::RouteOf(self_, members_[1].id, members_[2].id);
+  if (!output_.SupportsForwarding(route.middle) || !output_.SupportsForwarding(route.last))
+    return false;
+  if (chain_ == nullptr)
+    chain_ = std::make_unique<ReplicationChain>(route, *chain_policy_, options_.max_lag_bytes);
+  UpdateChain(now);
+  if (!chain_->TryAdd(ready, now)) return false;
+  Ready pipelined = ready;
+  pipelined.forward_to = route.last;
+  output_.SendReady(self_, ready, Output::When::kNow);
+  output_.SendReady(route.middle, pipelined, Output::When::kNow);
+  return true;
+}
+
+// Passes the votes to the chain, and bypasses the middle replica if the chain has stalled. The last
+// replica is not reported as lagging for batches that may never have reached it: it gets them
+// directly, and its timeout starts again.
+void Sequencer::UpdateChain(Duration now) {
+  if (chain_ == nullptr) return;
+  Member& last = *Find(chain_->route().last);
+  const ReplicationChain::Votes votes{Find(chain_->route().middle)->durable, last.durable};
+  chain_->OnVotes(votes, now);
+  if (chain_->empty()) return;
+  const bool timed_out = last.behind && now - last.behind_since > options_.lag_timeout;
+  if (!timed_out && !chain_->IsStalled(now)) return;
+  last.behind_since = now;
+  SendDirectly(timed_out && votes.middle > votes.last ? chain_->Abandon() : chain_->Bypass(now));
+}
+
+void Sequencer::SendDirectly(const std::vector<Ready>& batches) {
+  const Member& last = *Find(chain_->route().last);
+  if (last.lagging) return;
+  for (const Ready& ready : batches) output_.SendReady(last.id, ready, Output::When::kAgain);
 }
 
 void Sequencer::ChooseNonQuorumMember() {
@@ -209,6 +254,9 @@ void Sequencer::OnVote(ServerId from, const Vote& vote, Duration now) {
   if (vote.durable_length > accepted_ || vote.durable_length <= member->durable) return;
   member->durable = vote.durable_length;
   member->behind_since = now;
+  if (PLANTED(kVoteForNextInChain) && chain_ != nullptr && from == chain_->route().middle)
+    Find(chain_->route().last)->durable = vote.durable_length;
+  UpdateChain(now);
   AdvanceCommit();
   if (stopped() || EndIfDone()) return;
   if (from != self_) read_index_.OnVote(vote.durable_length, committed_);
@@ -240,8 +288,12 @@ void Sequencer::AdvanceCommit() {
                           absl::OkStatus(), done.charge, done.length, ending_});
     pending_.pop_front();
   }
-  for (Member& member : members_)
-    if (!stopped() && committed_ > member.durable + options_.max_lag_bytes) MarkLagging(member);
+  for (Member& member : members_) {
+    // A chain may leave its last replica behind by the whole limit before it is bypassed.
+    const bool is_last = chain_ != nullptr && member.id == chain_->route().last;
+    const uint64_t limit = (is_last ? 2 : 1) * options_.max_lag_bytes;
+    if (!stopped() && committed_ > member.durable + limit) MarkLagging(member);
+  }
 }
 
 void Sequencer::UpdateLag(Duration now) {
@@ -257,6 +309,7 @@ void Sequencer::UpdateLag(Duration now) {
 void Sequencer::MarkLagging(Member& member) {
   if (member.lagging) return;
   member.lagging = true;
+  if (chain_ != nullptr && member.id != self_) SendDirectly(chain_->Abandon());
   ChooseNonQuorumMember();
   output_.Report({ChunkEvent::Kind::kReplicaLagging, handle_, epoch_, member.id});
   auto keeping_up = std::count_if(members_.begin(), members_.end(),
@@ -316,9 +369,11 @@ void Sequencer::Tick(Duration now) {
                           StrCat("chunk=", handle_, " epoch=", epoch_,
                                  ": timed out waiting for another replica to confirm the epoch")));
     SendRound(read_index_.NextRound());
+    UpdateChain(now);
     for (Member& member : members_)
       if (!stopped() && member.behind && now - member.behind_since > options_.lag_timeout)
         MarkLagging(member);
+    if (!stopped() && chain_ != nullptr) EndIfDone();  // the wait for the last replica may be over
   }
   if (now - last_report_ < options_.report_interval) return;
   last_report_ = now;
@@ -344,6 +399,7 @@ void Sequencer::Stop(const absl::Status& why) {
     output_.AnswerClient(open.stream,
                          {handle_, epoch_, open.sequence, FileOffset(), 0, why, open.charge});
   pending_.clear();
+  chain_.reset();
   FailQueries(read_index_.TakeAll(), why);
 }
 

@@ -2,11 +2,13 @@
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <vector>
 
 #include "chunkserver/core/dedup_table.h"
 #include "chunkserver/core/messages.h"
 #include "chunkserver/core/read_index_tracker.h"
+#include "chunkserver/core/replication_chain.h"
 #include "common/clock.h"
 
 namespace appendfs {
@@ -14,7 +16,7 @@ namespace appendfs {
 // The primary of one chunk in one epoch. It orders the clients' batches, sends them to all members
 // including the local replica, and acknowledges each batch when it is durable on a quorum
 // (docs/design/appending.md). It stops permanently when this server is fenced, or when a member has
-// promised a newer epoch.
+// promised a newer epoch. Large batches reach one member through another (ReplicationChain).
 //
 // A chunk that is full, or that a writer has closed, accepts no more batches. Once all accepted
 // batches are committed, the primary reports this to the master and stops answering length queries.
@@ -28,7 +30,8 @@ class Sequencer {
    public:
     virtual ~Output() = default;
     // With kSoon, the batch may linger briefly to share a message and a sync with later batches.
-    enum class When { kNow, kSoon };
+    // kAgain is like kNow, for a batch that another member was supposed to forward.
+    enum class When { kNow, kSoon, kAgain };
     virtual void SendReady(ServerId to, const Ready& ready, When when) = 0;
     virtual void SendCommit(ServerId to, const Commit& commit) = 0;
     virtual void SendConfirm(ServerId to, const Confirm& confirm) = 0;
@@ -41,6 +44,8 @@ class Sequencer {
     virtual void AnswerLengthQuery(uint64_t token,
                                    const absl::StatusOr<ConfirmedLength>& answer) = 0;
     virtual void Report(const ChunkEvent& event) = 0;
+    // Returns true if the member is connected, and can send and receive forwarded batches.
+    virtual bool SupportsForwarding(ServerId /*member*/) const { return false; }
   };
 
   // The maximum number of clients that a chunk may add to the dedup table. Clients inherited from
@@ -76,7 +81,8 @@ class Sequencer {
     uint64_t length = 0;            // bytes committed so far
     uint64_t mtime_ns = 0;          // time of the chunk's last append, or else the file's
     DedupTable dedup_table;
-    size_t time_spans = 0;  // spans in the chunk's time index
+    size_t time_spans = 0;                // spans in the chunk's time index
+    ChainPolicy* chain_policy = nullptr;  // null disables pipelining; must outlive the sequencer
   };
 
   Sequencer(Setup setup, const Options& options, Output& output);
@@ -112,7 +118,8 @@ class Sequencer {
   Epoch epoch() const { return epoch_; }
   // Returns true if Tick() has timeouts to check or reports to repeat.
   bool needs_tick() const {
-    return !pending_.empty() || !read_index_.empty() || full_ || degraded();
+    return !pending_.empty() || !read_index_.empty() || full_ || degraded() ||
+           (chain_ != nullptr && !chain_->empty());
   }
 
  private:
@@ -135,7 +142,7 @@ class Sequencer {
   absl::Status Accept(const ClientBatch& batch);
   void Refuse(const ClientBatch& batch, absl::Status why);
   void AnswerDuplicate(const ClientBatch& batch, const DedupTable::Outcome& outcome);
-  void Order(const ClientBatch& batch, uint64_t wall_ns);
+  void Order(const ClientBatch& batch, uint64_t wall_ns, Duration now);
   absl::Status CloseAsFull(const ClientBatch& batch);
   void Close();
   bool EndIfDone();
@@ -149,6 +156,10 @@ class Sequencer {
   void ChooseNonQuorumMember();
   uint64_t LocalDurable() const { return members_.front().durable; }
 
+  bool TryPipeline(const Ready& ready, Duration now);
+  void UpdateChain(Duration now);
+  void SendDirectly(const std::vector<Ready>& batches);
+
   void SendRound(uint64_t round);
   void AnswerQueries();
   void FailQueries(const std::vector<ReadIndexTracker::Query>& queries, const absl::Status& why);
@@ -160,6 +171,7 @@ class Sequencer {
   const uint64_t capacity_;
   const ServerId self_;
   const Options options_;
+  ChainPolicy* const chain_policy_;
   Output& output_;
 
   std::vector<Member> members_;  // the local replica is first
@@ -182,6 +194,7 @@ class Sequencer {
   Duration last_append_{};  // time of the last append or idle report
 
   ReadIndexTracker read_index_;
+  std::unique_ptr<ReplicationChain> chain_;  // null until the first large batch
 };
 
 }  // namespace appendfs

@@ -18,6 +18,7 @@ void Chunk::BecomePrimary(Sequencer::Setup setup, const Sequencer::Options& opti
                           std::vector<Member> members) {
   members_ = std::move(members);
   vote_to_ = nullptr;
+  setup.chain_policy = &host_.chain_policy();
   sequencer_.emplace(std::move(setup), options, static_cast<Sequencer::Output&>(*this));
 }
 
@@ -74,9 +75,39 @@ void Chunk::Tick(Duration now) {
   if (sequencer_) sequencer_->Tick(now);
 }
 
-void Chunk::OnReady(const Ready& ready, const std::shared_ptr<VoteSink>& from) {
+const Chunk::Member* Chunk::FindRemote(ServerId id) const {
+  for (const Member& member : members_)
+    if (member.id == id && member.link != nullptr) return &member;
+  return nullptr;
+}
+
+absl::Status Chunk::CheckForwarding(const Ready& ready, ServerId sender) const {
+  if (!ready.forward_to && !ready.forwarded_for) return absl::OkStatus();
+  // The members are known only for the open epoch. OnReady rejects the batches of any other.
+  if (ready.epoch != epoch() || !opened()) return absl::OkStatus();
+  const Member* primary = FindRemote(ready.forward_to ? sender : ready.forwarded_for);
+  const Member* secondary = FindRemote(ready.forward_to ? ready.forward_to : sender);
+  if (primary != nullptr && primary->is_primary && secondary != nullptr && !secondary->is_primary &&
+      !(ready.forward_to && ready.forwarded_for))
+    return absl::OkStatus();
+  return MakeError(
+      v1::ACCESS_DENIED,
+      StrCat("chunk=", ready.handle, " epoch=", ready.epoch, ": the batch from server ", sender,
+             " is not on a route from the primary through the other members"));
+}
+
+// Forwarding does not wait for the local disk, so the three replicas still sync in parallel.
+void Chunk::Forward(Ready ready) {
+  const ServerId to = std::exchange(ready.forward_to, ServerId());
+  for (const Member& member : members_)
+    if (member.is_primary) ready.forwarded_for = member.id;
+  host_.forwarding().forwarded_bytes += ready.payload.size();
+  Send(to, ready, &DeferredActions::Flush);
+}
+
+void Chunk::OnReady(const Ready& ready, const std::shared_ptr<VoteSink>& primary) {
   const bool is_current_epoch = ready.epoch == epoch() || PLANTED(kAcceptOldEpoch);
-  std::shared_ptr<VoteSink> primary = std::exchange(vote_to_, from);
+  std::shared_ptr<VoteSink> previous = std::exchange(vote_to_, primary);
   // The command to open the chunk may have been lost while a copy ordered by recovery is still in
   // flight. That copy would undo the bytes voted for here, so reject them.
   if (ready.epoch == epoch() && !opened())
@@ -84,9 +115,10 @@ void Chunk::OnReady(const Ready& ready, const std::shared_ptr<VoteSink>& from) {
                      MakeError(v1::NOT_READY, StrCat("chunk=", ready.handle, " epoch=", ready.epoch,
                                                      " has not been opened here"))});
   host_.trace().Received(ready);
+  if (ready.forward_to && ready.epoch == epoch() && ready.intact) Forward(ready);
   replica_.OnReady(ready);
   // The primary of another epoch receives only the rejection, not later votes.
-  if (!is_current_epoch) vote_to_ = std::move(primary);
+  if (!is_current_epoch) vote_to_ = std::move(previous);
 }
 
 void Chunk::OnStored(uint64_t durable_length, const absl::Status& status, Duration now) {
@@ -151,6 +183,20 @@ void Chunk::Send(ServerId to, const Message& message, FlushMethod flush) {
     (host_.deferred().*flush)(member.link);
     return;
   }
+}
+
+void Chunk::SendReady(ServerId to, const Ready& ready, When when) {
+  if (when == When::kAgain)
+    host_.forwarding().resent_bytes += ready.payload.size();
+  else
+    host_.trace().Sent(ready, to);
+  if (ready.forward_to) host_.trace().Sent(ready, ready.forward_to);
+  Send(to, ready, when == When::kSoon ? &DeferredActions::FlushSoon : &DeferredActions::Flush);
+}
+
+bool Chunk::SupportsForwarding(ServerId member) const {
+  const Member* remote = FindRemote(member);
+  return remote != nullptr && remote->link->supports_forwarding();
 }
 
 void Chunk::AnswerClient(StreamId to, const ClientOutcome& outcome) {

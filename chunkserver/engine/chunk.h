@@ -14,6 +14,12 @@
 
 namespace appendfs {
 
+// The bytes that a server has moved for pipelined replication since its start.
+struct ForwardingCounters {
+  uint64_t forwarded_bytes = 0;  // forwarded as the middle replica
+  uint64_t resent_bytes = 0;     // sent directly as the primary, after forwarding had stalled
+};
+
 // The services of the engine that a Chunk uses. May only be called under the engine's lock.
 class ChunkHost {
  public:
@@ -21,6 +27,8 @@ class ChunkHost {
   virtual DeferredActions& deferred() = 0;
   virtual ChunkStore& store() = 0;
   virtual AppendTrace& trace() = 0;
+  virtual ChainPolicy& chain_policy() = 0;
+  virtual ForwardingCounters& forwarding() = 0;
   virtual std::shared_ptr<ClientSink> client(StreamId stream) = 0;  // null if the stream is closed
   virtual void AnswerLengthQuery(uint64_t token, const absl::StatusOr<ConfirmedLength>& answer) = 0;
 };
@@ -33,12 +41,16 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   struct Member {
     ServerId id;
     std::shared_ptr<PeerLink> link;  // link to the member; null for this server
+    bool is_primary = false;
   };
 
   Chunk(ChunkHost& host, const ReplicaState& state);
 
   void BecomePrimary(Sequencer::Setup setup, const Sequencer::Options& options,
                      std::vector<Member> members);
+  // Sets the members that the master has named for this epoch, if this server is not the primary.
+  // The replica forwards batches only to them, and accepts forwarded batches only from them.
+  void BecomeSecondary(std::vector<Member> members) { members_ = std::move(members); }
   // Stops acting as the primary and fails uncommitted batches with `why`. Does nothing if this
   // server is not the primary.
   void ResignPrimary(const absl::Status& why);
@@ -59,7 +71,11 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   }
 
   // Handle the primary's messages when this server holds a secondary replica.
-  void OnReady(const Ready& ready, const std::shared_ptr<VoteSink>& from);
+  // `primary` is the stream that gets the votes, also if another replica has forwarded the batch.
+  void OnReady(const Ready& ready, const std::shared_ptr<VoteSink>& primary);
+  // Returns ACCESS_DENIED if `sender` asks for or does forwarding that is not its role in the
+  // chunk.
+  absl::Status CheckForwarding(const Ready& ready, ServerId sender) const;
   void OnCommit(const Commit& commit) { replica_.OnCommit(commit); }
   // Drops the reference to a stream that has ended, because its socket stays open until the last
   // reference is gone.
@@ -89,10 +105,8 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   void PublishCommitted(uint64_t length) override;
   void CastVote(const Vote& vote) override;
   // Implements Sequencer::Output.
-  void SendReady(ServerId to, const Ready& ready, When when) override {
-    host_.trace().Sent(ready, to);
-    Send(to, ready, when == When::kNow ? &DeferredActions::Flush : &DeferredActions::FlushSoon);
-  }
+  void SendReady(ServerId to, const Ready& ready, When when) override;
+  bool SupportsForwarding(ServerId member) const override;
   // COMMIT can be delayed, because a reader that needs the current length queries the primary. A
   // separate message for each commit would cost as much as the READY.
   void SendCommit(ServerId to, const Commit& commit) override {
@@ -114,13 +128,15 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   void Deliver(const Commit& commit) { replica_.OnCommit(commit); }
   void Deliver(const Confirm&) {}
   void CountLocalVotes(Duration now);
+  void Forward(Ready ready);
+  const Member* FindRemote(ServerId id) const;
 
   ChunkHost& host_;
   const ReplicaIdentity identity_;
   Replica replica_;
   std::optional<Sequencer> sequencer_;
   Epoch opened_epoch_;
-  std::vector<Member> members_;        // the chunk's replicas, while this server is the primary
+  std::vector<Member> members_;        // the chunk's replicas, once the chunk is open
   std::shared_ptr<VoteSink> vote_to_;  // the stream from the remote primary
   std::vector<Vote> local_votes_;      // local replica's votes, queued for the sequencer
 };

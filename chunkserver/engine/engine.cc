@@ -16,6 +16,7 @@ Engine::Engine(ChunkStore& store, const Clock& clock, Executor& background, Peer
       options_(options),
       replicas_(store, background, events, *this),
       commands_(replicas_, store, links, options.sequencer),
+      chain_policy_(options.chain),
       idle_after_(options.idle_after),
       trace_(clock) {
   constexpr size_t kPage = 1024;
@@ -61,11 +62,15 @@ std::shared_ptr<ClientSink> Engine::client(StreamId stream) {
 void Engine::AddPeer(const std::shared_ptr<VoteSink>& peer) {
   absl::MutexLock lock(&replicas_.mutex);
   peers_.insert(peer);
+  newest_peers_[peer->peer()] = peer;
 }
 
 void Engine::RemovePeer(const std::shared_ptr<VoteSink>& peer) {
   absl::MutexLock lock(&replicas_.mutex);
   peers_.erase(peer);
+  if (auto newest = newest_peers_.find(peer->peer());
+      newest != newest_peers_.end() && newest->second == peer)
+    newest_peers_.erase(newest);
   for (auto& [handle, chunk] : replicas_.all()) chunk->OnPrimaryGone(peer);
 }
 
@@ -94,17 +99,35 @@ void Engine::Append(std::span<const ClientBatch> batches) {
   }
 }
 
+void Engine::OnReady(const Ready& batch, const std::shared_ptr<VoteSink>& from) {
+  const auto refuse = [&](const std::shared_ptr<VoteSink>& to, absl::Status why) REPLICAS_LOCKED {
+    to->Queue(Vote{batch.handle, batch.epoch, 0, std::move(why)});
+    replicas_.deferred().Flush(to);
+  };
+  Chunk* chunk = replicas_.Find(batch.handle);
+  if (chunk != nullptr)
+    if (absl::Status allowed = chunk->CheckForwarding(batch, from->peer()); !allowed.ok())
+      return refuse(from, std::move(allowed));
+  const std::shared_ptr<VoteSink>* primary = &from;
+  if (batch.forwarded_for) {
+    const auto stream = newest_peers_.find(batch.forwarded_for);
+    // No vote could reach the primary. It notices the broken stream, or times out and resends.
+    if (stream == newest_peers_.end()) return;
+    primary = &stream->second;
+  }
+  if (chunk == nullptr) return refuse(*primary, replicas_.NotOpenError(batch.handle));
+  chunk->OnReady(batch, *primary);
+}
+
+ForwardingCounters Engine::forwarding_counters() const {
+  absl::MutexLock lock(&replicas_.mutex);
+  return forwarding_;
+}
+
 void Engine::OnReplicate(const std::shared_ptr<VoteSink>& from, std::span<const Ready> ready,
                          std::span<const Commit> commits, std::span<const Confirm> confirms) {
   OpenReplicas::Pass pass(replicas_);
-  for (const Ready& batch : ready) {
-    if (Chunk* chunk = replicas_.Find(batch.handle)) {
-      chunk->OnReady(batch, from);
-    } else {
-      from->Queue(Vote{batch.handle, batch.epoch, 0, replicas_.NotOpenError(batch.handle)});
-      replicas_.deferred().Flush(from);
-    }
-  }
+  for (const Ready& batch : ready) OnReady(batch, from);
   for (const Commit& commit : commits)
     if (Chunk* chunk = replicas_.Find(commit.handle)) chunk->OnCommit(commit);
   for (const Confirm& confirm : confirms) {

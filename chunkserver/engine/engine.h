@@ -26,6 +26,7 @@ namespace appendfs {
 
 struct EngineOptions {
   Sequencer::Options sequencer;
+  ChainPolicy::Options chain;
   // Time without an append after which a chunk is reported to the master for parking.
   Duration idle_after = std::chrono::seconds(60);
   // Backpressure limits on the bytes that are durable in the journal but not yet in chunk files.
@@ -74,12 +75,13 @@ class Engine final : public StoreListener, private ChunkHost {
   AppendTrace& trace() override { return trace_; }
   bool AdmitsClients() const { return admits_clients_.load(); }
 
-  // Input for a secondary replica: messages from a primary.
+  // Input for a secondary replica: messages from a primary, or from a replica that forwards them.
   void AddPeer(const std::shared_ptr<VoteSink>& peer);
   void RemovePeer(const std::shared_ptr<VoteSink>& peer);
   void OnReplicate(const std::shared_ptr<VoteSink>& from, std::span<const Ready> ready,
                    std::span<const Commit> commits, std::span<const Confirm> confirms);
   bool AdmitsPeers() const { return admits_peers_.load(); }
+  ForwardingCounters forwarding_counters() const;
 
   // Input for a primary: responses from the other replicas.
   void OnVotes(ServerId from, std::span<const Vote> votes, std::span<const ConfirmAnswer> confirms);
@@ -124,11 +126,14 @@ class Engine final : public StoreListener, private ChunkHost {
   // Implements ChunkHost.
   DeferredActions& deferred() override REPLICAS_LOCKED { return replicas_.deferred(); }
   ChunkStore& store() override { return store_; }
+  ChainPolicy& chain_policy() override REPLICAS_LOCKED { return chain_policy_; }
+  ForwardingCounters& forwarding() override REPLICAS_LOCKED { return forwarding_; }
   std::shared_ptr<ClientSink> client(StreamId stream) override REPLICAS_LOCKED;
   void AnswerLengthQuery(uint64_t token,
                          const absl::StatusOr<ConfirmedLength>& answer) override REPLICAS_LOCKED;
 
   void Refuse(const ClientBatch& batch, absl::Status why) REPLICAS_LOCKED;
+  void OnReady(const Ready& batch, const std::shared_ptr<VoteSink>& from) REPLICAS_LOCKED;
   void AddRole(ReplicaSummary& summary) const REPLICAS_LOCKED;
   void UpdateBackpressure();
 
@@ -145,6 +150,11 @@ class Engine final : public StoreListener, private ChunkHost {
   absl::flat_hash_map<StreamId, std::shared_ptr<ClientSink>> clients_
       ABSL_GUARDED_BY(replicas_.mutex);
   absl::flat_hash_set<std::shared_ptr<VoteSink>> peers_ ABSL_GUARDED_BY(replicas_.mutex);
+  // The newest stream from each server. It carries the votes for batches that others forward.
+  absl::flat_hash_map<ServerId, std::shared_ptr<VoteSink>> newest_peers_
+      ABSL_GUARDED_BY(replicas_.mutex);
+  ChainPolicy chain_policy_ ABSL_GUARDED_BY(replicas_.mutex);
+  ForwardingCounters forwarding_ ABSL_GUARDED_BY(replicas_.mutex);
   StreamId last_stream_ ABSL_GUARDED_BY(replicas_.mutex);
   Duration idle_after_ ABSL_GUARDED_BY(replicas_.mutex);
   Duration next_idle_check_ ABSL_GUARDED_BY(replicas_.mutex){};

@@ -34,15 +34,19 @@ class VoteSink : public MessageSink {
   virtual void Queue(const Vote& vote) = 0;
   virtual void Queue(const ConfirmAnswer& answer) = 0;
   virtual void ResumeReading() = 0;
+  // Returns the server at the other end, as named in its hello.
+  virtual ServerId peer() const { return {}; }
 };
 
-// Sends a primary's messages to one replica. Connects on demand. If the connection breaks, it drops
-// the queued messages and calls Engine::OnPeerBroken.
+// Sends a primary's messages, and forwarded batches, to one replica. Connects on demand. If the
+// connection breaks, it drops the queued messages and calls Engine::OnPeerBroken.
 class PeerLink : public MessageSink {
  public:
   virtual void Queue(const Ready& ready) = 0;
   virtual void Queue(const Commit& commit) = 0;
   virtual void Queue(const Confirm& confirm) = 0;
+  // Returns true if the link is connected to a server that supports pipelined replication.
+  virtual bool supports_forwarding() const { return false; }
 };
 
 // All links of this server; one per other server, shared by its chunks.

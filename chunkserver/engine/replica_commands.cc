@@ -19,8 +19,8 @@ ChunkHandle HandleOf(const Change& change) {
 
 }  // namespace
 
-// Returns this server first. If this server is to be the primary, the other members follow, each
-// with its link.
+// Returns this server first. Unless the chunk is to be parked, the other members follow, each with
+// its link.
 std::vector<Chunk::Member> ReplicaCommands::MembersFor(const std::vector<MemberAddress>& members,
                                                        ServerId primary) {
   ServerId self;
@@ -28,10 +28,11 @@ std::vector<Chunk::Member> ReplicaCommands::MembersFor(const std::vector<MemberA
     absl::MutexLock lock(&replicas_.mutex);
     self = replicas_.self;
   }
-  std::vector<Chunk::Member> result = {{self, nullptr}};
-  if (primary == self)
+  std::vector<Chunk::Member> result = {{self, nullptr, primary == self}};
+  if (primary)
     for (const MemberAddress& member : members)
-      if (member.id != self) result.push_back({member.id, links_.To(member.id, member.address)});
+      if (member.id != self)
+        result.push_back({member.id, links_.To(member.id, member.address), member.id == primary});
   return result;
 }
 
@@ -73,7 +74,8 @@ void ReplicaCommands::OnCreated(const CreateReplica& created, bool primary,
               << " created" << (primary ? " as primary" : "");
   });
   chunk.SetOpened();
-  if (!primary || replicas_.stopping) return;
+  if (!primary) return chunk.BecomeSecondary(std::move(members));
+  if (replicas_.stopping) return;
   Sequencer::Setup setup{identity.handle, created.epoch, FileOffset(identity.base_offset),
                          identity.capacity, members.front().id};
   for (const Chunk::Member& member : members) setup.members.push_back(member.id);
@@ -187,7 +189,8 @@ void ReplicaCommands::OnOpened(const OpenCommand& command, std::vector<Chunk::Me
   });
   if (!command.primary) return;
   chunk.SetOpened();
-  if (!primary || replicas_.stopping) return;
+  if (!primary) return chunk.BecomeSecondary(std::move(members));
+  if (replicas_.stopping) return;
   const ReplicaIdentity& identity = state->identity;
   Sequencer::Setup setup{handle, command.epoch, FileOffset(identity.base_offset), identity.capacity,
                          members.front().id};

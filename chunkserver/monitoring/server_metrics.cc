@@ -51,6 +51,19 @@ void AddScrub(const std::vector<DiskState>& disks, std::vector<prometheus::Metri
     if (!family->metric.empty()) all.push_back(std::move(*family));
 }
 
+void AddActivity(const ServerMetrics::Activity& activity,
+                 std::vector<prometheus::MetricFamily>& all) {
+  all.push_back(CounterFamily("appendfs_replication_forwarded_bytes_total",
+                              "Bytes of large batches that were forwarded to the next replica.",
+                              static_cast<double>(activity.forwarded_bytes)));
+  all.push_back(CounterFamily("appendfs_replication_resent_bytes_total",
+                              "Bytes sent directly, as primary, because forwarding had stalled.",
+                              static_cast<double>(activity.resent_bytes)));
+  all.push_back(GaugeFamily("appendfs_compression_backlog_bytes",
+                            "Uncompressed size of the replicas that are waiting for compression.",
+                            static_cast<double>(activity.compression_backlog_bytes)));
+}
+
 }  // namespace
 
 ServerMetrics::ServerMetrics(Duration scrub_period)
@@ -93,6 +106,7 @@ std::vector<prometheus::MetricFamily> ServerMetrics::Collect() const {
   all.push_back(CounterFamily("appendfs_append_bytes_total",
                               "Bytes acknowledged to clients as committed, as primary.",
                               static_cast<double>(counters_.append_bytes.load())));
+  if (read_activity_) AddActivity(read_activity_(), all);
   absl::MutexLock lock(&mutex_);
   if (store_ == nullptr) return all;
   const ChunkStore::Usage usage = store_->usage();

@@ -5,6 +5,8 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
+#include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -26,6 +28,14 @@ class ServerMetrics final : public StoreObserver,
   // Sets the store that Collect queries. Pass null before the store is destroyed.
   void SetStore(const ChunkStore* store);
 
+  // Values that the engine and the compressor keep.
+  struct Activity {
+    uint64_t forwarded_bytes = 0, resent_bytes = 0;
+    uint64_t compression_backlog_bytes = 0;
+  };
+  // Sets the function that Collect calls for them. Call this before the first Collect.
+  void SetActivityCallback(std::function<Activity()> read) { read_activity_ = std::move(read); }
+
   void SetScrubPeriod(Duration period) { scrub_period_seconds_ = ToSeconds(period); }
   ServerCounters& counters() { return counters_; }
 
@@ -36,6 +46,7 @@ class ServerMetrics final : public StoreObserver,
 
  private:
   ServerCounters counters_;
+  std::function<Activity()> read_activity_;
   std::atomic<double> scrub_period_seconds_;
   prometheus::Registry registry_;
   prometheus::Histogram& append_seconds_;

@@ -72,7 +72,7 @@ void AppendStreamServer::Answer(const ClientOutcome& outcome) {
       *to.mutable_error() = ToProto(outcome.status);
       return;
     }
-    server_.observer.OnAppend(outcome.released_bytes);
+    if (!outcome.repeated) server_.observer.OnAppend(outcome.bytes);
     to.set_offset(outcome.offset.bytes());
     to.set_mtime_ns(outcome.mtime_ns);
     to.set_ending(outcome.ending);

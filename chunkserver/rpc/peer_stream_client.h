@@ -15,7 +15,7 @@
 
 namespace appendfs {
 
-// The replication streams from this server, as a primary, to the other servers. There is one stream
+// The replication streams from this server to the other servers. There is one stream
 // per server. It connects on demand, and reconnects after a failure with a backoff of 20 ms to 1 s.
 // Thread-safe. Owned by the process, and must outlive the engine's last pass.
 class PeerStreams final : public PeerLinks {

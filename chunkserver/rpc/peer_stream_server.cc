@@ -37,6 +37,7 @@ absl::Status PeerStreamServer::OnHello(const FrameParser::Frame& frame) {
     LOG(WARNING) << "refused server " << request.hello().server_id() << ": " << status;
     return status;
   }
+  peer_ = ServerId(request.hello().server_id());
   engine_.AddPeer(Self());
   return absl::OkStatus();
 }
@@ -62,6 +63,8 @@ absl::Status PeerStreamServer::OnMessage(const FrameParser::Frame& frame) {
     to.client = ClientId(from.client_id());
     to.sequence = Sequence(from.sequence());
     to.mtime_ns = from.mtime_ns();
+    to.forward_to = ServerId(from.forward_to());
+    to.forwarded_for = ServerId(from.forwarded_for());
     to.intact = Crc32c(to.payload.view()) == from.crc32c();
     at += from.length();
   }

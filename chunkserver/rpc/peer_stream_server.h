@@ -22,10 +22,14 @@ class PeerStreamServer final : public ServerStream<v1::ReplicateReply>, public V
   void Queue(const ConfirmAnswer& answer) override;
   void ResumeReading() override { Pump(); }
   void Flush() override { Pump(); }
+  ServerId peer() const override { return peer_; }
 
  private:
   absl::Status OnHello(const FrameParser::Frame& frame) override;
   absl::Status OnMessage(const FrameParser::Frame& frame) override;
+  void FillHelloResponse(v1::ReplicateReply& reply) override {
+    reply.set_supports_forwarding(true);
+  }
   bool Admitted() override { return engine_.AdmitsPeers(); }
   void OnEnded() override;
 
@@ -35,6 +39,7 @@ class PeerStreamServer final : public ServerStream<v1::ReplicateReply>, public V
 
   Engine& engine_;
   Membership& membership_;
+  ServerId peer_;  // set before the stream is added to the engine
 };
 
 }  // namespace appendfs

@@ -63,6 +63,8 @@ std::optional<ReplicateQueue::Frame> ReplicateQueue::Take() {
     to.set_client_id(ready.client.value());
     to.set_sequence(ready.sequence.value());
     to.set_mtime_ns(ready.mtime_ns);
+    to.set_forward_to(ready.forward_to.value());
+    to.set_forwarded_for(ready.forwarded_for.value());
     bytes += ready.payload.size();
     frame.payload.push_back(std::move(ready.payload));
   }

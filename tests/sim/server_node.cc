@@ -217,6 +217,13 @@ absl::Status ServerNode::Process::Start() {
   options.sequencer.confirm_timeout = milliseconds(long_timeouts ? 2500 : 500);
   options.sequencer.close_after_idle = milliseconds(200);
   options.idle_after = milliseconds(400);
+  // Some servers pipeline every batch, and the others a mix, which reorders them at the last
+  // replica.
+  options.chain.min_batch_bytes = kernel.Chance(0.3) ? 1 : kernel.Random(400);
+  options.chain.min_timeout = milliseconds(60);
+  options.chain.min_backoff = milliseconds(100);
+  options.chain.max_backoff = milliseconds(800);
+  if (kernel.Chance(0.3)) options.sequencer.max_lag_bytes = 4000;  // less than most chunks
   engine_ = std::make_unique<Engine>(*store_, clock_, *background_, *links_, events_, options);
   engine_->SetSelf(identity.server);
   store_->Start(*engine_);

@@ -15,11 +15,12 @@ namespace {
 class SimVoteSink final : public VoteSink {
  public:
   using Deliver = std::function<void(std::vector<Vote>, std::vector<ConfirmAnswer>)>;
-  SimVoteSink(std::shared_ptr<Stream> stream, Deliver deliver)
-      : stream_(std::move(stream)), deliver_(std::move(deliver)) {}
+  SimVoteSink(ServerId peer, std::shared_ptr<Stream> stream, Deliver deliver)
+      : peer_(peer), stream_(std::move(stream)), deliver_(std::move(deliver)) {}
   void Queue(const Vote& vote) override { votes_.push_back(vote); }
   void Queue(const ConfirmAnswer& answer) override { answers_.push_back(answer); }
   void ResumeReading() override {}
+  ServerId peer() const override { return peer_; }
   void Flush() override {
     if (votes_.empty() && answers_.empty()) return;
     stream_->Send(1, [deliver = deliver_, votes = std::exchange(votes_, {}),
@@ -27,6 +28,7 @@ class SimVoteSink final : public VoteSink {
   }
 
  private:
+  const ServerId peer_;
   const std::shared_ptr<Stream> stream_;
   const Deliver deliver_;
   std::vector<Vote> votes_;
@@ -42,6 +44,7 @@ class SimPeerLink final : public PeerLink, public std::enable_shared_from_this<S
 
   void Queue(const Ready& ready) override {
     ready_.push_back(ready);
+    if (ready.forwarded_for) world_.kernel.counts["batches forwarded"]++;
     Network& network = world_.network;
     if (network.faults.corrupt > 0 && network.kernel().Chance(network.faults.corrupt))
       ready_.back().intact = false;
@@ -51,6 +54,8 @@ class SimPeerLink final : public PeerLink, public std::enable_shared_from_this<S
     commits_.push_back(commit);
   }
   void Queue(const Confirm& confirm) override { confirms_.push_back(confirm); }
+  // This does not wait for a hello response, so a forwarded batch can even overtake the hello.
+  bool supports_forwarding() const override { return stream_ != nullptr; }
   void Flush() override {
     if (ready_.empty() && commits_.empty() && confirms_.empty()) return;
     if (stream_ == nullptr) Connect();
@@ -67,7 +72,7 @@ class SimPeerLink final : public PeerLink, public std::enable_shared_from_this<S
     stream_ = world_.network.Connect(from_.host, to_.host);
     std::weak_ptr<SimPeerLink> weak = weak_from_this();
     peer_ = std::make_shared<SimVoteSink>(
-        stream_, [weak](std::vector<Vote> votes, std::vector<ConfirmAnswer> answers) {
+        from_.id(), stream_, [weak](std::vector<Vote> votes, std::vector<ConfirmAnswer> answers) {
           if (auto self = weak.lock()) self->from_.engine()->OnVotes(self->server_, votes, answers);
         });
     stream_->OnBroken(0, [weak, of = stream_.get()] {

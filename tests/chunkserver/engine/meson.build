@@ -3,6 +3,7 @@ test('chunkserver_engine', executable('chunkserver_engine_test',
     'engine_test.cc', 'event_queue_test.cc',
     'fake_chunk_store.cc', 'heartbeat_test.cc', 'leader_client_test.cc', 'link_authorizer_test.cc',
     'membership_test.cc', 'open_test.cc', 'chunk_reader_test.cc', 'position_saver_test.cc',
+    'pipeline_test.cc',
     include_directories: root, dependencies: [chunkserver_engine, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 # In a program of its own: another class is called TestCluster there.

@@ -3,6 +3,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -56,6 +57,14 @@ class TestCluster {
   void Restart(int server) { nodes_[server - 1]->Restart(); }
   // Drops all further messages from server `from` to server `to`.
   void Cut(int from, int to) { cut_.insert({ServerId(from), ServerId(to)}); }
+
+  // Makes the servers advertise pipelined replication, except for `older`.
+  void EnableForwarding(int older = 0) {
+    for (const auto& node : nodes_)
+      if (node->id != ServerId(older)) forwarding_.insert(node->id);
+  }
+  // Returns the payload bytes that server `from` has queued for server `to`.
+  uint64_t SentBytes(int from, int to) { return sent_bytes_[{ServerId(from), ServerId(to)}]; }
 
   // Delivers messages, including lingering ones, until none is left. Does not complete any store
   // changes.
@@ -126,6 +135,7 @@ class TestCluster {
     void Queue(const Vote& vote) override { votes_.push_back(vote); }
     void Queue(const ConfirmAnswer& answer) override { confirms_.push_back(answer); }
     void ResumeReading() override {}
+    ServerId peer() const override { return to_; }
     void Flush() override {
       auto votes = std::exchange(votes_, {});
       auto confirms = std::exchange(confirms_, {});
@@ -149,7 +159,13 @@ class TestCluster {
           from_(from),
           to_(to),
           votes_(std::make_shared<FakeVotes>(cluster, to, from)) {}
-    void Queue(const Ready& ready) override { ready_.push_back(ready); }
+    void Queue(const Ready& ready) override {
+      cluster_.sent_bytes_[{from_, to_}] += ready.payload.size();
+      ready_.push_back(ready);
+    }
+    bool supports_forwarding() const override {
+      return connected_ && cluster_.forwarding_.contains(to_);
+    }
     void Queue(const Commit& commit) override { commits_.push_back(commit); }
     void Queue(const Confirm& confirm) override { confirms_.push_back(confirm); }
     void Flush() override {
@@ -158,6 +174,7 @@ class TestCluster {
       auto confirms = std::exchange(confirms_, {});
       if (cluster_.cut_.contains({from_, to_})) return;
       cluster_.wire_.push_back([this, ready, commits, confirms] {
+        if (!std::exchange(connected_, true)) cluster_.engine(to_.value()).AddPeer(votes_);
         cluster_.engine(to_.value()).OnReplicate(votes_, ready, commits, confirms);
       });
     }
@@ -166,6 +183,7 @@ class TestCluster {
     TestCluster& cluster_;
     const ServerId from_, to_;
     const std::shared_ptr<FakeVotes> votes_;
+    bool connected_ = false;
     std::vector<Ready> ready_;
     std::vector<Commit> commits_;
     std::vector<Confirm> confirms_;
@@ -200,6 +218,8 @@ class TestCluster {
   FakeExecutor background_;
   std::deque<absl::AnyInvocable<void()>> wire_;
   std::set<std::pair<ServerId, ServerId>> cut_;
+  std::set<ServerId> forwarding_;
+  std::map<std::pair<ServerId, ServerId>, uint64_t> sent_bytes_;
   std::vector<std::unique_ptr<Node>> nodes_;
 };
 

@@ -10,8 +10,10 @@
 namespace appendfs {
 
 class FakeAppendObserver final : public AppendObserver {
-  void OnAppend(uint64_t) override {}
+ public:
+  void OnAppend(uint64_t bytes) override { appends.push_back(bytes); }
   void OnAppendLatency(Duration) override {}
+  std::vector<uint64_t> appends;
 };
 
 // Records searches. The test completes them through `answers`.

@@ -106,6 +106,17 @@ TEST_F(GuestLinksTest, Appends_AreTakenWithTheirGrant_AndTheOthersRefusedOneByOn
   EXPECT_TRUE(appends_->MayRead());
 }
 
+TEST_F(GuestLinksTest, BatchRetriedBeforeAndAfterItsCommit_IsCountedOnce) {
+  v1::AppendRequest request;
+  std::string payload;
+  AddLine(1, Granted(v1::RIGHTS_APPEND), request, payload);
+  AddLine(1, Granted(v1::RIGHTS_APPEND), request, payload);
+  Send(request, payload);
+  Send(request, payload);
+  EXPECT_EQ(cluster_.store(1).Bytes(kHandle), "line 1\n");
+  EXPECT_EQ(observer_.appends, std::vector<uint64_t>{7});
+}
+
 TEST_F(GuestLinksTest, ReadsAndSearches_NeedAGrant) {
   for (const bool is_granted : {false, true}) {
     const std::string grant = is_granted ? Granted(v1::RIGHTS_READ) : "";

@@ -42,7 +42,7 @@ def tell_stream(place: Place, stream: Stream, distances: list[float], rate: floa
         with place.distance(Distance(round_trip_ms, rate)):
             flow = stream.measure(place)
         cells.append(f"{flow.moved:.2f}  {flow.megabytes_per_second:.0f} MB/s")
-    say(stream.what, f"1  {rate / stream.replicas_sent_to:.0f}", cells)
+    say(stream.what, f"1  {rate:.0f}", cells)
 
 
 def main() -> None:

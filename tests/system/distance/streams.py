@@ -23,7 +23,6 @@ class Flow:
 class Stream:
     name: str
     what: str
-    replicas_sent_to: int  # over one link, which bounds the speed
     measure: Callable[[Place], Flow]
 
 
@@ -65,6 +64,6 @@ def read_stream(place: Place, total: int = STREAM_BYTES) -> Flow:
 
 
 STREAMS = [
-    Stream("write", f"write {STREAM_BYTES >> 20} MiB", 2, write_stream),
-    Stream("read", f"read {STREAM_BYTES >> 20} MiB, written on another host", 1, read_stream),
+    Stream("write", f"write {STREAM_BYTES >> 20} MiB", write_stream),
+    Stream("read", f"read {STREAM_BYTES >> 20} MiB, written on another host", read_stream),
 ]
