@@ -137,6 +137,24 @@ groups:
           summary: "the master cannot reach chunkserver {{ $labels.server }} ({{ $labels.address }})"
           description: "Its heartbeats arrive, but it gets no new chunks. With two such servers, appends can fail. Check from the master's machine that its host name resolves and its port is open."
 
+      - alert: AppendfsServerSlow
+        expr: appendfs_server_slow == 1
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "chunkserver {{ $labels.server }} ({{ $labels.address }}) is much slower than the others"
+          description: "It is not used as a primary, so appends continue at their usual speed unless another server fails. Check its machine for swapping, CPU limits and packet loss."
+
+      - alert: AppendfsCompressionBehind
+        expr: appendfs_compression_backlog_bytes > 10 * 2^30 and appendfs_compression_backlog_bytes > 1.05 * (appendfs_compression_backlog_bytes offset 1h)
+        for: 2h
+        labels:
+          severity: warn
+        annotations:
+          summary: "the compression backlog of {{ $labels.instance }} keeps growing, and is {{ $value | humanize1024 }}B"
+          description: "Data arrives faster than this chunkserver can compress it, so its disks fill sooner. Lower the zstd level with `appendfs compress`, or add cores or chunkservers."
+
       - alert: AppendfsUnderReplicated
         expr: appendfs_cluster_under_replicated_chunks > 0
         for: 30m

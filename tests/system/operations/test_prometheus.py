@@ -72,6 +72,22 @@ def test_a_master_that_is_not_well_sets_off_the_alert_that_says_why(tmp_path, me
     check_firing(tmp_path, series, 8, [f'alertname="{alert}"'])
 
 
+def test_a_slow_chunkserver_sets_off_an_alert(tmp_path):
+    series = {'appendfs_server_slow{server="2"}': "1x10"}
+    check_firing(tmp_path, series, 8, ['alertname="AppendfsServerSlow"'])
+
+
+def test_only_a_growing_compression_backlog_sets_off_an_alert(tmp_path):
+    series = {
+        'appendfs_compression_backlog_bytes{instance="growing"}': "0+1e9x240",
+        'appendfs_compression_backlog_bytes{instance="old data"}': "4e12-1e8x240",
+        'appendfs_compression_backlog_bytes{instance="steady"}': "3e10x240",
+    }
+    check_firing(
+        tmp_path, series, 230, ['alertname="AppendfsCompressionBehind",instance="growing"']
+    )
+
+
 def test_nobody_is_paged_for_a_chunkserver_that_starts(tmp_path):
     series = {
         'up{job="appendfs",instance="m1:9401"}': "1x5 0x20",
