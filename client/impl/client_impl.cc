@@ -402,7 +402,8 @@ SpoolReport ClientImpl::Spool() const {
   const SpoolContents contents = spool->spool().GetContents();
   const auto shipped = spool->spool().GetShipped();
   report.directory = spool->directory();
-  report.client = spool->session().id();
+  if (const ClientId id = spool->session().id(); id != SpoolSession::kNoSessionYet)
+    report.client = id;
   report.bytes = contents.bytes;
   report.limit_bytes = spool->limit_bytes();
   report.batches = contents.batches;
