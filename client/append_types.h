@@ -81,6 +81,8 @@ class SequenceSource {
  public:
   explicit SequenceSource(Sequence first = Sequence(1)) : next_(first.value()) {}
   Sequence Next() { return Sequence(next_.fetch_add(1, std::memory_order_acquire)); }
+  // Issues `count` consecutive numbers, and returns the number before the first of them.
+  Sequence Reserve(uint64_t count) { return Sequence(next_.fetch_add(count) - 1); }
   // Advances the next sequence number to `first`, unless it is already higher.
   void SkipTo(Sequence first) {
     uint64_t next = next_.load();

@@ -15,10 +15,12 @@ subdir('append')
 subdir('read')
 subdir('meta')
 subdir('impl')
+subdir('offline')
 subdir('follow')
 
-client_libs = [client_follow_lib, client_impl_lib, client_meta_lib, client_read_lib,
-  client_append_lib, client_spool_lib, client_rpc_lib, client_restart_lib, client_base_lib]
+client_libs = [client_follow_lib, client_offline_lib, client_impl_lib, client_meta_lib,
+  client_read_lib, client_append_lib, client_spool_lib, client_rpc_lib, client_restart_lib,
+  client_base_lib]
 client = declare_dependency(link_with: client_libs, include_directories: root,
   dependencies: [common, links, rpc, absl, glog, threads])
 

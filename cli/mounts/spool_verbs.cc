@@ -10,6 +10,7 @@
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/local_io.h"
+#include "client/spool/provisional_inode.h"
 #include "client/spool/spool_reader.h"
 #include "common/str_cat.h"
 
@@ -34,6 +35,7 @@ Json SpoolListing(const SpoolReader& spool) {
   for (const SpoolReader::PendingFile& file : spool.files()) {
     Json& one = files.emplace_back();
     one["inode"] = file.inode.value();
+    one["provisional"] = IsProvisional(file.inode);
     AddBytes(one, "path", file.path);
     one.update({{"records", file.records},
                 {"bytes", file.bytes},
@@ -52,8 +54,9 @@ void PrintSpoolListing(const SpoolReader& spool, const std::string& directory, s
   Table files("rrrll");
   files.Add({"INODE", "RECORDS", "BYTES", "OLDEST", "PATH"});
   for (const SpoolReader::PendingFile& file : spool.files())
-    files.Add({StrCat(file.inode), StrCat(file.records), HumanBytes(file.bytes),
-               LocalTime(file.oldest_ns), file.path.empty() ? "-" : PrintableName(file.path)});
+    files.Add({IsProvisional(file.inode) ? "(by path)" : StrCat(file.inode), StrCat(file.records),
+               HumanBytes(file.bytes), LocalTime(file.oldest_ns),
+               file.path.empty() ? "-" : PrintableName(file.path)});
   out << (spool.files().empty() ? "no records are waiting\n" : files.Render());
   if (spool.refused().empty()) return;
   Table refused("rl");

@@ -29,7 +29,8 @@ Appender::Appender(InodeId inode, Shared& shared, std::shared_ptr<KnownSize> kno
     : inode_(inode),
       shared_(shared),
       known_(std::move(known)),
-      core_(shared.options, AppendsAs(shared), shared.sequences, shared.spool_session),
+      core_(shared.options, AppendsAs(shared),
+            IsProvisional(inode) ? provisional_sequences_ : shared.sequences, shared.spool_session),
       waiters_(shared.spool == nullptr ? nullptr
                                        : std::make_unique<SpoolWaiters>(shared.options.timeout)) {
   absl::MutexLock lock(&mutex_);
@@ -323,7 +324,7 @@ void Appender::Step() {
       GiveToSpool();
       continue;
     }
-    if (output.tail_request) RequestTail(*output.tail_request);
+    if (output.tail_request && !IsProvisional(inode_)) RequestTail(*output.tail_request);
     if (output.send.empty()) break;
     awaited_ |= output.awaited;
     if (stream_ != nullptr && stream_->Send(std::move(output.send))) {

@@ -16,6 +16,7 @@
 #include "client/rpc/master_client.h"
 #include "client/rpc/session.h"
 #include "client/spool/delivery_verifier.h"
+#include "client/spool/provisional_inode.h"
 #include "client/spool/spool.h"
 #include "client/spool/spool_session.h"
 #include "common/clock.h"
@@ -86,6 +87,38 @@ class Appender final : public AppendSink,
   void Restore();
   // Moves the queued records to the spool now.
   void Spill();
+  // Continues this file with the batches of a provisional inode's appender. They must all be
+  // durable, and that appender must get no more records.
+  void TakeOver(Appender& provisional) {
+    const uint64_t batches = provisional.NewestSpooled().value();
+    const uint64_t bytes = provisional.spooled_bytes();
+    if (batches == 0) return;
+    {
+      absl::MutexLock lock(&mutex_);
+      if (core_.has_queued()) GiveToSpool();  // older records need lower sequences
+      const Sequence base = shared_.sequences.Reserve(batches);
+      core_.spill_policy().OnSpooled(Sequence(base.value() + batches));
+      spooled_bytes_ += bytes;
+      shared_.spool->Move(provisional.inode(), inode_, shared_from_this(), base);
+      Step();
+    }
+    Finish();
+  }
+  // Completes the records and flushes of a provisional inode, once its batches have been delivered
+  // or refused. The records' offsets are unknown and are reported as zero.
+  void CompleteProvisional(const absl::Status& outcome) {
+    {
+      absl::MutexLock lock(&mutex_);
+      const Sequence newest = core_.spill_policy().spooled();
+      if (outcome.ok()) {  // later flushes have nothing to wait for
+        core_.spill_policy().OnLoaded(newest);
+        core_.spill_policy().OnAnswered();
+      }
+      using Outcome = absl::StatusOr<FileOffset>;
+      waiters_->OnShipped({newest, 0, outcome.ok() ? Outcome(FileOffset()) : outcome}, due_);
+    }
+    Finish();
+  }
   uint64_t spooled_bytes() const {
     absl::MutexLock lock(&mutex_);
     return spooled_bytes_;
@@ -126,6 +159,10 @@ class Appender final : public AppendSink,
   void OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why) override;
 
  private:
+  Sequence NewestSpooled() {
+    absl::MutexLock lock(&mutex_);
+    return core_.spill_policy().spooled();
+  }
   void FlushTo(bool spool, FlushCallback done);
   void FlushQueue(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void FlushSpooled(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -151,6 +188,7 @@ class Appender final : public AppendSink,
   const InodeId inode_;
   Shared& shared_;
   const std::shared_ptr<KnownSize> known_;
+  SequenceSource provisional_sequences_;  // used only if the inode is provisional
 
   mutable absl::Mutex mutex_;
   AppenderCore core_ ABSL_GUARDED_BY(mutex_);

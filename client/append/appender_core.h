@@ -138,6 +138,8 @@ class AppenderCore {
   SpillPolicy& spill_policy() { return spill_policy_; }
   // Makes the next Poll request that the queue be moved to the spool.
   void RequestSpill(Duration now);
+  // Returns true if Spill would return any batch.
+  bool has_queued() const { return queue_.FirstQueued() != nullptr; }
   // Removes and returns the queued batches, with final boundaries and sequence numbers.
   std::vector<Spilled> Spill();
   // Queues the next batch loaded from the spool.

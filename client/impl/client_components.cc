@@ -286,6 +286,16 @@ std::shared_ptr<Appender> ClientComponents::MakeAppender(InodeId inode,
   return appender;
 }
 
+std::shared_ptr<Appender> ClientComponents::ProvisionalAppender(InodeId inode, std::string path) {
+  std::shared_ptr<Appender> appender = spooled_.Find(inode);
+  if (appender == nullptr) {
+    appender = std::make_shared<Appender>(inode, *appenders_, std::make_shared<KnownSize>());
+    appender->BeginSpooled(Sequence(), 0);
+  }
+  spooled_.Add(inode, appender, std::move(path));
+  return appender;
+}
+
 OpenFiles::Hooks ClientComponents::MakeHooks() {
   OpenFiles::Hooks hooks;
   hooks.open = [this](InodeId inode) {

@@ -67,6 +67,8 @@ class ClientComponents final : Session::Listener, PlanSource {
   ClientSpool* spool() const { return spool_.get(); }
   const SpooledAppenders& spooled_appenders() const { return spooled_; }
 
+  uint64_t max_record_bytes() const { return handles_->max_record_bytes; }
+
   // Returns, once, the files that were taken over from an earlier process.
   std::vector<std::shared_ptr<File>> TakeRestoredFiles() { return std::move(restored_files_); }
 
@@ -98,6 +100,9 @@ class ClientComponents final : Session::Listener, PlanSource {
   }
   // Opens a file and prefetches its contents if it is small; see Client::OpenToRead.
   absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode);
+  // Returns the appender of a provisional inode, which only writes to the spool. `path` labels its
+  // records. Requires a spool.
+  std::shared_ptr<Appender> ProvisionalAppender(InodeId inode, std::string path);
 
  private:
   // Implementation of Session::Listener.

@@ -38,6 +38,12 @@ auto MutateAfterClose(ClientComponents& components, const Request& request) {
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(ClientOptions options) {
   APPENDFS_ASSIGN_OR_RETURN(auto components, ClientComponents::Connect(std::move(options)));
+  // This client could not deliver those records, and its own would overtake them.
+  if (ClientSpool* const spool = components->spool();
+      spool != nullptr && spool->spool().GetContents().provisional_files > 0)
+    return MakeError(v1::INVALID, StrCat("spool ", spool->directory(),
+                                         " has records of files that were opened during an outage: "
+                                         "mount it with the option offline until it is empty"));
   return std::make_unique<ClientImpl>(std::move(components));
 }
 

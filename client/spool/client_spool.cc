@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "client/spool/dead_letter_files.h"
+#include "client/spool/provisional_inode.h"
 #include "client/spool/spool_file_system.h"
 #include "client/spool/spool_identity.h"
 #include "common/os/file_system.h"
@@ -61,6 +62,7 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
   APPENDFS_ASSIGN_OR_RETURN(self->disk_, OpenSpoolFileSystem(config.directory));
   APPENDFS_ASSIGN_OR_RETURN(self->identity_, SpoolIdentity::Take(*self->disk_, config.directory,
                                                                  config.cluster_uuid, clock));
+  self->first_provisional_inode_ = FirstProvisionalInode(self->identity_->generation());
   DeadLetterFiles(*self->disk_, config.directory).ReserveSpace();
   self->thread_ = MakeThreadExecutor("afs-spool");
   SpoolOptions spool;

@@ -48,6 +48,8 @@ class ClientSpool {
   // Returns the first sequence number for new batches. Call it only before KeepAlive, or from its
   // callback.
   Sequence first_sequence() const;
+  // Returns the first provisional inode number of this client. Any thread may call it.
+  InodeId first_provisional_inode() const { return first_provisional_inode_; }
   // Returns the number of records that may be duplicated because an operator ended the session.
   uint64_t perhaps_twice() const { return perhaps_twice_; }
 
@@ -78,7 +80,8 @@ class ClientSpool {
   std::unique_ptr<Spool> spool_;
   std::unique_ptr<Executor> verifier_thread_;
   std::unique_ptr<DeliveryVerifier> verifier_;
-  absl::Status unavailable_;  // why the spool cannot be used, or OK; constant after Open
+  InodeId first_provisional_inode_;  // constant after Open
+  absl::Status unavailable_;         // why the spool cannot be used, or OK; constant after Open
 
   absl::Mutex mutex_;
   Executor* background_ ABSL_GUARDED_BY(mutex_) = nullptr;

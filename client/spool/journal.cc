@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "client/spool/provisional_inode.h"
 #include "client/spool/segment_reader.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
@@ -25,6 +26,21 @@ constexpr uint64_t kKindEnds = 8;  // marking rewrites only the checksum and kin
 // sectors, and the record's checksum would then fail.
 bool CanBecomeMark(uint64_t offset) {
   return offset / kSectorBytes == (offset + kKindEnds - 1) / kSectorBytes;
+}
+
+// Removes the moves from `found`, and applies them to the batches and marks that they cover.
+void ApplyMoves(std::vector<SpoolJournal::Found>& found) {
+  std::map<InodeId, spool_format::Record> moves;
+  for (const SpoolJournal::Found& one : found)
+    if (one.record.moved_to) moves.emplace(one.record.inode, one.record);
+  std::erase_if(found, [](const SpoolJournal::Found& one) { return bool{one.record.moved_to}; });
+  for (SpoolJournal::Found& one : found) {
+    const auto move = moves.find(one.record.inode);
+    // A mark without a sequence is padding. It must not cover the target's older batches.
+    if (move == moves.end() || !one.record.sequence) continue;
+    one.record.inode = move->second.moved_to;
+    one.record.sequence = Sequence(move->second.sequence.value() + one.record.sequence.value());
+  }
 }
 
 }  // namespace
@@ -56,6 +72,7 @@ absl::StatusOr<std::unique_ptr<SpoolJournal>> SpoolJournal::Open(FileSystem& dis
 // A batch appears twice if compaction had copied it but not yet deleted its old segment. The later
 // copy wins.
 std::vector<SpoolJournal::Found> SpoolJournal::PendingBatches(std::vector<Found> found) {
+  ApplyMoves(found);
   std::map<InodeId, Sequence> shipped;
   for (const Found& one : found)
     if (one.record.mark)
@@ -141,18 +158,23 @@ absl::Status SpoolJournal::Scan(uint32_t number, Segment segment, bool last,
     APPENDFS_RETURN_IF_ERROR(segment.file->Truncate(at));
     APPENDFS_RETURN_IF_ERROR(segment.file->Sync());
   }
+  // A killed client may have written a move without syncing it. If a power failure undid the move
+  // after its batches were sent, they would be moved and appended again.
+  const auto is_move = [](const Found& one) { return bool{one.record.moved_to}; };
+  if (!options_.read_only && std::any_of(found.begin() + found_before, found.end(), is_move))
+    APPENDFS_RETURN_IF_ERROR(segment.file->Sync());
   segment.bytes = at;
   bytes_ += at;
   segments_.emplace(number, std::move(segment));
   return absl::OkStatus();
 }
 
-absl::Status SpoolJournal::Begin() {
+absl::Status SpoolJournal::Begin(uint32_t version) {
   const std::string path = PathOf(++last_number_);
   Segment segment;
   APPENDFS_ASSIGN_OR_RETURN(segment.file, disk_.Open(path, FileSystem::OpenMode::kCreatePrivate));
   segment.file->DisableCopyOnWrite();  // so that marking in place needs no new disk space
-  const std::string header = spool_format::SegmentHeader();
+  const std::string header = spool_format::SegmentHeader(version);
   absl::Status status = segment.file->Write(0, header);
   if (status.ok()) status = disk_.SyncDirectory(directory_);
   if (!status.ok()) {
@@ -164,6 +186,7 @@ absl::Status SpoolJournal::Begin() {
   segments_.emplace(last_number_, std::move(segment));
   std::random_device random;
   segment_tag_ = Sequence(uint64_t{random()} << 32 | random());
+  segment_version_ = version;
   writing_ = true;
   DropDead();
   return absl::OkStatus();
@@ -171,8 +194,13 @@ absl::Status SpoolJournal::Begin() {
 
 absl::StatusOr<std::vector<SpoolJournal::Location>> SpoolJournal::Append(
     std::span<const Entry> entries) {
-  if (!writing_ || segments_.rbegin()->second.bytes >= options_.segment_bytes)
-    APPENDFS_RETURN_IF_ERROR(Begin());
+  const auto is_provisional = [](const Entry& entry) { return IsProvisional(entry.record.inode); };
+  const uint32_t version = std::ranges::any_of(entries, is_provisional)
+                               ? spool_format::kVersion
+                               : spool_format::kBaseVersion;
+  if (!writing_ || segments_.rbegin()->second.bytes >= options_.segment_bytes ||
+      segment_version_ < version)
+    APPENDFS_RETURN_IF_ERROR(Begin(version));
   auto& [number, segment] = *segments_.rbegin();
   std::vector<std::string> headers;
   std::vector<std::string_view> parts;

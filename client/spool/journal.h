@@ -45,7 +45,7 @@ class SpoolJournal {
                                                             std::vector<Found>& found);
 
   // Returns the batches among `found` that are not marked as delivered, once each, ordered by inode
-  // and sequence.
+  // and sequence. A batch that was moved has its new inode and sequence here, but not in Read.
   static std::vector<Found> PendingBatches(std::vector<Found> found);
 
   // Appends the entries durably, and returns their locations in order. After an error, none of them
@@ -84,7 +84,7 @@ class SpoolJournal {
   absl::Status Scan(uint32_t number, Segment segment, bool last, std::vector<Found>& found);
   absl::StatusOr<Entry> ReadOnce(Location location) const;
   bool IsDiskWorking() const;
-  absl::Status Begin();
+  absl::Status Begin(uint32_t version);
   void DiscardFailedWrite();
   // Turns one batch record into a mark. Returns false if the record cannot be marked.
   absl::StatusOr<bool> MarkInPlace(Location location);
@@ -96,7 +96,8 @@ class SpoolJournal {
   std::map<uint32_t, Segment> segments_;  // segments by number; if writing_, the last one is active
   uint32_t last_number_ = 0;
   bool writing_ = false;
-  Sequence segment_tag_;  // random tag of the segment being written
+  uint32_t segment_version_ = 0;  // format of the segment being written
+  Sequence segment_tag_;          // random tag of the segment being written
   uint64_t bytes_ = 0;
   uint64_t damaged_bytes_ = 0;
 };

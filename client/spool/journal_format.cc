@@ -30,10 +30,10 @@ Number GetNumber(std::string_view from, size_t at) {
 
 }  // namespace
 
-std::string SegmentHeader() {
+std::string SegmentHeader(uint32_t version) {
   std::string header(kSegmentHeaderBytes, '\0');
   header.replace(0, kMagic.size(), kMagic);
-  PutNumber(header, 8, kVersion);
+  PutNumber(header, 8, version);
   PutNumber(header, 12, Crc32c(std::string_view(header).substr(0, 12)));
   return header;
 }
@@ -46,14 +46,14 @@ absl::Status CheckSegmentHeader(std::string_view bytes, const std::string& path)
   if (version > kVersion)
     return MakeError(
         v1::VERSION_MISMATCH,
-        StrCat(path, " has format ", version, ", but this release supports only format ", kVersion,
-               ": mount with the release that wrote it"));
+        StrCat(path, " has format ", version, ", but this release supports only formats up to ",
+               kVersion, ": mount with the release that wrote it"));
   return absl::OkStatus();
 }
 
 std::string Encode(const Record& record) {
   std::string header(kRecordHeaderBytes, '\0');
-  PutNumber<uint32_t>(header, 4, record.mark ? 2 : 1);
+  PutNumber<uint32_t>(header, 4, record.mark ? 2 : record.moved_to ? 3 : 1);
   PutNumber(header, 8, record.bytes);
   PutNumber(header, 12, record.crc32c);
   PutNumber(header, 16, record.inode.value());
@@ -61,6 +61,7 @@ std::string Encode(const Record& record) {
   PutNumber(header, 32, record.expected ? record.expected->bytes() : kAnywhere);
   PutNumber(header, 40, record.records);
   PutNumber(header, 48, record.written_ns);
+  PutNumber(header, 56, record.moved_to.value());
   PutNumber(header, 0, Crc32c(std::string_view(header).substr(4)));
   return header;
 }
@@ -79,6 +80,8 @@ std::optional<Record> Decode(std::string_view header) {
   if (expected != kAnywhere) record.expected = FileOffset(expected);
   record.records = GetNumber<uint32_t>(header, 40);
   record.written_ns = GetNumber<uint64_t>(header, 48);
+  if (GetNumber<uint32_t>(header, 4) == 3)
+    record.moved_to = InodeId(GetNumber<uint64_t>(header, 56));
   return record;
 }
 

@@ -18,6 +18,7 @@ namespace appendfs {
 //     spool                    the spool's identity (spool_identity.h)
 //     journal-0000000000000001 segments; the highest number is being written
 //     paths                    of the files that have batches here (spooled_paths.h)
+//     names, pending           only with the option `offline` (client/offline/offline_format.h)
 //     refused/PATH.inode-17    records that could not be appended, concatenated
 //     room                     reserved space, freed for refused/ when the disk is full
 //
@@ -26,14 +27,19 @@ namespace appendfs {
 //   header   0 "AFSSPOOL"   8 format   12 CRC32C of the 12 bytes before   16 records
 //
 //   record   0 CRC32C of the 60 bytes that follow
-//            4 kind: 1 a batch, 2 a mark      8 payload length
+//            4 kind: 1 batch, 2 mark, 3 move  8 payload length
 //           12 payload CRC32C                16 inode
 //           24 sequence                      32 offset at which the file must end, or ~0
 //           40 records in the batch          48 when it was written, ns since the epoch
-//           56 zero                          64 payload: the batch's bytes
+//           56 a move's target, or zero      64 payload: the batch's bytes
 //
 // A mark means that the inode's batches up to its sequence must not be sent again. A batch that was
 // delivered while the disk was full is turned into a mark in place, and keeps its payload.
+//
+// A move gives all batches of a provisional inode (provisional_inode.h) to a real one, and adds its
+// own sequence to theirs. It follows those batches, so it is deleted no earlier than they are. Only
+// segments of format 2 contain moves or provisional inodes. All others are written in format 1, so
+// that a release without moves refuses a journal only while it would misread it.
 //
 // Each write begins with a mark without an inode, and is synced before the next write. So a bad
 // checksum in the very last write is a torn write from a power failure, and ends the journal.
@@ -42,7 +48,8 @@ namespace appendfs {
 // for the start of a write. Journals of earlier releases have no such marks.
 namespace spool_format {
 
-inline constexpr uint32_t kVersion = 1;
+inline constexpr uint32_t kBaseVersion = 1;
+inline constexpr uint32_t kVersion = 2;
 inline constexpr uint64_t kSegmentHeaderBytes = 16;
 inline constexpr uint64_t kRecordHeaderBytes = 64;
 
@@ -55,9 +62,10 @@ struct Record {
   uint32_t crc32c = 0;  // checksum of the payload
   uint32_t records = 0;
   uint64_t written_ns = 0;
+  InodeId moved_to;  // set only in a move
 };
 
-std::string SegmentHeader();
+std::string SegmentHeader(uint32_t version = kBaseVersion);
 // Returns OK if the segment can be read, NOT_READY if its header was never completely written, and
 // VERSION_MISMATCH if a newer release wrote it.
 absl::Status CheckSegmentHeader(std::string_view bytes, const std::string& path);

@@ -14,6 +14,7 @@ client_spool_lib = static_library('appendfs_client_spool',
   'spooled_paths.cc',
   'spool_reader.cc',
   'spool_diagnosis.cc',
+  'spool_side_files.cc',
   include_directories: root,
   dependencies: client_rpc)
 client_spool = declare_dependency(link_with: client_spool_lib, dependencies: client_rpc)

@@ -89,6 +89,25 @@ void Spool::Done(InodeId inode, Sequence sequence, uint64_t bytes, const absl::S
   Wake();
 }
 
+void Spool::Move(InodeId from, InodeId to, std::shared_ptr<File> file, Sequence base) {
+  absl::MutexLock lock(&mutex_);
+  Known& known = files_[to];
+  known.file = std::move(file);
+  ++known.requests;
+  requests_.push_back({.inode = to, .moved_from = from, .base = base});
+  Wake();
+}
+
+void Spool::RefuseAll(InodeId inode, const absl::Status& why) {
+  absl::MutexLock lock(&mutex_);
+  if (stopped_) return;
+  thread_.Post([this, inode, why] {
+    if (hooks_.path_of) core_->SetPath(inode, hooks_.path_of(inode));
+    core_->RefuseAll(inode, why);
+    Work();
+  });
+}
+
 void Spool::RecountRefused() {
   absl::MutexLock lock(&mutex_);
   if (stopped_ || contents_.refused_files == 0) return;
@@ -127,8 +146,9 @@ void Spool::Work() {
   }
   uint64_t put = 0;
   for (Request& request : requests) {
-    if (!request.put.empty() && hooks_.path_of)
+    if ((!request.put.empty() || request.moved_from) && hooks_.path_of)
       core_->SetPath(request.inode, hooks_.path_of(request.inode));
+    if (request.moved_from) core_->Move(request.moved_from, request.inode, request.base);
     for (SpooledBatch& batch : request.put) {
       put += batch.bytes.size();
       core_->Put(request.inode, std::move(batch), request.wall_ns);

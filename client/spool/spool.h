@@ -67,6 +67,9 @@ class Spool {
   // Records that this batch was appended (`refusal` is OK) or can never be. All earlier batches of
   // the file must be done too.
   void Done(InodeId inode, Sequence sequence, uint64_t bytes, const absl::Status& refusal);
+  // See the methods of the same names in SpoolCore. `file` is the appender of `to`.
+  void Move(InodeId from, InodeId to, std::shared_ptr<File> file, Sequence base);
+  void RefuseAll(InodeId inode, const absl::Status& why);
   // Counts the files in refused/ again, because an operator may have removed some.
   void RecountRefused();
   // Writes pending batches now, because a caller is waiting for them to become durable.
@@ -93,6 +96,8 @@ class Spool {
     Sequence done;
     absl::Status refusal;
     uint64_t wall_ns = 0;
+    InodeId moved_from;  // with `base`, the arguments of Move
+    Sequence base;
   };
   struct Known {
     std::shared_ptr<File> file;

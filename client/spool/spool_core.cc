@@ -6,6 +6,7 @@
 #include <limits>
 #include <utility>
 
+#include "client/spool/provisional_inode.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
@@ -15,6 +16,8 @@ namespace {
 
 constexpr Duration kDiskRetryInterval = std::chrono::seconds(1);
 constexpr uint64_t kMaxCompactionBytes = 4 << 20;
+// Each refused batch costs several syncs, during which other files wait for the disk.
+constexpr size_t kMaxRefusalsPerWork = 16;
 // A full spool has at least this many segments, because space is freed only in whole segments.
 constexpr uint64_t kMinSegments = 16;
 constexpr uint32_t kInvalidEmptyCrc =
@@ -70,7 +73,7 @@ uint64_t SpoolCore::RecordsInDoubt() const {
   uint64_t records = 0;
   for (const auto& [inode, queue] : queues_)
     for (size_t i = 0; i < std::min(queue.written.size(), options_.window_batches); ++i)
-      records += queue.written[i].records;
+      records += IsProvisional(inode) ? 0 : queue.written[i].records;
   return records;
 }
 
@@ -93,11 +96,45 @@ void SpoolCore::Refuse(InodeId inode, Sequence sequence, const absl::Status& why
   if (found != queues_.end()) found->second.refused.emplace(sequence, why);
 }
 
+void SpoolCore::Move(InodeId from, InodeId to, Sequence base) {
+  const auto source = queues_.find(from);
+  if (source == queues_.end()) return;
+  Queue& target = queues_[to];
+  for (Written one : std::exchange(source->second.written, {})) {
+    one.sequence = Sequence(base.value() + one.sequence.value());
+    target.unwritten.push_back({{.sequence = one.sequence}, one.written_ns, one});
+  }
+  for (Unwritten& one : std::exchange(source->second.unwritten, {})) {
+    one.batch.sequence = Sequence(base.value() + one.batch.sequence.value());
+    target.unwritten.push_back(std::move(one));
+  }
+  moves_.push_back({.inode = from, .sequence = base, .moved_to = to});
+  unwritten_.insert(to);
+  changed_.insert({from, to});
+  urgent_ = true;
+}
+
+void SpoolCore::RefuseAll(InodeId inode, const absl::Status& why) {
+  undeliverable_.emplace(inode, why);
+  if (queues_.contains(inode)) changed_.insert(inode);
+}
+
+void SpoolCore::RefuseNext(InodeId inode, Queue& queue) {
+  const auto why = undeliverable_.find(inode);
+  if (why == undeliverable_.end()) return;
+  for (size_t i = 0; i < std::min(queue.size(), kMaxRefusalsPerWork); ++i) {
+    const size_t written = queue.written.size();
+    queue.done =
+        i < written ? queue.written[i].sequence : queue.unwritten[i - written].batch.sequence;
+    queue.refused.emplace(queue.done, why->second);
+  }
+}
+
 absl::StatusOr<SpooledBatch> SpoolCore::Get(const Queue& queue, size_t index) const {
   if (index >= queue.written.size()) return queue.unwritten[index - queue.written.size()].batch;
   APPENDFS_ASSIGN_OR_RETURN(SpoolJournal::Entry entry,
                             journal_->Read(queue.written[index].location));
-  return SpooledBatch{entry.record.sequence, entry.record.expected, std::move(entry.bytes),
+  return SpooledBatch{queue.written[index].sequence, entry.record.expected, std::move(entry.bytes),
                       entry.record.crc32c, entry.record.records};
 }
 
@@ -165,24 +202,32 @@ bool SpoolCore::MustWrite(Duration now) const {
 
 absl::Status SpoolCore::Write(Output& output) {
   std::vector<SpoolJournal::Entry> entries;
+  // Moves come first, so that a torn write cannot keep a batch and lose the move before it.
+  for (const spool_format::Record& move : moves_) entries.push_back({move, Buffer()});
   for (InodeId inode : unwritten_) {
     const Queue& queue = queues_.at(inode);
     if (!queue.unmarked.empty())
       entries.push_back({{.inode = inode, .sequence = queue.gone, .mark = true}, Buffer()});
     for (const Unwritten& one : queue.unwritten)
-      entries.push_back({ToRecord(inode, one.batch, one.written_ns), one.batch.bytes});
+      if (!one.moved)
+        entries.push_back({ToRecord(inode, one.batch, one.written_ns), one.batch.bytes});
   }
   std::vector<SpoolJournal::Location> locations;
   if (!entries.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(locations, journal_->Append(entries));
   }
   refused_.paths().Save([this](InodeId inode) { return queues_.contains(inode); });
-  auto location = locations.begin();
+  auto location = locations.begin() + static_cast<std::ptrdiff_t>(moves_.size());
+  moves_.clear();
   for (InodeId inode : unwritten_) {
     Queue& queue = queues_.at(inode);
     if (!queue.unmarked.empty()) ++location;
     queue.unmarked.clear();
     for (const Unwritten& one : queue.unwritten) {
+      if (one.moved) {
+        queue.written.push_back(*one.moved);
+        continue;
+      }
       const auto bytes = static_cast<uint32_t>(one.batch.bytes.size());
       queue.written.push_back(
           {one.batch.sequence, *location, bytes, one.batch.records, one.written_ns});
@@ -243,6 +288,8 @@ absl::StatusOr<bool> SpoolCore::CompactOldest() {
                                      .written_ns = one.written_ns},
                                     Buffer()};
       APPENDFS_RETURN_IF_ERROR(entry.status());
+      entry->record.inode = inode;  // the copy may outlive the move of this batch
+      entry->record.sequence = one.sequence;
       bytes += one.bytes;
       entries.push_back(*std::move(entry));
       moved.push_back(&one);
@@ -272,12 +319,14 @@ void SpoolCore::Join(Queue& queue, SpooledBatch& batch) {
 }
 
 void SpoolCore::Fill(InodeId inode, Queue& queue, Output& output) {
+  if (IsProvisional(inode)) return;
   Load load{inode, {}};
   // A disk that rejects marks may never accept one again, so deliver the readable batches anyway.
   // If they are sent again later, the cluster deduplicates them.
   const size_t unmarked = error_.ok() ? queue.unmarked.size() : 0;
   while (queue.loaded < queue.size() && queue.loaded + unmarked < options_.window_batches) {
     const size_t at = queue.loaded;
+    if (at >= queue.written.size() && queue.unwritten[at - queue.written.size()].moved) break;
     const uint64_t bytes = at < queue.written.size()
                                ? queue.written[at].bytes
                                : queue.unwritten[at - queue.written.size()].batch.bytes.size();
@@ -312,7 +361,10 @@ void SpoolCore::Fill(InodeId inode, Queue& queue, Output& output) {
 SpoolCore::Output SpoolCore::Work(Duration now) {
   Output output;
   if (now >= disk_retry_at_) error_ = absl::OkStatus();
-  for (InodeId inode : changed_) RemoveDone(inode, queues_.at(inode), output);
+  for (InodeId inode : changed_) {
+    RefuseNext(inode, queues_.at(inode));
+    RemoveDone(inode, queues_.at(inode), output);
+  }
   const bool due = MustWrite(now);
   if (due) {
     RecordError(Write(output));
@@ -329,10 +381,15 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
     RecordError(moved.status());
     compacting_ = moved.ok() && *moved;
   }
+  refusing_ = false;
   const std::set<InodeId> changed = std::exchange(changed_, {});
   for (InodeId inode : changed) {
     Queue& queue = queues_.at(inode);
     Fill(inode, queue, output);
+    if (queue.size() > 0 && undeliverable_.contains(inode)) {
+      refusing_ = true;
+      changed_.insert(inode);
+    }
     if (queue.size() > 0 || !queue.unmarked.empty()) continue;
     output.empty.push_back(inode);
     unwritten_.erase(inode);
@@ -350,7 +407,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
 Duration SpoolCore::NextWork() const {
   if (!error_.ok()) return disk_retry_at_;
   // Compact in steps: it may be gigabytes, and other work needs the disk.
-  if (compacting_) return Duration::zero();
+  if (compacting_ || refusing_) return Duration::zero();
   return unwritten_.empty() ? Duration::max() : next_write_;
 }
 
@@ -366,10 +423,13 @@ SpoolContents SpoolCore::GetContents() const {
   contents.error = error_;
   uint64_t oldest = std::numeric_limits<uint64_t>::max();
   contents.held = SequenceRange::Empty();
-  const auto hold = [&held = contents.held](Sequence first, Sequence last) {
-    held = {std::min(held.oldest, first), std::max(held.newest, last)};
-  };
   for (const auto& [inode, queue] : queues_) {
+    const bool is_provisional = IsProvisional(inode);
+    contents.provisional_files += is_provisional && queue.size() > 0 ? 1 : 0;
+    const auto hold = [&held = contents.held, is_provisional](Sequence first, Sequence last) {
+      // The sequences of a provisional inode belong to no session.
+      if (!is_provisional) held = {std::min(held.oldest, first), std::max(held.newest, last)};
+    };
     // The next mount would recover the unmarked batches again. Their sequence numbers are not kept,
     // so the range starts at zero.
     if (!queue.unmarked.empty()) hold(Sequence(), queue.gone);

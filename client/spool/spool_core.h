@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -62,6 +63,12 @@ class SpoolCore {
   void Done(InodeId inode, Sequence sequence);
   // Records that this batch can never be appended. Call Done for it afterwards.
   void Refuse(InodeId inode, Sequence sequence, const absl::Status& why);
+  // Puts all batches of the provisional inode `from` behind those of `to`, and adds `base` to their
+  // sequences. `from` must get no more. A batch that the journal has under `from` is not loaded
+  // before the move is durable, and neither are those behind it.
+  void Move(InodeId from, InodeId to, Sequence base);
+  // Sends all present and future batches of a provisional inode to refused/.
+  void RefuseAll(InodeId inode, const absl::Status& why);
   void RecountRefused() { refused_files_ = refused_.files(); }
   Output Work(Duration now);
   // Returns when Work should be called again if no event arrives; Duration::max() for never.
@@ -81,6 +88,8 @@ class SpoolCore {
   struct Unwritten {
     SpooledBatch batch;
     uint64_t written_ns = 0;
+    // Set if the journal has the batch, but not yet its move. `batch` then has only the sequence.
+    std::optional<Written> moved;
   };
   struct Queue {
     std::deque<Written> written;      // batches in the journal, oldest first
@@ -98,6 +107,7 @@ class SpoolCore {
   SpoolCore(FileSystem& disk, std::string directory, const SpoolOptions& options)
       : options_(options), refused_(disk, directory) {}
   void Recover(std::vector<SpoolJournal::Found> found);
+  void RefuseNext(InodeId inode, Queue& queue);
   void RemoveDone(InodeId inode, Queue& queue, Output& output);
   absl::Status SaveRefused(InodeId inode, const Queue& queue);
   bool MustWrite(Duration now) const;
@@ -117,8 +127,11 @@ class SpoolCore {
   DeadLetterFiles refused_;
   std::unique_ptr<SpoolJournal> journal_;
   std::map<InodeId, Queue> queues_;
-  std::set<InodeId> changed_;    // files for the next Work to process
-  std::set<InodeId> unwritten_;  // files with batches or marks still to be written
+  std::set<InodeId> changed_;                // files for the next Work to process
+  std::set<InodeId> unwritten_;              // files with batches or marks still to be written
+  std::vector<spool_format::Record> moves_;  // moves still to be written
+  std::map<InodeId, absl::Status> undeliverable_;  // the arguments of RefuseAll
+  bool refusing_ = false;                          // RefuseAll has more batches to save
   uint64_t unwritten_bytes_ = 0;
   uint64_t held_bytes_ = 0;    // payload bytes of the live batches in the journal
   uint64_t loaded_bytes_ = 0;  // bytes given to the appenders of all files

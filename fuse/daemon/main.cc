@@ -11,10 +11,12 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "client/appendfs.h"
 #include "client/impl/journaled_client.h"
+#include "client/offline/connect_offline.h"
 #include "common/config/program.h"
 #include "common/escape.h"
 #include "common/os/systemd.h"
@@ -99,6 +101,15 @@ int RunSupervised(int socket) {
   return RunMount(daemon.options(), connect, ready, &daemon);
 }
 
+Connector ConnectorFor(const MountOptions& options) {
+  if (!options.offline) return Client::Connect;
+  return [subdirectory = options.subdirectory](ClientOptions client) {
+    // The client that polls for the option inotify has no spool.
+    if (client.spool_directory.empty()) return Client::Connect(std::move(client));
+    return ConnectOffline(std::move(client), subdirectory);
+  };
+}
+
 int Run(const CommandLine& line) {
   const pid_t started_as = getpid();
   absl::StatusOr<MountOptions> options = OptionsOf(line);
@@ -118,7 +129,7 @@ int Run(const CommandLine& line) {
 
   const auto serve = [&options](const std::function<void()>& ready) {
     return options->keeper ? KeepMount(*options, ready)
-                           : RunMount(*options, Client::Connect, ready);
+                           : RunMount(*options, ConnectorFor(*options), ready);
   };
   if (options->foreground) return serve([] { NotifySystemd("READY=1"); });
   const int code = RunInBackground(serve);

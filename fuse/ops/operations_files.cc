@@ -24,6 +24,12 @@ constexpr double kWhileOpeningSeconds = 0.002;
 
 bool IsWritable(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
 
+// Returns true if an open with these flags may succeed while the cluster is unreachable.
+bool MayOpenOffline(const MountState& state, int flags) {
+  return state.offline != nullptr && IsWritable(flags) &&
+         (flags & (O_APPEND | O_EXCL | O_TRUNC)) == O_APPEND;
+}
+
 // Returns the write access for a handle opened with these flags. The open fails only for O_TRUNC on
 // a non-empty file, or for a file that accepts no appends, because programs also open files for
 // writing in order to sync, lock, or write at the end.
@@ -129,7 +135,10 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node);
   absl::StatusOr<std::shared_ptr<File>> file =
-      IsWritable(info->flags) ? state.client.OpenInode(inode) : state.client.OpenToRead(inode);
+      MayOpenOffline(state, info->flags)
+          ? state.offline->OpenToAppend(inode, CallerOf(request), /*already_registered=*/false)
+      : IsWritable(info->flags) ? state.client.OpenInode(inode)
+                                : state.client.OpenToRead(inode);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);
   if (!access.ok()) return ReplyInodeStatus(request, access.status());
@@ -187,13 +196,17 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
   const bool exclusive = (info->flags & O_EXCL) != 0;
   const uint64_t cache_version = state.client.DrawTicket();
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
-  absl::StatusOr<Client::Made> made = state.client.MakeNode(state.inodes.ToInode(parent), name,
-                                                            {.mode = mode & 07777,
-                                                             .uid = caller->uid,
-                                                             .gid = caller->gid,
-                                                             .exclusive = exclusive,
-                                                             .open = true,
-                                                             .appends = IsWritable(info->flags)});
+  const InodeId directory = state.inodes.ToInode(parent);
+  const NodeSpec spec{.mode = mode & 07777,
+                      .uid = caller->uid,
+                      .gid = caller->gid,
+                      .exclusive = exclusive,
+                      .open = true,
+                      .appends = IsWritable(info->flags)};
+  const bool may_be_offline = MayOpenOffline(state, info->flags);
+  absl::StatusOr<Client::Made> made =
+      may_be_offline ? state.offline->MakeNodeAs(directory, name, spec, CallerOf(request))
+                     : state.client.MakeNode(directory, name, spec);
   // Another object has taken the name in the meantime, or the parent is gone. ESTALE makes the
   // kernel repeat the lookup.
   if (!exclusive && HasReason(made.status(), v1::ENTRY_EXISTS)) return ReplyStale(request);
@@ -201,7 +214,9 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
   FileStatus& status = made->status;
   if (status.type != v1::REGULAR) return ReplyStale(request);
   absl::StatusOr<std::shared_ptr<File>> file =
-      state.client.OpenInode(status.inode, /*already_registered=*/true);
+      may_be_offline ? state.offline->OpenToAppend(status.inode, CallerOf(request),
+                                                   /*already_registered=*/true)
+                     : state.client.OpenInode(status.inode, /*already_registered=*/true);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   if (!made->created && !MayOpenUnchecked(*caller, status, info->flags)) {
     if (!state.pins.IsRetrying(caller->pid)) return ReplyStale(request);

@@ -64,8 +64,11 @@ void Make(fuse_req_t request, fuse_ino_t parent, const char* name, NodeSpec spec
   spec.uid = caller->uid;
   spec.gid = caller->gid;
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
+  const InodeId directory = state.inodes.ToInode(parent);
   absl::StatusOr<Client::Made> made =
-      state.client.MakeNode(state.inodes.ToInode(parent), name, spec);
+      state.offline != nullptr && spec.type == v1::DIRECTORY
+          ? state.offline->MakeNodeAs(directory, name, spec, CallerOf(request))
+          : state.client.MakeNode(directory, name, spec);
   // NO_ENTRY can only mean that the parent is gone. ESTALE makes the kernel look it up again.
   if (!made.ok()) return ReplyInodeStatus(request, made.status());
   change.Created(made->status);

@@ -1,6 +1,8 @@
 #include "fuse/ops/reply.h"
 
+#include <algorithm>
 #include <cerrno>
+#include <vector>
 
 #include "common/str_cat.h"
 #include "fuse/kernel/attributes.h"
@@ -14,6 +16,17 @@ constexpr size_t kMaxNameBytes = 255;
 
 std::shared_ptr<FileHandle> FileOf(fuse_req_t request, const fuse_file_info* info) {
   return StateOf(request).files.Find(info->fh);
+}
+
+OfflineAccess::Caller CallerOf(fuse_req_t request) {
+  const auto groups = [request] {
+    std::vector<gid_t> all(
+        static_cast<size_t>(std::max(fuse_req_getgroups(request, 0, nullptr), 0)));
+    const int count = static_cast<int>(all.size());
+    if (fuse_req_getgroups(request, count, all.data()) != count) all.clear();
+    return all;
+  };
+  return {fuse_req_ctx(request)->uid, fuse_req_ctx(request)->gid, groups};
 }
 
 void ReplyStatus(fuse_req_t request, const absl::Status& status) {
@@ -35,7 +48,9 @@ fuse_entry_param MakeEntry(const MountState& state, const FileStatus& status) {
   entry.ino = state.inodes.ToNode(status.inode);
   entry.attr = ToStat(status);
   entry.attr_timeout = state.KnownTimeout(status);
-  entry.entry_timeout = state.EntryTimeout(status.type);
+  // A directory that is only remembered (option `offline`) may have been replaced.
+  const bool is_remembered = status.type == v1::DIRECTORY && status.doubtful_size;
+  entry.entry_timeout = is_remembered ? 0 : state.EntryTimeout(status.type);
   return entry;
 }
 

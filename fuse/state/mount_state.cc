@@ -27,9 +27,14 @@ FileStatus MountState::ObserveKnown(const FileStatus& status) {
 
 absl::StatusOr<FileStatus> MountState::Stat(InodeId inode) {
   const std::shared_ptr<File> file = inodes.OpenFile(inode);
-  if (file == nullptr) return client.Stat(inode);
-  APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file, DurabilityLevel::kInSpool));
-  return file->Stat();
+  if (file != nullptr) APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file, DurabilityLevel::kInSpool));
+  if (offline == nullptr) return file == nullptr ? client.Stat(inode) : file->Stat();
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, client.Stat(inode));
+  // A follower would take a remembered size that is too small for a truncation.
+  if (status.doubtful_size && file != nullptr && file->inode() == inode)
+    status.size = std::max(status.size, file->known_size());
+  if (status.doubtful_size) status.size = std::max(status.size, inodes.LargestSize(inode));
+  return status;
 }
 
 void MountState::WaitToUnlock(File& file, DurabilityLevel durability, bool killed) {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "client/appendfs.h"
+#include "client/offline/offline_access.h"
 #include "client/restart/restart_journal.h"
 #include "fuse/files/directory_handle.h"
 #include "fuse/files/file_handle.h"
@@ -53,6 +54,8 @@ struct MountState {
   }
 
   Client& client;
+  // Null without the option `offline`.
+  OfflineAccess* const offline = dynamic_cast<OfflineAccess*>(&client);
   const MountOptions options;
   RestartJournal* const journal;  // null without the option `keeper`
   bool upgrade_failed = false;    // see v1::GetMountStatsResponse

@@ -157,7 +157,7 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
   const bool is_switch = name == "ro" || name == "rw" || name == "allow_other" ||
                          name == "noallow_other" || name == "debug" || name == "foreground" ||
                          name == "remount" || name == "inotify" || name == "keeper" ||
-                         name == "nokeeper" || Contains(kKernelOptions, name);
+                         name == "nokeeper" || name == "offline" || Contains(kKernelOptions, name);
   if (!is_switch && options.sloppy) return absl::OkStatus();
   if (!is_switch)
     return MakeError(v1::INVALID, StrCat("unknown mount option \"", name,
@@ -173,6 +173,8 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
     options.inotify = true;
   } else if (name == "keeper" || name == "nokeeper") {
     options.keeper = name == "keeper";
+  } else if (name == "offline") {
+    options.offline = true;
   } else if (name == "remount") {
     options.remount = true;
   } else if (name == "debug") {
@@ -197,6 +199,7 @@ absl::Status CheckConsistency(const MountOptions& options) {
   if (!options.spool.empty()) return absl::OkStatus();
   if (options.ack == Ack::kSpool)
     return MakeError(v1::INVALID, "option ack=spool needs a spool: add spool=DIR");
+  if (options.offline) return MakeError(v1::INVALID, "option offline needs a spool: add spool=DIR");
   if (options.spool_size) return MakeError(v1::INVALID, "option spool_size needs spool=DIR");
   return absl::OkStatus();
 }

@@ -35,6 +35,7 @@ struct MountOptions {
   std::optional<uint64_t> queue_bytes, readahead_bytes, cache_bytes;
   std::string spool;  // spool directory; empty disables the spool
   std::optional<uint64_t> spool_size;
+  bool offline = false;  // mount, and open files for appending, while the cluster is unreachable
   std::string cluster_uuid;  // the UUID of the required cluster; empty accepts any cluster
   std::string identity;      // the identity file, or "none"; see ClientOptions::identity
   std::string metrics;       // host:port of the metrics server; empty disables it

@@ -4,7 +4,10 @@
 
 #include <algorithm>
 
+#include "client/offline/offline_format.h"
+#include "client/offline/pending_paths.h"
 #include "client/spool/journal.h"
+#include "client/spool/provisional_inode.h"
 #include "client/spool/spool_core.h"
 #include "client/spool/spool_identity.h"
 #include "client/spool/spooled_paths.h"
@@ -94,6 +97,8 @@ bool FuzzSpoolDelivery(std::string_view bytes) {
   const auto core = SpoolCore::Open(fs, kSpoolDirectory, {.window_batches = 3});
   if (!core.ok()) return false;
   const uint64_t batches = (*core)->GetContents().batches;
+  for (const RecoveredSpoolFile& file : (*core)->GetRecovered())
+    if (IsProvisional(file.inode)) (*core)->RefuseAll(file.inode, MakeError(v1::NO_ENTRY, "gone"));
   std::map<InodeId, Sequence> delivered;
   uint64_t settled = 0;
   for (uint64_t round = 1; (*core)->GetContents().batches > 0; ++round) {
@@ -119,9 +124,13 @@ std::vector<std::string> SpoolSegmentSeeds() {
     FakeFileSystem fs;
     std::vector<SpoolJournal::Found> found;
     const auto journal = SpoolJournal::Open(fs, kSpoolDirectory, {segment_bytes}, found).value();
+    const InodeId provisional = FirstProvisionalInode(1);
+    const SpoolJournal::Entry move{
+        {.inode = provisional, .sequence = Sequence(7), .moved_to = InodeId(6)}, Buffer()};
     for (const std::vector<SpoolJournal::Entry>& write :
          {std::vector{SpoolEntry(5, 1, "one\n"), SpoolEntry(6, 1, "other file\n")},
-          std::vector{SpoolEntry(5, 1, ""), SpoolEntry(5, 2, "two\n")}})
+          std::vector{SpoolEntry(5, 1, ""), SpoolEntry(5, 2, "two\n")},
+          std::vector{SpoolEntry(provisional.value(), 1, "by path\n"), move}})
       journal->Hold(journal->Append(write).value().front());
     std::string& seed = seeds.emplace_back();
     const std::vector<std::string> names = fs.List(kSpoolDirectory).value();
@@ -183,6 +192,49 @@ std::vector<std::string> SpooledPathsSeeds() {
   return {ReadWholeFile(fs, SpoolFile("paths")).value()};
 }
 
+void RepairOfflineFile(std::string& bytes) {
+  bytes.resize(bytes.rfind("\nend ") + 1);
+  bytes += StrCat("end ", Crc32c(bytes), "\n");
+}
+
+// Whatever a decoder accepts is saved and loaded again unchanged.
+bool FuzzOfflineNames(std::string_view bytes) {
+  const auto names = offline_format::DecodeNames(bytes);
+  if (!names.ok()) return false;
+  const std::string saved = offline_format::Encode(*names);
+  CHECK_EQ(offline_format::Encode(offline_format::DecodeNames(saved).value()), saved);
+  return true;
+}
+
+std::vector<std::string> OfflineNamesSeeds() {
+  const KnownNode link{InodeId(5), v1::SYMLINK, 0777, 1, 2, 3, 4, "a b"};
+  return {offline_format::Encode(offline_format::Names{{kSpoolCluster, 1 << 20, kRootInode},
+                                                       "/",
+                                                       {kRootInode, v1::DIRECTORY},
+                                                       {{kRootInode, "current", link}}})};
+}
+
+bool FuzzPendingPaths(std::string_view bytes) {
+  const auto entries = offline_format::DecodePending(bytes);
+  if (!entries.ok()) return false;
+  const std::string saved = offline_format::Encode(*entries);
+  CHECK_EQ(offline_format::Encode(offline_format::DecodePending(saved).value()), saved);
+  PendingPaths pending(FirstProvisionalInode(2), *entries);
+  for (const InodeId number : pending.PendingNumbers()) {
+    CHECK(!pending.MustWait(*pending.Find(number))) << "the oldest entry never waits";
+    pending.OnResolved(number, InodeId(5));
+  }
+  CHECK(!pending.has_pending());
+  return true;
+}
+
+std::vector<std::string> PendingPathsSeeds() {
+  const InodeId number = FirstProvisionalInode(1);
+  const OfflinePath path{"/web", {{"day 1", 0755, 1, 2}, {"app.log", 0644, 1, 2}}};
+  return {offline_format::Encode(
+      std::vector<PendingPath>{{number, number, v1::REGULAR, path, {1, 2, {3, 4}}, 9, InodeId()}})};
+}
+
 }  // namespace
 
 FuzzTarget SpoolTarget() {
@@ -190,7 +242,9 @@ FuzzTarget SpoolTarget() {
           {{"journal", SpoolSegmentSeeds, FuzzSpoolJournal, RepairSpoolSegments},
            {"delivery", SpoolSegmentSeeds, FuzzSpoolDelivery, RepairSpoolSegments},
            {"identity", SpoolIdentitySeeds, FuzzSpoolIdentity},
-           {"paths", SpooledPathsSeeds, FuzzSpooledPaths}}};
+           {"paths", SpooledPathsSeeds, FuzzSpooledPaths},
+           {"names", OfflineNamesSeeds, FuzzOfflineNames, RepairOfflineFile},
+           {"pending", PendingPathsSeeds, FuzzPendingPaths, RepairOfflineFile}}};
 }
 
 }  // namespace appendfs

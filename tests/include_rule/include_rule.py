@@ -41,8 +41,8 @@ LAYERS: dict[str, list[str]] = {
         "store/core", "store/journal", "store/compressed", "store", "core",
     ],
     "client": [
-        "c", "c/include", "search", "follow", "impl", "meta", "read", "append", "spool", "rpc",
-        "restart", ".",
+        "c", "c/include", "search", "follow", "offline", "impl", "meta", "read", "append", "spool",
+        "rpc", "restart", ".",
     ],
     "fuse": ["daemon", "keeper", "ops", "inotify", "state", "files", "kernel"],
     "cli": [".", "cluster", "console", "admin", "files", "policy", "copy", "mounts", "support"],

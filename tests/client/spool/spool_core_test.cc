@@ -383,7 +383,7 @@ TEST_F(SpoolCoreTest, LaterFormat_IsRefused) {
   Work();
   core_.reset();
   std::string bytes = *ReadWholeFile(disk_, kFirstSegment);
-  bytes[8] = 2;
+  bytes[8] = spool_format::kVersion + 1;
   const uint32_t crc = Crc32c(std::string_view(bytes).substr(0, 12));
   bytes.replace(12, 4, reinterpret_cast<const char*>(&crc), 4);
   ASSERT_TRUE(ReplaceFile(disk_, kFirstSegment, bytes).ok());

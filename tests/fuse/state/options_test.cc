@@ -110,7 +110,7 @@ TEST(ApplyOptions, Spool_NeedsAWholePath_AndGoesWithItsOptions) {
   EXPECT_TRUE(CheckConsistency(options).ok());
   for (const char* list : {"spool=here", "spool=", "spool", "spool_size=1"})
     EXPECT_TRUE(HasReason(ApplyOptions(list, options), v1::INVALID)) << list;
-  for (const char* list : {"ack=spool", "spool_size=2G"}) {
+  for (const char* list : {"ack=spool", "spool_size=2G", "offline"}) {
     MountOptions alone;
     ASSERT_TRUE(ApplyOptions(list, alone).ok());
     const absl::Status refused = CheckConsistency(alone);

@@ -21,6 +21,8 @@ fuzzed_sources = files(
   '../../../chunkserver/store/layout.cc',
   '../../../chunkserver/store/position_file.cc',
   '../../../chunkserver/store/sidecar.cc',
+  '../../../client/offline/offline_format.cc',
+  '../../../client/offline/pending_paths.cc',
   '../../../client/spool/journal.cc',
   '../../../client/spool/journal_format.cc',
   '../../../client/spool/dead_letter_files.cc',

@@ -22,7 +22,7 @@ VALUES = {
     "uuid": "66a4424c-91d9-48b1-b1ce-60d47640213e", "directory": "/var/spool/appendfs",
 }
 # Only taken together with another one.
-GOES_WITH = dict.fromkeys(["ack=spool", "spool_size=64M"], "spool=/var/spool/appendfs")
+GOES_WITH = dict.fromkeys(["ack=spool", "offline", "spool_size=64M"], "spool=/var/spool/appendfs")
 
 
 def entries(help_text: str) -> Iterator[tuple[str, str]]:

@@ -1,0 +1,18 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "client/appendfs.h"
+
+namespace appendfs {
+
+// Like Client::Connect, for a mount of the directory `base` with the option `offline`. `options`
+// must name a spool. If that spool has been used for `base` in this way before, the call succeeds
+// even if no master responds.
+//
+// The result also implements OfflineAccess, unless the spool is unavailable (SpoolReport).
+absl::StatusOr<std::unique_ptr<Client>> ConnectOffline(ClientOptions options,
+                                                       const std::string& base);
+
+}  // namespace appendfs

@@ -1,0 +1,118 @@
+#include "client/offline/known_names.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace appendfs {
+namespace {
+
+// Bounds the walks towards the root, because outdated entries can form a cycle.
+constexpr size_t kMaxKnownDepth = 128;
+
+// Copies `from` into `to`, and returns true if the permissions have changed.
+bool UpdateAttributes(KnownNode& to, const KnownNode& from) {
+  const bool changed = to.mode != from.mode || to.uid != from.uid || to.gid != from.gid;
+  to = {from.inode, from.type, from.mode,     from.uid,
+        from.gid,   from.size, from.mtime_ns, to.symlink_target};
+  return changed;
+}
+
+}  // namespace
+
+KnownNames::KnownNames(std::string base, KnownNode root, size_t max_used, size_t max_seen)
+    : base_(std::move(base)), root_(std::move(root)), used_(max_used), seen_(max_seen) {}
+
+void KnownNames::OnSeen(KnownName entry) {
+  const InodeId inode = entry.node.inode;
+  if (inode == root_.inode) return;
+  if (const KnownNode* const known = Find(inode)) {
+    entry.node.size = std::max(entry.node.size, known->size);
+    entry.node.symlink_target = known->symlink_target;
+  }
+  KnownName* const by_inode = used_.Find(inode);
+  KnownName* const by_name = used_.Find(entry.parent, entry.name);
+  seen_.Put(entry);
+  if (by_inode == by_name) {
+    if (by_inode != nullptr && UpdateAttributes(by_inode->node, entry.node)) ++version_;
+    return;
+  }
+  // A used file has a new name, or a used name has a new file.
+  used_.Put(std::move(entry));
+  ++version_;
+  MarkUsed(inode);
+}
+
+void KnownNames::OnAttributes(const KnownNode& node) {
+  if (node.inode == root_.inode && UpdateAttributes(root_, node)) ++version_;
+  if (KnownName* const seen = seen_.Find(node.inode)) UpdateAttributes(seen->node, node);
+  if (KnownName* const used = used_.Find(node.inode); used && UpdateAttributes(used->node, node))
+    ++version_;
+}
+
+void KnownNames::OnMissing(InodeId parent, std::string_view name) {
+  seen_.Erase(parent, name);
+  if (used_.Erase(parent, name)) ++version_;
+}
+
+void KnownNames::OnRenamed(InodeId parent, std::string_view name, InodeId new_parent,
+                           std::string_view new_name, bool exchange) {
+  const auto copy = [](const KnownNode* node) {
+    return node ? std::optional(*node) : std::nullopt;
+  };
+  const std::optional<KnownNode> moved = copy(Find(parent, name));
+  const std::optional<KnownNode> replaced = copy(Find(new_parent, new_name));
+  if (moved)
+    OnSeen({new_parent, std::string(new_name), *moved});
+  else
+    OnMissing(new_parent, new_name);
+  if (exchange && replaced) OnSeen({parent, std::string(name), *replaced});
+}
+
+void KnownNames::OnSymlinkRead(InodeId inode, const std::string& target) {
+  MarkUsed(inode);
+  if (KnownName* const seen = seen_.Find(inode)) seen->node.symlink_target = target;
+  KnownName* const used = used_.Find(inode);
+  if (used != nullptr && std::exchange(used->node.symlink_target, target) != target) ++version_;
+}
+
+// Ancestors are inserted last, so that a directory is never evicted before its entries.
+void KnownNames::MarkUsed(InodeId inode) {
+  for (size_t depth = 0; depth < kMaxKnownDepth; ++depth) {
+    const KnownName* const entry = FindEntry(inode);
+    if (entry == nullptr) return;
+    if (used_.Find(inode) == nullptr) ++version_;
+    inode = entry->parent;
+    used_.Put(*entry);
+  }
+}
+
+const KnownName* KnownNames::FindEntry(InodeId inode) const {
+  const KnownName* const used = used_.Find(inode);
+  return used != nullptr ? used : seen_.Find(inode);
+}
+
+const KnownNode* KnownNames::Find(InodeId inode) const {
+  if (inode == root_.inode) return &root_;
+  const KnownName* const entry = FindEntry(inode);
+  return entry == nullptr ? nullptr : &entry->node;
+}
+
+const KnownNode* KnownNames::Find(InodeId parent, std::string_view name) const {
+  const KnownName* entry = used_.Find(parent, name);
+  if (entry == nullptr) entry = seen_.Find(parent, name);
+  return entry == nullptr ? nullptr : &entry->node;
+}
+
+std::optional<OfflinePath> KnownNames::PathOf(InodeId inode) const {
+  OfflinePath path{.base = base_};
+  while (inode != root_.inode) {
+    const KnownName* const entry = FindEntry(inode);
+    if (entry == nullptr || path.steps.size() == kMaxKnownDepth) return std::nullopt;
+    path.steps.push_back({entry->name, entry->node.mode, entry->node.uid, entry->node.gid});
+    inode = entry->parent;
+  }
+  std::ranges::reverse(path.steps);
+  return path;
+}
+
+}  // namespace appendfs

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstddef>
+#include <list>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "client/offline/name_table.h"
+#include "client/offline/offline_types.h"
+
+namespace appendfs {
+
+// What a host remembers of the namespace below its mount's root, for use during an outage. It has
+// two tiers, so that a `find` or a backup cannot evict the names that loggers need:
+//
+//   seen  every name that was looked up or listed; only in memory
+//   used  files opened for writing, directories created and symlinks followed, with their
+//         ancestors; the owner saves these in the spool
+//
+// Does no I/O. Not thread-safe.
+class KnownNames {
+ public:
+  static constexpr size_t kMaxUsed = 10'000, kMaxSeen = 32'768;
+
+  // `base` is the path of `root` in the cluster.
+  KnownNames(std::string base, KnownNode root, size_t max_used = kMaxUsed,
+             size_t max_seen = kMaxSeen);
+
+  // Inserts a saved entry. Call it in the order of used().
+  void Restore(KnownName entry) { used_.Put(std::move(entry)); }
+
+  // These record responses of the cluster. A size from OnSeen is only a lower bound.
+  void OnSeen(KnownName entry);
+  void OnAttributes(const KnownNode& node);
+  void OnMissing(InodeId parent, std::string_view name);
+  void OnRenamed(InodeId parent, std::string_view name, InodeId new_parent,
+                 std::string_view new_name, bool exchange);
+  void OnSymlinkRead(InodeId inode, const std::string& target);
+  void MarkUsed(InodeId inode);
+
+  const KnownNode* Find(InodeId inode) const;
+  const KnownNode* Find(InodeId parent, std::string_view name) const;
+  // Returns nullopt if the inode or one of its ancestors is unknown.
+  std::optional<OfflinePath> PathOf(InodeId inode) const;
+
+  const std::string& base() const { return base_; }
+  const KnownNode& root() const { return root_; }
+  const std::list<KnownName>& used() const { return used_.entries(); }
+  // Increases when a used name, its inode or its permissions change. Sizes and times do not count,
+  // because they change with every append.
+  uint64_t version() const { return version_; }
+
+ private:
+  const KnownName* FindEntry(InodeId inode) const;
+
+  const std::string base_;
+  KnownNode root_;
+  NameTable used_, seen_;
+  uint64_t version_ = 0;
+};
+
+}  // namespace appendfs

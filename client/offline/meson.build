@@ -1,0 +1,15 @@
+# Opens files for appending while the cluster is unreachable (the mount option `offline`).
+client_offline_lib = static_library('appendfs_client_offline',
+  'connect_offline.cc',
+  'known_names.cc',
+  'name_table.cc',
+  'offline_client.cc',
+  'offline_file.cc',
+  'offline_format.cc',
+  'offline_namespace.cc',
+  'outage_detector.cc',
+  'path_resolver.cc',
+  'pending_paths.cc',
+  'reconciler.cc',
+  include_directories: root,
+  dependencies: client_impl)

@@ -1,0 +1,305 @@
+#include "client/offline/offline_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/meta/space_usage.h"
+#include "common/str_cat.h"
+
+namespace appendfs {
+namespace {
+
+// A request falls back to the remembered names after this time. A failover is normally shorter.
+constexpr Duration kOutageAfter = std::chrono::seconds(2);
+constexpr Duration kStatBackoff = std::chrono::seconds(5);
+
+}  // namespace
+
+OfflineClient::OfflineClient(StartedClient started, std::unique_ptr<OfflineNamespace> local)
+    : cluster_(std::move(started.client)),
+      clock_(started.components->clock()),
+      local_(std::move(local)),
+      outage_(std::min<Duration>(kOutageAfter, cluster_->options().timeout), !started.connected),
+      locks_(cluster_->locks(), *local_),
+      reconciler_(std::make_unique<Reconciler>(*cluster_, *started.components, *local_, outage_)) {}
+
+OfflineClient::~OfflineClient() {
+  reconciler_.reset();
+  for (const std::shared_ptr<OfflineFile>& file : local_->PendingFiles()) {
+    file->appender().Flush([] {});  // hands the queued records to the spool immediately
+    file->appender().Fail(MakeError(v1::SHUTTING_DOWN, "the client was closed"));
+  }
+}
+
+absl::StatusOr<FileStatus> OfflineClient::Resolve(std::string_view path) {
+  if (const std::optional<FileStatus> base = local_->StatBase(path)) return *base;
+  return cluster_->Resolve(path);
+}
+
+absl::StatusOr<FileStatus> OfflineClient::Lookup(InodeId parent, std::string_view name) {
+  return LookupToOpen(parent, name, [] { return false; });
+}
+
+absl::StatusOr<FileStatus> OfflineClient::LookupInCluster(InodeId parent, std::string_view name,
+                                                          absl::FunctionRef<bool()> opens) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->RealInode(parent));
+  absl::StatusOr<FileStatus> status = cluster_->LookupToOpen(directory, name, opens);
+  local_->OnLookup(directory, name, status);
+  return status;
+}
+
+absl::StatusOr<FileStatus> OfflineClient::LookupToOpen(InodeId parent, std::string_view name,
+                                                       absl::FunctionRef<bool()> opens) {
+  if (auto pending = local_->LookupPending(parent, name)) return *std::move(pending);
+  const auto lookup = [&] { return LookupInCluster(parent, name, opens); };
+  if (!local_->HasPath(parent)) return lookup();
+  if (auto status = outage_.TryMaster(lookup)) return *std::move(status);
+  // Another thread may have created the name while this one was waiting.
+  if (auto pending = local_->LookupPending(parent, name)) return *std::move(pending);
+  return local_->LookupKnown(parent, name);
+}
+
+absl::StatusOr<FileStatus> OfflineClient::StatInCluster(InodeId node) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->RealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, cluster_->Stat(inode));
+  local_->UpdateNames([&](KnownNames& names) { names.OnAttributes(ToKnownNode(status)); });
+  status.inode = node;
+  return status;
+}
+
+std::optional<absl::StatusOr<FileStatus>> OfflineClient::TryStatFile(InodeId node) {
+  if (outage_.is_offline()) return std::nullopt;
+  {
+    absl::MutexLock lock(&mutex_);
+    const Duration* const until = stat_backoff_.Find(node);
+    if (until != nullptr && clock_.Monotonic() < *until) return std::nullopt;
+  }
+  auto status = outage_.Try([&] { return StatInCluster(node); });
+  if (status) return status;
+  absl::MutexLock lock(&mutex_);
+  stat_backoff_[node] = clock_.Monotonic() + kStatBackoff;
+  return std::nullopt;
+}
+
+absl::StatusOr<FileStatus> OfflineClient::Stat(InodeId node) {
+  if (const std::optional<FileStatus> pending = local_->StatPending(node)) return *pending;
+  const std::optional<FileStatus> known = local_->StatKnown(node);
+  if (!known) return StatInCluster(node);
+  return (known->type == v1::REGULAR ? TryStatFile(node)
+                                     : outage_.TryMaster([&] { return StatInCluster(node); }))
+      .value_or(*known);
+}
+
+absl::StatusOr<std::string> OfflineClient::ReadLinkInCluster(InodeId node) {
+  APPENDFS_ASSIGN_OR_RETURN(std::string target, cluster_->ReadLink(node));
+  local_->UpdateNames([&](KnownNames& names) { names.OnSymlinkRead(node, target); });
+  return target;
+}
+
+absl::StatusOr<std::string> OfflineClient::ReadLink(InodeId node) {
+  const std::optional<KnownNode> known = local_->FindKnown(node);
+  if (!known || known->symlink_target.empty()) return ReadLinkInCluster(node);
+  return outage_.TryMaster([&] { return ReadLinkInCluster(node); }).value_or(known->symlink_target);
+}
+
+absl::StatusOr<Client::Made> OfflineClient::MakeInCluster(InodeId parent, std::string_view name,
+                                                          const NodeSpec& spec) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->RealInode(parent));
+  APPENDFS_ASSIGN_OR_RETURN(Made made, cluster_->MakeNode(directory, name, spec));
+  local_->UpdateNames([&](KnownNames& names) {
+    names.OnSeen({directory, std::string(name), ToKnownNode(made.status)});
+    if (spec.type == v1::DIRECTORY) names.MarkUsed(made.status.inode);
+  });
+  return made;
+}
+
+absl::StatusOr<Client::Made> OfflineClient::MakeNode(InodeId parent, std::string_view name,
+                                                     const NodeSpec& spec) {
+  APPENDFS_RETURN_IF_ERROR(local_->AwaitName(parent, name).status());
+  return MakeInCluster(parent, name, spec);
+}
+
+absl::StatusOr<Client::Made> OfflineClient::MakeNodeAs(InodeId parent, std::string_view name,
+                                                       const NodeSpec& spec, const Caller& caller) {
+  if (!local_->HasPath(parent)) return MakeInCluster(parent, name, spec);
+  if (!local_->LookupPending(parent, name))
+    if (auto made = outage_.TryMaster([&] { return MakeInCluster(parent, name, spec); }))
+      return *std::move(made);
+  return local_->MakePending(parent, name, spec, caller);
+}
+
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenInCluster(InodeId node,
+                                                                   bool already_registered) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->RealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file,
+                            cluster_->OpenInode(inode, already_registered && inode == node));
+  local_->OnOpenedToWrite(file);
+  return file;
+}
+
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToAppend(InodeId node,
+                                                                  const Caller& caller,
+                                                                  bool already_registered) {
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file,
+                            local_->OpenLocally(node, caller, outage_.is_offline()));
+  if (file != nullptr) return file;
+  const auto open = [&] { return OpenInCluster(node, already_registered); };
+  if (!local_->HasPath(node)) return open();
+  if (auto opened = outage_.TryMaster(open)) return *std::move(opened);
+  APPENDFS_ASSIGN_OR_RETURN(file, local_->OpenLocally(node, caller, /*is_offline=*/true));
+  return file != nullptr ? file : open();
+}
+
+InodeId OfflineClient::NumberOf(const File& file) const {
+  const auto* const offline = dynamic_cast<const OfflineFile*>(&file);
+  return offline == nullptr ? file.inode() : offline->appender().inode();
+}
+
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::Reopen(InodeId number) {
+  if (!IsProvisional(number)) return OpenInCluster(number, /*already_registered=*/false);
+  const std::optional<PendingPath> entry = local_->FindEntry(number);
+  if (!entry || entry->type != v1::REGULAR)
+    return MakeError(v1::NO_ENTRY, StrCat("inode=", number, " is not a file of this spool"));
+  const UserCredentials& user = entry->user;
+  const Caller caller{user.uid, user.gid, [&user] { return user.groups; }};
+  if (!entry->resolved) {
+    APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file,
+                              local_->OpenLocally(entry->node, caller, /*is_offline=*/false));
+    if (file != nullptr) return file;
+  }
+  return OpenToAppend(number, caller, /*already_registered=*/false);
+}
+
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenInode(InodeId node,
+                                                               bool already_registered) {
+  APPENDFS_RETURN_IF_ERROR(local_->AwaitRealInode(node).status());
+  return OpenInCluster(node, already_registered);
+}
+
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToRead(InodeId node) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  return cluster_->OpenToRead(inode);
+}
+
+absl::StatusOr<FileStatus> OfflineClient::SetAttributes(InodeId node,
+                                                        const AttributeChange& change) {
+  if (outage_.is_offline())
+    if (auto changed = local_->ChangePending(node, change)) return *std::move(changed);
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, cluster_->SetAttributes(inode, change));
+  local_->UpdateNames([&](KnownNames& names) { names.OnAttributes(ToKnownNode(status)); });
+  status.inode = node;
+  return status;
+}
+
+absl::StatusOr<FileStatus> OfflineClient::Link(InodeId node, InodeId parent,
+                                               std::string_view name) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->AwaitName(parent, name));
+  return cluster_->Link(inode, directory, name);
+}
+
+absl::Status OfflineClient::Unlink(InodeId parent, std::string_view name) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->AwaitName(parent, name));
+  APPENDFS_RETURN_IF_ERROR(cluster_->Unlink(directory, name));
+  local_->UpdateNames([&](KnownNames& names) { names.OnMissing(directory, name); });
+  return absl::OkStatus();
+}
+
+absl::Status OfflineClient::RemoveDirectory(InodeId parent, std::string_view name) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->AwaitName(parent, name));
+  APPENDFS_RETURN_IF_ERROR(cluster_->RemoveDirectory(directory, name));
+  local_->UpdateNames([&](KnownNames& names) { names.OnMissing(directory, name); });
+  return absl::OkStatus();
+}
+
+absl::Status OfflineClient::Rename(InodeId parent, std::string_view name, InodeId new_parent,
+                                   std::string_view new_name, RenameFlags flags) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId from, local_->AwaitName(parent, name));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId to, local_->AwaitName(new_parent, new_name));
+  APPENDFS_RETURN_IF_ERROR(cluster_->Rename(from, name, to, new_name, flags));
+  local_->UpdateNames(
+      [&](KnownNames& names) { names.OnRenamed(from, name, to, new_name, flags.exchange); });
+  return absl::OkStatus();
+}
+
+absl::StatusOr<DirectoryPage> OfflineClient::ReadDirectory(InodeId node, std::string_view after,
+                                                           uint32_t limit, bool with_status) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(DirectoryPage page,
+                            cluster_->ReadDirectory(inode, after, limit, with_status));
+  // The kernel caches these entries, and then opens them without a lookup.
+  local_->UpdateNames([&](KnownNames& names) {
+    for (const DirectoryEntry& entry : page.entries)
+      if (entry.status) names.OnSeen({inode, entry.name, ToKnownNode(*entry.status)});
+  });
+  return page;
+}
+
+// umount(8) calls statfs(2), so this must not wait for the end of an outage.
+absl::StatusOr<FileSystemStatus> OfflineClient::StatFs() {
+  const auto space = outage_.TryMaster([this] { return cluster_->StatFs(); });
+  absl::MutexLock lock(&mutex_);
+  if (space && space->ok()) last_space_ = **space;
+  return space.value_or(last_space_);
+}
+
+absl::StatusOr<std::string> OfflineClient::GetXattr(InodeId node, std::string_view name) {
+  // statfs(2) also asks for the quota.
+  if (name == kQuotaAttribute && outage_.is_offline())
+    return MakeError(v1::NO_ATTRIBUTE, "the quota is unknown during an outage");
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  return cluster_->GetXattr(inode, name);
+}
+
+absl::StatusOr<std::vector<std::string>> OfflineClient::ListXattrs(InodeId node) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  return cluster_->ListXattrs(inode);
+}
+
+absl::Status OfflineClient::SetXattr(InodeId node, std::string_view name, std::string_view value,
+                                     XattrFlags flags) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  return cluster_->SetXattr(inode, name, value, flags);
+}
+
+absl::Status OfflineClient::RemoveXattr(InodeId node, std::string_view name) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  return cluster_->RemoveXattr(inode, name);
+}
+
+absl::StatusOr<std::vector<v1::Chunk>> OfflineClient::Chunks(InodeId node) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  return cluster_->Chunks(inode);
+}
+
+std::vector<AppendQueueReport> OfflineClient::AppendQueues() const {
+  std::vector<AppendQueueReport> reports = cluster_->AppendQueues();
+  // These queues wait only briefly for the spool, so they belong at the end.
+  for (const std::shared_ptr<OfflineFile>& file : local_->PendingFiles())
+    if (AppendQueueReport report = file->appender().Report(); report.records > 0)
+      reports.push_back(std::move(report));
+  return reports;
+}
+
+SpoolReport OfflineClient::Spool() const {
+  SpoolReport report = cluster_->Spool();
+  const std::string trouble =
+      outage_.is_offline() ? "offline: the master is not responding (see `appendfs admin status`)"
+                           : reconciler_->trouble();
+  if (!trouble.empty()) report.trouble += StrCat(report.trouble.empty() ? "" : "; ", trouble);
+  return report;
+}
+
+AppendsGivenUp OfflineClient::GiveUpAppends(const absl::Status& why) {
+  AppendsGivenUp all = cluster_->GiveUpAppends(why);
+  for (const std::shared_ptr<OfflineFile>& file : local_->PendingFiles()) {
+    const AppendQueueReport had = file->appender().Fail(why);
+    all.files += had.records > 0 ? 1 : 0;
+    all.records += had.records;
+    all.bytes += had.bytes;
+  }
+  return all;
+}
+
+}  // namespace appendfs

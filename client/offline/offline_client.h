@@ -1,0 +1,116 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/synchronization/mutex.h"
+#include "client/appendfs.h"
+#include "client/impl/start_client.h"
+#include "client/offline/offline_access.h"
+#include "client/offline/offline_locks.h"
+#include "client/offline/offline_namespace.h"
+#include "client/offline/outage_detector.h"
+#include "client/offline/reconciler.h"
+#include "common/util/lru_map.h"
+
+namespace appendfs {
+
+// The client of a mount with the option `offline` (docs/design/offline.md). It forwards to a
+// regular client and remembers the responses. While the cluster is unreachable, it answers Lookup,
+// Stat, ReadLink and the calls of OfflineAccess locally. All other calls need the cluster, and
+// first wait for the pending paths that they concern. Thread-safe.
+class OfflineClient final : public Client, public OfflineAccess {
+ public:
+  OfflineClient(StartedClient started, std::unique_ptr<OfflineNamespace> local);
+  ~OfflineClient() override;
+
+  absl::StatusOr<Made> MakeNodeAs(InodeId parent, std::string_view name, const NodeSpec& spec,
+                                  const Caller& caller) override;
+  absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId node, const Caller& caller,
+                                                     bool already_registered) override;
+  InodeId NumberOf(const File& file) const override;
+  absl::StatusOr<std::shared_ptr<File>> Reopen(InodeId number) override;
+
+  ClientId id() const override { return cluster_->id(); }
+  std::string cluster_uuid() const override { return cluster_->cluster_uuid(); }
+  const ClientOptions& options() const override { return cluster_->options(); }
+  InodeId root() const override { return cluster_->root(); }
+  bool is_read_only() const override { return cluster_->is_read_only(); }
+
+  absl::StatusOr<FileStatus> Resolve(std::string_view path) override;
+  absl::StatusOr<std::shared_ptr<File>> Open(std::string_view path,
+                                             const OpenOptions& options) override {
+    return cluster_->Open(path, options);
+  }
+  absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override;
+  absl::StatusOr<FileStatus> LookupToOpen(InodeId parent, std::string_view name,
+                                          absl::FunctionRef<bool()> opens) override;
+  absl::StatusOr<FileStatus> Stat(InodeId node) override;
+  std::optional<FileStatus> AllButSize(InodeId node) const override {
+    return cluster_->AllButSize(node);
+  }
+  void SetLeaseholder(Leaseholder* leaseholder) override { cluster_->SetLeaseholder(leaseholder); }
+  bool GivesLeases() const override { return cluster_->GivesLeases(); }
+  uint64_t DrawTicket() const override { return cluster_->DrawTicket(); }
+  Duration LeaseOfStatus(uint64_t ticket, InodeId node) const override {
+    return cluster_->LeaseOfStatus(ticket, node);
+  }
+  Duration LeaseOfName(uint64_t ticket, InodeId parent, std::string_view name,
+                       InodeId node) const override {
+    return cluster_->LeaseOfName(ticket, parent, name, node);
+  }
+  absl::StatusOr<FileStatus> SetAttributes(InodeId node, const AttributeChange& change) override;
+  absl::StatusOr<Made> MakeNode(InodeId parent, std::string_view name,
+                                const NodeSpec& spec) override;
+  absl::StatusOr<std::string> ReadLink(InodeId node) override;
+  absl::StatusOr<FileStatus> Link(InodeId node, InodeId parent, std::string_view name) override;
+  absl::Status Unlink(InodeId parent, std::string_view name) override;
+  absl::Status RemoveDirectory(InodeId parent, std::string_view name) override;
+  absl::Status Rename(InodeId parent, std::string_view name, InodeId new_parent,
+                      std::string_view new_name, RenameFlags flags) override;
+  absl::StatusOr<DirectoryPage> ReadDirectory(InodeId node, std::string_view after, uint32_t limit,
+                                              bool with_status) override;
+  absl::StatusOr<FileSystemStatus> StatFs() override;
+  absl::StatusOr<std::string> GetXattr(InodeId node, std::string_view name) override;
+  absl::StatusOr<std::vector<std::string>> ListXattrs(InodeId node) override;
+  absl::Status SetXattr(InodeId node, std::string_view name, std::string_view value,
+                        XattrFlags flags) override;
+  absl::Status RemoveXattr(InodeId node, std::string_view name) override;
+  absl::StatusOr<std::vector<v1::Chunk>> Chunks(InodeId node) override;
+  absl::StatusOr<std::shared_ptr<File>> OpenInode(InodeId node, bool already_registered) override;
+  absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId node) override;
+  FileLocks& locks() override { return locks_; }
+  std::vector<AppendQueueReport> AppendQueues() const override;
+  ReadCacheReport ReadCache() const override { return cluster_->ReadCache(); }
+  SpoolReport Spool() const override;
+  AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
+
+ private:
+  // These send the request to the cluster with real inodes, and remember the response.
+  absl::StatusOr<FileStatus> LookupInCluster(InodeId parent, std::string_view name,
+                                             absl::FunctionRef<bool()> opens);
+  absl::StatusOr<FileStatus> StatInCluster(InodeId node);
+  absl::StatusOr<Made> MakeInCluster(InodeId parent, std::string_view name, const NodeSpec& spec);
+  absl::StatusOr<std::shared_ptr<File>> OpenInCluster(InodeId node, bool already_registered);
+  absl::StatusOr<std::string> ReadLinkInCluster(InodeId node);
+  // Returns nullopt if the file's size is unavailable, which can also be due to its chunkservers.
+  std::optional<absl::StatusOr<FileStatus>> TryStatFile(InodeId node);
+
+  const std::unique_ptr<Client> cluster_;
+  const Clock& clock_;
+  const std::unique_ptr<OfflineNamespace> local_;
+  OutageDetector outage_;
+  OfflineLocks locks_;
+
+  absl::Mutex mutex_;
+  // For files whose last Stat has timed out, the time until which it is not tried again.
+  LruMap<InodeId, Duration> stat_backoff_ ABSL_GUARDED_BY(mutex_){1024};
+  FileSystemStatus last_space_ ABSL_GUARDED_BY(mutex_);  // all zero until a master has reported it
+
+  std::unique_ptr<Reconciler> reconciler_;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,377 @@
+#include "client/offline/offline_namespace.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/interruption.h"
+#include "common/str_cat.h"
+
+namespace appendfs {
+namespace {
+
+FileStatus ToDoubtfulStatus(const KnownNode& node) {
+  return {.inode = node.inode,
+          .type = node.type,
+          .mode = node.mode,
+          .nlink = node.type == v1::DIRECTORY ? 2u : 1u,
+          .uid = node.uid,
+          .gid = node.gid,
+          .size = node.size,
+          .atime_ns = node.mtime_ns,
+          .mtime_ns = node.mtime_ns,
+          .ctime_ns = node.mtime_ns,
+          .doubtful_size = true};
+}
+
+absl::Status UnknownName(std::string_view name) {
+  return MakeError(v1::NO_ENTRY, StrCat("'", name, "' is not known on this host"));
+}
+
+absl::Status UnknownPath(InodeId node) {
+  return MakeError(v1::UNREACHABLE, StrCat("the master is not responding, and the path of inode=",
+                                           node, " is not known on this host"));
+}
+
+}  // namespace
+
+KnownNode ToKnownNode(const FileStatus& status) {
+  return {status.inode, status.type, status.mode,     status.uid,
+          status.gid,   status.size, status.mtime_ns, ""};
+}
+
+OfflineNamespace::OfflineNamespace(ClientComponents& components,
+                                   std::unique_ptr<SpoolSideFiles> disk,
+                                   offline_format::Names names, std::vector<PendingPath> pending)
+    : components_(components),
+      disk_(std::move(disk)),
+      names_(std::move(names.base), std::move(names.root)),
+      pending_(components.spool()->first_provisional_inode(), std::move(pending)) {
+  absl::MutexLock lock(&mutex_);
+  for (KnownName& entry : names.used) names_.Restore(std::move(entry));
+  for (const InodeId number : pending_.PendingNumbers()) AddFile(*pending_.Find(number));
+}
+
+void OfflineNamespace::UpdateNames(absl::FunctionRef<void(KnownNames&)> change) {
+  absl::MutexLock lock(&mutex_);
+  change(names_);
+}
+
+void OfflineNamespace::OnLookup(InodeId parent, std::string_view name,
+                                const absl::StatusOr<FileStatus>& status) {
+  absl::MutexLock lock(&mutex_);
+  if (HasReason(status.status(), v1::NO_ENTRY)) names_.OnMissing(parent, name);
+  if (!status.ok()) return;
+  names_.OnSeen({parent, std::string(name), ToKnownNode(*status)});
+  replaced_.Erase(status->inode);
+}
+
+void OfflineNamespace::OnOpenedToWrite(const std::shared_ptr<File>& file) {
+  absl::MutexLock lock(&mutex_);
+  names_.MarkUsed(file->inode());
+  writers_[file->inode()] = file;
+  if (writers_.size() < prune_at_) return;
+  absl::erase_if(writers_, [](const auto& one) { return one.second.expired(); });
+  prune_at_ = 2 * writers_.size() + 100;
+}
+
+std::optional<OfflinePath> OfflineNamespace::PathOf(InodeId node) const {
+  if (const PendingPath* const entry = pending_.PendingFor(node)) return entry->path;
+  const std::optional<InodeId> inode = pending_.RealInode(node);
+  if (!inode) return std::nullopt;
+  std::optional<OfflinePath> path = names_.PathOf(*inode);
+  if (!path && IsProvisional(node)) path = pending_.Find(node)->path;
+  return path;
+}
+
+std::optional<OfflinePath> OfflineNamespace::PathOf(InodeId parent, std::string_view name) const {
+  std::optional<OfflinePath> path = PathOf(parent);
+  if (path) path->steps.push_back({.name = std::string(name)});
+  return path;
+}
+
+FileStatus OfflineNamespace::StatusOf(const PendingPath& entry) const {
+  if (const KnownNode* const known = names_.Find(entry.node)) return ToDoubtfulStatus(*known);
+  const OfflinePath::Step& last = entry.path.steps.back();
+  KnownNode node{entry.node, entry.type, last.mode, last.uid, last.gid, 0, entry.created_ns, ""};
+  // Only a new file counts its spooled bytes. A size that is too large would have to shrink later.
+  if (const auto file = files_.find(entry.node); file != files_.end())
+    node.size = file->second->appender().spooled_bytes();
+  return ToDoubtfulStatus(node);
+}
+
+std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::LookupPending(InodeId parent,
+                                                                          std::string_view name) {
+  absl::MutexLock lock(&mutex_);
+  if (!pending_.has_pending()) return std::nullopt;
+  const std::optional<OfflinePath> path = PathOf(parent, name);
+  if (const PendingPath* const entry = path ? pending_.PendingAt(path->ToString()) : nullptr)
+    return StatusOf(*entry);
+  if (pending_.PendingFor(parent) != nullptr) return UnknownName(name);
+  return std::nullopt;
+}
+
+std::optional<FileStatus> OfflineNamespace::StatPending(InodeId node) {
+  absl::MutexLock lock(&mutex_);
+  const PendingPath* const entry = pending_.PendingFor(node);
+  return entry == nullptr ? std::nullopt : std::optional(StatusOf(*entry));
+}
+
+absl::StatusOr<FileStatus> OfflineNamespace::LookupKnown(InodeId parent, std::string_view name) {
+  absl::MutexLock lock(&mutex_);
+  const KnownNode* const node = names_.Find(pending_.RealInode(parent).value_or(parent), name);
+  if (node == nullptr) return UnknownName(name);
+  return ToDoubtfulStatus(*node);
+}
+
+std::optional<KnownNode> OfflineNamespace::FindKnown(InodeId node) {
+  absl::MutexLock lock(&mutex_);
+  const KnownNode* const known = names_.Find(pending_.RealInode(node).value_or(node));
+  return known == nullptr ? std::nullopt : std::optional(*known);
+}
+
+std::optional<FileStatus> OfflineNamespace::StatKnown(InodeId node) {
+  std::optional<KnownNode> known = FindKnown(node);
+  if (!known) return std::nullopt;
+  known->inode = node;
+  return ToDoubtfulStatus(*known);
+}
+
+bool OfflineNamespace::HasPath(InodeId node) {
+  absl::MutexLock lock(&mutex_);
+  return PathOf(node).has_value();
+}
+
+std::optional<FileStatus> OfflineNamespace::StatBase(std::string_view path) {
+  absl::MutexLock lock(&mutex_);
+  return path == names_.base() ? std::optional(ToDoubtfulStatus(names_.root())) : std::nullopt;
+}
+
+void OfflineNamespace::AddFile(const PendingPath& entry) {
+  if (entry.type != v1::REGULAR) return;
+  files_[entry.number] = std::make_shared<OfflineFile>(
+      entry.node, components_.ProvisionalAppender(entry.number, entry.path.ToString()),
+      components_.max_record_bytes());
+}
+
+absl::StatusOr<const PendingPath*> OfflineNamespace::AddEntry(InodeId node, v1::FileType type,
+                                                              OfflinePath path,
+                                                              const OfflineAccess::Caller& caller) {
+  UserCredentials user{caller.uid, caller.gid, {}};
+  if (caller.uid != 0) user.groups = caller.groups();
+  const PendingPath* const entry = pending_.Add({.node = node,
+                                                 .type = type,
+                                                 .path = std::move(path),
+                                                 .user = std::move(user),
+                                                 .created_ns = components_.clock().WallNanos()});
+  if (entry == nullptr)
+    return MakeError(v1::NO_SPACE, StrCat(PendingPaths::kMaxPending,
+                                          " paths are already waiting for the cluster"));
+  AddFile(*entry);
+  return entry;
+}
+
+absl::StatusOr<Client::Made> OfflineNamespace::MakePending(InodeId parent, std::string_view name,
+                                                           const NodeSpec& spec,
+                                                           const OfflineAccess::Caller& caller) {
+  Client::Made made;
+  {
+    absl::MutexLock lock(&mutex_);
+    std::optional<OfflinePath> path = PathOf(parent);
+    if (!path) return UnknownPath(parent);
+    path->steps.push_back({std::string(name), spec.mode, spec.uid, spec.gid});
+    const PendingPath* entry = pending_.PendingAt(path->ToString());
+    made.created = entry == nullptr;
+    if (made.created) {
+      APPENDFS_ASSIGN_OR_RETURN(entry, AddEntry(InodeId(), spec.type, *std::move(path), caller));
+    } else if (spec.exclusive || entry->type != spec.type) {
+      return MakeError(v1::ENTRY_EXISTS, StrCat("'", name, "': file exists"));
+    }
+    made.status = StatusOf(*entry);
+    names_.MarkUsed(pending_.RealInode(parent).value_or(parent));
+  }
+  APPENDFS_RETURN_IF_ERROR(SavePending());
+  return made;
+}
+
+std::shared_ptr<File> OfflineNamespace::FindWriter(InodeId node) const {
+  const std::optional<InodeId> inode = pending_.RealInode(node);
+  const auto found = inode ? writers_.find(*inode) : writers_.end();
+  return found == writers_.end() ? nullptr : found->second.lock();
+}
+
+absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::OpenLocally(
+    InodeId node, const OfflineAccess::Caller& caller, bool is_offline) {
+  std::shared_ptr<File> file;
+  {
+    absl::MutexLock lock(&mutex_);
+    // The path was resolved between the caller's lookup and this open. A record in the rotated file
+    // would come before the earlier records, which are now in the new file.
+    if (replaced_.Find(node) != nullptr && pending_.PendingFor(node) == nullptr &&
+        !(is_offline && names_.Find(node) != nullptr))
+      return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " was replaced during an outage"));
+    if (!is_offline && !pending_.has_pending()) return file;
+    std::optional<OfflinePath> path = PathOf(node);
+    if (!path || path->steps.empty()) return file;
+    // While a path is pending, records that bypassed its entry would overtake those in it.
+    if (pending_.PendingAt(path->ToString()) == nullptr) {
+      // A writer may use an old descriptor and a new one in turn, so both need the same queue.
+      file = FindWriter(node);
+      if (file != nullptr || !is_offline) return file;
+    }
+    const PendingPath* entry = pending_.OpenAt(path->ToString(), caller.uid);
+    if (entry == nullptr) {
+      APPENDFS_ASSIGN_OR_RETURN(entry, AddEntry(node, v1::REGULAR, *std::move(path), caller));
+    }
+    if (entry->type != v1::REGULAR) return MakeError(v1::NO_ENTRY, "the path is now a directory");
+    file = files_.at(entry->number);
+    names_.MarkUsed(pending_.RealInode(node).value_or(node));
+  }
+  // Records without their entry could not be delivered after a crash.
+  APPENDFS_RETURN_IF_ERROR(SavePending());
+  return file;
+}
+
+std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::ChangePending(
+    InodeId node, const AttributeChange& change) {
+  if (!IsProvisional(node) || change.atime_ns || change.mtime_ns || change.atime_now ||
+      change.mtime_now)
+    return std::nullopt;
+  FileStatus status;
+  {
+    absl::MutexLock lock(&mutex_);
+    const PendingPath* const entry = pending_.PendingFor(node);
+    if (entry == nullptr || pending_.RealInode(node)) return std::nullopt;
+    const OfflinePath::Step& last = entry->path.steps.back();
+    pending_.SetAttributes(node, change.mode.value_or(last.mode), change.uid.value_or(last.uid),
+                           change.gid.value_or(last.gid));
+    status = StatusOf(*entry);
+  }
+  if (absl::Status saved = SavePending(); !saved.ok()) return saved;
+  return status;
+}
+
+absl::StatusOr<InodeId> OfflineNamespace::RealInode(InodeId node) {
+  if (!IsProvisional(node)) return node;
+  absl::MutexLock lock(&mutex_);
+  if (const std::optional<InodeId> inode = pending_.RealInode(node)) return *inode;
+  return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has no file in the cluster"));
+}
+
+absl::Status OfflineNamespace::AwaitResolved(absl::FunctionRef<bool()> is_resolved) {
+  if (!pending_.has_pending()) return absl::OkStatus();
+  auto condition = [is_resolved] { return is_resolved(); };
+  if (AwaitUnlessInterrupted(mutex_, absl::Condition(&condition), components_.options().timeout))
+    return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+  return MakeError(v1::TIMED_OUT, "the path was used during an outage and is not resolved yet");
+}
+
+absl::StatusOr<InodeId> OfflineNamespace::AwaitRealInode(InodeId node) {
+  {
+    absl::MutexLock lock(&mutex_);
+    const auto is_resolved = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+      return pending_.PendingFor(node) == nullptr;
+    };
+    APPENDFS_RETURN_IF_ERROR(AwaitResolved(is_resolved));
+  }
+  return RealInode(node);
+}
+
+absl::StatusOr<InodeId> OfflineNamespace::AwaitName(InodeId parent, std::string_view name) {
+  {
+    absl::MutexLock lock(&mutex_);
+    if (const std::optional<OfflinePath> path = PathOf(parent, name)) {
+      const std::string text = path->ToString();
+      const auto is_resolved = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+        return !pending_.HasPendingAtOrBelow(text);
+      };
+      APPENDFS_RETURN_IF_ERROR(AwaitResolved(is_resolved));
+    }
+  }
+  return AwaitRealInode(parent);
+}
+
+std::vector<InodeId> OfflineNamespace::PendingNumbers() {
+  absl::MutexLock lock(&mutex_);
+  return pending_.PendingNumbers();
+}
+
+std::optional<PendingPath> OfflineNamespace::FindEntry(InodeId number) {
+  absl::MutexLock lock(&mutex_);
+  const PendingPath* const entry = pending_.Find(number);
+  return entry == nullptr ? std::nullopt : std::optional(*entry);
+}
+
+bool OfflineNamespace::MustWait(const PendingPath& entry) {
+  absl::MutexLock lock(&mutex_);
+  return pending_.MustWait(entry);
+}
+
+std::shared_ptr<OfflineFile> OfflineNamespace::FileOf(InodeId number) {
+  absl::MutexLock lock(&mutex_);
+  const auto found = files_.find(number);
+  return found == files_.end() ? nullptr : found->second;
+}
+
+std::vector<std::shared_ptr<OfflineFile>> OfflineNamespace::PendingFiles() {
+  std::vector<std::shared_ptr<OfflineFile>> files;
+  absl::MutexLock lock(&mutex_);
+  for (const auto& [number, file] : files_) files.push_back(file);
+  return files;
+}
+
+void OfflineNamespace::OnResolved(InodeId number, InodeId inode) {
+  const std::shared_ptr<OfflineFile> file = FileOf(number);  // destroyed after unlocking
+  if (file != nullptr) OnOpenedToWrite(file->target());
+  absl::MutexLock lock(&mutex_);
+  names_.MarkUsed(inode);
+  if (files_.erase(number) > 0) writers_[number] = file;
+  if (const InodeId node = pending_.Find(number)->node; !IsProvisional(node) && node != inode)
+    replaced_[node] = true;
+  pending_.OnResolved(number, inode);
+  pending_.Trim([this](InodeId resolved) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    const auto found = writers_.find(resolved);
+    return found != writers_.end() && !found->second.expired();
+  });
+}
+
+void OfflineNamespace::OnRefused(InodeId number) {
+  absl::MutexLock lock(&mutex_);
+  files_.erase(number);
+  pending_.OnRefused(number);
+}
+
+absl::Status OfflineNamespace::SavePending() {
+  absl::MutexLock saving(&saving_pending_);
+  std::vector<PendingPath> entries;
+  uint64_t version = 0;
+  {
+    absl::MutexLock lock(&mutex_);
+    version = pending_.version();
+    if (version == saved_pending_) return absl::OkStatus();
+    for (const auto& [number, entry] : pending_.entries()) entries.push_back(entry);
+  }
+  APPENDFS_RETURN_IF_ERROR(
+      disk_->Write(offline_format::kPendingFile, offline_format::Encode(entries)));
+  saved_pending_ = version;
+  return absl::OkStatus();
+}
+
+absl::Status OfflineNamespace::SaveNames(bool with_sizes) {
+  absl::MutexLock saving(&saving_names_);
+  offline_format::Names names{.facts = components_.session().facts()};
+  uint64_t version = 0;
+  {
+    absl::MutexLock lock(&mutex_);
+    version = names_.version();
+    if (version == saved_names_ && !with_sizes) return absl::OkStatus();
+    names.base = names_.base();
+    names.root = names_.root();
+    names.used.assign(names_.used().begin(), names_.used().end());
+  }
+  APPENDFS_RETURN_IF_ERROR(disk_->Write(offline_format::kNamesFile, offline_format::Encode(names)));
+  saved_names_ = version;
+  return absl::OkStatus();
+}
+
+}  // namespace appendfs

@@ -1,0 +1,120 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "absl/synchronization/mutex.h"
+#include "client/appendfs.h"
+#include "client/impl/client_components.h"
+#include "client/offline/known_names.h"
+#include "client/offline/offline_access.h"
+#include "client/offline/offline_file.h"
+#include "client/offline/offline_format.h"
+#include "client/offline/pending_paths.h"
+#include "client/spool/spool_side_files.h"
+#include "common/util/lru_map.h"
+
+namespace appendfs {
+
+KnownNode ToKnownNode(const FileStatus& status);
+
+// The host's own view of the namespace: the names that it remembers, overlaid with the pending
+// paths and their files. Saves both in the spool directory, and sends no requests. Shared by the
+// OfflineClient and the Reconciler. Thread-safe.
+//
+// A `node` is an inode as programs know it, and may be provisional. Statuses from here have
+// `doubtful_size` set, so that nothing caches them.
+class OfflineNamespace {
+ public:
+  OfflineNamespace(ClientComponents& components, std::unique_ptr<SpoolSideFiles> disk,
+                   offline_format::Names names, std::vector<PendingPath> pending);
+
+  // Calls `change` with the remembered names, to record a response of the cluster.
+  void UpdateNames(absl::FunctionRef<void(KnownNames&)> change);
+  // Records the result of a lookup in the cluster.
+  void OnLookup(InodeId parent, std::string_view name, const absl::StatusOr<FileStatus>& status);
+  // Records that the real inode is open for writing. Later opens share that file while it lives.
+  void OnOpenedToWrite(const std::shared_ptr<File>& file);
+
+  // LookupPending and StatPending answer for pending paths, which hide what the cluster has until
+  // they are resolved. They return nullopt for all others.
+  std::optional<absl::StatusOr<FileStatus>> LookupPending(InodeId parent, std::string_view name);
+  std::optional<FileStatus> StatPending(InodeId node);
+  // Answers for a directory for which HasPath is true. An unknown name is reported as missing.
+  absl::StatusOr<FileStatus> LookupKnown(InodeId parent, std::string_view name);
+  std::optional<KnownNode> FindKnown(InodeId node);
+  std::optional<FileStatus> StatKnown(InodeId node);
+  bool HasPath(InodeId node);
+  // Returns the status of the mount's root if `path` is its path.
+  std::optional<FileStatus> StatBase(std::string_view path);
+
+  // MakePending, OpenLocally and ChangePending return once their change is durable.
+  absl::StatusOr<Client::Made> MakePending(InodeId parent, std::string_view name,
+                                           const NodeSpec& spec,
+                                           const OfflineAccess::Caller& caller);
+  // Returns the file to append to, or null if the caller should open it in the cluster. NO_ENTRY
+  // means that the caller must look the path up again.
+  absl::StatusOr<std::shared_ptr<File>> OpenLocally(InodeId node,
+                                                    const OfflineAccess::Caller& caller,
+                                                    bool is_offline);
+  // Applies a chmod or chown to a new pending file or directory. Returns nullopt for other changes.
+  std::optional<absl::StatusOr<FileStatus>> ChangePending(InodeId node,
+                                                          const AttributeChange& change);
+
+  // Returns the node's real inode, or NO_ENTRY if it has none now.
+  absl::StatusOr<InodeId> RealInode(InodeId node);
+  // Like RealInode, but first waits up to the client's timeout for a pending node to be resolved.
+  absl::StatusOr<InodeId> AwaitRealInode(InodeId node);
+  // Waits until nothing is pending at or below the name, and returns the parent's real inode.
+  absl::StatusOr<InodeId> AwaitName(InodeId parent, std::string_view name);
+
+  // --- for the Reconciler ---
+  std::vector<InodeId> PendingNumbers();
+  std::optional<PendingPath> FindEntry(InodeId number);
+  bool MustWait(const PendingPath& entry);
+  std::shared_ptr<OfflineFile> FileOf(InodeId number);  // null for a directory
+  std::vector<std::shared_ptr<OfflineFile>> PendingFiles();
+  void OnResolved(InodeId number, InodeId inode);
+  void OnRefused(InodeId number);
+  // Write their file if it has changed. `with_sizes` also writes if only sizes may have changed.
+  absl::Status SavePending();
+  absl::Status SaveNames(bool with_sizes);
+
+ private:
+  std::optional<OfflinePath> PathOf(InodeId node) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  std::optional<OfflinePath> PathOf(InodeId parent, std::string_view name) const
+      ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  FileStatus StatusOf(const PendingPath& entry) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  absl::StatusOr<const PendingPath*> AddEntry(InodeId node, v1::FileType type, OfflinePath path,
+                                              const OfflineAccess::Caller& caller)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void AddFile(const PendingPath& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::shared_ptr<File> FindWriter(InodeId node) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  absl::Status AwaitResolved(absl::FunctionRef<bool()> is_resolved)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  ClientComponents& components_;
+  const std::unique_ptr<SpoolSideFiles> disk_;
+
+  // Each is held while its file is written, and is locked before `mutex_`.
+  absl::Mutex saving_pending_, saving_names_;
+  uint64_t saved_pending_ ABSL_GUARDED_BY(saving_pending_) = 0;  // the version on disk
+  uint64_t saved_names_ ABSL_GUARDED_BY(saving_names_) = 0;
+
+  absl::Mutex mutex_;
+  KnownNames names_ ABSL_GUARDED_BY(mutex_);
+  PendingPaths pending_ ABSL_GUARDED_BY(mutex_);
+  std::map<InodeId, std::shared_ptr<OfflineFile>> files_ ABSL_GUARDED_BY(mutex_);  // by number
+  // Open files by real inode, and files that have been resolved by number.
+  absl::flat_hash_map<InodeId, std::weak_ptr<File>> writers_ ABSL_GUARDED_BY(mutex_);
+  // Inodes whose pending path has resolved to another file, and that were not looked up since.
+  LruMap<InodeId, bool> replaced_ ABSL_GUARDED_BY(mutex_){PendingPaths::kMaxPending};
+  size_t prune_at_ ABSL_GUARDED_BY(mutex_) = 100;
+};
+
+}  // namespace appendfs

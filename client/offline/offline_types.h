@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "common/ids.h"
+#include "proto/types.pb.h"
+
+namespace appendfs {
+
+// The last known attributes of a file, directory or symlink.
+struct KnownNode {
+  InodeId inode;
+  v1::FileType type = v1::FILE_TYPE_UNSPECIFIED;
+  uint32_t mode = 0, uid = 0, gid = 0;
+  uint64_t size = 0, mtime_ns = 0;
+  std::string symlink_target;  // empty if it is unknown
+};
+
+struct KnownName {
+  InodeId parent;
+  std::string name;
+  KnownNode node;
+};
+
+// A path, with the attributes that each component gets if it has to be created.
+struct OfflinePath {
+  struct Step {
+    std::string name;
+    uint32_t mode = 0, uid = 0, gid = 0;
+  };
+  std::string base;         // the directory that is mounted; it is never created
+  std::vector<Step> steps;  // the components below `base`
+
+  // Returns the absolute path.
+  std::string ToString() const {
+    std::string path = base == "/" && !steps.empty() ? "" : base;
+    for (const Step& step : steps) path += "/" + step.name;
+    return path;
+  }
+};
+
+struct UserCredentials {
+  uint32_t uid = 0, gid = 0;
+  std::vector<uint32_t> groups;  // supplementary groups
+};
+
+// A path that was opened for appending, or created as a directory, without the cluster.
+struct PendingPath {
+  InodeId number;  // the provisional inode under which the spool stores its records
+  // The inode that programs see: the last known one, or a provisional one if the file is new.
+  InodeId node;
+  v1::FileType type = v1::REGULAR;
+  OfflinePath path;
+  UserCredentials user;
+  uint64_t created_ns = 0;
+  InodeId resolved;  // the real inode, once the records have been moved to it
+};
+
+}  // namespace appendfs

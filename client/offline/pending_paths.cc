@@ -1,0 +1,118 @@
+#include "client/offline/pending_paths.h"
+
+#include "client/spool/provisional_inode.h"
+
+namespace appendfs {
+
+PendingPaths::PendingPaths(InodeId first_number, std::vector<PendingPath> saved)
+    : first_number_(first_number), next_number_(first_number) {
+  for (PendingPath& entry : saved) {
+    const InodeId number = entry.number;
+    const auto [at, is_new] = entries_.emplace(number, std::move(entry));
+    if (is_new && !at->second.resolved) Index(at->second);
+  }
+}
+
+void PendingPaths::Index(const PendingPath& entry) {
+  by_path_.emplace(entry.path.ToString(), entry.number);
+  by_node_.emplace(entry.node, entry.number);
+}
+
+void PendingPaths::Unindex(const PendingPath& entry) {
+  by_path_.erase({entry.path.ToString(), entry.number});
+  by_node_.erase({entry.node, entry.number});
+}
+
+const PendingPath* PendingPaths::Add(PendingPath entry) {
+  if (by_path_.size() >= kMaxPending) return nullptr;
+  const InodeId number = entry.number = std::exchange(next_number_, next_number_.Next());
+  if (!entry.node) entry.node = number;
+  Index(entry);
+  ++version_;
+  return &entries_.emplace(number, std::move(entry)).first->second;
+}
+
+void PendingPaths::SetAttributes(InodeId node, uint32_t mode, uint32_t uid, uint32_t gid) {
+  for (auto at = by_node_.lower_bound({node, InodeId()}); at != by_node_.end() && at->first == node;
+       ++at) {
+    OfflinePath::Step& last = entries_.at(at->second).path.steps.back();
+    last = {last.name, mode, uid, gid};
+  }
+  ++version_;
+}
+
+void PendingPaths::OnResolved(InodeId number, InodeId inode) {
+  PendingPath& entry = entries_.at(number);
+  Unindex(entry);
+  entry.resolved = inode;
+  ++version_;
+}
+
+void PendingPaths::OnRefused(InodeId number) {
+  Unindex(entries_.at(number));
+  entries_.erase(number);
+  ++version_;
+}
+
+void PendingPaths::Trim(absl::FunctionRef<bool(InodeId)> in_use) {
+  for (auto at = entries_.begin();
+       at != entries_.end() && entries_.size() - by_path_.size() > kMaxResolved;) {
+    const auto entry = at++;
+    if (!entry->second.resolved || in_use(entry->first)) continue;
+    entries_.erase(entry);
+    ++version_;
+  }
+}
+
+const PendingPath* PendingPaths::Find(InodeId number) const {
+  const auto found = entries_.find(number);
+  return found == entries_.end() ? nullptr : &found->second;
+}
+
+const PendingPath* PendingPaths::PendingFor(InodeId node) const {
+  const auto at = by_node_.lower_bound({node, InodeId()});
+  return at != by_node_.end() && at->first == node ? Find(at->second) : nullptr;
+}
+
+const PendingPath* PendingPaths::PendingAt(const std::string& path) const {
+  const auto at = by_path_.lower_bound({path, InodeId()});
+  return at != by_path_.end() && at->first == path ? Find(at->second) : nullptr;
+}
+
+const PendingPath* PendingPaths::OpenAt(const std::string& path, uint32_t uid) const {
+  for (auto at = by_path_.lower_bound({path, first_number_});
+       at != by_path_.end() && at->first == path; ++at)
+    if (const PendingPath* const entry = Find(at->second); entry->user.uid == uid) return entry;
+  return nullptr;
+}
+
+bool PendingPaths::HasPendingAtOrBelow(const std::string& path) const {
+  const std::string prefix = path + "/";
+  const auto below = by_path_.lower_bound({prefix, InodeId()});
+  return PendingAt(path) != nullptr ||
+         (below != by_path_.end() && below->first.starts_with(prefix));
+}
+
+bool PendingPaths::MustWait(const PendingPath& entry) const {
+  for (OfflinePath path = entry.path; !path.steps.empty(); path.steps.pop_back()) {
+    const PendingPath* const oldest = PendingAt(path.ToString());
+    if (oldest != nullptr && oldest->number < entry.number) return true;
+  }
+  return false;
+}
+
+std::vector<InodeId> PendingPaths::PendingNumbers() const {
+  std::vector<InodeId> numbers;
+  if (!has_pending()) return numbers;
+  for (const auto& [number, entry] : entries_)
+    if (!entry.resolved) numbers.push_back(number);
+  return numbers;
+}
+
+std::optional<InodeId> PendingPaths::RealInode(InodeId node) const {
+  if (!IsProvisional(node)) return node;
+  const PendingPath* const entry = Find(node);
+  return entry != nullptr && entry->resolved ? std::optional(entry->resolved) : std::nullopt;
+}
+
+}  // namespace appendfs

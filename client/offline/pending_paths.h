@@ -1,0 +1,71 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "client/offline/offline_types.h"
+
+namespace appendfs {
+
+// The paths that were opened or created without the cluster, in that order. An entry is *pending*
+// until its path has been resolved. After that it is kept for a while, because programs may still
+// use its provisional inode number.
+//
+// Does no I/O: the owner saves entries() whenever version() has changed. Not thread-safe.
+class PendingPaths {
+ public:
+  static constexpr size_t kMaxPending = 10'000, kMaxResolved = 1024;
+
+  // `saved` are the entries of earlier clients, whose numbers are all below `first_number`.
+  PendingPaths(InodeId first_number, std::vector<PendingPath> saved);
+
+  // Adds a pending entry and assigns its number, which is also its node unless that is set. Returns
+  // null if there are too many.
+  const PendingPath* Add(PendingPath entry);
+  // Changes the attributes with which the pending entries of `node` will be created.
+  void SetAttributes(InodeId node, uint32_t mode, uint32_t uid, uint32_t gid);
+  void OnResolved(InodeId number, InodeId inode);
+  void OnRefused(InodeId number);
+  // Drops the oldest resolved entries above kMaxResolved, except for those that are `in_use`.
+  void Trim(absl::FunctionRef<bool(InodeId number)> in_use);
+
+  // Returns the entry with this number, pending or resolved, or null.
+  const PendingPath* Find(InodeId number) const;
+  // Return the oldest pending entry for a node or a path, or null.
+  const PendingPath* PendingFor(InodeId node) const;
+  const PendingPath* PendingAt(const std::string& path) const;
+  // Returns the pending entry to which this user's records for the path are added, or null. Entries
+  // of earlier clients take no more records, because their batch numbers must not be reused.
+  const PendingPath* OpenAt(const std::string& path, uint32_t uid) const;
+  bool HasPendingAtOrBelow(const std::string& path) const;
+  bool has_pending() const { return !by_path_.empty(); }
+  // Returns true if an older entry for the same path or for an ancestor must be resolved first.
+  bool MustWait(const PendingPath& entry) const;
+  std::vector<InodeId> PendingNumbers() const;  // oldest first
+  // Returns the real inode for any inode that a program may know, or nullopt if there is none.
+  std::optional<InodeId> RealInode(InodeId node) const;
+
+  const std::map<InodeId, PendingPath>& entries() const { return entries_; }
+  uint64_t version() const { return version_; }
+
+ private:
+  void Index(const PendingPath& entry);
+  void Unindex(const PendingPath& entry);
+
+  const InodeId first_number_;
+  InodeId next_number_;
+  std::map<InodeId, PendingPath> entries_;
+  // The numbers of the pending entries, by path and by node.
+  std::set<std::pair<std::string, InodeId>> by_path_;
+  std::set<std::pair<InodeId, InodeId>> by_node_;
+  uint64_t version_ = 0;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,160 @@
+#include "client/offline/reconciler.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+
+#include "common/escape.h"
+#include "common/str_cat.h"
+
+namespace appendfs {
+namespace {
+
+constexpr Duration kResolveInterval = std::chrono::milliseconds(200);
+constexpr Duration kResolveRetryInterval = std::chrono::seconds(1);
+constexpr Duration kSaveInterval = std::chrono::seconds(1);
+
+}  // namespace
+
+Reconciler::Reconciler(Client& cluster, ClientComponents& components, OfflineNamespace& local,
+                       OutageDetector& outage)
+    : cluster_(cluster),
+      components_(components),
+      local_(local),
+      outage_(outage),
+      resolving_(MakeThreadExecutor("afs-reconcile")),
+      saving_(MakeThreadExecutor("afs-names")) {
+  RefuseOrphans();
+  ResolveLater(*resolving_);
+  SaveLater(*saving_);
+}
+
+Reconciler::~Reconciler() {
+  stop_.Fire(MakeError(v1::INTERRUPTED, "the client was closed"));
+  resolving_.reset();
+  saving_.reset();
+  // A failure here loses no record: the next client resolves the same paths again.
+  local_.SavePending().IgnoreError();
+  local_.SaveNames(/*with_sizes=*/true).IgnoreError();
+}
+
+std::string Reconciler::trouble() const {
+  absl::MutexLock lock(&mutex_);
+  return trouble_;
+}
+
+// Batches have no pending entry if an earlier client ended while it was refusing them, or if the
+// spool directory is damaged.
+void Reconciler::RefuseOrphans() {
+  for (const std::shared_ptr<Appender>& appender : components_.spooled_appenders().All())
+    if (IsProvisional(appender->inode()) && local_.FileOf(appender->inode()) == nullptr)
+      components_.spool()->spool().RefuseAll(
+          appender->inode(),
+          MakeError(v1::NO_ENTRY,
+                    "the path was refused earlier, or its entry in the spool is lost"));
+}
+
+// These take the executor as an argument, because the last run may overlap the reset of its member.
+void Reconciler::ResolveLater(Executor& thread) {
+  thread.PostAfter(trouble().empty() ? kResolveInterval : kResolveRetryInterval, [this, &thread] {
+    const InterruptionScope interruption(&stop_);
+    // StatFs is never answered from a cache, and retries until a master responds.
+    if (outage_.is_offline() && !IsTransient(cluster_.StatFs().status()) && !stop_.fired()) {
+      LOG(INFO) << "the master is responding again";
+      outage_.OnMasterResponded();
+    }
+    ResolveAll();
+    ResolveLater(thread);
+  });
+}
+
+void Reconciler::SaveLater(Executor& thread) {
+  thread.PostAfter(kSaveInterval, [this, &thread] {
+    absl::Status saved = local_.SavePending();
+    saved.Update(local_.SaveNames(/*with_sizes=*/false));
+    if (!saved.ok()) {
+      LOG_EVERY_N(WARNING, 600) << "cannot save the names for the next outage: " << saved.message();
+    }
+    SaveLater(thread);
+  });
+}
+
+void Reconciler::ResolveAll() {
+  std::string trouble;
+  for (const InodeId number : local_.PendingNumbers()) {
+    if (outage_.is_offline() || stop_.fired()) break;
+    const std::optional<PendingPath> entry = local_.FindEntry(number);
+    if (!entry || local_.MustWait(*entry)) continue;
+    const absl::Status delivered = Deliver(*entry);
+    if (delivered.ok() || stop_.fired()) continue;
+    const std::shared_ptr<OfflineFile> file = local_.FileOf(number);
+    if (IsUndeliverable(delivered) && (file == nullptr || file->target() == nullptr))
+      Refuse(*entry, delivered);
+    else if (trouble.empty())
+      trouble =
+          StrCat("not draining for ", entry->path.ToString(), ": ", FromAbsl(delivered.message()));
+    if (IsTransient(delivered)) break;  // each of the others would take a timeout too
+  }
+  absl::MutexLock lock(&mutex_);
+  trouble_ = std::move(trouble);
+}
+
+absl::Status Reconciler::Deliver(const PendingPath& entry) {
+  const std::shared_ptr<OfflineFile> file = local_.FileOf(entry.number);
+  if (file == nullptr) {
+    APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, ResolvePendingPath(*this, entry));
+    local_.OnResolved(entry.number, directory);
+    return absl::OkStatus();
+  }
+  if (file->target() == nullptr) {
+    APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePendingPath(*this, entry));
+    APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> target, cluster_.OpenInode(inode));
+    APPENDFS_RETURN_IF_ERROR(target->CheckAppendable());
+    APPENDFS_RETURN_IF_ERROR(file->Redirect(target, *components_.files().Find(inode)->appender));
+  }
+  // The entry must stay pending until the move is durable. Otherwise a crash would leave batches
+  // without a path.
+  APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*file));
+  local_.OnResolved(entry.number, file->target()->inode());
+  return absl::OkStatus();
+}
+
+void Reconciler::Refuse(const PendingPath& entry, const absl::Status& why) {
+  LOG(ERROR) << "cannot use the path " << EscapeControls(entry.path.ToString())
+             << " after the outage: " << why.message();
+  if (const std::shared_ptr<OfflineFile> file = local_.FileOf(entry.number)) {
+    file->Refuse(why);
+    components_.spool()->spool().RefuseAll(entry.number, why);
+  }
+  local_.OnRefused(entry.number);
+}
+
+absl::StatusOr<KnownNode> Reconciler::Resolve(const std::string& path) {
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, cluster_.Resolve(path));
+  return ToKnownNode(status);
+}
+
+absl::StatusOr<KnownNode> Reconciler::Lookup(InodeId parent, const std::string& name) {
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, cluster_.Lookup(parent, name));
+  KnownNode node = ToKnownNode(status);
+  local_.UpdateNames([&](KnownNames& names) { names.OnSeen({parent, name, node}); });
+  if (node.type == v1::SYMLINK) {
+    APPENDFS_ASSIGN_OR_RETURN(node.symlink_target, cluster_.ReadLink(node.inode));
+    local_.UpdateNames(
+        [&](KnownNames& names) { names.OnSymlinkRead(node.inode, node.symlink_target); });
+  }
+  return node;
+}
+
+absl::StatusOr<KnownNode> Reconciler::Create(InodeId parent, const std::string& name,
+                                             const KnownNode& node) {
+  APPENDFS_ASSIGN_OR_RETURN(
+      const Client::Made made,
+      cluster_.MakeNode(parent, name,
+                        {.type = node.type, .mode = node.mode, .uid = node.uid, .gid = node.gid}));
+  KnownNode created = ToKnownNode(made.status);
+  local_.UpdateNames([&](KnownNames& names) { names.OnSeen({parent, name, created}); });
+  return created;
+}
+
+}  // namespace appendfs

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "absl/synchronization/mutex.h"
+#include "client/appendfs.h"
+#include "client/impl/client_components.h"
+#include "client/offline/offline_namespace.h"
+#include "client/offline/outage_detector.h"
+#include "client/offline/path_resolver.h"
+#include "common/executor.h"
+#include "common/interruption.h"
+
+namespace appendfs {
+
+// The background work of an OfflineClient. It detects the end of an outage, resolves the pending
+// paths, moves their records to the real files or to refused/, and saves the remembered names.
+// Thread-safe.
+class Reconciler final : ResolverNamespace {
+ public:
+  // `cluster` is the regular client that owns `components`.
+  Reconciler(Client& cluster, ClientComponents& components, OfflineNamespace& local,
+             OutageDetector& outage);
+  ~Reconciler() override;
+
+  // Returns why pending paths cannot be resolved now, or an empty string.
+  std::string trouble() const;
+
+ private:
+  // Implementation of ResolverNamespace.
+  absl::StatusOr<KnownNode> Resolve(const std::string& path) override;
+  absl::StatusOr<KnownNode> Lookup(InodeId parent, const std::string& name) override;
+  absl::StatusOr<KnownNode> Create(InodeId parent, const std::string& name,
+                                   const KnownNode& node) override;
+
+  void RefuseOrphans();
+  void ResolveLater(Executor& thread);
+  void SaveLater(Executor& thread);
+  void ResolveAll();
+  absl::Status Deliver(const PendingPath& entry);
+  void Refuse(const PendingPath& entry, const absl::Status& why);
+
+  Client& cluster_;
+  ClientComponents& components_;
+  OfflineNamespace& local_;
+  OutageDetector& outage_;
+  Interruption stop_;
+
+  mutable absl::Mutex mutex_;
+  std::string trouble_ ABSL_GUARDED_BY(mutex_);
+
+  // Saving has its own thread, because resolving blocks for as long as the cluster is unreachable.
+  std::unique_ptr<Executor> resolving_, saving_;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,33 @@
+#include "client/spool/spool_side_files.h"
+
+#include <utility>
+
+#include "client/spool/spool_file_system.h"
+#include "common/os/file_system.h"
+#include "common/str_cat.h"
+
+namespace appendfs {
+
+SpoolSideFiles::SpoolSideFiles(std::string directory, std::unique_ptr<FileSystem> disk)
+    : directory_(std::move(directory)), disk_(std::move(disk)) {}
+
+SpoolSideFiles::~SpoolSideFiles() = default;
+
+absl::StatusOr<std::unique_ptr<SpoolSideFiles>> SpoolSideFiles::Open(const std::string& directory) {
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<FileSystem> disk, OpenSpoolFileSystem(directory));
+  return std::unique_ptr<SpoolSideFiles>(new SpoolSideFiles(directory, std::move(disk)));
+}
+
+std::string SpoolSideFiles::PathOf(std::string_view name) const {
+  return StrCat(directory_, "/", name);
+}
+
+absl::StatusOr<std::string> SpoolSideFiles::Read(std::string_view name) const {
+  return ReadWholeFile(*disk_, PathOf(name));
+}
+
+absl::Status SpoolSideFiles::Write(std::string_view name, std::string_view content) {
+  return ReplaceFile(*disk_, PathOf(name), content);
+}
+
+}  // namespace appendfs

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "common/status.h"
+
+namespace appendfs {
+
+// Not included, because that header's File conflicts with the one in client/appendfs.h.
+class FileSystem;
+
+// Reads and replaces the small files that other layers keep in a spool directory. Only the client
+// that holds the spool's lock may write. Thread-safe for different names.
+class SpoolSideFiles {
+ public:
+  // Returns the errors of OpenSpoolFileSystem.
+  static absl::StatusOr<std::unique_ptr<SpoolSideFiles>> Open(const std::string& directory);
+  ~SpoolSideFiles();
+
+  std::string PathOf(std::string_view name) const;
+  // Returns NO_ENTRY if the file does not exist.
+  absl::StatusOr<std::string> Read(std::string_view name) const;
+  // Replaces the file atomically and durably.
+  absl::Status Write(std::string_view name, std::string_view content);
+
+ private:
+  SpoolSideFiles(std::string directory, std::unique_ptr<FileSystem> disk);
+
+  const std::string directory_;
+  const std::unique_ptr<FileSystem> disk_;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,87 @@
+"""A host with an `offline` mount that can be rebooted while the cluster is away."""
+
+import contextlib
+import os
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
+from tools import run, wait_until
+
+
+def has_exited(pid: int) -> bool:
+    """True once all threads are gone, and with them the lock on the spool."""
+    try:
+        is_zombie = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
+        return is_zombie and len(os.listdir(f"/proc/{pid}/task")) == 1
+    except OSError:
+        return True
+
+
+class OfflineHost:
+    """Keeps its spool in `directory`, and its mount point among those of the cluster."""
+
+    def __init__(
+        self, cluster: Cluster, directory: Path, options: str = "", subdirectory: str = "",
+        identity: str = "mount1",
+    ) -> None:
+        self.cluster = cluster
+        self.directory = directory
+        self.spool = directory / "spool"
+        self.point = cluster.dir / "mnt" / f"{directory.parent.name}-{directory.name}"
+        self._source = cluster.master + subdirectory
+        self._options = f"spool={self.spool},spool_size=64M,ack=spool{options}"
+        self._identity = identity
+        self._pid = 0
+        directory.mkdir(exist_ok=True)
+        self.point.mkdir(parents=True)
+
+    def try_mount(self, options: str) -> str:
+        """Returns the error message, or an empty string if it has mounted."""
+        result = run(
+            STAGE / "sbin" / "mount.appendfs", self._source, self.point, "-o",
+            f"{self._options},{options}", check=False,
+            env=environment(**self.cluster.identity(self._identity)),
+        )
+        if result.returncode != 0:
+            return str(result.stderr)
+        self._pid = self.cluster.json("mount-stats", self.point)["pid"]
+        return ""
+
+    def mount(self, during_outage: bool = False) -> None:
+        wait = "100ms" if during_outage else "60s"
+        assert self.try_mount(f"offline,connect_timeout={wait}") == ""
+
+    def await_remembered(self, *names: str) -> None:
+        """The mount saves the names that it has used in the background."""
+        saved = self.spool / "names"
+        wait_until(lambda: all(f" ={name} " in saved.read_text() for name in names))
+
+    def crash(self) -> None:
+        """Ends the mount as a power failure does."""
+        os.kill(self._pid, signal.SIGKILL)
+        run("umount", "-l", self.point)
+        wait_until(lambda: has_exited(self._pid))
+
+    def unmount(self) -> None:
+        if mounts_below(self.point):
+            run("umount", self.point)
+            wait_until(lambda: has_exited(self._pid), PATIENCE)
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        """Extends the outage for this host alone, while others use the cluster."""
+        os.kill(self._pid, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            os.kill(self._pid, signal.SIGCONT)
+
+    def spool_stats(self) -> dict[str, Any]:
+        stats: dict[str, Any] = self.cluster.json("mount-stats", self.point)["spool"]
+        return stats
+
+    def await_drained(self) -> None:
+        wait_until(lambda: self.spool_stats()["bytes"] == 0, PATIENCE, "an empty spool")
