@@ -110,7 +110,9 @@ void OpenInodes::Applied(const v1::MetaOp& op, const v1::MetaResult& result) {
   absl::MutexLock lock(&mutex_);
   // The inodes that the purge did not reach are still orphans.
   const auto& orphans = op.purge_orphans().inodes();
-  for (int i = static_cast<int>(result.id()); i < orphans.size() && !result.has_error(); ++i) {
+  // For other operations, the id can be any 64-bit number.
+  const auto purged = static_cast<int>(std::min<uint64_t>(result.id(), orphans.size()));
+  for (int i = purged; i < orphans.size() && !result.has_error(); ++i) {
     AddOrphanLocked(InodeId(orphans[i]));
     deciding_.erase(InodeId(orphans[i]));
   }
