@@ -8,6 +8,7 @@
 #include "master/base/old_clients.h"
 #include "master/calls/call_visitor.h"
 #include "master/calls/lease_check.h"
+#include "master/calls/path_claims.h"
 
 namespace appendfs {
 namespace {
@@ -291,7 +292,10 @@ void ClientStream::Serve(CallContext call_context, const v1::OpenSessionRequest&
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::KeepAliveRequest& request) {
-  AnswerTo(call_context, request)(calls_.KeepAlive(request, caller()));
+  absl::StatusOr<v1::KeepAliveResponse> response = calls_.KeepAlive(request, caller());
+  if (!response.ok() || !request.has_path_claim())
+    return AnswerTo(call_context, request)(std::move(response));
+  ServePathClaim(calls_.context(), request, *std::move(response), AnswerTo(call_context, request));
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::CloseSessionRequest& request) {

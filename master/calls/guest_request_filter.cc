@@ -62,6 +62,7 @@ absl::Status GuestRequestFilter::LimitRequest(v1::OpenSessionRequest&) const {
 // deleted files from being purged.
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::KeepAliveRequest& request) const {
+  if (guest_.guest_export.rights() < v1::RIGHTS_APPEND) request.clear_path_claim();
   std::vector<uint64_t> open;
   for (const uint64_t inode : request.open_inodes()) {
     APPENDFS_ASSIGN_OR_RETURN(const bool is_in_root,

@@ -28,6 +28,7 @@ using Reply = absl::AnyInvocable<void(absl::StatusOr<Response>) &&>;
 class MasterCalls {
  public:
   explicit MasterCalls(const LeaderContext& context) : context_(context) {}
+  const LeaderContext& context() const { return context_; }
 
   // `caller` describes the connection on which the request arrived.
   void OpenSession(const v1::OpenSessionRequest& request, Reply<v1::OpenSessionResponse> reply,

@@ -10,6 +10,7 @@ master_calls_lib = static_library('appendfs_master_calls',
   'master_calls.cc',
   'master_reads.cc',
   'peer_registry.cc',
+  'path_claims.cc',
   include_directories: root,
   dependencies: [master_sessions, master_auth, master_chunks])
 master_calls = declare_dependency(link_with: master_calls_lib,

@@ -81,6 +81,12 @@ absl::Status ApplyNoteSpool(const v1::NoteSpoolOp& request, Operation& operation
   if (!record || !record->spool())
     return MakeError(v1::SESSION_EXPIRED,
                      StrCat("client ", request.client_id(), " is not a spool session"));
+  if (request.has_path_claim()) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        const uint64_t taken,
+        PutPathClaim(operation.tables, ClientId(request.client_id()), request.path_claim()));
+    operation.result.set_id(taken);
+  }
   if (request.has_silent_since_ns()) record->set_silent_since_ns(request.silent_since_ns());
   if (request.has_identity()) record->set_identity(request.identity());
   if (request.has_superseded()) record->set_superseded(request.superseded());

@@ -4,6 +4,7 @@
 
 #include "common/protocol.h"
 #include "common/str_cat.h"
+#include "master/calls/path_claims.h"
 #include "tests/master/master_fixture.h"
 
 namespace appendfs {
@@ -271,6 +272,31 @@ TEST_F(MasterCallsTest, Open_WhatIsNoFile_IsRefusedAndNotRegistered) {
   EXPECT_TRUE(HasReason(calls_.Open(open).status(), v1::NO_ENTRY));
   EXPECT_FALSE(files_.IsOpen(InodeId(1)));
   EXPECT_FALSE(files_.IsOpen(InodeId(12345)));
+}
+
+TEST_F(MasterCallsTest, PathClaims_GrantEachBatchOnce_AndRepeatTheirResult) {
+  const auto open_spool = [&] {
+    v1::OpenSessionRequest request = SessionRequest();
+    request.set_spool(true);
+    const auto open = [&](auto reply) { calls_.OpenSession(request, std::move(reply)); };
+    return Wait<v1::OpenSessionResponse>(open)->client_id();
+  };
+  const auto claim = [&](uint64_t client, uint64_t path, uint64_t through) {
+    v1::KeepAliveRequest request;
+    request.set_client_id(client);
+    request.mutable_path_claim()->set_path_id(path);
+    request.mutable_path_claim()->set_through_batch(through);
+    return Wait<v1::KeepAliveResponse>(
+        [&](auto reply) { ServePathClaim(calls_.context(), request, {}, std::move(reply)); });
+  };
+  const uint64_t clone = open_spool(), original = open_spool(), late_clone = open_spool();
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    EXPECT_EQ(claim(clone, 7, 3)->path_claim().taken_through(), 0u);
+    EXPECT_EQ(claim(original, 7, UINT64_MAX)->path_claim().taken_through(), 3u);
+    EXPECT_EQ(claim(late_clone, 7, 5)->path_claim().taken_through(), UINT64_MAX);
+    EXPECT_EQ(claim(late_clone, 8, 5)->path_claim().taken_through(), 0u);
+  }
+  EXPECT_TRUE(HasReason(claim(client_, 9, 1).status(), v1::SESSION_EXPIRED));
 }
 
 TEST_F(MasterCallsTest, CloseSession_ReleasesWhatWasOpen) {
