@@ -133,6 +133,7 @@ std::string StateName(const ClusterProcess& process) {
     case ProcessState::kPaused: return "paused";
     case ProcessState::kRunning: break;
   }
+  if (StateOf(WorkerOf(IdentityOf(process))) == ProcessState::kPaused) return "paused";
   if (process.role == "mount" && !IsFuseMounted(process.data_dir)) return "unmounted";
   return "running";
 }
@@ -370,6 +371,7 @@ absl::Status Cluster::StopAll(const std::vector<ClusterProcess*>& processes) {
       // Signal errors are ignored, because the process may have exited already.
       SendSignal(IdentityOf(*process), SIGTERM).IgnoreError();
       SendSignal(IdentityOf(*process), SIGCONT).IgnoreError();
+      SendSignal(WorkerOf(IdentityOf(*process)), SIGCONT).IgnoreError();
     }
     auto all_gone = [&] {
       for (ClusterProcess* process : stopping)
@@ -406,11 +408,15 @@ absl::Status Cluster::Signal(std::string_view name, int signal_number) {
                                           ": is not running; start it with: appendfs cluster "
                                           "restart ",
                                           name, " --dir ", dir_));
-  APPENDFS_RETURN_IF_ERROR(SendSignal(IdentityOf(*process), signal_number));
-  if (signal_number == SIGKILL && !WaitUntil([&] { return Gone(*process); }, kKillWait))
+  // A mount's keeper forwards stop signals and takes its daemon with it, but cannot pause it.
+  const ProcessIdentity worker = WorkerOf(IdentityOf(*process));
+  if (signal_number == SIGCONT) SendSignal(worker, SIGCONT).IgnoreError();
+  APPENDFS_RETURN_IF_ERROR(
+      SendSignal(signal_number == SIGSTOP ? worker : IdentityOf(*process), signal_number));
+  const auto is_gone = [&] { return Gone(*process) && StateOf(worker) == ProcessState::kGone; };
+  if (signal_number == SIGKILL && !WaitUntil(is_gone, kKillWait))
     return MakeError(v1::TIMED_OUT, StrCat(name, ": still running after SIGKILL"));
-  if (signal_number == SIGSTOP &&
-      !WaitUntil([&] { return AllThreadsPaused(IdentityOf(*process)); }, kKillWait))
+  if (signal_number == SIGSTOP && !WaitUntil([&] { return AllThreadsPaused(worker); }, kKillWait))
     return MakeError(v1::TIMED_OUT, StrCat(name, ": still running after SIGSTOP"));
   return absl::OkStatus();
 }

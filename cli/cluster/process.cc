@@ -104,6 +104,20 @@ ProcessState StateOf(const ProcessIdentity& process) {
   return state == 'T' || state == 't' ? ProcessState::kPaused : ProcessState::kRunning;
 }
 
+ProcessIdentity WorkerOf(const ProcessIdentity& process) {
+  if (StateOf(process) == ProcessState::kGone) return process;
+  std::ifstream children(StrCat("/proc/", process.pid, "/task/", process.pid, "/children"));
+  for (ProcessIdentity child; children >> child.pid;) {
+    std::ifstream arguments(StrCat("/proc/", child.pid, "/cmdline"));
+    std::string program, flag;
+    std::getline(std::getline(arguments, program, '\0'), flag, '\0');
+    char state = 0;
+    if (flag == "--keeper-daemon" && ReadProcStat(StatPath(child.pid), state, child.start_time))
+      return child;
+  }
+  return process;
+}
+
 bool AllThreadsPaused(const ProcessIdentity& process) {
   if (StateOf(process) != ProcessState::kPaused) return false;
   std::error_code gone;

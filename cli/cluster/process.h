@@ -24,6 +24,9 @@ bool ParseProcStat(const std::string& text, char& state, uint64_t& start_time);
 
 ProcessState StateOf(const ProcessIdentity& process);
 
+// Returns the daemon if the process is a mount's keeper and has one, and otherwise the process.
+ProcessIdentity WorkerOf(const ProcessIdentity& process);
+
 // Returns true once SIGSTOP has stopped all threads of the process. The main thread may stop before
 // the others.
 bool AllThreadsPaused(const ProcessIdentity& process);

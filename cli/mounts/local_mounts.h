@@ -33,7 +33,7 @@ MountReport ReportMount(const MountEntry& mount, std::chrono::milliseconds timeo
 // Returns the mount at `path`, which may be relative, without accessing the mount itself. Returns
 // NO_ENTRY if there is none.
 absl::StatusOr<MountEntry> FindMountAt(const std::string& path);
-// Returns true if the mount has the option `keeper`. `pid` is then the keeper's.
+// Returns true if the mount has a keeper. `pid` is then the keeper's.
 inline bool HasKeeper(const v1::GetMountStatsResponse& stats) {
   return stats.daemon_pid() != 0 && stats.daemon_pid() != stats.pid();
 }

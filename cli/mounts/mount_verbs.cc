@@ -105,7 +105,7 @@ absl::StatusOr<v1::GetMountStatsResponse> RestartDaemon(const MountEntry& mount,
   if (!HasKeeper(before))
     return MakeError(v1::NOT_SUPPORTED,
                      StrCat(mount.mountpoint,
-                            ": mounted without the option `keeper`, so its "
+                            ": mounted without a keeper, so its "
                             "daemon cannot be replaced; unmount it and mount it again"));
   // The daemon may end before it responds, so only a new daemon shows that the request arrived.
   const absl::Status requested = MountClient(SocketOf(mount), kDaemonTimeout).Restart();

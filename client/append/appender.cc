@@ -35,6 +35,8 @@ Appender::Appender(InodeId inode, Shared& shared, std::shared_ptr<KnownSize> kno
                                        : std::make_unique<SpoolWaiters>(shared.options.timeout)) {
   absl::MutexLock lock(&mutex_);
   if (shared.journal != nullptr) core_.UseJournal(*shared.journal, inode);
+  if (shared.journal != nullptr && IsProvisional(inode))
+    provisional_sequences_.SkipTo(shared.journal->LastBatch(inode).Next());
   if (plan == nullptr) return;
   if (plan->sealed())  // log no warning, because the caller may only want to read
     refusal_ = MakeError(v1::NOT_PERMITTED, "the file is sealed (appendfs seal)");
@@ -237,6 +239,7 @@ void Appender::OnLoaded(std::vector<SpooledBatch> batches) {
   {
     absl::MutexLock lock(&mutex_);
     for (SpooledBatch& batch : batches) core_.OnLoaded(std::move(batch));
+    UseTail();  // after TakeOver, these can be the first batches for the constructor's tail
     Step();
   }
   Finish();

@@ -92,7 +92,7 @@ class Appender final : public AppendSink,
   void TakeOver(Appender& provisional) {
     const uint64_t batches = provisional.NewestSpooled().value();
     const uint64_t bytes = provisional.spooled_bytes();
-    if (batches == 0) return;
+    if (bytes == 0) return;
     {
       absl::MutexLock lock(&mutex_);
       if (core_.has_queued()) GiveToSpool();  // older records need lower sequences
@@ -122,6 +122,10 @@ class Appender final : public AppendSink,
   uint64_t spooled_bytes() const {
     absl::MutexLock lock(&mutex_);
     return spooled_bytes_;
+  }
+  Sequence NewestSpooled() {
+    absl::MutexLock lock(&mutex_);
+    return core_.spill_policy().spooled();
   }
   InodeId inode() const { return inode_; }
   const std::shared_ptr<KnownSize>& known() const { return known_; }
@@ -154,15 +158,17 @@ class Appender final : public AppendSink,
   void OnLoaded(std::vector<SpooledBatch> batches) override;
   void OnDurable(Sequence newest) override;
   void OnReleased(Sequence newest) override {
-    if (shared_.journal != nullptr) shared_.journal->OnSpooled(inode_, newest);
+    if (shared_.journal == nullptr) return;
+    if (IsProvisional(inode_)) shared_.journal->SaveLastBatch(inode_, newest);
+    shared_.journal->OnSpooled(inode_, newest);
+  }
+  void OnRefused(uint64_t bytes) override {
+    absl::MutexLock lock(&mutex_);
+    spooled_bytes_ -= bytes;
   }
   void OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why) override;
 
  private:
-  Sequence NewestSpooled() {
-    absl::MutexLock lock(&mutex_);
-    return core_.spill_policy().spooled();
-  }
   void FlushTo(bool spool, FlushCallback done);
   void FlushQueue(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void FlushSpooled(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -73,15 +73,20 @@ absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
   std::unique_ptr<MasterClient> master =
       MasterClient::Create(options.master, *timers, clock, identity.get());
   if (meta_cache) master->Watch(*meta_cache);
-  absl::StatusOr<std::unique_ptr<Session>> session =
-      Session::Open(*master, clock, {options.cluster_uuid, options.description, journal},
-                    clock.Monotonic() + options.connect_timeout);
   const bool may_defer =
       known && (options.cluster_uuid.empty() || options.cluster_uuid == known->uuid);
+  const bool is_successor = journal != nullptr && journal->restarts > 0;
+  const Session::Options session_options{options.cluster_uuid, options.description, journal};
+  // Programs are blocked while a successor starts, so it must not wait for a master.
+  absl::StatusOr<std::unique_ptr<Session>> session =
+      may_defer && is_successor && !journal->records.Get({RecordKind::kSession})
+          ? MakeError(v1::UNREACHABLE, "the previous daemon had not connected yet")
+          : Session::Open(*master, clock, session_options,
+                          clock.Monotonic() + options.connect_timeout);
   if (may_defer && IsTransient(session.status())) {
     LOG(WARNING) << "starting without the cluster, and connecting in the background: "
                  << session.status().message();
-    session = Session::Defer(*master, clock, {options.cluster_uuid, options.description}, *known);
+    session = Session::Defer(*master, clock, session_options, *known);
   }
   if (!session.ok()) {
     if (!IsTransient(session.status()) || HasReason(session.status(), v1::NOT_LEADER))
@@ -94,12 +99,12 @@ absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
   std::unique_ptr<ClientSpool> spool;
   if (!options.spool_directory.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(
-        spool, ClientSpool::Open(*master, clock,
-                                 {options.spool_directory, options.spool_bytes,
-                                  (*session)->cluster_uuid(), options.description,
-                                  ClientId(ProcessIdentifier(**session)), (*session)->is_deferred(),
-                                  may_defer, journal != nullptr && journal->restarts > 0},
-                                 clock.Monotonic() + options.connect_timeout));
+        spool,
+        ClientSpool::Open(*master, clock,
+                          {options.spool_directory, options.spool_bytes, (*session)->cluster_uuid(),
+                           options.description, ClientId(ProcessIdentifier(**session)),
+                           (*session)->is_deferred(), may_defer, is_successor},
+                          clock.Monotonic() + options.connect_timeout));
   }
   return std::make_unique<ClientComponents>(
       std::move(options), std::move(timers), MakeThreadExecutor("afs-background"),
@@ -228,10 +233,14 @@ void ClientComponents::Restore() {
   SharedRecords& records = journal_->records;
   const std::vector<InodeId> queued = journal_->queue.QueuedFiles();
   std::set<InodeId> in_use(queued.begin(), queued.end());
-  for (const SharedRecords::Record& handle : records.List(RecordKind::kFileHandle))
-    in_use.emplace(handle.key.part);
+  for (const SharedRecords::Record& handle : records.List(RecordKind::kFileHandle)) {
+    const InodeId file(FileOfHandle(handle));
+    const auto outcome = records.Get({RecordKind::kPathOutcome, file.value()});
+    in_use.insert(outcome && outcome->number(0) != 0 ? InodeId(outcome->number(0)) : file);
+  }
 
   for (const InodeId inode : in_use) {
+    if (IsProvisional(inode)) continue;  // OfflineNamespace restores these
     const auto saved = records.Get({RecordKind::kOpenFile, inode.value()});
     const std::shared_ptr<FileState> state = MakeState(inode, /*plan=*/nullptr);
     state->made_here = false;

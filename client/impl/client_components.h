@@ -55,6 +55,7 @@ class ClientComponents final : Session::Listener, PlanSource {
   const ClientOptions& options() const { return options_; }
   const Clock& clock() const { return clock_; }
   MasterClient& master() { return *master_; }
+  RestartJournal* journal() const { return journal_; }  // may be null
   Session& session() { return *session_; }
   MetaCache* meta_cache() { return meta_cache_.get(); }
   ChunkClient& chunks() { return *chunks_; }

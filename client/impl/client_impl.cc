@@ -34,16 +34,21 @@ auto MutateAfterClose(ClientComponents& components, const Request& request) {
   }
 }
 
+// A client without the option `offline` could not deliver the records of unresolved paths, and its
+// own would overtake them.
+absl::Status CheckNoUnresolvedPaths(ClientSpool* spool) {
+  if (spool == nullptr || spool->spool().GetContents().provisional_files == 0)
+    return absl::OkStatus();
+  return MakeError(v1::INVALID, StrCat("spool ", spool->directory(),
+                                       " has records of files that were opened during an outage: "
+                                       "mount it with the option offline until it is empty"));
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(ClientOptions options) {
   APPENDFS_ASSIGN_OR_RETURN(auto components, ClientComponents::Connect(std::move(options)));
-  // This client could not deliver those records, and its own would overtake them.
-  if (ClientSpool* const spool = components->spool();
-      spool != nullptr && spool->spool().GetContents().provisional_files > 0)
-    return MakeError(v1::INVALID, StrCat("spool ", spool->directory(),
-                                         " has records of files that were opened during an outage: "
-                                         "mount it with the option offline until it is empty"));
+  APPENDFS_RETURN_IF_ERROR(CheckNoUnresolvedPaths(components->spool()));
   return std::make_unique<ClientImpl>(std::move(components));
 }
 
@@ -52,6 +57,7 @@ absl::StatusOr<std::unique_ptr<Client>> ConnectWithJournal(
     std::vector<std::shared_ptr<File>>& open_files) {
   APPENDFS_ASSIGN_OR_RETURN(auto components,
                             ClientComponents::Connect(std::move(options), std::nullopt, &journal));
+  if (journal.restarts == 0) APPENDFS_RETURN_IF_ERROR(CheckNoUnresolvedPaths(components->spool()));
   open_files = components->TakeRestoredFiles();
   return std::make_unique<ClientImpl>(std::move(components));
 }

@@ -7,8 +7,10 @@
 namespace appendfs {
 
 absl::StatusOr<StartedClient> StartClient(ClientOptions options,
-                                          const std::optional<ClusterFacts>& known) {
-  APPENDFS_ASSIGN_OR_RETURN(auto components, ClientComponents::Connect(std::move(options), known));
+                                          const std::optional<ClusterFacts>& known,
+                                          RestartJournal* journal) {
+  APPENDFS_ASSIGN_OR_RETURN(auto components,
+                            ClientComponents::Connect(std::move(options), known, journal));
   StartedClient started;
   started.components = components.get();
   started.facts = components->session().facts();

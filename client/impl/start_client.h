@@ -9,6 +9,7 @@
 namespace appendfs {
 
 class ClientComponents;
+struct RestartJournal;
 
 struct StartedClient {
   std::unique_ptr<Client> client;
@@ -23,8 +24,10 @@ struct StartedClient {
 //
 // Until it has connected, the client's id is zero and its requests wait up to their timeout, as in
 // any outage. If a master then refuses the session, they fail with that error. A spool accepts
-// batches from the start, but sends none before it has a session.
+// batches from the start, but sends none before it has a session. For `journal`, see
+// ConnectWithJournal.
 absl::StatusOr<StartedClient> StartClient(ClientOptions options,
-                                          const std::optional<ClusterFacts>& known);
+                                          const std::optional<ClusterFacts>& known,
+                                          RestartJournal* journal = nullptr);
 
 }  // namespace appendfs

@@ -11,5 +11,6 @@ client_offline_lib = static_library('appendfs_client_offline',
   'path_resolver.cc',
   'pending_paths.cc',
   'reconciler.cc',
+  'path_journal.cc',
   include_directories: root,
   dependencies: client_impl)

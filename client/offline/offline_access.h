@@ -32,10 +32,13 @@ class OfflineAccess {
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId inode, const Caller& caller,
                                                              bool already_registered) = 0;
 
-  // Returns a number from which Reopen gets an equivalent file, also in a later process that uses
-  // the same spool. For a file that was opened with the cluster, this is its inode number.
+  // Returns a number from which Reopen gets an equivalent file in the next daemon of a keeper. For
+  // a file that was opened with the cluster, this is its inode number.
   virtual InodeId NumberOf(const File& file) const = 0;
-  virtual absl::StatusOr<std::shared_ptr<File>> Reopen(InodeId number) = 0;
+  // `node` is the inode under which the file was opened. Sends no request while the restored files
+  // of ConnectOffline are open.
+  virtual absl::StatusOr<std::shared_ptr<File>> Reopen(InodeId number, InodeId node,
+                                                       bool is_writable) = 0;
 };
 
 }  // namespace appendfs

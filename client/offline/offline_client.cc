@@ -121,6 +121,7 @@ absl::StatusOr<Client::Made> OfflineClient::MakeNode(InodeId parent, std::string
 
 absl::StatusOr<Client::Made> OfflineClient::MakeNodeAs(InodeId parent, std::string_view name,
                                                        const NodeSpec& spec, const Caller& caller) {
+  if (std::optional<Made> repeated = local_->FindMade()) return *std::move(repeated);
   if (!local_->HasPath(parent)) return MakeInCluster(parent, name, spec);
   if (!local_->LookupPending(parent, name))
     if (auto made = outage_.TryMaster([&] { return MakeInCluster(parent, name, spec); }))
@@ -155,19 +156,13 @@ InodeId OfflineClient::NumberOf(const File& file) const {
   return offline == nullptr ? file.inode() : offline->appender().inode();
 }
 
-absl::StatusOr<std::shared_ptr<File>> OfflineClient::Reopen(InodeId number) {
-  if (!IsProvisional(number)) return OpenInCluster(number, /*already_registered=*/false);
-  const std::optional<PendingPath> entry = local_->FindEntry(number);
-  if (!entry || entry->type != v1::REGULAR)
-    return MakeError(v1::NO_ENTRY, StrCat("inode=", number, " is not a file of this spool"));
-  const UserCredentials& user = entry->user;
-  const Caller caller{user.uid, user.gid, [&user] { return user.groups; }};
-  if (!entry->resolved) {
-    APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file,
-                              local_->OpenLocally(entry->node, caller, /*is_offline=*/false));
-    if (file != nullptr) return file;
-  }
-  return OpenToAppend(number, caller, /*already_registered=*/false);
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::Reopen(InodeId number, InodeId node,
+                                                            bool is_writable) {
+  if (IsProvisional(number))
+    return local_->Reopen(number, node,
+                          [this](InodeId inode) { return cluster_->OpenInode(inode); });
+  return is_writable ? OpenInCluster(number, /*already_registered=*/false)
+                     : cluster_->OpenInode(number);
 }
 
 absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenInode(InodeId node,

@@ -32,7 +32,8 @@ class OfflineClient final : public Client, public OfflineAccess {
   absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId node, const Caller& caller,
                                                      bool already_registered) override;
   InodeId NumberOf(const File& file) const override;
-  absl::StatusOr<std::shared_ptr<File>> Reopen(InodeId number) override;
+  absl::StatusOr<std::shared_ptr<File>> Reopen(InodeId number, InodeId node,
+                                               bool is_writable) override;
 
   ClientId id() const override { return cluster_->id(); }
   std::string cluster_uuid() const override { return cluster_->cluster_uuid(); }

@@ -12,21 +12,30 @@ absl::Status AwaitInSpool(File& file) {
   return stored->Take().status();
 }
 
-absl::Status OfflineFile::Redirect(const std::shared_ptr<File>& target, Appender& target_appender) {
+absl::Status OfflineFile::Redirect(const std::shared_ptr<File>& target, Appender& target_appender,
+                                   absl::FunctionRef<void()> before_move) {
   // The first wait keeps a failing disk from blocking the writers.
   APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*this));
   {
     absl::MutexLock no_appends(&appending_);
     APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*this));
+    before_move();
     target_appender.TakeOver(*appender_);
-    absl::MutexLock lock(&mutex_);
-    target_ = target;
+    // A record in a keeper's shared memory would survive a move that is not durable yet, and then
+    // overtake the batches. The move cannot be undone, so a failing disk must not stop the writers.
+    AwaitInSpool(*target).IgnoreError();
+    SetTarget(target);
   }
   // If this times out, the waiters of the provisional inode time out by themselves.
   target->SyncAsync([appender = appender_](const absl::Status& stored) {
     if (stored.ok()) appender->CompleteProvisional(stored);
   });
   return absl::OkStatus();
+}
+
+void OfflineFile::SetTarget(std::shared_ptr<File> target) {
+  absl::MutexLock lock(&mutex_);
+  target_ = std::move(target);
 }
 
 void OfflineFile::Refuse(const absl::Status& why) {

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "absl/synchronization/mutex.h"
 #include "client/append/appender.h"
 #include "client/appendfs.h"
@@ -18,8 +19,12 @@ class OfflineFile final : public File {
       : node_(node), appender_(std::move(appender)), max_record_bytes_(max_record_bytes) {}
 
   // Moves all records to the end of the real file's queue, and sends later ones there directly.
-  // Blocks writers for one sync of the local disk. Changes nothing if it fails.
-  absl::Status Redirect(const std::shared_ptr<File>& target, Appender& target_appender);
+  // Blocks writers for two syncs of the local disk. Calls `before_move` when all records are in the
+  // spool and no more can be added. Changes nothing if it fails.
+  absl::Status Redirect(const std::shared_ptr<File>& target, Appender& target_appender,
+                        absl::FunctionRef<void()> before_move);
+  // Forwards to `target`, for a file without records of its own.
+  void SetTarget(std::shared_ptr<File> target);
   // Makes all further writes and syncs fail with `why`.
   void Refuse(const absl::Status& why);
   // Returns the real file, or null before Redirect.

@@ -124,7 +124,7 @@ absl::StatusOr<Names> DecodeNames(std::string_view text) {
 std::string Encode(const std::vector<PendingPath>& entries) {
   std::string text = Header(kPendingFile);
   for (const PendingPath& entry : entries) {
-    text += StrCat(entry.number, " ", entry.node, " ", entry.resolved, " ",
+    text += StrCat(entry.number, " ", entry.id, " ", entry.node, " ", entry.resolved, " ",
                    static_cast<int>(entry.type), " ", entry.created_ns, " ", entry.user.uid, " ",
                    entry.user.gid, " ", entry.user.groups.size());
     for (const uint32_t group : entry.user.groups) text += StrCat(" ", group);
@@ -142,6 +142,7 @@ absl::StatusOr<std::vector<PendingPath>> DecodePending(std::string_view text) {
   while (in.HasMore()) {
     PendingPath& entry = entries.emplace_back();
     entry.number = in.Inode();
+    entry.id = in.Number();
     entry.node = in.Inode();
     entry.resolved = in.Inode();
     entry.type = in.Type();

@@ -19,7 +19,7 @@
 //             NODE: INODE TYPE MODE UID GID SIZE MTIME_NS =SYMLINK_TARGET
 //
 //   pending   appendfs pending 1
-//             NUMBER NODE RESOLVED TYPE CREATED_NS UID GID N GROUP... =BASE N STEP...
+//             NUMBER ID NODE RESOLVED TYPE CREATED_NS UID GID N GROUP... =BASE N STEP...
 //
 //             STEP: =NAME MODE UID GID
 namespace appendfs::offline_format {

@@ -1,6 +1,7 @@
 #include "client/offline/offline_namespace.h"
 
 #include <algorithm>
+#include <random>
 #include <utility>
 
 #include "common/interruption.h"
@@ -32,6 +33,11 @@ absl::Status UnknownPath(InodeId node) {
                                            node, " is not known on this host"));
 }
 
+uint64_t RandomPathId() {
+  std::random_device random;
+  return uint64_t{random()} << 32 | random();
+}
+
 }  // namespace
 
 KnownNode ToKnownNode(const FileStatus& status) {
@@ -41,14 +47,81 @@ KnownNode ToKnownNode(const FileStatus& status) {
 
 OfflineNamespace::OfflineNamespace(ClientComponents& components,
                                    std::unique_ptr<SpoolSideFiles> disk,
-                                   offline_format::Names names, std::vector<PendingPath> pending)
+                                   offline_format::Names names, std::vector<PendingPath> pending,
+                                   InodeId first_number)
     : components_(components),
       disk_(std::move(disk)),
+      journal_(components.journal()),
       names_(std::move(names.base), std::move(names.root)),
-      pending_(components.spool()->first_provisional_inode(), std::move(pending)) {
+      pending_(components.spool()->first_provisional_inode(), std::move(pending), first_number) {
+  {
+    absl::MutexLock lock(&mutex_);
+    for (KnownName& entry : names.used) names_.Restore(std::move(entry));
+    ApplyOutcomes();
+    for (const InodeId number : pending_.PendingNumbers()) AddFile(*pending_.Find(number));
+  }
+  RestoreQueues();
+}
+
+// Completes the entries that an earlier daemon has resolved or refused.
+void OfflineNamespace::ApplyOutcomes() {
+  for (const auto& [number, entry] : pending_.entries())
+    if (entry.resolved && journal_.LoadOutcome(number)) MarkResolved(number, entry.resolved);
+  for (const InodeId number : pending_.PendingNumbers()) {
+    const std::optional<InodeId> inode = journal_.LoadOutcome(number);
+    if (!inode) continue;
+    if (!*inode)
+      pending_.OnRefused(number);
+    else if (components_.spooled_appenders().Find(number) != nullptr)
+      journal_.EraseOutcome(number);  // the spool still has the batches, so the move was lost
+    else
+      MarkResolved(number, *inode);
+  }
+}
+
+// Hands the records that an earlier daemon had queued for pending paths to the spool.
+void OfflineNamespace::RestoreQueues() {
+  if (components_.journal() == nullptr) return;
+  for (const InodeId number : components_.journal()->queue.QueuedFiles()) {
+    if (!IsProvisional(number)) continue;
+    const std::shared_ptr<Appender> appender =
+        components_.ProvisionalAppender(number, components_.spooled_appenders().PathOf(number));
+    appender->Restore();
+    appender->Spill();
+  }
+}
+
+std::optional<Client::Made> OfflineNamespace::FindMade() {
+  const std::optional<InodeId> number = journal_.FindCreated();
   absl::MutexLock lock(&mutex_);
-  for (KnownName& entry : names.used) names_.Restore(std::move(entry));
-  for (const InodeId number : pending_.PendingNumbers()) AddFile(*pending_.Find(number));
+  const PendingPath* const entry = number ? pending_.Find(*number) : nullptr;
+  if (entry == nullptr) return std::nullopt;
+  Client::Made made;
+  made.status = StatusOf(*entry);
+  made.created = true;
+  return made;
+}
+
+absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::Reopen(
+    InodeId number, InodeId node,
+    absl::FunctionRef<absl::StatusOr<std::shared_ptr<File>>(InodeId)> open) {
+  if (std::shared_ptr<File> pending = FileOf(number)) return pending;
+  const auto file = std::make_shared<OfflineFile>(
+      node, components_.ProvisionalAppender(number, components_.spooled_appenders().PathOf(number)),
+      components_.max_record_bytes());
+  const absl::StatusOr<InodeId> inode = RealInode(number);
+  if (!inode.ok()) {
+    file->Refuse(MakeError(v1::NOT_PERMITTED, "the file's path was refused after an outage"));
+    return file;
+  }
+  APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> target, open(*inode));
+  file->SetTarget(target);
+  OnOpenedToWrite(target);
+  absl::MutexLock lock(&mutex_);
+  // All handles share one object, whose lifetime keeps the entry from being trimmed.
+  if (std::shared_ptr<File> shared = writers_[number].lock()) return shared;
+  writers_[number] = file;
+  return file;
 }
 
 void OfflineNamespace::UpdateNames(absl::FunctionRef<void(KnownNames&)> change) {
@@ -162,7 +235,8 @@ absl::StatusOr<const PendingPath*> OfflineNamespace::AddEntry(InodeId node, v1::
                                                  .type = type,
                                                  .path = std::move(path),
                                                  .user = std::move(user),
-                                                 .created_ns = components_.clock().WallNanos()});
+                                                 .created_ns = components_.clock().WallNanos(),
+                                                 .id = RandomPathId()});
   if (entry == nullptr)
     return MakeError(v1::NO_SPACE, StrCat(PendingPaths::kMaxPending,
                                           " paths are already waiting for the cluster"));
@@ -183,6 +257,7 @@ absl::StatusOr<Client::Made> OfflineNamespace::MakePending(InodeId parent, std::
     made.created = entry == nullptr;
     if (made.created) {
       APPENDFS_ASSIGN_OR_RETURN(entry, AddEntry(InodeId(), spec.type, *std::move(path), caller));
+      journal_.NoteCreated(entry->number);
     } else if (spec.exclusive || entry->type != spec.type) {
       return MakeError(v1::ENTRY_EXISTS, StrCat("'", name, "': file exists"));
     }
@@ -307,6 +382,11 @@ bool OfflineNamespace::MustWait(const PendingPath& entry) {
   return pending_.MustWait(entry);
 }
 
+bool OfflineNamespace::TakesRecords(InodeId number) {
+  absl::MutexLock lock(&mutex_);
+  return pending_.TakesRecords(number);
+}
+
 std::shared_ptr<OfflineFile> OfflineNamespace::FileOf(InodeId number) {
   absl::MutexLock lock(&mutex_);
   const auto found = files_.find(number);
@@ -320,15 +400,20 @@ std::vector<std::shared_ptr<OfflineFile>> OfflineNamespace::PendingFiles() {
   return files;
 }
 
+void OfflineNamespace::MarkResolved(InodeId number, InodeId inode) {
+  if (const InodeId node = pending_.Find(number)->node; !IsProvisional(node) && node != inode)
+    replaced_[node] = true;
+  pending_.OnResolved(number, inode);
+}
+
 void OfflineNamespace::OnResolved(InodeId number, InodeId inode) {
+  journal_.SaveOutcome(number, inode);
   const std::shared_ptr<OfflineFile> file = FileOf(number);  // destroyed after unlocking
   if (file != nullptr) OnOpenedToWrite(file->target());
   absl::MutexLock lock(&mutex_);
   names_.MarkUsed(inode);
   if (files_.erase(number) > 0) writers_[number] = file;
-  if (const InodeId node = pending_.Find(number)->node; !IsProvisional(node) && node != inode)
-    replaced_[node] = true;
-  pending_.OnResolved(number, inode);
+  MarkResolved(number, inode);
   pending_.Trim([this](InodeId resolved) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const auto found = writers_.find(resolved);
     return found != writers_.end() && !found->second.expired();
@@ -354,6 +439,12 @@ absl::Status OfflineNamespace::SavePending() {
   APPENDFS_RETURN_IF_ERROR(
       disk_->Write(offline_format::kPendingFile, offline_format::Encode(entries)));
   saved_pending_ = version;
+  // While the file has an entry, the next daemon needs the entry's outcome.
+  absl::MutexLock lock(&mutex_);
+  if (pending_.version() == version)
+    journal_.ErasePaths([this](InodeId number) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+      return pending_.Find(number) == nullptr;
+    });
   return absl::OkStatus();
 }
 

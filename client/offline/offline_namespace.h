@@ -15,6 +15,7 @@
 #include "client/offline/offline_access.h"
 #include "client/offline/offline_file.h"
 #include "client/offline/offline_format.h"
+#include "client/offline/path_journal.h"
 #include "client/offline/pending_paths.h"
 #include "client/spool/spool_side_files.h"
 #include "common/util/lru_map.h"
@@ -31,8 +32,18 @@ KnownNode ToKnownNode(const FileStatus& status);
 // `doubtful_size` set, so that nothing caches them.
 class OfflineNamespace {
  public:
+  // `first_number` is the first provisional inode of the mount's first daemon.
   OfflineNamespace(ClientComponents& components, std::unique_ptr<SpoolSideFiles> disk,
-                   offline_format::Names names, std::vector<PendingPath> pending);
+                   offline_format::Names names, std::vector<PendingPath> pending,
+                   InodeId first_number);
+
+  // Returns the result of MakePending if an earlier daemon has already served the current request.
+  std::optional<Client::Made> FindMade();
+  // Returns the file of a provisional inode that an earlier daemon had open as `node`. `open` opens
+  // a real inode.
+  absl::StatusOr<std::shared_ptr<File>> Reopen(
+      InodeId number, InodeId node,
+      absl::FunctionRef<absl::StatusOr<std::shared_ptr<File>>(InodeId)> open);
 
   // Calls `change` with the remembered names, to record a response of the cluster.
   void UpdateNames(absl::FunctionRef<void(KnownNames&)> change);
@@ -77,6 +88,8 @@ class OfflineNamespace {
   std::vector<InodeId> PendingNumbers();
   std::optional<PendingPath> FindEntry(InodeId number);
   bool MustWait(const PendingPath& entry);
+  bool TakesRecords(InodeId number);
+  const PathJournal& journal() const { return journal_; }
   std::shared_ptr<OfflineFile> FileOf(InodeId number);  // null for a directory
   std::vector<std::shared_ptr<OfflineFile>> PendingFiles();
   void OnResolved(InodeId number, InodeId inode);
@@ -86,6 +99,9 @@ class OfflineNamespace {
   absl::Status SaveNames(bool with_sizes);
 
  private:
+  void ApplyOutcomes() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void RestoreQueues();
+  void MarkResolved(InodeId number, InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<OfflinePath> PathOf(InodeId node) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   std::optional<OfflinePath> PathOf(InodeId parent, std::string_view name) const
       ABSL_SHARED_LOCKS_REQUIRED(mutex_);
@@ -100,6 +116,7 @@ class OfflineNamespace {
 
   ClientComponents& components_;
   const std::unique_ptr<SpoolSideFiles> disk_;
+  const PathJournal journal_;
 
   // Each is held while its file is written, and is locked before `mutex_`.
   absl::Mutex saving_pending_, saving_names_;

@@ -56,6 +56,7 @@ struct PendingPath {
   UserCredentials user;
   uint64_t created_ns = 0;
   InodeId resolved;  // the real inode, once the records have been moved to it
+  uint64_t id = 0;   // random, and the same in all copies of the spool; see v1::PathClaim
 };
 
 }  // namespace appendfs

@@ -4,8 +4,8 @@
 
 namespace appendfs {
 
-PendingPaths::PendingPaths(InodeId first_number, std::vector<PendingPath> saved)
-    : first_number_(first_number), next_number_(first_number) {
+PendingPaths::PendingPaths(InodeId first_number, std::vector<PendingPath> saved, InodeId first_open)
+    : first_open_(first_open ? first_open : first_number), next_number_(first_number) {
   for (PendingPath& entry : saved) {
     const InodeId number = entry.number;
     const auto [at, is_new] = entries_.emplace(number, std::move(entry));
@@ -80,7 +80,7 @@ const PendingPath* PendingPaths::PendingAt(const std::string& path) const {
 }
 
 const PendingPath* PendingPaths::OpenAt(const std::string& path, uint32_t uid) const {
-  for (auto at = by_path_.lower_bound({path, first_number_});
+  for (auto at = by_path_.lower_bound({path, first_open_});
        at != by_path_.end() && at->first == path; ++at)
     if (const PendingPath* const entry = Find(at->second); entry->user.uid == uid) return entry;
   return nullptr;

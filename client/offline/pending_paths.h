@@ -24,7 +24,9 @@ class PendingPaths {
   static constexpr size_t kMaxPending = 10'000, kMaxResolved = 1024;
 
   // `saved` are the entries of earlier clients, whose numbers are all below `first_number`.
-  PendingPaths(InodeId first_number, std::vector<PendingPath> saved);
+  // Those from `first_open` on belong to earlier daemons of the same mount, and still take records.
+  PendingPaths(InodeId first_number, std::vector<PendingPath> saved,
+               InodeId first_open = InodeId());
 
   // Adds a pending entry and assigns its number, which is also its node unless that is set. Returns
   // null if there are too many.
@@ -41,8 +43,9 @@ class PendingPaths {
   // Return the oldest pending entry for a node or a path, or null.
   const PendingPath* PendingFor(InodeId node) const;
   const PendingPath* PendingAt(const std::string& path) const;
-  // Returns the pending entry to which this user's records for the path are added, or null. Entries
-  // of earlier clients take no more records, because their batch numbers must not be reused.
+  // Entries of earlier mounts take no more records, because their batch numbers must not be reused.
+  bool TakesRecords(InodeId number) const { return number >= first_open_; }
+  // Returns the pending entry to which this user's records for the path are added, or null.
   const PendingPath* OpenAt(const std::string& path, uint32_t uid) const;
   bool HasPendingAtOrBelow(const std::string& path) const;
   bool has_pending() const { return !by_path_.empty(); }
@@ -59,7 +62,7 @@ class PendingPaths {
   void Index(const PendingPath& entry);
   void Unindex(const PendingPath& entry);
 
-  const InodeId first_number_;
+  const InodeId first_open_;
   InodeId next_number_;
   std::map<InodeId, PendingPath> entries_;
   // The numbers of the pending entries, by path and by node.

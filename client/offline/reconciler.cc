@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "common/escape.h"
@@ -110,7 +111,12 @@ absl::Status Reconciler::Deliver(const PendingPath& entry) {
     APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePendingPath(*this, entry));
     APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> target, cluster_.OpenInode(inode));
     APPENDFS_RETURN_IF_ERROR(target->CheckAppendable());
-    APPENDFS_RETURN_IF_ERROR(file->Redirect(target, *components_.files().Find(inode)->appender));
+    // The claim comes last, because a reboot between it and the move makes this host look like a
+    // copy of itself.
+    APPENDFS_RETURN_IF_ERROR(ClaimRecords(entry, *file));
+    APPENDFS_RETURN_IF_ERROR(
+        file->Redirect(target, *components_.files().Find(inode)->appender,
+                       [&] { local_.journal().SaveOutcome(entry.number, inode); }));
   }
   // The entry must stay pending until the move is durable. Otherwise a crash would leave batches
   // without a path.
@@ -119,7 +125,34 @@ absl::Status Reconciler::Deliver(const PendingPath& entry) {
   return absl::OkStatus();
 }
 
+// Asks the master which of the file's batches this spool may append. Saves the others, which a copy
+// of the spool has claimed first, in refused/.
+absl::Status Reconciler::ClaimRecords(const PendingPath& entry, OfflineFile& file) {
+  ClientSpool& spool = *components_.spool();
+  const Sequence through =
+      local_.TakesRecords(entry.number) ? Sequence(UINT64_MAX) : file.appender().NewestSpooled();
+  if (!through) return absl::OkStatus();
+  const absl::StatusOr<Sequence> taken =
+      spool.session().ClaimPath(entry.id, through, components_.Deadline());
+  if (HasReason(taken.status(), v1::SESSION_EXPIRED)) spool.OnExpired();
+  // No error here says anything about the path, so none may cause its records to be refused.
+  if (!taken.ok()) return MakeError(v1::NOT_READY, FromAbsl(taken.status().message()));
+  if (!*taken) return absl::OkStatus();
+
+  APPENDFS_RETURN_IF_ERROR(AwaitInSpool(file));
+  const Sequence refused = std::min(*taken, file.appender().NewestSpooled());
+  const absl::Status why =
+      MakeError(v1::NOT_PERMITTED, "another copy of this spool has claimed the same records");
+  while (!spool.spool().RefuseThrough(entry.number, refused, why)) {
+    APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+    if (const absl::Status disk = spool.spool().GetContents().error; !disk.ok())
+      return MakeError(v1::NOT_READY, FromAbsl(disk.message()));
+  }
+  return absl::OkStatus();
+}
+
 void Reconciler::Refuse(const PendingPath& entry, const absl::Status& why) {
+  local_.journal().SaveOutcome(entry.number, InodeId());
   LOG(ERROR) << "cannot use the path " << EscapeControls(entry.path.ToString())
              << " after the outage: " << why.message();
   if (const std::shared_ptr<OfflineFile> file = local_.FileOf(entry.number)) {

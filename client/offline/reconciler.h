@@ -39,6 +39,7 @@ class Reconciler final : ResolverNamespace {
   void SaveLater(Executor& thread);
   void ResolveAll();
   absl::Status Deliver(const PendingPath& entry);
+  absl::Status ClaimRecords(const PendingPath& entry, OfflineFile& file);
   void Refuse(const PendingPath& entry, const absl::Status& why);
 
   Client& cluster_;

@@ -90,9 +90,8 @@ void QueueJournal::Finish(InodeId inode, Entries entries, const absl::Status& ou
     requests.push_back(numbers[kRequestField]);
     if (!outcome.ok() && numbers[kHandleField] != 0) failed_handles.insert(numbers[kHandleField]);
   });
-  for (const uint64_t request : requests)
-    requests_.Note(request, RecordKind::kWriteOutcome, {EncodeReason(outcome)},
-                   FromAbsl(outcome.message()));
+  requests_.NoteAll(requests, RecordKind::kWriteOutcome, {EncodeReason(outcome)},
+                    FromAbsl(outcome.message()));
   for (const uint64_t handle : failed_handles) SetWriteError(handle, outcome);
   records_.EraseRange(first, last);
   records_.Erase({RecordKind::kBatch, inode.value(), entries.first});
@@ -102,6 +101,20 @@ void QueueJournal::OnSpooled(InodeId inode, Sequence newest) {
   for (const SharedRecords::Record& batch : records_.List(RecordKind::kBatch, inode.value()))
     if (batch.number(kDoneField) == 0 && batch.number(kSequenceField) <= newest.value())
       Complete(inode, {batch.key.part, batch.number(kLastEntryField)}, absl::OkStatus());
+}
+
+void QueueJournal::SaveLastBatch(InodeId provisional, Sequence newest) {
+  const SharedRecords::Key key{RecordKind::kLastBatch, provisional.value()};
+  const auto saved = records_.Get(key);
+  if (newest.value() > (saved ? saved->number(0) : 0)) records_.Put(key, {newest.value()});
+}
+
+Sequence QueueJournal::LastBatch(InodeId provisional) const {
+  const auto saved = records_.Get({RecordKind::kLastBatch, provisional.value()});
+  uint64_t last = saved ? saved->number(0) : 0;
+  for (const SharedRecords::Record& batch : records_.List(RecordKind::kBatch, provisional.value()))
+    last = std::max(last, batch.number(kSequenceField));
+  return Sequence(last);
 }
 
 std::optional<absl::Status> QueueJournal::FindWrite(uint64_t request) const {
@@ -129,7 +142,7 @@ void QueueJournal::Recover() {
                 [&requests](auto, SharedRecords::Numbers numbers, auto) {
                   requests.push_back(numbers[kRequestField]);
                 });
-  for (const uint64_t request : requests) requests_.Note(request, RecordKind::kWriteOutcome, {0});
+  requests_.NoteAll(requests, RecordKind::kWriteOutcome, {0});
 }
 
 std::vector<InodeId> QueueJournal::QueuedFiles() const {

@@ -51,6 +51,10 @@ class QueueJournal {
   void Complete(InodeId inode, Entries entries, const absl::Status& outcome);
   // Removes the batches up to `newest`, because the spool has stored or delivered them.
   void OnSpooled(InodeId inode, Sequence newest);
+  // A provisional inode numbers its own batches, and the next process must continue after them.
+  // Call SaveLastBatch before OnSpooled.
+  void SaveLastBatch(InodeId provisional, Sequence newest);
+  Sequence LastBatch(InodeId provisional) const;
 
   // Returns nullopt unless a pending write request has been queued, by any process. Otherwise
   // returns the record's failure, or OK if it has not failed so far.

@@ -37,6 +37,14 @@ enum class RecordKind : uint64_t {
   kWritePosition = 19,    // (handle): request, position before it, position after it
   kLockOwners = 20,       // (handle): (is flock, owner)...
   kDirectoryHandle = 21,  // (handle, inode): request, with status, parent; marks, each with a '/'
+  kFollower = 22,         // (handle): the file's size at the first poll
+  kKernelName = 23,       // (inode): directory, type; name. Only with the option `inotify`.
+
+  // Only with the option `offline`.
+  kOfflineRoot = 24,    // (): the mount's first provisional inode; offline_format::Names
+  kLastBatch = 25,      // (provisional inode): the newest batch that the spool has taken
+  kPathOutcome = 26,    // (provisional inode): the real inode, or 0 if the path was refused
+  kOfflineCreate = 27,  // (request): the provisional inode that it has created. This is a note.
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

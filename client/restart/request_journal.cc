@@ -4,7 +4,8 @@ namespace appendfs {
 namespace {
 
 constexpr RecordKind kNoteKinds[] = {RecordKind::kWriteOutcome, RecordKind::kMutation,
-                                     RecordKind::kLockCall, RecordKind::kParkedRequest};
+                                     RecordKind::kLockCall, RecordKind::kParkedRequest,
+                                     RecordKind::kOfflineCreate};
 
 thread_local uint64_t current_request = 0;
 
@@ -51,11 +52,18 @@ void RequestJournal::AdoptNotes() {
 
 void RequestJournal::Note(uint64_t request, RecordKind kind, SharedRecords::Numbers numbers,
                           std::string_view bytes) {
+  NoteAll({request}, kind, numbers, bytes);
+}
+
+void RequestJournal::NoteAll(absl::Span<const uint64_t> requests, RecordKind kind,
+                             SharedRecords::Numbers numbers, std::string_view bytes) {
   absl::MutexLock lock(&mutex_);
-  const auto found = pending_.find(request);
-  if (found == pending_.end()) return;
-  records_.Put({kind, request}, numbers, bytes);
-  found->second |= NoteBit(kind);
+  for (const uint64_t request : requests) {
+    const auto found = pending_.find(request);
+    if (found == pending_.end()) continue;
+    records_.Put({kind, request}, numbers, bytes);
+    found->second |= NoteBit(kind);
+  }
 }
 
 std::optional<SharedRecords::Record> RequestJournal::FindNote(uint64_t request,

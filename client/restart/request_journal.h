@@ -41,6 +41,9 @@ class RequestJournal {
   // Stores or replaces a note. Does nothing unless the request is pending.
   void Note(uint64_t request, RecordKind kind, SharedRecords::Numbers numbers,
             std::string_view bytes = {});
+  // Like Note, for the many requests of a batch, of which few are still pending.
+  void NoteAll(absl::Span<const uint64_t> requests, RecordKind kind, SharedRecords::Numbers numbers,
+               std::string_view bytes = {});
   std::optional<SharedRecords::Record> FindNote(uint64_t request, RecordKind kind) const;
 
  private:

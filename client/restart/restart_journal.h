@@ -25,4 +25,10 @@ struct RestartJournal {
   LockJournal locks{records, requests};
 };
 
+// Returns the file of a kFileHandle record. With the option `offline` it can differ from the inode
+// that the kernel knows (OfflineAccess::NumberOf).
+inline uint64_t FileOfHandle(const SharedRecords::Record& handle) {
+  return handle.number(6) != 0 ? handle.number(6) : handle.key.part;
+}
+
 }  // namespace appendfs

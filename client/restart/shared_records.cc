@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint64_t kRecordsMagic = 0x5045'454b'5346'4100;  // "\0AFSKEEP"
 constexpr uint64_t kMinBlockBytes = 128;
+constexpr uint64_t kCacheLineBytes = 64, kPrefetchBytes = 512;
 
 }  // namespace
 
@@ -38,26 +39,27 @@ SharedRecords::Header& SharedRecords::header() const {
   return *reinterpret_cast<Header*>(memory_.data());
 }
 
-absl::StatusOr<std::unique_ptr<SharedRecords>> SharedRecords::Open(std::span<char> memory) {
+absl::StatusOr<std::unique_ptr<SharedRecords>> SharedRecords::Open(std::span<char> memory,
+                                                                   uint64_t version) {
   if (memory.size() < sizeof(Header))
     return MakeError(v1::INVALID, "the mount's shared memory is too small");
   std::unique_ptr<SharedRecords> records(new SharedRecords(memory));
   absl::MutexLock lock(&records->mutex_);
-  APPENDFS_RETURN_IF_ERROR(records->Load());
+  APPENDFS_RETURN_IF_ERROR(records->Load(version));
   return records;
 }
 
-absl::Status SharedRecords::Load() {
+absl::Status SharedRecords::Load(uint64_t version) {
   Header& head = header();
   if (head.magic == 0) {
-    head.version = kVersion;
+    head.version = version;
     head.end = sizeof(Header);
     Publish(head.magic, kRecordsMagic);
   }
-  if (head.magic == kRecordsMagic && head.version != kVersion)
+  if (head.magic == kRecordsMagic && (head.version < kBaseVersion || head.version > kVersion))
     return MakeError(v1::VERSION_MISMATCH,
                      StrCat("the mount's shared memory has format ", head.version,
-                            ", but this release supports format ", kVersion,
+                            ", but this release supports formats up to ", kVersion,
                             ": unmount and mount again to switch to this release"));
   const auto corrupt = [](uint64_t offset) {
     return MakeError(v1::INVALID, StrCat("the mount's shared memory is corrupt at byte ", offset,
@@ -96,6 +98,10 @@ SharedRecords::Block& SharedRecords::Allocate(uint64_t bytes) {
   if (!free.empty()) {
     Block* const block = free.back();
     free.pop_back();
+    // A queue cycles through more blocks than the CPU caches hold.
+    if (!free.empty())
+      for (uint64_t at = 0; at < std::min(bytes, kPrefetchBytes); at += kCacheLineBytes)
+        __builtin_prefetch(reinterpret_cast<char*>(free.back()) + at, /*rw=*/1);
     return *block;
   }
   const uint64_t end = header().end;
@@ -148,9 +154,10 @@ std::span<char> SharedRecords::Reserve(Key key, size_t bytes) {
 
 void SharedRecords::EraseRange(Key first, Key last) {
   absl::MutexLock lock(&mutex_);
-  for (auto at = index_.lower_bound(first); at != index_.end() && at->first <= last;
-       at = index_.erase(at))
-    Free(*at->second);
+  const auto begin = index_.lower_bound(first);
+  auto end = begin;
+  for (; end != index_.end() && end->first <= last; ++end) Free(*end->second);
+  index_.erase(begin, end);
 }
 
 void SharedRecords::Scan(Key first, Key last, Visit visit) const {

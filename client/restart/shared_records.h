@@ -3,7 +3,6 @@
 #include <array>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -11,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "absl/synchronization/mutex.h"
 #include "absl/types/span.h"
@@ -33,7 +33,9 @@ namespace appendfs {
 // both exist, the higher serial is valid. The index and the free lists are rebuilt by Open.
 class SharedRecords {
  public:
-  static constexpr uint64_t kVersion = 1;
+  // Both versions have the same layout. A mount with the option `offline` or `inotify` uses version
+  // 2, so that a release that would serve its pending requests wrongly refuses to take it over.
+  static constexpr uint64_t kBaseVersion = 1, kVersion = 2;
 
   struct Key {
     RecordKind kind{};
@@ -52,7 +54,9 @@ class SharedRecords {
 
   // `memory` is aligned to 8 bytes, and is either zeroed or was used by an earlier SharedRecords.
   // Returns VERSION_MISMATCH or INVALID, without changing the memory, if it cannot be read.
-  static absl::StatusOr<std::unique_ptr<SharedRecords>> Open(std::span<char> memory);
+  // `version` applies only to zeroed memory.
+  static absl::StatusOr<std::unique_ptr<SharedRecords>> Open(std::span<char> memory,
+                                                             uint64_t version = kBaseVersion);
 
   void Put(Key key, Numbers numbers, std::string_view bytes = {});
   // Adds a record and returns its bytes, which the caller may overwrite until it erases the record.
@@ -85,7 +89,7 @@ class SharedRecords {
 
   explicit SharedRecords(std::span<char> memory) : memory_(memory) {}
   Header& header() const;
-  absl::Status Load() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status Load(uint64_t version) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Adds a record with room for `byte_count` bytes that begin with `bytes`.
   Block& Write(Key key, Numbers numbers, std::string_view bytes, size_t byte_count)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -100,7 +104,8 @@ class SharedRecords {
   std::function<void()> after_store_;
 
   mutable absl::Mutex mutex_;
-  std::map<Key, Block*> index_ ABSL_GUARDED_BY(mutex_);
+  // Each write of a program adds a key, and a B-tree needs no allocation for most of them.
+  absl::btree_map<Key, Block*> index_ ABSL_GUARDED_BY(mutex_);
   std::array<std::vector<Block*>, 64> free_
       ABSL_GUARDED_BY(mutex_);  // by the logarithm of the size
   uint64_t last_serial_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -78,6 +78,8 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
       [spool = self.get()] { spool->OnExpired(); });
   if (config.adopts) {
     self->session_->Adopt();
+    if (!self->session_->id() && config.may_defer)
+      APPENDFS_RETURN_IF_ERROR(self->session_->Defer());
     if (!self->session_->id())
       self->unavailable_ = MakeError(v1::NOT_READY, "the mount was started without its spool");
     return self;

@@ -33,7 +33,12 @@ void ApplyMoves(std::vector<SpoolJournal::Found>& found) {
   std::map<InodeId, spool_format::Record> moves;
   for (const SpoolJournal::Found& one : found)
     if (one.record.moved_to) moves.emplace(one.record.inode, one.record);
-  std::erase_if(found, [](const SpoolJournal::Found& one) { return bool{one.record.moved_to}; });
+  std::erase_if(found, [&moves](const SpoolJournal::Found& one) {
+    // The mark of a batch that was refused before the move would cover the target's older batches.
+    const auto move = moves.find(one.record.inode);
+    return one.record.moved_to || (move != moves.end() && move->second.expected &&
+                                   one.record.sequence.value() <= move->second.expected->bytes());
+  });
   for (SpoolJournal::Found& one : found) {
     const auto move = moves.find(one.record.inode);
     // A mark without a sequence is padding. It must not cover the target's older batches.

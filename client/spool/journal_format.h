@@ -37,9 +37,10 @@ namespace appendfs {
 // delivered while the disk was full is turned into a mark in place, and keeps its payload.
 //
 // A move gives all batches of a provisional inode (provisional_inode.h) to a real one, and adds its
-// own sequence to theirs. It follows those batches, so it is deleted no earlier than they are. Only
-// segments of format 2 contain moves or provisional inodes. All others are written in format 1, so
-// that a release without moves refuses a journal only while it would misread it.
+// own sequence to theirs. If its offset field is set, the batches up to that number are in
+// refused/ and are not moved. It follows those batches, so it is deleted no earlier than they are.
+// Only segments of format 2 contain moves or provisional inodes. All others are written in format
+// 1, so that a release without moves refuses a journal only while it would misread it.
 //
 // Each write begins with a mark without an inode, and is synced before the next write. So a bad
 // checksum in the very last write is a torn write from a power failure, and ends the journal.

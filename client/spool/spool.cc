@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/spool/spool_core.h"
+#include "common/interruption.h"
 #include "common/wait.h"
 
 namespace appendfs {
@@ -108,6 +109,22 @@ void Spool::RefuseAll(InodeId inode, const absl::Status& why) {
   });
 }
 
+bool Spool::RefuseThrough(InodeId inode, Sequence through, const absl::Status& why) {
+  const auto is_done = std::make_shared<PendingAnswer<bool>>();
+  {
+    absl::MutexLock lock(&mutex_);
+    if (stopped_) return false;
+    thread_.Post([this, inode, through, why, is_done] {
+      if (hooks_.path_of) core_->SetPath(inode, hooks_.path_of(inode));
+      core_->RefuseAll(inode, why, through);
+      Work();
+      const std::optional<Sequence> oldest = core_->Oldest(inode);
+      is_done->Set(!oldest || *oldest > through);
+    });
+  }
+  return is_done->Take().value_or(false);
+}
+
 void Spool::RecountRefused() {
   absl::MutexLock lock(&mutex_);
   if (stopped_ || contents_.refused_files == 0) return;
@@ -202,6 +219,8 @@ void Spool::Notify(CoreOutput& output) {
     if (const auto file = Find(inode)) file->OnDurable(newest);
   for (const auto& [inode, newest] : output.released)
     if (const auto file = Find(inode)) file->OnReleased(newest);
+  for (const auto& [inode, bytes] : output.refused)
+    if (const auto file = Find(inode)) file->OnRefused(bytes);
   for (SpoolCore::Load& load : output.load)
     if (const auto file = Find(load.inode)) file->OnLoaded(std::move(load.batches));
   // Report losses last. After its last batch is lost a file sends directly, and that must follow

@@ -34,6 +34,8 @@ class Spool {
     // The batches up to `newest` need no copy in memory. They were delivered or refused before they
     // were written to the disk.
     virtual void OnReleased(Sequence /*newest*/) {}
+    // A batch of a provisional inode was saved in refused/.
+    virtual void OnRefused(uint64_t /*bytes*/) {}
     // The disk has lost this batch, so it will never be loaded.
     virtual void OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why) = 0;
   };
@@ -70,6 +72,9 @@ class Spool {
   // See the methods of the same names in SpoolCore. `file` is the appender of `to`.
   void Move(InodeId from, InodeId to, std::shared_ptr<File> file, Sequence base);
   void RefuseAll(InodeId inode, const absl::Status& why);
+  // Like RefuseAll, for the batches up to `through`, which must be durable. Waits for one step of
+  // the spool's thread, and returns true if they are all in refused/ by then.
+  bool RefuseThrough(InodeId inode, Sequence through, const absl::Status& why);
   // Counts the files in refused/ again, because an operator may have removed some.
   void RecountRefused();
   // Writes pending batches now, because a caller is waiting for them to become durable.

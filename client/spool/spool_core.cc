@@ -98,7 +98,10 @@ void SpoolCore::Refuse(InodeId inode, Sequence sequence, const absl::Status& why
 
 void SpoolCore::Move(InodeId from, InodeId to, Sequence base) {
   const auto source = queues_.find(from);
-  if (source == queues_.end()) return;
+  if (source == queues_.end() || source->second.size() == 0) return;
+  spool_format::Record move{.inode = from, .sequence = base, .moved_to = to};
+  if (const uint64_t first = source->second.SequenceAt(0).value(); first > 1)
+    move.expected = FileOffset(first - 1);
   Queue& target = queues_[to];
   for (Written one : std::exchange(source->second.written, {})) {
     one.sequence = Sequence(base.value() + one.sequence.value());
@@ -108,25 +111,31 @@ void SpoolCore::Move(InodeId from, InodeId to, Sequence base) {
     one.batch.sequence = Sequence(base.value() + one.batch.sequence.value());
     target.unwritten.push_back(std::move(one));
   }
-  moves_.push_back({.inode = from, .sequence = base, .moved_to = to});
+  moves_.push_back(move);
   unwritten_.insert(to);
   changed_.insert({from, to});
   urgent_ = true;
 }
 
-void SpoolCore::RefuseAll(InodeId inode, const absl::Status& why) {
-  undeliverable_.emplace(inode, why);
+void SpoolCore::RefuseAll(InodeId inode, const absl::Status& why, Sequence through) {
+  Refusal& refusal = undeliverable_[inode];
+  if (through > refusal.through) refusal = {why, through};
   if (queues_.contains(inode)) changed_.insert(inode);
 }
 
+std::optional<Sequence> SpoolCore::Oldest(InodeId inode) const {
+  const auto found = queues_.find(inode);
+  if (found == queues_.end() || found->second.size() == 0) return std::nullopt;
+  return found->second.SequenceAt(0);
+}
+
 void SpoolCore::RefuseNext(InodeId inode, Queue& queue) {
-  const auto why = undeliverable_.find(inode);
-  if (why == undeliverable_.end()) return;
+  const auto refusal = undeliverable_.find(inode);
+  if (refusal == undeliverable_.end()) return;
   for (size_t i = 0; i < std::min(queue.size(), kMaxRefusalsPerWork); ++i) {
-    const size_t written = queue.written.size();
-    queue.done =
-        i < written ? queue.written[i].sequence : queue.unwritten[i - written].batch.sequence;
-    queue.refused.emplace(queue.done, why->second);
+    if (queue.SequenceAt(i) > refusal->second.through) break;
+    queue.done = queue.SequenceAt(i);
+    queue.refused.emplace(queue.done, refusal->second.why);
   }
 }
 
@@ -155,8 +164,7 @@ absl::Status SpoolCore::SaveRefused(InodeId inode, const Queue& queue) {
 void SpoolCore::RemoveDone(InodeId inode, Queue& queue, Output& output) {
   while (queue.size() > 0) {
     const bool on_disk = !queue.written.empty();
-    const Sequence first =
-        on_disk ? queue.written.front().sequence : queue.unwritten.front().batch.sequence;
+    const Sequence first = queue.SequenceAt(0);
     if (first > queue.done) break;
     if (queue.refused.contains(first)) {
       if (absl::Status saved = SaveRefused(inode, queue);
@@ -185,6 +193,7 @@ void SpoolCore::RemoveDone(InodeId inode, Queue& queue, Output& output) {
       output.released.emplace_back(inode, first);
     }
     queue.gone = first;
+    if (IsProvisional(inode)) output.refused.emplace_back(inode, bytes);
     if (queue.loaded == 0) continue;
     --queue.loaded;
     queue.loaded_bytes -= bytes;
@@ -200,28 +209,43 @@ bool SpoolCore::MustWrite(Duration now) const {
   return urgent_ || unwritten_bytes_ >= options_.write_bytes || now >= next_write_;
 }
 
-absl::Status SpoolCore::Write(Output& output) {
+// A torn write keeps a prefix of these entries. Each move stands right before its first batch, so
+// that this prefix is also a prefix of each file's queue.
+std::vector<SpoolJournal::Entry> SpoolCore::EntriesToWrite() const {
   std::vector<SpoolJournal::Entry> entries;
-  // Moves come first, so that a torn write cannot keep a batch and lose the move before it.
-  for (const spool_format::Record& move : moves_) entries.push_back({move, Buffer()});
   for (InodeId inode : unwritten_) {
     const Queue& queue = queues_.at(inode);
     if (!queue.unmarked.empty())
       entries.push_back({{.inode = inode, .sequence = queue.gone, .mark = true}, Buffer()});
-    for (const Unwritten& one : queue.unwritten)
+    auto move = moves_.begin();
+    for (const Unwritten& one : queue.unwritten) {
+      for (; move != moves_.end(); ++move) {
+        if (move->moved_to != inode) continue;
+        if (move->sequence >= one.batch.sequence) break;
+        entries.push_back({*move, Buffer()});
+      }
       if (!one.moved)
         entries.push_back({ToRecord(inode, one.batch, one.written_ns), one.batch.bytes});
+    }
   }
+  return entries;
+}
+
+absl::Status SpoolCore::Write(Output& output) {
+  const std::vector<SpoolJournal::Entry> entries = EntriesToWrite();
   std::vector<SpoolJournal::Location> locations;
   if (!entries.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(locations, journal_->Append(entries));
   }
   refused_.paths().Save([this](InodeId inode) { return queues_.contains(inode); });
-  auto location = locations.begin() + static_cast<std::ptrdiff_t>(moves_.size());
+  std::vector<SpoolJournal::Location> batch_locations;
+  for (size_t i = 0; i < entries.size(); ++i)
+    if (!entries[i].record.mark && !entries[i].record.moved_to)
+      batch_locations.push_back(locations[i]);
+  auto location = batch_locations.begin();
   moves_.clear();
   for (InodeId inode : unwritten_) {
     Queue& queue = queues_.at(inode);
-    if (!queue.unmarked.empty()) ++location;
     queue.unmarked.clear();
     for (const Unwritten& one : queue.unwritten) {
       if (one.moved) {
@@ -386,7 +410,9 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
   for (InodeId inode : changed) {
     Queue& queue = queues_.at(inode);
     Fill(inode, queue, output);
-    if (queue.size() > 0 && undeliverable_.contains(inode)) {
+    if (const auto refusal = undeliverable_.find(inode);
+        refusal != undeliverable_.end() && queue.size() > 0 &&
+        queue.SequenceAt(0) <= refusal->second.through) {
       refusing_ = true;
       changed_.insert(inode);
     }

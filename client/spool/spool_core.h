@@ -45,6 +45,8 @@ class SpoolCore {
     std::vector<InodeId> empty;                          // files with no batches left
     uint64_t durable_bytes = 0;                          // bytes newly released from memory
     std::vector<std::pair<InodeId, Sequence>> released;  // batches removed before they were written
+    // The size of each batch of a provisional inode that was saved in refused/.
+    std::vector<std::pair<InodeId, uint64_t>> refused;
   };
   static absl::StatusOr<std::unique_ptr<SpoolCore>> Open(FileSystem& disk, std::string directory,
                                                          SpoolOptions options);
@@ -67,8 +69,10 @@ class SpoolCore {
   // sequences. `from` must get no more. A batch that the journal has under `from` is not loaded
   // before the move is durable, and neither are those behind it.
   void Move(InodeId from, InodeId to, Sequence base);
-  // Sends all present and future batches of a provisional inode to refused/.
-  void RefuseAll(InodeId inode, const absl::Status& why);
+  // Sends all present and future batches of a provisional inode, up to `through`, to refused/.
+  void RefuseAll(InodeId inode, const absl::Status& why, Sequence through = Sequence(UINT64_MAX));
+  // Returns the file's oldest batch, or nullopt if it has none.
+  std::optional<Sequence> Oldest(InodeId inode) const;
   void RecountRefused() { refused_files_ = refused_.files(); }
   Output Work(Duration now);
   // Returns when Work should be called again if no event arrives; Duration::max() for never.
@@ -102,6 +106,14 @@ class SpoolCore {
     std::vector<SpoolJournal::Location> unmarked;
     std::map<Sequence, absl::Status> refused;
     size_t size() const { return written.size() + unwritten.size(); }
+    Sequence SequenceAt(size_t index) const {
+      return index < written.size() ? written[index].sequence
+                                    : unwritten[index - written.size()].batch.sequence;
+    }
+  };
+  struct Refusal {
+    absl::Status why;
+    Sequence through;
   };
 
   SpoolCore(FileSystem& disk, std::string directory, const SpoolOptions& options)
@@ -111,6 +123,7 @@ class SpoolCore {
   void RemoveDone(InodeId inode, Queue& queue, Output& output);
   absl::Status SaveRefused(InodeId inode, const Queue& queue);
   bool MustWrite(Duration now) const;
+  std::vector<SpoolJournal::Entry> EntriesToWrite() const;
   absl::Status Write(Output& output);
   absl::Status MarkInPlace();
   bool NeedsCompaction() const;
@@ -127,11 +140,11 @@ class SpoolCore {
   DeadLetterFiles refused_;
   std::unique_ptr<SpoolJournal> journal_;
   std::map<InodeId, Queue> queues_;
-  std::set<InodeId> changed_;                // files for the next Work to process
-  std::set<InodeId> unwritten_;              // files with batches or marks still to be written
-  std::vector<spool_format::Record> moves_;  // moves still to be written
-  std::map<InodeId, absl::Status> undeliverable_;  // the arguments of RefuseAll
-  bool refusing_ = false;                          // RefuseAll has more batches to save
+  std::set<InodeId> changed_;                 // files for the next Work to process
+  std::set<InodeId> unwritten_;               // files with batches or marks still to be written
+  std::vector<spool_format::Record> moves_;   // moves still to be written
+  std::map<InodeId, Refusal> undeliverable_;  // the arguments of RefuseAll
+  bool refusing_ = false;                     // RefuseAll has more batches to save
   uint64_t unwritten_bytes_ = 0;
   uint64_t held_bytes_ = 0;    // payload bytes of the live batches in the journal
   uint64_t loaded_bytes_ = 0;  // bytes given to the appenders of all files

@@ -229,6 +229,20 @@ absl::StatusOr<bool> SpoolSession::IsDelivered(Sequence sequence, Duration deadl
   return sequence.value() <= state->copied_through();
 }
 
+absl::StatusOr<Sequence> SpoolSession::ClaimPath(uint64_t path_id, Sequence through,
+                                                 Duration deadline) {
+  const ClientId client = id();
+  if (client == kNoSessionYet)
+    return MakeError(v1::SESSION_EXPIRED, "the spool has no session yet");
+  v1::KeepAliveRequest request;
+  request.set_client_id(client.value());
+  request.mutable_path_claim()->set_path_id(path_id);
+  request.mutable_path_claim()->set_through_batch(through.value());
+  // A master of the previous release ignores the claim, which reads as nothing taken.
+  APPENDFS_ASSIGN_OR_RETURN(const v1::KeepAliveResponse response, master_.Call(request, deadline));
+  return Sequence(response.path_claim().taken_through());
+}
+
 void SpoolSession::OnConflict(Sequence sequence) {
   const ClientId client = SenderOf(sequence);
   absl::MutexLock lock(&mutex_);

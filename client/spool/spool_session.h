@@ -67,6 +67,9 @@ class SpoolSession final : public BatchSenders {
   // A primary has forgotten this batch because later ones displaced it. Returns whether those came
   // from this spool or a copy of it, which proves that the batch is in the file. May block.
   absl::StatusOr<bool> IsDelivered(Sequence sequence, Duration deadline);
+  // Claims the batches up to `through` of a path that was opened during an outage. Returns the last
+  // of them that another copy of the spool has claimed first, or zero. Blocks.
+  absl::StatusOr<Sequence> ClaimPath(uint64_t path_id, Sequence through, Duration deadline);
   // Another writer has used this batch's id. If that is the current one, the next Check replaces
   // it.
   void OnConflict(Sequence sequence);

@@ -49,7 +49,8 @@ void AddOptions(Program& program, CommandLine& line) {
   program.AddFlag("--inotify", line.inotify,
                   "Emit inotify events for changes made on other hosts (needs root)");
   program.AddFlag("--keeper", line.keeper,
-                  "Keep the mount and its open files when its daemon crashes or is upgraded");
+                  "Fail if no keeper can run. By default a keeper preserves the open files when "
+                  "the daemon crashes or is upgraded; -o nokeeper turns it off");
 }
 
 absl::StatusOr<MountOptions> OptionsOf(const CommandLine& line) {

@@ -20,6 +20,7 @@
 #include "common/config/program.h"
 #include "common/escape.h"
 #include "common/os/systemd.h"
+#include "common/str_cat.h"
 #include "fuse/daemon/command_line.h"
 #include "fuse/daemon/daemon.h"
 #include "fuse/daemon/mount_process.h"
@@ -48,6 +49,31 @@ int Remount(const CommandLine& line, const MountOptions& options) {
     if (const absl::Status changed = ChangeMountFlags(options.mountpoint, list); !changed.ok())
       return Refuse(changed, kExitMountFailed);
   return kExitDone;
+}
+
+// Connects the client of a mount. With a keeper, `journal` and `open_files` are set as for
+// ConnectWithJournal.
+absl::StatusOr<std::unique_ptr<Client>> ConnectMount(
+    const MountOptions& mount, ClientOptions options, RestartJournal* journal = nullptr,
+    std::vector<std::shared_ptr<File>>* open_files = nullptr) {
+  // The second client, which polls for the option inotify, has no state to keep.
+  if (!options.keep_names) return Client::Connect(std::move(options));
+  if (mount.offline)
+    return ConnectOffline(std::move(options), mount.subdirectory, journal, open_files);
+  if (journal == nullptr) return Client::Connect(std::move(options));
+  return ConnectWithJournal(std::move(options), *journal, *open_files);
+}
+
+// Turns the default keeper off where it cannot work, so that such a mount works as without one.
+void DisableKeeperIfUnsupported(const CommandLine& line, MountOptions& options) {
+  if (!options.keeper || options.requires_keeper) return;
+  // The daemons would have to find this program's libraries in the other namespace.
+  if (!line.mount_namespace.empty()) options.keeper = false;
+  const absl::Status supported = options.keeper ? CheckKeeperSupport(options) : absl::OkStatus();
+  if (supported.ok()) return;
+  options.keeper = false;
+  PrintError(kName, StrCat("warning: mounting without a keeper: ", FromAbsl(supported.message()),
+                           "; the option nokeeper silences this warning"));
 }
 
 // Runs the keeper. Its later daemons start in another working directory, so they get absolute
@@ -90,8 +116,11 @@ int RunSupervised(int socket) {
 
   std::vector<std::shared_ptr<File>> restored_files;
   const auto connect = [&](ClientOptions options) {
-    auto client = ConnectWithJournal(std::move(options), daemon.journal(), restored_files);
-    LOG_IF(ERROR, !client.ok() && detaches && !is_first) << client.status().message();
+    const bool is_main_client = options.keep_names;
+    auto client =
+        ConnectMount(daemon.options(), std::move(options), &daemon.journal(), &restored_files);
+    LOG_IF(ERROR, !client.ok() && is_main_client && detaches && !is_first)
+        << client.status().message();
     return client;
   };
   const auto ready = [&] {
@@ -99,15 +128,6 @@ int RunSupervised(int socket) {
     if (detaches && is_first) DetachFromTerminal();
   };
   return RunMount(daemon.options(), connect, ready, &daemon);
-}
-
-Connector ConnectorFor(const MountOptions& options) {
-  if (!options.offline) return Client::Connect;
-  return [subdirectory = options.subdirectory](ClientOptions client) {
-    // The client that polls for the option inotify has no spool.
-    if (client.spool_directory.empty()) return Client::Connect(std::move(client));
-    return ConnectOffline(std::move(client), subdirectory);
-  };
 }
 
 int Run(const CommandLine& line) {
@@ -126,10 +146,13 @@ int Run(const CommandLine& line) {
   }
   if (options->remount) return Remount(line, *options);
   WarnIfHidingFiles(options->mountpoint);
+  DisableKeeperIfUnsupported(line, *options);
 
-  const auto serve = [&options](const std::function<void()>& ready) {
-    return options->keeper ? KeepMount(*options, ready)
-                           : RunMount(*options, ConnectorFor(*options), ready);
+  const auto connect = [&options](ClientOptions client) {
+    return ConnectMount(*options, std::move(client));
+  };
+  const auto serve = [&](const std::function<void()>& ready) {
+    return options->keeper ? KeepMount(*options, ready) : RunMount(*options, connect, ready);
   };
   if (options->foreground) return serve([] { NotifySystemd("READY=1"); });
   const int code = RunInBackground(serve);

@@ -144,11 +144,11 @@ std::unique_ptr<RequestTimeoutGuard> StartRequestTimeoutGuard(MountState& state)
 // point. Lifting it at the unmount would be too late: umount(8) does not wait for the daemon.
 absl::StatusOr<std::unique_ptr<Session>> MountAndReleaseGuard(MountState& state,
                                                               RequestFilter* filter,
-                                                              PendingRequests* pending) {
+                                                              SupervisedDaemon* supervised) {
   const std::string& path = state.options.mountpoint;
   const UniqueFd covered = OpenMountPoint(path);
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<Session> session,
-                            Session::Mount(state, filter, pending));
+                            Session::Mount(state, filter, supervised));
   if (const absl::Status released = ReleaseMountPoint(covered, path).status(); !released.ok())
     LOG(WARNING) << "the directory below the mount stays write-protected: " << released.message();
   return session;
@@ -156,11 +156,10 @@ absl::StatusOr<std::unique_ptr<Session>> MountAndReleaseGuard(MountState& state,
 
 // Continues the mount of an earlier daemon. Exits after an error, because a client that shuts down
 // in the usual way would close the session and fail the queues that the next daemon needs.
-std::unique_ptr<Session> TakeOver(MountState& state, SupervisedDaemon& supervised,
-                                  const SupervisedDaemon::Mount& mount) {
+std::unique_ptr<Session> TakeOver(MountState& state, RequestFilter* filter,
+                                  SupervisedDaemon& supervised) {
   if (const absl::Status restored = RestoreHandles(state); !restored.ok()) _exit(Fail(restored));
-  absl::StatusOr<std::unique_ptr<Session>> session =
-      Session::Resume(state, supervised.requests(), supervised.device(), mount.device_number);
+  absl::StatusOr<std::unique_ptr<Session>> session = Session::Resume(state, filter, supervised);
   if (!session.ok()) _exit(Fail(session.status()));
   return *std::move(session);
 }
@@ -272,24 +271,27 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
     if (options.inotify) {
       absl::StatusOr<std::unique_ptr<InotifyRelay>> relay =
           InotifyRelay::Create(state, [&] { return connect(ToPollingClientOptions(**client)); });
+      if (!relay.ok() && inherited) _exit(Fail(relay.status()));  // as in TakeOver
       if (!relay.ok()) return Fail(relay.status());
       inotify = *std::move(relay);
     }
     // Defer stop signals while mounting, or a signal could leave a mount without a daemon.
     stop_signals.SetAction(nullptr);
+    RequestFilter* const filter = inotify ? &inotify->filter() : nullptr;
     absl::StatusOr<std::unique_ptr<Session>> mounted =
-        inherited ? TakeOver(state, *supervised, *inherited)
-                  : MountAndReleaseGuard(state, inotify ? &inotify->filter() : nullptr,
-                                         supervised == nullptr ? nullptr : &supervised->requests());
+        inherited ? TakeOver(state, filter, *supervised)
+                  : MountAndReleaseGuard(state, filter, supervised);
     if (!mounted.ok()) return Fail(mounted.status());
     session = *std::move(mounted);
     if (supervised != nullptr)
       supervised->SaveMount({*root, reads_only_for_now, session->device_number()});
-    if (inotify)
-      if (const absl::Status started = inotify->Start(); !started.ok()) return Fail(started);
     // After a lazy unmount, the mount point and its socket may belong to another mount.
+    const bool is_attached = !inherited || session->IsAtMountpoint();
+    const absl::Status watching = inotify && is_attached ? inotify->Start() : absl::OkStatus();
+    if (!watching.ok() && !inherited) return Fail(watching);
+    LOG_IF(ERROR, !watching.ok()) << watching.message();
     const std::unique_ptr<ControlServer> control =
-        !inherited || session->IsAtMountpoint() ? StartControlServer(state) : nullptr;
+        is_attached ? StartControlServer(state) : nullptr;
     const std::unique_ptr<RequestTimeoutGuard> timeout_guard = StartRequestTimeoutGuard(state);
     std::optional<GuestRightsMonitor> rights;
     if (reads_only_for_now) rights.emplace(**client, options.mountpoint);

@@ -136,7 +136,8 @@ std::string DescribeOptions(const MountOptions& options) {
   if (options.spool_size) list += StrCat(",spool_size=", *options.spool_size);
   if (!options.cluster_uuid.empty()) list += StrCat(",cluster=", options.cluster_uuid);
   if (!options.metrics.empty()) list += StrCat(",metrics=", options.metrics);
-  if (options.keeper) list += ",keeper";
+  if (options.offline) list += ",offline";
+  list += options.keeper ? ",keeper" : ",nokeeper";
   if (options.allow_other) list += *options.allow_other ? ",allow_other" : ",noallow_other";
   for (const std::string& option : options.kernel_options) list += StrCat(",", option);
   return list;

@@ -185,10 +185,16 @@ class LibfuseRequestSlot final : public RequestThreads::RequestSlot {
   }
   void Serve() override {
     const std::string_view request(static_cast<const char*>(request_.mem), Header().len);
-    if (filter_ != nullptr && filter_->Intercept(request, fuse_session_fd(session_))) return;
+    if (filter_ != nullptr && filter_->Intercept(request, fuse_session_fd(session_))) {
+      if (pending_ != nullptr) pending_->OnAnswered(Header().unique);
+      return;
+    }
     const RequestJournal::Scope scope(Header().unique);
     fuse_session_process_buf(session_, &request_);
     if (pending_ != nullptr) pending_->OnServed(request);
+  }
+  void OnDeferred() override {
+    if (shared_buffer_) shared_buffer_->Shrink(request_.size);
   }
   bool NeverBlocks() const override {
     const uint32_t what = Header().opcode;
@@ -336,7 +342,7 @@ absl::StatusOr<fuse_session*> NewSession(MountState& state) {
 
 // Makes `session` use `device`, and connects it to `state`.
 absl::Status Attach(fuse_session* session, MountState& state, int device,
-                    const std::string& device_number) {
+                    const std::string& device_number, SupervisedDaemon* supervised) {
   if (state.inherited != nullptr) state.inherited->SetDevice(device_number);
   fuse_custom_io io = {};
   io.read = ReadRequest;
@@ -347,17 +353,28 @@ absl::Status Attach(fuse_session* session, MountState& state, int device,
   state.invalidate_attributes = [session](uint64_t node) {
     return fuse_lowlevel_notify_inval_inode(session, node, /*off=*/-1, /*len=*/0);
   };
-  state.leases.Start({.invalidate_attributes = state.invalidate_attributes,
-                      .invalidate_name = [session](uint64_t parent, const std::string& name) {
-                        return ExpireName(fuse_lowlevel_notify_expire_entry, session, parent, name);
-                      }});
+  KernelLeases::Kernel kernel{.invalidate_attributes = state.invalidate_attributes};
+  if (supervised == nullptr) {
+    kernel.invalidate_name = [session](uint64_t parent, const std::string& name) {
+      return ExpireName(fuse_lowlevel_notify_expire_entry, session, parent, name);
+    };
+  } else if (EntryInvalidator* const invalidator = supervised->invalidator()) {
+    invalidator->Attach(device);
+    kernel.invalidate_name = [invalidator](uint64_t parent, const std::string& name) {
+      invalidator->Add(parent, name);
+      return 0;
+    };
+    kernel.flush_names = [invalidator] { return invalidator->Flush(); };
+  }
+  state.can_invalidate_entries = kernel.invalidate_name != nullptr;
+  state.leases.Start(std::move(kernel));
   return absl::OkStatus();
 }
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Session>> Session::Mount(MountState& state, RequestFilter* filter,
-                                                        PendingRequests* pending) {
+                                                        SupervisedDaemon* supervised) {
   const MountOptions& options = state.options;
   APPENDFS_ASSIGN_OR_RETURN(fuse_session* const session, NewSession(state));
   if (access("/dev/fuse", F_OK) != 0) {
@@ -374,26 +391,29 @@ absl::StatusOr<std::unique_ptr<Session>> Session::Mount(MountState& state, Reque
   absl::Status set = SetOtherFlags(options);
   if (set.ok() && options.read_only && options.inotify) set = MarkMountReadOnly(options.mountpoint);
   std::string device_number = DeviceAt(options.mountpoint);
-  if (set.ok()) set = Attach(session, state, fuse_session_fd(session), device_number);
+  if (set.ok()) set = Attach(session, state, fuse_session_fd(session), device_number, supervised);
   if (!set.ok()) {
     fuse_session_unmount(session);
     fuse_session_destroy(session);
     return set;
   }
+  PendingRequests* const pending = supervised == nullptr ? nullptr : &supervised->requests();
   return std::make_unique<LibfuseSession>(session, state, filter, pending, std::move(device_number),
                                           /*is_inherited=*/false);
 }
 
-absl::StatusOr<std::unique_ptr<Session>> Session::Resume(MountState& state,
-                                                         PendingRequests& pending, int device,
-                                                         std::string device_number) {
+absl::StatusOr<std::unique_ptr<Session>> Session::Resume(MountState& state, RequestFilter* filter,
+                                                         SupervisedDaemon& supervised) {
+  const std::string device_number = supervised.inherited_mount()->device_number;
   APPENDFS_ASSIGN_OR_RETURN(fuse_session* const session, NewSession(state));
-  if (absl::Status attached = Attach(session, state, device, device_number); !attached.ok()) {
+  if (absl::Status attached =
+          Attach(session, state, supervised.device(), device_number, &supervised);
+      !attached.ok()) {
     fuse_session_destroy(session);
     return attached;
   }
-  return std::make_unique<LibfuseSession>(session, state, /*filter=*/nullptr, &pending,
-                                          std::move(device_number), /*is_inherited=*/true);
+  return std::make_unique<LibfuseSession>(session, state, filter, &supervised.requests(),
+                                          device_number, /*is_inherited=*/true);
 }
 
 }  // namespace appendfs::fuse

@@ -3,7 +3,7 @@
 #include <memory>
 #include <string>
 
-#include "fuse/keeper/pending_requests.h"
+#include "fuse/keeper/supervised_daemon.h"
 #include "fuse/kernel/request_filter.h"
 #include "fuse/state/mount_state.h"
 
@@ -15,15 +15,14 @@ namespace appendfs::fuse {
 class Session {
  public:
   // Mounts `state.options.source` on the mount point. `state` and the optional `filter` must
-  // outlive the session's Serve. If there is a keeper, requests are read into `pending`.
+  // outlive the session's Serve. `supervised` is set in the daemon of a keeper.
   static absl::StatusOr<std::unique_ptr<Session>> Mount(MountState& state,
                                                         RequestFilter* filter = nullptr,
-                                                        PendingRequests* pending = nullptr);
-  // Continues the mount of an earlier daemon on `device`, which the session then owns. Serve begins
-  // with the requests that `pending` has recovered.
-  static absl::StatusOr<std::unique_ptr<Session>> Resume(MountState& state,
-                                                         PendingRequests& pending, int device,
-                                                         std::string device_number);
+                                                        SupervisedDaemon* supervised = nullptr);
+  // Continues the mount that `supervised` has inherited, and then owns its device. Serve begins
+  // with the requests that the earlier daemon has not answered.
+  static absl::StatusOr<std::unique_ptr<Session>> Resume(MountState& state, RequestFilter* filter,
+                                                         SupervisedDaemon& supervised);
   virtual ~Session() = default;
 
   virtual int device() const = 0;  // the descriptor of /dev/fuse

@@ -4,10 +4,15 @@
 
 namespace appendfs::fuse {
 
-void FollowerTracker::OnOpen(InodeId inode, uint64_t handle, pid_t process) {
+void FollowerTracker::OnOpen(InodeId inode, uint64_t handle, pid_t process,
+                             std::optional<uint64_t> follows_from) {
+  const Duration now = clock_.Monotonic();
   absl::MutexLock lock(&mutex_);
-  readers_[inode].push_back(
-      {.handle = handle, .process = process, .opened_at = clock_.Monotonic()});
+  readers_[inode].push_back({.handle = handle,
+                             .process = process,
+                             .opened_at = now,
+                             .polled_at = now,
+                             .follows_from = follows_from});
 }
 
 void FollowerTracker::OnRelease(InodeId inode, uint64_t handle) {
@@ -22,7 +27,9 @@ void FollowerTracker::RecordPoll(Reader& reader, uint64_t size) const {
   const Duration now = clock_.Monotonic();
   if (now - reader.opened_at < kMinHandleAge) return;
   reader.polled_at = now;
-  if (!reader.follows_from) reader.follows_from = size;
+  if (reader.follows_from) return;
+  reader.follows_from = size;
+  if (on_follower_) on_follower_(reader.handle, size);
 }
 
 void FollowerTracker::OnStat(InodeId inode, pid_t process, uint64_t size) {

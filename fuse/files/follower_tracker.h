@@ -3,7 +3,9 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -31,10 +33,16 @@ class FollowerTracker {
   // the name right after a poll, but the kernel may have answered the last polls from its cache.
   static constexpr Duration kLookupWindow = std::chrono::seconds(10);
 
-  explicit FollowerTracker(const Clock& clock) : clock_(clock) {}
+  // Called under the tracker's lock when a handle's reader becomes a follower, with the file's
+  // size.
+  using Listener = std::function<void(uint64_t handle, uint64_t size)>;
+  explicit FollowerTracker(const Clock& clock, Listener on_follower = nullptr)
+      : clock_(clock), on_follower_(std::move(on_follower)) {}
 
-  // Record the open and the release of a read-only handle.
-  void OnOpen(InodeId inode, uint64_t handle, pid_t process);
+  // Record the open and the release of a read-only handle. `follows_from` is the size that an
+  // earlier daemon's listener got for the handle.
+  void OnOpen(InodeId inode, uint64_t handle, pid_t process,
+              std::optional<uint64_t> follows_from = std::nullopt);
   void OnRelease(InodeId inode, uint64_t handle);
   // Record a successful poll, which found that the file has `size` bytes.
   void OnStat(InodeId inode, pid_t process, uint64_t size);
@@ -60,6 +68,7 @@ class FollowerTracker {
   void RecordPoll(Reader& reader, uint64_t size) const;
 
   const Clock& clock_;
+  const Listener on_follower_;
   mutable absl::Mutex mutex_;
   absl::flat_hash_map<InodeId, std::vector<Reader>> readers_ ABSL_GUARDED_BY(mutex_);
 };

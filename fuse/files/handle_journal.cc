@@ -6,7 +6,7 @@ void HandleJournal::SaveOpened(const Opened& opened) const {
   journal_->records.Put({RecordKind::kFileHandle, id_, opened.inode.value()},
                         {opened.request, opened.access, static_cast<uint64_t>(opened.process),
                          uint64_t{opened.has_set_id}, uint64_t{opened.cached_size.has_value()},
-                         opened.cached_size.value_or(0)});
+                         opened.cached_size.value_or(0), opened.file.value()});
 }
 
 std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& journal) {
@@ -15,6 +15,7 @@ std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& 
     all.push_back(
         {.id = record.key.id,
          .inode = InodeId(record.key.part),
+         .file = InodeId(FileOfHandle(record)),
          .request = record.number(0),
          .access = record.number(1),
          .process = static_cast<pid_t>(record.number(2)),
@@ -54,11 +55,21 @@ HandleJournal::LockOwners HandleJournal::LoadLockOwners() const {
   return owners;
 }
 
+void HandleJournal::SaveFollower(uint64_t size) const {
+  journal_->records.Put({RecordKind::kFollower, id_}, {size});
+}
+
+std::optional<uint64_t> HandleJournal::LoadFollower() const {
+  const auto record = journal_->records.Get({RecordKind::kFollower, id_});
+  return record ? std::optional(record->number(0)) : std::nullopt;
+}
+
 void HandleJournal::Erase() const {
   SharedRecords& records = journal_->records;
   records.EraseRange({RecordKind::kFileHandle, id_, 0}, {RecordKind::kFileHandle, id_, UINT64_MAX});
   records.Erase({RecordKind::kWritePosition, id_});
   records.Erase({RecordKind::kLockOwners, id_});
+  records.Erase({RecordKind::kFollower, id_});
   journal_->queue.ClearWriteError(id_);
   journal_->locks.OnHandleReleased(id_);
 }
@@ -74,8 +85,9 @@ void HandleJournal::EraseUnused(RestartJournal& journal) {
         open.insert(handle.key.id);
     }
   }
-  for (const RecordKind kind : {RecordKind::kWritePosition, RecordKind::kLockOwners,
-                                RecordKind::kWriteError, RecordKind::kLostLocks})
+  for (const RecordKind kind :
+       {RecordKind::kWritePosition, RecordKind::kLockOwners, RecordKind::kWriteError,
+        RecordKind::kLostLocks, RecordKind::kFollower})
     for (const SharedRecords::Record& record : records.List(kind))
       if (!open.contains(record.key.id)) records.Erase(record.key);
 }

@@ -22,6 +22,7 @@ class HandleJournal {
   struct Opened {
     uint64_t id = 0;
     InodeId inode;
+    InodeId file;          // differs from `inode` only with the option `offline`; see FileOfHandle
     uint64_t request = 0;  // the open or create request
     uint64_t access = 0;   // a WriteAccess
     pid_t process = 0;
@@ -47,6 +48,10 @@ class HandleJournal {
 
   void SaveLockOwners(const LockOwners& owners) const;
   LockOwners LoadLockOwners() const;
+
+  // The file's size when the handle's reader was recognized as a follower (FollowerTracker).
+  void SaveFollower(uint64_t size) const;
+  std::optional<uint64_t> LoadFollower() const;
 
   void Erase() const;
 

@@ -114,6 +114,14 @@ void KernelLeases::InvalidateAttributes(InodeId inode) {
     absl::SleepFor(kNewInodePollInterval);
 }
 
+void KernelLeases::InvalidateNames(const Names& names) {
+  for (const auto& [parent, name] : names)
+    if (!stopped_) kernel_.invalidate_name(inodes_.ToNode(parent), name);
+  if (!kernel_.flush_names || kernel_.flush_names() || stopped_) return;
+  // The leases that were granted so far can only expire.
+  if (entry_leases_enabled_.exchange(false)) absl::SleepFor(kGenerationLength);
+}
+
 absl::Time KernelLeases::NextDeadline() const {
   for (const EntryInvalidation& invalidation : entry_invalidations_)
     if (invalidation.done) return invalidation.deadline;
@@ -198,8 +206,7 @@ void KernelLeases::RunEntryInvalidations() {
       if (entry_invalidations_.empty()) return;
       names = std::move(entry_invalidations_.front().names);
     }
-    for (const auto& [parent, name] : names)
-      if (!stopped_) kernel_.invalidate_name(inodes_.ToNode(parent), name);
+    InvalidateNames(names);
     Done done;
     {
       absl::MutexLock lock(&mutex_);

@@ -39,6 +39,9 @@ class KernelLeases final : public Client::Leaseholder {
   struct Kernel {
     std::function<int(uint64_t node)> invalidate_attributes;
     std::function<int(uint64_t parent, const std::string& name)> invalidate_name;
+    // Set if `invalidate_name` only queues its work. Waits for that work, and returns false if
+    // entries can no longer be invalidated.
+    std::function<bool()> flush_names = nullptr;
   };
 
   KernelLeases(Client& client, const InodeMap& inodes) : client_(client), inodes_(inodes) {}
@@ -105,6 +108,7 @@ class KernelLeases final : public Client::Leaseholder {
   void RecordLease(const std::function<void(Leased&)>& record);
   std::pair<std::vector<InodeId>, Names> TakeLeased(const Change& change);
   void InvalidateAttributes(InodeId inode);
+  void InvalidateNames(const Names& names);
   void RunChanges();
   void RunEntryInvalidations();
   std::vector<Done> TakeOverdue() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

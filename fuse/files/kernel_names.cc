@@ -1,9 +1,27 @@
 #include "fuse/files/kernel_names.h"
 
+#include "client/restart/restart_journal.h"
+
 namespace appendfs::fuse {
 
+KernelNames::KernelNames(const InodeMap& inodes, const Clock& clock, RestartJournal* journal)
+    : inodes_(inodes), clock_(clock), journal_(journal) {
+  if (journal == nullptr) return;
+  for (const SharedRecords::Record& saved : journal->records.List(RecordKind::kKernelName)) {
+    const InodeId inode(saved.key.id);
+    const auto type = static_cast<v1::FileType>(saved.number(1));
+    const EntryName name{InodeId(saved.number(0)), saved.bytes};
+    latest_[inode] = {{inode, type, name}};
+    entries_[name] = {.inode = inode, .type = type};  // the newest of several inodes wins
+  }
+}
+
 KernelNames::Entry& KernelNames::Put(const EntryName& name, InodeId inode, v1::FileType type) {
-  latest_[inode] = {{inode, type, name}};
+  Latest& latest = latest_[inode];
+  if (journal_ != nullptr && latest.known.name != name)
+    journal_->records.Put({RecordKind::kKernelName, inode.value()},
+                          {name.directory.value(), static_cast<uint64_t>(type)}, name.name);
+  latest = {{inode, type, name}};
   Entry& entry = entries_[name];
   if (entry.inode != inode) entry = {.inode = inode, .type = type};
   return entry;
@@ -69,13 +87,21 @@ KernelNames::Use KernelNames::UseOf(const EntryName& name, InodeId answer) const
   return is_recent ? Use::kJustLookedUp : Use::kNone;
 }
 
+void KernelNames::Keep(InodeId inode) {
+  absl::MutexLock lock(&mutex_);
+  if (const auto latest = latest_.find(inode); latest != latest_.end())
+    latest->second.is_new = true;
+}
+
 void KernelNames::Prune() {
   absl::MutexLock lock(&mutex_);
   const size_t before = latest_.size();
   for (auto at = latest_.begin(); at != latest_.end();) {
     const auto latest = at++;
-    if (!std::exchange(latest->second.is_new, false) && !inodes_.Knows(latest->first))
-      latest_.erase(latest);
+    if (std::exchange(latest->second.is_new, false) || inodes_.Knows(latest->first)) continue;
+    if (journal_ != nullptr)
+      journal_->records.Erase({RecordKind::kKernelName, latest->first.value()});
+    latest_.erase(latest);
   }
   if (latest_.size() == before) return;
   for (auto at = entries_.begin(); at != entries_.end();) {

@@ -12,6 +12,10 @@
 #include "common/clock.h"
 #include "fuse/files/inode_map.h"
 
+namespace appendfs {
+struct RestartJournal;
+}  // namespace appendfs
+
 namespace appendfs::fuse {
 
 // One name in one directory.
@@ -37,7 +41,9 @@ class KernelNames {
   // A program that has looked up a name may open the file within this time.
   static constexpr Duration kLookupToOpen = std::chrono::milliseconds(20);
 
-  KernelNames(const InodeMap& inodes, const Clock& clock) : inodes_(inodes), clock_(clock) {}
+  // With a `journal`, each inode's most recent name is passed on to the next daemon, because a
+  // watch does not make the kernel look the name up again.
+  KernelNames(const InodeMap& inodes, const Clock& clock, RestartJournal* journal = nullptr);
 
   // Records that the kernel gets this entry: for a program with OnLookup, for the notifier with
   // Set.
@@ -67,6 +73,8 @@ class KernelNames {
   // `answer`. An unset `answer` stands for ENOENT.
   Use UseOf(const EntryName& name, InodeId answer) const;
 
+  // Makes the next Prune spare a watched inode, whose lookups an earlier daemon may have counted.
+  void Keep(InodeId inode);
   // Drops the records of inodes that the kernel has forgotten.
   void Prune();
 
@@ -88,6 +96,7 @@ class KernelNames {
 
   const InodeMap& inodes_;
   const Clock& clock_;
+  RestartJournal* const journal_;
   mutable absl::Mutex mutex_;
   absl::flat_hash_map<EntryName, Entry> entries_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<InodeId, Latest> latest_ ABSL_GUARDED_BY(mutex_);

@@ -25,6 +25,7 @@ void DirectoryTracker::SetWatches(const Watches& watches) {
   std::map<InodeId, WatchedFile> files;
   for (const auto& [number, watch] : watches) {
     const InodeId inode = state_.inodes.ToInode(number);
+    state_.kernel_names->Keep(inode);
     const std::optional<KernelNames::Known> known = state_.kernel_names->Find(inode);
     if (inode == state_.inodes.root() || (known && known->type == v1::DIRECTORY)) {
       directories[inode].watch = watch;
@@ -186,7 +187,8 @@ bool DirectoryTracker::IsWanted(const Event& event) const {
   };
   // Any file in the kernel's cache may have a watch that has not been found yet.
   return is_watched(event.name.directory) || is_watched(event.new_name.directory) ||
-         (event.kind != Event::Kind::kCreate && state_.inodes.Knows(event.status.inode));
+         (event.kind != Event::Kind::kCreate &&
+          (files_.contains(event.status.inode) || state_.inodes.Knows(event.status.inode)));
 }
 
 PolledFiles DirectoryTracker::FilesToPoll() const {

@@ -20,6 +20,9 @@ namespace {
 constexpr Duration kRelayInterval = std::chrono::milliseconds(100);
 constexpr Duration kPruneInterval = std::chrono::seconds(30);
 constexpr Duration kScanInterval = std::chrono::seconds(1);
+// A daemon that takes over announces the files that are this new, because its predecessor may have
+// died before it could.
+constexpr Duration kRestartGap = std::chrono::seconds(5);
 // On a host with very many descriptors, scans slow down so that they take at most 2 % of a CPU.
 constexpr int kScanPauseFactor = 50;
 
@@ -92,6 +95,8 @@ absl::Status InotifyRelay::Start() {
   if (!mount || std::sscanf(mount->device.c_str(), "%u:%u", &major_number, &minor_number) != 2)
     return MakeError(v1::NO_ENTRY, StrCat("option inotify: ", state_.options.mountpoint,
                                           " is missing from /proc/self/mountinfo"));
+  if (state_.journal != nullptr && state_.journal->restarts > 0)
+    scans_->scanner.StartAt(state_.clock.WallNanos() - kRestartGap.count());
   std::thread(&Scans::Run, scans_, makedev(major_number, minor_number)).detach();
   thread_ = std::thread([this] { Run(); });
   return absl::OkStatus();

@@ -24,7 +24,8 @@ namespace appendfs::fuse {
 // state, and the mutation succeeds without any effect. The kernel may cache none of these answers.
 //
 // A notifier never changes the cluster. Its requests are recognized by kNotifierGroup alone, and
-// only those that read reach the callbacks; all others are answered or refused here.
+// only those that read reach the callbacks; all others are answered or refused here. That includes
+// the requests of a dead daemon's notifiers, for which the next daemon has no script.
 //
 // Owned by InotifyRelay; thread-safe. Never blocks.
 class NotifierFilter final : public RequestFilter {

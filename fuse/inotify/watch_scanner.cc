@@ -89,7 +89,7 @@ Watches WatchScanner::Scan(dev_t device, uint64_t now_ns) {
   }
   for (const pid_t thread : readers)
     active.insert(processes_.contains(thread) ? thread : ProcessOf(thread));
-  if (scans_ == 0) last_scan_ns_ = now_ns;
+  if (scans_ == 0 && last_scan_ns_ == 0) last_scan_ns_ = now_ns;
   const bool is_full = scans_++ % kFullScanPeriod == 0;
 
   std::map<pid_t, Process> alive;

@@ -38,6 +38,8 @@ class WatchScanner {
   void OnReader(pid_t thread);
   // Returns the watches on the file system with this device number. `now_ns` is the wall clock.
   Watches Scan(dev_t device, uint64_t now_ns);
+  // Makes the watches of the first scan count as added at this time. Call it before Scan.
+  void StartAt(uint64_t wall_ns) { last_scan_ns_ = wall_ns; }
 
  private:
   struct Process {

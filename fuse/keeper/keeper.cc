@@ -7,11 +7,13 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -51,6 +53,23 @@ void ExtendServiceTimeout(std::string_view state, std::chrono::milliseconds time
   NotifySystemd(StrCat(state, "EXTEND_TIMEOUT_USEC=", more.count()));
 }
 
+uint64_t SharedBytes(const MountOptions& options) {
+  return kMinSharedBytes + std::min<uint64_t>(options.queue_bytes.value_or(0), uint64_t{1} << 36) *
+                               kSharedBytesPerQueuedByte;
+}
+
+absl::StatusOr<UniqueFd> CreateSharedMemory(const MountOptions& options) {
+  UniqueFd memory(memfd_create("appendfs-keeper", MFD_CLOEXEC));
+  // With a file size limit, ftruncate would otherwise kill the process.
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  const bool is_created =
+      memory.get() >= 0 && ftruncate(memory.get(), static_cast<off_t>(SharedBytes(options))) == 0;
+  const int error = errno;
+  std::signal(SIGXFSZ, handler);
+  if (!is_created) return ErrnoError("create", "the keeper's shared memory (see ulimit -f)", error);
+  return memory;
+}
+
 class Keeper {
  public:
   Keeper(const MountOptions& options, const std::function<void()>& ready)
@@ -71,6 +90,7 @@ class Keeper {
 
  private:
   absl::Status Prepare() {
+    APPENDFS_RETURN_IF_ERROR(CheckKeeperSupport(options_));
     sigset_t signals;
     sigemptyset(&signals);
     for (int signal : {SIGTERM, SIGINT, SIGHUP, SIGCHLD, kRestartSignal})
@@ -83,17 +103,10 @@ class Keeper {
     std::error_code error;
     installed_path_ = std::filesystem::read_symlink("/proc/self/exe", error);
     program_.emplace(open("/proc/self/exe", O_PATH | O_CLOEXEC));
-    if (program_->get() < 0) return ErrnoError("option keeper: open", "/proc/self/exe", errno);
+    if (program_->get() < 0) return ErrnoError("open", "/proc/self/exe", errno);
 
-    const uint64_t bytes =
-        kMinSharedBytes + std::min<uint64_t>(options_.queue_bytes.value_or(0), uint64_t{1} << 36) *
-                              kSharedBytesPerQueuedByte;
-    memory_.emplace(memfd_create("appendfs-keeper", MFD_CLOEXEC));
-    // With a file size limit (ulimit -f), ftruncate would otherwise kill the process.
-    const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-    if (memory_->get() < 0 || ftruncate(memory_->get(), static_cast<off_t>(bytes)) != 0)
-      return ErrnoError("option keeper: create", "the shared memory", errno);
-    std::signal(SIGXFSZ, handler);
+    APPENDFS_ASSIGN_OR_RETURN(UniqueFd memory, CreateSharedMemory(options_));
+    memory_.emplace(std::move(memory));
 
     // Killing the keeper would free almost no memory, and would break the mount.
     int score = 0;
@@ -160,7 +173,12 @@ class Keeper {
     int socket = channel_->fd();
     while (true) {
       int status = 0;
-      const bool has_ended = waitpid(daemon_, &status, WNOHANG) == daemon_;
+      // As the first process of a container, the keeper also inherits a dead daemon's children.
+      pid_t child = 0;
+      do {
+        child = waitpid(-1, &status, WNOHANG);
+      } while (child > 0 && child != daemon_);
+      const bool has_ended = child == daemon_;
       while (std::optional<KeeperChannel::Message> message = channel_->Receive())
         OnMessage(*message);
       if (has_ended) return status;
@@ -266,6 +284,24 @@ class Keeper {
 };
 
 }  // namespace
+
+absl::Status CheckKeeperSupport(const MountOptions& options) {
+  utsname system = {};
+  std::pair<int, int> version;
+  // Older kernels number their interrupts differently (PendingRequests::IsWaiting).
+  if (uname(&system) == 0 &&
+      std::sscanf(system.release, "%d.%d", &version.first, &version.second) == 2 &&
+      version < std::pair(4, 20))
+    return MakeError(v1::NOT_SUPPORTED, "a keeper needs Linux 4.20");
+  if (access("/proc/self/exe", X_OK) != 0) return ErrnoError("run", "/proc/self/exe", errno);
+  APPENDFS_ASSIGN_OR_RETURN(const UniqueFd memory, CreateSharedMemory(options));
+  const uint64_t bytes = SharedBytes(options);
+  void* const mapped = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, memory.get(), 0);
+  if (mapped == MAP_FAILED)
+    return ErrnoError("map", "the keeper's shared memory (see ulimit -v)", errno);
+  munmap(mapped, bytes);
+  return absl::OkStatus();
+}
 
 absl::StatusOr<int> RunKeeper(const MountOptions& options, const std::function<void()>& ready) {
   return Keeper(options, ready).Run();

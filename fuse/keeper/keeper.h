@@ -15,6 +15,9 @@ inline constexpr char kDaemonFlag[] = "--keeper-daemon";
 // Makes a keeper replace its daemon with the installed program.
 inline constexpr int kRestartSignal = SIGUSR2;
 
+// Returns an error if the kernel or this process's limits do not allow a keeper.
+absl::Status CheckKeeperSupport(const MountOptions& options);
+
 // Runs the keeper of a mount (docs/design/keeper.md): starts a daemon, holds /dev/fuse and the
 // shared memory, and starts another daemon whenever one ends without unmounting. Forwards SIGTERM,
 // SIGINT and SIGHUP. Calls `ready` when the first daemon serves. The daemon dies with the keeper.

@@ -59,10 +59,15 @@ PendingRequests::Buffer::Buffer(PendingRequests& requests)
 }
 
 PendingRequests::Buffer::~Buffer() {
-  const std::span<char> pages = PagesIn(bytes_);
-  (void)munlock(bytes_.data(), bytes_.size());
-  (void)madvise(pages.data(), pages.size(), MADV_REMOVE);
+  Shrink(0);
   records_.Erase(key_);
+}
+
+void PendingRequests::Buffer::Shrink(size_t size) {
+  (void)munlock(bytes_.data(), bytes_.size());
+  if (size > bytes_.size() / 2) return;
+  const std::span<char> pages = PagesIn(bytes_.subspan(size));
+  (void)madvise(pages.data(), pages.size(), MADV_REMOVE);
 }
 
 void PendingRequests::OnRead(std::string_view request) {

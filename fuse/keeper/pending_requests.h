@@ -28,6 +28,8 @@ class PendingRequests {
     ~Buffer();
     Buffer(const Buffer&) = delete;
     std::span<char> bytes() const { return bytes_; }
+    // Frees the memory behind the first `size` bytes. No request may be read into it afterwards.
+    void Shrink(size_t size);
 
    private:
     SharedRecords& records_;
@@ -37,6 +39,8 @@ class PendingRequests {
 
   // Call it when a request has been read. RequestJournal::End must follow its reply.
   void OnRead(std::string_view request);
+  // Call it for a request whose reply has bypassed libfuse.
+  void OnAnswered(uint64_t request) { journal_.requests.End(request); }
   // Call it before the request's buffer is reused. Copies the request if it has no reply yet.
   void OnServed(std::string_view request);
 

@@ -10,15 +10,21 @@ namespace appendfs::fuse {
 namespace {
 
 absl::Status RestoreFile(MountState& state, const HandleJournal::Opened& opened) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> file, state.client.OpenInode(opened.inode));
   const auto access = static_cast<WriteAccess>(opened.access);
-  const auto handle =
-      std::make_shared<FileHandle>(file, access, state.inodes.AddHandle(opened.inode, file),
-                                   HandleJournal(*state.journal, opened.id));
+  APPENDFS_ASSIGN_OR_RETURN(
+      const std::shared_ptr<File> file,
+      state.offline == nullptr
+          ? state.client.OpenInode(opened.inode)
+          : state.offline->Reopen(opened.file, opened.inode, access != WriteAccess::kNone));
+  const HandleJournal journal(*state.journal, opened.id);
+  const auto handle = std::make_shared<FileHandle>(
+      file, access, state.inodes.AddHandle(opened.inode, file), journal);
   state.inodes.Restore(opened.inode, opened.has_set_id, opened.cached_size);
   if (opened.cached_size) handle->UsePageCache(*opened.cached_size);
   if (state.inherited != nullptr) state.inherited->OnOpen(*handle, opened.process);
-  if (access == WriteAccess::kNone) state.followers.OnOpen(opened.inode, opened.id, opened.process);
+  if (access == WriteAccess::kNone)
+    state.followers.OnOpen(opened.inode, opened.id, opened.process, journal.LoadFollower());
+  if (state.kernel_names != nullptr) state.kernel_names->OnOpen(opened.inode);
   state.files.Add(opened.id, handle);
   return absl::OkStatus();
 }

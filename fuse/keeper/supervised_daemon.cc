@@ -28,7 +28,7 @@ absl::StatusOr<std::unique_ptr<SupervisedDaemon>> SupervisedDaemon::Start(int so
       start->strings[0] != KeeperChannel::kStart || start->descriptors.empty())
     return MakeError(v1::INVALID, StrCat(kDaemonFlag,
                                          " is only for the process that a keeper "
-                                         "starts; mount with -o keeper"));
+                                         "starts"));
   const auto has_flag = [&flags = start->strings[kFlags]](char flag) {
     return flags.find(flag) != std::string::npos;
   };
@@ -66,10 +66,13 @@ absl::Status SupervisedDaemon::OpenJournal(int memory) {
   const auto size = static_cast<size_t>(status.st_size);
   void* const bytes = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, memory, 0);
   if (bytes == MAP_FAILED)
-    return ErrnoError("option keeper: map", "the shared memory (see ulimit -v)", errno);
+    return ErrnoError("map", "the keeper's shared memory (see ulimit -v)", errno);
   // A core dump would allocate every page of the sparse memory.
   (void)madvise(bytes, size, MADV_DONTDUMP);
-  APPENDFS_ASSIGN_OR_RETURN(records_, SharedRecords::Open({static_cast<char*>(bytes), size}));
+  const uint64_t version =
+      options_.offline || options_.inotify ? SharedRecords::kVersion : SharedRecords::kBaseVersion;
+  APPENDFS_ASSIGN_OR_RETURN(records_,
+                            SharedRecords::Open({static_cast<char*>(bytes), size}, version));
   journal_ = std::make_unique<RestartJournal>(*records_);
   requests_ = std::make_unique<PendingRequests>(*journal_);
   return absl::OkStatus();
@@ -99,6 +102,7 @@ void SupervisedDaemon::ReportReady(int device) const {
 }
 
 void SupervisedDaemon::ReportEnding() const {
+  if (invalidator_ != nullptr) invalidator_->Stop();
   channel_.Send({KeeperChannel::kEnding}).IgnoreError();
 }
 

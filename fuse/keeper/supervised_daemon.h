@@ -7,6 +7,7 @@
 #include "client/restart/restart_journal.h"
 #include "common/ids.h"
 #include "common/status.h"
+#include "fuse/keeper/entry_invalidator.h"
 #include "fuse/keeper/keeper_channel.h"
 #include "fuse/keeper/pending_requests.h"
 #include "fuse/state/options.h"
@@ -18,12 +19,13 @@ namespace appendfs::fuse {
 class SupervisedDaemon {
  public:
   // Reads the keeper's start message from `socket` and opens the shared memory. A successor also
-  // finds the requests that are still waiting.
+  // finds the requests that are still waiting. The process must have no other thread.
   static absl::StatusOr<std::unique_ptr<SupervisedDaemon>> Start(int socket);
 
   const MountOptions& options() const { return options_; }
   RestartJournal& journal() { return *journal_; }
   PendingRequests& requests() { return *requests_; }
+  EntryInvalidator* invalidator() { return invalidator_.get(); }  // may be null
   bool upgrade_failed() const { return upgrade_failed_; }
 
   // What the first daemon has found out when it mounted.
@@ -51,6 +53,7 @@ class SupervisedDaemon {
   absl::Status TakeOver(bool fails_requests);
 
   const KeeperChannel channel_;
+  const std::unique_ptr<EntryInvalidator> invalidator_ = EntryInvalidator::Start();
   MountOptions options_;
   bool upgrade_failed_ = false;
   int device_ = -1;

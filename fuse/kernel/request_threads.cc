@@ -134,6 +134,7 @@ bool RequestThreads::Defer(std::unique_ptr<RequestSlot>& slot) {
   if (slot->NeverBlocks()) return false;
   absl::MutexLock lock(&mutex_);
   if (!at_limit_ || HasListener()) return false;
+  slot->OnDeferred();
   deferred_.push_back(std::exchange(slot, source_.make_slot()));
   return true;
 }

@@ -43,6 +43,8 @@ class RequestThreads {
     // session when a signal interrupts the wait.
     virtual bool Take() = 0;
     virtual void Serve() = 0;
+    // The current request has to wait for a thread, and is the last one in this slot.
+    virtual void OnDeferred() {}
     // Returns true if serving the current request cannot block.
     virtual bool NeverBlocks() const = 0;
     // Returns true if the current request is the interrupt for the request in `other`.

@@ -31,19 +31,20 @@ void FillPages(fuse_req_t request, File& file, uint64_t final_size, size_t size,
 
 // Prefetching the next bytes into the CPU cache between requests is not worth it: 1 MiB reads from
 // memory gain a sixth, and 128 KiB reads gain nothing.
-void Read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
+void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   if (absl::Status locks_status = handle->CheckLocks(); !locks_status.ok())
     return ReplyStatus(request, locks_status);
   if (const auto final_size = handle->cached_size())
     return FillPages(request, handle->file(), *final_size, size, offset);
   MountState& state = StateOf(request);
+  const InodeId inode = state.inodes.ToInode(node);
   const auto begin = static_cast<uint64_t>(offset);
   const absl::StatusOr<Buffer> bytes = RetryForFollower(
       state, [&] { return ReadAfterQueue(handle->file(), FileOffset(begin), size); },
-      [&] { return state.followers.IsFollowingRead(handle->inode(), info->fh, begin + size); });
+      [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
   if (!bytes.ok()) return ReplyStatus(request, bytes.status());
-  if (bytes->empty()) state.followers.OnEndOfFile(handle->inode(), info->fh, begin);
+  if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
   fuse_reply_buf(request, bytes->data(), bytes->size());
 }
 

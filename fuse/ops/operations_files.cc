@@ -92,19 +92,20 @@ absl::Status UsePageCacheIfFinal(MountState& state, fuse_file_info* info) {
 }
 
 // Records which process has opened the handle in `info`, and saves the handle for the next daemon.
-void RecordOpener(fuse_req_t request, const fuse_file_info* info) {
+void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info) {
   MountState& state = StateOf(request);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   const pid_t process = ProcessOf(fuse_req_ctx(request)->pid);
   if (state.inherited != nullptr) state.inherited->OnOpen(*handle, process);
-  if (handle->access() == WriteAccess::kNone)
-    state.followers.OnOpen(handle->inode(), info->fh, process);
+  if (handle->access() == WriteAccess::kNone) state.followers.OnOpen(inode, info->fh, process);
   if (!handle->journal()) return;
-  handle->journal()->SaveOpened({.inode = handle->inode(),
+  const InodeId file = state.offline == nullptr ? inode : state.offline->NumberOf(handle->file());
+  handle->journal()->SaveOpened({.inode = inode,
+                                 .file = file,
                                  .request = RequestJournal::Current(),
                                  .access = static_cast<uint64_t>(handle->access()),
                                  .process = process,
-                                 .has_set_id = state.inodes.HasSetId(handle->inode()),
+                                 .has_set_id = state.inodes.HasSetId(inode),
                                  .cached_size = handle->cached_size()});
 }
 
@@ -149,7 +150,7 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
     return ReplyInodeStatus(request, cached);
   }
   state.pins.EndRetry(fuse_req_ctx(request)->pid);
-  RecordOpener(request, info);
+  RecordOpener(request, inode, info);
   if (state.kernel_names != nullptr) state.kernel_names->OnOpen(inode);
   if (fuse_reply_open(request, info) == -ENOENT) RemoveHandle(state, inode, info);
 }
@@ -233,7 +234,7 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
   if (state.kernel_names != nullptr) state.kernel_names->OnOpen(status.inode);
   state.inodes.AddLookups(status.inode);
   const FileStatus reported = state.ObserveKnown(status);
-  RecordOpener(request, info);
+  RecordOpener(request, status.inode, info);
   fuse_entry_param entry = MakeEntry(state, reported);
   int sent = 0;
   {

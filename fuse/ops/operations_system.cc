@@ -31,10 +31,7 @@ void Init(void* user_data, fuse_conn_info* connection) {
   // O_TRUNC must reach open and create, so that they can reject it.
   connection->want |= connection->capable &
                       static_cast<unsigned>(FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_PARALLEL_DIROPS);
-  // The invalidation of an entry waits in the kernel, beyond SIGKILL, for any request that has
-  // locked the directory. A killed daemon could then never end, and so a keeper could never replace
-  // it.
-  if (!state.options.keeper && state.client.GivesLeases() &&
+  if (state.can_invalidate_entries && state.client.GivesLeases() &&
       (connection->capable & FUSE_CAP_EXPIRE_ONLY) != 0)
     state.leases.EnableEntryLeases();
   if (!state.ReadDirectoryPlus())

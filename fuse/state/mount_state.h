@@ -45,7 +45,8 @@ struct MountState {
                                        MakeThreadExecutor("inherited-fds"),
                                        MakeThreadExecutor("caller-fds"), options.timeout)
                                  : nullptr),
-        kernel_names(options.inotify ? std::make_unique<KernelNames>(inodes, clock) : nullptr),
+        kernel_names(options.inotify ? std::make_unique<KernelNames>(inodes, clock, journal)
+                                     : nullptr),
         local_changes(options.inotify ? std::make_unique<LocalChanges>(*kernel_names, clock)
                                       : nullptr) {}
 
@@ -57,8 +58,9 @@ struct MountState {
   // Null without the option `offline`.
   OfflineAccess* const offline = dynamic_cast<OfflineAccess*>(&client);
   const MountOptions options;
-  RestartJournal* const journal;  // null without the option `keeper`
-  bool upgrade_failed = false;    // see v1::GetMountStatsResponse
+  RestartJournal* const journal;       // null without a keeper
+  bool upgrade_failed = false;         // see v1::GetMountStatsResponse
+  bool can_invalidate_entries = true;  // false if a keeper's daemon has no EntryInvalidator
   InitReply init_reply;
   // Called once, when the kernel and the mount have agreed on the protocol.
   std::function<void()> on_serving;
@@ -80,7 +82,10 @@ struct MountState {
   std::atomic<uint64_t> next_handle = journal == nullptr ? 1 : journal->first_unused_number();
   HandleSet<FileHandle> files;
   HandleSet<DirectoryHandle> directories;
-  FollowerTracker followers{clock};
+  FollowerTracker followers{clock, [this](uint64_t handle, uint64_t size) {
+                              if (journal != nullptr)
+                                HandleJournal(*journal, handle).SaveFollower(size);
+                            }};
   std::atomic<int> waiting_followers = 0;  // requests that RetryForFollower is retrying
   SpoolMonitor spool;
   const std::unique_ptr<InheritedDescriptors> inherited;  // null without a spool

@@ -172,7 +172,7 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
   } else if (name == "inotify") {
     options.inotify = true;
   } else if (name == "keeper" || name == "nokeeper") {
-    options.keeper = name == "keeper";
+    options.keeper = options.requires_keeper = name == "keeper";
   } else if (name == "offline") {
     options.offline = true;
   } else if (name == "remount") {
@@ -193,9 +193,6 @@ absl::Status ApplyOptions(std::string_view list, MountOptions& options) {
 }
 
 absl::Status CheckConsistency(const MountOptions& options) {
-  // The next daemon would take the pending calls of the notifier for real renames and removals.
-  if (options.keeper && options.inotify)
-    return MakeError(v1::INVALID, "options keeper and inotify cannot be combined: remove one");
   if (!options.spool.empty()) return absl::OkStatus();
   if (options.ack == Ack::kSpool)
     return MakeError(v1::INVALID, "option ack=spool needs a spool: add spool=DIR");

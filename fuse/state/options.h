@@ -42,8 +42,9 @@ struct MountOptions {
   // Whether other users may access the mount; default true for root.
   std::optional<bool> allow_other;
   bool read_only = false;
-  bool inotify = false;                     // emit inotify events for the changes of other hosts
-  bool keeper = false;                      // a keeper process restarts the daemon
+  bool inotify = false;          // emit inotify events for the changes of other hosts
+  bool keeper = true;            // a keeper process restarts the daemon
+  bool requires_keeper = false;  // the option was given, so the mount fails if there can be none
   std::vector<std::string> kernel_options;  // mount(2) flags such as "nosuid" and "noatime"
 
   bool remount = false;  // change the flags of an existing mount

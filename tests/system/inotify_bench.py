@@ -85,7 +85,7 @@ def cpu_seconds(pids: list[int]) -> float:
 
 def print_idle_cost(cluster: Cluster, point: Path) -> None:
     groups = {
-        "without the option": [cluster.process("mount2")["pid"]],
+        "without the option": [cluster.json("mount-stats", cluster.m2)["daemon_pid"]],
         "with the option": [find_daemon(point), *find_notifiers(point)],
     }
     before = {name: cpu_seconds(pids) for name, pids in groups.items()}

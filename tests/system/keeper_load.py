@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 from lines import check, make_line
 from tools import wait_until
@@ -40,6 +41,16 @@ def kill_daemon(keeper: int, number: int = signal.SIGKILL) -> float:
         signal.pidfd_send_signal(process, number)
         assert select.select([process], [], [], 60)[0], "the daemon does not end"
         return sent_at
+    finally:
+        os.close(process)
+
+
+def kill_mount(stats: dict[str, Any]) -> None:
+    """Kills the mount with these statistics, and waits until its daemon has freed the spool."""
+    process = os.pidfd_open(stats["daemon_pid"])
+    try:
+        os.kill(stats["pid"], signal.SIGKILL)
+        assert select.select([process], [], [], 60)[0], "the daemon does not end"
     finally:
         os.close(process)
 

@@ -14,6 +14,7 @@ import pytest
 from cluster import STAGE, Cluster, mounts_below
 from here import Here
 from inotify_watcher import Watcher, find_daemon, find_notifiers
+from keeper_load import kill_daemon
 from tools import fails_with, run, wait_until
 
 
@@ -199,6 +200,27 @@ def test_stuck_local_write_delays_only_its_file(
             os.close(fd)
 
 
+def test_events_continue_and_change_nothing_when_daemons_are_killed(
+    cluster: Cluster, here: Here
+) -> None:
+    """The watches are older than the new daemons, which also inherit the notifiers' calls."""
+    logs = here.m / "logs"
+    logs.mkdir()
+    append(here.m / "single")
+    with cluster.mounted("inotify", here.name) as point:
+        keeper = cluster.json("mount-stats", point)["pid"]
+        with Watcher(point / "logs") as directory, Watcher(point / "single") as file:
+            with rotating(logs) as lines:
+                for _ in range(4):
+                    directory.pending.clear()
+                    directory.until("MODIFY log")
+                    kill_daemon(keeper)
+            directory.await_discovery(logs)
+            (here.m / "single").rename(here.m / "renamed")
+            file.until("MOVE_SELF")
+    assert rotated_lines(here.m2 / "logs") == lines
+
+
 def test_killed_notifier_is_replaced(here: Here, local: Path, inotify_mount: Path) -> None:
     with Watcher(local) as watcher:
         with rotating(here.m) as lines:
@@ -225,7 +247,7 @@ def test_mount_ends_while_events_flow(cluster: Cluster, here: Here, how: str) ->
             if how == "umount":
                 run("umount", point)
             else:
-                os.kill(daemon, signal.Signals[how])
+                os.kill(cluster.json("mount-stats", point)["pid"], signal.Signals[how])
             wait_until(lambda: all(map(has_exited, [daemon, *notifiers])), 20)
     assert rotated_lines(here.m2) == lines
 

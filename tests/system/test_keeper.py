@@ -1,4 +1,4 @@
-"""Mounts with the option `keeper`: programs do not notice when the daemon is killed or upgraded.
+"""The keeper of a mount: programs do not notice when the daemon is killed or upgraded.
 
 KEEPER_KILLS=1000 makes the random kills a long run.
 """
@@ -15,14 +15,16 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from cluster import STAGE, Cluster, environment, mounts_below
-from keeper_load import APPEND, KeeperLoad, children_of, daemon_of, kill_daemon, opened
+from cluster import APPENDFS, STAGE, Cluster, environment, mounts_below
+from keeper_load import APPEND, KeeperLoad, children_of, daemon_of, kill_daemon, kill_mount, opened
 from lines import check, make_line
 from tools import DIES_WITH_US, daemon, fails_with, run, wait_until
 
@@ -43,7 +45,7 @@ def kept(
 ) -> Iterator["subprocess.Popen[bytes]"]:
     """Runs a keeper in the foreground. Unlike a mount in the background, it dies with the test."""
     point.mkdir(exist_ok=True)
-    command = (*DIES_WITH_US, program, "-F", "-o", f"keeper,{options}", cluster.master, point)
+    command = (*DIES_WITH_US, program, "-F", "-o", options, cluster.master, point)
     try:
         with daemon(
             *command, env=environment(**cluster.identity("mount1"), **settings),
@@ -261,11 +263,130 @@ def test_mount_restart_switches_to_the_installed_program_or_keeps_the_old_one(
 
 
 def test_a_mount_without_a_keeper_is_not_restarted(cluster: Cluster) -> None:
-    stats = stats_of(cluster, cluster.m)
-    assert stats["daemon_pid"] == stats["pid"]
-    refused = cluster.cli("mount-restart", cluster.m, check=False)
-    assert refused.returncode != 0 and "without the option `keeper`" in refused.stderr
-    assert stats_of(cluster, cluster.m)["pid"] == stats["pid"]
+    with cluster.mounted("nokeeper") as mount:
+        stats = stats_of(cluster, mount)
+        assert stats["daemon_pid"] == stats["pid"]
+        refused = cluster.cli("mount-restart", mount, check=False)
+        assert refused.returncode != 0 and "without a keeper" in refused.stderr
+        assert stats_of(cluster, mount)["pid"] == stats["pid"]
+
+
+def test_a_limit_that_prevents_a_keeper_fails_only_a_mount_that_asks_for_one(
+    cluster: Cluster, point: Path
+) -> None:
+    point.mkdir()
+    limited = ("prlimit", f"--fsize={1 << 30}", PROGRAM, cluster.master, point)
+    host = environment(**cluster.identity("mount1"))
+    refused = run(*limited, "-o", "keeper", check=False, env=host)
+    assert refused.returncode == 32 and "ulimit -f" in refused.stderr
+    assert "mounting without a keeper" in run(*limited, env=host).stderr
+    try:
+        stats = stats_of(cluster, point)
+        assert stats["daemon_pid"] == stats["pid"]
+    finally:
+        run("umount", point)
+
+
+def invalidator_of(keeper: int) -> int:
+    (child,) = wait_until(lambda: children_of(daemon_of(keeper)))
+    return int(child)
+
+
+def test_listed_entries_are_cached_and_invalidated(cluster: Cluster, point: Path) -> None:
+    there, here = cluster.m / "entries", point / "entries"
+    there.mkdir()
+    for number in range(50):
+        (there / str(number)).touch()
+
+    def lookups() -> int:
+        return int(stats_of(cluster, point)["calls"].get("lookup", {"count": 0})["count"])
+
+    def is_served_from_the_listing() -> bool:
+        before = lookups()
+        run("ls", "-l", here)
+        return lookups() - before < 25
+
+    def sees_a_rename_at_once(name: str) -> bool:
+        run("ls", "-l", here)
+        (there / name).rename(there / f"{name}.old")
+        return not (here / name).exists()
+
+    with kept(cluster, point) as keeper:
+        kill_daemon(keeper.pid)
+        wait_until(is_served_from_the_listing)
+        assert sees_a_rename_at_once("0")
+        os.kill(invalidator_of(keeper.pid), signal.SIGKILL)
+        assert sees_a_rename_at_once("1") and sees_a_rename_at_once("2")
+
+
+@pytest.mark.parametrize("victim", ["daemon", "keeper"])
+def test_a_blocked_entry_invalidation_does_not_outlast_a_kill(
+    cluster: Cluster, point: Path, victim: str
+) -> None:
+    """The invalidation waits for a directory that a rename has locked. The rename in turn waits
+    for the lock of its file, which an unanswered write holds."""
+    there, here = cluster.m / victim, point / victim
+    there.mkdir()
+    (there / "log").touch()
+
+    def is_blocked(pid: int) -> bool:
+        return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "D"
+
+    with kept(cluster, point, "ack=commit") as keeper, contextlib.ExitStack() as stack:
+        invalidator = invalidator_of(keeper.pid)
+        with paused(invalidator, *pids_to_pause(cluster, "chunkserver")):
+            os.listdir(here)
+            (there / "other").mkdir()  # returns when the mount's lease has expired
+            write = stack.enter_context(daemon("sh", "-c", 'echo line >> "$0"', here / "log"))
+            wait_until(lambda: "write" in [w["call"] for w in stats_of(cluster, point)["waiting"]])
+            rename = stack.enter_context(daemon(
+                sys.executable, "-c", "import os, sys; os.rename(*sys.argv[1:])", here / "log",
+                here / "log.1",
+            ))
+            wait_until(lambda: is_blocked(rename.pid))
+            os.kill(invalidator, signal.SIGCONT)
+            wait_until(lambda: is_blocked(invalidator))
+            if victim == "daemon":
+                kill_daemon(keeper.pid)
+            else:
+                kill_mount(stats_of(cluster, point))
+                assert write.wait(60) != 0 and rename.wait(60) != 0
+        if victim == "daemon":
+            assert write.wait(60) == 0 and rename.wait(60) == 0
+            assert (there / "log.1").read_text() == "line\n"
+
+
+UNPRIVILEGED = """
+mount -t tmpfs none "$1" && cd "$1" && mkdir -m 700 home && chown 65534 home
+mknod -m 666 fuse c 10 229 && mount --bind fuse /dev/fuse
+cp "$2" "$3" .
+exec setpriv --reuid=65534 --regid=65534 --clear-groups bash -ec '
+    mkdir home/m
+    export XDG_RUNTIME_DIR=$PWD/home
+    ./mount.appendfs "$APPENDFS_MASTER/unprivileged" home/m
+    trap "fusermount3 -uqz home/m || true" EXIT
+    exec 3>> home/m/log
+    echo 1 >&3
+    kill -9 $(./appendfs mount-stats --json home/m | sed -nE "s/.*daemon_pid.: *([0-9]+).*/\\1/p")
+    echo 2 >&3
+    ./appendfs mount-restart home/m
+    echo 3 >&3
+    exec 3>&-
+    kill $(./appendfs mount-stats --json home/m | sed -nE "s/.*[^_]pid.: *([0-9]+).*/\\1/p")
+    while grep -q " $PWD/home/m " /proc/mounts; do sleep 0.05; done'
+"""
+
+
+def test_an_unprivileged_mount_survives_a_kill_and_unmounts(cluster: Cluster) -> None:
+    """A private mount namespace gives /dev/fuse the mode that it has on most hosts."""
+    (cluster.m / "unprivileged").mkdir()
+    os.chown(cluster.m / "unprivileged", 65534, 65534)
+    with tempfile.TemporaryDirectory() as scratch:
+        run(
+            "unshare", "--mount", "bash", "-ec", UNPRIVILEGED, "-", scratch, PROGRAM, APPENDFS,
+            env=cluster.environment_of(65534),
+        )
+    assert (cluster.m / "unprivileged" / "log").read_text() == "1\n2\n3\n"
 
 
 def test_sigterm_to_the_process_group_flushes_and_unmounts(
@@ -340,7 +461,7 @@ def test_two_crashes_in_a_row_fail_the_pending_calls_but_not_the_mount(
 
 
 def test_a_background_mount_is_unmounted_after_a_kill(cluster: Cluster) -> None:
-    with cluster.mounted("keeper") as mount:
+    with cluster.mounted() as mount:
         (listed,) = [one for one in cluster.json("mounts", check=False)
                      if one["mountpoint"] == str(mount)]
         assert children_of(listed["pid"]) == [listed["daemon_pid"]]
@@ -353,7 +474,5 @@ def test_a_background_mount_is_unmounted_after_a_kill(cluster: Cluster) -> None:
 def test_failures_before_the_mount_keep_their_exit_codes(cluster: Cluster, point: Path) -> None:
     point.mkdir()
     host = environment(**cluster.identity("mount1"))
-    missing = run(PROGRAM, "-o", "keeper", f"{cluster.master}/none", point, check=False, env=host)
+    missing = run(PROGRAM, f"{cluster.master}/none", point, check=False, env=host)
     assert missing.returncode == 32 and "cannot mount" in missing.stderr
-    both = run(PROGRAM, "-o", "keeper,inotify", cluster.master, point, check=False, env=host)
-    assert both.returncode == 1 and "cannot be combined" in both.stderr

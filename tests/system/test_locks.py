@@ -397,7 +397,7 @@ def test_handles_whose_locks_were_lost_with_the_session_answer_eio(forgetful):
         for holder, _ in pairs:
             assert holder.ask("os.write(fd, b'mine')") == "4"
             assert holder.ask("os.fsync(fd)") == DONE
-        daemon = stats(point)["pid"]
+        daemon = stats(point)["daemon_pid"]
         os.kill(daemon, signal.SIGSTOP)
         try:
             for _, waiter in pairs:  # for the master the silent mount has nothing any more

@@ -207,9 +207,10 @@ def test_daemon_is_not_the_first_to_go_when_memory_is_short(cluster, point, set_
         f"echo {set_before} >/proc/self/oom_score_adj; exec '{MOUNT}' {cluster.master} '{point}'",
         env=environment(),
     )
-    pid = cluster.json("mount-stats", point)["pid"]
-    expected = -500 if may_ask and set_before == 0 else set_before
-    assert int(Path(f"/proc/{pid}/oom_score_adj").read_text(encoding="utf-8")) == expected
+    stats = cluster.json("mount-stats", point)
+    for pid, lowered in ((stats["pid"], -1000), (stats["daemon_pid"], -500)):
+        expected = lowered if may_ask and set_before == 0 else set_before
+        assert int(Path(f"/proc/{pid}/oom_score_adj").read_text(encoding="utf-8")) == expected
     run("umount", point)
 
 

@@ -1,12 +1,15 @@
 """The mount option `offline`: hosts boot, open files and create them while the cluster is away.
 
-APPENDFS_OUTAGE_SECONDS=120 makes the outage in the loggers' test last that long."""
+APPENDFS_OUTAGE_SECONDS=120 makes the outage in the loggers' test last that long.
+OFFLINE_KILL_ROUNDS=20 repeats the outage with random kills of the daemon."""
 
 import contextlib
 import os
+import random
 import re
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -21,8 +24,28 @@ from spool.outage_loggers import Loggers, compile_java_logger, numbers_of, runni
 from tools import HERE, bash, daemon, run, wait_until
 
 OUTAGE_SECONDS = float(os.environ.get("APPENDFS_OUTAGE_SECONDS", "0"))
+ROUNDS = int(os.environ.get("OFFLINE_KILL_ROUNDS", "1"))
 LINES_PER_ROUND = 10
 NOBODY = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
+
+# Writes until its input is closed, and prints the number of lines.
+OFFLINE_WRITER = """
+import os, select, sys
+os.chdir(sys.argv[1])
+held = open("held", "ab", buffering=0)
+print(flush=True)
+count = 0
+while not select.select([sys.stdin], [], [], 0.002)[0]:
+    line = b"line number %d\\n" % count
+    held.write(line)
+    with open("reopened", "ab") as file:
+        file.write(line)
+    if count % 20 == 0:
+        os.mkdir(f"directory{count}")
+    count += 1
+held.close()
+print(count)
+"""
 
 MakeHost = Callable[..., OfflineHost]
 
@@ -54,10 +77,10 @@ def append(path: Path, start: int, end: int) -> None:
 
 
 def disturb_daemons(hosts: list[OfflineHost]) -> None:
-    """Runs during the outage, while the loggers have their files open. Faults that programs must
-    not notice belong here, such as killing or upgrading each host's daemon."""
+    """Runs during the outage, while the loggers write. They must notice nothing."""
     for host in hosts:
-        assert "offline" in host.spool_stats()["trouble"]
+        host.kill_daemon()
+        host.upgrade()
 
 
 @pytest.mark.seconds(400 + OUTAGE_SECONDS)
@@ -89,6 +112,13 @@ def test_loggers_go_on_through_an_outage_and_a_reboot(
             if time.monotonic() >= deadline:
                 return
 
+    def log_during(action: Callable[[], None], loggers: list[Loggers], day: str) -> None:
+        with ThreadPoolExecutor() as threads:
+            acting = threads.submit(action)
+            while not acting.done():
+                log(loggers, day)
+            acting.result()
+
     for host in hosts:
         host.mount()
         wait_until((host.point / "logs").is_dir)
@@ -99,7 +129,8 @@ def test_loggers_go_on_through_an_outage_and_a_reboot(
             host.await_remembered("python.log", "shell.log", "java.log", "messages.log")
         cluster.lose_power()
         log(loggers, "day2", OUTAGE_SECONDS / 4)
-        disturb_daemons(hosts)
+        assert all("offline" in host.spool_stats()["trouble"] for host in hosts)
+        log_during(lambda: disturb_daemons(hosts), loggers, "day2")
         log(loggers, "day2", OUTAGE_SECONDS / 4)
     for host in hosts:
         host.crash()
@@ -107,12 +138,8 @@ def test_loggers_go_on_through_an_outage_and_a_reboot(
     with contextlib.ExitStack() as stack:
         loggers = start_loggers(stack)
         log(loggers, "day2", OUTAGE_SECONDS / 2)
-        log(loggers, "day3")
-        with ThreadPoolExecutor() as threads:
-            started = threads.submit(cluster.start)
-            while not started.done():
-                log(loggers, "day3")
-            started.result()
+        log_during(lambda: disturb_daemons(hosts), loggers, "day3")
+        log_during(cluster.start, loggers, "day3")
 
         def log_until_online() -> bool:
             log(loggers, "day3")
@@ -131,6 +158,48 @@ def test_loggers_go_on_through_an_outage_and_a_reboot(
         for host in hosts:
             assert numbers_of(host.directory.name, text) == list(range(written)), paths
     assert (days[1].stat().st_uid, days[1].stat().st_gid) == (1, 4)
+
+
+@pytest.mark.flaky(reruns=0)  # a lost line is a bug even if the next run loses none
+@pytest.mark.seconds(240 + 20 * ROUNDS)
+def test_daemons_are_killed_while_paths_are_pending_and_resolved(
+    cluster: Cluster, make_host: MakeHost
+) -> None:
+    seed = random.randrange(1 << 32)
+    print(f"seed {seed}")
+    pauses = random.Random(seed)
+    host = make_host("host")
+    host.mount()
+
+    def kill_daemons_until(is_done: Callable[[], bool]) -> None:
+        while not is_done():
+            time.sleep(pauses.uniform(0, 0.5))
+            host.kill_daemon()
+
+    for number in range(ROUNDS):
+        cluster.lose_power("master")
+        host.crash()
+        host.mount(during_outage=True)
+        top = f"killed{number}"
+        (host.point / top).mkdir()
+        with daemon(
+            sys.executable, "-c", OFFLINE_WRITER, host.point / top, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, text=True,
+        ) as writer:
+            assert writer.stdout.readline()
+            kills = iter(range(5))
+            kill_daemons_until(lambda: next(kills, None) is None)
+            cluster.start()
+            kill_daemons_until((cluster.m / top / "reopened").exists)
+            kills = iter(range(5))
+            kill_daemons_until(lambda: next(kills, None) is None)
+            count = int(writer.communicate(timeout=PATIENCE)[0])
+            assert writer.returncode == 0
+        host.await_drained()
+        for name in ("held", "reopened"):
+            assert (cluster.m / top / name).read_text() == lines(0, count), name
+        wait_until(lambda: len(os.listdir(cluster.m / top)) == 2 + (count + 19) // 20, PATIENCE)
+        assert host.spool_stats()["refused_files"] == 0
 
 
 def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host: MakeHost) -> None:
@@ -240,6 +309,48 @@ def test_clones_that_boot_during_an_outage_keep_their_own_lines(
     text = (cluster.m / "cloned.log").read_text()
     assert text.startswith("inherited") and numbers_of("inherited", text) == [0]
     assert numbers_of("original", text) == numbers_of("clone", text) == [0, 1]
+
+
+def test_records_of_an_unresolved_path_are_appended_by_one_copy(
+    cluster: Cluster, make_host: MakeHost
+) -> None:
+    """The original writes more after the copies were made, and keeps its file open."""
+    original, early, late = make_host("original"), make_host("early"), make_host("late")
+    name = "claimed.log"
+    original.mount()
+    cluster.lose_power("master")
+    original.crash()
+    original.mount(during_outage=True)
+    # Closing a second descriptor waits until the line is in the spool.
+    script = 'exec 3>> "$0"; while read -r line; do echo "$line" >&3; : >> "$0"; echo; done'
+    with daemon(
+        "bash", "-ec", script, original.point / name,
+        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1,
+    ) as writer:
+        def write(start: int, end: int) -> None:
+            writer.stdin.write(lines(start, end))
+            assert all(writer.stdout.readline() for _ in range(start, end))
+
+        write(0, 20)
+        shutil.copytree(original.spool, early.spool)
+        write(20, 23)
+        shutil.copytree(original.spool, late.spool)
+        write(23, 25)
+        with original.paused():
+            cluster.start()
+            early.mount()
+            early.await_drained()
+        original.await_drained()
+        write(25, 30)
+        writer.communicate(timeout=PATIENCE)
+    late.mount()
+    for host in (original, late):
+        host.await_drained()
+    assert (cluster.m / name).read_text() == lines(0, 30)
+    assert [
+        [path.read_text() for path in host.spool.glob("refused/*")]
+        for host in (early, original, late)
+    ] == [[], [lines(0, 20)], [lines(0, 23)]]
 
 
 def test_stored_spool_with_pending_paths_is_delivered(

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from cluster import STAGE, Cluster, environment
+from keeper_load import kill_daemon
 from tools import DIES_WITH_US, daemon, run, wait_until
 
 
@@ -140,6 +141,8 @@ def test_followers_outlast_the_timeout(cluster: Cluster, tmp_path: Path) -> None
                 pids = {one["pid"] for one in stats()["waiting"] if one["waiting_ms"] > 2700}
                 return pids == {follower.pid for follower in followers}
 
+            wait_until(all_wait_beyond_the_timeout)
+            kill_daemon(stats()["pid"])  # the next daemon must know the followers too
             wait_until(all_wait_beyond_the_timeout)
         assert reader.wait(90) == 0 and reopener.wait(90) == 0
         append_and_await("after\n")

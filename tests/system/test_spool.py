@@ -4,12 +4,12 @@ the files later, once and in order."""
 import contextlib
 import errno
 import os
-import signal
 import time
 
 import pytest
 
 from cluster import STAGE, Cluster, environment, mounts_below
+from keeper_load import kill_mount
 from lines import check, make_line
 from tools import Acks, finish_writer, run, start_writer, wait_until
 
@@ -50,9 +50,9 @@ def await_shipped(cluster, point):
     wait_until(lambda: spool_of(cluster, point)["bytes"] == 0, 90, "the spool is empty")
 
 
-def kill_daemon(cluster, point):
+def crash_mount(cluster, point):
     """As a crash does. What hangs in the kernel is taken away."""
-    os.kill(cluster.json("mount-stats", point)["pid"], signal.SIGKILL)
+    kill_mount(cluster.json("mount-stats", point))
     run("umount", "-l", point)
     wait_until(lambda: not mounts_below(point))
 
@@ -131,7 +131,7 @@ def test_next_daemon_sends_what_a_killed_one_left(cluster, spool, log, tmp_path)
         before = len(Acks(acks).times)
         wait_until(lambda: len(Acks(acks).times) > before + 50, what="fsync needs the disk only")
         number = spool_of(cluster, point)["client_id"]
-        kill_daemon(cluster, point)
+        crash_mount(cluster, point)
         writer.kill()
         writer.communicate()
     cluster.start()
@@ -199,7 +199,7 @@ def test_records_that_no_file_takes_are_kept_beside_the_spool(cluster, spool, lo
         cluster.lose_power()
         os.write(fd, lines)
         os.fsync(fd)
-        kill_daemon(cluster, point)
+        crash_mount(cluster, point)
         with contextlib.suppress(OSError):
             os.close(fd)
     cluster.start()
@@ -220,7 +220,7 @@ def test_one_directory_is_for_one_mount_of_one_cluster(cluster, spool, log, make
         cluster.lose_power()
         os.write(fd, make_line("w", 1))
         os.fsync(fd)
-        kill_daemon(cluster, point)
+        crash_mount(cluster, point)
         with contextlib.suppress(OSError):
             os.close(fd)
     cluster.start()
@@ -254,7 +254,7 @@ def test_operator_ends_a_spool_and_is_told_what_that_means(cluster, spool, log):
         os.write(fd, make_line("w", 1))
         os.fsync(fd)
         number = spool_of(cluster, point)["client_id"]
-        kill_daemon(cluster, point)
+        crash_mount(cluster, point)
         with contextlib.suppress(OSError):
             os.close(fd)
     cluster.start()

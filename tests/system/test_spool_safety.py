@@ -4,7 +4,6 @@ file is removed on another host."""
 import contextlib
 import os
 import shutil
-import signal
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -12,6 +11,7 @@ from typing import Any
 import pytest
 
 from cluster import Cluster, mounts_below
+from keeper_load import kill_mount
 from lines import check, make_line
 from tools import run, wait_until
 
@@ -83,7 +83,7 @@ def test_records_that_copies_inherited_arrive_once(cluster: Cluster, tmp_path: P
         write_synced(fd, "w", range(1))
         cluster.lose_power()
         write_synced(fd, "w", range(1, BATCHES))
-        os.kill(cluster.json("mount-stats", point)["pid"], signal.SIGKILL)
+        kill_mount(cluster.json("mount-stats", point))
         run("umount", "-l", point)
         with contextlib.suppress(OSError):
             os.close(fd)

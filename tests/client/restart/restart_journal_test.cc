@@ -204,5 +204,19 @@ TEST_F(RestartJournalTest, Locks_ComeBackWithTheirUsersAndLosses) {
   EXPECT_TRUE(next.journal.locks.UserOf(kHandle + 1)->lost);
 }
 
+TEST_F(RestartJournalTest, DeathDuringRelease_ProvisionalBatchNumberIsNotReused) {
+  QueueJournal& queue = first_.journal.queue;
+  const InodeId provisional(uint64_t{1} << 62);
+  const uint64_t entry = queue.Add(provisional, std::nullopt, "a");
+  queue.SetSequence(provisional, {entry, entry}, Sequence(4), kClient);
+  const auto release = [&] {
+    queue.SaveLastBatch(provisional, Sequence(4));
+    queue.OnSpooled(provisional, Sequence(4));
+    queue.SaveLastBatch(provisional, Sequence());
+  };
+  for (KillableMemory& memory : DeathsDuring(release))
+    EXPECT_EQ(Process(memory).journal.queue.LastBatch(provisional), Sequence(4));
+}
+
 }  // namespace
 }  // namespace appendfs

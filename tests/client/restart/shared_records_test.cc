@@ -76,7 +76,7 @@ TEST(SharedRecords, OtherVersionOrCorruptBlock_IsRefusedAndLeftUnchanged) {
         std::pair(72, v1::INVALID), std::pair(111, v1::INVALID)}) {
     KillableMemory memory;
     memory.Open()->Put({kAnyKind, 1}, {1}, "x");
-    ++memory.bytes()[offset];
+    memory.bytes()[offset] += offset == 8 ? SharedRecords::kVersion : 1;
     const std::string before(memory.bytes().begin(), memory.bytes().end());
     EXPECT_TRUE(HasReason(SharedRecords::Open(memory.bytes()).status(), reason)) << offset;
     EXPECT_TRUE(before == std::string(memory.bytes().begin(), memory.bytes().end()));

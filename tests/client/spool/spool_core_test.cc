@@ -5,6 +5,7 @@
 #include <random>
 #include <set>
 
+#include "client/spool/provisional_inode.h"
 #include "tests/client/spool/spool_rig.h"
 
 namespace appendfs {
@@ -438,6 +439,37 @@ TEST_F(SpoolCoreTest, AnyCrashes_NothingDurableIsLostAndOrderIsKept) {
     loaded_.clear();
     EXPECT_EQ(core_->GetContents().batches, 0u);
   }
+}
+
+TEST_F(SpoolCoreTest, MoveAfterARefusedPrefix_KeepsTheTargetsOlderBatches) {
+  const InodeId provisional = FirstProvisionalInode(1);
+  Put(5, 1, "older");
+  for (uint64_t i = 1; i <= 3; ++i) Put(provisional.value(), i, std::to_string(i));
+  Work();
+  core_->RefuseAll(provisional, MakeError(v1::NOT_PERMITTED, "claimed"), Sequence(2));
+  EXPECT_EQ(Work().refused.size(), 2u);
+  EXPECT_EQ(core_->Oldest(provisional), Sequence(3));
+  core_->Move(provisional, InodeId(5), Sequence(10));
+  Work();
+  Restart(/*power=*/true);
+  EXPECT_THAT(loaded_[5], ElementsAre("1:older", "13:3"));
+  EXPECT_EQ(core_->Oldest(provisional), std::nullopt);
+}
+
+// A keeper's next daemon drops its copies of all batches up to the newest one in the journal.
+TEST_F(SpoolCoreTest, TornWriteWithAMove_KeepsAPrefixOfTheTargetsQueue) {
+  const InodeId provisional = FirstProvisionalInode(1);
+  Put(provisional.value(), 1, "moved");
+  Work();
+  Put(5, 1, "older");
+  core_->Move(provisional, InodeId(5), Sequence(10));
+  Work();
+  core_.reset();
+  const auto segment = disk_.Open(kFirstSegment, FileSystem::OpenMode::kReadWrite);
+  ASSERT_TRUE((*segment)->Truncate(OffsetOf("older", kFirstSegment)).ok());
+  Restart(/*power=*/false);
+  EXPECT_THAT(loaded_[5], IsEmpty());
+  EXPECT_EQ(core_->Oldest(provisional), Sequence(1));
 }
 
 }  // namespace

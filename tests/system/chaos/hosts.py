@@ -60,7 +60,7 @@ class Hosts(Questions):
 
     def __init__(
         self, chunkservers, mounts, chunk_bytes, programs=None, variables=None, prepare=None,
-        network=Network, masters=1, closed=False, spool=False, keeper=False,
+        network=Network, masters=1, closed=False, spool=False, keeper=True,
     ):
         remove_leftovers()
         self.dir = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY}-{os.getpid()}-")).resolve()
@@ -114,7 +114,7 @@ class Hosts(Questions):
                 [
                     STAGE / "sbin" / "mount.appendfs", source, point, "--foreground",
                     *(["-o", f"spool={self.dir}/spool-{name}"] if self.spool else []),
-                    *(["-o", "keeper"] if self.keeper else []),
+                    "-o", "keeper" if self.keeper else "nokeeper",
                 ],
             )
 

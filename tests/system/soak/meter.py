@@ -10,6 +10,8 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from keeper_load import children_of
+
 # A run shorter than this shows how the caches fill and nothing else.
 JUDGED_SECONDS = 180
 MOST_GROWTH_MIB, MOST_DESCRIPTORS = 24, 16
@@ -39,7 +41,8 @@ class Meter:
     def sample(self):
         for process in self._cluster.status()["processes"]:
             try:
-                taken = look(process["pid"], self._since)
+                daemons = children_of(process["pid"]) if process["role"] == "mount" else []
+                taken = look(daemons[0] if daemons else process["pid"], self._since)
             except (OSError, StopIteration):  # it is being restarted
                 continue
             self.samples.setdefault(process["name"], []).append(taken)

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
+from keeper_load import daemon_of, kill_daemon, kill_mount
 from tools import run, wait_until
 
 
@@ -34,7 +35,7 @@ class OfflineHost:
         self._source = cluster.master + subdirectory
         self._options = f"spool={self.spool},spool_size=64M,ack=spool{options}"
         self._identity = identity
-        self._pid = 0
+        self.pid = 0
         directory.mkdir(exist_ok=True)
         self.point.mkdir(parents=True)
 
@@ -47,7 +48,7 @@ class OfflineHost:
         )
         if result.returncode != 0:
             return str(result.stderr)
-        self._pid = self.cluster.json("mount-stats", self.point)["pid"]
+        self.pid = self.cluster.json("mount-stats", self.point)["pid"]
         return ""
 
     def mount(self, during_outage: bool = False) -> None:
@@ -61,27 +62,40 @@ class OfflineHost:
 
     def crash(self) -> None:
         """Ends the mount as a power failure does."""
-        os.kill(self._pid, signal.SIGKILL)
+        kill_mount({"pid": self.pid, "daemon_pid": daemon_of(self.pid)})
         run("umount", "-l", self.point)
-        wait_until(lambda: has_exited(self._pid))
+
+    def kill_daemon(self) -> None:
+        """Returns when the next daemon serves."""
+        kill_daemon(self.pid)
+        wait_until(self.spool_stats)
+
+    def upgrade(self) -> None:
+        self.cluster.cli("mount-restart", self.point)
 
     def unmount(self) -> None:
         if mounts_below(self.point):
             run("umount", self.point)
-            wait_until(lambda: has_exited(self._pid), PATIENCE)
+            wait_until(lambda: has_exited(self.pid), PATIENCE)
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
         """Extends the outage for this host alone, while others use the cluster."""
-        os.kill(self._pid, signal.SIGSTOP)
+        daemon = daemon_of(self.pid)
+        os.kill(daemon, signal.SIGSTOP)
         try:
             yield
         finally:
-            os.kill(self._pid, signal.SIGCONT)
+            os.kill(daemon, signal.SIGCONT)
 
     def spool_stats(self) -> dict[str, Any]:
         stats: dict[str, Any] = self.cluster.json("mount-stats", self.point)["spool"]
         return stats
 
     def await_drained(self) -> None:
-        wait_until(lambda: self.spool_stats()["bytes"] == 0, PATIENCE, "an empty spool")
+        def is_empty() -> bool:
+            stats = self.spool_stats()
+            assert stats["bytes"] == 0, stats
+            return True
+
+        wait_until(is_empty, PATIENCE, "an empty spool")

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/functional/function_ref.h"
+#include "client/offline/offline_format.h"
+#include "client/restart/restart_journal.h"
+
+namespace appendfs {
+
+// What an offline mount keeps in its keeper's shared memory, so that the next daemon continues the
+// same pending paths. The files in the spool directory are not enough for that, because they are
+// saved late. Without a journal nothing is stored or found. Thread-safe.
+class PathJournal {
+ public:
+  explicit PathJournal(RestartJournal* journal) : journal_(journal) {}
+
+  // What the first daemon has started with. `names` has only the facts and the root.
+  struct Root {
+    offline_format::Names names;
+    InodeId first_number;
+  };
+  void SaveRoot(const Root& root) const;
+  std::optional<Root> LoadRoot() const;
+
+  // The outcome of a path is its real inode, or an unset inode if it was refused. It is saved
+  // before the path's batches are moved, and holds only if the spool no longer has them.
+  void SaveOutcome(InodeId number, InodeId inode) const;
+  std::optional<InodeId> LoadOutcome(InodeId number) const;
+  void EraseOutcome(InodeId number) const;
+  // Erases the records of the paths for which `is_gone` returns true.
+  void ErasePaths(absl::FunctionRef<bool(InodeId number)> is_gone) const;
+
+  // The entry that this thread's request has created, in this daemon or an earlier one.
+  void NoteCreated(InodeId number) const;
+  std::optional<InodeId> FindCreated() const;
+
+ private:
+  RestartJournal* const journal_;
+};
+
+}  // namespace appendfs
