@@ -22,6 +22,24 @@ std::string StateOf(const v1::ServerInfo& server) {
                 server.maintenance_left_ms() ? ", in maintenance" : "");
 }
 
+Json ToJson(const v1::CopysetStatus& copysets) {
+  return {{"planned", copysets.planned()},
+          {"in_use", copysets.in_use()},
+          {"possible", copysets.possible()},
+          {"chunks_outside", copysets.chunks_outside()},
+          {"loss_probability", copysets.loss_probability()},
+          {"scatter_width", copysets.scatter_width()}};
+}
+
+std::string DescribeExposure(const v1::CopysetStatus& copysets) {
+  std::string text =
+      absl::StrFormat("%d of %d in use; %.3g%% risk of data loss if three servers fail at once",
+                      copysets.in_use(), copysets.possible(), 100 * copysets.loss_probability());
+  if (copysets.chunks_outside() > 0)
+    text += StrCat("; ", Counted(copysets.chunks_outside(), "chunk"), " to migrate");
+  return text;
+}
+
 Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
   Json json{{"cluster_uuid", status.cluster_uuid()},
             {"health", status.health()},
@@ -61,6 +79,7 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
   for (const v1::ServerAddress& server : status.slow_servers())
     json["slow_servers"].push_back(
         {{"server_id", server.server_id()}, {"address", server.address()}});
+  json["copysets"] = status.has_copysets() ? ToJson(status.copysets()) : Json();
   json["next_commands"] = Json::array();
   for (const std::string& reason : status.reasons()) {
     json["reasons"].push_back(reason);
@@ -136,6 +155,8 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
   line("replicas", StrCat("under-replicated: ", status.under_replicated_chunks(),
                           ", single replica: ", status.at_risk_chunks(), ", unavailable: ",
                           status.lost_chunks(), ", damaged: ", status.damaged_replicas()));
+  // With three servers there is only one set, and nothing that an operator could improve.
+  if (status.copysets().possible() > 1) line("copysets", DescribeExposure(status.copysets()));
   if (status.quarantined_replicas() > 0)
     line("unknown", StrCat(Counted(status.quarantined_replicas(), "replica"), " in quarantine, ",
                            BytesWithUnit(status.quarantined_bytes())));

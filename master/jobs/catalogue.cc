@@ -40,6 +40,10 @@ constexpr SettingSpec kSettings[] = {
     {"repair-rate", Setting::BYTES_PER_SECOND, Home::kFleet, kMiB, kTiB,
      ReplicationThrottleOptions().bytes_per_second,
      "Bandwidth limit for copying chunks, per chunkserver"},
+    {"scatter-width", Setting::NUMBER, Home::kFleet, kMinScatterWidth, kMaxScatterWidth,
+     RepairOptions().scatter_width,
+     "How many chunkservers share chunks with each one; more heal faster, fewer lose data less "
+     "often"},
     {"scrub-period", Setting::MILLISECONDS, Home::kServers, 0, 3650 * kDay, 14 * kDay,
      "How often all data is read to detect corruption; 0s: only on request"},
     {"scrub-rate", Setting::BYTES_PER_SECOND, Home::kServers, kMiB, kTiB, 64 * kMiB,

@@ -25,8 +25,9 @@ std::optional<uint64_t> UnlessDefault(const SettingSpec& spec, uint64_t number) 
 // the default.
 std::optional<uint64_t> FindIn(const v1::FleetSettings& fleet, const SettingSpec& spec) {
   if (spec.name == "balance") return UnlessDefault(spec, !fleet.balancing_off());
-  const uint64_t number =
-      spec.name == "balance-threshold" ? fleet.threshold_percent() : fleet.copy_bytes_per_second();
+  const uint64_t number = spec.name == "scatter-width"       ? fleet.scatter_width()
+                          : spec.name == "balance-threshold" ? fleet.threshold_percent()
+                                                             : fleet.copy_bytes_per_second();
   return UnlessDefault(spec, number ? number : spec.default_value);
 }
 
@@ -162,6 +163,8 @@ void Settings::Log(const SettingSpec& spec, std::optional<uint64_t> value, std::
     v1::BalanceRequest request;
     if (spec.name == "balance")
       request.set_balancing(number ? v1::BalanceRequest::ON : v1::BalanceRequest::OFF);
+    else if (spec.name == "scatter-width")
+      request.set_scatter_width(static_cast<uint32_t>(number));
     else
       request.set_threshold_percent(static_cast<uint32_t>(number));
     return chunks_.fleet().Balance(request, std::move(host), then());

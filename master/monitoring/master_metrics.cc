@@ -45,6 +45,18 @@ void AddCluster(const v1::GetStatusResponse& status, std::vector<MetricFamily>& 
         status.repair_byte_rate());
   gauge("appendfs_cluster_damaged_replicas", "Replicas known to be damaged.",
         status.damaged_replicas());
+  gauge("appendfs_cluster_copysets_planned",
+        "Sets of three chunkservers on which chunks are placed; 0 if any set may be used.",
+        status.copysets().planned());
+  gauge("appendfs_cluster_copysets_in_use",
+        "Distinct sets of three chunkservers that hold all replicas of a chunk.",
+        status.copysets().in_use());
+  gauge("appendfs_cluster_chunks_outside_copysets",
+        "Chunks that have yet to migrate into a planned copyset.",
+        status.copysets().chunks_outside());
+  gauge("appendfs_cluster_triple_failure_loss_ratio",
+        "Probability that the simultaneous loss of three random chunkservers loses data.",
+        status.copysets().loss_probability());
   gauge("appendfs_cluster_rolled_back", "1 if the master runs on an old copy of its metadata.",
         status.rolled_back());
   gauge("appendfs_cluster_quarantined_replicas",

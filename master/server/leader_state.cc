@@ -14,7 +14,6 @@
 #include "master/calls/master_calls.h"
 #include "master/calls/peer_registry.h"
 #include "master/chunks/chunk_manager.h"
-#include "master/chunks/cluster/chunk_map_cache.h"
 #include "master/chunks/fleet_control.h"
 #include "master/jobs/dedup_trimmer.h"
 #include "master/jobs/quota_counter.h"
@@ -46,12 +45,7 @@ absl::StatusOr<std::unique_ptr<LeaderState>> LeaderState::Begin(
 }
 
 LeaderState::LeaderState(const LeaderDependencies& dependencies, const LeaderOptions& options)
-    : dependencies_(dependencies),
-      options_(options),
-      lease_(dependencies.lease),
-      image_(dependencies.image, [](const ChunkMapCache* image) {
-        if (image) image->PrepareCopy();
-      }) {}
+    : dependencies_(dependencies), options_(options), lease_(dependencies.lease) {}
 
 // First stop replying, then stop accepting requests. After that the members can be destroyed, in
 // reverse order of construction.
@@ -114,7 +108,7 @@ absl::Status LeaderState::OpenChunks() {
   options.events = &dependencies_.events;
   options.repair.grace = std::chrono::seconds(options_.repair_after_seconds);
   options.merging.keep_parts = std::chrono::seconds(options_.keep_merged_seconds);
-  options.chunk_map_cache = image_.get();
+  options.chunk_map_cache = dependencies_.image;
   options.lease = &lease_;
   options.masters = &dependencies_.masters;
   APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList masters, GetMasters(*dependencies_.tables));

@@ -149,9 +149,6 @@ class LeaderState {
   const LeaderDependencies dependencies_;
   const LeaderOptions options_;
   LogLease lease_;
-  // The cached chunk records. Released after all members below, so that the copy for the next
-  // leader term can reuse their memory.
-  const std::shared_ptr<const ChunkMapCache> image_;
   NamespaceStateMachine machine_;
   OpenInodes open_inodes_;
   std::unique_ptr<InodeLeases> inode_leases_;

@@ -44,7 +44,8 @@ void StandaloneMaster::Serve(const std::string& address) {
   context_.leading.Publish(*leader_state_);
   context_.tracker.SetLeader({leader_state_->context().incarnation, address});
   context_.port.Lead();
-  // Free the cache, because the LeaderState has made its own copy.
+  // A standalone master does not update the cache. The LeaderState keeps the chunks that it
+  // borrowed.
   if (image_) image_->Replace({});
 }
 

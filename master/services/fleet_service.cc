@@ -78,6 +78,7 @@ class FleetService final : public v1::Fleet::CallbackService {
       changes.push_back({"balance", request->balancing() == v1::BalanceRequest::ON});
     if (request->threshold_percent())
       changes.push_back({"balance-threshold", request->threshold_percent()});
+    if (request->scatter_width()) changes.push_back({"scatter-width", request->scatter_width()});
     return Dispatch(context, *request, response, &FleetControl::Balance, std::move(changes));
   }
   Reactor* Repair(Context* context, const v1::RepairRequest* request,

@@ -174,6 +174,7 @@ absl::Status SimLeader::StartComponents() {
   options.merging.scan_interval = milliseconds(200);
   options.merging.bytes_per_second = 1 << 20;
   options.merging.keep_parts = milliseconds(world.kernel.Random(1500));
+  options.repair.scatter_width = 4;  // so that runs with five servers have copysets
   options.chunk_map_cache = deps_.image;
   options.lease = &deps_.lease;
   const v1::ListMastersResponse masters = deps_.masters.List();

@@ -7,6 +7,8 @@ PLANTED_IN_DRIVERS=(
   'kFailInDoubt tests/master/meta_log_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
   'kRefuseInDoubt tests/master/meta_log_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
   'kCopyIntoOldTables tests/master/raft/member_tables_test CopiedTablesTest.*OfOtherRows*'
+  'kRepairOutsideCopyset tests/master/chunks/master_chunk_manager_test ManagerCopysetsTest.ServerIsLost_*'
+  'kForgetCopysets tests/master/chunks/master_chunk_manager_test ManagerCopysetsTest.Failover_*'
 )
 
 build_in() {

@@ -3,11 +3,13 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "common/planted.h"
+#include "master/chunks/cluster/sealed_chunk_map.h"
 #include "master/state/reads.h"
 #include "master/tables/layout.h"
 #include "proto/meta_log.pb.h"
@@ -23,7 +25,7 @@ bool IsAtRest(const v1::Chunk& chunk) {
 
 absl::StatusOr<LoadedChunks> ReadChunks(const KeyValueReader& tables) {
   LoadedChunks chunks;
-  std::vector<std::pair<ChunkHandle, SealedChunk>> at_rest;  // in table order, which is by file
+  std::deque<std::pair<ChunkHandle, SealedChunk>> at_rest;  // in table order, which is by file
   APPENDFS_RETURN_IF_ERROR(ScanChunks(tables, [&](const v1::ChunkRecord& record) {
     const v1::Chunk& chunk = record.chunk();
     if (IsAtRest(chunk))
@@ -35,7 +37,9 @@ absl::StatusOr<LoadedChunks> ReadChunks(const KeyValueReader& tables) {
   // Inserting in ascending order fills the B-tree's nodes, which minimizes their number.
   std::sort(at_rest.begin(), at_rest.end(),
             [](const auto& a, const auto& b) { return a.first < b.first; });
-  for (const auto& chunk : at_rest) chunks.at_rest.insert(chunks.at_rest.end(), chunk);
+  // The deque frees its memory as it shrinks, so the chunks are never in memory twice.
+  for (; !at_rest.empty(); at_rest.pop_front())
+    chunks.at_rest.insert(chunks.at_rest.end(), at_rest.front());
   return chunks;
 }
 
@@ -45,9 +49,10 @@ void ChunkMapCache::Replace(LoadedChunks chunks) {
     const ChunkHandle handle(chunk.handle());
     open[handle] = std::move(chunk);
   }
+  auto at_rest = std::make_shared<SealedChunkMap>(std::move(chunks.at_rest), /*follows_log=*/true);
   absl::MutexLock lock(&mutex_);
-  at_rest_.swap(chunks.at_rest);
-  prepared_copy_ = at_rest_;
+  if (at_rest_) at_rest_->StopFollowingLog();
+  at_rest_.swap(at_rest);
   open_.swap(open);
 }
 
@@ -62,43 +67,42 @@ void ChunkMapCache::Apply(const Overlay& changes) {
       CHECK(record.ParseFromString(*value)) << "corrupt chunk record in the metadata log";
       const v1::Chunk& chunk = record.chunk();
       const ChunkHandle handle(chunk.handle());
-      if (PLANTED(kImageLacksMerges) && IsAtRest(chunk) && !at_rest_.contains(handle) &&
+      if (PLANTED(kImageLacksMerges) && IsAtRest(chunk) && !at_rest_->IsCommitted(handle) &&
           !open_.contains(handle))
         return;
       if (IsAtRest(chunk)) {
-        at_rest_[handle] = SealedChunk(chunk);
-        if (prepared_copy_) (*prepared_copy_)[handle] = SealedChunk(chunk);
+        at_rest_->Commit(handle, SealedChunk(chunk));
         open_.erase(handle);
       } else {
         open_[handle] = chunk;
-        at_rest_.erase(handle);
-        if (prepared_copy_) prepared_copy_->erase(handle);
+        at_rest_->Commit(handle, std::nullopt);
       }
     } else if (table == Table::kHandles && !value) {
       const auto handle = layout::DecodeIdKey<ChunkHandle>(key);
       CHECK(handle) << "corrupt chunk handle in the metadata log";
-      at_rest_.erase(*handle);
-      if (prepared_copy_) prepared_copy_->erase(*handle);
+      at_rest_->Commit(*handle, std::nullopt);
       open_.erase(*handle);
     }
   });
 }
 
-LoadedChunks ChunkMapCache::Copy() const {
-  absl::MutexLock lock(&mutex_);
-  LoadedChunks chunks;
-  if (prepared_copy_)
-    chunks.at_rest = *std::exchange(prepared_copy_, std::nullopt);
-  else
-    chunks.at_rest = at_rest_;
-  chunks.open.reserve(open_.size());
-  for (const auto& [handle, chunk] : open_) chunks.open.push_back(chunk);
-  return chunks;
+std::vector<v1::Chunk> ChunkMapCache::CopyOpen() const {
+  std::vector<v1::Chunk> open;
+  open.reserve(open_.size());
+  for (const auto& [handle, chunk] : open_) open.push_back(chunk);
+  return open;
 }
 
-void ChunkMapCache::PrepareCopy() const {
+LoadedChunks ChunkMapCache::Copy() const {
   absl::MutexLock lock(&mutex_);
-  if (!prepared_copy_) prepared_copy_ = at_rest_;
+  return {at_rest_->CopyCommitted(), CopyOpen()};
+}
+
+LoadedChunks ChunkMapCache::Lend() const {
+  absl::MutexLock lock(&mutex_);
+  LoadedChunks chunks{{}, CopyOpen(), at_rest_->Lend()};
+  if (!chunks.lent) chunks.at_rest = at_rest_->CopyCommitted();
+  return chunks;
 }
 
 }  // namespace appendfs

@@ -1,6 +1,6 @@
 #pragma once
 
-#include <optional>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -20,14 +20,15 @@ namespace appendfs {
 struct LoadedChunks {
   SealedChunks at_rest;  // sealed and parked chunks
   std::vector<v1::Chunk> open;
+  // If set, this holds the sealed and parked chunks instead of `at_rest`; see ChunkMapCache::Lend.
+  std::shared_ptr<SealedChunkMap> lent{};
 };
 
 // Reads all chunks from the tables. With a million files, this is most of a master's startup time.
 absl::StatusOr<LoadedChunks> ReadChunks(const KeyValueReader& tables);
 
 // An in-memory copy of the chunks in the tables, updated with every commit, so that a new leader
-// does not have to read them after a failover. It takes 112 bytes per sealed or parked chunk, so
-// only replicated masters have one. Thread-safe.
+// does not have to read them after a failover. Only replicated masters have one. Thread-safe.
 class ChunkMapCache {
  public:
   explicit ChunkMapCache(LoadedChunks chunks) { Replace(std::move(chunks)); }
@@ -37,18 +38,17 @@ class ChunkMapCache {
   void Apply(const Overlay& changes);
   // Replaces the whole contents, for when the tables themselves were replaced.
   void Replace(LoadedChunks chunks);
-  // Returns a copy of the chunks. This is cheap if a copy was prepared; otherwise touching that
-  // much new memory takes longer than an election.
+  // Returns a copy of all chunks.
   LoadedChunks Copy() const;
-  // Prepares the result of the next Copy, as the constructor and Replace also do. Blocks commits
-  // while it runs.
-  void PrepareCopy() const;
+  // Returns the chunks for a new leader. The sealed and parked ones are not copied: the leader
+  // shares them with this cache. They are copied only if an earlier leader still has them.
+  LoadedChunks Lend() const;
 
  private:
+  std::vector<v1::Chunk> CopyOpen() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
   mutable absl::Mutex mutex_;
-  SealedChunks at_rest_ ABSL_GUARDED_BY(mutex_);
-  // A duplicate of `at_rest_` for the next Copy.
-  mutable std::optional<SealedChunks> prepared_copy_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<SealedChunkMap> at_rest_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<ChunkHandle, v1::Chunk> open_ ABSL_GUARDED_BY(mutex_);
 };
 

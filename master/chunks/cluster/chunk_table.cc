@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "master/chunks/cluster/sealed_chunk_map.h"
+
 namespace appendfs {
 
 static_assert(sizeof(std::pair<ChunkHandle, SealedChunk>) <= 48, "many of them are kept in memory");
@@ -73,6 +75,8 @@ OpenChunk& ChunkTable::AddOpen(const v1::Chunk& record, Duration now) {
   chunk->since = now;
   for (const v1::ServerAddress& replica : record.replicas())
     chunk->members.push_back({ServerId(replica.server_id()), true});
+  for (const OpenChunk::Member& member : chunk->members)
+    open_by_server_[member.server].insert(chunk->handle());
   open_by_inode_[chunk->inode()] = chunk->handle();
   auto& entry = open_[chunk->handle()];
   entry = std::move(chunk);
@@ -80,8 +84,27 @@ OpenChunk& ChunkTable::AddOpen(const v1::Chunk& record, Duration now) {
 }
 
 SealedChunk& ChunkTable::AddSealed(const v1::Chunk& record) {
-  return sealed_[ChunkHandle(record.handle())] = SealedChunk(record);
+  return sealed_map_->Put(ChunkHandle(record.handle()), SealedChunk(record));
 }
+
+void ChunkTable::LoadSealed(SealedChunks chunks) {
+  UseSealed(std::make_shared<SealedChunkMap>(std::move(chunks), /*follows_log=*/false));
+}
+
+void ChunkTable::UseSealed(std::shared_ptr<SealedChunkMap> map) {
+  sealed_map_ = std::move(map);
+  sealed_ = &sealed_map_->chunks();
+}
+
+void ChunkTable::SealParked(ChunkHandle handle) {
+  const SealedChunk* parked = FindSealed(handle);
+  if (!parked) return;
+  SealedChunk sealed = *parked;
+  sealed.Seal();
+  sealed_map_->Put(handle, sealed);
+}
+
+void ChunkTable::RemoveSealed(ChunkHandle handle) { sealed_map_->Erase(handle); }
 
 void ChunkTable::RemoveOpen(ChunkHandle handle) {
   auto it = open_.find(handle);
@@ -89,6 +112,8 @@ void ChunkTable::RemoveOpen(ChunkHandle handle) {
   auto by_inode = open_by_inode_.find(it->second->inode());
   if (by_inode != open_by_inode_.end() && by_inode->second == handle)
     open_by_inode_.erase(by_inode);
+  for (const OpenChunk::Member& member : it->second->members)
+    open_by_server_[member.server].erase(handle);
   open_.erase(it);
 }
 
@@ -108,13 +133,13 @@ OpenChunk* ChunkTable::OpenOf(InodeId inode) {
 }
 
 SealedChunk* ChunkTable::FindSealed(ChunkHandle handle) {
-  auto it = sealed_.find(handle);
-  return it == sealed_.end() ? nullptr : &it->second;
+  auto it = sealed_->find(handle);
+  return it == sealed_->end() ? nullptr : &it->second;
 }
 
 const SealedChunk* ChunkTable::FindSealed(ChunkHandle handle) const {
-  auto it = sealed_.find(handle);
-  return it == sealed_.end() ? nullptr : &it->second;
+  auto it = sealed_->find(handle);
+  return it == sealed_->end() ? nullptr : &it->second;
 }
 
 void ChunkTable::ForEachOpen(absl::FunctionRef<void(const OpenChunk&)> visit) const {
@@ -125,28 +150,33 @@ void ChunkTable::ForEachOpen(absl::FunctionRef<void(OpenChunk&)> visit) {
   for (auto& [handle, chunk] : open_) visit(*chunk);
 }
 
+void ChunkTable::ForEachOpenOn(ServerId server, absl::FunctionRef<void(OpenChunk&)> visit) {
+  for (ChunkHandle handle : open_by_server_[server])
+    if (OpenChunk* chunk = FindOpen(handle)) visit(*chunk);
+}
+
 void ChunkTable::ForEachSealed(absl::FunctionRef<void(ChunkHandle, SealedChunk&)> visit) {
-  for (auto& [handle, chunk] : sealed_) visit(handle, chunk);
+  for (auto& [handle, chunk] : *sealed_) visit(handle, chunk);
 }
 
 std::optional<ChunkHandle> ChunkTable::ForSomeSealed(
     ChunkHandle from, size_t count, absl::FunctionRef<void(ChunkHandle, SealedChunk&)> visit) {
-  auto it = sealed_.lower_bound(from);
-  for (; it != sealed_.end() && count > 0; ++it, --count) visit(it->first, it->second);
-  return it == sealed_.end() ? std::nullopt : std::optional(it->first);
+  auto it = sealed_->lower_bound(from);
+  for (; it != sealed_->end() && count > 0; ++it, --count) visit(it->first, it->second);
+  return it == sealed_->end() ? std::nullopt : std::optional(it->first);
 }
 
 std::optional<ChunkHandle> ChunkTable::ForSomeSealed(
     ChunkHandle from, size_t count,
     absl::FunctionRef<void(ChunkHandle, const SealedChunk&)> visit) const {
-  auto it = sealed_.lower_bound(from);
-  for (; it != sealed_.end() && count > 0; ++it, --count) visit(it->first, it->second);
-  return it == sealed_.end() ? std::nullopt : std::optional(it->first);
+  auto it = sealed_->lower_bound(from);
+  for (; it != sealed_->end() && count > 0; ++it, --count) visit(it->first, it->second);
+  return it == sealed_->end() ? std::nullopt : std::optional(it->first);
 }
 
 void ChunkTable::ForEachSealed(
     absl::FunctionRef<void(ChunkHandle, const SealedChunk&)> visit) const {
-  for (const auto& [handle, chunk] : sealed_) visit(handle, chunk);
+  for (const auto& [handle, chunk] : *sealed_) visit(handle, chunk);
 }
 
 }  // namespace appendfs

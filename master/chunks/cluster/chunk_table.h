@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
 #include "common/clock.h"
@@ -57,7 +58,7 @@ class SealedChunk {
   Epoch epoch() const { return Epoch(epoch_); }
   bool parked() const { return parked_; }
   // Records that the parked chunk was sealed in the metadata log. Its good replicas become kHolder
-  // until they are sealed too.
+  // until they are sealed too. For a chunk in a ChunkTable, call ChunkTable::SealParked instead.
   void Seal();
   std::span<const Replica> replicas() const { return {replicas_.data(), count_}; }
 
@@ -104,21 +105,29 @@ struct OpenChunk {
 // Returns the health of a replica of a sealed or parked chunk, according to its server's report.
 ReplicaHealth ClassifyReport(const SealedChunk& chunk, const v1::ReplicaReport& report);
 
+class SealedChunkMap;
+
 // All chunks of the cluster. Durable state comes from the tables and the log; replica locations
 // come from the servers' reports. Not thread-safe.
 class ChunkTable {
  public:
+  ChunkTable() { LoadSealed({}); }
+
   OpenChunk& AddOpen(const v1::Chunk& record, Duration now);
   // Adds a chunk in state SEALED or PARKED.
   SealedChunk& AddSealed(const v1::Chunk& record);
   // Replaces all sealed and parked chunks.
-  void LoadSealed(SealedChunks chunks) { sealed_ = std::move(chunks); }
+  void LoadSealed(SealedChunks chunks);
+  // Like LoadSealed, but uses the map that a ChunkMapCache has lent.
+  void UseSealed(std::shared_ptr<SealedChunkMap> map);
+  // Applies SealedChunk::Seal to a chunk in the table.
+  void SealParked(ChunkHandle handle);
   // Removes the open chunk. If it was sealed or parked, the caller adds it with AddSealed.
   void RemoveOpen(ChunkHandle handle);
-  void RemoveSealed(ChunkHandle handle) { sealed_.erase(handle); }
+  void RemoveSealed(ChunkHandle handle);
 
   bool Contains(ChunkHandle handle) const {
-    return open_.contains(handle) || sealed_.contains(handle);
+    return open_.contains(handle) || sealed_->contains(handle);
   }
   OpenChunk* FindOpen(ChunkHandle handle);
   const OpenChunk* FindOpen(ChunkHandle handle) const;
@@ -128,6 +137,8 @@ class ChunkTable {
 
   void ForEachOpen(absl::FunctionRef<void(OpenChunk&)> visit);
   void ForEachOpen(absl::FunctionRef<void(const OpenChunk&)> visit) const;
+  // Visits the open chunks that have `server` as a member.
+  void ForEachOpenOn(ServerId server, absl::FunctionRef<void(OpenChunk&)> visit);
   void ForEachSealed(absl::FunctionRef<void(ChunkHandle, SealedChunk&)> visit);
   // Visits up to `count` chunks, starting at handle `from`. Returns the handle to continue from, or
   // nullopt at the end.
@@ -138,12 +149,14 @@ class ChunkTable {
       absl::FunctionRef<void(ChunkHandle, const SealedChunk&)> visit) const;
   void ForEachSealed(absl::FunctionRef<void(ChunkHandle, const SealedChunk&)> visit) const;
   size_t open_count() const { return open_.size(); }
-  size_t sealed_count() const { return sealed_.size(); }
+  size_t sealed_count() const { return sealed_->size(); }
 
  private:
   absl::flat_hash_map<ChunkHandle, std::unique_ptr<OpenChunk>> open_;
   absl::flat_hash_map<InodeId, ChunkHandle> open_by_inode_;
-  SealedChunks sealed_;
+  absl::flat_hash_map<ServerId, absl::btree_set<ChunkHandle>> open_by_server_;
+  std::shared_ptr<SealedChunkMap> sealed_map_;
+  SealedChunks* sealed_ = nullptr;  // the chunks in `sealed_map_`
 };
 
 }  // namespace appendfs

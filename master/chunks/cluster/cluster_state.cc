@@ -112,7 +112,10 @@ absl::Status ClusterState::Load(const KeyValueReader& tables, LoadedChunks loade
       }));
   APPENDFS_RETURN_IF_ERROR(damaged);
   for (const v1::Chunk& chunk : loaded.open) AddOpen(chunk);
-  chunks.LoadSealed(std::move(loaded.at_rest));
+  if (loaded.lent)
+    chunks.UseSealed(std::move(loaded.lent));
+  else
+    chunks.LoadSealed(std::move(loaded.at_rest));
   return absl::OkStatus();
 }
 

@@ -17,9 +17,11 @@ Spread SpreadOf(std::span<const Domain> replicas) {
 }
 
 Spread SpreadWith(std::span<const Domain> replicas, const Domain& another) {
-  std::vector<Domain> all(replicas.begin(), replicas.end());
-  all.push_back(another);
-  return SpreadOf(all);
+  Spread spread = SpreadOf(replicas);
+  for (size_t level = 0; level < kDomainLevels; ++level)
+    spread[level] += std::ranges::none_of(
+        replicas, [&](const Domain& other) { return other[level] == another[level]; });
+  return spread;
 }
 
 Domain DomainNumbers::Of(std::string_view text, ServerId server) {

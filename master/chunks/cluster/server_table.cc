@@ -87,6 +87,7 @@ ServerSlot ServerTable::SlotOf(ServerId id) {
 void ServerTable::Load(ServerId id, const v1::ServerRecord& record,
                        std::optional<Duration> maintenance) {
   ServerState& server = Ensure(id);
+  if (!server.known && server.registration == 0) unregistered_.push_back(server.slot);
   server.known = true;
   server.draining = record.draining();
   SetDrainedDisks(id, record.drained_disks());
@@ -103,11 +104,14 @@ void ServerTable::Remove(ServerId id) {
   removed.open_chunks = server.open_chunks;
   removed.primaries = server.primaries;
   server = std::move(removed);
+  std::erase(unregistered_, server.slot);
+  best_spread_.reset();
 }
 
 void ServerTable::SetDomain(ServerState& server, const std::string& domain) {
   server.domain = domain;
   server.domain_ids = domains_.Of(domain, server.id);
+  best_spread_.reset();
 }
 
 ServerTable::Registration ServerTable::Register(ServerId id, const v1::RegisterRequest& request,
@@ -129,11 +133,12 @@ ServerTable::Registration ServerTable::Register(ServerId id, const v1::RegisterR
   SetDomain(server, request.domain());
   server.start_id = request.start_id();
   server.protocol = request.version().current();
+  if (server.registration == 0) std::erase(unregistered_, server.slot);
   server.registration += 1;
   result.marks_reused = server.mark == std::numeric_limits<uint8_t>::max();
   server.mark = result.marks_reused ? uint8_t{1} : static_cast<uint8_t>(server.mark + 1);
   server.alive = true;
-  server.reported = false;
+  server.reported = server.report_checked = false;
   server.declared_dead = false;
   server.last_contact = now;
   server.suspect_until = {};
@@ -237,6 +242,7 @@ void ServerTable::Suspect(ServerId id, Duration now, bool create_failed) {
 void ServerTable::SetDraining(ServerId id, bool draining) {
   Ensure(id).draining = draining;
   Ensure(id).drain_reported = false;
+  best_spread_.reset();
 }
 
 void ServerTable::SetDrainReported(ServerId id) { Ensure(id).drain_reported = true; }
@@ -289,7 +295,8 @@ std::vector<ServerId> ServerTable::Tick(Duration now) {
     if (gap > kMaxTickGap) server.last_contact = std::min(now, server.last_contact + gap);
     Duration limit = server.registration == 0 ? options_.unseen_after : options_.dead_after;
     if (!server.known || server.declared_dead || now - server.last_contact < limit) continue;
-    server.alive = server.reported = false;
+    server.alive = server.reported = server.report_checked = false;
+    best_spread_.reset();
     server.declared_dead = true;
     timed_out.push_back(server.id);
   }
@@ -341,10 +348,22 @@ v1::ServerAddress ServerTable::AddressOf(ServerId id) const {
 
 std::vector<PlacementCandidate> ServerTable::Candidates(Duration now, bool leaving) const {
   std::vector<PlacementCandidate> candidates;
+  candidates.reserve(servers_.size());
   for (const ServerState& server : servers_)
     if (server.alive && (leaving || !server.draining))
       candidates.push_back(CandidateOf(server, now));
   return candidates;
+}
+
+std::optional<PlacementCandidate> ServerTable::Candidate(ServerId id, Duration now) const {
+  const ServerState* server = Find(id);
+  if (!server || !server->alive || server->draining) return std::nullopt;
+  return CandidateOf(*server, now);
+}
+
+Spread ServerTable::best_spread() const {
+  if (!best_spread_) best_spread_ = BestSpread(Candidates(last_tick_));
+  return *best_spread_;
 }
 
 size_t ServerTable::known_count() const {

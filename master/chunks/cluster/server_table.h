@@ -6,12 +6,14 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "common/clock.h"
 #include "common/ids.h"
 #include "common/status.h"
+#include "master/chunks/cluster/copyset_table.h"
 #include "master/chunks/cluster/domains.h"
 #include "master/chunks/cluster/placement.h"
 #include "proto/meta_log.pb.h"
@@ -29,12 +31,14 @@ constexpr Duration kMaxMaintenance = std::chrono::hours(7 * 24);
 struct ServerState {
   ServerId id;
   ServerSlot slot = 0;
-  bool known = false;          // false if the server never joined or was permanently removed
-  std::string address;         // the address in the server's last registration
-  std::string domain;          // the failure domain in the server's last registration
-  Domain domain_ids{};         // the failure domain as one number per level
-  bool alive = false;          // the server is registered with this master and sends heartbeats
-  bool reported = false;       // the full chunk report has arrived under this registration
+  bool known = false;     // false if the server never joined or was permanently removed
+  std::string address;    // the address in the server's last registration
+  std::string domain;     // the failure domain in the server's last registration
+  Domain domain_ids{};    // the failure domain as one number per level
+  bool alive = false;     // the server is registered with this master and sends heartbeats
+  bool reported = false;  // the full chunk report has arrived under this registration
+  // The replicas that the report did not contain have been dropped from the chunk table.
+  bool report_checked = false;
   bool declared_dead = false;  // the server's heartbeat timeout has been handled
   uint64_t start_id = 0;       // identifies the server's process; changes with each restart
   uint32_t protocol = 0;       // newest protocol version that the server supports
@@ -199,6 +203,7 @@ class ServerTable {
   void SetStarting(ServerId id, const v1::StartProgress& progress, Duration now);
   bool IsCurrent(ServerId id, uint64_t registration) const;
   void SetReported(ServerId id);
+  void SetReportChecked(ServerId id) { Ensure(id).report_checked = true; }
   void SetDraining(ServerId id, bool draining);
   void SetDrainReported(ServerId id);
   void SetSlow(ServerId id, const std::string& why) { Ensure(id).slow = why; }
@@ -241,6 +246,16 @@ class ServerTable {
   // Returns true if every member of the cluster is alive and has sent its full chunk report.
   bool AllReported() const;
   bool LiveReported() const;
+  // Returns the members of the cluster that have never registered with this master.
+  std::span<const ServerSlot> unregistered() const { return unregistered_; }
+  // Returns the best spread that a new chunk could get: BestSpread of Candidates.
+  Spread best_spread() const;
+  // Returns nullopt for a server that Candidates would not list.
+  std::optional<PlacementCandidate> Candidate(ServerId id, Duration now) const;
+
+  // The sets of servers on which chunks are placed. Empty if any set may be used.
+  const CopysetTable& copysets() const { return copysets_; }
+  void SetCopysets(CopysetTable copysets) { copysets_ = std::move(copysets); }
 
  private:
   ServerState& Ensure(ServerId id);
@@ -252,6 +267,10 @@ class ServerTable {
   DomainNumbers domains_;
   std::vector<ServerState> servers_;  // indexed by ServerSlot
   absl::flat_hash_map<ServerId, ServerSlot> slots_;
+  std::vector<ServerSlot> unregistered_;
+  // Cached, because repair asks for it after every copy. Reset when a server comes or goes.
+  mutable std::optional<Spread> best_spread_;
+  CopysetTable copysets_;
 };
 
 }  // namespace appendfs

@@ -22,7 +22,7 @@ std::string Decommissioner::MissingReportsReason() const {
   if (cluster_.safe_mode)
     return "safe mode: the master has just started and is waiting for chunk reports";
   for (const ServerState& server : cluster_.servers.all())
-    if (server.alive && !server.reported)
+    if (server.alive && !server.report_checked)
       return StrCat(Describe(server), " has just registered and has not reported its chunks yet");
   return "";
 }

@@ -16,6 +16,7 @@ namespace appendfs {
 namespace {
 
 constexpr uint64_t kMinCopyRate = 1 << 20;  // the lowest allowed repair rate, in bytes per second
+constexpr Duration kStoreCopysetsRetry = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -25,12 +26,31 @@ absl::Status Fleet::Load(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(
       const std::optional<v1::FleetSettings> settings,
       GetRecord<v1::FleetSettings>(tables, Table::kMeta, layout::kFleetSettingsKey));
-  if (settings) ApplySettings(*settings);
+  if (!settings) return absl::OkStatus();
+  components_.copyset_driver.Load(*settings);
+  ApplySettings(*settings);
   return absl::OkStatus();
+}
+
+void Fleet::OnTick(Duration now) {
+  if (components_.copyset_driver.Update(now)) store_copysets_at_ = now;
+  // The settings and the copysets share a record. Storing it while an operator's change is in
+  // flight would undo that change.
+  if (!store_copysets_at_ || now < *store_copysets_at_ || stores_in_flight_ > 0 ||
+      cluster_.safe_mode)
+    return;
+  store_copysets_at_.reset();
+  Store(settings_, [this](const absl::Status& status) CLUSTER_LOCKED {
+    if (status.ok()) return;
+    LOG(WARNING) << "cannot store the copysets, will retry: " << status.message();
+    store_copysets_at_ = cluster_.Now() + kStoreCopysetsRetry;
+  });
 }
 
 void Fleet::ApplySettings(const v1::FleetSettings& settings) {
   settings_ = settings;
+  settings_.clear_copysets();
+  components_.copyset_driver.SetScatterWidth(settings.scatter_width());
   if (settings.copy_bytes_per_second())
     components_.repair.throttle().SetBytesPerSecond(settings.copy_bytes_per_second());
   components_.balancer_driver.Set(!settings.balancing_off(), settings.threshold_percent());
@@ -41,11 +61,19 @@ void Fleet::Change(v1::FleetSettings settings, const std::string& host,
   if (settings.SerializeAsString() == settings_.SerializeAsString())
     return std::move(then)(absl::OkStatus());
   LOG(WARNING) << "audit: fleet settings: " << settings.ShortDebugString() << " by=" << host;
+  Store(std::move(settings), std::move(then));
+}
+
+void Fleet::Store(v1::FleetSettings settings,
+                  absl::AnyInvocable<void(const absl::Status&) &&> then) {
   v1::MetaOp op;
   *op.mutable_set_fleet()->mutable_settings() = settings;
+  components_.copyset_driver.Save(*op.mutable_set_fleet()->mutable_settings());
+  ++stores_in_flight_;
   cluster_.Propose(std::move(op),
-                   [this, settings, then = std::move(then)](
+                   [this, settings = std::move(settings), then = std::move(then)](
                        const absl::StatusOr<v1::MetaResult>& result) CLUSTER_LOCKED mutable {
+                     --stores_in_flight_;
                      if (result.ok()) ApplySettings(settings);
                      std::move(then)(result.status());
                    });
@@ -67,11 +95,18 @@ void Fleet::Balance(const v1::BalanceRequest& request, std::string host,
   if (request.threshold_percent() > 100)
     return cluster_.Answer(
         std::move(done), MakeError(v1::INVALID, "the threshold must be between 1 and 100 percent"));
+  if (request.scatter_width() != 0 &&
+      (request.scatter_width() < kMinScatterWidth || request.scatter_width() > kMaxScatterWidth))
+    return cluster_.Answer(
+        std::move(done),
+        MakeError(v1::INVALID, StrCat("the scatter width must be between ", kMinScatterWidth,
+                                      " and ", kMaxScatterWidth)));
   absl::MutexLock lock(&cluster_.mutex);
   v1::FleetSettings settings = settings_;
   if (request.balancing() != v1::BalanceRequest::AS_IT_IS)
     settings.set_balancing_off(request.balancing() == v1::BalanceRequest::OFF);
   if (request.threshold_percent()) settings.set_threshold_percent(request.threshold_percent());
+  if (request.scatter_width()) settings.set_scatter_width(request.scatter_width());
   Change(std::move(settings), host,
          [this, done = std::move(done)](const absl::Status& status) CLUSTER_LOCKED mutable {
            if (!status.ok()) return cluster_.Answer(std::move(done), status);

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "master/chunks/cluster/cluster_state.h"
+#include "master/chunks/fleet/copyset_driver.h"
 #include "master/chunks/fleet/decommissioner.h"
 #include "master/chunks/fleet/disk_drain_driver.h"
 #include "master/chunks/fleet_control.h"
@@ -28,11 +30,14 @@ class Fleet final : public FleetControl {
     BalancerDriver& balancer_driver;
     MergeDriver& merge_driver;
     Quarantine& quarantine;
+    CopysetDriver& copyset_driver;
   };
   Fleet(ClusterState& cluster, const Components& components)
       : cluster_(cluster), components_(components) {}
 
   absl::Status Load(const KeyValueReader& tables) CLUSTER_LOCKED;
+  // Updates the copysets, and stores them if they have changed.
+  void OnTick(Duration now) CLUSTER_LOCKED;
 
   void Drain(const v1::DrainRequest& request, std::string host,
              Done<v1::DrainResponse> done) override;
@@ -54,12 +59,18 @@ class Fleet final : public FleetControl {
   // Logs the settings if they have changed, and then calls `then` with the mutex held.
   void Change(v1::FleetSettings settings, const std::string& host,
               absl::AnyInvocable<void(const absl::Status&) &&> then) CLUSTER_LOCKED;
+  // Logs the settings together with the current copysets.
+  void Store(v1::FleetSettings settings,
+             absl::AnyInvocable<void(const absl::Status&) &&> then) CLUSTER_LOCKED;
   v1::BalanceResponse BalanceStatus() const CLUSTER_LOCKED;
   v1::RepairResponse RepairStatus() const CLUSTER_LOCKED;
 
   ClusterState& cluster_;
   const Components components_;
-  v1::FleetSettings settings_ ABSL_GUARDED_BY(cluster_.mutex);
+  v1::FleetSettings settings_ ABSL_GUARDED_BY(cluster_.mutex);  // without the copysets
+  int stores_in_flight_ ABSL_GUARDED_BY(cluster_.mutex) = 0;
+  // When to store the copysets; nullopt if the metadata has the current ones.
+  std::optional<Duration> store_copysets_at_ ABSL_GUARDED_BY(cluster_.mutex);
 };
 
 }  // namespace appendfs

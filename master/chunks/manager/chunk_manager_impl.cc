@@ -47,9 +47,12 @@ ChunkManagerImpl::ChunkManagerImpl(const ChunkManagerOptions& options, MetaLog& 
       decommissioner_(cluster_, recovery_driver_, repair_driver_.planner(), gc_driver_,
                       quarantine_),
       disk_drain_driver_(cluster_),
-      fleet_(cluster_, {decommissioner_, disk_drain_driver_, safe_mode_monitor_,
-                        repair_driver_.planner(), balancer_driver_, merge_driver_, quarantine_}),
-      status_reporter_(cluster_, recovery_driver_, repair_driver_, registry_, quarantine_),
+      copyset_driver_(cluster_, balancer_driver_),
+      fleet_(cluster_,
+             {decommissioner_, disk_drain_driver_, safe_mode_monitor_, repair_driver_.planner(),
+              balancer_driver_, merge_driver_, quarantine_, copyset_driver_}),
+      status_reporter_(cluster_, recovery_driver_, repair_driver_, registry_, quarantine_,
+                       copyset_driver_),
       replica_inspector_(cluster_, digest_driver_) {}
 
 ChunkManagerImpl::~ChunkManagerImpl() { cluster_.Stop(); }
@@ -68,7 +71,7 @@ absl::StatusOr<std::unique_ptr<ChunkManagerImpl>> ChunkManagerImpl::Create(
 absl::Status ChunkManagerImpl::Load() {
   const std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
   const ChunkMapCache* const cache = cluster_.options().chunk_map_cache;
-  APPENDFS_ASSIGN_OR_RETURN(LoadedChunks chunks, cache ? cache->Copy() : ReadChunks(*tables));
+  APPENDFS_ASSIGN_OR_RETURN(LoadedChunks chunks, cache ? cache->Lend() : ReadChunks(*tables));
   absl::MutexLock lock(&cluster_.mutex);
   APPENDFS_RETURN_IF_ERROR(cluster_.Load(*tables, std::move(chunks)));
   APPENDFS_RETURN_IF_ERROR(handle_allocator_.Load(*tables));
@@ -96,7 +99,9 @@ void ChunkManagerImpl::Tick() {
     leader_announcer_.OnTick(now);
     heartbeat_monitor_.OnTick(now);
     recovery_driver_.OnTick(now);
+    report_processor_.OnTick(now);
     safe_mode_monitor_.OnTick(now);
+    fleet_.OnTick(now);
     rollback_.Update(now);
     misplaced_chunks_.OnTick(now);
     tail_driver_.OnTick(now);

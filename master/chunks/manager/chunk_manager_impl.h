@@ -9,6 +9,7 @@
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/cluster/handle_allocator.h"
 #include "master/chunks/digests/digest_driver.h"
+#include "master/chunks/fleet/copyset_driver.h"
 #include "master/chunks/fleet/decommissioner.h"
 #include "master/chunks/fleet/disk_drain_driver.h"
 #include "master/chunks/fleet/fleet.h"
@@ -94,6 +95,7 @@ class ChunkManagerImpl final : public ChunkManager {
   SafeModeMonitor safe_mode_monitor_;
   Decommissioner decommissioner_;
   DiskDrainDriver disk_drain_driver_;
+  CopysetDriver copyset_driver_;
   Fleet fleet_;
   StatusReporter status_reporter_;
   ReplicaInspector replica_inspector_;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "common/str_cat.h"
-#include "master/chunks/cluster/placement.h"
+#include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/merging/merge_runs.h"
 #include "master/state/retention.h"
 #include "master/tables/records.h"
@@ -114,7 +114,7 @@ void MergeDriver::OnTick(Duration now) {
     cluster_.Post([this, scan = *std::move(scan)] { ScanForRuns(scan); });
   while (const MergeRun* run = planner_.Next(now)) {
     const absl::StatusOr<ChunkPlacement> placement =
-        PlaceChunk(cluster_.servers.Candidates(now), run->length);
+        PlaceChunkInCopyset(cluster_.servers, run->length, now);
     std::optional<v1::ConformRequest::Item> item = BuildCommandFor(*run);
     if (!placement.ok() || !item) {
       planner_.Skip();

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "common/str_cat.h"
+#include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/placement.h"
 #include "master/state/reads.h"
 
@@ -238,8 +239,13 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::PickTarget& step) {
   for (ServerId holder : step.exclude)
     if (cluster_.servers.IsAlive(holder))
       beside.push_back(cluster_.servers.Find(holder)->domain_ids);
-  const ServerId target =
-      PlaceCopy(cluster_.servers.Candidates(now), step.bytes, step.exclude, beside);
+  std::vector<ServerId> holders = step.exclude;
+  std::erase_if(holders, [&](ServerId id) CLUSTER_LOCKED { return !cluster_.servers.IsAlive(id); });
+  const std::vector<ServerId> in_copyset =
+      CopysetTargets(cluster_.servers, holders, step.exclude, step.bytes, now);
+  const ServerId target = !in_copyset.empty() ? in_copyset.front()
+                                              : PlaceCopy(cluster_.servers.Candidates(now),
+                                                          step.bytes, step.exclude, beside);
   running_.at(chunk.handle())->recovery.OnTarget(target, now);
 }
 

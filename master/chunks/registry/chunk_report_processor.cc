@@ -8,11 +8,6 @@
 #include "common/str_cat.h"
 
 namespace appendfs {
-namespace {
-
-constexpr size_t kChunksCheckedPerLock = 20'000;
-
-}  // namespace
 
 // --- full chunk reports -----------------------------------------------------------------------
 
@@ -34,23 +29,12 @@ absl::Status ChunkReportProcessor::CheckAndMarkAlive(const v1::ReportChunksReque
 
 absl::Status ChunkReportProcessor::Process(const v1::ReportChunksRequest& request) {
   const ServerId id(request.server_id());
-  {
-    absl::MutexLock lock(&cluster_.mutex);
-    APPENDFS_RETURN_IF_ERROR(CheckAndMarkAlive(request));
-    const ServerState server = *cluster_.servers.Find(id);
-    for (const v1::ReplicaReport& report : request.replicas())
-      ProcessReplica(server, report, cluster_.Now());
-    if (!request.last()) return absl::OkStatus();
-    OnComplete(id);
-  }
-  size_t missing = 0;
-  for (std::optional<ChunkHandle> next = ChunkHandle(); next;) {
-    if (*next != ChunkHandle()) ClusterState::YieldMutex();
-    absl::MutexLock lock(&cluster_.mutex);
-    APPENDFS_RETURN_IF_ERROR(CheckAndMarkAlive(request));
-    next = DropUnreported(*cluster_.servers.Find(id), *next, missing);
-  }
-  LOG(INFO) << "report complete: server=" << id << " missing=" << missing;
+  absl::MutexLock lock(&cluster_.mutex);
+  APPENDFS_RETURN_IF_ERROR(CheckAndMarkAlive(request));
+  const ServerState server = *cluster_.servers.Find(id);
+  const Duration now = cluster_.Now();
+  for (const v1::ReplicaReport& report : request.replicas()) ProcessReplica(server, report, now);
+  if (request.last()) OnComplete(id);
   return absl::OkStatus();
 }
 
@@ -106,26 +90,14 @@ void ChunkReportProcessor::OnComplete(ServerId server) {
   cluster_.servers.SetReported(server);
   repair_.OnReported(server);
   std::vector<ChunkHandle> lost;
-  cluster_.chunks.ForEachOpen([&](const OpenChunk& chunk) {
+  cluster_.chunks.ForEachOpenOn(server, [&](const OpenChunk& chunk) {
     for (const OpenChunk::Member& member : chunk.members)
       if (member.server == server && !member.confirmed) lost.push_back(chunk.handle());
   });
   for (ChunkHandle handle : lost)
     recovery_driver_.OnReplicaLost(*cluster_.chunks.FindOpen(handle), server,
                                    StrCat("server ", server, " does not have it"), ChunkUse::kNone);
-}
-
-std::optional<ChunkHandle> ChunkReportProcessor::DropUnreported(const ServerState& server,
-                                                                ChunkHandle from, size_t& missing) {
-  const Duration now = cluster_.Now();
-  return cluster_.chunks.ForSomeSealed(
-      from, kChunksCheckedPerLock, [&](ChunkHandle handle, SealedChunk& chunk) {
-        const SealedChunk::Replica* replica = chunk.Find(server.slot);
-        if (!replica || replica->confirmed(server)) return;
-        chunk.Drop(server.slot);
-        repair_.Recheck(handle, now);
-        ++missing;
-      });
+  missing_replicas_.OnReported(server, cluster_.Now());
 }
 
 // --- reports about single replicas --------------------------------------------------------------

@@ -1,10 +1,10 @@
 #pragma once
 
-#include <optional>
 #include <string_view>
 
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/recovery/recovery_driver.h"
+#include "master/chunks/registry/missing_replica_scanner.h"
 #include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "master/chunks/tails/tail_driver.h"
@@ -22,11 +22,12 @@ class ChunkReportProcessor {
         recovery_driver_(recovery_driver),
         repair_(repair),
         quarantine_(quarantine),
-        tail_driver_(tail_driver) {}
+        tail_driver_(tail_driver),
+        missing_replicas_(cluster.chunks, cluster.servers, repair) {}
 
-  // Processes one page of a full chunk report. The last page takes longer, because it triggers a
-  // search for missing replicas, in batches. Takes the mutex itself.
+  // Processes one page of a full chunk report. Takes the mutex itself.
   absl::Status Process(const v1::ReportChunksRequest& request);
+  void OnTick(Duration now) CLUSTER_LOCKED { missing_replicas_.OnTick(now); }
   void OnEvent(ServerId from, const v1::ServerEvent& event, Duration now) CLUSTER_LOCKED;
   void OnClientReport(const v1::ReportReplicaRequest& report) CLUSTER_LOCKED;
 
@@ -35,7 +36,7 @@ class ChunkReportProcessor {
   bool HasOtherReadableReplica(const SealedChunk& chunk,
                                const ServerState& server) const CLUSTER_LOCKED;
   absl::Status CheckCurrent(const v1::ReportChunksRequest& request) const CLUSTER_LOCKED;
-  // Like CheckCurrent, and also counts as a sign of life. Called before each batch.
+  // Like CheckCurrent, and also counts as a sign of life.
   absl::Status CheckAndMarkAlive(const v1::ReportChunksRequest& request) CLUSTER_LOCKED;
   void ProcessReplica(const ServerState& server, const v1::ReplicaReport& report,
                       Duration now) CLUSTER_LOCKED;
@@ -43,10 +44,6 @@ class ChunkReportProcessor {
                           const v1::ReplicaReport& report) CLUSTER_LOCKED;
   // Finishes a full report. Treats open replicas that the server should have reported as lost.
   void OnComplete(ServerId server) CLUSTER_LOCKED;
-  // Drops the server's unreported replicas from one batch of sealed chunks. Returns the handle to
-  // continue from, or nullopt at the end.
-  std::optional<ChunkHandle> DropUnreported(const ServerState& server, ChunkHandle from,
-                                            size_t& missing) CLUSTER_LOCKED;
   void OnBadReplica(ChunkHandle handle, ServerId server, bool gone, std::string_view why,
                     Duration now) CLUSTER_LOCKED;
 
@@ -55,6 +52,7 @@ class ChunkReportProcessor {
   RepairPlanner& repair_;
   Quarantine& quarantine_;
   TailDriver& tail_driver_;
+  MissingReplicaScanner missing_replicas_;
 };
 
 }  // namespace appendfs

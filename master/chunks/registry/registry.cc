@@ -231,7 +231,7 @@ void Registry::Unconfirm(ServerId id, const ServerTable::Registration& registrat
     cluster_.chunks.ForEachSealed([slot = cluster_.servers.SlotOf(id)](
                                       ChunkHandle, SealedChunk& chunk) { chunk.Unconfirm(slot); });
   std::vector<ChunkHandle> leaderless;
-  cluster_.chunks.ForEachOpen([&](OpenChunk& chunk) {
+  cluster_.chunks.ForEachOpenOn(id, [&](OpenChunk& chunk) {
     for (OpenChunk::Member& member : chunk.members)
       if (member.server == id) member.confirmed = false;
     if (registration.restarted && chunk.primary() == id && !PLANTED(kResumePrimary))

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "master/chunks/repair/copyset_mover.h"
 #include "master/chunks/repair/replica_counts.h"
 
 namespace appendfs {
@@ -10,13 +11,17 @@ namespace {
 
 constexpr size_t kMovesPerRound = 256;
 constexpr size_t kChunksScannedPerRound = 20'000;
+// With copysets, a round grows with the cluster, so that each server has the same pace at any size.
+constexpr size_t kMovesPerServerAndRound = 16;
+// This limits the time for which a round holds the cluster mutex.
+constexpr size_t kMaxSearchesPerRound = 2048;
 
 bool Emptier(const auto& a, const auto& b) { return a.share() < b.share(); }
 
 }  // namespace
 
-std::vector<Balancer::Usage> Balancer::Usages(Duration now) const {
-  std::vector<Usage> usages;
+std::vector<ServerUsage> Balancer::Usages(Duration now) const {
+  std::vector<ServerUsage> usages;
   for (const ServerState& server : servers_.all()) {
     if (!server.alive || !server.reported || server.draining || server.InMaintenance(now)) continue;
     if (server.capacity_bytes == 0) continue;
@@ -29,10 +34,10 @@ std::vector<Balancer::Usage> Balancer::Usages(Duration now) const {
 }
 
 double Balancer::Difference(Duration now) const {
-  const std::vector<Usage> usages = Usages(now);
+  const std::vector<ServerUsage> usages = Usages(now);
   if (usages.empty()) return 0;
   const auto [emptiest, fullest] =
-      std::minmax_element(usages.begin(), usages.end(), Emptier<Usage, Usage>);
+      std::minmax_element(usages.begin(), usages.end(), Emptier<ServerUsage, ServerUsage>);
   return 100 * (fullest->share() - emptiest->share());
 }
 
@@ -40,11 +45,12 @@ std::vector<Balancer::Move> Balancer::PlanRound(uint32_t threshold_percent, Dura
   std::vector<Move> moves;
   const double threshold = threshold_percent / 100.0;
   const ChunkHandle first = std::exchange(next_, ChunkHandle());
+  if (!servers_.copysets().empty()) return PlanInCopysets(first, threshold, now);
   if (Difference(now) <= threshold_percent) return moves;
-  std::vector<Usage> usages = Usages(now);
+  std::vector<ServerUsage> usages = Usages(now);
   auto usage_of = [&](const ServerState& server) {
     return std::find_if(usages.begin(), usages.end(),
-                        [&](const Usage& usage) { return usage.server == &server; });
+                        [&](const ServerUsage& usage) { return usage.server == &server; });
   };
   const auto visit = [&](ChunkHandle handle, const SealedChunk& chunk) {
     if (moves.size() >= kMovesPerRound || chunk.parked() || chunk.length() == 0) return;
@@ -72,6 +78,29 @@ std::vector<Balancer::Move> Balancer::PlanRound(uint32_t threshold_percent, Dura
     moves.push_back({handle, from->server->id, to->server->id, chunk.length()});
   };
   next_ = chunks_.ForSomeSealed(first, kChunksScannedPerRound, visit).value_or(ChunkHandle());
+  return moves;
+}
+
+std::vector<Balancer::Move> Balancer::PlanInCopysets(ChunkHandle first, double threshold,
+                                                     Duration now) {
+  const size_t max_moves =
+      std::max(kMovesPerRound, kMovesPerServerAndRound * servers_.alive_count());
+  CopysetMover mover(servers_, Usages(now), threshold, now);
+  std::vector<Move> moves;
+  std::optional<ChunkHandle> skipped;  // the first chunk that did not fit into this round
+  const auto visit = [&](ChunkHandle handle, const SealedChunk& chunk) {
+    if (moves.size() >= max_moves || mover.searches() >= kMaxSearchesPerRound) {
+      if (!skipped) skipped = handle;
+      return;
+    }
+    const std::vector<ReplicaMove> steps = mover.Plan(chunk);
+    if (steps.empty()) return;
+    moves.push_back(
+        {handle, steps[0].from, steps[0].to, chunk.length(), {steps.begin() + 1, steps.end()}});
+  };
+  const std::optional<ChunkHandle> next =
+      chunks_.ForSomeSealed(first, kChunksScannedPerRound, visit);
+  next_ = skipped.value_or(next.value_or(ChunkHandle()));
   return moves;
 }
 

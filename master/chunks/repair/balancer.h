@@ -6,7 +6,9 @@
 #include "common/clock.h"
 #include "common/ids.h"
 #include "master/chunks/cluster/chunk_table.h"
+#include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/server_table.h"
+#include "master/chunks/repair/server_usage.h"
 
 namespace appendfs {
 
@@ -14,14 +16,16 @@ namespace appendfs {
 // two servers differs by no more than a threshold. It plans in rounds; the next round starts when
 // the moves of the last have finished and the servers have reported their new usage. A move never
 // makes the target fuller than the source, so balancing terminates. Each round scans a limited
-// number of chunks, continuing where the last one stopped. A pure state machine over the two
-// tables, which it does not own; not thread-safe.
+// number of chunks, continuing where the last one stopped. In a cluster with copysets,
+// CopysetMover chooses the moves, and also migrates the chunks that are outside the copysets. A
+// pure state machine over the two tables, which it does not own; not thread-safe.
 class Balancer {
  public:
   struct Move {
     ChunkHandle handle;
     ServerId from, to;
     uint64_t bytes = 0;
+    std::vector<ReplicaMove> then{};  // further moves that complete the way to a copyset
   };
   static constexpr uint32_t kDefaultThreshold = 10;  // in percent of a server's capacity
 
@@ -35,12 +39,8 @@ class Balancer {
   double Difference(Duration now) const;
 
  private:
-  struct Usage {
-    const ServerState* server = nullptr;
-    double used = 0, capacity = 0;  // in bytes, including this round's moves
-    double share() const { return used / capacity; }
-  };
-  std::vector<Usage> Usages(Duration now) const;
+  std::vector<ServerUsage> Usages(Duration now) const;
+  std::vector<Move> PlanInCopysets(ChunkHandle first, double threshold, Duration now);
 
   const ChunkTable& chunks_;
   const ServerTable& servers_;

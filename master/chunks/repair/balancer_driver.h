@@ -20,6 +20,8 @@ class BalancerDriver {
   void Set(bool on, uint32_t threshold_percent) CLUSTER_LOCKED;
   // Lets the next balancing round start without delay.
   void Expedite() CLUSTER_LOCKED { next_ = {}; }
+  // Called when the copysets have changed, so that chunks may have to migrate.
+  void OnCopysetsChanged(Duration now) CLUSTER_LOCKED;
   void OnTick(Duration now) CLUSTER_LOCKED;
 
   bool on() const CLUSTER_LOCKED { return on_; }
@@ -36,6 +38,8 @@ class BalancerDriver {
   bool on_ ABSL_GUARDED_BY(cluster_.mutex) = true;
   uint32_t threshold_percent_ ABSL_GUARDED_BY(cluster_.mutex) = Balancer::kDefaultThreshold;
   Duration next_ ABSL_GUARDED_BY(cluster_.mutex){};
+  // The current pass over all chunks has moved some, or the copysets have changed during it.
+  bool pass_had_work_ ABSL_GUARDED_BY(cluster_.mutex) = false;
 };
 
 }  // namespace appendfs

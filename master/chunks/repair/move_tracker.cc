@@ -12,6 +12,13 @@ std::vector<ChunkHandle> MoveTracker::RemoveWaiting() {
   return waiting;
 }
 
+void MoveTracker::Advance(ChunkHandle handle) {
+  Move& move = moves_.at(handle);
+  if (move.then.empty()) return;
+  move =
+      Move{move.then.front().from, move.then.front().to, {move.then.begin() + 1, move.then.end()}};
+}
+
 const MoveTracker::Move* MoveTracker::Find(ChunkHandle handle) const {
   const auto move = moves_.find(handle);
   return move == moves_.end() ? nullptr : &move->second;
@@ -41,6 +48,21 @@ std::optional<MoveTracker::Move> MoveTracker::BetterSpread(const SealedChunk& ch
   Spread reached = SpreadOf(counts.domains);
   if (reached >= best) return std::nullopt;
   std::optional<Move> move;
+  // Prefer the move that brings the chunk closest to a copyset, so that it does not move again.
+  size_t best_overlap = 0;
+  for (const ReplicaCounts::Live& at : counts.live) {
+    if (!at.good() || !at.stays()) continue;
+    std::vector<ServerId> holders = counts.HoldersWithout(at);
+    const std::vector<ServerId> targets =
+        CopysetTargets(servers_, holders, counts.taken, chunk.length(), now);
+    if (targets.empty()) continue;
+    holders.push_back(targets.front());
+    const size_t overlap = servers_.copysets().MaxOverlap(holders);
+    if (overlap <= best_overlap) continue;
+    best_overlap = overlap;
+    move = Move{at.server->id, targets.front()};
+  }
+  if (move) return move;
   const std::vector<PlacementCandidate> candidates = WithoutSuspects(servers_.Candidates(now));
   for (const ReplicaCounts::Live& at : counts.live) {
     if (!at.good() || !at.stays()) continue;

@@ -2,11 +2,13 @@
 
 #include <cstddef>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "common/ids.h"
 #include "master/chunks/cluster/chunk_table.h"
+#include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/server_table.h"
 #include "master/chunks/repair/replica_counts.h"
 
@@ -19,15 +21,18 @@ class MoveTracker {
  public:
   struct Move {
     ServerId from, to;
+    std::vector<ReplicaMove> then{};  // the moves of the chunk's other replicas that follow
     bool begun = false;
   };
   explicit MoveTracker(const ServerTable& servers) : servers_(servers) {}
 
   // Adds a move. Returns false if the chunk already has one.
-  bool Add(ChunkHandle handle, ServerId from, ServerId to) {
-    return moves_.try_emplace(handle, Move{from, to}).second;
+  bool Add(ChunkHandle handle, ServerId from, ServerId to, std::vector<ReplicaMove> then) {
+    return moves_.try_emplace(handle, Move{from, to, std::move(then)}).second;
   }
   void Begin(ChunkHandle handle) { moves_.at(handle).begun = true; }
+  // Called when the chunk's move has finished. Replaces it with the next one, if there is any.
+  void Advance(ChunkHandle handle);
   void Remove(ChunkHandle handle) { moves_.erase(handle); }
   // Removes the moves that have not started, and returns their chunks.
   std::vector<ChunkHandle> RemoveWaiting();

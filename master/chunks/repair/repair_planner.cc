@@ -89,7 +89,7 @@ void RepairPlanner::RecheckSome(Duration now) {
 
 std::vector<RepairTask> RepairPlanner::Plan(Duration now, bool safe_mode) {
   std::vector<RepairTask> tasks;
-  const Spread best = BestSpread(servers_.Candidates(now));
+  const Spread best = servers_.best_spread();
   // The best spread has improved, so some chunks may now span more failure domains.
   if (best > std::exchange(best_spread_, best)) RecheckAll(now);
   if (!safe_mode) RecheckSome(now);
@@ -149,7 +149,11 @@ std::optional<Duration> RepairPlanner::Decide(ChunkHandle handle, SealedChunk& c
   if (FixReplicas(handle, counts, now, safe_mode, tasks)) again = now + options_.retry;
   if (safe_mode) return std::min(again, NextRecheck(waiting.since, now));
 
-  if (counts.good < kReplicationFactor) moves_.Remove(handle);
+  // A chunk that was sealed for a move keeps the move while its replicas confirm the seal.
+  const bool only_unconfirmed = !servers_.copysets().empty() &&
+                                counts.sources.size() == kReplicationFactor &&
+                                counts.staying == kReplicationFactor;
+  if (counts.good < kReplicationFactor && !only_unconfirmed) moves_.Remove(handle);
   if (auto surplus = DeleteExcessReplica(handle, counts, waiting, now, tasks))
     again = std::min(again, *surplus);
   const std::optional<DueCopy> need = NeedsCopy(counts, waiting.since, options_);
@@ -246,10 +250,11 @@ std::optional<Duration> RepairPlanner::DeleteExcessReplica(ChunkHandle handle,
   if (when > now) return when;
 
   // Delete the most expendable replica. The first criterion is the spread of the remaining ones,
-  // then the source of a move, then the fullest server.
+  // then the source of a move, then how close the others are to a copyset, then the fullest server.
   const ReplicaCounts::Live* victim = nullptr;
   auto expendability = [&](const ReplicaCounts::Live& at) {
     return std::tuple(SpreadOf(counts.DomainsWithout(at)), move && move->from == at.server->id,
+                      servers_.copysets().MaxOverlap(counts.HoldersWithout(at)),
                       ~at.server->available_bytes);
   };
   for (const ReplicaCounts::Live& at : counts.live)
@@ -267,7 +272,9 @@ std::optional<Duration> RepairPlanner::DecideParked(ChunkHandle handle, const Se
   const auto bad = std::count_if(counts.live.begin(), counts.live.end(),
                                  [](const ReplicaCounts::Live& at) { return !at.good(); });
   const bool whole = counts.good >= kReplicationFactor && bad == 0;
-  if (whole && !waiting.must_seal && !moves_.BetterSpread(chunk, counts, best_spread_, now))
+  if (!whole) moves_.Remove(handle);
+  if (whole && !waiting.must_seal && !moves_.CanMove(handle, chunk) &&
+      !moves_.BetterSpread(chunk, counts, best_spread_, now))
     return std::nullopt;
   const std::optional<DueCopy> need = NeedsCopy(counts, waiting.since, options_);
   const Duration from = whole  ? now
@@ -277,7 +284,9 @@ std::optional<Duration> RepairPlanner::DecideParked(ChunkHandle handle, const Se
   // While there is no server for another replica, waiting for the one that is down costs nothing
   // and keeps the chunk appendable.
   const bool helps =
-      whole || bad > 0 || PlaceCopy(servers_.Candidates(now), chunk.length(), counts.taken);
+      whole || bad > 0 ||
+      !CopysetTargets(servers_, counts.holders, counts.taken, chunk.length(), now).empty() ||
+      PlaceCopy(servers_.Candidates(now), chunk.length(), counts.taken);
   if (!safe_mode && !counts.sources.empty() && helps)
     Launch({RepairTask::Kind::kSeal, handle, ServerId(), {}}, tasks);
   return now + kIdleRecheckInterval;
@@ -334,8 +343,9 @@ ReplicationQueue::Decision RepairPlanner::LaunchCopy(ChunkHandle handle,
   return decision;
 }
 
-bool RepairPlanner::Move(ChunkHandle handle, ServerId from, ServerId to, Duration now) {
-  if (!moves_.Add(handle, from, to)) return false;
+bool RepairPlanner::Move(ChunkHandle handle, ServerId from, ServerId to, Duration now,
+                         std::vector<ReplicaMove> then) {
+  if (!moves_.Add(handle, from, to, std::move(then))) return false;
   Recheck(handle, now);
   return true;
 }
@@ -355,7 +365,7 @@ void RepairPlanner::OnDone(const RepairTask& task, const absl::Status& status, D
   SealedChunk* chunk = chunks_.FindSealed(task.handle);
   if (!chunk) return Forget(task.handle);
   if (task.kind == RepairTask::Kind::kSeal) {
-    if (status.ok()) chunk->Seal();
+    if (status.ok()) chunks_.SealParked(task.handle);
     return Schedule(task.handle, status.ok() ? now : now + options_.retry, now);
   }
   ServerSlot slot = servers_.SlotOf(task.server);
@@ -364,6 +374,7 @@ void RepairPlanner::OnDone(const RepairTask& task, const absl::Status& status, D
     if (status.ok() && move && move->from == task.server) {
       ++totals_.moved_chunks;
       totals_.moved_bytes += chunk->length();
+      moves_.Advance(task.handle);
     }
     if (status.ok())
       chunk->Drop(slot);

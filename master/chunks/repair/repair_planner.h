@@ -58,8 +58,10 @@ class RepairPlanner {
   void OnDone(const RepairTask& task, const absl::Status& status, Duration now);
 
   // Moves a replica: copies it to `to`, then deletes it on `from`. The move is cancelled if the
-  // chunk becomes under-replicated. Returns false if the chunk already has a move.
-  bool Move(ChunkHandle handle, ServerId from, ServerId to, Duration now);
+  // chunk becomes under-replicated. A parked chunk is sealed first. The moves in `then` follow one
+  // by one. Returns false if the chunk already has a move.
+  bool Move(ChunkHandle handle, ServerId from, ServerId to, Duration now,
+            std::vector<ReplicaMove> then = {});
   // Cancels the moves that have not started.
   void ForgetMoves(Duration now);
   size_t moves() const { return moves_.count(); }

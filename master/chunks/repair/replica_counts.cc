@@ -33,6 +33,7 @@ ReplicaCounts::ReplicaCounts(const SealedChunk& chunk, const ServerTable& server
     if (!at.stays()) continue;
     ++staying;
     domains.push_back(server.domain_ids);
+    holders.push_back(server.id);
     good += at.good();
     confirmed += at.good() && replica.confirmed(server);
   }
@@ -41,15 +42,16 @@ ReplicaCounts::ReplicaCounts(const SealedChunk& chunk, const ServerTable& server
     if (!server || chunk.Find(server->slot)) continue;
     taken.push_back(id);
     domains.push_back(server->domain_ids);
+    holders.push_back(id);
     ++running;
     ++staying;
   }
   if (staying >= kReplicationFactor) return;
   // A server that has never registered with this master could have a replica.
-  for (const ServerState& server : servers.all()) {
-    if (server.alive || server.registration != 0 || chunk.Find(server.slot)) continue;
+  for (ServerSlot slot : servers.unregistered()) {
+    if (chunk.Find(slot)) continue;
     absent = true;
-    expect(server);
+    expect(servers.AtSlot(slot));
   }
 }
 
@@ -80,6 +82,12 @@ bool HasSource(const SealedChunk& chunk, const ServerTable& servers) {
 std::vector<Domain> ReplicaCounts::DomainsWithout(const Live& one) const {
   std::vector<Domain> others = domains;
   others.erase(std::find(others.begin(), others.end(), one.server->domain_ids));
+  return others;
+}
+
+std::vector<ServerId> ReplicaCounts::HoldersWithout(const Live& one) const {
+  std::vector<ServerId> others = holders;
+  std::erase(others, one.server->id);
   return others;
 }
 

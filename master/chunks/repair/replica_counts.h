@@ -29,6 +29,7 @@ struct ReplicaCounts {
   std::vector<ServerId> sources;  // live servers that have the chunk's bytes
   std::vector<ServerId> taken;    // servers that have, may have, or are getting a replica
   std::vector<Domain> domains;    // failure domains of the replicas that stay or are being created
+  std::vector<ServerId> holders;  // the servers of the replicas in `domains`
   size_t good = 0;                // live replicas that are good and stay
   size_t confirmed = 0;           // good replicas that their server's current report confirms
   size_t staying = 0;             // live replicas that stay, good or not, plus those being created
@@ -37,8 +38,9 @@ struct ReplicaCounts {
   Duration expected_by{};  // earliest time by which one of the expected servers should be back
   bool absent = false;     // a server that is down may have another replica
 
-  // Returns `domains` without the domain of `one`.
+  // Return `domains` and `holders` without the entry for `one`.
   std::vector<Domain> DomainsWithout(const Live& one) const;
+  std::vector<ServerId> HoldersWithout(const Live& one) const;
   // Returns true if there are exactly enough replicas, all good, and no task is running.
   bool IsComplete() const { return good == kReplicationFactor && staying == good && running == 0; }
   // Returns true if no live server has the bytes, and no server that is down might have them.

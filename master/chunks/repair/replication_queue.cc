@@ -4,6 +4,8 @@
 #include <array>
 #include <vector>
 
+#include "common/planted.h"
+#include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/placement.h"
 
 namespace appendfs {
@@ -80,9 +82,18 @@ ServerId ReplicationQueue::ChooseTarget(const SealedChunk& chunk, const ReplicaC
     busy = true;
   }
   if (busy || counts.staying >= kReplicationFactor) return {};
-  std::vector<PlacementCandidate> candidates = WithoutSuspects(servers_.Candidates(now));
   std::vector<ServerId> taken = counts.taken;
   taken.insert(taken.end(), failed.rbegin(), failed.rend());
+  if (!PLANTED(kRepairOutsideCopyset)) {
+    const std::vector<ServerId> targets =
+        CopysetTargets(servers_, counts.holders, taken, chunk.length(), now);
+    for (ServerId target : targets)
+      if (throttle_.MayWrite(target, urgent, now)) return target;
+    // A chunk with one replica does not wait for its copyset. The balancer moves it there later.
+    busy = !targets.empty() && !urgent;
+    if (busy) return {};
+  }
+  std::vector<PlacementCandidate> candidates = WithoutSuspects(servers_.Candidates(now));
   ServerId best = PlaceCopy(candidates, chunk.length(), taken, counts.domains);
   while (!best && taken.size() > counts.taken.size()) {
     taken.pop_back();

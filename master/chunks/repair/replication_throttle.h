@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "absl/container/flat_hash_map.h"
@@ -21,7 +22,8 @@ class ReplicationThrottle {
   // Sets the server's current append traffic.
   void SetAppendRate(ServerId server, uint64_t bytes_per_second);
 
-  bool Full() const { return running_ >= options_.max_in_cluster; }
+  // A large cluster may run one copy per server, so that it heals a rack as fast as a small one.
+  bool Full() const { return running_ >= std::max(options_.max_in_cluster, servers_.size()); }
   bool MayWrite(ServerId server, bool urgent, Duration now) const;
   bool MayRead(ServerId server, bool urgent, Duration now) const;
   // Records the start of a copy. Requires MayWrite for the target and MayRead for the source.

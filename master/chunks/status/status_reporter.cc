@@ -1,6 +1,7 @@
 #include "master/chunks/status/status_reporter.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -65,8 +66,11 @@ StatusReporter::AtRest StatusReporter::CountAtRest() const {
   AtRest count;
   for (std::optional<ChunkHandle> next = ChunkHandle(); next;) {
     if (*next != ChunkHandle()) ClusterState::YieldMutex();
-    absl::MutexLock lock(&cluster_.mutex);
-    next = CountSomeAtRest(*next, count);
+    {
+      absl::MutexLock lock(&cluster_.mutex);
+      next = CountSomeAtRest(*next, count);
+    }
+    count.exposure.Merge();
   }
   return count;
 }
@@ -82,15 +86,17 @@ std::optional<ChunkHandle> StatusReporter::CountSomeAtRest(ChunkHandle from, AtR
   return chunks.ForSomeSealed(
       from, kChunksCountedPerLock, [&](ChunkHandle, const SealedChunk& chunk) CLUSTER_LOCKED {
         size_t good = 0, staying = 0;
+        std::array<ServerSlot, SealedChunk::kMaxReplicas> holders;
         for (const SealedChunk::Replica& replica : chunk.replicas()) {
           unhealthy.damaged += replica.health == ReplicaHealth::kDamaged;
           const ServerState& server = cluster_.servers.AtSlot(replica.server);
           if (!server.alive) continue;
           const bool holds =
               replica.health == ReplicaHealth::kGood || replica.health == ReplicaHealth::kHolder;
-          good += holds;
+          if (holds) holders[good++] = replica.server;
           staying += holds && !server.draining;
         }
+        count.exposure.Add(cluster_.servers, {holders.data(), good});
         ++count.all;
         count.parked += chunk.parked();
         unhealthy.under_replicated += good < kReplicationFactor;
@@ -101,11 +107,16 @@ std::optional<ChunkHandle> StatusReporter::CountSomeAtRest(ChunkHandle from, AtR
       });
 }
 
-void StatusReporter::CountOpen(UnhealthyChunkCounts& count) const {
+void StatusReporter::CountOpen(UnhealthyChunkCounts& count, ExposureCounter& exposure) const {
+  std::vector<ServerSlot> holders;
   cluster_.chunks.ForEachOpen([&](const OpenChunk& chunk) CLUSTER_LOCKED {
-    size_t in_sync = 0;
+    holders.clear();
     for (const OpenChunk::Member& member : chunk.members)
-      in_sync += cluster_.servers.IsAlive(member.server) && !member.lagging;
+      if (const ServerState* server = cluster_.servers.Find(member.server);
+          server && server->alive && !member.lagging)
+        holders.push_back(server->slot);
+    exposure.Add(cluster_.servers, holders);
+    const size_t in_sync = holders.size();
     count.under_replicated += in_sync < kReplicationFactor;
     count.single_replica += in_sync == 1;
     count.unavailable += in_sync == 0;
@@ -115,10 +126,13 @@ void StatusReporter::CountOpen(UnhealthyChunkCounts& count) const {
 // --- the complete status -------------------------------------------------------------------------
 
 void StatusReporter::Fill(v1::GetStatusResponse& status) const {
-  auto [at_rest, parked, unhealthy] = CountAtRest();
+  auto [at_rest, parked, unhealthy, exposure] = CountAtRest();
   absl::MutexLock lock(&cluster_.mutex);
   const Duration now = cluster_.Now();
-  CountOpen(unhealthy);
+  CountOpen(unhealthy, exposure);
+  exposure.Merge();
+  exposure.Fill(cluster_.servers, *status.mutable_copysets());
+  status.mutable_copysets()->set_scatter_width(copyset_driver_.scatter_width());
   unhealthy.recovering = recovery_driver_.count();
   unhealthy.stuck = recovery_driver_.CountStuck(now);
   const size_t open = cluster_.chunks.open_count();

@@ -3,10 +3,12 @@
 #include <optional>
 
 #include "master/chunks/cluster/cluster_state.h"
+#include "master/chunks/fleet/copyset_driver.h"
 #include "master/chunks/recovery/recovery_driver.h"
 #include "master/chunks/registry/registry.h"
 #include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_driver.h"
+#include "master/chunks/status/exposure_counter.h"
 #include "master/chunks/status/health.h"
 #include "proto/admin.pb.h"
 
@@ -18,12 +20,13 @@ class StatusReporter {
  public:
   StatusReporter(ClusterState& cluster, const RecoveryDriver& recovery_driver,
                  const RepairDriver& repair_driver, const Registry& registry,
-                 const Quarantine& quarantine)
+                 const Quarantine& quarantine, const CopysetDriver& copyset_driver)
       : cluster_(cluster),
         recovery_driver_(recovery_driver),
         repair_driver_(repair_driver),
         registry_(registry),
-        quarantine_(quarantine) {}
+        quarantine_(quarantine),
+        copyset_driver_(copyset_driver) {}
 
   v1::ListServersResponse ListServers() const;
   // Implements ChunkManager::FillStatus.
@@ -33,13 +36,14 @@ class StatusReporter {
   struct AtRest {  // counts of the sealed and parked chunks
     uint64_t all = 0, parked = 0;
     UnhealthyChunkCounts unhealthy;
+    ExposureCounter exposure;
   };
   AtRest CountAtRest() const;
   // Counts one batch of chunks, starting at `from`. Returns the handle to continue from, or nullopt
   // at the end.
   std::optional<ChunkHandle> CountSomeAtRest(ChunkHandle from, AtRest& count) const CLUSTER_LOCKED;
   // Adds the chunks that are open or being recovered.
-  void CountOpen(UnhealthyChunkCounts& count) const CLUSTER_LOCKED;
+  void CountOpen(UnhealthyChunkCounts& count, ExposureCounter& exposure) const CLUSTER_LOCKED;
   void AddServers(v1::GetStatusResponse& status) const CLUSTER_LOCKED;
   // Adds a critical reason if this cluster is empty and chunkservers of another cluster try to
   // register.
@@ -50,6 +54,7 @@ class StatusReporter {
   const RepairDriver& repair_driver_;
   const Registry& registry_;
   const Quarantine& quarantine_;
+  const CopysetDriver& copyset_driver_;
 };
 
 }  // namespace appendfs

@@ -7,6 +7,7 @@
 
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/placement.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -159,7 +160,7 @@ absl::StatusOr<ChunkPlacement> TailDriver::Place(PrimaryHint hint) {
   const uint64_t bytes = cluster_.options().chunk_bytes;
   const Duration now = cluster_.Now();
   absl::StatusOr<ChunkPlacement> placement =
-      PlaceChunk(cluster_.servers.Candidates(now), bytes, hint);
+      PlaceChunkInCopyset(cluster_.servers, bytes, now, hint);
   // If placement fails, try again with the draining servers: a draining server is better than none.
   if (!placement.ok())
     if (auto other = PlaceChunk(cluster_.servers.Candidates(now, /*leaving=*/true), bytes);

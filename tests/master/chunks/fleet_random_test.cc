@@ -1,6 +1,7 @@
 // Tests repair, drain, maintenance and balancing under random faults: servers die and return, disks
 // are lost, replicas are corrupted, commands fail, and operators cancel their commands. No needed
-// replica may be deleted, and all work must finish once the faults stop. Prints its seed.
+// replica may be deleted, and all work must finish once the faults stop. Every other seed has
+// copysets, in which all chunks must end up. Prints its seed.
 // APPENDFS_SEED=n runs only that seed (reproducibly under `setarch -R`), and APPENDFS_RUNS=n runs n
 // seeds.
 
@@ -13,6 +14,7 @@
 #include <set>
 
 #include "common/str_cat.h"
+#include "master/chunks/cluster/copyset_planner.h"
 #include "master/chunks/repair/balancer.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "master/chunks/repair/replica_counts.h"
@@ -36,7 +38,7 @@ struct Machine {
 
 class FleetSimulation {
  public:
-  explicit FleetSimulation(uint64_t seed) : random_(seed) {
+  explicit FleetSimulation(uint64_t seed) : random_(seed), has_copysets_(seed % 2 == 0) {
     const size_t count = 5 + Pick(4);
     const size_t racks = 1 + Pick(4);
     for (size_t i = 0; i < count; ++i) {
@@ -215,7 +217,8 @@ class FleetSimulation {
   size_t Balance() {
     if (planner_.moves() > 0) return 0;
     const auto moves = Balancer(chunks_, servers_).PlanRound(5, now_);
-    for (const Balancer::Move& move : moves) planner_.Move(move.handle, move.from, move.to, now_);
+    for (const Balancer::Move& move : moves)
+      planner_.Move(move.handle, move.from, move.to, now_, move.then);
     return moves.size();
   }
 
@@ -243,6 +246,7 @@ class FleetSimulation {
       }
     }
     if (!servers_.Tick(now_).empty()) planner_.RecheckAll(now_);
+    if (has_copysets_) UpdateCopysets();
     for (size_t i = 0; i < in_flight_.size();) {
       if (in_flight_[i].ends > now_) {
         ++i;
@@ -261,6 +265,13 @@ class FleetSimulation {
       }
       in_flight_.push_back({std::move(task), now_ + milliseconds(Pick(3000))});
     }
+  }
+  void UpdateCopysets() {
+    std::vector<CopysetServer> all;
+    for (const ServerState& server : servers_.all())
+      all.push_back({server.id, server.domain_ids, kCapacity, server.alive && !server.draining});
+    if (std::exchange(planned_for_, all) == all) return;
+    servers_.SetCopysets(CopysetTable(PlanCopysets(servers_.copysets().planned(), all, 4)));
   }
   bool Has(const RepairTask& task) const {
     return machines_[Index(task.server)].replicas.contains(task.handle.value());
@@ -314,18 +325,23 @@ class FleetSimulation {
     const Spread best = BestSpread(servers_.Candidates(now_));
     for (uint64_t handle = 1; handle <= 60; ++handle) {
       std::vector<Domain> domains;
+      std::vector<ServerId> holders;
       for (size_t i = 0; i < machines_.size(); ++i) {
         auto found = machines_[i].replicas.find(handle);
         if (found == machines_[i].replicas.end() || servers_.Find(Id(i))->draining) continue;
         EXPECT_TRUE(found->second) << "chunk " << handle << " is damaged at " << Id(i);
         domains.push_back(servers_.Find(Id(i))->domain_ids);
+        holders.push_back(Id(i));
       }
+      EXPECT_EQ(servers_.copysets().Find(holders).has_value(), has_copysets_) << "chunk " << handle;
       EXPECT_EQ(domains.size(), 3u) << "chunk " << handle;
       EXPECT_EQ(SpreadOf(domains), best) << "chunk " << handle;
     }
   }
 
   std::mt19937_64 random_;
+  const bool has_copysets_;
+  std::vector<CopysetServer> planned_for_;
   Duration now_ = seconds(1000);
   std::vector<Machine> machines_;
   std::vector<std::string> racks_;

@@ -1,6 +1,7 @@
 test('master_chunks', executable('master_chunks_test',
     'balancer_test.cc', 'command_sender_test.cc', 'digest_planner_test.cc', 'digest_verdict_test.cc', 'fleet_random_test.cc', 'placement_test.cc', 'recovery_keep_test.cc', 'recovery_random_test.cc', 'recovery_test.cc',
     'repair_copies_test.cc', 'repair_planner_test.cc', 'tables_test.cc',
+    'copyset_placement_test.cc', 'copyset_planner_test.cc', 'sealed_chunk_map_test.cc',
     include_directories: root, dependencies: [master_chunks, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')
 test('master_chunk_manager', executable('master_chunk_manager_test',
@@ -9,6 +10,7 @@ test('master_chunk_manager', executable('master_chunk_manager_test',
     'manager_seal_test.cc',
     'manager_stop_test.cc', 'manager_tail_test.cc', 'manager_takeover_test.cc',
     'manager_quarantine_test.cc', 'manager_rollback_test.cc', 'manager_slow_server_test.cc',
+    'manager_copysets_test.cc',
     include_directories: root, dependencies: [master_chunks, master_storage, memory_tables, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('master_server_client', executable('server_client_test', 'server_client_test.cc',
