@@ -38,14 +38,14 @@ double CpuSecondsOf(pid_t process) {
 }  // namespace
 
 Cluster::Cluster(const std::filesystem::path& stage, const std::filesystem::path& directory,
-                 const std::string& options)
+                 const std::string& options, int chunkservers)
     : command_(Quoted(stage / "bin" / "appendfs") + " cluster "),
       directory_(directory),
       mount(directory / "m1"),
       mount2(directory / "m2") {
-  const std::string start = command_ + "start --chunkservers 3 --port 0 --dir " +
-                            Quoted(directory_) + " --mount " + Quoted(mount) + " --mount " +
-                            Quoted(mount2) + " " + options + " >&2";
+  const std::string start = command_ + "start --chunkservers " + std::to_string(chunkservers) +
+                            " --port 0 --dir " + Quoted(directory_) + " --mount " + Quoted(mount) +
+                            " --mount " + Quoted(mount2) + " " + options + " >&2";
   if (std::system(start.c_str()) != 0) throw std::runtime_error("failed: " + start);
   processes_ = ProcessesOf(directory_);
   std::erase(processes_, 0);  // aliases of this process, such as /proc/self

@@ -8,13 +8,13 @@
 
 namespace appendfs::bench {
 
-// Runs a cluster of one master, three chunkservers and two mounts for the lifetime of this object.
+// Runs a cluster of one master, some chunkservers and two mounts for the lifetime of this object.
 class Cluster {
  public:
   // `options` are extra arguments for `appendfs cluster start`. The cluster has `directory` to
   // itself.
   Cluster(const std::filesystem::path& stage, const std::filesystem::path& directory,
-          const std::string& options = "");
+          const std::string& options = "", int chunkservers = 3);
   ~Cluster();
   Cluster(const Cluster&) = delete;
 

@@ -1,6 +1,6 @@
-// appendfs-bench: compares AppendFS with a local directory on the same disk, or a closed (mutual
-// TLS) cluster with an open one, in the same run. It starts and stops its own single-machine
-// clusters.
+// appendfs-bench: compares AppendFS with a local directory on the same disk, a closed (mutual
+// TLS) cluster with an open one, or many chunkservers with three, in the same run. It starts and
+// stops its own single-machine clusters.
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -33,6 +33,7 @@ struct Options {
   double scale = 1;
   int rounds = 1;
   bool closed = false;
+  int chunkservers = 0;  // if not 0, a cluster of this size is compared with one of three
 };
 
 // One of the two targets that the workloads run on. The second is compared with the first.
@@ -126,14 +127,21 @@ void RunEverything(const Options& options, const std::array<Side, 2>& sides) {
 }
 
 // CPU time counts only a cluster's own processes and this one, not other work on the machine.
+Side SideOf(const char* name, const Cluster& cluster) {
+  return {name, {cluster.mount, cluster.mount2, [&cluster] { return cluster.CpuSeconds(); }}};
+}
+
 void CompareWithClosed(const Options& options, const fs::path& scratch) {
   const Cluster open(options.stage, scratch / "open");
   const Cluster closed(options.stage, scratch / "closed", "--closed");
-  const auto side = [](const char* name, const Cluster& cluster) {
-    return Side{name,
-                {cluster.mount, cluster.mount2, [at = &cluster] { return at->CpuSeconds(); }}};
-  };
-  RunEverything(options, {side("open", open), side("closed", closed)});
+  RunEverything(options, {SideOf("open", open), SideOf("closed", closed)});
+}
+
+void CompareWithManyServers(const Options& options, const fs::path& scratch) {
+  const Cluster three(options.stage, scratch / "three");
+  const Cluster many(options.stage, scratch / "many", "--wait 3m", options.chunkservers);
+  const std::string name = std::to_string(options.chunkservers) + " cs";
+  RunEverything(options, {SideOf("3 cs", three), SideOf(name.c_str(), many)});
 }
 
 int Main(int argc, char** argv) {
@@ -155,6 +163,11 @@ int Main(int argc, char** argv) {
   app.add_flag("--closed", options.closed,
                "Measure a closed cluster beside an open one (all but 'library')")
       ->excludes("--mount");
+  app.add_option("--chunkservers", options.chunkservers,
+                 "Measure a cluster of this size beside one of three (all but 'library')")
+      ->check(CLI::Range(3, 100))
+      ->excludes("--mount")
+      ->excludes("--closed");
   std::string about = "Workloads:\n";
   for (const Workload& workload : Workloads())
     about += "  " + workload.name + ": " + workload.about + "\n";
@@ -171,6 +184,10 @@ int Main(int argc, char** argv) {
   const Scratch scratch(options.scratch);
   if (options.closed) {
     CompareWithClosed(options, scratch.path());
+    return 0;
+  }
+  if (options.chunkservers > 0) {
+    CompareWithManyServers(options, scratch.path());
     return 0;
   }
   const fs::path local = scratch.path() / "local";

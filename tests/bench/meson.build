@@ -3,3 +3,4 @@ executable('appendfs-bench', 'cluster.cc', 'frame.cc', 'library.cc', 'main.cc', 
 subdir('consensus')
 subdir('links')
 subdir('master')
+subdir('fleet')

@@ -1,5 +1,5 @@
-"""python3 -m chaos [--minutes N] [--seed S] [--masters N] [--servers N] [--closed] [--spool]
-[--distance MS] [--power-loss DIR] [--plant BUG]"""
+"""python3 -m chaos [--minutes N] [--seed S] [--masters N] [--chunkservers N] [--racks N]
+[--closed] [--spool] [--distance MS] [--power-loss DIR] [--plant BUG]"""
 
 import argparse
 import random
@@ -16,7 +16,14 @@ def main():
     parser.add_argument("--minutes", type=float, default=3)
     parser.add_argument("--seed", type=int, help="default: a fresh one, which is printed")
     parser.add_argument("--masters", type=int, default=1, choices=(1, 3, 5))
-    parser.add_argument("--servers", type=int, default=4, choices=(3, 4, 5))
+    parser.add_argument(
+        "--chunkservers", "--servers", dest="servers", type=int, default=4, choices=range(3, 31),
+        metavar="N", help="3 to 30; with 8 or more, chunks are placed in copysets",
+    )
+    parser.add_argument(
+        "--racks", type=int, default=0, choices=range(31), metavar="N",
+        help="spread the chunkservers over this many racks, and let whole racks fail",
+    )
     parser.add_argument(
         "--distance",
         "--rtt",
@@ -48,6 +55,7 @@ def main():
             seed=seed,
             seconds=arguments.minutes * 60,
             servers=arguments.servers,
+            racks=arguments.racks,
             masters=arguments.masters,
             closed=arguments.closed,
             spool=arguments.spool,

@@ -56,11 +56,12 @@ class Hosts(Questions):
     """The servers' programs are the stage's, or those in the directory `programs`. `variables`:
     more of their environment. `prepare(dir)` runs before the first start. `network(names)`
     makes what joins them. `closed`: who has no identity is refused, and the last mount is a guest,
-    who has one directory and may only append. `spool`, `keeper`: each mount has one."""
+    who has one directory and may only append. `spool`, `keeper`: each mount has one. `racks`:
+    the number of racks over which the chunkservers are spread."""
 
     def __init__(
         self, chunkservers, mounts, chunk_bytes, programs=None, variables=None, prepare=None,
-        network=Network, masters=1, closed=False, spool=False, keeper=True,
+        network=Network, masters=1, closed=False, spool=False, keeper=True, racks=0,
     ):
         remove_leftovers()
         self.dir = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY}-{os.getpid()}-")).resolve()
@@ -68,6 +69,7 @@ class Hosts(Questions):
         self._environment = environment(**(variables or {}))
         self.masters = master_names(masters)
         self.servers = [f"cs{i + 1}" for i in range(chunkservers)]
+        self.racks = [self.servers[first::racks] for first in range(min(racks, chunkservers))]
         self.mounts = [f"mount{i + 1}" for i in range(mounts)]
         self.guest = self.mounts[-1] if closed and len(self.mounts) > 1 else None
         self.spool = spool
@@ -103,6 +105,10 @@ class Hosts(Questions):
             self._add(name, "chunkserver", self.dir / name, address, [
                 programs / "appendfs-chunkserver", "--data-dir", self.dir / name,
                 "--listen", address, "--master", self.master,
+                *(
+                    f"--domain=rack=r{number},host={name}"
+                    for number, rack in enumerate(self.racks, 1) if name in rack
+                ),
             ])
         for name in self.mounts:
             point = self.dir / "mnt" / name

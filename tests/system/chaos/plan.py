@@ -115,6 +115,17 @@ class Planner:
                 ))
             yield planned
 
+    def with_lost_racks(self, rounds: Iterable[Round], racks: list[list[str]]) -> Iterator[Round]:
+        """Adds the failure of a whole rack before every fifth round."""
+        for planned in rounds:
+            if planned.number % 5 == 2:
+                kind = self._random.choice(["kill", "unplug"])
+                yield Round(planned.number, "rack", tuple(
+                    replace(self._fault(kind, name, at=0), lasts=LONGEST_OUTAGE)
+                    for name in self._random.choice(racks)
+                ))
+            yield planned
+
     def _round(self, number):
         what = self._random.random()
         if what < self._everybody_share:

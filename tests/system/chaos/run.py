@@ -32,6 +32,7 @@ class Settings:
     seed: int
     seconds: float
     servers: int = 4
+    racks: int = 0  # 0: the servers declare no failure domains
     masters: int = 1
     closed: bool = False  # who has no identity is refused, and one mount is a guest
     spool: bool = False  # mounts keep on a disk of theirs what the cluster does not take
@@ -70,6 +71,7 @@ def run_chaos(settings, say=print):
             settings.closed,
             settings.spool,
             settings.keeper,
+            settings.racks,
         )
         if settings.closed:
             cluster.cli("compress", GUESTS_DIRECTORY, "on")
@@ -101,6 +103,8 @@ def _rounds(planner, load, injector, tell, end):
     try:
         load.wait_for_progress(PROGRESS_SECONDS)
         rounds = planner.with_rollbacks(planner.rounds())
+        if injector.cluster.racks:
+            rounds = planner.with_lost_racks(rounds, injector.cluster.racks)
         if injector.cluster.keeper:
             rounds = planner.with_daemon_kills(rounds)
         for planned in planner.with_cloned_spools(rounds) if injector.cluster.spool else rounds:
