@@ -65,6 +65,13 @@ constexpr Duration kSlowAppend = std::chrono::seconds(1);  // default of the slo
 constexpr Duration kJoinTimeout = std::chrono::seconds(5);
 constexpr char kDefaultMaster[] = "127.0.0.1:9400";
 
+// Returns the policy with the given park-after. If an operator has chosen that time, it applies to
+// all chunks, unless there is also a --park-slow-after.
+ParkPolicy ParkPolicyOf(const ChunkserverOptions& options, Duration park_after, bool is_set) {
+  const bool adapts = options.park_slow_after_is_set || !(is_set || options.park_after_is_set);
+  return {park_after, adapts ? std::chrono::seconds(options.park_slow_after) : park_after};
+}
+
 }  // namespace
 
 // The components of the chunkserver, in order of construction. Stop() shuts them down.
@@ -178,7 +185,8 @@ absl::Status ChunkserverProcess::Components::Start(
   leases = std::make_unique<LengthLeases>(clock);
   peers = std::make_unique<PeerStreams>(*membership, *links, *timers);
   EngineOptions engine_options;
-  engine_options.idle_after = std::chrono::seconds(options.park_after);
+  engine_options.parking =
+      ParkPolicyOf(options, std::chrono::seconds(options.park_after), /*is_set=*/false);
   engine = std::make_unique<Engine>(*store, clock, *background, *peers, events, engine_options);
   engine->SetSelf(owner.server);
   peers->SetEngine(engine.get());
@@ -244,8 +252,11 @@ ServerSettings ChunkserverProcess::Components::MakeRuntimeSettings(
   ServerSettings settings;
   settings.Add("log-level", Unit::kNone, static_cast<uint64_t>(LogLevel()),
                [](uint64_t level) { SetLogLevel(static_cast<int>(level)); });
-  settings.Add("park-after", Unit::kMilliseconds, ms(std::chrono::seconds(options.park_after)),
-               [this](uint64_t idle) { engine->SetIdleAfter(milliseconds(idle)); });
+  settings.AddWithOrigin("park-after", Unit::kMilliseconds,
+                         ms(std::chrono::seconds(options.park_after)),
+                         [this, options](uint64_t idle, bool is_set) {
+                           engine->SetParkPolicy(ParkPolicyOf(options, milliseconds(idle), is_set));
+                         });
   settings.Add("scrub-period", Unit::kMilliseconds, ms(scrub.period), [this](uint64_t period) {
     scrub.period = milliseconds(period);
     store->SetScrubRate(scrub.period, scrub.bytes_per_second);

@@ -25,8 +25,10 @@ struct ChunkserverOptions {
   std::string join;  // An invitation (see LoadJoinToken) with which the server obtains an identity.
   // Path of the identity file. If empty, identity.pem in each data directory is used.
   std::string identity;
-  std::string domain;          // failure domain (common/util/failure_domain.h)
-  uint32_t park_after = 60;    // seconds without an append until a chunk is parked
+  std::string domain;               // failure domain (common/util/failure_domain.h)
+  uint32_t park_after = 60;         // seconds without an append until a chunk is parked
+  uint32_t park_slow_after = 1800;  // the same for a slow log (ParkPolicy)
+  bool park_after_is_set = false, park_slow_after_is_set = false;  // false for the defaults
   uint32_t scrub_period = 14;  // days per scrub pass; 0 scrubs only on request
   uint32_t scrub_rate = 64;    // maximum scrub rate per disk, in MiB/s
 };

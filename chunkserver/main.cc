@@ -55,10 +55,18 @@ int main(int argc, char** argv) {
   program.Add("--domain", options.domain,
               "Failure domain of this server, from widest to narrowest level, such as "
               "rack=r1,host=h7 (default: host= followed by this machine's host name)");
-  program
-      .Add("--park-after", options.park_after,
-           "Seconds without an append after which a chunk is parked")
-      ->transform(appendfs::TimeIn(std::chrono::seconds(1)));
+  const CLI::Option* park_after =
+      program
+          .Add("--park-after", options.park_after,
+               "Seconds without an append after which a chunk is parked")
+          ->transform(appendfs::TimeIn(std::chrono::seconds(1)));
+  const CLI::Option* park_slow_after =
+      program
+          .Add("--park-slow-after", options.park_slow_after,
+               "Seconds without an append after which the chunk of a slow log is parked; a log is "
+               "slow if a shorter pause has already caused it to be parked. The default does not "
+               "apply if park-after is set")
+          ->transform(appendfs::TimeIn(std::chrono::seconds(1)));
   program
       .Add("--scrub-period", options.scrub_period,
            "Days in which the scrub reads and verifies all stored data once; with 0, it runs only "
@@ -76,6 +84,8 @@ int main(int argc, char** argv) {
     return 2;
   }
 
+  options.park_after_is_set = park_after->count() > 0;
+  options.park_slow_after_is_set = park_slow_after->count() > 0;
   if (options.domain.empty()) options.domain = appendfs::HostDomain();
   if (auto parts = appendfs::ParseDomain(options.domain); !parts.ok()) {
     appendfs::PrintError(kName, std::string(parts.status().message()));

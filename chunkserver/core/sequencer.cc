@@ -166,6 +166,10 @@ void Sequencer::AnswerDuplicate(const ClientBatch& batch, const DedupTable::Outc
 void Sequencer::Order(const ClientBatch& batch, uint64_t wall_ns, Duration now) {
   if (accepted_ == 0 || TimeIndex::SecondOf(wall_ns) > TimeIndex::SecondOf(accepted_mtime_ns_))
     ++time_spans_;
+  if (!first_pause_) {
+    const bool starts_file = ToFileOffset(accepted_) == FileOffset(0);
+    first_pause_ = Duration(starts_file ? 0 : wall_ns - std::min(wall_ns, accepted_mtime_ns_));
+  }
   accepted_mtime_ns_ = std::max(accepted_mtime_ns_, wall_ns);
   const auto length = static_cast<uint32_t>(batch.payload.size());
   const Ready ready{handle_,      epoch_,       accepted_,      batch.payload,
@@ -383,13 +387,16 @@ void Sequencer::Tick(Duration now) {
   if (full_) output_.Report({ChunkEvent::Kind::kChunkFull, handle_, epoch_, self_, end_});
 }
 
-void Sequencer::ReportIfIdle(Duration idle_after, Duration now) {
+Duration Sequencer::ReportIfIdle(const ParkPolicy& policy, Duration now) {
   if (last_append_ == Duration::zero()) last_append_ = now;
-  if (stopped() || !pending_.empty()) return;
+  if (stopped() || !pending_.empty()) return now;
   if (ending_ && now - last_append_ >= options_.close_after_idle) Close();
-  if (now - last_append_ < idle_after) return;
-  last_append_ = now;
-  output_.Report({ChunkEvent::Kind::kChunkIdle, handle_, epoch_, self_});
+  const Duration limit = policy.IdleLimit(first_pause_.value_or(Duration::zero()));
+  if (now - last_append_ >= limit) {
+    last_append_ = now;
+    output_.Report({ChunkEvent::Kind::kChunkIdle, handle_, epoch_, self_});
+  }
+  return last_append_ + (ending_ && !full_ ? std::min(limit, options_.close_after_idle) : limit);
 }
 
 void Sequencer::Stop(const absl::Status& why) {

@@ -3,10 +3,12 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "chunkserver/core/dedup_table.h"
 #include "chunkserver/core/messages.h"
+#include "chunkserver/core/park_policy.h"
 #include "chunkserver/core/read_index_tracker.h"
 #include "chunkserver/core/replication_chain.h"
 #include "common/clock.h"
@@ -100,9 +102,10 @@ class Sequencer {
   void QueryLength(uint64_t token, bool readable_here, Duration now);
 
   void Tick(Duration now);
-  // Reports the chunk to the master for parking after `idle_after` without an append. Call this
-  // periodically, regardless of needs_tick().
-  void ReportIfIdle(Duration idle_after, Duration now);
+  // Reports the chunk to the master for parking if it has had no append for as long as `policy`
+  // allows. Returns the time at which to call this again, regardless of needs_tick(). It must also
+  // be called after EndSoon() and when the policy changes.
+  Duration ReportIfIdle(const ParkPolicy& policy, Duration now);
   // Requests that the file continue in a new chunk. Append responses pass the request on to the
   // writers, which close the chunk when they can do so without delay. If no writer does, the chunk
   // closes itself once it is idle.
@@ -191,7 +194,8 @@ class Sequencer {
   bool ending_ = false;
   absl::Status stop_reason_;
   Duration last_report_{};
-  Duration last_append_{};  // time of the last append or idle report
+  Duration last_append_{};               // time of the last append or idle report
+  std::optional<Duration> first_pause_;  // see ParkPolicy; unset before this epoch's first append
 
   ReadIndexTracker read_index_;
   std::unique_ptr<ReplicationChain> chain_;  // null until the first large batch

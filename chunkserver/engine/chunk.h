@@ -63,8 +63,9 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   void OnPeerBroken(ServerId peer);
   absl::Status QueryLength(uint64_t token, Epoch epoch, bool readable_here, Duration now);
   void Tick(Duration now);
-  void ReportIfIdle(Duration idle_after, Duration now) {
-    if (sequencer_) sequencer_->ReportIfIdle(idle_after, now);
+  // See Sequencer::ReportIfIdle. Requires primary().
+  Duration ReportIfIdle(const ParkPolicy& policy, Duration now) {
+    return sequencer_->ReportIfIdle(policy, now);
   }
   void EndSoon() {
     if (sequencer_) sequencer_->EndSoon();

@@ -178,9 +178,11 @@ void CommandHandler::Fence(const v1::FenceRequest& request, Answer<v1::FenceResp
                 v1::NOT_READY,
                 "the replica is fenced, but its state does not fit into the response; retry");
           }
-          LOG(INFO) << "chunk=" << handle << " epoch=" << epoch << " fence: "
-                    << (status.ok() ? StrCat("length=", item.durable_length())
-                                    : std::string(FromAbsl(status.message())));
+          // Parking and reopening fence a chunk too, so success is logged only for debugging.
+          LOG_IF(INFO, !status.ok() || VLOG_IS_ON(1))
+              << "chunk=" << handle << " epoch=" << epoch << " fence: "
+              << (status.ok() ? StrCat("length=", item.durable_length())
+                              : std::string(FromAbsl(status.message())));
           results->FinishItem(i, status);
         });
   }

@@ -17,7 +17,7 @@ Engine::Engine(ChunkStore& store, const Clock& clock, Executor& background, Peer
       replicas_(store, background, events, *this),
       commands_(replicas_, store, links, options.sequencer),
       chain_policy_(options.chain),
-      idle_after_(options.idle_after),
+      parking_(options.parking),
       trace_(clock) {
   constexpr size_t kPage = 1024;
   ChunkHandle after;
@@ -305,24 +305,40 @@ void Engine::Tick() {
   const Duration now = clock_.Monotonic();
   OpenReplicas::Pass pass(replicas_);
   replicas_.Tick(now);
-  if (now < next_idle_check_) return;
-  next_idle_check_ = now + std::min<Duration>(std::chrono::seconds(1), idle_after_ / 4);
-  for (auto& [handle, chunk] : replicas_.all()) {
-    chunk->ReportIfIdle(idle_after_, now);
-    replicas_.TickIfNeeded(handle, *chunk);
+  if (now >= next_idle_check_) CheckIdleChunks(now);
+}
+
+void Engine::CheckIdleChunks(Duration now) {
+  constexpr int kMaxChecksPerTick = 1000;  // bounds the time for which appends wait for the mutex
+  for (int i = 0; i < kMaxChecksPerTick; ++i) {
+    const std::optional<ChunkHandle> handle = replicas_.idle_checks.TakeDue(now);
+    if (!handle) {
+      // Checking only this often lets the master park many chunks with one command.
+      next_idle_check_ = now + std::min<Duration>(std::chrono::seconds(1), parking_.park_after / 4);
+      return;
+    }
+    Chunk* chunk = replicas_.Find(*handle);
+    if (chunk == nullptr || !chunk->primary()) continue;
+    replicas_.idle_checks.Schedule(*handle, chunk->ReportIfIdle(parking_, now));
+    replicas_.TickIfNeeded(*handle, *chunk);
   }
 }
 
 void Engine::EndSoon(std::span<const uint64_t> handles) {
   if (handles.empty()) return;
   absl::MutexLock lock(&replicas_.mutex);
-  for (uint64_t handle : handles)
-    if (Chunk* chunk = replicas_.Find(ChunkHandle(handle))) chunk->EndSoon();
+  for (uint64_t handle : handles) {
+    Chunk* chunk = replicas_.Find(ChunkHandle(handle));
+    if (chunk == nullptr) continue;
+    chunk->EndSoon();
+    replicas_.idle_checks.Schedule(ChunkHandle(handle), Duration::zero());
+  }
 }
 
-void Engine::SetIdleAfter(Duration idle_after) {
+void Engine::SetParkPolicy(const ParkPolicy& policy) {
   absl::MutexLock lock(&replicas_.mutex);
-  idle_after_ = idle_after;
+  parking_ = policy;
+  replicas_.idle_checks.ExpireAll();
 }
 
 void Engine::UpdateBackpressure() {

@@ -27,8 +27,7 @@ namespace appendfs {
 struct EngineOptions {
   Sequencer::Options sequencer;
   ChainPolicy::Options chain;
-  // Time without an append after which a chunk is reported to the master for parking.
-  Duration idle_after = std::chrono::seconds(60);
+  ParkPolicy parking;  // when an idle chunk is reported to the master for parking
   // Backpressure limits on the bytes that are durable in the journal but not yet in chunk files.
   // Above the first limit the server stops reading from clients; above the second it also stops
   // reading from other servers.
@@ -105,8 +104,8 @@ class Engine final : public StoreListener, private ChunkHost {
   // Requests that the files of these chunks continue in new chunks; see Sequencer::EndSoon.
   void EndSoon(std::span<const uint64_t> handles);
 
-  // Sets the time without an append after which a chunk is reported to the master for parking.
-  void SetIdleAfter(Duration idle_after);
+  // Sets when idle chunks are reported to the master for parking, including those that are open.
+  void SetParkPolicy(const ParkPolicy& policy);
 
   // Rejects all further appends. The outcome of uncommitted batches remains in doubt.
   void StopAppends();
@@ -135,6 +134,7 @@ class Engine final : public StoreListener, private ChunkHost {
   void Refuse(const ClientBatch& batch, absl::Status why) REPLICAS_LOCKED;
   void OnReady(const Ready& batch, const std::shared_ptr<VoteSink>& from) REPLICAS_LOCKED;
   void AddRole(ReplicaSummary& summary) const REPLICAS_LOCKED;
+  void CheckIdleChunks(Duration now) REPLICAS_LOCKED;
   void UpdateBackpressure();
 
   ChunkStore& store_;
@@ -156,7 +156,7 @@ class Engine final : public StoreListener, private ChunkHost {
   ChainPolicy chain_policy_ ABSL_GUARDED_BY(replicas_.mutex);
   ForwardingCounters forwarding_ ABSL_GUARDED_BY(replicas_.mutex);
   StreamId last_stream_ ABSL_GUARDED_BY(replicas_.mutex);
-  Duration idle_after_ ABSL_GUARDED_BY(replicas_.mutex);
+  ParkPolicy parking_ ABSL_GUARDED_BY(replicas_.mutex);
   Duration next_idle_check_ ABSL_GUARDED_BY(replicas_.mutex){};
   uint64_t last_query_token_ ABSL_GUARDED_BY(replicas_.mutex) = 0;
   absl::flat_hash_map<uint64_t, decltype(LengthQuery::answer)> queries_

@@ -8,7 +8,7 @@ namespace appendfs {
 
 void EventQueue::Post(const ChunkEvent& event) {
   absl::MutexLock lock(&mutex_);
-  if (std::find(events_.begin(), events_.end(), event) == events_.end()) events_.push_back(event);
+  if (queued_.insert(KeyOf(event)).second) events_.push_back(event);
 }
 
 std::vector<ChunkEvent> EventQueue::Wait(Duration timeout, size_t limit) {
@@ -26,7 +26,9 @@ void EventQueue::Pause(Duration time) {
 
 void EventQueue::Acknowledge(size_t count) {
   absl::MutexLock lock(&mutex_);
-  events_.erase(events_.begin(), events_.begin() + std::min(count, events_.size()));
+  count = std::min(count, events_.size());
+  for (size_t i = 0; i < count; ++i) queued_.erase(KeyOf(events_[i]));
+  events_.erase(events_.begin(), events_.begin() + count);
 }
 
 void EventQueue::Wake() {

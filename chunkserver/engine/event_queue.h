@@ -1,8 +1,10 @@
 #pragma once
 
+#include <tuple>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_set.h"
 #include "absl/synchronization/mutex.h"
 #include "chunkserver/engine/links.h"
 #include "common/clock.h"
@@ -30,6 +32,11 @@ class EventQueue final : public EventSink {
   bool closed() const;
 
  private:
+  using Key = std::tuple<ChunkEvent::Kind, ChunkHandle, Epoch, ServerId, const ChunkEnd*>;
+  static Key KeyOf(const ChunkEvent& event) {
+    return {event.kind, event.handle, event.epoch, event.about, event.end.get()};
+  }
+
   bool ShouldWake() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return closed_ || woken_; }
   bool HasWorkOrStop() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) {
     return ShouldWake() || !events_.empty();
@@ -37,6 +44,8 @@ class EventQueue final : public EventSink {
 
   mutable absl::Mutex mutex_;
   std::vector<ChunkEvent> events_ ABSL_GUARDED_BY(mutex_);
+  // The keys of `events_`. Thousands of chunks can become idle at once.
+  absl::flat_hash_set<Key> queued_ ABSL_GUARDED_BY(mutex_);
   bool woken_ ABSL_GUARDED_BY(mutex_) = false;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
 };

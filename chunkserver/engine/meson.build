@@ -24,6 +24,7 @@ chunkserver_engine_lib = static_library('appendfs_chunkserver_engine',
   'server_settings.cc',
   'worker_pool.cc',
   'remote_time_index.cc',
+  'idle_check_queue.cc',
   include_directories: root,
   dependencies: [chunk_store, security])
 chunkserver_engine = declare_dependency(link_with: chunkserver_engine_lib,

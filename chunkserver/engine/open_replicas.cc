@@ -34,6 +34,7 @@ void OpenReplicas::Drop(ChunkHandle handle, const absl::Status& why) {
   found->second->ResignPrimary(why);
   chunks_.erase(found);
   needs_tick_.erase(handle);
+  idle_checks.Cancel(handle);
 }
 
 void OpenReplicas::Tick(Duration now) {

@@ -12,6 +12,7 @@
 #include "absl/synchronization/mutex.h"
 #include "chunkserver/engine/chunk.h"
 #include "chunkserver/engine/deferred_actions.h"
+#include "chunkserver/engine/idle_check_queue.h"
 #include "chunkserver/engine/links.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
@@ -73,6 +74,7 @@ class OpenReplicas {
   mutable absl::Mutex mutex;
   ServerId self ABSL_GUARDED_BY(mutex);
   bool stopping ABSL_GUARDED_BY(mutex) = false;  // if set, this server no longer becomes a primary
+  IdleCheckQueue idle_checks ABSL_GUARDED_BY(mutex);  // has every chunk with this server as primary
 
  private:
   void AddLingering(std::shared_ptr<MessageSink> sink) REPLICAS_LOCKED;

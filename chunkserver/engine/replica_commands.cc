@@ -81,6 +81,7 @@ void ReplicaCommands::OnCreated(const CreateReplica& created, bool primary,
   for (const Chunk::Member& member : members) setup.members.push_back(member.id);
   setup.mtime_ns = created.mtime_ns;
   setup.dedup_table = DedupTable(created.dedup_table);
+  replicas_.idle_checks.Schedule(setup.handle, Duration::zero());
   chunk.BecomePrimary(std::move(setup), options_, std::move(members));
 }
 
@@ -184,8 +185,9 @@ void ReplicaCommands::OnOpened(const OpenCommand& command, std::vector<Chunk::Me
   Chunk& chunk = replicas_.Put(*state);
   const bool primary = command.primary == members.front().id;
   const char* how = !command.primary ? " at rest" : primary ? " opened as primary" : " opened";
+  // A log that is rarely written comes here twice per line. The master logs the unusual cases.
   replicas_.deferred().Call([handle, epoch = command.epoch, length = command.length, how] {
-    LOG(INFO) << "chunk=" << handle << " epoch=" << epoch << " length=" << length << how;
+    VLOG(1) << "chunk=" << handle << " epoch=" << epoch << " length=" << length << how;
   });
   if (!command.primary) return;
   chunk.SetOpened();
@@ -199,6 +201,7 @@ void ReplicaCommands::OnOpened(const OpenCommand& command, std::vector<Chunk::Me
   setup.mtime_ns = command.mtime_ns;
   setup.time_spans = state->time_spans;
   if (!PLANTED(kForgetOnReopen)) setup.dedup_table = DedupTable(state->dedup_table);
+  replicas_.idle_checks.Schedule(setup.handle, Duration::zero());
   chunk.BecomePrimary(std::move(setup), options_, std::move(members));
 }
 

@@ -20,6 +20,10 @@ class ServerSettings {
   // in master/jobs/catalogue.cc.
   void Add(std::string name, Unit unit, uint64_t initial_value,
            std::function<void(uint64_t)> apply);
+  // Like Add, but `apply` is also called when an operator sets the initial value or resets it, and
+  // `is_set` says whether the value comes from an operator.
+  void AddWithOrigin(std::string name, Unit unit, uint64_t initial_value,
+                     std::function<void(uint64_t value, bool is_set)> apply);
 
   void OnHeartbeat(const v1::HeartbeatResponse& response);
   void FillHeartbeat(v1::HeartbeatRequest& request) const;
@@ -30,7 +34,8 @@ class ServerSettings {
     Unit unit = Unit::kNone;
     uint64_t initial_value = 0;
     uint64_t value = 0;
-    std::function<void(uint64_t)> apply;
+    bool is_set = false;
+    std::function<void(uint64_t value, bool is_set, bool has_changed)> apply;
   };
   std::vector<Setting> settings_;
 };

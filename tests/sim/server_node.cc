@@ -216,7 +216,6 @@ absl::Status ServerNode::Process::Start() {
   options.sequencer.lag_timeout = milliseconds(long_timeouts ? 2500 : 300);
   options.sequencer.confirm_timeout = milliseconds(long_timeouts ? 2500 : 500);
   options.sequencer.close_after_idle = milliseconds(200);
-  options.idle_after = milliseconds(400);
   // Some servers pipeline every batch, and the others a mix, which reorders them at the last
   // replica.
   options.chain.min_batch_bytes = kernel.Chance(0.3) ? 1 : kernel.Random(400);
@@ -224,6 +223,7 @@ absl::Status ServerNode::Process::Start() {
   options.chain.min_backoff = milliseconds(100);
   options.chain.max_backoff = milliseconds(800);
   if (kernel.Chance(0.3)) options.sequencer.max_lag_bytes = 4000;  // less than most chunks
+  options.parking = {.park_after = milliseconds(400), .park_slow_after = milliseconds(600)};
   engine_ = std::make_unique<Engine>(*store_, clock_, *background_, *links_, events_, options);
   engine_->SetSelf(identity.server);
   store_->Start(*engine_);

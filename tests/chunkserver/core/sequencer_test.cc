@@ -242,7 +242,7 @@ TEST_F(SequencerTest, Full_OfClients_StaysSoWhenItIsOpenedAgain) {
 }
 
 TEST_F(SequencerTest, EndSoon_WritersAreNotified_AndAnIdleChunkClosesItself) {
-  const Duration idle = std::chrono::minutes(1);
+  const ParkPolicy idle;
   Append(1, "abc");
   VoteFor(kSelf, 3);
   VoteFor(kSecond, 3);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/config/log_level.h"
 #include "tests/chunkserver/engine/log_lock_checker.h"
 #include "tests/chunkserver/engine/test_cluster.h"
 
@@ -25,7 +26,7 @@ class OpenTest : public ::testing::Test {
     command.handle = TestCluster::kHandle;
     command.epoch = epoch;
     command.length = length;
-    command.mtime_ns = 77;
+    command.mtime_ns = mtime_ns_;
     for (uint64_t i = 1; i <= 3; ++i)
       command.members.push_back({ServerId(i), StrCat("server-", i)});
     command.primary = ServerId(primary);
@@ -55,7 +56,17 @@ class OpenTest : public ::testing::Test {
   uint64_t Durable(int server) {
     return cluster_.store(server).State(TestCluster::kHandle)->durable_length;
   }
+  // Reopens the chunk on server 1, and appends to it `pause` after its previous append.
+  void AppendAfterPause(Duration pause) {
+    AppendAt(1, Epoch(1), 1, "abc");
+    mtime_ns_ = cluster_.clock().WallNanos();
+    cluster_.clock().Advance(pause);
+    for (int i = 1; i <= 3; ++i) Fence(i, Epoch(2));
+    for (int i = 1; i <= 3; ++i) EXPECT_TRUE(Open(i, Epoch(2), 3, 1).ok());
+    AppendAt(1, Epoch(2), 2, "de");
+  }
 
+  uint64_t mtime_ns_ = 77;
   TestCluster cluster_;
 };
 
@@ -79,6 +90,12 @@ TEST_F(OpenTest, Opened_IsLoggedWithoutTheEnginesLock) {
   const LogLockChecker checker(cluster_.engine(1), "opened as primary");
   Fence(1, Epoch(2));
   EXPECT_TRUE(Open(1, Epoch(2), 0, 1).ok());
+  EXPECT_EQ(checker.lines(), 0) << "only for debugging";
+  const int level = LogLevel();
+  SetLogLevel(0);
+  Fence(1, Epoch(3));
+  EXPECT_TRUE(Open(1, Epoch(3), 0, 1).ok());
+  SetLogLevel(level);
   EXPECT_EQ(checker.lines(), 1);
   EXPECT_EQ(checker.locked(), 0);
 }
@@ -193,12 +210,48 @@ TEST_F(OpenTest, Idle_ReportedOnceAMinute) {
   EXPECT_EQ(IdleReportsAfter(seconds(2)), 1);
 }
 
+TEST_F(OpenTest, SlowLog_StaysOpenForHalfAnHour) {
+  AppendAfterPause(seconds(180));
+  EXPECT_EQ(IdleReportsAfter(seconds(61)), 0);
+  EXPECT_EQ(IdleReportsAfter(seconds(1700)), 0);
+  EXPECT_EQ(IdleReportsAfter(seconds(41)), 1);
+}
+
+TEST_F(OpenTest, PauseLongerThanThatOfASlowLog_IsParkedAfterAMinute) {
+  AppendAfterPause(seconds(3600));
+  EXPECT_EQ(IdleReportsAfter(seconds(61)), 1);
+}
+
+TEST_F(OpenTest, BusyLogReopenedAfterAFailure_IsParkedAfterAMinute) {
+  AppendAfterPause(seconds(2));
+  EXPECT_EQ(IdleReportsAfter(seconds(61)), 1);
+}
+
+TEST_F(OpenTest, SlowLog_ParkAfterIsSet_IsParkedLikeAnyOther) {
+  AppendAfterPause(seconds(180));
+  EXPECT_EQ(IdleReportsAfter(seconds(61)), 0);
+  cluster_.engine(1).SetParkPolicy({seconds(60), seconds(60)});
+  EXPECT_EQ(IdleReportsAfter(seconds(2)), 1);
+}
+
+TEST_F(OpenTest, EndSoon_ClosesTheChunkBeforeItIsDueForParking) {
+  AppendAt(1, Epoch(1), 1, "abc");
+  EXPECT_EQ(IdleReportsAfter(seconds(1)), 0);
+  const uint64_t handle = TestCluster::kHandle.value();
+  cluster_.engine(1).EndSoon({&handle, 1});
+  EXPECT_EQ(IdleReportsAfter(seconds(1)), 0);
+  EXPECT_EQ(IdleReportsAfter(seconds(2)), 0);
+  EXPECT_EQ(std::ranges::count(cluster_.events(1).events, ChunkEvent::Kind::kChunkFull,
+                               &ChunkEvent::kind),
+            1);
+}
+
 TEST_F(OpenTest, IdleAfter_Changed_AppliesToOpenChunks) {
   AppendAt(1, Epoch(1), 1, "abc");
   EXPECT_EQ(IdleReportsAfter(seconds(10)), 0);
-  cluster_.engine(1).SetIdleAfter(seconds(5));
+  cluster_.engine(1).SetParkPolicy({seconds(5), seconds(5)});
   EXPECT_EQ(IdleReportsAfter(seconds(2)), 1);
-  cluster_.engine(1).SetIdleAfter(seconds(600));
+  cluster_.engine(1).SetParkPolicy({seconds(600), seconds(600)});
   EXPECT_EQ(IdleReportsAfter(seconds(590)), 1);
 }
 
