@@ -9,6 +9,7 @@
 #include "master/calls/call_visitor.h"
 #include "master/calls/lease_check.h"
 #include "master/calls/path_claims.h"
+#include "master/state/chunk_pages.h"
 
 namespace appendfs {
 namespace {
@@ -16,16 +17,16 @@ namespace {
 // The first protocol version in which clients process earlier invalidations before they use a new
 // tail chunk.
 constexpr uint32_t kProtocolInvalidatesFirst = 3;
-// A lookup that opens a file returns all its chunks, so it only opens files with fewer chunks than
-// this limit.
+// A lookup that opens a file without requesting a page returns all its chunks, so it only opens
+// files with fewer chunks than this limit.
 constexpr uint32_t kMaxChunksInLookup = 100;
 // How long a create waits for the first chunk. A client that creates a file for appending would
 // request that chunk next, so it loses nothing by waiting here.
 constexpr Duration kFirstChunkTimeout = std::chrono::milliseconds(300);
 
-// Returns true for a regular file that is empty or is known to have few chunks.
-bool HasFewChunks(const v1::Entry& entry) {
-  if (entry.has_tail()) return entry.tail().index() < kMaxChunksInLookup;
+// Returns true for a regular file that is empty, or has an unsealed last chunk and a small plan.
+bool MayOpenInLookup(const v1::LookupRequest& request, const v1::Entry& entry) {
+  if (entry.has_tail()) return request.has_page() || entry.tail().index() < kMaxChunksInLookup;
   return entry.attributes().type() == v1::REGULAR && entry.attributes().sealed_bytes() == 0;
 }
 
@@ -180,10 +181,11 @@ absl::StatusOr<v1::Entry> ClientStream::Lookup(CallContext& call_context,
   absl::StatusOr<v1::Entry> entry =
       call_context.watched ? LookupWatched(call_context, request) : calls_.Read(request);
   if (request.open() && HasReason(entry.status(), v1::NO_ENTRY)) Expect(request);
-  if (!request.open() || !entry.ok() || !HasFewChunks(*entry)) return entry;
+  if (!request.open() || !entry.ok() || !MayOpenInLookup(request, *entry)) return entry;
   v1::OpenRequest open;
   open.set_client_id(request.client_id());
   open.set_inode(entry->attributes().inode());
+  if (request.has_page()) *open.mutable_page() = request.page();
   absl::StatusOr<v1::FilePlan> plan = Open(open);
   if (!plan.ok()) return entry;  // the client gets the error when it opens the file
   if (!plan->appendable()) calls_.BeginTail(ClientId(request.client_id()), InodeId(open.inode()));
@@ -355,9 +357,8 @@ void ClientStream::Serve(CallContext call_context, const v1::OpenTailRequest& re
 
 absl::StatusOr<v1::FilePlan> ClientStream::Open(const v1::OpenRequest& request) {
   APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, calls_.Open(request));
-  if (plan.chunks().empty()) return plan;
-  const v1::Chunk& last = *plan.chunks().rbegin();
-  plan.set_appendable(last.state() == v1::OPEN && calls_.announced_tails().Has(last));
+  if (const v1::Chunk* last = LastChunkOf(plan))
+    plan.set_appendable(last->state() == v1::OPEN && calls_.announced_tails().Has(*last));
   return plan;
 }
 

@@ -21,6 +21,7 @@ void GuestResponseFilter::FilterPlan(v1::FilePlan& plan) const {
   if (!plan.chunks().empty()) {
     const std::string grant = GrantFor(InodeId(plan.attributes().inode()));
     for (v1::Chunk& chunk : *plan.mutable_chunks()) chunk.set_grant(grant);
+    if (plan.has_last_chunk()) plan.mutable_last_chunk()->set_grant(grant);
   }
   FilterAttributes(*plan.mutable_attributes());
 }

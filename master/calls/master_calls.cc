@@ -13,6 +13,7 @@
 #include "master/calls/lease_check.h"
 #include "master/calls/security_update.h"
 #include "master/state/accepted_batches.h"
+#include "master/state/chunk_pages.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
 #include "master/tables/layout.h"
@@ -43,10 +44,10 @@ std::vector<ChunkHandle> GarbageOf(const v1::MetaResult& result) {
 
 // Returns the file size that `plan` shows, or nullopt if its last chunk is not at rest.
 std::optional<uint64_t> SizeAtRest(const v1::FilePlan& plan) {
-  if (plan.chunks().empty()) return 0;
-  const v1::Chunk& last = *plan.chunks().rbegin();
-  if (last.state() != v1::SEALED && last.state() != v1::PARKED) return std::nullopt;
-  return last.base_offset() + last.length();
+  const v1::Chunk* last = LastChunkOf(plan);
+  if (last == nullptr) return 0;
+  if (last->state() != v1::SEALED && last->state() != v1::PARKED) return std::nullopt;
+  return last->base_offset() + last->length();
 }
 
 // Returns true if the file is final, and has not grown since `plan` was read.
@@ -273,7 +274,8 @@ absl::StatusOr<v1::FilePlan> MasterCalls::DoOpen(const v1::OpenRequest& request)
     context_.open_inodes.CloseAll(client);
     return live;
   }
-  absl::StatusOr<v1::FilePlan> plan = reads_.ReadPlan(inode, 0);
+  absl::StatusOr<v1::FilePlan> plan =
+      reads_.ReadPlan(inode, request.has_page() ? &request.page() : nullptr);
   if (!plan.ok() && !HasReason(plan.status(), v1::INPUT_OUTPUT))
     context_.open_inodes.Close(client, inode);
   return plan;

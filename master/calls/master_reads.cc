@@ -3,12 +3,15 @@
 #include <string>
 #include <vector>
 
+#include "master/state/chunk_pages.h"
 #include "master/state/reads.h"
 
 namespace appendfs {
 
 void MasterReads::FillTail(v1::Entry& entry) const {
-  if (entry.has_tail()) context_.chunks.FillLocations(*entry.mutable_tail());
+  if (!entry.has_tail()) return;
+  context_.chunks.ExpediteRecovery(ChunkHandle(entry.tail().handle()));
+  context_.chunks.FillLocations(*entry.mutable_tail());
 }
 
 absl::StatusOr<v1::Entry> MasterReads::Read(const v1::LookupRequest& request) const {
@@ -75,16 +78,22 @@ absl::StatusOr<v1::StatFsResponse> MasterReads::Read(const v1::StatFsRequest& re
   return response;
 }
 
-absl::StatusOr<v1::FilePlan> MasterReads::ReadPlan(InodeId inode, uint32_t from_index) const {
+absl::StatusOr<v1::FilePlan> MasterReads::ReadPlan(InodeId inode, const v1::ChunkPage* page,
+                                                   uint32_t from_index) const {
   APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan,
-                            GetPlan(*context_.log.Snapshot(), inode, from_index));
+                            page != nullptr ? GetPlanPage(*context_.log.Snapshot(), inode, *page)
+                                            : GetPlan(*context_.log.Snapshot(), inode, from_index));
+  if (const v1::Chunk* last = LastChunkOf(plan))
+    context_.chunks.ExpediteRecovery(ChunkHandle(last->handle()));
   for (v1::Chunk& chunk : *plan.mutable_chunks()) context_.chunks.FillLocations(chunk);
+  if (plan.has_last_chunk()) context_.chunks.FillLocations(*plan.mutable_last_chunk());
   return plan;
 }
 
 absl::StatusOr<v1::FilePlan> MasterReads::Read(const v1::GetPlanRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
-  return ReadPlan(InodeId(request.inode()), request.from_index());
+  return ReadPlan(InodeId(request.inode()), request.has_page() ? &request.page() : nullptr,
+                  request.from_index());
 }
 
 }  // namespace appendfs

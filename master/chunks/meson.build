@@ -66,6 +66,7 @@ master_chunks_lib = static_library('appendfs_master_chunks',
   'registry/missing_replica_scanner.cc',
   'repair/copyset_mover.cc',
   'status/exposure_counter.cc',
+  'recovery/recovery_queue.cc',
   include_directories: root,
   dependencies: [master_state, links, rpc])
 master_chunks = declare_dependency(link_with: master_chunks_lib,

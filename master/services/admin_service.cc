@@ -9,6 +9,7 @@
 #include "master/services/cancellable_reactor.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
+#include "master/state/chunk_pages.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"
 #include "proto/admin.grpc.pb.h"
@@ -81,7 +82,10 @@ class AdminService final : public v1::Admin::CallbackService {
     v1::GetFileResponse response;
     *response.mutable_attributes() = entry.attributes();
     if (entry.attributes().type() != v1::REGULAR) return response;
-    APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, GetPlan(*tables, inode, 0));
+    APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, request.has_page()
+                                                     ? GetPlanPage(*tables, inode, request.page())
+                                                     : GetPlan(*tables, inode, 0));
+    response.set_more(plan.has_last_chunk());
     tables.reset();  // do not hold the snapshot while waiting for chunkservers
     const std::vector<v1::Chunk> chunks(plan.chunks().begin(), plan.chunks().end());
     for (v1::ChunkInfo& info : context_.chunks.InspectChunks(chunks))

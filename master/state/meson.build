@@ -44,6 +44,7 @@ master_state_lib = static_library('appendfs_master_state',
   'sealed_paths.cc',
   'spool_records.cc',
   'tree_walk.cc',
+  'chunk_pages.cc',
   include_directories: root,
   dependencies: master_tables)
 master_state = declare_dependency(link_with: master_state_lib, dependencies: master_tables)

@@ -77,9 +77,9 @@ absl::StatusOr<v1::ReadDirectoryResponse> ReadDirectoryPage(
   return response;
 }
 
-absl::StatusOr<v1::FilePlan> GetPlan(const KeyValueReader& tables, InodeId inode,
-                                     uint32_t from_index) {
-  APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord record, GetInode(tables, inode));
+absl::StatusOr<v1::FilePlan> PlanWithoutChunks(const KeyValueReader& tables,
+                                               const v1::InodeRecord& record) {
+  const InodeId inode(record.attributes().inode());
   if (record.attributes().type() == v1::DIRECTORY)
     return MakeError(v1::IS_DIRECTORY, StrCat("inode ", inode, " is a directory"));
   if (record.attributes().type() != v1::REGULAR)
@@ -90,7 +90,14 @@ absl::StatusOr<v1::FilePlan> GetPlan(const KeyValueReader& tables, InodeId inode
   plan.set_sealed(!may_grow.ok());
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<uint64_t> final_size, FinalSize(tables, record));
   plan.set_is_final(final_size.has_value());
-  *plan.mutable_attributes() = std::move(*record.mutable_attributes());
+  *plan.mutable_attributes() = record.attributes();
+  return plan;
+}
+
+absl::StatusOr<v1::FilePlan> GetPlan(const KeyValueReader& tables, InodeId inode,
+                                     uint32_t from_index) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, PlanWithoutChunks(tables, record));
   APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, from_index, [&](v1::ChunkRecord& chunk) {
     *plan.add_chunks() = std::move(*chunk.mutable_chunk());
     return true;

@@ -39,7 +39,11 @@ inline constexpr uint32_t kMaxPage = 4096;
 absl::StatusOr<v1::ReadDirectoryResponse> ReadDirectoryPage(
     const KeyValueReader& tables, const v1::ReadDirectoryRequest& request);
 
-// Returns a regular file's attributes and its chunks, starting at `from_index`.
+// Returns the plan of a regular file, except for its chunks.
+absl::StatusOr<v1::FilePlan> PlanWithoutChunks(const KeyValueReader& tables,
+                                               const v1::InodeRecord& record);
+// Returns a regular file's attributes and all its chunks from `from_index` on, for clients that do
+// not request pages (chunk_pages.h).
 absl::StatusOr<v1::FilePlan> GetPlan(const KeyValueReader& tables, InodeId inode,
                                      uint32_t from_index);
 

@@ -8,7 +8,8 @@
 //   dentries     parent inode | name          DentryRecord       (name: 1-255 bytes)
 //   chunks       inode | index (32 bits)      ChunkRecord
 //   handles      handle                       HandleRecord       (→ chunks)
-//   orphans      inode                        empty, or its TrashRecord   (unlinked, still open)
+//   orphans      inode                        empty, or its TrashRecord   (unlinked, still open),
+//                                             or a HandleRecord with the next index to purge
 //   garbage      handle                       GarbageRecord      (to delete on chunkservers)
 //   sessions     client                       SessionRecord
 //   servers      server                       ServerRecord

@@ -168,6 +168,7 @@ absl::Status SimLeader::StartComponents() {
   // A master that no server reaches within this time cannot detect a rollback.
   options.rollback_check = deps_.is_old_copy ? kMaxSafeMode : kSafeMode;
   options.quarantine = seconds(3);
+  options.max_background_recoveries = 1;  // so that the few files of a run fill the queue
   options.misplaced = {milliseconds(100), milliseconds(500), milliseconds(300), milliseconds(700),
                        seconds(4)};
   options.merging.max_chunk_bytes = 5 * world.chunk_bytes;

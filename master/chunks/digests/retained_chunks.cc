@@ -1,5 +1,6 @@
 #include "master/chunks/digests/retained_chunks.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -82,8 +83,13 @@ absl::StatusOr<RetainedChunks> FindRetainedChunks(const KeyValueReader& tables,
   for (InodeId inode : files) {
     APPENDFS_ASSIGN_OR_RETURN(const bool is_retained, retained_files.Has(inode));
     if (!is_retained) continue;
+    // New chunks are at the end. The next scan of all files finds any earlier one that a merge
+    // made.
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(tables, inode));
+    const uint32_t first =
+        file.chunk_count() - std::min<uint32_t>(file.chunk_count(), kRetainedScanBatchSize);
     std::vector<v1::ChunkRecord> seen;
-    APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, 0, [&](v1::ChunkRecord& record) {
+    APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, first, [&](v1::ChunkRecord& record) {
       seen.push_back(std::move(record));
       return true;
     }));

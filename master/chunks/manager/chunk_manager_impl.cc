@@ -132,6 +132,12 @@ void ChunkManagerImpl::FillLocations(v1::Chunk& chunk) const {
   appendfs::FillLocations(cluster_.chunks, cluster_.servers, chunk);
 }
 
+void ChunkManagerImpl::ExpediteRecovery(ChunkHandle handle) {
+  if (!recovery_driver_.MayExpedite()) return;
+  absl::MutexLock lock(&cluster_.mutex);
+  recovery_driver_.Expedite(handle);
+}
+
 void ChunkManagerImpl::PrepareFirstChunk(InodeId inode, ClientId writer) {
   absl::MutexLock lock(&cluster_.mutex);
   tail_driver_.PrepareFirstChunk(inode, writer);

@@ -47,6 +47,7 @@ class ChunkManagerImpl final : public ChunkManager {
 
   absl::Status CheckMetadataIsCurrent() const override { return rollback_.CheckClientsMayCall(); }
   void FillLocations(v1::Chunk& chunk) const override;
+  void ExpediteRecovery(ChunkHandle handle) override;
   void PrepareFirstChunk(InodeId inode, ClientId writer) override;
   void OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) override;
   void EndFile(const v1::Chunk& tail) override;

@@ -10,6 +10,7 @@
 #include "common/str_cat.h"
 #include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/merging/merge_runs.h"
+#include "master/state/chunk_pages.h"
 #include "master/state/retention.h"
 #include "master/tables/records.h"
 
@@ -20,10 +21,21 @@ namespace {
 // maximum.
 constexpr size_t kMergeScanBatchSize = 1000;
 constexpr size_t kMaxMergeScanBatchSize = 20000;
+// A scan of given files reads at most this many chunks of each; the next scan continues there.
+constexpr size_t kMaxChunksScannedPerFile = 4096;
+
+// Returns where the scan for a small chunk at `offset` starts. A run that includes the chunk begins
+// within one chunk size of it. Looking further back also finds runs that were not merged because
+// they ended with the file's last chunk at the time.
+uint64_t ScanStartFor(uint64_t offset, uint64_t chunk_bytes) {
+  constexpr uint64_t kChunksBack = 64;
+  return offset - std::min(offset, kChunksBack * chunk_bytes);
+}
 
 struct ScannedChunks {
   std::vector<v1::Chunk> chunks;
   std::string next;  // table key at which the next scan continues; empty at the end
+  std::vector<std::pair<InodeId, uint64_t>> unfinished;  // files and offsets that are left to scan
 };
 
 absl::StatusOr<ScannedChunks> ScanAllFiles(const KeyValueReader& tables, const std::string& from) {
@@ -48,14 +60,21 @@ absl::StatusOr<ScannedChunks> ScanAllFiles(const KeyValueReader& tables, const s
   return seen;
 }
 
-absl::StatusOr<ScannedChunks> ScanFiles(const KeyValueReader& tables,
-                                        const std::vector<InodeId>& files) {
+absl::StatusOr<ScannedChunks> ScanFiles(const KeyValueReader& tables, const MergeScan& scan) {
   ScannedChunks seen;
-  for (InodeId inode : files)
-    APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, 0, [&](v1::ChunkRecord& record) {
+  for (size_t i = 0; i < scan.files.size(); ++i) {
+    const InodeId inode = scan.files[i];
+    const absl::StatusOr<uint32_t> first = FindChunkIndex(tables, inode, scan.offsets[i]);
+    if (HasReason(first.status(), v1::NO_ENTRY)) continue;  // removed, or in the trash
+    if (!first.ok()) return first.status();
+    size_t count = 0;
+    APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, *first, [&](v1::ChunkRecord& record) {
       seen.chunks.push_back(std::move(*record.mutable_chunk()));
-      return true;
+      return ++count < kMaxChunksScannedPerFile;
     }));
+    if (count == kMaxChunksScannedPerFile)
+      seen.unfinished.emplace_back(inode, seen.chunks.back().base_offset());
+  }
   return seen;
 }
 
@@ -92,7 +111,8 @@ MergeDriver::MergeDriver(ClusterState& cluster, HandleAllocator& handle_allocato
 void MergeDriver::OnSettled(const RecoveryResult& chunk) {
   if (chunk.outcome == RecoveryResult::Outcome::kSealed && chunk.record.length() > 0 &&
       chunk.record.length() <= max_chunk_bytes_ / 2)
-    planner_.OnSmallChunk(chunk.inode());
+    planner_.OnSmallChunk(chunk.inode(),
+                          ScanStartFor(chunk.record.base_offset(), max_chunk_bytes_));
 }
 
 // Repairs take priority. Servers also need ample free space, because merged data is stored twice
@@ -131,7 +151,7 @@ void MergeDriver::OnTick(Duration now) {
 void MergeDriver::ScanForRuns(const MergeScan& scan) {
   const std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
   absl::StatusOr<ScannedChunks> seen =
-      scan.all_from ? ScanAllFiles(*tables, *scan.all_from) : ScanFiles(*tables, scan.files);
+      scan.all_from ? ScanAllFiles(*tables, *scan.all_from) : ScanFiles(*tables, scan);
   if (!seen.ok()) {
     LOG(ERROR) << "cannot scan for chunks to merge: " << seen.status().message();
     seen = ScannedChunks();
@@ -145,7 +165,9 @@ void MergeDriver::ScanForRuns(const MergeScan& scan) {
     LOG(ERROR) << "cannot scan for chunks to merge: " << status.message();
     runs.clear();
   }
+  for (MergeRun& run : runs) run.rescan_offset = ScanStartFor(run.base_offset, max_chunk_bytes_);
   absl::MutexLock lock(&cluster_.mutex);
+  for (const auto& [inode, offset] : seen->unfinished) planner_.OnSmallChunk(inode, offset);
   planner_.OnRuns(std::move(runs), std::move(seen->next), cluster_.Now());
 }
 

@@ -13,14 +13,22 @@ constexpr Duration kMaxMergeBackoff = std::chrono::hours(1);
 
 }  // namespace
 
+void MergePlanner::OnSmallChunk(InodeId inode, uint64_t offset) {
+  uint64_t& from = files_.try_emplace(inode, offset).first->second;
+  from = std::min(from, offset);
+}
+
 std::optional<MergeScan> MergePlanner::TakeScan(Duration now) {
   if (scanning_ || !waiting_.empty() || now < next_scan_) return std::nullopt;
   for (auto& [inode, backoff] : backoffs_)
-    if (now >= backoff.until && std::exchange(backoff.look_again, false)) files_.insert(inode);
+    if (now >= backoff.until && std::exchange(backoff.look_again, false)) OnSmallChunk(inode);
   MergeScan scan;
   scan.all_from = std::exchange(all_from_, std::nullopt);
-  while (!scan.all_from && !files_.empty() && scan.files.size() < kFilesPerScan)
-    scan.files.push_back(files_.extract(files_.begin()).value());
+  while (!scan.all_from && !files_.empty() && scan.files.size() < kFilesPerScan) {
+    const auto file = files_.extract(files_.begin());
+    scan.files.push_back(file.key());
+    scan.offsets.push_back(file.mapped());
+  }
   scanning_ = scan.all_from || !scan.files.empty();
   if (!scanning_) return std::nullopt;
   return scan;
@@ -42,7 +50,7 @@ void MergePlanner::OnRuns(std::vector<MergeRun> runs, std::string next, Duration
 }
 
 void MergePlanner::Skip() {
-  OnSmallChunk(waiting_.front().inode);
+  OnSmallChunk(waiting_.front().inode, waiting_.front().rescan_offset);
   waiting_.pop_front();
 }
 
@@ -72,10 +80,10 @@ bool MergePlanner::OnAnswer(ChunkHandle handle, std::optional<Built> built) {
 }
 
 void MergePlanner::End(ChunkHandle handle) {
-  const InodeId inode = merges_.at(handle).run.inode;
+  const MergeRun& run = merges_.at(handle).run;
+  backoffs_.erase(run.inode);
+  OnSmallChunk(run.inode, run.rescan_offset);
   merges_.erase(handle);
-  backoffs_.erase(inode);
-  OnSmallChunk(inode);
 }
 
 void MergePlanner::Abandon(ChunkHandle handle, Duration now) {

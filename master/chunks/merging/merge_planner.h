@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "absl/container/flat_hash_set.h"
 #include "common/clock.h"
 #include "common/ids.h"
 #include "master/chunks/merge_options.h"
@@ -18,6 +17,7 @@ namespace appendfs {
 struct MergeScan {
   std::optional<std::string> all_from;  // if set, scan all files, starting at this table key
   std::vector<InodeId> files;           // the files to scan if `all_from` is not set
+  std::vector<uint64_t> offsets;        // for each of `files`, the file offset at which to start
 };
 
 // Plans the merging of small sealed chunks, one run of adjacent chunks after another. All files are
@@ -34,8 +34,8 @@ class MergePlanner {
  public:
   explicit MergePlanner(const MergeOptions& options) : options_(options) {}
 
-  // Called when a small chunk of this file was sealed.
-  void OnSmallChunk(InodeId inode) { files_.insert(inode); }
+  // Called when a small chunk of this file was sealed. The file is scanned from `offset` on.
+  void OnSmallChunk(InodeId inode, uint64_t offset = 0);
   // Returns the next scan to run, or nullopt while runs are queued or there is nothing to scan. The
   // caller passes the result to OnRuns.
   std::optional<MergeScan> TakeScan(Duration now);
@@ -84,7 +84,7 @@ class MergePlanner {
   absl::flat_hash_map<ChunkHandle, Merge> merges_;
   // The table key at which the scan of all files continues; nullopt once that scan is complete.
   std::optional<std::string> all_from_ = "";
-  absl::flat_hash_set<InodeId> files_;              // files to scan
+  absl::flat_hash_map<InodeId, uint64_t> files_;    // files to scan, and from which offset
   absl::flat_hash_map<InodeId, Backoff> backoffs_;  // files in which the last merge failed
   bool scanning_ = false;
   Duration next_scan_{}, next_merge_{};

@@ -17,6 +17,8 @@ struct MergeRun {
   uint64_t length = 0;    // total length of the parts, in bytes
   uint32_t crc32c = 0;    // checksum of the concatenated parts
   uint64_t mtime_ns = 0;  // time of the last append to any part; not set by FindMergeRuns
+  // The file offset from which to scan again after this merge; not set by FindMergeRuns.
+  uint64_t rescan_offset = 0;
   std::vector<v1::Chunk> parts;
   // The SHA-256 of each part if files are retained; an empty string if a part's is unknown.
   std::vector<std::string> sha256;

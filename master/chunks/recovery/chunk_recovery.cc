@@ -25,6 +25,7 @@ ChunkRecovery::ChunkRecovery(const Setup& setup, const RecoveryOptions& options)
       primary_(setup.primary),
       max_reopen_length_(setup.max_reopen_length),
       has_waiter_(setup.has_waiter),
+      has_waited_(setup.has_waited),
       epoch_(setup.epoch),
       ended_(setup.ended) {
   for (const MemberInit& member : setup.members) {
@@ -83,7 +84,8 @@ void ChunkRecovery::TryBegin(Duration now) {
   if (!enough_since_) enough_since_ = now;
   // Wait briefly for the remaining members: if the chunk is fenced without them, it can only be
   // sealed.
-  bool skip_wait = has_waiter_ || !CanReopen() || replicas_.UpMembers() == replicas_.Members();
+  bool skip_wait =
+      has_waiter_ || has_waited_ || !CanReopen() || replicas_.UpMembers() == replicas_.Members();
   if (now < begin_at_ || (!skip_wait && now < *enough_since_ + options_.idle_grace)) return;
   Begin();
 }

@@ -145,6 +145,8 @@ class ChunkRecovery {
     uint64_t max_reopen_length = 0;
     bool has_waiter = false;     // a client is waiting to append
     std::optional<Ended> ended;  // if set, seal with this state and skip the fencing
+    // The recovery was queued for so long that it need not wait for members that are down.
+    bool has_waited = false;
   };
   ChunkRecovery(const Setup& setup, const RecoveryOptions& options);
 
@@ -236,6 +238,7 @@ class ChunkRecovery {
   const ServerId primary_;
   uint64_t max_reopen_length_;
   bool has_waiter_;
+  const bool has_waited_;
   bool forced_ = false;
   State state_ = State::kWaiting;
   Epoch epoch_;

@@ -57,6 +57,7 @@ absl::StatusOr<v1::ForceSealResponse> ForceSealDriver::DescribeLoss(ChunkHandle 
 void ForceSealDriver::Seal(const v1::ForceSealRequest& request, std::string host,
                            ChunkManager::ForceDone done) {
   const ChunkHandle handle(request.handle());
+  recovery_driver_.Expedite(handle);
   absl::StatusOr<v1::ForceSealResponse> response = DescribeLoss(handle);
   if (!response.ok() || !request.lose_data())
     return cluster_.Answer(std::move(done), std::move(response));

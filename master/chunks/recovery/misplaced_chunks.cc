@@ -15,6 +15,9 @@ constexpr size_t kMaxConcurrentRecoveries = 256;
 // For this long after a failed create, no chunk is replaced in order to use that server.
 constexpr Duration kCreateFailurePenalty = std::chrono::seconds(60);
 constexpr int kMaxLagCount = 5;
+// A check visits every open chunk under the mutex. While it finds nothing, the interval is at least
+// this long per open chunk, which bounds its share of a core.
+constexpr Duration kIntervalPerOpenChunk = std::chrono::microseconds(100);
 
 }  // namespace
 
@@ -63,7 +66,7 @@ void MisplacedChunks::OnTick(Duration now) {
   const auto before = std::exchange(ending_, {});
   std::vector<std::pair<ChunkHandle, std::string_view>> overdue;
   cluster_.chunks.ForEachOpen([&](const OpenChunk& chunk) CLUSTER_LOCKED {
-    if (recovery_driver_.Find(chunk.handle())) return;
+    if (recovery_driver_.Find(chunk.handle()) || recovery_driver_.IsQueued(chunk.handle())) return;
     const std::string_view why = ReasonToReplace(chunk, has_three_servers, best, now);
     if (why.empty()) return;
     const auto previous = before.find(chunk.handle());
@@ -76,6 +79,9 @@ void MisplacedChunks::OnTick(Duration now) {
     else if (now - since >= options_.close_timeout)
       overdue.emplace_back(chunk.handle(), why);
   });
+  if (ending_.empty())
+    next_ = std::max(
+        next_, now + kIntervalPerOpenChunk * static_cast<int64_t>(cluster_.chunks.open_count()));
   size_t in_flight = recovery_driver_.count();
   for (const auto& [handle, why] : overdue)
     if (in_flight++ < kMaxConcurrentRecoveries)

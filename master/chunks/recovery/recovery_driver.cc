@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/placement.h"
@@ -20,6 +21,9 @@ constexpr uint64_t kMinFreeDivisor = 16;
 constexpr Duration kReloadDelay = std::chrono::seconds(1);
 // A recovery counts as stuck after waiting this long for servers. A server restart is much quicker.
 constexpr Duration kStuckAfter = std::chrono::seconds(10);
+// After this long, a recovery no longer counts against the limit for background recoveries. It is
+// waiting for a server or a copy, and must not hold up the chunks of other servers.
+constexpr Duration kSlotTimeout = std::chrono::seconds(2);
 
 constexpr Duration kFlapWindow = std::chrono::seconds(10);
 constexpr int kFlapThreshold = 3;
@@ -45,9 +49,10 @@ const ChunkRecovery* RecoveryDriver::Find(ChunkHandle handle) const {
 }
 
 size_t RecoveryDriver::CountStuck(Duration now) const {
-  return static_cast<size_t>(
-      std::count_if(running_.begin(), running_.end(),
-                    [now](const auto& one) { return one.second->IsStuck(now); }));
+  return queue_.CountBlockedSince(now - kStuckAfter) +
+         static_cast<size_t>(
+             std::count_if(running_.begin(), running_.end(),
+                           [now](const auto& one) { return one.second->IsStuck(now); }));
 }
 
 // --- starting -------------------------------------------------------------------------
@@ -86,19 +91,79 @@ ChunkRecovery::Setup RecoveryDriver::SetupOf(const OpenChunk& chunk, ChunkUse us
 void RecoveryDriver::Recover(OpenChunk& chunk, std::string_view why, ChunkUse use,
                              std::optional<ChunkRecovery::Ended> ended) {
   const Duration now = cluster_.Now();
-  std::unique_ptr<Running>& running = running_[chunk.handle()];
-  if (running) {
-    if (use == ChunkUse::kFinished) running->recovery.MustSeal(now);
-    if (use != ChunkUse::kNone) running->recovery.OnClientWaiting(now);
-  } else {
-    LOG(INFO) << "recovery starts: chunk=" << chunk.handle() << " epoch=" << chunk.epoch()
-              << " inode=" << chunk.inode() << ": " << why;
-    ChunkRecovery::Setup setup = SetupOf(chunk, use, now);
-    setup.ended = std::move(ended);
-    running = std::make_unique<Running>(setup, now);
-    running->recovery.Start(now);
+  if (const auto running = running_.find(chunk.handle()); running != running_.end()) {
+    if (use == ChunkUse::kFinished) running->second->recovery.MustSeal(now);
+    if (use != ChunkUse::kNone) running->second->recovery.OnClientWaiting(now);
+    return Drive(chunk.handle());
   }
-  Drive(chunk.handle());
+  if (use == ChunkUse::kNone) return StartOrQueue(chunk, why, /*is_idle=*/false);
+  ChunkRecovery::Setup setup = SetupOf(chunk, use, now);
+  setup.ended = std::move(ended);
+  Start(chunk, setup, why, /*is_routine=*/false);
+}
+
+void RecoveryDriver::Start(OpenChunk& chunk, const ChunkRecovery::Setup& setup,
+                           std::string_view why, bool is_routine) {
+  const Duration now = cluster_.Now();
+  const ChunkHandle handle = chunk.handle();
+  LOG_IF(INFO, !is_routine || VLOG_IS_ON(1))
+      << "recovery starts: chunk=" << handle << " epoch=" << chunk.epoch()
+      << " inode=" << chunk.inode() << ": " << why;
+  queue_.Remove(handle);  // after the log line, because `why` may belong to the entry
+  Running& running = *(running_[handle] = std::make_unique<Running>(setup, now));
+  running.is_routine = is_routine;
+  running.recovery.Start(now);
+  Drive(handle);
+}
+
+void RecoveryDriver::StartOrQueue(OpenChunk& chunk, std::string_view why, bool is_idle) {
+  const Duration now = cluster_.Now();
+  if (queue_.empty() && running_.size() < cluster_.options().max_background_recoveries)
+    return Start(chunk, SetupOf(chunk, ChunkUse::kNone, now), why, is_idle);
+  queue_.Add(chunk.handle(), why, is_idle, now);
+  may_expedite_ = queue_.unusable() > 0;
+}
+
+bool RecoveryDriver::HasEnoughLiveMembers(const OpenChunk& chunk) const {
+  size_t down = 0;
+  for (const OpenChunk::Member& member : chunk.members)
+    down += !cluster_.servers.IsAlive(member.server);
+  return down < kWriteQuorum;
+}
+
+void RecoveryDriver::StartQueued(Duration now) {
+  may_expedite_ = queue_.unusable() > 0;
+  if (queue_.empty() || PLANTED(kDropQueuedRecovery)) return;
+  auto active = static_cast<size_t>(std::ranges::count_if(
+      running_, [now](const auto& one) { return now - one.second->since < kSlotTimeout; }));
+  const auto can_start = [this](ChunkHandle handle) CLUSTER_LOCKED {
+    return HasEnoughLiveMembers(*cluster_.chunks.FindOpen(handle));
+  };
+  for (; active < cluster_.options().max_background_recoveries; ++active) {
+    const std::optional<RecoveryQueue::Entry> next = queue_.TakeNext(can_start);
+    if (!next) return;
+    OpenChunk& chunk = *cluster_.chunks.FindOpen(next->handle);
+    ChunkRecovery::Setup setup = SetupOf(chunk, ChunkUse::kNone, now);
+    // While servers are registering, the missing member is probably about to return as well.
+    setup.has_waited = now - std::max(next->since, last_server_up_) >= RecoveryOptions().idle_grace;
+    Start(chunk, setup, next->why, next->is_idle);
+  }
+}
+
+void RecoveryDriver::Park(OpenChunk& chunk) {
+  if (!running_.contains(chunk.handle())) StartOrQueue(chunk, "it is idle", /*is_idle=*/true);
+}
+
+void RecoveryDriver::Expedite(ChunkHandle handle) {
+  const RecoveryQueue::Entry* queued = queue_.Find(handle);
+  if (queued == nullptr || queued->is_idle) return;
+  OpenChunk& chunk = *cluster_.chunks.FindOpen(handle);
+  Start(chunk, SetupOf(chunk, ChunkUse::kNone, cluster_.Now()), queued->why, /*is_routine=*/false);
+}
+
+void RecoveryDriver::OnRequested(ChunkHandle handle) {
+  Expedite(handle);
+  queue_.Remove(handle);
 }
 
 void RecoveryDriver::RecoverForClient(OpenChunk& chunk, std::string_view why, bool full) {
@@ -148,8 +213,9 @@ void RecoveryDriver::Unpark(const v1::ChunkRecord& record) {
   const SealedChunk* parked = cluster_.chunks.FindSealed(handle);
   if (record.chunk().state() != v1::PARKED || !parked || !parked->parked()) return;
   cluster_.chunks.RemoveSealed(handle);
-  Recover(cluster_.AddOpen(record.chunk()), "it is parked, and a client appends",
-          ChunkUse::kAppended);
+  OpenChunk& chunk = cluster_.AddOpen(record.chunk());
+  Start(chunk, SetupOf(chunk, ChunkUse::kAppended, cluster_.Now()),
+        "it is parked, and a client appends", /*is_routine=*/true);
 }
 
 void RecoveryDriver::Force(OpenChunk& chunk, const std::string& host) {
@@ -183,12 +249,15 @@ void RecoveryDriver::ForEachRecovery(absl::FunctionRef<void(ChunkRecovery&)> act
 }
 
 void RecoveryDriver::OnSealedElsewhere(ChunkHandle handle, ServerId server) {
+  Expedite(handle);  // only a running recovery can remember the server
   WithRecovery(handle, [&, now = cluster_.Now()](OpenChunk&, ChunkRecovery& recovery) {
     recovery.OnSealedElsewhere(server, now);
   });
 }
 
 void RecoveryDriver::OnServerUp(ServerId server, bool restarted) {
+  last_server_up_ = cluster_.Now();
+  queue_.Unblock();
   ForEachRecovery([&, now = cluster_.Now()](ChunkRecovery& recovery) {
     recovery.OnServerUp(server, restarted, now);
   });
@@ -203,6 +272,7 @@ void RecoveryDriver::OnTick(Duration now) {
   ForEachRecovery([now](ChunkRecovery& recovery) { recovery.OnTick(now); });
   for (auto& [handle, running] : running_)
     ReportIfStuck(*cluster_.chunks.FindOpen(handle), *running, now);
+  StartQueued(now);
 }
 
 void RecoveryDriver::ReportIfStuck(const OpenChunk& chunk, Running& running, Duration now) {
@@ -253,8 +323,9 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::PickTarget& step) {
 
 void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Reopened&) {
   const Duration now = cluster_.Now();
-  LOG(INFO) << "reopened: chunk=" << chunk.handle() << " epoch=" << chunk.epoch()
-            << " inode=" << chunk.inode() << " primary=" << chunk.primary();
+  LOG_IF(INFO, !running_.at(chunk.handle())->is_routine || VLOG_IS_ON(1))
+      << "reopened: chunk=" << chunk.handle() << " epoch=" << chunk.epoch()
+      << " inode=" << chunk.inode() << " primary=" << chunk.primary();
   running_.erase(chunk.handle());
   if (now - chunk.since >= kFlapWindow) {
     flapping_.erase(chunk.handle());
@@ -269,8 +340,9 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Reopened&) {
 
 void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Parked&) {
   const RecoveryResult settled{chunk.record, RecoveryResult::Outcome::kParked, {}, {}};
-  LOG(INFO) << "parked: chunk=" << chunk.handle() << " epoch=" << chunk.epoch()
-            << " inode=" << chunk.inode() << " length=" << chunk.record.length();
+  LOG_IF(INFO, !running_.at(chunk.handle())->is_routine || VLOG_IS_ON(1))
+      << "parked: chunk=" << chunk.handle() << " epoch=" << chunk.epoch()
+      << " inode=" << chunk.inode() << " length=" << chunk.record.length();
   SealedChunk& parked = cluster_.chunks.AddSealed(chunk.record);
   for (const OpenChunk::Member& member : chunk.members)
     parked.Set(*cluster_.servers.Find(member.server), ReplicaHealth::kGood, member.confirmed);
@@ -337,6 +409,7 @@ void RecoveryDriver::Drop(OpenChunk& chunk, const absl::Status& why) {
 
 void RecoveryDriver::Close(OpenChunk& chunk) {
   running_.erase(chunk.handle());
+  queue_.Remove(chunk.handle());
   flapping_.erase(chunk.handle());
   cluster_.RemoveOpen(chunk);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -11,6 +12,7 @@
 #include "absl/functional/function_ref.h"
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/recovery/chunk_recovery.h"
+#include "master/chunks/recovery/recovery_queue.h"
 #include "master/chunks/recovery/recovery_result.h"
 #include "master/chunks/recovery/recovery_steps.h"
 
@@ -25,7 +27,8 @@ enum class ChunkUse {
 
 // Runs the recoveries of all chunks (see ChunkRecovery). Starts them, feeds them ticks and server
 // state changes, and moves a chunk between the open and sealed tables when its recovery ends.
-// Guarded by the cluster mutex.
+// Recoveries that no client waits for run in the background, a limited number at a time; the others
+// are queued until it is their turn or a client needs the chunk. Guarded by the cluster mutex.
 class RecoveryDriver {
  public:
   // `on_settled` is called with each result, after the chunk table has been updated.
@@ -35,9 +38,20 @@ class RecoveryDriver {
   // number.
   size_t Load() CLUSTER_LOCKED;
 
-  // Starts a recovery, or updates the one in progress with `use`.
+  // Starts a recovery, or updates the one in progress with `use`. With ChunkUse::kNone, the
+  // recovery may be queued instead.
   void Recover(OpenChunk& chunk, std::string_view why, ChunkUse use,
                std::optional<ChunkRecovery::Ended> ended = std::nullopt) CLUSTER_LOCKED;
+  // Like Recover, for a working chunk that its primary reports as idle.
+  void Park(OpenChunk& chunk) CLUSTER_LOCKED;
+  // Starts the chunk's recovery if it is queued and the chunk is unusable without it. Never ends a
+  // recovery, so references to the chunk stay valid.
+  void Expedite(ChunkHandle handle) CLUSTER_LOCKED;
+  // Returns false if Expedite would do nothing for any chunk. Needs no lock.
+  bool MayExpedite() const { return may_expedite_.load(std::memory_order_relaxed); }
+  // Called when a client requests the chunk for appending. Like Expedite, but also cancels the
+  // parking of the chunk if that is still queued.
+  void OnRequested(ChunkHandle handle) CLUSTER_LOCKED;
   // Like Recover, for a client that is waiting to append. With `full`, the chunk is sealed.
   void RecoverForClient(OpenChunk& chunk, std::string_view why, bool full) CLUSTER_LOCKED;
   // Called when a replica is lost or lags. As long as the primary and one other replica keep up,
@@ -64,7 +78,9 @@ class RecoveryDriver {
 
   // Returns the chunk's recovery, or null if none is running.
   const ChunkRecovery* Find(ChunkHandle handle) const CLUSTER_LOCKED;
-  size_t count() const CLUSTER_LOCKED { return running_.size(); }
+  bool IsQueued(ChunkHandle handle) const CLUSTER_LOCKED { return queue_.Find(handle) != nullptr; }
+  // Counts the running recoveries, and the queued ones of unusable chunks.
+  size_t count() const CLUSTER_LOCKED { return running_.size() + queue_.unusable(); }
   // Counts the recoveries that have long been waiting for unresponsive servers.
   size_t CountStuck(Duration now) const CLUSTER_LOCKED;
 
@@ -76,6 +92,8 @@ class RecoveryDriver {
 
     ChunkRecovery recovery;
     const Duration since;
+    bool is_routine =
+        false;  // parks an idle chunk or reopens a parked one; logged only for debugging
     bool stuck_reported = false;  // the recovery-stuck event was emitted
     std::string forced_by;        // the host of the operator that forced a seal, if any
   };
@@ -90,6 +108,12 @@ class RecoveryDriver {
   bool HasWriteQuorum(const OpenChunk& chunk) const CLUSTER_LOCKED;
   ChunkRecovery::Setup SetupOf(const OpenChunk& chunk, ChunkUse use,
                                Duration now) const CLUSTER_LOCKED;
+  void Start(OpenChunk& chunk, const ChunkRecovery::Setup& setup, std::string_view why,
+             bool is_routine) CLUSTER_LOCKED;
+  void StartOrQueue(OpenChunk& chunk, std::string_view why, bool is_idle) CLUSTER_LOCKED;
+  // Starts queued recoveries until the limit for background recoveries is reached.
+  void StartQueued(Duration now) CLUSTER_LOCKED;
+  bool HasEnoughLiveMembers(const OpenChunk& chunk) const CLUSTER_LOCKED;
   void WithRecovery(ChunkHandle handle,
                     absl::FunctionRef<void(OpenChunk&, ChunkRecovery&)> action) CLUSTER_LOCKED;
   void ForEachRecovery(absl::FunctionRef<void(ChunkRecovery&)> action) CLUSTER_LOCKED;
@@ -118,6 +142,10 @@ class RecoveryDriver {
   absl::flat_hash_map<ChunkHandle, std::unique_ptr<Running>> running_
       ABSL_GUARDED_BY(cluster_.mutex);
   absl::flat_hash_map<ChunkHandle, FlapState> flapping_ ABSL_GUARDED_BY(cluster_.mutex);
+  // Every entry is an open chunk that has no running recovery.
+  RecoveryQueue queue_ ABSL_GUARDED_BY(cluster_.mutex);
+  std::atomic<bool> may_expedite_{false};
+  Duration last_server_up_ ABSL_GUARDED_BY(cluster_.mutex){};  // when a server last registered
 };
 
 }  // namespace appendfs

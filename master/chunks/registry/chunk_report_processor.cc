@@ -119,7 +119,7 @@ void ChunkReportProcessor::OnEvent(ServerId from, const v1::ServerEvent& event, 
       if (present) tail_driver_.OnFull(*open, event);
       return;
     case v1::ServerEvent::CHUNK_IS_IDLE:
-      if (present && !recovered) recovery_driver_.Recover(*open, "it is idle", ChunkUse::kNone);
+      if (present) recovery_driver_.Park(*open);
       return;
     case v1::ServerEvent::REPLICA_BAD:
       return OnBadReplica(handle, from, false, "its server found it damaged", now);

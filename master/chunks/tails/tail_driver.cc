@@ -34,6 +34,8 @@ void TailDriver::Open(const v1::OpenTailRequest& request, Duration deadline,
                             StrCat("client ", request.client_id(), ": its session has ended")));
   if (const InodeId inode(request.inode()); sealed_.contains(inode))
     return Answer(std::move(done), SealedFileError(inode));
+  if (const OpenChunk* tail = OpenChunkOf(InodeId(request.inode())))
+    recovery_driver_.OnRequested(tail->handle());
   const OpenChunk* failed = cluster_.chunks.FindOpen(ChunkHandle(request.failed_handle()));
   const bool still_open = failed && !RecoveryOf(*failed) && failed->record.state() == v1::OPEN &&
                           failed->epoch() == Epoch(request.failed_epoch());

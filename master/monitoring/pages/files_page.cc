@@ -113,7 +113,8 @@ Html FilePage(const FileView& view) {
   Html html;
   html << Breadcrumbs(view.path) << "<p>"_html << TypeOf(attributes.type()) << ", inode "_html
        << attributes.inode();
-  if (attributes.type() == v1::REGULAR) html << ", "_html << Counted(view.chunks, "chunk");
+  if (attributes.type() == v1::REGULAR)
+    html << ", "_html << (view.has_more_chunks ? "more than " : "") + Counted(view.chunks, "chunk");
   // The master does not know the mtime of a growing file; only the servers of its last chunk do.
   if (!view.page_chunks.empty() && view.page_chunks.back().chunk().state() == v1::OPEN)
     html << ", growing</p>"_html;

@@ -26,7 +26,8 @@ Html DirectoryPage(const DirectoryView& view);
 struct FileView {
   std::string path;
   v1::Attributes attributes;
-  uint64_t chunks = 0;  // total number of chunks in the file
+  uint64_t chunks = 0;           // total number of chunks in the file
+  bool has_more_chunks = false;  // the count stopped at `chunks`
   std::vector<v1::ChunkInfo> page_chunks;
   uint64_t next = 0;             // index of the first chunk of the next page; 0 if none
   std::optional<TextView> text;  // the file's tail; set only on the first page

@@ -9,7 +9,9 @@
 #include "common/web/responses.h"
 #include "master/monitoring/pages/files_page.h"
 #include "master/monitoring/preview/file_end.h"
+#include "master/state/chunk_pages.h"
 #include "master/state/reads.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
@@ -19,6 +21,7 @@ using Query = HttpServer::Query;
 
 constexpr uint32_t kNames = 200;  // directory entries per page
 constexpr size_t kChunks = 50;    // chunks per page
+constexpr uint64_t kMaxCountedChunks = 10'000;
 
 absl::StatusOr<FileEnd> EndOf(const PageContext& context, const std::string& path, uint64_t after) {
   if (context.is_relayed && context.preview == Preview::kNone)
@@ -28,12 +31,12 @@ absl::StatusOr<FileEnd> EndOf(const PageContext& context, const std::string& pat
   std::unique_ptr<KeyValueReader> tables = context.master.log.Snapshot();
   APPENDFS_RETURN_IF_ERROR(MayShow(context.preview, *tables, path));
   APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(*tables, path));
-  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, GetPlan(*tables, inode, 0));
-  tables.reset();  // do not hold the snapshot while waiting for chunkservers
   // The last chunks contain all displayed bytes, unless they are tiny.
-  constexpr int kLast = 64;
-  if (plan.chunks_size() > kLast)
-    plan.mutable_chunks()->DeleteSubrange(0, plan.chunks_size() - kLast);
+  v1::ChunkPage last;
+  last.set_at_end(true);
+  last.set_limit(64);
+  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, GetPlanPage(*tables, inode, last));
+  tables.reset();  // do not hold the snapshot while waiting for chunkservers
   for (v1::Chunk& chunk : *plan.mutable_chunks()) context.master.chunks.FillLocations(chunk);
   context.release_master();
   return ReadFileEnd(std::vector<v1::Chunk>(plan.chunks().begin(), plan.chunks().end()), after,
@@ -60,18 +63,23 @@ absl::StatusOr<Html> ShowFile(const PageContext& context, std::unique_ptr<KeyVal
   view.attributes = attributes;
   view.now_ns = context.master.clock.WallNanos();
   if (attributes.type() != v1::REGULAR) return FilePage(view);
-  APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan,
-                            GetPlan(*tables, InodeId(attributes.inode()), 0));
+  const InodeId inode(attributes.inode());
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t count,
+                            CountChunks(*tables, inode, kMaxCountedChunks + 1));
+  view.chunks = std::min(count, kMaxCountedChunks);
+  view.has_more_chunks = count > kMaxCountedChunks;
+  std::vector<v1::Chunk> chunks;
+  const auto from_index = static_cast<uint32_t>(std::min<uint64_t>(first, UINT32_MAX));
+  APPENDFS_RETURN_IF_ERROR(ScanChunksOf(*tables, inode, from_index, [&](v1::ChunkRecord& record) {
+    if (chunks.size() == kChunks) {
+      view.next = record.chunk().index();
+      return false;
+    }
+    chunks.push_back(std::move(*record.mutable_chunk()));
+    return true;
+  }));
   tables.reset();  // do not hold the snapshot while waiting for chunkservers
-  view.chunks = static_cast<uint64_t>(plan.chunks_size());
-  // Search by chunk index, because merging leaves gaps in the indexes.
-  const auto begin = std::ranges::lower_bound(plan.chunks(), first, {},
-                                              [](const v1::Chunk& chunk) { return chunk.index(); });
-  const auto end = plan.chunks().end() - begin > static_cast<int>(kChunks)
-                       ? begin + static_cast<int>(kChunks)
-                       : plan.chunks().end();
-  if (end != plan.chunks().end()) view.next = end->index();
-  view.page_chunks = context.master.chunks.InspectChunks(std::vector<v1::Chunk>(begin, end));
+  view.page_chunks = context.master.chunks.InspectChunks(chunks);
   view.defers_text = first == 0 && context.is_relayed;
   if (first == 0 && !context.is_relayed) view.text = {path, EndOf(context, path, 0)};
   return FilePage(view);

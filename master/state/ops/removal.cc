@@ -26,19 +26,33 @@ absl::StatusOr<std::vector<InodeId>> LosingLastName(const KeyValueReader& tables
 }
 
 // Discards as many of the inode's chunks as this operation still may. The inode stays an orphan
-// while any are left.
-absl::Status DiscardChunksOf(Operation& operation, InodeId inode) {
+// while any are left, with a HandleRecord that has the next index. A scan from index 0 would step
+// over RocksDB's tombstones of all earlier steps, which is quadratic in the size of the file.
+absl::Status DiscardChunksOf(Operation& operation, InodeId inode, uint32_t from_index = 0) {
   const int budget = kMaxDiscardedChunks - operation.result.garbage_size();
   std::vector<v1::Chunk> chunks;
-  bool all = true;
-  APPENDFS_RETURN_IF_ERROR(ScanChunksOf(operation.tables, inode, 0, [&](v1::ChunkRecord& record) {
-    all = static_cast<int>(chunks.size()) < budget;
-    if (all) chunks.push_back(std::move(*record.mutable_chunk()));
-    return all;
-  }));
+  std::optional<v1::HandleRecord> next;
+  APPENDFS_RETURN_IF_ERROR(
+      ScanChunksOf(operation.tables, inode, from_index, [&](v1::ChunkRecord& record) {
+        if (static_cast<int>(chunks.size()) < budget)
+          chunks.push_back(std::move(*record.mutable_chunk()));
+        else
+          next.emplace().set_index(record.chunk().index());
+        return !next;
+      }));
   for (const v1::Chunk& chunk : chunks) DiscardChunk(operation, chunk);
-  if (!all) operation.tables.Put(Table::kOrphans, layout::IdKey(inode), "");
+  // Older releases parse the value as a TrashRecord, and then ignore it.
+  if (next) PutRecord(operation.tables, Table::kOrphans, layout::IdKey(inode), *next);
   return absl::OkStatus();
+}
+
+// Continues after an earlier purge that removed the inode, but left some of its chunks.
+absl::Status DiscardRemainingChunks(Operation& operation, InodeId inode) {
+  const std::string key = layout::IdKey(inode);
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::HandleRecord> next,
+                            GetRecord<v1::HandleRecord>(operation.tables, Table::kOrphans, key));
+  operation.tables.Delete(Table::kOrphans, key);
+  return DiscardChunksOf(operation, inode, next ? next->index() : 0);
 }
 
 // Returns the trash record for a file that loses its last link, or nullopt if it will never enter
@@ -193,13 +207,13 @@ absl::Status ApplyPurgeOrphans(const v1::PurgeOrphansOp& request, Operation& ope
         std::optional<v1::TrashRecord> orphan,
         GetRecord<v1::TrashRecord>(operation.tables, Table::kOrphans, layout::IdKey(inode)));
     if (!orphan || IsOpen(operation, inode)) continue;
-    operation.tables.Delete(Table::kOrphans, layout::IdKey(inode));
     APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::InodeRecord> record,
                               FindInode(operation.tables, inode));
-    if (!record) {  // the inode is gone, but an earlier purge left some of its chunks
-      APPENDFS_RETURN_IF_ERROR(DiscardChunksOf(operation, inode));
+    if (!record) {
+      APPENDFS_RETURN_IF_ERROR(DiscardRemainingChunks(operation, inode));
       continue;
     }
+    operation.tables.Delete(Table::kOrphans, layout::IdKey(inode));
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep_seconds,
                               OrphanKeepSeconds(operation.tables, *record, *orphan));
     if (keep_seconds != 0) {

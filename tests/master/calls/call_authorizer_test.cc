@@ -416,6 +416,9 @@ TEST_F(CallGateTest, FileWithAnotherNameElsewhere_ComesWithoutChunks) {
   EXPECT_FALSE(Shown(guest, call, answer).entry().has_opened());
   entry.mutable_attributes()->set_inode(inside);
   EXPECT_NE(Shown(guest, call, answer).entry().tail().grant(), "");
+  entry.mutable_opened()->mutable_attributes()->set_inode(inside);
+  entry.mutable_opened()->mutable_last_chunk()->set_handle(8);
+  EXPECT_NE(Shown(guest, call, answer).entry().opened().last_chunk().grant(), "");
 }
 
 // --- locks ------------------------------------------------------------------------------------

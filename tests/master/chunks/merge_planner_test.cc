@@ -54,6 +54,19 @@ TEST_F(MergePlannerTest, Abandon_FileBacksOffLongerEachTime) {
   }
 }
 
+TEST_F(MergePlannerTest, SmallChunks_FileIsScannedFromTheEarliest) {
+  RunScan();
+  now_ += seconds(10);
+  for (const uint64_t offset : {500, 300, 900}) planner_.OnSmallChunk(InodeId(7), offset);
+  EXPECT_EQ(planner_.TakeScan(now_)->offsets, std::vector<uint64_t>{300});
+  MergeRun run = RunOf(InodeId(7));
+  run.rescan_offset = 200;
+  planner_.OnRuns({run}, "", now_);
+  planner_.Begin(ChunkHandle(1), {}, now_);
+  planner_.End(ChunkHandle(1));
+  EXPECT_EQ(planner_.TakeScan(now_ + seconds(10))->offsets, std::vector<uint64_t>{200});
+}
+
 // There are more such files than one scan covers.
 TEST_F(MergePlannerTest, ManyFilesCannotBeMerged_OthersHaveTheirTurn) {
   RunScan();

@@ -18,5 +18,6 @@ test('master_server_client', executable('server_client_test', 'server_client_tes
   suite: 'unit', protocol: 'gtest')
 test('master_merging', executable('master_merging_test',
     'fake_fleet.cc', 'manager_merging_test.cc', 'merge_planner_test.cc', 'merge_records_test.cc', 'merge_runs_test.cc',
+    'manager_queue_test.cc', '../state/chunk_pages_test.cc',
     include_directories: root, dependencies: [master_chunks, memory_tables, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
