@@ -100,12 +100,32 @@ absl::StatusOr<v1::FileRetention> RetentionOf(const MasterAdminClient& master,
   return std::move(*retention->mutable_file());
 }
 
+// Returns the file with all its chunks, which the master sends in pages.
+absl::StatusOr<v1::GetFileResponse> GetWholeFile(const MasterAdminClient& master,
+                                                 v1::GetFileRequest request) {
+  v1::ChunkPage& page = *request.mutable_page();
+  v1::GetFileResponse file;
+  for (auto& chunks = *file.mutable_chunks();;) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::GetFileResponse part, master.Call(request));
+    if (page.offset() > 0 && part.attributes().inode() != file.attributes().inode())
+      return MakeError(v1::NOT_READY, "was replaced while its chunks were listed; try again");
+    *file.mutable_attributes() = part.attributes();
+    // After a merge, the page may start with a chunk that replaces some of the previous page.
+    const uint64_t begin = part.chunks().empty() ? 0 : part.chunks(0).chunk().base_offset();
+    while (!chunks.empty() && chunks.rbegin()->chunk().base_offset() >= begin) chunks.RemoveLast();
+    chunks.MergeFrom(part.chunks());
+    if (!part.more() || chunks.empty()) return file;
+    page.set_offset(chunks.rbegin()->chunk().base_offset() + chunks.rbegin()->chunk().length());
+  }
+}
+
 // Rejects a numeric argument that is also the name of a file in the root directory. The user may
 // mean that file, and force-sealing the wrong chunk loses data permanently. A leading "+" makes the
 // argument a chunk handle.
 absl::Status CheckNotAFileName(const MasterAdminClient& master, const std::string& handle) {
   v1::GetFileRequest request;
   request.set_path(StrCat("/", handle));
+  request.mutable_page()->set_limit(1);
   const absl::StatusOr<v1::GetFileResponse> found = master.Call(std::move(request));
   if (HasReason(found.status(), v1::NO_ENTRY)) return absl::OkStatus();
   if (!found.ok()) return found.status();
@@ -194,7 +214,7 @@ void AddFileVerbs(CLI::App& admin, Context& context) {
             [&](const MasterAdminClient& master, Output& output) -> absl::StatusOr<ExitCode> {
               v1::GetFileRequest request;
               APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(), MasterPaths(context).Find(*path));
-              absl::StatusOr<v1::GetFileResponse> found = master.Call(request);
+              absl::StatusOr<v1::GetFileResponse> found = GetWholeFile(master, request);
               if (!found.ok()) return WithPath(*path, found.status());
               APPENDFS_ASSIGN_OR_RETURN(const v1::FileRetention retention,
                                         RetentionOf(master, request.path()));

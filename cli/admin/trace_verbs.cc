@@ -37,6 +37,8 @@ absl::StatusOr<ExitCode> RunTrace(const TraceOptions& options, const MasterAdmin
   if (!options.path.empty()) {
     v1::GetFileRequest about;
     APPENDFS_ASSIGN_OR_RETURN(*about.mutable_path(), MasterPaths(context).Find(options.path));
+    about.mutable_page()->set_at_end(true);
+    about.mutable_page()->set_limit(kChunks);
     absl::StatusOr<v1::GetFileResponse> found = master.Call(about);
     if (!found.ok()) return WithPath(options.path, found.status());
     const v1::GetFileResponse& file = *found;

@@ -167,7 +167,7 @@ absl::StatusOr<std::shared_ptr<File>> OpenForAppend(Client& client, const std::s
     if (there->status.type == v1::DIRECTORY)
       return MakeError(v1::IS_DIRECTORY, StrCat(PrintableName(path), ": is a directory"));
     APPENDFS_RETURN_IF_ERROR(MayOpen(there->status, Access::kWrite, path));
-    absl::StatusOr<std::shared_ptr<File>> file = client.OpenInode(there->status.inode);
+    absl::StatusOr<std::shared_ptr<File>> file = client.OpenToAppend(there->status.inode);
     if (!HasReason(file.status(), v1::NO_ENTRY) || attempt == kMaxLookupAttempts) return file;
   }
   APPENDFS_ASSIGN_OR_RETURN(ParentEntry entry, ResolveFileParent(client, path));

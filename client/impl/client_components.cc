@@ -307,9 +307,11 @@ std::shared_ptr<Appender> ClientComponents::ProvisionalAppender(InodeId inode, s
 
 OpenFiles::Hooks ClientComponents::MakeHooks() {
   OpenFiles::Hooks hooks;
-  hooks.open = [this](InodeId inode) {
+  hooks.open = [this](InodeId inode, uint32_t last_chunks) {
     v1::OpenRequest request;
     request.set_inode(inode.value());
+    request.mutable_page()->set_at_end(true);
+    request.mutable_page()->set_limit(last_chunks);
     absl::StatusOr<v1::FilePlan> plan = session_->Call(std::move(request), Deadline());
     ForgetIfGone(inode, plan.status());
     return plan;
@@ -415,11 +417,12 @@ void ClientComponents::ForgetIfGone(InodeId inode, const absl::Status& status) {
   if (meta_cache_ && HasReason(status, v1::NO_ENTRY)) meta_cache_->OnLocalChange({inode});
 }
 
-absl::StatusOr<v1::FilePlan> ClientComponents::GetPlan(InodeId inode, uint32_t from_index,
-                                                       Duration deadline) {
+absl::StatusOr<v1::FilePlan> ClientComponents::GetPlan(InodeId inode, const v1::ChunkPage& page,
+                                                       uint32_t from_index, Duration deadline) {
   v1::GetPlanRequest request;
   request.set_inode(inode.value());
   request.set_from_index(from_index);
+  *request.mutable_page() = page;
   return session_->Call(std::move(request), deadline);
 }
 
@@ -428,6 +431,8 @@ absl::StatusOr<v1::Entry> ClientComponents::LookupAndOpen(InodeId parent, std::s
   request.set_parent(parent.value());
   request.set_name(std::string(name));
   request.set_open(true);
+  request.mutable_page()->set_at_end(true);
+  request.mutable_page()->set_limit(1);
   const uint64_t begun = files_->BeginRegistering();
   absl::StatusOr<v1::Entry> entry = session_->Call(request, Deadline());
   // Record the name before EndRegistering, which creates the appender and looks up its path.

@@ -84,8 +84,8 @@ class ClientComponents final : Session::Listener, PlanSource {
   }
   // Fetches the inode's entry from the master and caches it.
   absl::StatusOr<v1::Entry> GetEntry(InodeId inode, Duration deadline);
-  absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, uint32_t from_index,
-                                       Duration deadline) override;
+  absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, const v1::ChunkPage& page,
+                                       uint32_t from_index, Duration deadline) override;
   // Looks up a name and registers the file as open, in one request.
   absl::StatusOr<v1::Entry> LookupAndOpen(InodeId parent, std::string_view name);
   // Cleans up after a request that should have registered `name` as open and ended with `status`.

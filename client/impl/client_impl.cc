@@ -370,7 +370,25 @@ absl::Status ClientImpl::RemoveXattr(InodeId inode, std::string_view name) {
 }
 
 absl::StatusOr<std::vector<v1::Chunk>> ClientImpl::Chunks(InodeId inode) {
-  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, components_->GetPlan(inode, 0, Deadline()));
+  std::vector<v1::Chunk> chunks;
+  for (v1::ChunkPage page;;) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan,
+                              components_->GetPlan(inode, page, 0, Deadline()));
+    // After a merge, the page may start with a chunk that replaces some of the previous page.
+    const uint64_t begin = plan.chunks().empty() ? 0 : plan.chunks(0).base_offset();
+    while (!chunks.empty() && chunks.back().base_offset() >= begin) chunks.pop_back();
+    chunks.insert(chunks.end(), plan.chunks().begin(), plan.chunks().end());
+    if (!plan.has_last_chunk() || chunks.empty()) return chunks;
+    page.set_offset(chunks.back().base_offset() + chunks.back().length());
+  }
+}
+
+absl::StatusOr<std::vector<v1::Chunk>> ClientImpl::ChunksAt(InodeId inode, FileOffset offset) {
+  v1::ChunkPage page;
+  page.set_offset(offset.bytes());
+  page.set_limit(256);  // enough that parallel searches rarely wait at the end of a page
+  APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan,
+                            components_->GetPlan(inode, page, 0, Deadline()));
   return std::vector<v1::Chunk>(plan.chunks().begin(), plan.chunks().end());
 }
 

@@ -66,12 +66,16 @@ class ClientImpl final : public Client, PathNodes {
                         XattrFlags flags) override;
   absl::Status RemoveXattr(InodeId inode, std::string_view name) override;
   absl::StatusOr<std::vector<v1::Chunk>> Chunks(InodeId inode) override;
+  absl::StatusOr<std::vector<v1::Chunk>> ChunksAt(InodeId inode, FileOffset offset) override;
   absl::Status SearchChunk(const std::string& address, const v1::SearchRequest& request,
                            std::chrono::milliseconds timeout, v1::SearchResponse& answer,
                            Buffer& found) override;
   absl::StatusOr<std::shared_ptr<File>> OpenInode(InodeId inode, bool already_registered) override;
   absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode) override {
     return components_->OpenToRead(inode);
+  }
+  absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId inode) override {
+    return files_.Open(inode, /*already_registered=*/false, /*last_chunks=*/1);
   }
   FileLocks& locks() override { return components_->locks(); }
   std::vector<AppendQueueReport> AppendQueues() const override;

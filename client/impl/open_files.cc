@@ -18,7 +18,8 @@ constexpr int kMaxDeferrals = 5;
 
 }  // namespace
 
-absl::StatusOr<std::shared_ptr<File>> OpenFiles::Open(InodeId inode, bool already_registered) {
+absl::StatusOr<std::shared_ptr<File>> OpenFiles::Open(InodeId inode, bool already_registered,
+                                                      uint32_t last_chunks) {
   {
     absl::MutexLock lock(&mutex_);
     auto settled = [this, inode]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
@@ -36,7 +37,7 @@ absl::StatusOr<std::shared_ptr<File>> OpenFiles::Open(InodeId inode, bool alread
     if (slot.state != nullptr) return MakeFile(slot);
     slot.busy = true;
   }
-  absl::StatusOr<v1::FilePlan> plan = hooks_.open(inode);
+  absl::StatusOr<v1::FilePlan> plan = hooks_.open(inode, last_chunks);
   absl::MutexLock lock(&mutex_);
   Slot& slot = slots_[inode];
   if (!plan.ok()) {

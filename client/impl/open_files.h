@@ -44,7 +44,7 @@ class OpenFiles {
  public:
   // Callbacks that reach the master and create the per-file objects.
   struct Hooks {
-    std::function<absl::StatusOr<v1::FilePlan>(InodeId)> open;
+    std::function<absl::StatusOr<v1::FilePlan>(InodeId, uint32_t last_chunks)> open;
     std::function<absl::Status(const std::vector<InodeId>&)> release;
     // `plan` is the master's chunk list from the open, or null.
     std::function<std::shared_ptr<FileState>(InodeId, const v1::FilePlan* plan)> make_state;
@@ -56,7 +56,11 @@ class OpenFiles {
   // `executor` runs the releases, which block.
   OpenFiles(Hooks hooks, Executor& executor) : hooks_(std::move(hooks)), executor_(executor) {}
 
-  absl::StatusOr<std::shared_ptr<File>> Open(InodeId inode, bool already_registered);
+  // How many of a file's last chunks an open requests, unless it is only for appending. Files up to
+  // 4 GiB can then be read without the master.
+  static constexpr uint32_t kChunksToRead = 64;
+  absl::StatusOr<std::shared_ptr<File>> Open(InodeId inode, bool already_registered,
+                                             uint32_t last_chunks = kChunksToRead);
   // Opens a file that an earlier process has registered under the same session.
   std::shared_ptr<File> Adopt(std::shared_ptr<FileState> state);
 

@@ -16,19 +16,25 @@ struct Piece {
   uint64_t known_length = 0;  // committed length confirmed by the primary; 0 if unknown
 };
 
-// A file's chunk list as last received from the master. Maps file offsets to chunks and replicas.
-// Not thread-safe.
+// The known parts of a file's chunk list: its last chunk, and the pages that were received from the
+// master. Maps file offsets to chunks and replicas. Not thread-safe.
 class ChunkList {
  public:
-  // Replaces the chunks from `from_index` on with those in `plan`.
-  void Merge(uint32_t from_index, const v1::FilePlan& plan);
+  // Once the list has this many chunks, it discards them when it receives another page.
+  static constexpr size_t kMaxChunks = 4096;
+
+  // Stores the chunks in `plan`, in place of the known chunks with the same bytes, and takes the
+  // end of the file from it. A plan without chunks empties the list.
+  void Merge(const v1::FilePlan& plan);
   // Records that the primary of the chunk's epoch has confirmed `length` bytes as committed.
   void Confirm(const v1::Chunk& chunk, uint64_t length);
 
   // Returns the file's last chunk, or null if the file has no chunks.
   const v1::Chunk* last() const { return chunks_.empty() ? nullptr : &chunks_.back(); }
-  // Returns the first index that may have changed, from which to refresh the list.
-  uint32_t last_index() const { return chunks_.empty() ? 0 : chunks_.back().index(); }
+  // Returns the first offset in [offset, end) that lies before the last chunk but in no known
+  // chunk, or `end` if there is none.
+  uint64_t FirstMissing(uint64_t offset, uint64_t end) const;
+  size_t size() const { return chunks_.size(); }
 
   // Splits the range [offset, offset + length) into pieces that do not cross a chunk boundary or a
   // multiple of `piece_bytes`. The file is known to be committed up to `known_size`. Returns
@@ -42,7 +48,14 @@ class ChunkList {
   // later chunk.
   uint64_t KnownLength(const v1::Chunk& chunk) const;
 
-  std::vector<v1::Chunk> chunks_;  // the file's chunks, sorted by index and base offset
+  // Returns the last chunk that starts at or before `offset`, or else the first chunk.
+  std::vector<v1::Chunk>::const_iterator ChunkAtOrBefore(uint64_t offset) const;
+  // Replaces the chunks that overlap the bytes of the consecutive chunks [first, last).
+  template <class Iterator>
+  void Replace(Iterator first, Iterator last, bool ends_file);
+
+  // Sorted by base offset, without overlaps, but possibly with gaps. All but the last are sealed.
+  std::vector<v1::Chunk> chunks_;
   struct Confirmed {
     uint64_t handle = 0, epoch = 0, length = 0;
   };

@@ -22,6 +22,8 @@ constexpr Duration kPrimaryTimeout = std::chrono::seconds(1);
 // much earlier.
 constexpr Duration kPrefetchTimeout = std::chrono::seconds(30);
 constexpr Duration kDeferredErrorTtl = std::chrono::seconds(1);
+// Chunks per page. A read probably continues in the next chunks, while a search by time jumps.
+constexpr uint32_t kReadPageChunks = 128, kLocatePageChunks = 16;
 
 std::string PrimaryAddress(const v1::Chunk& chunk) {
   for (const v1::ServerAddress& replica : chunk.replicas())
@@ -64,7 +66,7 @@ bool IsFinal(const absl::Status& status) {
 
 void Reader::SetPlan(const v1::FilePlan& plan) {
   absl::MutexLock lock(&mutex_);
-  chunks_.Merge(0, plan);
+  chunks_.Merge(plan);
 }
 
 void Reader::Begin(const v1::Chunk& chunk, uint64_t size) {
@@ -74,7 +76,7 @@ void Reader::Begin(const v1::Chunk& chunk, uint64_t size) {
     absl::MutexLock lock(&mutex_);
     v1::FilePlan plan;
     *plan.add_chunks() = chunk;
-    chunks_.Merge(0, plan);
+    chunks_.Merge(plan);
     chunks_.Confirm(chunk, size);
     block = readahead_.Begin(size);
     last_read_ = shared_.clock.Monotonic();
@@ -127,24 +129,50 @@ std::optional<v1::Chunk> Reader::Tail() const {
 }
 
 absl::StatusOr<Piece> Reader::Locate(uint64_t offset, bool refresh, Duration deadline) {
-  if (refresh) APPENDFS_RETURN_IF_ERROR(Refresh(/*whole=*/true, deadline).status());
+  APPENDFS_RETURN_IF_ERROR(refresh ? Refresh(offset, kLocatePageChunks, deadline).status()
+                                   : LoadMissingPage(offset, 1, kLocatePageChunks, deadline));
   absl::MutexLock lock(&mutex_);
   APPENDFS_ASSIGN_OR_RETURN(std::vector<Piece> pieces,
                             chunks_.Cut(offset, 1, known_->get(), kPieceBytes));
   return std::move(pieces.front());
 }
 
-absl::StatusOr<std::optional<v1::Chunk>> Reader::Refresh(bool whole, Duration deadline) {
-  uint32_t from = 0;
-  {
-    absl::MutexLock lock(&mutex_);
-    if (!whole) from = chunks_.last_index();
-  }
-  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, shared_.plans.GetPlan(inode_, from, deadline));
+absl::StatusOr<std::optional<v1::Chunk>> Reader::Refresh(uint64_t offset, uint32_t limit,
+                                                         Duration deadline, uint32_t from_index) {
+  v1::ChunkPage page;
+  page.set_offset(offset);
+  page.set_limit(limit);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan,
+                            shared_.plans.GetPlan(inode_, page, from_index, deadline));
+  // An older master has nothing at this index after it dropped an empty last chunk.
+  if (plan.chunks().empty() && from_index > 0) return Refresh(offset, limit, deadline);
   absl::MutexLock lock(&mutex_);
-  chunks_.Merge(from, plan);
+  chunks_.Merge(plan);
   const v1::Chunk* last = chunks_.last();
   return last == nullptr ? std::nullopt : std::optional(*last);
+}
+
+absl::StatusOr<std::optional<v1::Chunk>> Reader::RefreshEnd(Duration deadline) {
+  uint64_t offset = 0;
+  uint32_t index = 0;
+  {
+    absl::MutexLock lock(&mutex_);
+    if (const v1::Chunk* last = chunks_.last()) {
+      offset = last->base_offset();
+      index = last->index();
+    }
+  }
+  return Refresh(offset, kReadPageChunks, deadline, index);
+}
+
+absl::Status Reader::LoadMissingPage(uint64_t offset, uint64_t length, uint32_t limit,
+                                     Duration deadline) {
+  uint64_t missing;
+  {
+    absl::MutexLock lock(&mutex_);
+    missing = chunks_.FirstMissing(offset, offset + length);
+  }
+  return missing == offset + length ? absl::OkStatus() : Refresh(missing, limit, deadline).status();
 }
 
 absl::StatusOr<uint64_t> Reader::QuerySize(const v1::Chunk& tail, Duration deadline) {
@@ -173,7 +201,7 @@ absl::StatusOr<uint64_t> Reader::Size(Duration deadline) {
     }
     APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
     const uint64_t before = known_->get();
-    const absl::StatusOr<std::optional<v1::Chunk>> last = Refresh(false, deadline);
+    const absl::StatusOr<std::optional<v1::Chunk>> last = RefreshEnd(deadline);
     if (!last.ok()) {
       if (IsFinal(last.status())) return last.status();
       error = last.status();
@@ -249,6 +277,8 @@ std::optional<Buffer> Reader::ReadAtTail(uint64_t offset, uint64_t length, Durat
 // Reads a range below the known size. Each part comes from a read-ahead block, from the cache or
 // from the replicas.
 absl::StatusOr<Buffer> Reader::ReadKnown(uint64_t offset, uint64_t length, Duration deadline) {
+  // The read-ahead and the cache need the chunks too. ReadDirect retries and reports a failure.
+  LoadMissingPage(offset, length, kReadPageChunks, deadline).IgnoreError();
   std::vector<std::shared_ptr<ReadaheadBlock>> fetch;
   std::vector<Readahead::Part> parts;
   {
@@ -314,9 +344,13 @@ absl::Status Reader::TakeDeferredError(uint64_t offset) {
 }
 
 Reader::Fetched Reader::Fetch(uint64_t offset, uint64_t length, Duration deadline) {
+  if (absl::Status loaded = LoadMissingPage(offset, 1, kReadPageChunks, deadline); !loaded.ok())
+    return {0, std::move(loaded)};
   absl::StatusOr<std::vector<Piece>> pieces;
   {
     absl::MutexLock lock(&mutex_);
+    if (const uint64_t missing = chunks_.FirstMissing(offset, offset + length); missing > offset)
+      length = missing - offset;
     pieces = chunks_.Cut(offset, length, known_->get(), kPieceBytes);
   }
   if (!pieces.ok()) return {0, pieces.status()};
@@ -356,7 +390,8 @@ absl::StatusOr<Buffer> Reader::ReadDirect(uint64_t offset, uint64_t length, Dura
     }
     // Replicas may have moved and chunks may have been sealed, so refresh the chunk list.
     const uint64_t before = known_->get();
-    const absl::StatusOr<std::optional<v1::Chunk>> last = Refresh(/*whole=*/true, deadline);
+    const absl::StatusOr<std::optional<v1::Chunk>> last =
+        Refresh(offset, kReadPageChunks, deadline);
     if (IsFinal(last.status())) return last.status();
     // If the read is still short after a refresh, an operator may have discarded lost bytes.
     const bool was_short = std::exchange(is_short, HasReason(failed, v1::STALE_EPOCH));

@@ -20,8 +20,10 @@ namespace appendfs {
 class PlanSource {
  public:
   virtual ~PlanSource() = default;
-  virtual absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, uint32_t from_index,
-                                               Duration deadline) = 0;
+  // Returns a page of the file's chunks. A master that does not know pages returns all chunks from
+  // `from_index` on instead.
+  virtual absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, const v1::ChunkPage& page,
+                                               uint32_t from_index, Duration deadline) = 0;
   // Returns the file's current size if it is known without a request and `last` is still the file's
   // last chunk. `last` is null for a file without chunks.
   virtual std::optional<uint64_t> SizeNow(InodeId, const v1::Chunk* /*last*/) {
@@ -53,7 +55,8 @@ class Reader : public std::enable_shared_from_this<Reader> {
         known_(std::move(known)),
         readahead_(shared.readahead_bytes, shared.budget) {}
 
-  // Sets the full chunk list, as returned by the master when the file was opened.
+  // Sets the end of the chunk list, as returned by the master when the file was opened. Earlier
+  // chunks are requested in pages when they are read.
   void SetPlan(const v1::FilePlan& plan);
   // Prefetches all of a small, single-chunk file while it is being opened.
   void Begin(const v1::Chunk& chunk, uint64_t size);
@@ -66,8 +69,8 @@ class Reader : public std::enable_shared_from_this<Reader> {
   uint64_t SizeAtLeast();
   // Returns the last known chunk if it is open, otherwise nullopt.
   std::optional<v1::Chunk> Tail() const;
-  // Returns the chunk with the committed byte at `offset`, or STALE_EPOCH if the chunk list lacks
-  // it. With `refresh`, first gets the list from the master.
+  // Returns the chunk with the committed byte at `offset`, or STALE_EPOCH if the chunk list ends
+  // before it. With `refresh`, gets the chunk from the master even if it is known.
   absl::StatusOr<Piece> Locate(uint64_t offset, bool refresh, Duration deadline);
   uint64_t known_size() const { return known_->get(); }
   Shared& shared() const { return shared_; }
@@ -85,17 +88,22 @@ class Reader : public std::enable_shared_from_this<Reader> {
   uint64_t ApplyConfirmedSize(uint64_t before, uint64_t size);
   // Requests the file size from the tail's primary, without retries.
   absl::StatusOr<uint64_t> QuerySize(const v1::Chunk& tail, Duration deadline);
-  // Refreshes the chunk list from the master. Returns the last chunk according to this response, if
-  // the file has any. Do not take it from `chunks_` afterwards, which an older but slower response
-  // may have overwritten.
-  absl::StatusOr<std::optional<v1::Chunk>> Refresh(bool whole, Duration deadline);
+  // Gets up to `limit` chunks from `offset` on, and the file's last chunk, from the master. Returns
+  // the last chunk according to this response, if the file has any. Do not take it from `chunks_`
+  // afterwards, which an older but slower response may have overwritten.
+  absl::StatusOr<std::optional<v1::Chunk>> Refresh(uint64_t offset, uint32_t limit,
+                                                   Duration deadline, uint32_t from_index = 0);
+  // Like Refresh, from the last known chunk on.
+  absl::StatusOr<std::optional<v1::Chunk>> RefreshEnd(Duration deadline);
+  // Gets a page from the master if the range lacks a chunk before the file's last one.
+  absl::Status LoadMissingPage(uint64_t offset, uint64_t length, uint32_t limit, Duration deadline);
   absl::StatusOr<Buffer> ReadKnown(uint64_t offset, uint64_t length, Duration deadline);
   absl::StatusOr<Buffer> ReadDirect(uint64_t offset, uint64_t length, Duration deadline);
   struct Fetched {
     uint64_t handle = 0;  // handle of the first chunk in the range
     absl::StatusOr<Buffer> bytes;
   };
-  // Reads from the replicas, using the current chunk list.
+  // Reads from the replicas. The result ends early where the chunk list has a gap.
   Fetched Fetch(uint64_t offset, uint64_t length, Duration deadline);
   // Determines the file size from its last chunk, after the known size `before` proved too large.
   uint64_t FindEnd(const std::optional<v1::Chunk>& last, uint64_t before, Duration deadline);

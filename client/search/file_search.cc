@@ -115,24 +115,33 @@ absl::Status FileSearch::SearchHere(File& file, ByteRange range, Buffer begin,
 }
 
 absl::Status FileSearch::SearchChunks(File& file, ByteRange range, LineJoiner& joiner) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<v1::Chunk> chunks, client_.Chunks(file.inode()));
+  PartJoiner parts(file, range.end, joiner);
+  while (range.begin < range.end && !joiner.is_enough() && InterruptionStatus().ok()) {
+    APPENDFS_ASSIGN_OR_RETURN(range.begin, SearchPage(file, range, parts, joiner));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<uint64_t> FileSearch::SearchPage(File& file, ByteRange range, PartJoiner& parts,
+                                                LineJoiner& joiner) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<v1::Chunk> chunks,
+                            client_.ChunksAt(file.inode(), FileOffset(range.begin)));
   std::deque<ChunkSearch> searches;
-  uint64_t known = 0;  // the chunks so far cover the file up to this offset
+  uint64_t known = range.begin;  // the searches so far cover the range up to this offset
   const auto add = [&](const v1::Chunk& chunk, uint64_t end) {
-    const ByteRange part{std::max(known, range.begin), end, range.exact};
-    if (part.begin < end)
-      searches.emplace_back(client_, file, load_, search_, filter_, chunk, part);
+    if (end <= known) return;
+    searches.emplace_back(client_, file, load_, search_, filter_, chunk,
+                          ByteRange{known, end, range.exact});
     known = end;
   };
-  for (size_t i = 0; i < chunks.size() && known < range.end && chunks[i].base_offset() == known;
+  for (size_t i = 0; i < chunks.size() && known < range.end && chunks[i].base_offset() <= known;
        ++i)
     add(chunks[i], EndOf(chunks[i], i + 1 < chunks.size() ? &chunks[i + 1] : nullptr, range.end));
-  if (known < range.end) {  // the chunk list has changed; read the rest
+  if (searches.empty()) {  // the chunk list has changed; read the rest
     v1::Chunk unknown;
     unknown.set_base_offset(known);
     add(unknown, range.end);
   }
-  PartJoiner parts(file, range.end, joiner);
   using Part = absl::StatusOr<SearchedPart>;
   const auto cancellation = std::make_shared<Interruption>();
   const auto cancel = [cancellation] {
@@ -158,7 +167,7 @@ absl::Status FileSearch::SearchChunks(File& file, ByteRange range, LineJoiner& j
     APPENDFS_RETURN_IF_ERROR(parts.OnPart(**part));
     APPENDFS_RETURN_IF_ERROR(joiner.Flush());
   }
-  return absl::OkStatus();
+  return known;
 }
 
 }  // namespace appendfs

@@ -14,6 +14,7 @@
 namespace appendfs {
 
 class LineJoiner;
+class PartJoiner;
 class Decompressor;
 
 // Finds matching lines in files. Chunkservers search their own chunks, and lines that cross chunk
@@ -43,6 +44,10 @@ class FileSearch {
   absl::Status SearchHere(File& file, ByteRange range, Buffer begin, Decompressor* decompressor,
                           LineJoiner& joiner, absl::Status& damage) const;
   absl::Status SearchChunks(File& file, ByteRange range, LineJoiner& joiner);
+  // Searches the start of the range, as far as one page of the chunk list reaches. Returns the
+  // offset at which the search continues.
+  absl::StatusOr<uint64_t> SearchPage(File& file, ByteRange range, PartJoiner& parts,
+                                      LineJoiner& joiner);
 
   Client& client_;
   const LineSearch search_;

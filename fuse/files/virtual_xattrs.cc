@@ -67,6 +67,10 @@ std::string_view HealthOf(const std::vector<v1::Chunk>& chunks) {
 
 }  // namespace
 
+bool DescribesChunks(std::string_view name) {
+  return name == "appendfs.health" || name == "appendfs.replicas" || name == "appendfs.chunks";
+}
+
 absl::StatusOr<std::string> GetVirtualXattr(std::string_view name, const FileStatus& status,
                                             std::string_view cluster_uuid,
                                             const std::vector<v1::Chunk>& chunks) {

@@ -28,4 +28,7 @@ absl::StatusOr<std::string> GetVirtualXattr(std::string_view name, const FileSta
                                             std::string_view cluster_uuid,
                                             const std::vector<v1::Chunk>& chunks);
 
+// Returns true if GetVirtualXattr needs the file's chunks for this attribute.
+bool DescribesChunks(std::string_view name);
+
 }  // namespace appendfs::fuse

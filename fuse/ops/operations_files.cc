@@ -138,8 +138,9 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   absl::StatusOr<std::shared_ptr<File>> file =
       MayOpenOffline(state, info->flags)
           ? state.offline->OpenToAppend(inode, CallerOf(request), /*already_registered=*/false)
-      : IsWritable(info->flags) ? state.client.OpenInode(inode)
-                                : state.client.OpenToRead(inode);
+      : (info->flags & O_ACCMODE) == O_WRONLY ? state.client.OpenToAppend(inode)
+      : IsWritable(info->flags)               ? state.client.OpenInode(inode)
+                                              : state.client.OpenToRead(inode);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);
   if (!access.ok()) return ReplyInodeStatus(request, access.status());

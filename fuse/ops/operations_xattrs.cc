@@ -33,7 +33,7 @@ absl::Status UnsupportedError(std::string_view name) {
 absl::StatusOr<std::string> Describe(MountState& state, InodeId inode, std::string_view name) {
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(inode));
   std::vector<v1::Chunk> chunks;
-  if (status.type == v1::REGULAR) {
+  if (status.type == v1::REGULAR && DescribesChunks(name)) {
     APPENDFS_ASSIGN_OR_RETURN(chunks, state.client.Chunks(inode));
   }
   return GetVirtualXattr(name, status, state.client.cluster_uuid(), chunks);

@@ -120,7 +120,7 @@ class ChunkListTest : public testing::Test {
     *plan_.add_chunks() = MakeChunk(0, 0, v1::SEALED, 30);
     *plan_.add_chunks() = MakeChunk(1, 30, v1::SEALED, 50);
     *plan_.add_chunks() = MakeChunk(2, 80, v1::OPEN, 0);
-    list_.Merge(0, plan_);
+    list_.Merge(plan_);
   }
   v1::FilePlan plan_;
   ChunkList list_;
@@ -147,12 +147,12 @@ TEST_F(ChunkListTest, LengthOfAGrowingChunk_IsKnownFromItsPrimaryOnly) {
   tail.set_epoch(tail.epoch() + 1);
   v1::FilePlan reopened;
   *reopened.add_chunks() = tail;
-  list_.Merge(2, reopened);
+  list_.Merge(reopened);
   EXPECT_EQ(known_length(), 0u);
   tail.set_state(v1::PARKED);
   tail.set_length(12);
   *reopened.mutable_chunks(0) = tail;
-  list_.Merge(2, reopened);
+  list_.Merge(reopened);
   EXPECT_EQ(known_length(), 12u);
 }
 
@@ -160,13 +160,16 @@ TEST_F(ChunkListTest, RangeBeyondWhatIsKnown_IsStale) {
   EXPECT_TRUE(HasReason(list_.Cut(90, 20, 100, 40).status(), v1::STALE_EPOCH));
   v1::FilePlan sealed;
   *sealed.add_chunks() = MakeChunk(2, 80, v1::SEALED, 5);
-  list_.Merge(2, sealed);
+  list_.Merge(sealed);
   EXPECT_TRUE(HasReason(list_.Cut(80, 20, 100, 40).status(), v1::STALE_EPOCH));
   EXPECT_EQ(list_.last()->length(), 5u);
 }
 
 TEST_F(ChunkListTest, EmptyTailDropped_SealedOnesStay) {
-  list_.Merge(2, v1::FilePlan());
+  v1::FilePlan plan;
+  *plan.add_chunks() = plan_.chunks(1);
+  list_.Merge(plan);
+  EXPECT_EQ(list_.size(), 2u);
   ASSERT_NE(list_.last(), nullptr);
   EXPECT_EQ(list_.last()->index(), 1u);
 }
@@ -175,12 +178,36 @@ TEST_F(ChunkListTest, MergedChunksAfterTheLastKnown_ReplaceTheirParts) {
   v1::FilePlan plan;
   *plan.add_chunks() = MakeChunk(2, 30, v1::SEALED, 70);  // merged from the second and third chunks
   *plan.add_chunks() = MakeChunk(3, 100, v1::OPEN, 0);
-  list_.Merge(2, plan);
+  list_.Merge(plan);
   auto pieces = list_.Cut(20, 90, 110, 1000);
   ASSERT_TRUE(pieces.ok()) << pieces.status();
   std::vector<uint64_t> handles;
   for (const Piece& piece : *pieces) handles.push_back(piece.chunk.handle());
   EXPECT_EQ(handles, (std::vector<uint64_t>{100, 102, 103}));
+}
+
+TEST_F(ChunkListTest, FileGrewByManyChunks_OldTailLeavesAGap) {
+  v1::FilePlan plan;
+  *plan.add_chunks() = MakeChunk(9, 500, v1::OPEN, 0);
+  list_.Merge(plan);
+  EXPECT_EQ(list_.FirstMissing(0, 600), 80u);
+  EXPECT_EQ(list_.FirstMissing(90, 600), 90u);
+  EXPECT_EQ(list_.FirstMissing(10, 70), 70u);
+  EXPECT_EQ(list_.FirstMissing(500, 9000), 9000u);
+  EXPECT_TRUE(HasReason(list_.Cut(70, 440, 510, 1000).status(), v1::STALE_EPOCH));
+}
+
+TEST_F(ChunkListTest, ManyPages_ListStaysBounded) {
+  v1::FilePlan plan;
+  *plan.mutable_last_chunk() = MakeChunk(99'999, 999'990, v1::OPEN, 0);
+  for (uint32_t index = 0; index < 3 * ChunkList::kMaxChunks;) {
+    plan.clear_chunks();
+    for (int i = 0; i < 128; ++i, ++index)
+      *plan.add_chunks() = MakeChunk(index, index * 10, v1::SEALED, 10);
+    list_.Merge(plan);
+    ASSERT_LE(list_.size(), ChunkList::kMaxChunks + 128);
+    ASSERT_EQ(list_.last()->index(), 99'999u);
+  }
 }
 
 TEST(FileStatus, TailLength_ComesOnTopOfSealedBytes) {

@@ -8,6 +8,7 @@ test('client',
     'rpc/leader_connection_test.cc', 'meta/meta_cache_test.cc',
     'impl/open_files_test.cc', 'meta/path_test.cc', 'read/reader_end_test.cc', 'read/reader_test.cc', 'read/record_reader_test.cc', 'read/replica_order_test.cc',
     'read/replica_reader_test.cc', 'impl/round_trips_test.cc', 'rpc/session_test.cc', 'read/time_search_test.cc',
+    'read/reader_pages_test.cc',
     include_directories: root, dependencies: [client, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('client_appender_model',

@@ -43,7 +43,7 @@ class OpenFilesTest : public testing::Test {
  protected:
   OpenFilesTest() {
     OpenFiles::Hooks hooks;
-    hooks.open = [this](InodeId inode) -> absl::StatusOr<v1::FilePlan> {
+    hooks.open = [this](InodeId inode, uint32_t) -> absl::StatusOr<v1::FilePlan> {
       log_ += "open " + std::to_string(inode.value()) + ";";
       if (!open_error_.ok()) return open_error_;
       return v1::FilePlan();
