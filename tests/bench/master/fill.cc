@@ -1,5 +1,6 @@
 // Creates the metadata of a cluster with many empty files, in a new data directory that a master
-// can start from. Creating that many through a mount would take minutes.
+// can start from. Creating that many through a mount would take minutes. It can also add one file
+// of many chunks, which no chunkserver has.
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
@@ -12,6 +13,9 @@
 #include "master/state/ops/namespace_state_machine.h"
 #include "master/storage/group_meta_log.h"
 #include "master/storage/rocksdb_tables.h"
+#include "master/tables/layout.h"
+#include "master/tables/overlay.h"
+#include "master/tables/records.h"
 #include "tests/bench/frame.h"
 #include "tests/bench/meter.h"
 #include "tests/bench/must.h"
@@ -27,6 +31,11 @@ class Filler {
     v1::MetaOp op;
     op.mutable_open_session()->set_description("fill");
     client_ = Propose(std::move(op)).id();
+  }
+
+  InodeId MakeFile(const std::string& name) {
+    const v1::MetaResult made = Propose(Make(kRootInode.value(), name, v1::REGULAR));
+    return InodeId(made.make_node().entry().attributes().inode());
   }
 
   void Fill(uint64_t files) {
@@ -85,20 +94,59 @@ class Filler {
   uint64_t client_ = 0, sequence_ = 0, answered_ = 0;
 };
 
+// Gives an empty file `count` full sealed chunks. The rows are written directly, because the three
+// operations that make a chunk would take minutes for a million.
+void AddChunks(DurableTables& tables, InodeId inode, uint32_t count) {
+  constexpr uint32_t kChunksPerCommit = 10'000;
+  v1::InodeRecord file = Must(GetInode(tables, inode));
+  v1::ChunkRecord record;
+  v1::Chunk& chunk = *record.mutable_chunk();
+  chunk.set_inode(inode.value());
+  chunk.set_epoch(2);
+  chunk.set_state(v1::SEALED);
+  chunk.set_length(kDefaultChunkBytes);
+  chunk.set_capacity(kDefaultChunkBytes);
+  for (uint64_t server : {1, 2, 3}) chunk.add_replicas()->set_server_id(server);
+  while (file.chunk_count() < count) {
+    Overlay changes(&tables);
+    for (uint32_t i = 0; i < kChunksPerCommit && file.chunk_count() < count; ++i) {
+      chunk.set_handle(Must(TakeNumbers(changes, layout::kNextHandleKey, 1)));
+      chunk.set_index(file.chunk_count());
+      chunk.set_base_offset(file.attributes().sealed_bytes());
+      PutChunk(changes, record);
+      v1::HandleRecord location;
+      location.set_inode(inode.value());
+      location.set_index(chunk.index());
+      PutRecord(changes, Table::kHandles, layout::IdKey(ChunkHandle(chunk.handle())), location);
+      file.set_chunk_count(chunk.index() + 1);
+      file.mutable_attributes()->set_sealed_bytes(chunk.base_offset() + chunk.length());
+    }
+    file.set_tail_handle(chunk.handle());
+    file.set_tail_sealed(true);
+    PutInode(changes, file);
+    Must(tables.Commit(changes));
+  }
+}
+
 int Main(int argc, char** argv) {
   uint64_t files = 1'000'000;
+  uint32_t chunks = 0;
   std::string directory;
   CLI::App app("Makes the metadata of a cluster with many empty files.");
   app.add_option("--files", files, "How many")->capture_default_str();
+  app.add_option("--chunks", chunks, "Also make the file /large with this many chunks");
   app.add_option("directory", directory, "For appendfs-master --data-dir")->required();
   CLI11_PARSE(app, argc, argv);
   const double began = NowSeconds();
   const SystemClock clock;
   NamespaceStateMachine machine;
-  const OpenedMetaLog opened =
-      Must(OpenMetaLog(Must(OpenRocksDbTables(directory)), machine, clock));
-  Filler(*opened.log).Fill(files);
+  const std::shared_ptr<DurableTables> tables = Must(OpenRocksDbTables(directory));
+  const OpenedMetaLog opened = Must(OpenMetaLog(tables, machine, clock));
+  Filler filler(*opened.log);
+  const InodeId large = chunks > 0 ? filler.MakeFile("large") : InodeId();
+  filler.Fill(files);
   opened.log->Stop();
+  if (large) AddChunks(*tables, large, chunks);
   std::printf("%lu files made within %.0f s\n", static_cast<unsigned long>(files),
               NowSeconds() - began);
   return 0;
