@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <utility>
 
-#include "common/config/log_level.h"
 #include "tests/chunkserver/engine/log_lock_checker.h"
 #include "tests/chunkserver/engine/test_cluster.h"
 
@@ -91,11 +91,10 @@ TEST_F(OpenTest, Opened_IsLoggedWithoutTheEnginesLock) {
   Fence(1, Epoch(2));
   EXPECT_TRUE(Open(1, Epoch(2), 0, 1).ok());
   EXPECT_EQ(checker.lines(), 0) << "only for debugging";
-  const int level = LogLevel();
-  SetLogLevel(0);
+  const int verbosity = std::exchange(FLAGS_v, 1);
   Fence(1, Epoch(3));
   EXPECT_TRUE(Open(1, Epoch(3), 0, 1).ok());
-  SetLogLevel(level);
+  FLAGS_v = verbosity;
   EXPECT_EQ(checker.lines(), 1);
   EXPECT_EQ(checker.locked(), 0);
 }
