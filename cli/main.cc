@@ -50,6 +50,7 @@ int main(int argc, char** argv) {
   cli::AddTrashVerbs(program.app(), context);
   cli::AddQuotaVerbs(program.app(), context);
   cli::AddRetentionVerbs(program.app(), context);
+  cli::AddExpireVerb(program.app(), context);
   cli::AddCompressVerb(program.app(), context);
   cli::AddMountVerbs(program.app(), context);
   cli::AddSpoolVerbs(program.app(), context);

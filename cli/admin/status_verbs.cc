@@ -80,6 +80,12 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
     json["slow_servers"].push_back(
         {{"server_id", server.server_id()}, {"address", server.address()}});
   json["copysets"] = status.has_copysets() ? ToJson(status.copysets()) : Json();
+  const v1::ExpiryStatus& expiry = status.expiry();
+  json["expiry"] = {{"rules", expiry.rules()},
+                    {"blocked_rules", expiry.blocked_rules()},
+                    {"paused_rules", expiry.paused_rules()},
+                    {"removed_files", expiry.files_by_age() + expiry.files_by_size()},
+                    {"removed_bytes", expiry.bytes_by_age() + expiry.bytes_by_size()}};
   json["next_commands"] = Json::array();
   for (const std::string& reason : status.reasons()) {
     json["reasons"].push_back(reason);
@@ -169,6 +175,10 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
   line("scrub", status.checked_ns()
                     ? StrCat("all disks verified since ", LocalTime(status.checked_ns()))
                     : "not all disks verified yet");
+  if (const v1::ExpiryStatus& expiry = status.expiry(); expiry.rules() != 0)
+    line("expiry", StrCat(Counted(expiry.rules(), "rule"), "; ",
+                          Counted(expiry.files_by_age() + expiry.files_by_size(), "file"),
+                          " removed by this leader"));
   line("metadata",
        StrCat(Counted(status.inodes(), "inode"), ", ", Counted(status.sessions(), "session")));
   line("master", StrCat("up ", HumanTime(status.uptime_ms() / 1000),

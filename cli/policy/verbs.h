@@ -41,6 +41,11 @@ void AddRetentionVerbs(CLI::App& app, Context& context);
 // Prints the retention policies and, if a file was queried, its state.
 void PrintRetention(const v1::GetRetentionResponse& retention, Output& output);
 
+// --- expire_verb.cc ---
+
+// Adds `appendfs expire`, which shows and sets the rules that remove old files.
+void AddExpireVerb(CLI::App& app, Context& context);
+
 // --- compress_verb.cc ---
 
 // Adds `appendfs compress`, which shows and sets the compression level of directories.

@@ -19,6 +19,7 @@
 #include "proto/compression.grpc.pb.h"
 #include "proto/console.grpc.pb.h"
 #include "proto/events.grpc.pb.h"
+#include "proto/expiry.grpc.pb.h"
 #include "proto/fleet.grpc.pb.h"
 #include "proto/fsck.grpc.pb.h"
 #include "proto/masters.grpc.pb.h"
@@ -54,6 +55,7 @@ class MasterAdminClient::Connection {
   }
 
   MasterAdminClient WithNewConnections() const { return MasterAdminClient(addresses_, options_); }
+  const std::string& addresses() const { return addresses_; }
   const CallOptions& options() const { return options_; }
 
   template <class Service, class Request, class Response>
@@ -181,6 +183,11 @@ MasterAdminClient::MasterAdminClient(const std::string& addresses, CallOptions o
     : connection_(std::make_unique<Connection>(addresses, std::move(options))) {}
 MasterAdminClient::~MasterAdminClient() = default;
 const CallOptions& MasterAdminClient::options() const { return connection_->options(); }
+MasterAdminClient MasterAdminClient::WithTimeoutOfAtLeast(std::chrono::milliseconds timeout) const {
+  CallOptions longer = options();
+  longer.timeout = std::max(longer.timeout, timeout);
+  return MasterAdminClient(connection_->addresses(), std::move(longer));
+}
 MasterAdminClient MasterAdminClient::WithNewConnections() const {
   return connection_->WithNewConnections();
 }

@@ -11,6 +11,7 @@
 #include "proto/compression.pb.h"
 #include "proto/console.pb.h"
 #include "proto/events.pb.h"
+#include "proto/expiry.pb.h"
 #include "proto/fleet.pb.h"
 #include "proto/fsck.pb.h"
 #include "proto/masters.pb.h"
@@ -68,6 +69,8 @@
   X(Retention, SealFile, SealFileRequest, SealFileResponse)                              \
   X(Compression, SetCompression, SetCompressionRequest, SetCompressionResponse)          \
   X(Compression, ListCompression, ListCompressionRequest, ListCompressionResponse)       \
+  X(Expiry, SetExpiry, SetExpiryRequest, SetExpiryResponse)                              \
+  X(Expiry, ListExpiry, ListExpiryRequest, ListExpiryResponse)                           \
   X(Sessions, ListSessions, ListSessionsRequest, ListSessionsResponse)                   \
   X(Sessions, EndSpool, EndSpoolRequest, EndSpoolResponse)
 // clang-format on
@@ -89,6 +92,8 @@ class MasterAdminClient {
   // Returns a copy with new connections. After a server has shut down, gRPC may keep using the old
   // connection for a long time.
   MasterAdminClient WithNewConnections() const;
+  // Returns a copy for calls that are known to take long.
+  MasterAdminClient WithTimeoutOfAtLeast(std::chrono::milliseconds timeout) const;
 
   // One overload of Call for each row of the table above. Any master serves ListMastersRequest.
 #define APPENDFS_DECLARE_CALL(Service, Method, Request, Response) \

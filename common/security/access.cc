@@ -60,6 +60,8 @@ constexpr Method kMethods[] = {
     {"Compression/SetCompression", kAuditedOperator},
     {"Console/GetPage", kInspector},
     {"Events/ListEvents", kInspector},
+    {"Expiry/ListExpiry", kMount | kInspector},
+    {"Expiry/SetExpiry", kAuditedOperator},
     {"FileLocks/Reclaim", kUser | kGuest},
     {"FileLocks/Set", kUser | kGuest},
     {"FileLocks/Test", kUser | kGuest},

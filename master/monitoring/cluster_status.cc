@@ -6,6 +6,7 @@
 
 #include "common/str_cat.h"
 #include "master/auth/identities.h"
+#include "master/expiry/expiry_driver.h"
 #include "master/monitoring/masters_health.h"
 #include "master/state/reads.h"
 #include "master/tables/records.h"
@@ -82,6 +83,7 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   AddDiskSpace(context, status);
   AddMasters(context, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
+  if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));
   APPENDFS_ASSIGN_OR_RETURN(
       std::optional<v1::RestoreRecord> restored,
       GetRecord<v1::RestoreRecord>(*context.log.Snapshot(), Table::kMeta, kRestoredKey));

@@ -76,6 +76,29 @@ void AddCluster(const v1::GetStatusResponse& status, std::vector<MetricFamily>& 
         status.available_bytes());
 }
 
+void AddExpiry(const v1::ExpiryStatus& expiry, std::vector<MetricFamily>& all) {
+  all.push_back(
+      GaugeFamily("appendfs_expiry_rules", "Directories with an expiry rule.", expiry.rules()));
+  all.push_back(GaugeFamily("appendfs_expiry_blocked_rules",
+                            "Expiry rules with a size limit that cannot be met.",
+                            expiry.blocked_rules()));
+  all.push_back(
+      GaugeFamily("appendfs_expiry_paused_rules",
+                  "Expiry rules that wait for an operator after a restore or a clock jump.",
+                  expiry.paused_rules()));
+  const auto by_cause = [&all](const char* name, const char* help, uint64_t age, uint64_t size) {
+    all.push_back({name,
+                   help,
+                   prometheus::MetricType::Counter,
+                   {CounterValue(static_cast<double>(age), {{"cause", "age"}}),
+                    CounterValue(static_cast<double>(size), {{"cause", "size"}})}});
+  };
+  by_cause("appendfs_expiry_removed_files_total", "Files that expiry has removed.",
+           expiry.files_by_age(), expiry.files_by_size());
+  by_cause("appendfs_expiry_removed_bytes_total", "Size of the files that expiry has removed.",
+           expiry.bytes_by_age(), expiry.bytes_by_size());
+}
+
 void AddServers(const v1::ListServersResponse& servers, std::vector<MetricFamily>& all) {
   auto up = GaugeFamily("appendfs_server_up", "1 if the chunkserver is sending heartbeats.");
   auto reached = GaugeFamily("appendfs_server_reached",
@@ -139,6 +162,7 @@ std::vector<MetricFamily> MasterMetrics::Collect() const {
   std::vector<MetricFamily> all;
   const auto status = status_();
   if (status.ok()) AddCluster(*status, all);
+  if (status.ok()) AddExpiry(status->expiry(), all);
   AddServers(servers_(), all);
   const v1::ListMastersResponse masters = masters_();
   if (status.ok()) AddMembers(masters, all);

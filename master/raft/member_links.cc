@@ -121,6 +121,7 @@ void MemberLinks::OnHello(const v1::ConsensusHello& hello, const std::string& pr
   if (peer.address.empty()) peer.address = hello.address();
   peer.peer_status.last_message = clock_.Monotonic();
   peer.peer_status.program_version = program_version;
+  peer.peer_status.protocol = hello.version().current();
   peer.peer_status.identity = identity;
 }
 

@@ -50,6 +50,7 @@ class MemberLinks {
     // The checksum of the peer's tables and, if the peer is the leader, the majority's checksum.
     v1::TablesSum checksum, majority_checksum;
     std::string program_version;
+    uint32_t protocol = 0;  // the peer's newest protocol version
     uint64_t identity = 0;  // identity number on the peer's latest connection; 0 if none
     bool disk_full = false;
   };

@@ -309,6 +309,7 @@ v1::ListMastersResponse RaftMember::List() const {
       state.set_sync_us(worker_.storage().syncs().Slowest(clock_.Monotonic()));
       state.set_usual_sync_us(worker_.storage().syncs().Median(clock_.Monotonic()));
       state.set_program_version(APPENDFS_VERSION);
+      state.set_protocol(OurProtocol().current());
       state.set_disk_full(links_.is_own_disk_full());
       continue;
     }
@@ -323,6 +324,7 @@ v1::ListMastersResponse RaftMember::List() const {
     state.set_sync_us(peer.sync_us);
     state.set_usual_sync_us(peer.median_us);
     state.set_program_version(peer.program_version);
+    state.set_protocol(peer.protocol);
     state.set_identity(peer.identity);
     state.set_disk_full(peer.disk_full);
   }

@@ -15,6 +15,7 @@
 #include "master/calls/peer_registry.h"
 #include "master/chunks/chunk_manager.h"
 #include "master/chunks/fleet_control.h"
+#include "master/expiry/expiry_driver.h"
 #include "master/jobs/dedup_trimmer.h"
 #include "master/jobs/quota_counter.h"
 #include "master/jobs/retention_clock.h"
@@ -154,6 +155,27 @@ void LeaderState::OpenIdentities() {
   identities_ = std::make_unique<Identities>(identity_context, MakeThreadExecutor("identities"));
 }
 
+void LeaderState::StartExpiry() {
+  ExpiryDriver::Context context{
+      .log = *opened_.log,
+      .open_inodes = open_inodes_,
+      .clock = dependencies_.clock,
+      .events = dependencies_.events,
+      .may_delete =
+          [this] {
+            // Without a live chunkserver, nothing has confirmed that the metadata is current.
+            const ChunkManager::Space space = chunks_->space();
+            return space.is_reclaiming && space.total_bytes != 0;
+          },
+      .on_removed =
+          [this](const std::vector<InodeId>& changed, std::vector<ChunkHandle> garbage) {
+            if (!garbage.empty()) chunks_->AddGarbage(std::move(garbage));
+            inode_leases_->Change(changed, 0, [] {});
+          }};
+  expiry_ = std::make_unique<ExpiryDriver>(std::move(context), MakeThreadExecutor("expiry"));
+  context_->expiry = expiry_.get();
+}
+
 absl::Status LeaderState::OpenServices() {
   const Clock& clock = dependencies_.clock;
   EventLog& events = dependencies_.events;
@@ -168,6 +190,7 @@ absl::Status LeaderState::OpenServices() {
   trimmer_ = std::make_unique<DedupTrimmer>(*opened_.log, clock, MakeThreadExecutor("memory"));
   retention_ =
       std::make_unique<RetentionClock>(*opened_.log, clock, MakeThreadExecutor("retention"));
+  StartExpiry();
   services_.push_back(MakeAdminService(*context_));
   services_.push_back(MakeEventsService(events));
   services_.push_back(MakeFsckService(*context_));
@@ -181,6 +204,7 @@ absl::Status LeaderState::OpenServices() {
   services_.push_back(MakeQuotaService(*context_));
   services_.push_back(MakeRetentionService(*context_));
   services_.push_back(MakeCompressionService(*context_));
+  services_.push_back(MakeExpiryService(*context_));
   services_.push_back(MakeSessionsService(*context_));
   if (identities_) services_.push_back(MakeIdentitiesService(*context_, *identities_));
   std::vector<grpc::Service*> services = dependencies_.services;

@@ -142,6 +142,7 @@ class LeaderState {
   absl::Status OpenLog();
   absl::Status OpenChunks();
   void OpenIdentities();
+  void StartExpiry();
   absl::Status OpenServices();
   std::unique_ptr<InodeLeases> MakeInodeLeases() const;
   std::map<std::string_view, Settings::MasterSetting> LocalSettings();
@@ -165,6 +166,7 @@ class LeaderState {
   std::unique_ptr<QuotaCounter> quotas_;
   std::unique_ptr<DedupTrimmer> trimmer_;
   std::unique_ptr<RetentionClock> retention_;
+  std::unique_ptr<ExpiryDriver> expiry_;
   std::vector<std::unique_ptr<grpc::Service>> services_;
   std::unique_ptr<RpcServer> server_;
   std::unique_ptr<ClientStreams> clients_;

@@ -14,6 +14,7 @@ bool RemovedLastLink(const v1::MetaOp& op, const v1::MetaResult& result, InodeId
   if (result.has_error()) return false;
   if (op.has_unlink()) return InodeId(result.unlink().inode()) == inode;
   if (op.has_rename()) return InodeId(result.rename().replaced_inode()) == inode;
+  if (op.has_expire()) return std::ranges::count(result.expired().unlinked(), inode.value()) != 0;
   return true;
 }
 
@@ -80,6 +81,11 @@ bool OpenInodes::IsOpen(InodeId inode) const {
   return IsOpenLocked(inode);
 }
 
+bool OpenInodes::IsComplete() const {
+  absl::MutexLock lock(&mutex_);
+  return to_reclaim_.empty();
+}
+
 size_t OpenInodes::CountOpen(ClientId client) const {
   absl::MutexLock lock(&mutex_);
   const auto found = by_client_.find(client);
@@ -88,6 +94,17 @@ size_t OpenInodes::CountOpen(ClientId client) const {
 
 absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
   op.clear_open_inodes();
+  if (op.has_expire()) {
+    // Expiry skips open files, so none of them becomes an orphan.
+    absl::MutexLock lock(&mutex_);
+    for (const v1::ExpireOp::File& file : op.expire().files()) {
+      if (IsOpenLocked(InodeId(file.inode())))
+        op.add_open_inodes(file.inode());
+      else
+        deciding_.emplace(file.inode());
+    }
+    return absl::OkStatus();
+  }
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> losing, InodesLosingLastName(op, tables));
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> checked, FilesCheckedByRetention(op, tables));
   if (losing.empty() && checked.empty()) return absl::OkStatus();

@@ -43,6 +43,8 @@ class OpenInodes final : public MetaLogGate {
   // only once, unless it is opened and closed again, or its purge is incomplete.
   std::vector<InodeId> TakeOrphans(size_t limit = SIZE_MAX);
   bool IsOpen(InodeId inode) const;
+  // Returns false until each earlier session has reclaimed its open inodes or has ended.
+  bool IsComplete() const;
   // Returns the number of inodes that `client` has open.
   size_t CountOpen(ClientId client) const;
 

@@ -44,7 +44,8 @@ v1::InodeRecord MakeRoot(uint64_t now_ns) {
 absl::Status PutFormat(KeyValueTransaction& tables, uint64_t version) {
   for (const auto& [key, with] : {std::pair(layout::kAuthorityKey, layout::kFormatWithAuthority),
                                   std::pair(layout::kRetainedTimeKey, layout::kFormatWithRetention),
-                                  std::pair(layout::kDigestsKey, layout::kFormatWithDigests)}) {
+                                  std::pair(layout::kDigestsKey, layout::kFormatWithDigests),
+                                  std::pair(layout::kExpiryKey, layout::kFormatWithExpiry)}) {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> there,
                               tables.Get(Table::kMeta, key));
     if (there) version = with;
@@ -138,6 +139,16 @@ void FormatForRetention(KeyValueTransaction& tables) {
 void FormatForDigests(KeyValueTransaction& tables) {
   tables.Put(Table::kMeta, layout::kDigestsKey, "");
   RaiseFormat(tables, layout::kFormatWithDigests);
+}
+
+absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules) {
+  if (has_rules)
+    tables.Put(Table::kMeta, layout::kExpiryKey, "");
+  else
+    tables.Delete(Table::kMeta, layout::kExpiryKey);
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> position,
+                            tables.Get(Table::kMeta, layout::kLogPositionKey));
+  return PutFormat(tables, position ? layout::kFormatReplicated : layout::kFormatStandalone);
 }
 
 absl::Status RemoveAuthority(KeyValueTransaction& tables) {

@@ -33,6 +33,8 @@ absl::Status FormatForStandalone(KeyValueTransaction& tables);
 void FormatForAuthority(KeyValueTransaction& tables);
 void FormatForRetention(KeyValueTransaction& tables);
 void FormatForDigests(KeyValueTransaction& tables);
+// Raises the format version while there are expiry rules, and lowers it when the last one is gone.
+absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules);
 // Removes the CA with all identities and invitations. Their numbers are not reused. If the cluster
 // was closed, records that it must be closed again with a new CA.
 absl::Status RemoveAuthority(KeyValueTransaction& tables);

@@ -45,6 +45,8 @@ master_state_lib = static_library('appendfs_master_state',
   'spool_records.cc',
   'tree_walk.cc',
   'chunk_pages.cc',
+  'expiry_rules.cc',
+  'ops/expiry_operations.cc',
   include_directories: root,
   dependencies: master_tables)
 master_state = declare_dependency(link_with: master_state_lib, dependencies: master_tables)

@@ -110,6 +110,24 @@ groups:
           summary: "chunkservers have quarantined replicas that are not in the metadata"
           description: "They are deleted after the period of the setting quarantine-keep. Check before then that no file is missing: `appendfs admin events --kind replicas-quarantined`."
 
+      - alert: AppendfsExpiryBlocked
+        expr: appendfs_expiry_blocked_rules > 0
+        for: 30m
+        labels:
+          severity: warn
+        annotations:
+          summary: "a directory stays above the size limit of its expiry rule"
+          description: "Its remaining files are open or retained. `appendfs expire` shows the directory."
+
+      - alert: AppendfsExpiryPaused
+        expr: appendfs_expiry_paused_rules > 0
+        for: 30m
+        labels:
+          severity: warn
+        annotations:
+          summary: "expiry waits for an operator after a restore or a clock jump"
+          description: "Check the rules with `appendfs expire` and the leader's clock, then run `appendfs expire --resume`."
+
       - alert: AppendfsClusterDegraded
         expr: appendfs_cluster_health{health="degraded"} == 1
         for: 1h

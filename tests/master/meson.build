@@ -61,3 +61,6 @@ test('several_masters', executable('several_masters_test',
 test('leadership', executable('leadership_test', 'server/leader_state_test.cc', 'base/revocable_test.cc',
     include_directories: root, dependencies: [master_server, memory_tables, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
+test('expiry', executable('expiry_test', 'expiry/expiry_test.cc', 'expiry/expiry_model_test.cc',
+    include_directories: root, dependencies: [memory_tables, master_expiry, gtest, gmock], override_options: unoptimized),
+  suite: 'unit', protocol: 'gtest')

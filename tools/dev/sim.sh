@@ -9,6 +9,9 @@ PLANTED_IN_DRIVERS=(
   'kCopyIntoOldTables tests/master/raft/member_tables_test CopiedTablesTest.*OfOtherRows*'
   'kRepairOutsideCopyset tests/master/chunks/master_chunk_manager_test ManagerCopysetsTest.ServerIsLost_*'
   'kForgetCopysets tests/master/chunks/master_chunk_manager_test ManagerCopysetsTest.Failover_*'
+  'kExpireGrown tests/master/expiry_test Seeds/ExpiryModelTest.*'
+  'kExpireOpen tests/master/expiry_test Seeds/ExpiryModelTest.*'
+  'kExpireCountsTrash tests/master/expiry_test Seeds/ExpiryModelTest.*'
 )
 
 build_in() {

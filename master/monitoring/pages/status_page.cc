@@ -90,6 +90,12 @@ Html Tiles(const StatusView& view) {
   html << Tile("Chunks", HtmlOf(FormatCount(status.chunks())),
                copied > 0 ? HtmlOf("re-replicating "_html, FormatByteRate(copied))
                           : HtmlOf(FormatCount(status.open_chunks()), " open"_html));
+  if (const v1::ExpiryStatus& expiry = status.expiry(); expiry.rules() != 0)
+    html << Tile(
+        "Expiry", HtmlOf(FormatCount(expiry.rules())),
+        HtmlOf(expiry.rules() == 1 ? "rule; "_html : "rules; "_html,
+               FormatSize(static_cast<double>(expiry.bytes_by_age() + expiry.bytes_by_size())),
+               " removed by this leader"_html));
   return html << "</section>"_html;
 }
 

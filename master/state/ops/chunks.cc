@@ -4,6 +4,7 @@
 #include <set>
 
 #include "master/state/append_time.h"
+#include "master/state/expiry_rules.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
 #include "master/state/quotas.h"
@@ -77,6 +78,8 @@ absl::Status RecordAppends(const v1::Chunk& chunk, const Request& request, v1::C
   AdvanceTimes(file, request.mtime_ns());
   const uint64_t charged = BytesCharged(file);
   APPENDFS_RETURN_IF_ERROR(RecordGrowth(operation.tables, request.length(), file));
+  APPENDFS_RETURN_IF_ERROR(
+      RecordGrowthTime(operation.tables, request.length(), operation.now_ns(), file));
   file.set_tail_bytes(request.length());
   APPENDFS_RETURN_IF_ERROR(ChargeGrowth(operation.tables, file, charged));
   PutInode(operation.tables, file);
@@ -210,6 +213,7 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
 
   const uint64_t charged = BytesCharged(file);
   APPENDFS_RETURN_IF_ERROR(RecordGrowth(tables, request.length(), file));
+  APPENDFS_RETURN_IF_ERROR(RecordGrowthTime(tables, request.length(), operation.now_ns(), file));
   file.set_tail_bytes(0);
   chunk.set_state(v1::SEALED);
   chunk.set_length(request.length());

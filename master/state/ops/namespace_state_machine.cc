@@ -71,8 +71,8 @@ absl::Status Dispatch(Operation& operation) {
       return ApplyReplaceAuthority(op.replace_authority(), operation);
     case v1::MetaOp::kNoteOutsider: return ApplyNoteOutsider(op.note_outsider(), operation);
     case v1::MetaOp::kReleaseExports: return ApplyReleaseExports(operation);
-    case v1::MetaOp::kSetExpiry:
-    case v1::MetaOp::kExpire:
+    case v1::MetaOp::kSetExpiry: return ApplySetExpiry(op.set_expiry(), operation);
+    case v1::MetaOp::kExpire: return ApplyExpire(op.expire(), operation);
     case v1::MetaOp::kSetArchive:
     case v1::MetaOp::OP_NOT_SET: break;
   }

@@ -19,6 +19,7 @@ constexpr uint64_t kNanos = 1'000'000'000;
 
 absl::StatusOr<std::string> DescribeClient(const Operation& operation) {
   const v1::MetaOp& op = operation.op;
+  if (op.has_expire()) return "expiry";
   const ClientId client(op.has_unlink() ? op.unlink().mutation().client_id()
                                         : op.rename().mutation().client_id());
   APPENDFS_ASSIGN_OR_RETURN(

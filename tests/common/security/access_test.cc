@@ -78,11 +78,12 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
   EXPECT_EQ(MayCallAs(v1::ROLE_SERVER),
             (std::set<std::string>{"ServerRegistry/Heartbeat", "ServerRegistry/Register",
                                    "ServerRegistry/ReportChunks"}));
-  EXPECT_EQ(MayCallAs(v1::ROLE_MOUNT),
-            (std::set<std::string>{"Compression/ListCompression", "FileLocks/Reclaim",
-                                   "FileLocks/Set", "FileLocks/Test", "FileLocks/Withdraw",
-                                   "Quotas/ListQuotas", "Retention/GetRetention",
-                                   "Retention/SealFile", "Trash/ListTrash", "Trash/RestoreTrash"}));
+  EXPECT_EQ(
+      MayCallAs(v1::ROLE_MOUNT),
+      (std::set<std::string>{"Compression/ListCompression", "Expiry/ListExpiry",
+                             "FileLocks/Reclaim", "FileLocks/Set", "FileLocks/Test",
+                             "FileLocks/Withdraw", "Quotas/ListQuotas", "Retention/GetRetention",
+                             "Retention/SealFile", "Trash/ListTrash", "Trash/RestoreTrash"}));
   EXPECT_EQ(MayCallAs(v1::ROLE_GUEST),
             (std::set<std::string>{"FileLocks/Reclaim", "FileLocks/Set", "FileLocks/Test",
                                    "FileLocks/Withdraw"}));
@@ -94,6 +95,7 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                       "Compression/ListCompression",
                                       "Console/GetPage",
                                       "Events/ListEvents",
+                                      "Expiry/ListExpiry",
                                       "Fleet/Balance",
                                       "Fleet/Drain",
                                       "Fleet/Repair",
@@ -118,6 +120,7 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
   std::set<std::string> done = {"Admin/ForceSeal",
                                 "Backup/Save",
                                 "Compression/SetCompression",
+                                "Expiry/SetExpiry",
                                 "FileLocks/Reclaim",
                                 "FileLocks/Set",
                                 "FileLocks/Test",

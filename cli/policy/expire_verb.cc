@@ -1,0 +1,257 @@
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cli/policy/verbs.h"
+#include "cli/support/format.h"
+#include "cli/support/json.h"
+#include "cli/support/master_paths.h"
+#include "cli/support/paths.h"
+#include "cli/support/run_command.h"
+#include "common/str_cat.h"
+#include "common/util/plural.h"
+#include "common/util/units.h"
+
+namespace appendfs::cli {
+namespace {
+
+// The master scans the whole directory before it replies.
+constexpr std::chrono::milliseconds kExpiryScanTimeout = std::chrono::minutes(10);
+constexpr int kMaxPrintedFiles = 20;
+
+struct ExpireArguments {
+  std::string path, after, above;
+  bool never = false, lift = false, resume = false, confirmed = false, dry_run = false;
+  bool changes() const { return !after.empty() || !above.empty() || never || lift || resume; }
+};
+
+// A number without a unit is refused: "--after 30" would mean seconds, and empty the directory.
+absl::Status CheckHasUnit(std::string_view flag, const std::string& text,
+                          std::string_view example) {
+  if (text.find_first_not_of("0123456789. ") != text.npos) return absl::OkStatus();
+  return MakeError(v1::INVALID, StrCat(flag, " ", text, ": give a unit, as in ", example,
+                                       ", or 'off' for no limit"));
+}
+
+absl::StatusOr<v1::SetExpiryRequest> ToExpiryRequest(const ExpireArguments& arguments) {
+  v1::SetExpiryRequest request;
+  request.set_lift(arguments.lift);
+  request.set_exempt(arguments.never);
+  request.set_confirmed(arguments.confirmed);
+  request.set_dry_run(arguments.dry_run);
+  if (arguments.after == "off") {
+    request.set_after_seconds(0);
+  } else if (!arguments.after.empty()) {
+    APPENDFS_RETURN_IF_ERROR(CheckHasUnit("--after", arguments.after, "30d"));
+    APPENDFS_ASSIGN_OR_RETURN(const std::chrono::milliseconds age, ParseDuration(arguments.after));
+    if (age < std::chrono::seconds(1))
+      return MakeError(v1::INVALID, "--after must be at least 1s, or 'off' for no limit");
+    request.set_after_seconds(static_cast<uint64_t>(age.count()) / 1000);
+  }
+  if (arguments.above == "off") {
+    request.set_above_bytes(0);
+  } else if (!arguments.above.empty()) {
+    APPENDFS_RETURN_IF_ERROR(CheckHasUnit("--above", arguments.above, "500G"));
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t bytes, ParseBytes(arguments.above));
+    if (bytes == 0)
+      return MakeError(v1::INVALID, "--above must be at least 1B, or 'off' for no limit");
+    request.set_above_bytes(bytes);
+  }
+  return request;
+}
+
+absl::StatusOr<v1::ListExpiryResponse> ExpiryAt(const MasterAdminClient& master,
+                                                const std::string& path) {
+  v1::ListExpiryRequest request;
+  request.set_path(path);
+  return master.Call(std::move(request));
+}
+
+std::string_view ExpiryStateName(v1::ExpiryInfo::State state) {
+  switch (state) {
+    case v1::ExpiryInfo::ACTIVE: return "active";
+    case v1::ExpiryInfo::WAITING: return "starting";
+    case v1::ExpiryInfo::BLOCKED: return "blocked";
+    case v1::ExpiryInfo::PAUSED: return "paused";
+    case v1::ExpiryInfo::CLOCK_BEHIND: return "behind";
+    default: return "unknown";
+  }
+}
+
+Json ExpiryRulesToJson(const v1::ListExpiryResponse& rules) {
+  Json list = Json::array();
+  for (const v1::ExpiryInfo& rule : rules.directories()) {
+    Json& json = list.emplace_back();
+    AddBytes(json, "path", rule.path());
+    json.update({{"after_seconds", rule.after_seconds()},
+                 {"above_bytes", rule.above_bytes()},
+                 {"state", ExpiryStateName(rule.state())},
+                 {"problem", rule.problem()},
+                 {"files", rule.files()},
+                 {"bytes", rule.bytes()}});
+  }
+  return list;
+}
+
+void PrintExpiryRules(const v1::ListExpiryResponse& rules, Output& output) {
+  Table table("rrrrll");
+  table.Add({"AFTER", "ABOVE", "FILES", "SIZE", "STATE", "DIRECTORY"});
+  std::string problems;
+  for (const v1::ExpiryInfo& rule : rules.directories()) {
+    const bool exempt = rule.after_seconds() == 0 && rule.above_bytes() == 0;
+    const bool counted = !exempt && rule.state() != v1::ExpiryInfo::WAITING &&
+                         rule.state() != v1::ExpiryInfo::PAUSED;
+    table.Add({rule.after_seconds() == 0 ? "-" : DurationToString(rule.after_seconds() * 1000),
+               rule.above_bytes() == 0 ? "-" : HumanBytes(rule.above_bytes()),
+               counted ? StrCat(rule.files()) : "-", counted ? HumanBytes(rule.bytes()) : "-",
+               std::string(exempt ? "never" : ExpiryStateName(rule.state())),
+               PrintableName(rule.path())});
+    if (!rule.problem().empty()) problems += StrCat(rule.problem(), "\n");
+  }
+  output.out << (rules.directories().empty() ? "no expiry rule applies\n" : table.Render())
+             << problems;
+}
+
+Json DueFilesToJson(const v1::SetExpiryResponse& due) {
+  Json files = Json::array();
+  for (const v1::DueFile& file : due.files()) {
+    Json& json = files.emplace_back();
+    AddBytes(json, "path", file.path());
+    json.update({{"bytes", file.bytes()},
+                 {"appended", file.appended_ns() == 0 ? Json() : Json(IsoTime(file.appended_ns()))},
+                 {"cause", file.by_size() ? "size" : "age"}});
+  }
+  return {{"files", files},
+          {"files_by_age", due.files_by_age()},
+          {"bytes_by_age", due.bytes_by_age()},
+          {"files_by_size", due.files_by_size()},
+          {"bytes_by_size", due.bytes_by_size()},
+          {"more_by_size", due.more_by_size()},
+          {"open_files", due.open_files()},
+          {"trash_keep_seconds", due.trash_keep_seconds()}};
+}
+
+void PrintDueFiles(const v1::SetExpiryResponse& due, Output& output) {
+  const std::string_view will = due.applied() ? " will be " : " would be ";
+  if (!due.files().empty()) {
+    Table table("lrll");
+    table.Add({"LAST APPEND", "SIZE", "DUE BY", "FILE"});
+    for (int i = 0; i < std::min(due.files_size(), kMaxPrintedFiles); ++i) {
+      const v1::DueFile& file = due.files(i);
+      table.Add({file.appended_ns() == 0 ? "recent" : LocalTime(file.appended_ns()),
+                 HumanBytes(file.bytes()), file.by_size() ? "size" : "age",
+                 PrintableName(file.path())});
+    }
+    output.out << table.Render() << (due.files_size() > kMaxPrintedFiles ? "...\n" : "");
+  }
+  if (due.files_by_age() != 0)
+    output.out << Counted(due.files_by_age(), "file") << " (" << BytesWithUnit(due.bytes_by_age())
+               << ")" << will
+               << (due.trash_keep_seconds() == 0
+                       ? "deleted permanently by age; the trash is off\n"
+                       : StrCat("moved to the trash by age, for ",
+                                HumanTime(due.trash_keep_seconds()), "\n"));
+  if (due.files_by_size() != 0)
+    output.out << (due.more_by_size() ? "more than " : "") << Counted(due.files_by_size(), "file")
+               << " (" << BytesWithUnit(due.bytes_by_size()) << ")" << will
+               << "deleted permanently by size\n";
+  if (due.open_files() != 0)
+    output.out << Counted(due.open_files(), "open file") << will << "removed when closed\n";
+  if (!due.applied() && due.files().empty() && due.open_files() == 0)
+    output.out << "no file would be removed now\n";
+}
+
+// Returns the directories whose rules the command changes.
+absl::StatusOr<std::vector<std::string>> DirectoriesToChange(const MasterAdminClient& master,
+                                                             const ExpireArguments& arguments,
+                                                             const std::string& path) {
+  if (!arguments.resume && path.empty())
+    return MakeError(v1::INVALID, "give the directory, as in 'appendfs expire /web --after 30d'");
+  if (!arguments.resume) return std::vector{path};
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ListExpiryResponse rules, ExpiryAt(master, path));
+  std::vector<std::string> paths;
+  for (const v1::ExpiryInfo& rule : rules.directories())
+    if (rule.state() == v1::ExpiryInfo::PAUSED || rule.state() == v1::ExpiryInfo::CLOCK_BEHIND)
+      paths.push_back(rule.path());
+  return paths;
+}
+
+absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArguments& arguments,
+                                const Context& context, Output& output) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::SetExpiryRequest request, ToExpiryRequest(arguments));
+  std::string path;
+  if (!arguments.path.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(path, MasterPaths(context).Find(arguments.path));
+  }
+  Json changes = Json::array();
+  bool needs_confirmation = false;
+  if (arguments.changes()) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto directories, DirectoriesToChange(master, arguments, path));
+    const MasterAdminClient with_long_timeout = master.WithTimeoutOfAtLeast(kExpiryScanTimeout);
+    for (const std::string& directory : directories) {
+      request.set_path(directory);
+      const absl::StatusOr<v1::SetExpiryResponse> due = with_long_timeout.Call(request);
+      if (!due.ok()) return WithPath(directory, due.status());
+      needs_confirmation |= !due->applied() && !arguments.dry_run;
+      Json& json = changes.emplace_back(DueFilesToJson(*due));
+      AddBytes(json, "path", directory);
+      json["applied"] = due->applied();
+      if (!output.json) PrintDueFiles(*due, output);
+    }
+  }
+  const absl::StatusOr<v1::ListExpiryResponse> rules = ExpiryAt(master, path);
+  if (!rules.ok()) return path.empty() ? rules.status() : WithPath(arguments.path, rules.status());
+  if (output.json)
+    output.out << ToPrettyText({{"directories", ExpiryRulesToJson(*rules)}, {"changes", changes}})
+               << "\n";
+  else if (!needs_confirmation && !arguments.dry_run)
+    PrintExpiryRules(*rules, output);
+  if (!needs_confirmation) return ExitCode::kDone;
+  return MakeError(v1::NOT_PERMITTED,
+                   "the rule was not changed, because files would be removed at once: repeat the "
+                   "command with --yes");
+}
+
+}  // namespace
+
+void AddExpireVerb(CLI::App& app, Context& context) {
+  auto arguments = std::make_shared<ExpireArguments>();
+  CLI::App* verb = AddVerb(app, context, "expire",
+                           "Show or set the rules that remove old files by age and by size",
+                           [&context, arguments] {
+                             return RunMutatingCommand(
+                                 context,
+                                 [&](const MasterAdminClient& master, Output& output) {
+                                   return Expire(master, *arguments, context, output);
+                                 },
+                                 arguments->changes());
+                           });
+  verb->add_option("DIR", arguments->path,
+                   "Directory; without options, show its rule. Without DIR, list all rules");
+  CLI::Option* const after =
+      verb->add_option("--after", arguments->after,
+                       "Remove files this long after their last append, such as 30d, or off");
+  CLI::Option* const above = verb->add_option(
+      "--above", arguments->above,
+      "Delete the oldest files, without the trash, while the directory is larger than this, "
+      "such as 500G, or off");
+  CLI::Option* const never =
+      verb->add_flag("--never", arguments->never, "Exempt the directory from the rules above it")
+          ->excludes(after, above);
+  CLI::Option* const lift = verb->add_flag("--lift", arguments->lift, "Remove the directory's rule")
+                                ->excludes(after, above, never);
+  verb->add_flag("--resume", arguments->resume,
+                 "Resume rules that are paused after a restore, or behind after a clock jump")
+      ->excludes(after, above, never, lift);
+  CLI::Option* const yes =
+      verb->add_flag("--yes", arguments->confirmed, "Confirm a change that removes files at once");
+  verb->add_flag("--dry-run", arguments->dry_run,
+                 "Only list the files that the change would remove")
+      ->excludes(yes);
+}
+
+}  // namespace appendfs::cli

@@ -1,0 +1,152 @@
+#include "master/expiry/expiry_job.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+namespace appendfs {
+namespace {
+
+constexpr Duration kExpiryPoll = std::chrono::milliseconds(500);
+// The job rests this many times as long as it has worked.
+constexpr int kRestFactor = 10;
+// The next scan of a rule starts after this many times the work of the last, within the bounds.
+constexpr int kScanIntervalFactor = 100;
+constexpr Duration kMinScanInterval = std::chrono::seconds(1);
+constexpr Duration kMaxScanInterval = std::chrono::minutes(10);
+// Other metadata operations wait while one operation is applied.
+constexpr size_t kFilesPerOperation = 25;
+
+}  // namespace
+
+ExpiryJob::ExpiryJob(const Clock& clock, Environment environment)
+    : clock_(clock), environment_(std::move(environment)) {}
+
+absl::StatusOr<ExpiryJob::Action> ExpiryJob::Step() {
+  if (!pass_) return StartPass();
+  if (!environment_.may_remove()) {
+    pass_.reset();
+    return Action{.wait = kExpiryPoll};
+  }
+  if (!pass_->scan) return ContinueRemoval();
+  absl::StatusOr<Action> action = ContinueScan();
+  if (!action.ok()) pass_.reset();
+  return action;
+}
+
+absl::StatusOr<ExpiryJob::Action> ExpiryJob::StartPass() {
+  const std::shared_ptr<const KeyValueReader> tables = environment_.snapshot();
+  APPENDFS_ASSIGN_OR_RETURN(const bool in_use, MayHaveExpiryRules(*tables));
+  if (!in_use) return Action{.wait = kExpiryPoll};
+  const Duration now = clock_.Monotonic();
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<DirectoryExpiry> all, AllExpiryRules(*tables));
+  if (all.empty()) {  // the last rule was removed with its directory
+    Action action{.op = v1::MetaOp()};
+    action.op->mutable_set_expiry();
+    return action;
+  }
+  std::map<uint64_t, Rule> rules;
+  const DirectoryExpiry* first = nullptr;
+  for (const DirectoryExpiry& one : all) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsExpiryPaused(*tables, one.rule));
+    if (paused) continue;
+    const uint64_t id = one.rule.id();
+    const auto known = rules_.find(id);
+    rules.emplace(id, known != rules_.end() ? known->second : Rule{ExpiryClock(clock_, one.rule)});
+    if (!first || rules.at(id).next_scan < rules.at(first->rule.id()).next_scan) first = &one;
+  }
+  rules_ = std::move(rules);
+  if (!first || rules_.at(first->rule.id()).next_scan > now || !environment_.may_remove())
+    return Action{.wait = kExpiryPoll};
+
+  Rule& rule = rules_.at(first->rule.id());
+  rule.next_scan = now + kMinScanInterval;  // a scan that fails must not starve the other rules
+  const uint64_t time_ns = rule.clock.Now();
+  pass_ = Pass{.rule = *first,
+               .time_ns = time_ns,
+               .scan = std::make_unique<ExpiryScan>(
+                   tables, *first,
+                   ExpiryScan::Options{.time_ns = time_ns,
+                                       .is_open = environment_.is_open,
+                                       .max_candidates = environment_.max_candidates}),
+               .must_save_time =
+                   time_ns >= first->rule.time_ns() + ExpiryClock::SaveIntervalNs(first->rule)};
+  return Action{.wait = (clock_.Monotonic() - now) * kRestFactor};
+}
+
+absl::StatusOr<ExpiryJob::Action> ExpiryJob::ContinueScan() {
+  const Duration began = clock_.Monotonic();
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_complete, pass_->scan->Step());
+  Action action;
+  if (is_complete) {
+    pass_->plan = pass_->scan->Finish();
+    pass_->scan.reset();
+    const ExpiryPlan& plan = pass_->plan;
+    const v1::ExpiryRule& rule = pass_->rule.rule;
+    action.report = Report{
+        .directory = pass_->rule.directory,
+        .rule_id = rule.id(),
+        .left = plan.left,
+        .open = plan.open,
+        .retained = plan.retained,
+        .is_blocked = plan.is_blocked,
+        .clock_lag = rule.after_seconds() == 0 ? Duration() : rules_.at(rule.id()).clock.lag()};
+  }
+  const Duration work = clock_.Monotonic() - began;
+  pass_->scan_work += work;
+  action.wait = work * kRestFactor;
+  return action;
+}
+
+ExpiryJob::Action ExpiryJob::ContinueRemoval() {
+  const ExpiryPlan& plan = pass_->plan;
+  if (pass_->next == plan.due.size() && !pass_->must_save_time) {
+    const bool has_more = pass_->has_removed && (plan.more_by_age || plan.more_by_size);
+    rules_.at(pass_->rule.rule.id()).next_scan =
+        clock_.Monotonic() + (has_more ? Duration()
+                                       : std::clamp(pass_->scan_work * kScanIntervalFactor,
+                                                    kMinScanInterval, kMaxScanInterval));
+    pass_.reset();
+    return {};
+  }
+  pass_->must_save_time = false;
+  Action action{.op = v1::MetaOp()};
+  action.op->set_now_ns(clock_.WallNanos());
+  v1::ExpireOp& expire = *action.op->mutable_expire();
+  expire.set_directory(pass_->rule.directory.value());
+  expire.set_rule_id(pass_->rule.rule.id());
+  expire.set_time_ns(pass_->time_ns);
+  const size_t end = std::min(plan.due.size(), pass_->next + kFilesPerOperation);
+  for (size_t i = pass_->next; i < end; ++i) {
+    v1::ExpireOp::File& file = *expire.add_files();
+    file.set_parent(plan.due[i].parent.value());
+    file.set_name(plan.due[i].name);
+    file.set_inode(plan.due[i].inode.value());
+    file.set_bytes(plan.due[i].bytes);
+    file.set_by_size(plan.due[i].by_size);
+  }
+  proposed_at_ = clock_.Monotonic();
+  return action;
+}
+
+Duration ExpiryJob::OnResult(const v1::MetaResult& result) {
+  if (result.has_error()) pass_.reset();
+  if (!pass_) return kExpiryPoll;
+  for (const uint32_t index : result.expired().removed()) {
+    const ExpiryCandidate& file = pass_->plan.due[pass_->next + index];
+    if (file.by_size) {
+      removed_.set_files_by_size(removed_.files_by_size() + 1);
+      removed_.set_bytes_by_size(removed_.bytes_by_size() + file.bytes);
+    } else {
+      removed_.set_files_by_age(removed_.files_by_age() + 1);
+      removed_.set_bytes_by_age(removed_.bytes_by_age() + file.bytes);
+    }
+    pass_->has_removed = true;
+  }
+  pass_->next += result.expired().examined();
+  // The bound keeps one slow sync from stalling the job.
+  return std::min((clock_.Monotonic() - proposed_at_) * kRestFactor, kExpiryPoll);
+}
+
+}  // namespace appendfs

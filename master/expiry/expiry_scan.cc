@@ -1,0 +1,154 @@
+#include "master/expiry/expiry_scan.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "common/planted.h"
+#include "master/state/directory_policy.h"
+#include "master/state/quotas.h"
+#include "master/state/reads.h"
+#include "master/tables/records.h"
+
+namespace appendfs {
+namespace {
+
+constexpr uint32_t kEntriesPerStep = 256;
+constexpr size_t kMaxGrowingFiles = 10'000;
+
+// The links of a file are adjacent in this order.
+bool IsOlder(const ExpiryCandidate& a, const ExpiryCandidate& b) {
+  return std::tie(a.order_ns, a.inode) < std::tie(b.order_ns, b.inode);
+}
+
+void AddFile(ExpiryPlan::Total& total, uint64_t bytes) {
+  ++total.files;
+  total.bytes += bytes;
+}
+
+}  // namespace
+
+ExpiryScan::ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryExpiry rule,
+                       Options options)
+    : tables_(std::move(tables)), rule_(std::move(rule)), options_(std::move(options)) {
+  if (rule_.rule.after_seconds() != 0 || rule_.rule.above_bytes() != 0)
+    pending_.push_back({rule_.directory, ""});
+}
+
+absl::StatusOr<bool> ExpiryScan::Step() {
+  for (uint32_t examined = 0; examined < kEntriesPerStep && !pending_.empty(); ++examined) {
+    const PendingDirectory next = std::move(pending_.back());
+    pending_.pop_back();
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables_, next.inode));
+    v1::ReadDirectoryRequest request;
+    request.set_inode(next.inode.value());
+    request.set_after(next.after);
+    request.set_limit(kEntriesPerStep);
+    APPENDFS_ASSIGN_OR_RETURN(const auto page, ReadDirectoryPage(*tables_, request));
+    if (!page.end() && !page.entries().empty())
+      pending_.push_back({next.inode, page.entries().rbegin()->name()});
+    for (const v1::DirectoryEntry& entry : page.entries()) {
+      ++examined;
+      if (entry.type() == v1::DIRECTORY)
+        APPENDFS_RETURN_IF_ERROR(VisitDirectory(InodeId(entry.inode())));
+      if (entry.type() == v1::REGULAR)
+        APPENDFS_RETURN_IF_ERROR(VisitFile(directory, entry.name(), InodeId(entry.inode())));
+    }
+  }
+  return pending_.empty();
+}
+
+absl::Status ExpiryScan::VisitDirectory(InodeId inode) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables_, inode));
+  APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
+  if (!own_rule || inode == options_.lifted) pending_.push_back({inode, ""});
+  return absl::OkStatus();
+}
+
+absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::string& name,
+                                   InodeId inode) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(*tables_, inode));
+  APPENDFS_ASSIGN_OR_RETURN(auto tail, GrowingTail(*tables_, file));
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_retained,
+                            IsRetainedEntry(*tables_, directory, name, file));
+  const bool is_first_link = file.attributes().nlink() <= 1 || linked_.insert(inode).second;
+  const bool is_open = options_.is_open(inode);
+  const bool is_old = !tail && !is_retained && IsDueByAge(file, rule_.rule, options_.time_ns);
+  ExpiryCandidate entry{.parent = InodeId(directory.attributes().inode()),
+                        .inode = inode,
+                        .name = name,
+                        .bytes = BytesCharged(file),
+                        .order_ns = ExpiryOrderNs(file)};
+  if (is_old && !is_open) {
+    if (is_first_link) AddFile(plan_.by_age, entry.bytes);
+    plan_.more_by_age |= !KeepOldest(plan_.due, std::move(entry));
+    return absl::OkStatus();
+  }
+  if (is_first_link) {
+    AddFile(plan_.left, entry.bytes);
+    if (is_old) ++plan_.open_and_due;
+    if (is_retained || is_open || tail)
+      AddFile(is_retained ? plan_.retained : plan_.open, entry.bytes);
+  }
+  if (rule_.rule.above_bytes() == 0) return absl::OkStatus();
+  const bool is_removable = !is_retained && !is_open;
+  if (!tail && is_removable && entry.bytes != 0) {
+    has_all_oldest_ &= KeepOldest(oldest_, std::move(entry));
+  } else if (tail && options_.tail_lengths && is_first_link && growing_.size() < kMaxGrowingFiles) {
+    growing_.push_back({std::move(entry), *std::move(tail), is_removable});
+  }
+  return absl::OkStatus();
+}
+
+bool ExpiryScan::KeepOldest(std::vector<ExpiryCandidate>& heap, ExpiryCandidate file) const {
+  heap.push_back(std::move(file));
+  std::ranges::push_heap(heap, IsOlder);
+  if (heap.size() <= options_.max_candidates) return true;
+  std::ranges::pop_heap(heap, IsOlder);
+  heap.pop_back();
+  return false;
+}
+
+void ExpiryScan::AddGrowingFiles() {
+  if (growing_.empty()) return;
+  std::vector<v1::Chunk> tails;
+  tails.reserve(growing_.size());
+  for (const GrowingFile& growing : growing_) tails.push_back(growing.tail);
+  const std::vector<uint64_t> lengths = options_.tail_lengths(tails);
+  for (size_t i = 0; i < lengths.size(); ++i) {
+    ExpiryCandidate& file = growing_[i].file;
+    const uint64_t bytes = std::max(file.bytes, tails[i].base_offset() + lengths[i]);
+    plan_.left.bytes += bytes - file.bytes;
+    file.bytes = bytes;
+    file.order_ns = UINT64_MAX;
+    if (growing_[i].is_removable && bytes != 0)
+      has_all_oldest_ &= KeepOldest(oldest_, std::move(file));
+  }
+}
+
+ExpiryPlan ExpiryScan::Finish() {
+  AddGrowingFiles();
+  std::ranges::sort_heap(plan_.due, IsOlder);
+  std::ranges::sort_heap(oldest_, IsOlder);
+  if (PLANTED(kExpireCountsTrash))
+    plan_.left.bytes = PoliciesFor(*tables_, rule_.directory)->front().used_bytes();
+  const uint64_t limit = rule_.rule.above_bytes();
+  InodeId previous;
+  for (ExpiryCandidate& file : oldest_) {
+    if (file.inode != previous) {
+      if (plan_.left.bytes <= limit) break;
+      AddFile(plan_.by_size, file.bytes);
+      --plan_.left.files;
+      plan_.left.bytes -= file.bytes;
+    }
+    previous = file.inode;
+    file.by_size = true;
+    plan_.due.push_back(std::move(file));
+  }
+  const bool is_above = limit != 0 && plan_.left.bytes > limit;
+  plan_.more_by_size = is_above && !has_all_oldest_;
+  plan_.is_blocked = is_above && has_all_oldest_;
+  return std::move(plan_);
+}
+
+}  // namespace appendfs

@@ -1,0 +1,90 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "common/ids.h"
+#include "common/status.h"
+#include "master/state/expiry_rules.h"
+#include "master/tables/kv.h"
+#include "proto/meta_log.pb.h"
+
+namespace appendfs {
+
+// A directory entry that expiry may remove.
+struct ExpiryCandidate {
+  InodeId parent, inode;
+  std::string name;
+  uint64_t bytes = 0;
+  uint64_t order_ns = 0;  // see ExpiryOrderNs
+  bool by_size = false;
+};
+
+// The result of a scan. A file with several links counts once in the totals.
+struct ExpiryPlan {
+  struct Total {
+    uint64_t files = 0, bytes = 0;
+  };
+  std::vector<ExpiryCandidate> due;  // by age, then by size; the oldest first
+  Total by_age, by_size;             // `by_age` includes files that did not fit into `due`
+  Total left;                        // the files that stay
+  Total open, retained;              // those among them that cannot be removed
+  uint64_t open_and_due = 0;         // files that are due by age, and stay only while they are open
+  bool more_by_age = false, more_by_size = false;  // another scan will find more
+  bool is_blocked = false;                         // `left` exceeds the size limit for good
+};
+
+// Finds the files that are due under one rule, in small steps. It reads a single snapshot, because
+// a file that is renamed between two snapshots could be counted twice, and the excess would be
+// deleted. Subdirectories with a rule of their own are skipped. Not thread-safe.
+class ExpiryScan {
+ public:
+  struct Options {
+    uint64_t time_ns = 0;  // the rule's clock
+    std::function<bool(InodeId)> is_open;
+    size_t max_candidates = 200'000;  // bounds the memory, at about 100 bytes each
+    // For previews: a directory whose own rule is ignored, and a source for the lengths of growing
+    // chunks. With the latter, a file that is closed but not yet at rest can be due by size.
+    InodeId lifted;
+    std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
+  };
+  ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryExpiry rule, Options options);
+
+  // Examines a few hundred entries. Returns true when the scan is complete.
+  absl::StatusOr<bool> Step();
+  // Call once, when the scan is complete.
+  ExpiryPlan Finish();
+
+ private:
+  struct PendingDirectory {
+    InodeId inode;
+    std::string after;  // the last name examined
+  };
+  struct GrowingFile {
+    ExpiryCandidate file;
+    v1::Chunk tail;
+    bool is_removable = false;
+  };
+
+  absl::Status VisitDirectory(InodeId inode);
+  absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
+  void AddGrowingFiles();
+  // Adds `file` to a heap that keeps the oldest candidates. Returns false if one was dropped.
+  bool KeepOldest(std::vector<ExpiryCandidate>& heap, ExpiryCandidate file) const;
+
+  const std::shared_ptr<const KeyValueReader> tables_;
+  const DirectoryExpiry rule_;
+  const Options options_;
+  std::vector<PendingDirectory> pending_;
+  absl::flat_hash_set<InodeId> linked_;  // the files with several links that were counted
+  std::vector<ExpiryCandidate> oldest_;  // removable files that are not due by age
+  bool has_all_oldest_ = true;
+  std::vector<GrowingFile> growing_;
+  ExpiryPlan plan_;
+};
+
+}  // namespace appendfs

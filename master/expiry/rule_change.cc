@@ -1,0 +1,107 @@
+#include "master/expiry/rule_change.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "master/state/ops/trash_table.h"
+#include "master/state/paths.h"
+#include "master/state/reads.h"
+#include "master/tables/records.h"
+
+namespace appendfs {
+namespace {
+
+constexpr uint32_t kProtocolWithExpiry = 10;
+constexpr uint64_t kMaxAfterSeconds = 100ull * 366 * 24 * 3600;
+constexpr int kMaxListedFiles = 1000;
+
+// An older follower would apply the rule to its tables, and could then never lead or restart.
+absl::Status CheckAllSupportExpiry(const KnownMasters& masters) {
+  APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(masters));
+  const v1::ListMastersResponse list = masters.List();
+  for (const v1::MasterState& master : list.masters())
+    if (master.protocol() < kProtocolWithExpiry)
+      return MakeError(v1::VERSION_MISMATCH,
+                       StrCat("master ", master.member().address(),
+                              " does not support expiry: upgrade all masters first"));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<v1::ExpiryRule> ChangedRule(const std::optional<v1::ExpiryRule>& before,
+                                           const v1::SetExpiryRequest& request) {
+  v1::ExpiryRule rule;
+  if (request.exempt()) return rule;
+  if (before) rule = *before;
+  if (request.has_after_seconds()) rule.set_after_seconds(request.after_seconds());
+  if (request.has_above_bytes()) rule.set_above_bytes(request.above_bytes());
+  if (rule.after_seconds() > kMaxAfterSeconds)
+    return MakeError(v1::INVALID, "the age limit cannot be more than a hundred years");
+  if (rule.after_seconds() == 0 && rule.above_bytes() == 0)
+    return MakeError(v1::INVALID,
+                     "the rule would have no limit: give --after or --above, remove the rule with "
+                     "--lift, or exempt the directory with --never");
+  return rule;
+}
+
+absl::StatusOr<v1::SetExpiryResponse> DescribePlan(const KeyValueReader& tables,
+                                                   const ExpiryPlan& plan) {
+  v1::SetExpiryResponse response;
+  for (const ExpiryCandidate& due : plan.due) {
+    if (response.files_size() == kMaxListedFiles) break;
+    APPENDFS_ASSIGN_OR_RETURN(const std::string directory, PathOfDirectory(tables, due.parent));
+    v1::DueFile& file = *response.add_files();
+    file.set_path(StrCat(directory, "/", due.name));
+    file.set_bytes(due.bytes);
+    file.set_appended_ns(due.order_ns == UINT64_MAX ? 0 : due.order_ns);
+    file.set_by_size(due.by_size);
+  }
+  response.set_files_by_age(plan.by_age.files);
+  response.set_bytes_by_age(plan.by_age.bytes);
+  response.set_files_by_size(plan.by_size.files);
+  response.set_bytes_by_size(plan.by_size.bytes);
+  response.set_more_by_size(plan.more_by_size);
+  response.set_open_files(plan.open_and_due);
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t trash_keep, TrashKeepSeconds(tables));
+  response.set_trash_keep_seconds(trash_keep);
+  return response;
+}
+
+}  // namespace
+
+absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
+    const std::shared_ptr<const KeyValueReader>& tables, const KnownMasters& masters,
+    const v1::SetExpiryRequest& request, ExpiryScan::Options options,
+    const std::function<bool()>& is_cancelled) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(*tables, request.path()));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(const auto before, OwnExpiryRule(*tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const bool in_use, MayHaveExpiryRules(*tables));
+  ExpiryRuleChange change;
+  change.op.set_inode(inode.value());
+  std::optional<DirectoryExpiry> effective;
+  if (request.lift()) {
+    if (!before) return MakeError(v1::NO_ENTRY, "the directory has no expiry rule of its own");
+    // The files come under the next rule above, which may be stricter.
+    options.lifted = inode;
+    if (inode != kRootInode) {
+      APPENDFS_ASSIGN_OR_RETURN(
+          effective, NearestExpiryRule(*tables, InodeId(directory.attributes().parent())));
+    }
+  } else {
+    APPENDFS_ASSIGN_OR_RETURN(*change.op.mutable_rule(), ChangedRule(before, request));
+    if (!in_use && !request.dry_run()) APPENDFS_RETURN_IF_ERROR(CheckAllSupportExpiry(masters));
+    effective = DirectoryExpiry{inode, change.op.rule()};
+  }
+  ExpiryScan scan(tables, effective.value_or(DirectoryExpiry()), std::move(options));
+  for (bool is_complete = false; !is_complete;) {
+    if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
+    APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
+  }
+  APPENDFS_ASSIGN_OR_RETURN(change.response, DescribePlan(*tables, scan.Finish()));
+  const bool removes = !change.response.files().empty() || change.response.open_files() != 0;
+  change.response.set_applied(!request.dry_run() && (request.confirmed() || !removes));
+  return change;
+}
+
+}  // namespace appendfs

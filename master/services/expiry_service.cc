@@ -1,0 +1,103 @@
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/executor.h"
+#include "common/rpc/peer.h"
+#include "common/str_cat.h"
+#include "common/util/units.h"
+#include "master/calls/lease_check.h"
+#include "master/expiry/expiry_driver.h"
+#include "master/expiry/rule_change.h"
+#include "master/services/change_rule.h"
+#include "master/services/reply.h"
+#include "master/services/services.h"
+#include "proto/expiry.grpc.pb.h"
+
+namespace appendfs {
+namespace {
+
+class ExpiryService final : public v1::Expiry::CallbackService {
+ public:
+  explicit ExpiryService(const LeaderContext& leader_context)
+      : context_(leader_context), previews_(MakeThreadExecutor("expiry-preview")) {}
+
+  grpc::ServerUnaryReactor* SetExpiry(grpc::CallbackServerContext* context,
+                                      const v1::SetExpiryRequest* request,
+                                      v1::SetExpiryResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      previews_->Post([this, context, request, reply = std::move(reply)]() mutable {
+        Set(*context, *request, std::move(reply));
+      });
+    });
+  }
+  grpc::ServerUnaryReactor* ListExpiry(grpc::CallbackServerContext* context,
+                                       const v1::ListExpiryRequest* request,
+                                       v1::ListExpiryResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      std::move(reply)(CheckLeaderLease(context_, context_.expiry->List(request->path())));
+    });
+  }
+
+ private:
+  static std::string Describe(const v1::SetExpiryOp& op) {
+    if (!op.has_rule()) return "lifted";
+    const uint64_t seconds = op.rule().after_seconds(), bytes = op.rule().above_bytes();
+    if (seconds == 0 && bytes == 0) return "set to never";
+    return StrCat("set to", seconds == 0 ? "" : StrCat(" after ", DurationToString(seconds * 1000)),
+                  bytes == 0 ? "" : StrCat(" above ", BytesToString(bytes)));
+  }
+
+  std::vector<uint64_t> TailLengths(const std::vector<v1::Chunk>& tails) const {
+    std::vector<uint64_t> lengths;
+    for (const v1::ChunkInfo& chunk : context_.chunks.InspectChunks(tails)) {
+      uint64_t& longest = lengths.emplace_back(0);
+      for (const v1::ReplicaInfo& replica : chunk.replicas())
+        if (replica.reachable()) longest = std::max(longest, replica.length());
+    }
+    return lengths;
+  }
+
+  void Set(grpc::CallbackServerContext& call, const v1::SetExpiryRequest& request,
+           Reply<v1::SetExpiryResponse> reply) {
+    // While clients are still reporting their open files, the preview lists too many files rather
+    // than none.
+    const OpenInodes& open = context_.open_inodes;
+    const uint64_t now_ns = context_.clock.WallNanos();
+    absl::StatusOr<ExpiryRuleChange> change = CheckLeaderLease(
+        context_,
+        PlanExpiryRuleChange(
+            context_.log.Snapshot(), context_.masters, request,
+            {.time_ns = now_ns,
+             .is_open = [&open](InodeId inode) { return open.IsComplete() && open.IsOpen(inode); },
+             .tail_lengths = [this](const auto& tails) { return TailLengths(tails); }},
+            [&call] { return call.IsCancelled(); }));
+    if (!change.ok()) return std::move(reply)(change.status());
+    if (!change->response.applied()) return std::move(reply)(std::move(change->response));
+    v1::MetaOp op;
+    op.set_now_ns(context_.clock.WallNanos());
+    *op.mutable_set_expiry() = change->op;
+    ChangeRule<v1::SetExpiryResponse>(
+        context_, std::move(op),
+        {"expiry-changed", ClusterEvent::Level::kInfo,
+         StrCat("expiry of ", request.path(), " ", Describe(change->op), " by ", CallerOf(call))},
+        [reply = std::move(reply), response = std::move(change->response)](
+            const absl::StatusOr<v1::SetExpiryResponse>& logged) mutable {
+          if (!logged.ok()) return std::move(reply)(logged.status());
+          std::move(reply)(std::move(response));
+        });
+  }
+
+  const LeaderContext context_;
+  // Declared last, because the executor's tasks use the other members.
+  const std::unique_ptr<Executor> previews_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> MakeExpiryService(const LeaderContext& leader_context) {
+  return std::make_unique<ExpiryService>(leader_context);
+}
+
+}  // namespace appendfs

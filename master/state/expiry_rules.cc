@@ -1,0 +1,106 @@
+#include "master/state/expiry_rules.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "master/state/append_time.h"
+#include "master/state/directory_policy.h"
+#include "master/state/last_restore.h"
+#include "master/state/quotas.h"
+#include "master/state/retention.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
+
+namespace appendfs {
+
+absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> marker,
+                            tables.Get(Table::kMeta, layout::kExpiryKey));
+  return marker.has_value();
+}
+
+absl::StatusOr<std::vector<DirectoryExpiry>> AllExpiryRules(const KeyValueReader& tables) {
+  std::vector<DirectoryExpiry> rules;
+  APPENDFS_ASSIGN_OR_RETURN(const bool any, MayHaveExpiryRules(tables));
+  if (!any) return rules;
+  APPENDFS_RETURN_IF_ERROR(ForEachPolicy(tables, [&](uint64_t, const v1::QuotaRecord& policy) {
+    if (policy.has_expiry()) rules.push_back({InodeId(policy.directory()), policy.expiry()});
+  }));
+  return rules;
+}
+
+absl::StatusOr<std::optional<v1::ExpiryRule>> OwnExpiryRule(const KeyValueReader& tables,
+                                                            const v1::InodeRecord& directory) {
+  if (directory.own_quota() == 0) return std::nullopt;
+  APPENDFS_ASSIGN_OR_RETURN(
+      const std::optional<v1::QuotaRecord> policy,
+      GetRecord<v1::QuotaRecord>(tables, Table::kQuotas, layout::QuotaKey(directory.own_quota())));
+  if (!policy || !policy->has_expiry()) return std::nullopt;
+  return std::optional(policy->expiry());
+}
+
+absl::StatusOr<std::optional<DirectoryExpiry>> NearestExpiryRule(const KeyValueReader& tables,
+                                                                 InodeId directory) {
+  while (true) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::ExpiryRule> rule, OwnExpiryRule(tables, record));
+    if (rule) return std::optional(DirectoryExpiry{directory, *std::move(rule)});
+    if (directory == kRootInode) return std::nullopt;
+    directory = InodeId(record.attributes().parent());
+  }
+}
+
+absl::StatusOr<bool> IsExpiryPaused(const KeyValueReader& tables, const v1::ExpiryRule& rule) {
+  if (rule.after_seconds() == 0 && rule.above_bytes() == 0) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t restored_ns, LastRestoreNs(tables));
+  return restored_ns != rule.restored_ns();
+}
+
+absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes, uint64_t now_ns,
+                              v1::InodeRecord& file) {
+  if (tail_bytes == file.tail_bytes()) return absl::OkStatus();
+  file.set_grew_ns(std::max(file.grew_ns(), now_ns));
+  if (file.quota() == 0) return absl::OkStatus();
+  // A rule's clock never runs backwards. Without it, a file that is written while all wall clocks
+  // are in the past would be due as soon as they are corrected.
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> policies, QuotasFrom(tables, file.quota()));
+  for (const Quota& policy : policies)
+    file.set_grew_ns(std::max(file.grew_ns(), policy.record.expiry().time_ns()));
+  return absl::OkStatus();
+}
+
+bool IsDueByAge(const v1::InodeRecord& file, const v1::ExpiryRule& rule, uint64_t time_ns) {
+  const uint64_t since = std::max(ExpiryOrderNs(file), file.grew_ns());
+  return rule.after_seconds() != 0 && time_ns > since &&
+         (time_ns - since) / 1'000'000'000 >= rule.after_seconds();
+}
+
+uint64_t ExpiryOrderNs(const v1::InodeRecord& file) {
+  // The master learns of appends late and in any order, so its own time only replaces a
+  // chunkserver's time that is implausibly early.
+  constexpr uint64_t kMaxDelayNs = 3600ull * 1'000'000'000;
+  if (BytesCharged(file) == 0) return file.attributes().ctime_ns();
+  return std::max({LastAppendNs(file), file.restored_ns(),
+                   file.grew_ns() - std::min(file.grew_ns(), kMaxDelayNs)});
+}
+
+absl::StatusOr<std::optional<v1::Chunk>> GrowingTail(const KeyValueReader& tables,
+                                                     const v1::InodeRecord& file) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, EntryOf(tables, file));
+  if (!entry.has_tail() || entry.tail().state() == v1::PARKED) return std::nullopt;
+  return std::optional(std::move(*entry.mutable_tail()));
+}
+
+absl::StatusOr<bool> IsRetainedEntry(const KeyValueReader& tables, const v1::InodeRecord& directory,
+                                     std::string_view name, const v1::InodeRecord& file) {
+  const InodeId inode(file.attributes().inode());
+  absl::Status status = CheckMayRemove(tables, inode, name, QuotaBelow(directory));
+  if (status.ok() && file.quota() != QuotaBelow(directory))
+    status = CheckMayRemove(tables, inode, name, file.quota());
+  if (HasReason(status, v1::NOT_PERMITTED)) return true;
+  APPENDFS_RETURN_IF_ERROR(status);
+  return false;
+}
+
+}  // namespace appendfs

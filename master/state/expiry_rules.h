@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "common/ids.h"
+#include "common/status.h"
+#include "master/tables/kv.h"
+#include "proto/meta_log.pb.h"
+
+namespace appendfs {
+
+// Queries on expiry rules and on the files that they apply to (docs/design/expiry.md). The scan and
+// the operation that removes files both use them, so that they agree on what is due.
+
+struct DirectoryExpiry {
+  InodeId directory;
+  v1::ExpiryRule rule;
+};
+
+// Returns false if no directory has a rule, with a single lookup.
+absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables);
+absl::StatusOr<std::vector<DirectoryExpiry>> AllExpiryRules(const KeyValueReader& tables);
+absl::StatusOr<std::optional<v1::ExpiryRule>> OwnExpiryRule(const KeyValueReader& tables,
+                                                            const v1::InodeRecord& directory);
+// Returns the rule of `directory` or of its nearest ancestor that has one. Follows the parents
+// rather than the quota records, which lag behind when a directory is moved.
+absl::StatusOr<std::optional<DirectoryExpiry>> NearestExpiryRule(const KeyValueReader& tables,
+                                                                 InodeId directory);
+// Returns true if the metadata was restored since the rule was set. The restored tables may lack
+// later appends, retention and changes of the rule, so only an operator can resume it.
+absl::StatusOr<bool> IsExpiryPaused(const KeyValueReader& tables, const v1::ExpiryRule& rule);
+
+// Records the time if the file's last chunk has grown to `tail_bytes`. Call before storing the new
+// size in `file`.
+absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes, uint64_t now_ns,
+                              v1::InodeRecord& file);
+
+// Returns true if the file is older than the rule allows when the rule's clock shows `time_ns`.
+bool IsDueByAge(const v1::InodeRecord& file, const v1::ExpiryRule& rule, uint64_t time_ns);
+// Returns the time by which a size limit orders files.
+uint64_t ExpiryOrderNs(const v1::InodeRecord& file);
+
+// Returns the file's last chunk unless it is at rest. Such a file grows without the master.
+absl::StatusOr<std::optional<v1::Chunk>> GrowingTail(const KeyValueReader& tables,
+                                                     const v1::InodeRecord& file);
+// Returns true if retention protects the entry `name` of `directory`, or another link of its file.
+absl::StatusOr<bool> IsRetainedEntry(const KeyValueReader& tables, const v1::InodeRecord& directory,
+                                     std::string_view name, const v1::InodeRecord& file);
+
+}  // namespace appendfs

@@ -1,0 +1,123 @@
+// The operations that set expiry rules and remove the files that are due.
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "common/planted.h"
+#include "master/state/directory_policy.h"
+#include "master/state/expiry_rules.h"
+#include "master/state/format.h"
+#include "master/state/last_restore.h"
+#include "master/state/ops/directories.h"
+#include "master/state/ops/operation.h"
+#include "master/state/ops/removal.h"
+#include "master/state/ops/trash_table.h"
+#include "master/state/quotas.h"
+#include "master/state/retention.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
+
+namespace appendfs {
+namespace {
+
+// Returns the file's record if everything for which the scan chose the entry is still true.
+absl::StatusOr<std::optional<v1::InodeRecord>> FindStillDue(Operation& operation,
+                                                            const v1::ExpiryRule& rule,
+                                                            const v1::ExpireOp::File& entry) {
+  KeyValueTransaction& tables = operation.tables;
+  const v1::ExpireOp& request = operation.op.expire();
+  const InodeId parent(entry.parent()), inode(entry.inode());
+  APPENDFS_ASSIGN_OR_RETURN(const auto dentry, FindDentry(tables, parent, entry.name()));
+  if (!dentry || dentry->inode() != entry.inode() || dentry->type() != v1::REGULAR)
+    return std::nullopt;
+  if (IsOpen(operation, inode) && !PLANTED(kExpireOpen)) return std::nullopt;
+  APPENDFS_ASSIGN_OR_RETURN(const auto nearest, NearestExpiryRule(tables, parent));
+  if (!nearest || nearest->directory != InodeId(request.directory())) return std::nullopt;
+
+  APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord file, GetInode(tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(const auto tail, GrowingTail(tables, file));
+  // A file that was removed and restored since the scan began is no longer among the oldest.
+  const bool is_due = entry.by_size() ? file.restored_ns() <= request.time_ns()
+                                      : IsDueByAge(file, rule, request.time_ns());
+  if ((tail || BytesCharged(file) != entry.bytes() || !is_due) && !PLANTED(kExpireGrown))
+    return std::nullopt;
+
+  // Retention must apply immediately, even if the background count has not reached this directory.
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t retained_time, RetentionTime(tables));
+  if (retained_time == 0) return std::optional(std::move(file));
+  APPENDFS_RETURN_IF_ERROR(SettleQuotas(tables, parent));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(tables, parent));
+  APPENDFS_ASSIGN_OR_RETURN(const bool retained,
+                            IsRetainedEntry(tables, directory, entry.name(), file));
+  if (retained) return std::nullopt;
+  return std::optional(std::move(file));
+}
+
+absl::Status RemoveExpiredEntry(Operation& operation, const v1::ExpireOp::File& entry,
+                                const v1::InodeRecord& file) {
+  const InodeId parent(entry.parent()), inode(entry.inode());
+  APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, entry.name(), {inode, v1::REGULAR}));
+  if (file.attributes().nlink() > 1) return DropLink(operation, inode, parent, entry.name());
+  operation.result.mutable_expired()->add_unlinked(inode.value());
+  // A size limit is meant to free space, which the trash would not do.
+  return entry.by_size() ? Purge(operation, file)
+                         : DropLink(operation, inode, parent, entry.name());
+}
+
+}  // namespace
+
+absl::Status ApplySetExpiry(const v1::SetExpiryOp& request, Operation& operation) {
+  KeyValueTransaction& tables = operation.tables;
+  if (request.inode() != 0) {
+    v1::ExpiryRule rule = request.rule();
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t restored_ns, LastRestoreNs(tables));
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t id, TakeNumbers(tables, layout::kNextInodeKey, 1));
+    rule.set_id(id);
+    rule.set_restored_ns(restored_ns);
+    rule.set_time_ns(operation.now_ns());
+    APPENDFS_RETURN_IF_ERROR(
+        ChangePolicy(tables, InodeId(request.inode()), [&](v1::QuotaRecord& policy) {
+          if (request.has_rule())
+            *policy.mutable_expiry() = rule;
+          else
+            policy.clear_expiry();
+        }));
+  }
+  bool any = false;
+  APPENDFS_RETURN_IF_ERROR(ForEachPolicy(
+      tables, [&any](uint64_t, const v1::QuotaRecord& policy) { any |= policy.has_expiry(); }));
+  return FormatForExpiry(tables, any);
+}
+
+absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation) {
+  KeyValueTransaction& tables = operation.tables;
+  const InodeId top(request.directory());
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(tables, top));
+  APPENDFS_ASSIGN_OR_RETURN(const auto rule, OwnExpiryRule(tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const bool paused,
+                            IsExpiryPaused(tables, rule.value_or(v1::ExpiryRule())));
+  if (!rule || rule->id() != request.rule_id() || paused)
+    return MakeError(v1::STALE_COMMAND,
+                     StrCat("the expiry rule of inode ", top, " has changed since its scan"));
+  if (request.time_ns() > rule->time_ns())
+    APPENDFS_RETURN_IF_ERROR(ChangePolicy(tables, top, [&request](v1::QuotaRecord& policy) {
+      policy.mutable_expiry()->set_time_ns(request.time_ns());
+    }));
+
+  v1::ExpiredFiles& expired = *operation.result.mutable_expired();
+  size_t bytes = 0;
+  for (const v1::ExpireOp::File& entry : request.files()) {
+    if (bytes >= kBytesPerStep || operation.result.garbage_size() >= kMaxDiscardedChunks) break;
+    const uint32_t index = expired.examined();
+    expired.set_examined(index + 1);
+    APPENDFS_ASSIGN_OR_RETURN(const auto file, FindStillDue(operation, *rule, entry));
+    if (!file) continue;
+    APPENDFS_RETURN_IF_ERROR(RemoveExpiredEntry(operation, entry, *file));
+    expired.add_removed(index);
+    bytes += file->ByteSizeLong() + file->xattr_bytes();
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace appendfs

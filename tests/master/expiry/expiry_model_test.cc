@@ -1,0 +1,181 @@
+// Runs the expiry job between random appends, opens, renames, failovers and clock jumps, and checks
+// each removal against a model of the files. APPENDFS_EXPIRY_SEEDS sets the number of runs.
+
+#include <cstdlib>
+#include <map>
+#include <random>
+#include <vector>
+
+#include "common/planted.h"
+#include "tests/master/expiry/expiry_fixture.h"
+
+namespace appendfs {
+namespace {
+
+class ExpiryModelTest : public ExpiryFixture, public testing::WithParamInterface<int> {
+ protected:
+  static constexpr uint64_t kAfterSeconds = 400, kAboveBytes = 3000;
+  struct File {
+    uint64_t directory = 0, bytes = 0, growing_chunk = 0;
+    Duration appended{};
+    bool is_open = false;
+  };
+  using Files = std::map<uint64_t, File>;  // by inode, which is also the file's name
+
+  ExpiryModelTest() : random_(static_cast<unsigned>(GetParam())) {
+    if (const char* bug = std::getenv("APPENDFS_PLANT")) Plant(bug);
+    Retain(audit_);
+    SetRule(exempt_, 0, 0);
+    SetRule(web_, kAfterSeconds, kAboveBytes);
+    SetTrash(GetParam() % 4 == 0 ? 0 : 1'000'000);
+  }
+
+  bool IsUnderRule(const File& file) const {
+    return file.directory != exempt_ && file.directory != other_;
+  }
+  uint64_t BytesUnderRule(const Files& files) const {
+    uint64_t bytes = 0;
+    for (const auto& [inode, file] : files) bytes += IsUnderRule(file) ? file.bytes : 0;
+    return bytes;
+  }
+
+  std::shared_ptr<const KeyValueReader> Snapshot() override {
+    scanned_ = files_;
+    return ExpiryFixture::Snapshot();
+  }
+
+  void OnApplied(const v1::ExpireOp& op, const v1::ExpiredFiles& result) override {
+    for (const uint32_t index : result.removed()) {
+      const v1::ExpireOp::File& entry = op.files(static_cast<int>(index));
+      const File& file = files_.at(entry.inode());
+      EXPECT_TRUE(IsUnderRule(file));
+      EXPECT_NE(file.directory, audit_) << "the file is retained";
+      EXPECT_FALSE(file.is_open);
+      EXPECT_EQ(file.growing_chunk, 0u);
+      EXPECT_EQ(file.appended, scanned_.at(entry.inode()).appended) << "grown since the scan";
+      if (entry.by_size()) {
+        EXPECT_GT(BytesUnderRule(scanned_), kAboveBytes);
+      } else {
+        EXPECT_GE(clock_.now - file.appended, std::chrono::seconds(kAfterSeconds * 8 / 10));
+      }
+      scanned_.erase(entry.inode());
+      files_.erase(entry.inode());
+      ++removed_;
+    }
+  }
+
+  uint64_t Pick(uint64_t count) { return random_() % count; }
+  uint64_t PickDirectory() {
+    const uint64_t directories[] = {web_, web_, sub_, sub_, exempt_, other_};
+    return directories[Pick(std::size(directories))];
+  }
+
+  void Append(uint64_t inode, File& file) {
+    if (file.growing_chunk == 0) file.growing_chunk = StartAppend(inode);
+    if (Pick(4) == 0) return;
+    const uint64_t bytes = 1 + Pick(file.directory == audit_ ? 20 : 400);
+    // Either the leader's clock or the chunkserver's may be wrong.
+    const bool server_is_wrong = clock_.error == Duration::zero() && Pick(4) == 0;
+    FinishAppend(std::exchange(file.growing_chunk, 0), bytes,
+                 server_is_wrong ? 1 : clock_.TrueNanos());
+    file.bytes += bytes;
+    file.appended = clock_.now;
+  }
+
+  void Create() {
+    const uint64_t directory = Pick(20) == 0 ? audit_ : PickDirectory();
+    const uint64_t inode = Make(directory, "new");
+    File& file = files_[inode] = {.directory = directory};
+    while (file.bytes == 0) Append(inode, file);
+    ASSERT_FALSE(Apply(ns_.RenameOp(directory, "new", directory, StrCat(inode))).has_error());
+  }
+
+  void ChangeFile() {
+    if (files_.empty()) return;
+    auto at = std::next(files_.begin(), static_cast<ptrdiff_t>(Pick(files_.size())));
+    // Prefer the files that the job is about to remove.
+    if (pending_ && pending_->expire().files_size() > 0)
+      if (const auto due = files_.find(pending_->expire().files(0).inode()); due != files_.end())
+        at = due;
+    const uint64_t inode = at->first, choice = Pick(5), to = PickDirectory();
+    File& file = at->second;
+    const std::string name = StrCat(inode);
+    if (choice <= 1) {
+      Append(inode, file);
+    } else if (choice == 2) {
+      file.is_open = !file.is_open;
+      if (file.is_open) {
+        EXPECT_TRUE(open_->Open(kClient, InodeId(inode)).ok());
+      } else {
+        open_->Close(kClient, InodeId(inode));
+      }
+    } else if (choice == 3) {
+      if (!Apply(ns_.RenameOp(file.directory, name, to, name)).has_error()) file.directory = to;
+    } else if (!file.is_open && !Apply(ns_.UnlinkOp(file.directory, name)).has_error()) {
+      files_.erase(at);
+    }
+  }
+
+  void ReportOpenFiles() {
+    std::vector<InodeId> open;
+    for (const auto& [inode, file] : files_)
+      if (file.is_open) open.emplace_back(inode);
+    open_->Reclaim(kClient, open);
+  }
+
+  void RandomStep() {
+    clock_.now += std::chrono::milliseconds(1 + Pick(4000));
+    const uint64_t choice = Pick(100);
+    if (choice < 55) {
+      StepJob();
+    } else if (choice < 65) {
+      Create();
+    } else if (choice < 88) {
+      ChangeFile();
+    } else if (choice < 98) {
+      ReportOpenFiles();
+    } else if (choice == 98) {
+      BecomeLeader();
+      open_->ExpectReclaim(kClient);
+    } else {
+      const Duration errors[] = {{}, {}, std::chrono::hours(20), -std::chrono::hours(20)};
+      clock_.error = errors[Pick(std::size(errors))];
+    }
+  }
+
+  std::mt19937 random_;
+  const uint64_t web_ = Make(kRoot, "web", v1::DIRECTORY),
+                 other_ = Make(kRoot, "other", v1::DIRECTORY),
+                 sub_ = Make(web_, "sub", v1::DIRECTORY),
+                 exempt_ = Make(web_, "exempt", v1::DIRECTORY),
+                 audit_ = Make(web_, "audit", v1::DIRECTORY);
+  Files files_;
+  Files scanned_;  // the files when the current scan began, without those that it has removed
+  int removed_ = 0;
+};
+
+TEST_P(ExpiryModelTest, RemovesOnlyWhatIsDue_AndAllOfItInTheEnd) {
+  for (int step = 0; step < 600 && !HasFailure(); ++step) RandomStep();
+  if (HasFailure()) return;
+
+  clock_.error = {};
+  ReportOpenFiles();
+  RunAfter(std::chrono::seconds(2));
+  EXPECT_TRUE(BytesUnderRule(files_) <= kAboveBytes || report_.is_blocked);
+  RunAfter(std::chrono::hours(48));
+  for (const auto& [inode, file] : files_) {
+    EXPECT_EQ(ns_.Find(file.directory, StrCat(inode)), inode);
+    EXPECT_TRUE(!IsUnderRule(file) || file.directory == audit_ || file.is_open ||
+                file.growing_chunk != 0);
+  }
+  EXPECT_GT(removed_, 0);
+}
+
+int ExpirySeeds() {
+  const char* seeds = std::getenv("APPENDFS_EXPIRY_SEEDS");
+  return seeds ? static_cast<int>(std::strtol(seeds, nullptr, 10)) : 8;
+}
+INSTANTIATE_TEST_SUITE_P(Seeds, ExpiryModelTest, testing::Range(0, ExpirySeeds()));
+
+}  // namespace
+}  // namespace appendfs
