@@ -68,6 +68,7 @@ bzip2 = cpp.find_library('bz2', has_headers: 'bzlib.h')
 
 subdir('common/search')
 subdir('common/web')
+subdir('common/s3')
 subdir('client/search')
 subdir('master')
 subdir('chunkserver')

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/admin/archive_verbs.h"
 #include "cli/admin/verbs.h"
 #include "cli/cluster/verbs.h"
 #include "cli/console/verbs.h"
@@ -57,6 +58,7 @@ int main(int argc, char** argv) {
   cli::AddConsoleVerb(program.app(), context);
   cli::AddJoinVerb(program.app(), context);
   cli::AddAdminVerbs(program.app(), context);
+  cli::AddArchiveVerbs(program.app(), context);
   cli::AddClusterVerbs(program.app(), context);
   cli::AddClusterNameVerbs(program.app(), context);
   const std::vector<std::string> arguments =

@@ -21,6 +21,7 @@ struct Step {
 // The command to suggest for each health problem. The first matching phrase wins.
 constexpr Step kSteps[] = {
     {"expiry of /", "expire"},
+    {"is not being archived", "archive status"},
     {" is older than the cluster", "admin events --kind metadata-rolled-back"},
     {"new files cannot be written", "admin servers", "nothing can be appended to new files"},
     {" masters are left", "admin masters"},

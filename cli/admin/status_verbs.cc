@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_format.h"
+#include "cli/admin/archive_verbs.h"
 #include "cli/admin/disk_json.h"
 #include "cli/admin/next_command.h"
 #include "cli/admin/verbs.h"
@@ -86,6 +87,7 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
                     {"paused_rules", expiry.paused_rules()},
                     {"removed_files", expiry.files_by_age() + expiry.files_by_size()},
                     {"removed_bytes", expiry.bytes_by_age() + expiry.bytes_by_size()}};
+  json["archive"] = ArchiveStatusToJson(status.archive());
   json["next_commands"] = Json::array();
   for (const std::string& reason : status.reasons()) {
     json["reasons"].push_back(reason);
@@ -179,6 +181,7 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
     line("expiry", StrCat(Counted(expiry.rules(), "rule"), "; ",
                           Counted(expiry.files_by_age() + expiry.files_by_size(), "file"),
                           " removed by this leader"));
+  if (status.has_archive()) line("archive", DescribeArchive(status.archive()));
   line("metadata",
        StrCat(Counted(status.inodes(), "inode"), ", ", Counted(status.sessions(), "session")));
   line("master", StrCat("up ", HumanTime(status.uptime_ms() / 1000),

@@ -15,6 +15,7 @@
 #include "common/rpc/status.h"
 #include "common/str_cat.h"
 #include "proto/admin.grpc.pb.h"
+#include "proto/archive.grpc.pb.h"
 #include "proto/backup.grpc.pb.h"
 #include "proto/compression.grpc.pb.h"
 #include "proto/console.grpc.pb.h"

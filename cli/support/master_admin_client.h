@@ -7,6 +7,7 @@
 #include "cli/support/call_options.h"
 #include "common/status.h"
 #include "proto/admin.pb.h"
+#include "proto/archive.pb.h"
 #include "proto/backup.pb.h"
 #include "proto/compression.pb.h"
 #include "proto/console.pb.h"
@@ -71,6 +72,10 @@
   X(Compression, ListCompression, ListCompressionRequest, ListCompressionResponse)       \
   X(Expiry, SetExpiry, SetExpiryRequest, SetExpiryResponse)                              \
   X(Expiry, ListExpiry, ListExpiryRequest, ListExpiryResponse)                           \
+  X(Archive, GetArchive, GetArchiveRequest, GetArchiveResponse)                          \
+  X(Archive, CheckArchive, CheckArchiveRequest, CheckArchiveResponse)                    \
+  X(Archive, TakeOverArchive, TakeOverArchiveRequest, GetArchiveResponse)                \
+  X(Archive, ForgetArchive, ForgetArchiveRequest, GetArchiveResponse)                    \
   X(Sessions, ListSessions, ListSessionsRequest, ListSessionsResponse)                   \
   X(Sessions, EndSpool, EndSpoolRequest, EndSpoolResponse)
 // clang-format on

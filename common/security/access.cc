@@ -47,6 +47,10 @@ constexpr Method kMethods[] = {
     {"Admin/GetFile", kInspector},
     {"Admin/GetStatus", kInspector},
     {"Admin/ListServers", kInspector},
+    {"Archive/CheckArchive", kAuditedOperator},
+    {"Archive/ForgetArchive", kAuditedOperator},
+    {"Archive/GetArchive", kInspector},
+    {"Archive/TakeOverArchive", kAuditedOperator},
     {"Backup/ListUnknown", kInspector},
     {"Backup/Save", kAuditedOperator},  // a backup exposes all metadata
     {"ChunkControl/Conform", kMaster},

@@ -19,6 +19,10 @@ constexpr uint64_t kMiB = 1 << 20, kTiB = kMiB << 20;
 constexpr std::array<std::string_view, 2> kOffOrOn = {"off", "on"};
 
 constexpr SettingSpec kSettings[] = {
+    {"archive-keep", Setting::MILLISECONDS, Home::kMaster, kDay, 3650 * kDay, 7 * kDay,
+     "How long one metadata backup per day is kept in the archive's bucket"},
+    {"archive-period", Setting::MILLISECONDS, Home::kMaster, kSecond, kDay, 600 * kSecond,
+     "How often the metadata is backed up to the archive's bucket, if there is one"},
     {"balance", Setting::WORD, Home::kFleet, 0, 1, 1,
      "Whether replicas move from full chunkservers to empty ones", kOffOrOn},
     {"balance-threshold", Setting::PERCENT, Home::kFleet, 1, 100, Balancer::kDefaultThreshold,

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/str_cat.h"
+#include "master/archive/archiver.h"
 #include "master/auth/identities.h"
 #include "master/expiry/expiry_driver.h"
 #include "master/monitoring/masters_health.h"
@@ -84,6 +85,7 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   AddMasters(context, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));
+  if (context.archiver) APPENDFS_RETURN_IF_ERROR(context.archiver->FillStatus(status));
   APPENDFS_ASSIGN_OR_RETURN(
       std::optional<v1::RestoreRecord> restored,
       GetRecord<v1::RestoreRecord>(*context.log.Snapshot(), Table::kMeta, kRestoredKey));

@@ -99,6 +99,25 @@ void AddExpiry(const v1::ExpiryStatus& expiry, std::vector<MetricFamily>& all) {
            expiry.bytes_by_age(), expiry.bytes_by_size());
 }
 
+void AddArchive(const v1::ArchiveStatus& archive, std::vector<MetricFamily>& all) {
+  all.push_back(
+      GaugeFamily("appendfs_archive_metadata_timestamp_seconds",
+                  "Time up to which the metadata can be restored from the bucket; 0 if unknown.",
+                  static_cast<double>(archive.restorable_ns()) / 1e9));
+  all.push_back(GaugeFamily("appendfs_archive_behind",
+                            "1 if the metadata has not been archived for three periods.",
+                            archive.behind()));
+  all.push_back(GaugeFamily("appendfs_archive_contested",
+                            "1 if a copy of this cluster may use the same bucket prefix.",
+                            archive.state() == "contested"));
+  all.push_back(GaugeFamily("appendfs_archive_catalogue_bytes",
+                            "Size of the metadata backups in the bucket.",
+                            static_cast<double>(archive.catalogue_bytes())));
+  all.push_back(CounterFamily("appendfs_archive_failures_total",
+                              "Failed attempts to archive the metadata.",
+                              static_cast<double>(archive.failures())));
+}
+
 void AddServers(const v1::ListServersResponse& servers, std::vector<MetricFamily>& all) {
   auto up = GaugeFamily("appendfs_server_up", "1 if the chunkserver is sending heartbeats.");
   auto reached = GaugeFamily("appendfs_server_reached",
@@ -163,6 +182,7 @@ std::vector<MetricFamily> MasterMetrics::Collect() const {
   const auto status = status_();
   if (status.ok()) AddCluster(*status, all);
   if (status.ok()) AddExpiry(status->expiry(), all);
+  if (status.ok()) AddArchive(status->archive(), all);
   AddServers(servers_(), all);
   const v1::ListMastersResponse masters = masters_();
   if (status.ok()) AddMembers(masters, all);

@@ -34,6 +34,6 @@ master_monitoring_lib = static_library('appendfs_master_monitoring',
   'rate_sampler.cc',
   'usable_capacity.cc',
   include_directories: root,
-  dependencies: [master_calls, master_expiry, web])
+  dependencies: [master_calls, master_expiry, master_archive, web])
 master_monitoring = declare_dependency(link_with: master_monitoring_lib,
-  dependencies: [master_calls, master_expiry, web])
+  dependencies: [master_calls, master_expiry, master_archive, web])

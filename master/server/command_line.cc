@@ -4,12 +4,14 @@
 #include <memory>
 
 #include "absl/strings/ascii.h"
+#include "common/clock.h"
 #include "common/config/option_values.h"
 #include "common/os/file_system.h"
 #include "common/os/server_file_system.h"
 #include "common/security/join_token.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
+#include "common/util/time_parser.h"
 #include "master/storage/data_directory.h"
 
 namespace appendfs {
@@ -132,6 +134,9 @@ void AddOptions(Program& program, CommandLine& line) {
            "of the oldest backup that you would restore")
       ->transform(TimeIn(kSecond))
       ->check(CLI::Range(kMinKeepMerged, kMaxKeepMerged));
+  program.Add("--archive", line.options.archive_file,
+              "File with the endpoint and keys of an S3 bucket, to which the leader uploads "
+              "backups of the metadata. File data is not uploaded");
   // --grant-key-period is a hidden option for tests. Grant keys rotate automatically.
   program
       .Add("--grant-key-period", line.options.grant_key_seconds,
@@ -151,7 +156,10 @@ void AddOptions(Program& program, CommandLine& line) {
                    "no file, and exit"),
       app.add_flag("--alone", line.alone,
                    "After a permanent loss of quorum: show the age of the metadata in --data-dir, "
-                   "and exit")};
+                   "and exit"),
+      app.add_flag("--restore-archive", line.restore_archive,
+                   "Restore the metadata from the bucket of --archive into an empty --data-dir, "
+                   "check it, and exit. The chunkservers must still have the file data")};
   for (CLI::Option* one : offline) {
     one->configurable(false);
     for (CLI::Option* other : offline)
@@ -162,6 +170,18 @@ void AddOptions(Program& program, CommandLine& line) {
                "that it never received")
       ->configurable(false)
       ->needs(offline[3]);
+  app.add_option("--at", line.restore_at,
+                 "With --restore-archive: restore the newest backup up to this time, such as 2h or "
+                 "'2026-03-01 14:00'")
+      ->configurable(false)
+      ->check([](const std::string& time) {
+        return std::string(ParseTimeNs(time, SystemClock().WallNanos()).status().message());
+      })
+      ->needs(offline[4]);
+  app.add_flag("--read-only", line.read_only,
+               "With --restore-archive: a drill, which never writes to the bucket")
+      ->configurable(false)
+      ->needs(offline[4]);
 }
 
 absl::Status ResolveJoinOption(CommandLine& line) {

@@ -17,6 +17,8 @@ struct CommandLine {
 
   bool check = false, forget_unknown = false, alone = false, yes_lose_names = false;
   std::string backup;  // path of the backup to restore
+  bool restore_archive = false, read_only = false;
+  std::string restore_at;  // the raw value of --at
 };
 
 // Registers the options with `program`. `line` must outlive Program::Parse(), which fills it.

@@ -7,6 +7,7 @@
 
 #include "common/lease/leases.h"
 #include "common/rpc/server.h"
+#include "master/archive/archiver.h"
 #include "master/auth/identities.h"
 #include "master/base/master_addresses.h"
 #include "master/calls/client_stream.h"
@@ -52,12 +53,14 @@ LeaderState::LeaderState(const LeaderDependencies& dependencies, const LeaderOpt
 // reverse order of construction.
 LeaderState::~LeaderState() {
   if (opened_.log) opened_.log->Abandon();
+  if (archiver_) archiver_->Stop();
   if (server_) server_->Shutdown(Duration::zero());
   if (clients_) clients_->End();
   if (inode_leases_) inode_leases_->Stop();
 }
 
 void LeaderState::Finish() {
+  archiver_->Stop();
   server_->Shutdown(kShutdownTimeout);
   // The log completes its queued operations while the connections are still open.
   opened_.log->Stop();
@@ -184,6 +187,9 @@ absl::Status LeaderState::OpenServices() {
   clients_ = std::make_unique<ClientStreams>(*calls_, *inode_leases_, dependencies_.calls);
   trash_ =
       std::make_unique<Trash>(*opened_.log, *chunks_, clock, MakeThreadExecutor("trash"), events);
+  archiver_ = std::make_unique<Archiver>(Archiver::Context{
+      options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock, events});
+  context_->archiver = archiver_.get();
   settings_ =
       std::make_unique<Settings>(*opened_.log, *chunks_, *trash_, clock, events, LocalSettings());
   quotas_ = std::make_unique<QuotaCounter>(*opened_.log, clock, MakeThreadExecutor("quotas"));
@@ -191,11 +197,13 @@ absl::Status LeaderState::OpenServices() {
   retention_ =
       std::make_unique<RetentionClock>(*opened_.log, clock, MakeThreadExecutor("retention"));
   StartExpiry();
+  archiver_->Start();
   services_.push_back(MakeAdminService(*context_));
   services_.push_back(MakeEventsService(events));
   services_.push_back(MakeFsckService(*context_));
   services_.push_back(MakeFleetService(*context_));
   services_.push_back(MakeBackupService(*context_));
+  services_.push_back(MakeArchiveService(*context_, *archiver_));
   services_.push_back(MakeLockService(*context_, *locks_));
   services_.push_back(MakePressureService(*context_));
   services_.push_back(MakeTrashService(*context_, *trash_, *inode_leases_));
@@ -228,7 +236,13 @@ std::unique_ptr<InodeLeases> LeaderState::MakeInodeLeases() const {
 
 std::map<std::string_view, Settings::MasterSetting> LeaderState::LocalSettings() {
   using std::chrono::milliseconds;
-  return {{"keep-merged",
+  return {{"archive-keep",
+           {Archiver::kDefaultKeep / milliseconds(1),
+            [this](uint64_t ms) { archiver_->SetKeep(milliseconds(ms)); }}},
+          {"archive-period",
+           {Archiver::kDefaultPeriod / milliseconds(1),
+            [this](uint64_t ms) { archiver_->SetPeriod(milliseconds(ms)); }}},
+          {"keep-merged",
            {options_.keep_merged_seconds * 1000,
             [this](uint64_t ms) { chunks_->fleet().SetKeepMerged(milliseconds(ms)); }}},
           {"log-level",

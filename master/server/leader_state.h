@@ -162,6 +162,7 @@ class LeaderState {
   std::unique_ptr<Identities> identities_;
   std::optional<LeaderContext> context_;  // holds references to the members above
   std::unique_ptr<Trash> trash_;
+  std::unique_ptr<Archiver> archiver_;
   std::unique_ptr<Settings> settings_;
   std::unique_ptr<QuotaCounter> quotas_;
   std::unique_ptr<DedupTrimmer> trimmer_;

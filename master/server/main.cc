@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "common/config/program.h"
+#include "common/s3/bucket_config.h"
 #include "common/str_cat.h"
 #include "master/server/command_line.h"
 #include "master/server/master_process.h"
@@ -41,6 +42,14 @@ int main(int argc, char** argv) {
   if (line.check) return ToExitCode(CheckDataDirectory(options.data_dir, std::cout));
   if (!line.backup.empty())
     return ToExitCode(RestoreDataDirectory(options.data_dir, line.backup, std::cout));
+  if (line.restore_archive) return ToExitCode(RestoreDataDirectoryFromArchive(line, std::cout));
+
+  // A follower would otherwise not notice a broken file until it leads. The master still starts,
+  // because the cluster's availability must not depend on its backups.
+  if (!options.archive_file.empty())
+    if (const auto config = LoadBucketConfig(*MakePosixFileSystem(), options.archive_file);
+        !config.ok())
+      LOG(ERROR) << "the archive file cannot be used: " << config.status().message();
 
   if (const absl::Status read = ResolveJoinOption(line); !read.ok()) {
     PrintError(kName, std::string(read.message()));

@@ -1,5 +1,6 @@
 #include "master/server/offline.h"
 
+#include <functional>
 #include <memory>
 #include <ostream>
 
@@ -7,7 +8,10 @@
 #include "common/clock.h"
 #include "common/os/file_system.h"
 #include "common/os/server_file_system.h"
+#include "common/s3/s3_bucket.h"
 #include "common/str_cat.h"
+#include "common/util/time_parser.h"
+#include "master/archive/archive_restore.h"
 #include "master/raft/consensus_log.h"
 #include "master/raft/forced_standalone.h"
 #include "master/server/ownership_restorer.h"
@@ -20,6 +24,9 @@
 
 namespace appendfs {
 namespace {
+
+constexpr char kAfterRestore[] =
+    "; start appendfs-master there, then see: appendfs admin restored\n";
 
 std::string LockOf(const std::string& data_dir) { return data_dir + "/master.lock"; }
 
@@ -53,6 +60,28 @@ absl::StatusOr<bool> Check(const KeyValueReader& tables, std::ostream& out) {
       << report.sessions << " sessions, " << report.servers << " chunkservers; "
       << (report.fault_count == 0 ? "all is well" : StrCat(report.fault_count, " FAULTS")) << "\n";
   return report.fault_count == 0;
+}
+
+absl::StatusOr<bool> RestoreInto(
+    const std::string& data_dir,
+    const std::function<absl::Status(FileSystem&, DurableTables&)>& restore, std::ostream& out) {
+  const OwnershipRestorer restorer(data_dir);
+  const std::unique_ptr<FileSystem> files = MakeServerFileSystem();
+  APPENDFS_RETURN_IF_ERROR(HoldsMetadata(*files, data_dir).status());
+  APPENDFS_RETURN_IF_ERROR(files->MakeDirectory(data_dir));
+  APPENDFS_ASSIGN_OR_RETURN(auto lock, files->LockFile(LockOf(data_dir)));
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<DurableTables> tables, OpenRocksDbTables(data_dir));
+  APPENDFS_RETURN_IF_ERROR(restore(*files, *tables));
+  // A backup contains no CA, so an identity left in this directory is no longer valid.
+  const std::string identity = data_dir + "/identity.pem";
+  APPENDFS_ASSIGN_OR_RETURN(const bool had_identity, files->Exists(identity));
+  if (had_identity) APPENDFS_RETURN_IF_ERROR(files->Remove(identity));
+  APPENDFS_ASSIGN_OR_RETURN(const bool healthy, Check(*tables, out));
+  // Write the cluster file last, because a launcher (packaging/kubernetes) may start the master as
+  // soon as it exists.
+  APPENDFS_ASSIGN_OR_RETURN(const TablesId id, ReadTablesId(*tables));
+  if (healthy) APPENDFS_RETURN_IF_ERROR(WriteClusterFile(*files, data_dir, id.cluster_uuid));
+  return healthy;
 }
 
 }  // namespace
@@ -112,25 +141,37 @@ absl::StatusOr<bool> ForceStandalone(const std::string& data_dir, bool yes_lose_
 
 absl::StatusOr<bool> RestoreDataDirectory(const std::string& data_dir, const std::string& backup,
                                           std::ostream& out) {
-  const OwnershipRestorer restorer(data_dir);
-  const std::unique_ptr<FileSystem> files = MakeServerFileSystem();
-  APPENDFS_RETURN_IF_ERROR(HoldsMetadata(*files, data_dir).status());
-  APPENDFS_RETURN_IF_ERROR(files->MakeDirectory(data_dir));
-  APPENDFS_ASSIGN_OR_RETURN(auto lock, files->LockFile(LockOf(data_dir)));
-  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<DurableTables> tables, OpenRocksDbTables(data_dir));
-  APPENDFS_RETURN_IF_ERROR(
-      RestoreBackup(*files, backup, *tables, SystemClock().WallNanos()).status());
-  // A backup contains no CA, so an identity left in this directory is no longer valid.
-  const std::string identity = data_dir + "/identity.pem";
-  APPENDFS_ASSIGN_OR_RETURN(const bool had_identity, files->Exists(identity));
-  if (had_identity) APPENDFS_RETURN_IF_ERROR(files->Remove(identity));
-  APPENDFS_ASSIGN_OR_RETURN(const bool healthy, Check(*tables, out));
-  // Write the cluster file last, because a launcher (packaging/kubernetes) may start the master as
-  // soon as it exists.
-  APPENDFS_ASSIGN_OR_RETURN(const TablesId id, ReadTablesId(*tables));
-  if (healthy) APPENDFS_RETURN_IF_ERROR(WriteClusterFile(*files, data_dir, id.cluster_uuid));
-  out << "restored into " << data_dir
-      << "; start appendfs-master there, then see: appendfs admin restored\n";
+  const auto restore = [&backup](FileSystem& files, DurableTables& tables) {
+    return RestoreBackup(files, backup, tables, SystemClock().WallNanos()).status();
+  };
+  APPENDFS_ASSIGN_OR_RETURN(const bool healthy, RestoreInto(data_dir, restore, out));
+  out << "restored into " << data_dir << kAfterRestore;
+  return healthy;
+}
+
+absl::StatusOr<bool> RestoreDataDirectoryFromArchive(const CommandLine& line, std::ostream& out) {
+  const SystemClock clock;
+  if (line.options.archive_file.empty())
+    return MakeError(v1::INVALID, "--restore-archive needs --archive FILE, which names the bucket");
+  ArchiveRestoreOptions options{.cluster = line.options.cluster, .read_only = line.read_only};
+  if (!line.restore_at.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(options.at_ns, ParseTimeNs(line.restore_at, clock.WallNanos()));
+  }
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket,
+                            S3Bucket::Open(line.options.archive_file, clock, [] { return false; }));
+  const auto restore = [&](FileSystem&, DurableTables& tables) -> absl::Status {
+    out << "restoring from " << bucket->location() << "\n" << std::flush;
+    APPENDFS_ASSIGN_OR_RETURN(const Catalogue catalogue,
+                              RestoreFromArchive(*bucket, options, tables, clock.WallNanos()));
+    out << "the metadata is as of " << CatalogueTime(catalogue)
+        << "; file data is only on the chunkservers\n";
+    return absl::OkStatus();
+  };
+  APPENDFS_ASSIGN_OR_RETURN(const bool healthy, RestoreInto(line.options.data_dir, restore, out));
+  out << "restored into " << line.options.data_dir
+      << (line.read_only
+              ? "; the bucket is unchanged. Do not connect the chunkservers to this copy\n"
+              : kAfterRestore);
   return healthy;
 }
 

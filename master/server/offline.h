@@ -4,6 +4,7 @@
 #include <string>
 
 #include "common/status.h"
+#include "master/server/command_line.h"
 
 namespace appendfs {
 
@@ -19,6 +20,9 @@ absl::StatusOr<bool> CheckDataDirectory(const std::string& data_dir, std::ostrea
 // result.
 absl::StatusOr<bool> RestoreDataDirectory(const std::string& data_dir, const std::string& backup,
                                           std::ostream& out);
+
+// Like RestoreDataDirectory, from the bucket of --archive (master/archive/archive_restore.h).
+absl::StatusOr<bool> RestoreDataDirectoryFromArchive(const CommandLine& line, std::ostream& out);
 
 // Recovers from a permanent loss of quorum on the surviving master. Prints the age of its metadata
 // and what would be lost. With `yes_lose_names`, converts it to a standalone master by the rules of

@@ -20,6 +20,7 @@ master_services_lib = static_library('appendfs_master_services',
   'trash_service.cc',
   'console_service.cc',
   'expiry_service.cc',
+  'archive_service.cc',
   include_directories: root,
   dependencies: [master_monitoring, master_jobs, master_raft])
 master_services = declare_dependency(link_with: master_services_lib,

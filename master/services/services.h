@@ -36,6 +36,9 @@ std::unique_ptr<grpc::Service> MakeLockService(const LeaderContext& leader_conte
 // Serves the cluster status, the server list, file inspection and force-seal. Requests that must
 // query chunkservers run on a dedicated thread.
 std::unique_ptr<grpc::Service> MakeAdminService(const LeaderContext& leader_context);
+// Manages the backups of the metadata in a bucket.
+std::unique_ptr<grpc::Service> MakeArchiveService(const LeaderContext& leader_context,
+                                                  Archiver& archiver);
 // Serves one backup at a time, without blocking other requests.
 std::unique_ptr<grpc::Service> MakeBackupService(const LeaderContext& leader_context);
 std::unique_ptr<grpc::Service> MakeEventsService(const EventLog& events);

@@ -23,22 +23,6 @@ constexpr uint64_t kEpochSkip = 1 << 20;
 // An upper bound on the chunk handles that were reserved but not yet used at backup time.
 constexpr uint64_t kMaxReservedHandles = 1 << 20;
 
-absl::Status CheckEmpty(const KeyValueReader& tables) {
-  for (int i = 0; i < kTableCount; ++i) {
-    bool empty = true;
-    APPENDFS_RETURN_IF_ERROR(
-        tables.Scan(static_cast<Table>(i), "", "", [&](std::string_view, std::string_view) {
-          empty = false;
-          return false;
-        }));
-    if (!empty)
-      return MakeError(v1::INVALID,
-                       "the data directory already holds metadata: a backup can be restored only "
-                       "into an empty directory; move the old one aside");
-  }
-  return absl::OkStatus();
-}
-
 // Marks an unsealed chunk record for recovery, because the chunk may have grown, been reopened or
 // been sealed since the backup. The new epoch is above any that its replicas can have promised, and
 // recovery adopts the replicas' state.
@@ -107,15 +91,39 @@ absl::Status RecordLostIdentities(const KeyValueReader& tables, v1::RestoreRecor
 
 }  // namespace
 
+absl::Status CheckEmptyForRestore(const KeyValueReader& tables) {
+  for (int i = 0; i < kTableCount; ++i) {
+    bool empty = true;
+    APPENDFS_RETURN_IF_ERROR(
+        tables.Scan(static_cast<Table>(i), "", "", [&](std::string_view, std::string_view) {
+          empty = false;
+          return false;
+        }));
+    if (!empty)
+      return MakeError(v1::INVALID,
+                       "the data directory already holds metadata: a backup can be restored only "
+                       "into an empty directory; move the old one aside");
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<v1::BackupHead> RestoreBackup(FileSystem& files, const std::string& path,
                                              DurableTables& tables, uint64_t now_ns) {
-  APPENDFS_RETURN_IF_ERROR(CheckEmpty(tables));
-  APPENDFS_RETURN_IF_ERROR(ReadBackup(files, path, [&](const v1::BackupFrame& frame) {
+  const auto read = [&](const BackupParser::Visit& visit) {
+    return ReadBackup(files, path, visit);
+  };
+  return RestoreBackup(path, read, tables, now_ns);
+}
+
+absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const BackupSource& read,
+                                             DurableTables& tables, uint64_t now_ns) {
+  APPENDFS_RETURN_IF_ERROR(CheckEmptyForRestore(tables));
+  APPENDFS_RETURN_IF_ERROR(read([&](const v1::BackupFrame& frame) {
                              return TableNamed(frame.table()).status();
                            }).status());
 
   Overlay begin(&tables);
-  begin.Put(Table::kMeta, kRestoringKey, path);
+  begin.Put(Table::kMeta, kRestoringKey, name);
   APPENDFS_RETURN_IF_ERROR(tables.Commit(begin));
   // The meta table is written in the last commit, because tables without it are refused.
   Overlay settings(&tables);
@@ -132,7 +140,7 @@ absl::StatusOr<v1::BackupHead> RestoreBackup(FileSystem& files, const std::strin
     }
     return changes.empty() ? absl::OkStatus() : tables.Commit(changes);
   };
-  APPENDFS_ASSIGN_OR_RETURN(v1::BackupHead head, ReadBackup(files, path, take));
+  APPENDFS_ASSIGN_OR_RETURN(v1::BackupHead head, read(take));
   APPENDFS_ASSIGN_OR_RETURN(uint64_t next_handle, GetNumber(settings, layout::kNextHandleKey));
   v1::RestoreRecord record;
   APPENDFS_ASSIGN_OR_RETURN(uint64_t next_server, GetNumber(settings, layout::kNextServerKey));

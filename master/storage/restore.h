@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "common/os/file_system.h"
 #include "common/status.h"
+#include "master/storage/backup_file.h"
 #include "master/tables/durable_tables.h"
 #include "proto/backup.pb.h"
 
@@ -26,6 +28,13 @@ namespace appendfs {
 // refused from then on. Errors: those of ReadBackup(); INVALID if the tables are not empty.
 absl::StatusOr<v1::BackupHead> RestoreBackup(FileSystem& files, const std::string& path,
                                              DurableTables& tables, uint64_t now_ns);
+// Like the above, for a backup that is not a file. `read` passes the whole backup to its argument,
+// and is called twice.
+using BackupSource = std::function<absl::StatusOr<v1::BackupHead>(const BackupParser::Visit&)>;
+absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const BackupSource& read,
+                                             DurableTables& tables, uint64_t now_ns);
+// Returns INVALID unless the tables are empty.
+absl::Status CheckEmptyForRestore(const KeyValueReader& tables);
 
 // Marks the orphaned chunks that have been preserved since a restore as garbage, from the next
 // start on. Returns INVALID if no restore is preserving any.

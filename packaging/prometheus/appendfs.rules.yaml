@@ -110,6 +110,15 @@ groups:
           summary: "chunkservers have quarantined replicas that are not in the metadata"
           description: "They are deleted after the period of the setting quarantine-keep. Check before then that no file is missing: `appendfs admin events --kind replicas-quarantined`."
 
+      - alert: AppendfsArchiveBehind
+        expr: appendfs_archive_behind == 1
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "the metadata is not being backed up to the bucket"
+          description: "`appendfs archive status` shows the cause, and the age of the newest backup."
+
       - alert: AppendfsExpiryBlocked
         expr: appendfs_expiry_blocked_rules > 0
         for: 30m

@@ -42,7 +42,7 @@ bool FuzzTarget::Run(std::string_view input) const {
 const std::vector<FuzzTarget>& AllFuzzTargets() {
   static const std::vector<FuzzTarget> targets = {
       LinkFrameTarget(), JournalTarget(), SidecarTarget(),   SeekTableTarget(), WordTableTarget(),
-      SpoolTarget(),     BackupTarget(),  JoinTokenTarget(), ConfigTarget()};
+      SpoolTarget(),     BackupTarget(),  JoinTokenTarget(), ConfigTarget(),    BucketTarget()};
   return targets;
 }
 

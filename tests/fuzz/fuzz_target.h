@@ -39,6 +39,7 @@ const std::vector<FuzzTarget>& AllFuzzTargets();
 
 // Each target is defined in the source file of the same name.
 FuzzTarget BackupTarget();
+FuzzTarget BucketTarget();
 FuzzTarget ConfigTarget();
 FuzzTarget JoinTokenTarget();
 FuzzTarget JournalTarget();

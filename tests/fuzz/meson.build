@@ -9,13 +9,14 @@ fuzz_targets = files(
   'seek_table_fuzz.cc',
   'sidecar_fuzz.cc',
   'spool_fuzz.cc',
-  'word_table_fuzz.cc')
+  'word_table_fuzz.cc',
+  'bucket_fuzz.cc')
 
 if get_option('tests')
   # Runs every target on its seeds, so that a target cannot break unnoticed between fuzzing runs.
   test('fuzz_targets', executable('fuzz_targets_test', fuzz_targets, 'fuzz_targets_test.cc',
       include_directories: root,
-      dependencies: [chunk_store, chunkserver_search, client, master_storage, memory_tables, program, gtest],
+      dependencies: [chunk_store, chunkserver_search, client, master_storage, memory_tables, program, s3, gtest],
       override_options: unoptimized),
     suite: 'unit', protocol: 'gtest')
 endif

@@ -27,11 +27,12 @@ MAY_INCLUDE: dict[str, set[str]] = {
 # folder and of later ones, so folders cannot form a cycle. "." is the part's top folder.
 LAYERS: dict[str, list[str]] = {
     "common": [
+        "s3",
         "web", "search", "http", "rpc", "link", "security", "config", "lease", "os", "util", ".",
     ],
     "master": [
         "server", "services", "monitoring/pages", "monitoring/preview", "monitoring", "calls",
-        "expiry",
+        "expiry", "archive",
         "jobs", "auth", "raft", "raft/etcd", "chunks/manager", "chunks/status", "chunks/fleet",
         "chunks/registry", "chunks/tails", "chunks/merging", "chunks/digests", "chunks/repair",
         "chunks/recovery", "chunks/cluster", "chunks", "sessions", "storage", "state/ops", "state",
@@ -92,6 +93,7 @@ ADAPTERS = {
         r"openssl/.*|common/security/(openssl|pem)\.h",
         [
             "chunkserver/engine/replica_sha256.cc",
+            "common/s3/signer.cc",
             "common/security/certificate_authority.cc",
             "common/security/certificate.cc",
             "common/security/identity.cc", "common/security/external_pki.cc",
@@ -127,6 +129,8 @@ ADAPTERS = {
             "master/storage/rocksdb_*",
         ],
     ),
+    "libcurl": (r"curl/.*", ["common/s3/curl_transport.cc"]),
+    "expat": (r"expat\.h", ["common/s3/xml_elements.cc"]),
     "RE2": (
         r"re2/.*",
         [
@@ -139,6 +143,7 @@ ADAPTERS = {
         [
             "chunkserver/store/compressed/zstd_frames.cc",
             "client/search/decompressor.cc",
+            "master/archive/catalogue_codec.cc",
         ],
     ),
 }

@@ -7,6 +7,7 @@ BUILD_PACKAGES=(
   librocksdb-dev libgoogle-glog-dev libcli11-dev libisal-dev prometheus-cpp-dev
   libcpp-httplib-dev nlohmann-json3-dev libabsl-dev libasio-dev libssl-dev
   libre2-dev libzstd-dev zlib1g-dev liblzma-dev libbz2-dev liblz4-dev
+  libcurl4-openssl-dev libexpat1-dev
   fuse3 python3
 )
 
@@ -26,6 +27,8 @@ TEST_PACKAGES=(
   golang-go python3-yaml
   # appendfs.LogHandler in a program that uses greenlets
   python3-gevent
+  # a certificate for the HTTPS server of the archive's tests
+  openssl
   # the status page, in a browser
   chromium chromium-driver python3-selenium
 )
@@ -74,6 +77,17 @@ unpack_packages() {
   for package in "${UNPACKED_PACKAGES[@]}"; do
     unpack "$package" "$package" || note "$package is not available: its tests will be skipped"
   done
+}
+
+# install_garage: an S3 server for the archive's tests. Debian has none, so it is from conda-forge.
+install_garage() {
+  [ -x "$UNPACKED/garage/bin/garage" ] && return
+  if command -v micromamba >/dev/null; then
+    note "installing Garage into $UNPACKED/garage"
+    micromamba create -q -y -p "$UNPACKED/garage" --override-channels -c conda-forge garage \
+      >&2 </dev/null && return
+  fi
+  note "Garage, which is installed with micromamba, is not available: its test will be skipped"
 }
 
 # install_engine: what it takes to build the engine of several masters; without it there is one.

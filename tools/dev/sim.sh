@@ -12,6 +12,7 @@ PLANTED_IN_DRIVERS=(
   'kExpireGrown tests/master/expiry_test Seeds/ExpiryModelTest.*'
   'kExpireOpen tests/master/expiry_test Seeds/ExpiryModelTest.*'
   'kExpireCountsTrash tests/master/expiry_test Seeds/ExpiryModelTest.*'
+  'kIgnoreForeignMark tests/master/archive_test ArchiveTest.Twin_*'
 )
 
 build_in() {

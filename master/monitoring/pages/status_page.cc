@@ -96,6 +96,11 @@ Html Tiles(const StatusView& view) {
         HtmlOf(expiry.rules() == 1 ? "rule; "_html : "rules; "_html,
                FormatSize(static_cast<double>(expiry.bytes_by_age() + expiry.bytes_by_size())),
                " removed by this leader"_html));
+  if (const v1::ArchiveStatus& archive = status.archive(); status.has_archive())
+    html << Tile("Archive", HtmlOf(archive.behind() ? "behind" : archive.state()),
+                 archive.restorable_ns() == 0 ? HtmlOf("no catalogue from this leader"_html)
+                                              : HtmlOf("metadata, without file data, as of "_html,
+                                                       FormatTimestamp(archive.restorable_ns())));
   return html << "</section>"_html;
 }
 

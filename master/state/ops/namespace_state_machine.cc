@@ -9,7 +9,9 @@
 #include "master/state/ops/mutations.h"
 #include "master/state/ops/operation.h"
 #include "master/state/reads.h"
+#include "master/tables/layout.h"
 #include "master/tables/overlay.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
@@ -74,6 +76,8 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kSetExpiry: return ApplySetExpiry(op.set_expiry(), operation);
     case v1::MetaOp::kExpire: return ApplyExpire(op.expire(), operation);
     case v1::MetaOp::kSetArchive:
+      PutRecord(operation.tables, Table::kMeta, layout::kArchiveKey, op.set_archive().record());
+      return absl::OkStatus();
     case v1::MetaOp::OP_NOT_SET: break;
   }
   return MakeError(v1::INVALID, "this master does not support the operation");

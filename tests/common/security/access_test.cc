@@ -90,6 +90,7 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
   const std::set<std::string> seen = {"Admin/GetFile",
                                       "Admin/GetStatus",
                                       "Admin/ListServers",
+                                      "Archive/GetArchive",
                                       "Backup/ListUnknown",
                                       "ChunkControl/Inspect",
                                       "Compression/ListCompression",
@@ -118,6 +119,9 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
   EXPECT_EQ(MayCallAs(v1::ROLE_VIEWER), seen);
 
   std::set<std::string> done = {"Admin/ForceSeal",
+                                "Archive/CheckArchive",
+                                "Archive/ForgetArchive",
+                                "Archive/TakeOverArchive",
                                 "Backup/Save",
                                 "Compression/SetCompression",
                                 "Expiry/SetExpiry",

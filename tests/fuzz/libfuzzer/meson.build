@@ -37,6 +37,9 @@ fuzzed_sources = files(
   '../../../common/os/file_system.cc',
   '../../../common/os/mount_table.cc',
   '../../../common/os/aligned_memory.cc',
+  '../../../common/s3/bucket_config.cc',
+  '../../../common/s3/responses.cc',
+  '../../../common/s3/xml_elements.cc',
   '../../../common/security/certificate.cc',
   '../../../common/security/grant.cc',
   '../../../common/security/identity.cc',
@@ -85,7 +88,7 @@ foreach generated : message_sources
   endif
 endforeach
 
-fuzz_dependencies = [absl, cli11, glog, isal, openssl, protobuf, threads, zstd]
+fuzz_dependencies = [absl, cli11, dependency('expat'), glog, isal, openssl, protobuf, threads, zstd]
 # The linker drops the functions that no target calls, and with them their undefined references.
 droppable = ['-ffunction-sections', '-fdata-sections']
 supporting_lib = static_library('fuzz_support', supporting_sources, message_headers,

@@ -17,6 +17,7 @@ REFUSED = 4
 
 # For each RPC that the page reserves for root, commands that an operator is refused.
 COMMANDS = {
+    "Archive/TakeOverArchive": ["archive take-over"],
     "Fleet/Drain": ["admin drain 1"],
     "Fleet/ForgetServer": ["admin forget 1", "admin forget 1 --yes-lose-data"],
     "Identities/EndIdentity": ["admin identities rm {server}", "admin identities rm {master}"],

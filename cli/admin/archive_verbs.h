@@ -1,0 +1,18 @@
+#pragma once
+
+#include <string>
+
+#include "cli/support/context.h"
+#include "cli/support/json.h"
+#include "proto/admin.pb.h"
+
+namespace appendfs::cli {
+
+// Adds `appendfs archive`, which manages the backups of the metadata in a bucket.
+void AddArchiveVerbs(CLI::App& app, Context& context);
+
+Json ArchiveStatusToJson(const v1::ArchiveStatus& status);
+// Returns one line with the time up to which the metadata can be restored.
+std::string DescribeArchive(const v1::ArchiveStatus& status);
+
+}  // namespace appendfs::cli

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/status.h"
+
+namespace appendfs {
+
+// A bucket of an object store, below a fixed prefix. Calls block, and retry transient failures.
+// Errors name the bucket, the cause and the remedy. After an error, a write may still take effect.
+class Bucket {
+ public:
+  struct Object {
+    std::string key;
+    uint64_t bytes = 0;
+  };
+
+  virtual ~Bucket() = default;
+  // Returns the bucket's URL with the prefix, for messages.
+  virtual std::string location() const = 0;
+  // Writes an object. The key must be one that no other writer can choose.
+  virtual absl::Status Put(const std::string& key, std::string_view bytes) = 0;
+  // Returns NO_ENTRY if there is no such object.
+  virtual absl::StatusOr<std::string> Get(const std::string& key) = 0;
+  // Returns the objects directly below `directory`, which is empty or ends in a slash, in any
+  // order. Deeper objects appear as one entry per subdirectory, with a key that ends in a slash.
+  virtual absl::StatusOr<std::vector<Object>> List(const std::string& directory) = 0;
+  // Succeeds if there is no such object.
+  virtual absl::Status Delete(const std::string& key) = 0;
+};
+
+}  // namespace appendfs

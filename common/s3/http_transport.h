@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "common/clock.h"
+#include "common/status.h"
+
+namespace appendfs {
+
+// Sends HTTP requests, one at a time. It uses no proxy, and follows no redirect.
+class HttpTransport {
+ public:
+  struct Request {
+    std::string method;
+    std::string url;
+    std::map<std::string, std::string> headers;  // with lower-case names
+    std::string_view body;
+    size_t max_response_bytes = 64 << 20;
+  };
+  struct Response {
+    int status = 0;
+    std::string date;  // the Date header
+    std::string body;
+  };
+
+  virtual ~HttpTransport() = default;
+  // Errors: UNREACHABLE if a retry may succeed, NOT_BELIEVED if TLS fails, TOO_LARGE, and
+  // INTERRUPTED if the request was cancelled.
+  virtual absl::StatusOr<Response> Send(const Request& request) = 0;
+  // Waits before a retry. Returns early if requests are cancelled.
+  virtual void Pause(Duration time) = 0;
+};
+
+// Returns the implementation with libcurl. `ca_file` replaces the system's CAs unless it is empty.
+// `is_cancelled` is polled ten times a second.
+std::unique_ptr<HttpTransport> MakeCurlTransport(std::string ca_file,
+                                                 std::function<bool()> is_cancelled);
+
+}  // namespace appendfs

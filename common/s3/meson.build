@@ -1,0 +1,11 @@
+# The client for S3-compatible object stores. Only servers link it.
+s3_lib = static_library('appendfs_s3',
+  'bucket_config.cc',
+  'curl_transport.cc',
+  'responses.cc',
+  's3_bucket.cc',
+  'signer.cc',
+  'xml_elements.cc',
+  include_directories: root,
+  dependencies: [security, dependency('libcurl', version: '>=7.87'), dependency('expat')])
+s3 = declare_dependency(link_with: s3_lib, dependencies: security)

@@ -1,0 +1,150 @@
+#include "common/s3/responses.h"
+
+#include <cstdlib>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
+#include "absl/time/time.h"
+#include "common/escape.h"
+#include "common/s3/xml_elements.h"
+#include "common/str_cat.h"
+#include "common/util/units.h"
+
+namespace appendfs {
+namespace {
+
+// Amazon S3 refuses a request whose time differs from its own by more than this.
+constexpr int64_t kMaxSkewSeconds = int64_t{15} * 60;
+constexpr size_t kMaxQuotedBytes = 200;
+
+std::string UrlDecode(const std::string& text) {
+  const auto is_hex = [&text](size_t at) {
+    return at < text.size() && absl::ascii_isxdigit(static_cast<unsigned char>(text[at]));
+  };
+  std::string decoded;
+  for (size_t at = 0; at < text.size(); ++at) {
+    if (text[at] == '%' && is_hex(at + 1) && is_hex(at + 2)) {
+      decoded += absl::HexStringToBytes(text.substr(at + 1, 2));
+      at += 2;
+    } else {
+      decoded += text[at] == '+' ? ' ' : text[at];
+    }
+  }
+  return decoded;
+}
+
+struct KnownS3Error {
+  std::string_view code;
+  std::string_view phrase;  // part of the message, for servers with one code for several causes
+  Reason reason;
+  std::string_view text;
+};
+constexpr std::string_view kWrongAccessKey =
+    "the server does not know the access key: check access-key";
+constexpr std::string_view kWrongSecretKey = "the secret key is wrong: check secret-key";
+constexpr std::string_view kWrongRegion =
+    "the bucket is in another region: check region and endpoint";
+constexpr std::string_view kBucketFull = "the bucket is full: free space in it, or raise its quota";
+// The first match wins.
+constexpr KnownS3Error kKnownS3Errors[] = {
+    {"InvalidAccessKeyId", "", v1::ACCESS_DENIED, kWrongAccessKey},
+    {"AccessDenied", "No such key", v1::ACCESS_DENIED, kWrongAccessKey},
+    {"SignatureDoesNotMatch", "", v1::ACCESS_DENIED, kWrongSecretKey},
+    {"AccessDenied", "Invalid signature", v1::ACCESS_DENIED, kWrongSecretKey},
+    {"QuotaExceeded", "", v1::NO_SPACE, kBucketFull},
+    {"XMinioStorageFull", "", v1::NO_SPACE, kBucketFull},
+    {"XMinioAdminBucketQuotaExceeded", "", v1::NO_SPACE, kBucketFull},
+    {"AccessDenied", "quota is reached", v1::NO_SPACE, kBucketFull},
+    {"AccessDenied", "", v1::ACCESS_DENIED,
+     "access is denied: allow the key to list the bucket, and to put, get and delete objects"},
+    {"NoSuchBucket", "", v1::INVALID, "the bucket does not exist: create it, or check its name"},
+    {"NoSuchKey", "", v1::NO_ENTRY, "the object does not exist"},
+    {"AuthorizationHeaderMalformed", "", v1::INVALID, kWrongRegion},
+    {"PermanentRedirect", "", v1::INVALID, kWrongRegion},
+    {"RequestTimeTooSkewed", "", v1::INVALID,
+     "the clocks differ too much: check NTP on this machine"},
+    {"BadDigest", "", v1::CHECKSUM_MISMATCH, "the upload does not match its checksum"},
+    {"InvalidDigest", "", v1::CHECKSUM_MISMATCH, "the upload does not match its checksum"},
+    {"InvalidObjectState", "", v1::NOT_PERMITTED,
+     "the object is in an offline storage class: restore it, and remove the lifecycle rule"},
+    {"RequestTimeout", "", v1::UNREACHABLE, "the upload was too slow: check the network"},
+    {"ConditionalRequestConflict", "", v1::UNREACHABLE, "an earlier attempt is still in progress"},
+};
+
+}  // namespace
+
+absl::StatusOr<ListingPage> ParseListingPage(std::string_view body) {
+  const auto invalid = [](std::string_view cause) {
+    return MakeError(v1::INPUT_OUTPUT, StrCat("the response is not a bucket listing (", cause,
+                                              "): check that the endpoint is an S3 service"));
+  };
+  const absl::StatusOr<std::vector<XmlElement>> elements = ParseXmlElements(body);
+  if (!elements.ok()) return invalid(FromAbsl(elements.status().message()));
+  ListingPage page;
+  Bucket::Object object;
+  std::string truncated;
+  bool is_encoded = false;
+  for (const auto& [path, text] : *elements) {
+    if (path == "/ListBucketResult/Contents/Key") object.key = text;
+    if (path == "/ListBucketResult/Contents/Size" && !absl::SimpleAtoi(text, &object.bytes))
+      return invalid("a size is not a number");
+    if (path == "/ListBucketResult/Contents") page.objects.push_back(std::exchange(object, {}));
+    if (path == "/ListBucketResult/CommonPrefixes/Prefix") page.objects.push_back({text, 0});
+    if (path == "/ListBucketResult/IsTruncated") truncated = text;
+    if (path == "/ListBucketResult/NextContinuationToken") page.next_token = text;
+    if (path == "/ListBucketResult/EncodingType") is_encoded = text == "url";
+  }
+  if (truncated == "false")
+    page.next_token.clear();
+  else if (truncated != "true" || page.next_token.empty())
+    return invalid("it has neither an end nor a continuation token");
+  if (is_encoded)
+    for (Bucket::Object& listed : page.objects) listed.key = UrlDecode(listed.key);
+  return page;
+}
+
+std::optional<int64_t> ClockSkewSeconds(const HttpTransport::Response& response, uint64_t now_ns) {
+  absl::Time time;
+  if (!absl::ParseTime("%a, %d %b %Y %H:%M:%S GMT", response.date, &time, nullptr))
+    return std::nullopt;
+  return absl::ToInt64Seconds(absl::FromUnixNanos(static_cast<int64_t>(now_ns)) - time);
+}
+
+std::string DescribeClockSkew(int64_t seconds) {
+  return StrCat("this machine's clock is ",
+                DurationToString(static_cast<uint64_t>(std::abs(seconds)) * 1000),
+                seconds > 0 ? " ahead of" : " behind", " the server's: check NTP on both");
+}
+
+absl::Status S3Error(const HttpTransport::Response& response, uint64_t now_ns) {
+  std::string code, message;
+  for (const auto& [path, text] :
+       ParseXmlElements(response.body).value_or(std::vector<XmlElement>())) {
+    if (path == "/Error/Code") code = text;
+    if (path == "/Error/Message") message = text;
+  }
+  const auto error = [&](Reason reason, std::string_view text) {
+    const std::string said = code.empty() ? "" : StrCat(" ", code, ": ", message);
+    return MakeError(reason, StrCat(text, " (HTTP ", response.status,
+                                    EscapeControls(said.substr(0, kMaxQuotedBytes)), ")"));
+  };
+  // Servers use different codes for a wrong clock, so it is recognised by the date.
+  const int64_t skew = ClockSkewSeconds(response, now_ns).value_or(0);
+  const bool blames_time =
+      code == "RequestTimeTooSkewed" || code == "InvalidRequest" || code.empty();
+  if (blames_time && response.status / 100 == 4 && std::abs(skew) >= kMaxSkewSeconds)
+    return error(v1::INVALID, DescribeClockSkew(skew));
+  for (const KnownS3Error& known : kKnownS3Errors)
+    if (code == known.code && message.find(known.phrase) != message.npos)
+      return error(known.reason, known.text);
+  if (response.status == 507) return error(v1::NO_SPACE, kBucketFull);
+  if (response.status == 501) return error(v1::NOT_SUPPORTED, "the server lacks a feature");
+  if (response.status == 412) return error(v1::ENTRY_EXISTS, "the object already exists");
+  if (response.status == 408 || response.status == 429 || response.status >= 500)
+    return error(v1::UNREACHABLE, "the server is overloaded or has failed");
+  return error(v1::INVALID, "the server refused the request: check the endpoint and the region");
+}
+
+}  // namespace appendfs

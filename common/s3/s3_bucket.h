@@ -1,0 +1,55 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/clock.h"
+#include "common/s3/bucket.h"
+#include "common/s3/bucket_config.h"
+#include "common/s3/http_transport.h"
+#include "common/s3/signer.h"
+
+namespace appendfs {
+
+// A bucket of an S3-compatible service. Each request is tried up to four times, with exponential
+// backoff and jitter. An object is written with one request, so it has at most 5 GiB. Not
+// thread-safe.
+class S3Bucket final : public Bucket {
+ public:
+  S3Bucket(BucketConfig config, std::unique_ptr<HttpTransport> transport, const Clock& clock);
+  // Reads the configuration from the file at `path`, and connects with libcurl.
+  static absl::StatusOr<std::unique_ptr<S3Bucket>> Open(const std::string& path, const Clock& clock,
+                                                        std::function<bool()> is_cancelled);
+
+  std::string location() const override;
+  absl::Status Put(const std::string& key, std::string_view bytes) override;
+  absl::StatusOr<std::string> Get(const std::string& key) override;
+  absl::StatusOr<std::vector<Object>> List(const std::string& directory) override;
+  absl::Status Delete(const std::string& key) override;
+
+  // For testing a server's behaviour.
+  absl::Status PutWithMd5(const std::string& key, std::string_view bytes, const std::string& md5);
+  absl::StatusOr<std::vector<Object>> ListInPages(const std::string& directory, int page_size);
+  // Returns how far the local clock was ahead of the server's at the last response.
+  std::optional<int64_t> clock_skew_seconds() const { return clock_skew_seconds_; }
+  const BucketConfig& config() const { return config_; }
+
+ private:
+  // Returns the body of the response.
+  absl::StatusOr<std::string> Send(const S3Request& request);
+  absl::StatusOr<std::string> SendOnce(const S3Request& request);
+  absl::Status WithLocation(const absl::Status& status) const;
+
+  const BucketConfig config_;
+  const std::unique_ptr<HttpTransport> transport_;
+  const Clock& clock_;
+  bool supports_conditional_put_ = true;
+  std::optional<int64_t> clock_skew_seconds_;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,97 @@
+#include "master/archive/archive_keys.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_format.h"
+#include "absl/time/time.h"
+#include "common/security/secrets.h"
+#include "common/str_cat.h"
+
+namespace appendfs {
+namespace {
+
+constexpr size_t kKeyDigits = 16;
+constexpr Duration kKeepAllCatalogues = std::chrono::hours(2);
+constexpr uint64_t kDayNs = Duration(std::chrono::hours(24)).count();
+
+// Parses numbers that are joined by hyphens. Returns nothing unless there are exactly `count`.
+std::vector<uint64_t> ParseKeyNumbers(std::string_view name, size_t count) {
+  if (name.size() != count * (kKeyDigits + 1) - 1) return {};
+  std::vector<uint64_t> numbers(count);
+  for (size_t i = 0; i < count; ++i) {
+    const char* const begin = name.data() + i * (kKeyDigits + 1);
+    const char* const end = begin + kKeyDigits;
+    if (std::from_chars(begin, end, numbers[i], 16).ptr != end || (i + 1 < count && *end != '-'))
+      return {};
+  }
+  return numbers;
+}
+
+}  // namespace
+
+std::string CatalogueTime(const Catalogue& catalogue) {
+  return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC",
+                          absl::FromUnixNanos(static_cast<int64_t>(catalogue.made_ns)),
+                          absl::UTCTimeZone());
+}
+
+std::string RandomKeyPart() { return absl::BytesToHexString(RandomBytes(kKeyDigits / 2)); }
+
+std::string NewCatalogueKey(std::string_view cluster, const Catalogue& catalogue) {
+  return StrCat(cluster,
+                absl::StrFormat("/catalogues/%016x-%016x-%016x-", catalogue.made_ns,
+                                catalogue.generation, catalogue.index),
+                RandomKeyPart());
+}
+
+absl::StatusOr<std::vector<Catalogue>> ListCatalogues(Bucket& bucket, std::string_view cluster) {
+  const std::string directory = StrCat(cluster, "/catalogues/");
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Bucket::Object> objects, bucket.List(directory));
+  std::vector<Catalogue> catalogues;
+  for (const Bucket::Object& object : objects) {
+    const std::vector<uint64_t> numbers = ParseKeyNumbers(object.key.substr(directory.size()), 4);
+    if (!numbers.empty())
+      catalogues.push_back({object.key, numbers[0], numbers[1], numbers[2], object.bytes});
+  }
+  std::ranges::sort(catalogues, {}, &Catalogue::key);
+  return catalogues;
+}
+
+std::vector<Catalogue> ObsoleteCatalogues(const std::vector<Catalogue>& catalogues, uint64_t now_ns,
+                                          Duration keep) {
+  std::vector<Catalogue> obsolete;
+  for (size_t i = 0; i + 1 < catalogues.size(); ++i) {
+    // A catalogue ages from when it was superseded. Otherwise the first change after a quiet week
+    // would remove the only catalogue from before that change.
+    const Catalogue &one = catalogues[i], &next = catalogues[i + 1];
+    const Duration age(now_ns - std::min(now_ns, next.made_ns));
+    const bool is_last =
+        one.made_ns / kDayNs != next.made_ns / kDayNs || one.generation != next.generation;
+    if (age > kKeepAllCatalogues && (!is_last || age > keep)) obsolete.push_back(one);
+  }
+  return obsolete;
+}
+
+std::string NewOwnerMark(uint64_t generation, uint64_t incarnation) {
+  return absl::StrFormat("%016x-%016x-%s", generation, incarnation, RandomKeyPart());
+}
+
+std::string OwnerMarkKey(std::string_view cluster, std::string_view mark) {
+  return StrCat(cluster, "/owners/", mark);
+}
+
+absl::StatusOr<std::vector<std::string>> ListOwnerMarks(Bucket& bucket, std::string_view cluster) {
+  const std::string directory = OwnerMarkKey(cluster, "");
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Bucket::Object> objects, bucket.List(directory));
+  std::vector<std::string> marks;
+  for (const Bucket::Object& object : objects) {
+    const std::string name = object.key.substr(directory.size());
+    if (!ParseKeyNumbers(name, 3).empty()) marks.push_back(name);
+  }
+  return marks;
+}
+
+}  // namespace appendfs

@@ -1,0 +1,46 @@
+// The objects of one cluster in the bucket. Numbers are hexadecimal with 16 digits. Every key ends
+// in a random part, so no key is ever written by two writers or with two contents.
+//
+//   PREFIX/CLUSTER/
+//     catalogues/TIME-GENERATION-INDEX-RANDOM   a backup (master/storage/backup_file.h) in zstd
+//     owners/GENERATION-INCARNATION-RANDOM      an owner mark; the content is for operators
+//     checks/RANDOM/...                         temporary objects of `appendfs archive check`
+//
+// TIME is in nanoseconds since the Unix epoch, and INDEX is the last operation in the backup.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/clock.h"
+#include "common/s3/bucket.h"
+
+namespace appendfs {
+
+struct Catalogue {
+  std::string key;
+  uint64_t made_ns = 0, generation = 0, index = 0;
+  uint64_t bytes = 0;
+};
+
+// Returns the catalogue's time for messages, in a form that --at accepts.
+std::string CatalogueTime(const Catalogue& catalogue);
+
+std::string RandomKeyPart();
+// Returns the key for a new catalogue with these numbers.
+std::string NewCatalogueKey(std::string_view cluster, const Catalogue& catalogue);
+// Returns the catalogues, oldest first. Objects with other names are left out.
+absl::StatusOr<std::vector<Catalogue>> ListCatalogues(Bucket& bucket, std::string_view cluster);
+// Returns those of `catalogues` (oldest first) that are no longer needed to restore any moment of
+// the last two hours, or the end of any day within `keep`. Never includes the newest.
+std::vector<Catalogue> ObsoleteCatalogues(const std::vector<Catalogue>& catalogues, uint64_t now_ns,
+                                          Duration keep);
+
+std::string NewOwnerMark(uint64_t generation, uint64_t incarnation);
+std::string OwnerMarkKey(std::string_view cluster, std::string_view mark);
+// Returns the names of the marks. Objects with other names are left out.
+absl::StatusOr<std::vector<std::string>> ListOwnerMarks(Bucket& bucket, std::string_view cluster);
+
+}  // namespace appendfs

@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string_view>
+
+#include "common/s3/s3_bucket.h"
+#include "proto/archive.pb.h"
+
+namespace appendfs {
+
+// Tests everything that the archive relies on, with a few temporary objects below the cluster's
+// prefix. Blocks.
+v1::CheckArchiveResponse CheckBucket(S3Bucket& bucket, std::string_view cluster);
+
+}  // namespace appendfs

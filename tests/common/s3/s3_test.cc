@@ -1,0 +1,174 @@
+#include <gmock/gmock.h>
+
+#include <deque>
+
+#include "common/s3/responses.h"
+#include "common/s3/s3_bucket.h"
+#include "common/str_cat.h"
+#include "tests/common/fake_time.h"
+
+namespace appendfs {
+namespace {
+
+using testing::EndsWith;
+using testing::HasSubstr;
+using testing::Not;
+
+// The examples in Amazon's "Signature Calculations for the Authorization Header".
+std::string SignExample(const S3Request& request) {
+  const BucketConfig config{.host = "s3.amazonaws.com",
+                            .bucket = "examplebucket",
+                            .access_key = "AKIAIOSFODNN7EXAMPLE",
+                            .secret_key = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
+                            .bucket_in_host = true};
+  return SignS3Request(config, request, 1'369'353'600ull * 1'000'000'000).headers["authorization"];
+}
+
+TEST(Signer, AmazonsExamples_HaveTheirSignatures) {
+  EXPECT_EQ(SignExample({.method = "GET", .key = "test.txt", .headers = {{"range", "bytes=0-9"}}}),
+            "AWS4-HMAC-SHA256 Credential=AKIAIOSFODNN7EXAMPLE/20130524/us-east-1/s3/aws4_request,"
+            "SignedHeaders=host;range;x-amz-content-sha256;x-amz-date,"
+            "Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41");
+  EXPECT_THAT(SignExample({.method = "PUT",
+                           .key = "test$file.text",
+                           .headers = {{"date", "Fri, 24 May 2013 00:00:00 GMT"},
+                                       {"x-amz-storage-class", "REDUCED_REDUNDANCY"}},
+                           .body = "Welcome to Amazon S3."}),
+              EndsWith("98ad721746da40c64f1a55b78f14c238d841ea1380cd77a1b5971af0ece108bd"));
+  EXPECT_THAT(SignExample({.method = "GET", .query = {{"lifecycle", ""}}}),
+              EndsWith("fea454ca298b7da1c68078a5d1bdbfbbe0d65c699e0f91ac7a200a0136783543"));
+  EXPECT_THAT(SignExample({.method = "GET", .query = {{"prefix", "J"}, {"max-keys", "2"}}}),
+              EndsWith("34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"));
+  EXPECT_EQ(ContentMd5(""), "1B2M2Y8AsgTpgAmY7PhCfg==");
+}
+
+constexpr char kKeys[] = "access-key = A\nsecret-key = hush\n";
+
+TEST(BucketConfig, Valid_IsNormalised) {
+  const BucketConfig config =
+      ParseBucketConfig(
+          StrCat("# comment\r\nendpoint=https://s3.test:443/\r\nbucket = \"b\"\nprefix = /a/b\n",
+                 kKeys),
+          "f")
+          .value();
+  EXPECT_EQ(config.host, "s3.test");
+  EXPECT_EQ(config.bucket, "b");
+  EXPECT_EQ(config.prefix, "a/b/");
+}
+
+TEST(BucketConfig, Invalid_NamesTheCauseButNoValue) {
+  for (const auto& [text, cause] :
+       {std::pair("bucket = b\n", "endpoint = "),
+        {"bucket = b\nendpoint = s3.test\n", "https://"},
+        {"bucket = b\nendpoint = https://a:hush@s3.test\n", "https://"},
+        {"bucket = b/c\nendpoint = http://s3.test\n", "prefix"},
+        {"bucket = b\nendpoint = http://s3.test\nprefix = a/../b\n", "prefix"},
+        {"hush\n", "f:1:"},
+        {"secret-key = hush\n", "twice"}}) {
+    const std::string error(ParseBucketConfig(StrCat(text, kKeys), "f").status().message());
+    EXPECT_THAT(error, HasSubstr(cause));
+    EXPECT_THAT(error, Not(HasSubstr("hush")));
+  }
+}
+
+class S3BucketTest : public testing::Test {
+ protected:
+  struct FakeTransport final : HttpTransport {
+    absl::StatusOr<Response> Send(const Request& request) override {
+      requests.push_back(request);
+      if (responses.empty()) return MakeError(v1::UNREACHABLE, "connection reset");
+      absl::StatusOr<Response> response = std::move(responses.front());
+      responses.pop_front();
+      return response;
+    }
+    void Pause(Duration time) override { pauses.push_back(time); }
+
+    std::deque<absl::StatusOr<Response>> responses;
+    std::vector<Request> requests;
+    std::vector<Duration> pauses;
+  };
+
+  void Respond(int status, std::string body = "", std::string date = "") {
+    http_->responses.emplace_back(
+        HttpTransport::Response{status, std::move(date), std::move(body)});
+  }
+  static std::string Error(std::string_view code) {
+    return StrCat("<Error><Code>", code, "</Code><Message>text\n</Message></Error>");
+  }
+  static std::string Page(std::string_view key, std::string_view token) {
+    return StrCat("<ListBucketResult><EncodingType>url</EncodingType><IsTruncated>",
+                  token.empty() ? "false" : "true", "</IsTruncated><NextContinuationToken>", token,
+                  "</NextContinuationToken><Contents><Key>", key,
+                  "</Key><Size>7</Size></Contents></ListBucketResult>");
+  }
+
+  FakeClock clock_;
+  FakeTransport* http_ = new FakeTransport;
+  S3Bucket bucket_{{.host = "s3.test", .bucket = "b", .prefix = "p/"},
+                   std::unique_ptr<HttpTransport>(http_),
+                   clock_};
+};
+
+TEST_F(S3BucketTest, TransientErrors_AreRetriedWithBackoff_ThenReported) {
+  Respond(503, Error("SlowDown"));
+  Respond(429);
+  EXPECT_TRUE(HasReason(bucket_.Get("k").status(), v1::UNREACHABLE));
+  EXPECT_EQ(http_->requests.size(), 4u);
+  ASSERT_EQ(http_->pauses.size(), 3u);
+  EXPECT_GT(http_->pauses[2], http_->pauses[0]);
+}
+
+TEST_F(S3BucketTest, Put_ResponseLost_SucceedsOnTheRetry) {
+  Respond(500);
+  Respond(412, Error("PreconditionFailed"));
+  EXPECT_TRUE(bucket_.Put("k", "bytes").ok());
+  Respond(412, Error("PreconditionFailed"));
+  EXPECT_TRUE(HasReason(bucket_.Put("k", "bytes"), v1::ENTRY_EXISTS));
+}
+
+TEST_F(S3BucketTest, Put_ConditionNotImplemented_IsRepeatedWithout) {
+  Respond(501, Error("NotImplemented"));
+  Respond(200);
+  EXPECT_TRUE(bucket_.Put("k", "bytes").ok());
+  EXPECT_TRUE(http_->requests[0].headers.contains("if-none-match"));
+  EXPECT_FALSE(http_->requests[1].headers.contains("if-none-match"));
+}
+
+TEST_F(S3BucketTest, List_FollowsTokens_AndDecodesKeys) {
+  Respond(200, Page("p%2Fd%2Fa+%01", "t/+="));
+  Respond(200, Page("p/d/b", ""));
+  const std::vector<Bucket::Object> objects = bucket_.List("d/").value();
+  ASSERT_EQ(objects.size(), 2u);
+  EXPECT_EQ(objects[0].key, "d/a \x01");
+  EXPECT_EQ(objects[1].bytes, 7u);
+  EXPECT_THAT(http_->requests[1].url, HasSubstr("/b?continuation-token=t%2F%2B%3D&"));
+}
+
+TEST_F(S3BucketTest, List_IncompleteOrEndless_IsAnError) {
+  const std::string page = Page("p/a", "");
+  for (size_t length = 0; length < page.size(); ++length)
+    EXPECT_FALSE(ParseListingPage(page.substr(0, length)).ok()) << length;
+  EXPECT_FALSE(ParseListingPage("<html>Welcome</html>").ok());
+  EXPECT_FALSE(ParseListingPage("<!DOCTYPE a [<!ENTITY b \"c\">]>" + page).ok());
+  Respond(200, Page("p/a", "same"));
+  Respond(200, Page("p/a", "same"));
+  EXPECT_THAT(std::string(bucket_.List("").status().message()), HasSubstr("repeats"));
+}
+
+TEST_F(S3BucketTest, PermanentErrors_NameTheirCause_AndAreNotRetried) {
+  for (const auto& [code, cause] : {std::pair("InvalidAccessKeyId", "access-key"),
+                                    {"SignatureDoesNotMatch", "secret-key"},
+                                    {"NoSuchBucket", "bucket does not exist"},
+                                    {"QuotaExceeded", "bucket is full"},
+                                    {"PermanentRedirect", "another region"},
+                                    {"RequestTimeTooSkewed", "clock is 1h behind"}}) {
+    Respond(403, Error(code), "Thu, 01 Jan 1970 01:16:40 GMT");
+    const std::string error(bucket_.Delete("k").message());
+    EXPECT_THAT(error, HasSubstr(cause));
+    EXPECT_THAT(error, Not(HasSubstr("\n")));
+  }
+  EXPECT_TRUE(http_->pauses.empty());
+}
+
+}  // namespace
+}  // namespace appendfs

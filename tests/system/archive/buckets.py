@@ -1,0 +1,202 @@
+"""S3 servers on loopback for the tests: a fake one, Garage, and HTTPS in front of either."""
+
+import base64
+import contextlib
+import email.utils
+import hashlib
+import http.client
+import os
+import secrets
+import ssl
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+from urllib.parse import parse_qsl, quote, urlsplit
+
+from ports import free_port
+from tools import run, wait_until
+
+GARAGE = Path("/usr/local/lib/appendfs-dev/garage/bin/garage")
+GARAGE_ENVIRONMENT: dict[str, str] = {}  # the user's variables could override its configuration
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    server: "Server"
+
+    def serve(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        status, answer = self.server.answer(self.command, self.path, dict(self.headers), body)
+        self.send_response_only(status)
+        now = time.time() + self.server.skew
+        self.send_header("Date", email.utils.formatdate(now, usegmt=True))
+        self.send_header("Content-Length", str(len(answer)))
+        self.end_headers()
+        self.wfile.write(answer)
+
+    do_GET = do_PUT = do_DELETE = serve
+
+
+class Server(ThreadingHTTPServer):
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", free_port()), Handler)
+        self.skew = 0
+
+    def answer(
+        self, method: str, path: str, headers: dict[str, str], body: bytes
+    ) -> tuple[int, bytes]:
+        raise NotImplementedError
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        """Masters are killed in the middle of requests."""
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+        try:
+            yield
+        finally:
+            self.shutdown()
+            self.server_close()
+
+
+class FakeBucket(Server):
+    """The bucket "logs". It does not verify signatures."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.objects: dict[str, bytes] = {}
+        self.checks_md5 = True
+        self.responds = threading.Event()
+        self.responds.set()
+        self.requests = 0
+
+    def settings(self) -> dict[str, str]:
+        return {
+            "endpoint": f"http://127.0.0.1:{self.server_port}", "bucket": "logs",
+            "access-key": "key", "secret-key": "secret",
+        }
+
+    def answer(
+        self, method: str, path: str, headers: dict[str, str], body: bytes
+    ) -> tuple[int, bytes]:
+        self.requests += 1
+        self.responds.wait()
+        url = urlsplit(path)
+        key = url.path.removeprefix("/logs/")
+        if url.query:
+            return 200, self.listing(dict(parse_qsl(url.query, keep_blank_values=True)))
+        if method == "PUT":
+            digest = base64.b64encode(hashlib.md5(body).digest()).decode()
+            if self.checks_md5 and headers["content-md5"] != digest:
+                return 400, b"<Error><Code>BadDigest</Code></Error>"
+            self.objects[key] = body
+            return 200, b""
+        if key not in self.objects:
+            return 404, b"<Error><Code>NoSuchKey</Code></Error>"
+        if method == "GET":
+            return 200, self.objects[key]
+        del self.objects[key]
+        return 204, b""
+
+    def listing(self, query: dict[str, str]) -> bytes:
+        prefix, objects = query["prefix"], dict(self.objects)
+        names = {key.removeprefix(prefix).partition("/")[:2] for key in objects
+                 if key.startswith(prefix)}
+        keys = sorted(key for name in names
+                      if (key := prefix + "".join(name)) > query.get("continuation-token", ""))
+        page = keys[:int(query["max-keys"])]
+        xml = "<EncodingType>url</EncodingType>"
+        xml += f"<IsTruncated>{str(page != keys).lower()}</IsTruncated>"
+        for key in page:
+            xml += (f"<Contents><Key>{quote(key)}</Key><Size>{len(objects[key])}</Size></Contents>"
+                    if key in objects
+                    else f"<CommonPrefixes><Prefix>{quote(key)}</Prefix></CommonPrefixes>")
+        if page != keys:
+            xml += f"<NextContinuationToken>{page[-1]}</NextContinuationToken>"
+        return f"<ListBucketResult>{xml}</ListBucketResult>".encode()
+
+
+class TlsProxy(Server):
+    """Serves HTTPS with a self-signed certificate, and forwards to a port of this machine."""
+
+    def __init__(self, directory: Path, port: int) -> None:
+        super().__init__()
+        self.port = port
+        self.certificate, key = directory / "tls.crt", directory / "tls.key"
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+            "-nodes", "-subj", "/CN=bucket", "-addext", "subjectAltName=IP:127.0.0.1",
+            "-keyout", key, "-out", self.certificate)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(self.certificate, key)
+        self.socket = context.wrap_socket(
+            self.socket, server_side=True, do_handshake_on_connect=False
+        )
+
+    def answer(
+        self, method: str, path: str, headers: dict[str, str], body: bytes
+    ) -> tuple[int, bytes]:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
+            connection.request(method, path, body, headers)
+            response = connection.getresponse()
+            return response.status, response.read()
+
+
+class Garage:
+    """One node with the bucket "logs". Garage sends traces only to an `admin.trace_sink`, and looks
+    for peers only where it is told to; this configuration has neither."""
+
+    def __init__(self, directory: Path) -> None:
+        self.port, self.directory = free_port(), directory
+        self.key, self.secret = f"GK{secrets.token_hex(12)}", secrets.token_hex(32)
+        self.config = directory / "garage.toml"
+        self.config.write_text(f"""
+            metadata_dir = "{directory}/meta"
+            data_dir = "{directory}/data"
+            db_engine = "sqlite"
+            replication_factor = 1
+            rpc_bind_addr = "127.0.0.1:{self.port + 1}"
+            rpc_public_addr = "127.0.0.1:{self.port + 1}"
+            rpc_secret = "{secrets.token_hex(32)}"
+            [s3_api]
+            s3_region = "garage"
+            api_bind_addr = "127.0.0.1:{self.port}"
+        """)
+
+    def admin(self, *arguments: str) -> str:
+        return str(run(GARAGE, "-c", self.config, *arguments, env=GARAGE_ENVIRONMENT).stdout)
+
+    def settings(self) -> dict[str, str]:
+        return {
+            "endpoint": f"http://127.0.0.1:{self.port}", "bucket": "logs", "region": "garage",
+            "prefix": "site/one", "access-key": self.key, "secret-key": self.secret,
+        }
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        with open(self.directory / "garage.log", "wb") as log, subprocess.Popen(
+            [GARAGE, "-c", self.config, "server"], stdout=log, stderr=log, env=GARAGE_ENVIRONMENT
+        ) as server:
+            try:
+                wait_until(lambda: self.admin("status"))
+                node = self.admin("node", "id", "-q").split("@")[0]
+                self.admin("layout", "assign", "-z", "one", "-c", "1G", node)
+                self.admin("layout", "apply", "--version", "1")
+                wait_until(lambda: self.admin("bucket", "create", "logs"))
+                self.admin("key", "import", "--yes", self.key, self.secret)
+                self.admin("bucket", "allow", "--read", "--write", "logs", "--key", self.key)
+                yield
+            finally:
+                server.kill()
+
+
+def write_archive_file(path: Path, settings: dict[str, str]) -> None:
+    """Replaces the file atomically, because a master may read it at any time."""
+    new = path.with_suffix(".new")
+    new.touch(0o600)
+    new.write_text("".join(f"{name} = {value}\n" for name, value in settings.items()))
+    os.replace(new, path)
