@@ -29,8 +29,8 @@ class OfflineAccess {
                                                   const NodeSpec& spec, const Caller& caller) = 0;
   // Like Client::OpenInode. During an outage, the result appends to whichever file has the inode's
   // path when the cluster is back. Its callbacks then do not report true offsets.
-  virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId inode, const Caller& caller,
-                                                             bool already_registered) = 0;
+  virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId inode, const Caller& caller,
+                                                               bool already_registered) = 0;
 
   // Returns a number from which Reopen gets an equivalent file in the next daemon of a keeper. For
   // a file that was opened with the cluster, this is its inode number.

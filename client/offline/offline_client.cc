@@ -138,9 +138,9 @@ absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenInCluster(InodeId node,
   return file;
 }
 
-absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToAppend(InodeId node,
-                                                                  const Caller& caller,
-                                                                  bool already_registered) {
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToAppendAs(InodeId node,
+                                                                    const Caller& caller,
+                                                                    bool already_registered) {
   APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file,
                             local_->OpenLocally(node, caller, outage_.is_offline()));
   if (file != nullptr) return file;

@@ -29,8 +29,8 @@ class OfflineClient final : public Client, public OfflineAccess {
 
   absl::StatusOr<Made> MakeNodeAs(InodeId parent, std::string_view name, const NodeSpec& spec,
                                   const Caller& caller) override;
-  absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId node, const Caller& caller,
-                                                     bool already_registered) override;
+  absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId node, const Caller& caller,
+                                                       bool already_registered) override;
   InodeId NumberOf(const File& file) const override;
   absl::StatusOr<std::shared_ptr<File>> Reopen(InodeId number, InodeId node,
                                                bool is_writable) override;

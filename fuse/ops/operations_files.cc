@@ -137,7 +137,7 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   const InodeId inode = state.inodes.ToInode(node);
   absl::StatusOr<std::shared_ptr<File>> file =
       MayOpenOffline(state, info->flags)
-          ? state.offline->OpenToAppend(inode, CallerOf(request), /*already_registered=*/false)
+          ? state.offline->OpenToAppendAs(inode, CallerOf(request), /*already_registered=*/false)
       : (info->flags & O_ACCMODE) == O_WRONLY ? state.client.OpenToAppend(inode)
       : IsWritable(info->flags)               ? state.client.OpenInode(inode)
                                               : state.client.OpenToRead(inode);
@@ -216,8 +216,8 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
   FileStatus& status = made->status;
   if (status.type != v1::REGULAR) return ReplyStale(request);
   absl::StatusOr<std::shared_ptr<File>> file =
-      may_be_offline ? state.offline->OpenToAppend(status.inode, CallerOf(request),
-                                                   /*already_registered=*/true)
+      may_be_offline ? state.offline->OpenToAppendAs(status.inode, CallerOf(request),
+                                                     /*already_registered=*/true)
                      : state.client.OpenInode(status.inode, /*already_registered=*/true);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   if (!made->created && !MayOpenUnchecked(*caller, status, info->flags)) {
