@@ -47,7 +47,6 @@
   X(kMergeMemories, 2, "merge the dedup tables of all replicas that ever responded") \
   X(kForgetOnReopen, 0, "drop the dedup table on a reopen") \
   X(kForgetTooEarly, 0, "open a tail for a client after dropping its dedup entries") \
-  X(kDropQueuedRecovery, 0, "never start a recovery that was queued for the background") \
   X(kForgetOnPark, 0, "drop the dedup table when a parked chunk is sealed") \
   X(kOpenTwice, 0, "execute a duplicate open command") \
   X(kForgetOlder, 2, "pass on a chunk's own dedup entries but not inherited ones") \
@@ -73,9 +72,11 @@
   X(kSpoolUnderNewName, 0, "ship a spool under another client id after a restart") \
   X(kIgnoreRollback, 0, "serve from an old copy of the metadata")
 
-// Bugs in code that the simulator replaces with fakes. Unit tests catch these (tools/dev/sim.sh).
+// Bugs in code that the simulator replaces with fakes, or that its busy clients hide. Unit tests
+// catch these (tools/dev/sim.sh).
 #define APPENDFS_PLANTED_IN_DRIVERS(X) \
   X(kAnswerUnagreed, 0, "acknowledge a change before a quorum of masters has it") \
+  X(kDropQueuedRecovery, 0, "never start a recovery that was queued for the background") \
   X(kFailInDoubt, 0, "report failure for a change that the next leader may have") \
   X(kRefuseInDoubt, 0, "report refusal of a change that the next leader may have") \
   X(kCopyIntoOldTables, 0, "copy another master's tables into the old ones") \

@@ -4,6 +4,7 @@
 # unit test that must fail by it.
 PLANTED_IN_DRIVERS=(
   'kAnswerUnagreed tests/master/raft/consensus_member_test Masters.Majority_Gone_*'
+  'kDropQueuedRecovery tests/master/chunks/master_merging_test ManagerQueueTest.AllRestarted_*'
   'kFailInDoubt tests/master/meta_log_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
   'kRefuseInDoubt tests/master/meta_log_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
   'kCopyIntoOldTables tests/master/raft/member_tables_test CopiedTablesTest.*OfOtherRows*'
