@@ -167,8 +167,8 @@ void Sequencer::Order(const ClientBatch& batch, uint64_t wall_ns, Duration now) 
   if (accepted_ == 0 || TimeIndex::SecondOf(wall_ns) > TimeIndex::SecondOf(accepted_mtime_ns_))
     ++time_spans_;
   if (!first_pause_) {
-    const bool starts_file = ToFileOffset(accepted_) == FileOffset(0);
-    first_pause_ = Duration(starts_file ? 0 : wall_ns - std::min(wall_ns, accepted_mtime_ns_));
+    const bool has_previous = ToFileOffset(accepted_) != FileOffset(0) && accepted_mtime_ns_ != 0;
+    first_pause_ = Duration(has_previous ? wall_ns - std::min(wall_ns, accepted_mtime_ns_) : 0);
   }
   accepted_mtime_ns_ = std::max(accepted_mtime_ns_, wall_ns);
   const auto length = static_cast<uint32_t>(batch.payload.size());
