@@ -29,6 +29,10 @@ def test_spool_behind_a_quota_is_explained_and_readable(cluster: Cluster, tmp_pa
     cluster.cli("mkdir", "/web")
     cluster.cli("quota", "set", "/web", "--bytes", CHUNK)
     lines = [f"{number:999}\n" for number in range(300)]
+    # A batch that is spooled while it is in flight can be in both the file and the spool. The quota
+    # is therefore used up first, so that the cluster accepts none of the mount's batches.
+    fitting = CHUNK // len(lines[0])
+    cluster.cli("append", "/web/app.log", input="".join(lines[:fitting]))
     with daemon_log.open("w") as errors, daemon(
         STAGE / "sbin" / "mount.appendfs", "-F", cluster.master, point, "-o",
         f"spool={spool},spool_size=64M,ack=spool", stderr=errors,
@@ -42,7 +46,7 @@ def test_spool_behind_a_quota_is_explained_and_readable(cluster: Cluster, tmp_pa
 
         with open(point / "web" / "app.log", "ab", buffering=0) as log:
             inode = os.fstat(log.fileno()).st_ino
-            for line in lines:
+            for line in lines[fitting:]:
                 log.write(line.encode())
         wait_until(lambda: is_explained("not draining for /web/app.log: a quota is exhausted"))
 
