@@ -60,6 +60,9 @@ class CopysetPlanner {
   void FillVacantSeats();
   void ImproveSpread();
   void Shrink();
+  // Removes a copyset, and gives each server that had no other seat one in another copyset. Returns
+  // false, and changes nothing, if there is no such seat.
+  bool TryDissolve(size_t index);
   // Adds a copyset, with `first` in it if that is not null. Returns false if it found no new one.
   bool Add(Server* first);
   void BalanceSeats();
@@ -268,9 +271,34 @@ void CopysetPlanner::Shrink() {
       }
       if (!is_needed && (!victim || load >= victim->first)) victim = {load, index};
     }
-    if (!victim) return;
-    Remove(victim->second);
+    if (victim) {
+      Remove(victim->second);
+      continue;
+    }
+    const size_t count = copysets_.size();
+    size_t index = 0;
+    while (index < count && !TryDissolve(index)) ++index;
+    if (index == count) return;
   }
+}
+
+bool CopysetPlanner::TryDissolve(size_t index) {
+  const std::vector<PlannedCopyset> before = copysets_;
+  Remove(index);
+  for (const CopysetSeat& seat : before[index]) {
+    const Server& owner = *Find(seat.owner);
+    if (owner.owned > 0) continue;
+    const std::optional<SeatIndex> other = owner.available ? FindSeatFor(owner) : std::nullopt;
+    if (other) {
+      SetSeat(*other, {owner.id, {}});
+      continue;
+    }
+    for (const PlannedCopyset& seats : copysets_) Count(seats, -1);
+    copysets_ = before;
+    for (const PlannedCopyset& seats : copysets_) Count(seats, 1);
+    return false;
+  }
+  return true;
 }
 
 // --- servers that have joined --------------------------------------------------------------------

@@ -177,6 +177,18 @@ TEST_F(CopysetPlannerTest, ScatterWidthChanges_CountFollows_EveryServerKeepsASea
   }
 }
 
+TEST_F(CopysetPlannerTest, EveryCopysetHasTheOnlySeatOfAServer_StillShrinksToTheBudget) {
+  for (int rack = 0; rack < 3; ++rack) Join(3, rack);
+  const std::vector<uint64_t> four = {1, 0, 4, 0, 7, 0, 2, 0, 5, 0, 8, 0,
+                                      3, 0, 4, 0, 8, 0, 1, 0, 6, 0, 9, 0};
+  table_ = CopysetTable::Decode(four);
+  scatter_width_ = 2;
+  Plan();
+  EXPECT_EQ(table_.size(), 3u);
+  for (const CopysetServer& server : servers_) EXPECT_EQ(Seats(server.id.value()), 1u);
+  ExpectBestSpread();
+}
+
 TEST_F(CopysetPlannerTest, RandomChanges_CopysetsStayValidAndBounded) {
   std::mt19937_64 random(1);
   for (int i = 0; i < 12; ++i) Join(1, i % 4);
