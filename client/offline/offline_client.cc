@@ -121,7 +121,7 @@ absl::StatusOr<Client::Made> OfflineClient::MakeNode(InodeId parent, std::string
 
 absl::StatusOr<Client::Made> OfflineClient::MakeNodeAs(InodeId parent, std::string_view name,
                                                        const NodeSpec& spec, const Caller& caller) {
-  if (std::optional<Made> repeated = local_->FindMade()) return *std::move(repeated);
+  if (std::optional<Made> repeated = local_->FindMade()) return *repeated;
   if (!local_->HasPath(parent)) return MakeInCluster(parent, name, spec);
   if (!local_->LookupPending(parent, name))
     if (auto made = outage_.TryMaster([&] { return MakeInCluster(parent, name, spec); }))
