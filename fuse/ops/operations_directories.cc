@@ -2,6 +2,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/spool/provisional_inode.h"
 #include "fuse/kernel/attributes.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/reply.h"
@@ -28,7 +29,12 @@ void OpenDirectory(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
   auto handle = std::make_unique<DirectoryHandle>(state.client, state.inodes.ToInode(node),
                                                   state.ReadDirectoryPlus());
-  if (absl::Status opened = handle->Open(); !opened.ok()) return ReplyInodeStatus(request, opened);
+  // `mkdir -p` opens each directory that it has made, in order to enter it. Only a listing of a
+  // directory that was made during an outage may therefore wait for the cluster.
+  if (state.offline == nullptr || !IsProvisional(handle->inode())) {
+    if (absl::Status opened = handle->Open(); !opened.ok())
+      return ReplyInodeStatus(request, opened);
+  }
   info->fh = state.next_handle++;
   if (state.journal != nullptr)
     handle->Save(state.journal->records, info->fh, RequestJournal::Current());

@@ -231,7 +231,7 @@ def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host
     assert (here / "current").stat().st_ino == inode
     for name in known:
         append(here / name, 1, 2)
-    (here / "new" / "empty").mkdir(parents=True)
+    run("mkdir", "-p", here / "new" / "empty")  # opens "new", unlike Path.mkdir
     for name in ("new/a.log", "both.log", "limited/b.log", "limited/c.log"):
         append(here / name, 1, 2)
     assert (here / "new" / "a.log").stat().st_size == len(lines(1, 2))
