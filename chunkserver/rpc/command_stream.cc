@@ -1,5 +1,7 @@
 #include "chunkserver/rpc/command_stream.h"
 
+#include "common/util/batch_scope.h"
+
 namespace appendfs {
 
 absl::Status CommandStream::OnHello(const FrameParser::Frame& frame) {
@@ -48,6 +50,7 @@ void CommandStream::Run(uint64_t id, const Request& request,
                         void (CommandHandler::*command)(const Request&,
                                                         CommandHandler::Answer<Response>),
                         Response* (v1::CommandAnswer::*part)()) {
+  const BatchScope batch;  // the items of a command share one journal sync
   (server_.handler.*command)(request, AnswerTo<Response>(id, part));
 }
 

@@ -1,6 +1,8 @@
 # Checksums, containers, executors, units and addresses.
 common_util_lib = static_library('appendfs_common_util',
   'address.cc',
+  'batch_scope.cc',
+  'batching_executor.cc',
   'plural.cc',
   'crc32c.cc',
   'failure_domain.cc',

@@ -14,6 +14,7 @@
 #include "absl/synchronization/notification.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/util/batch_scope.h"
 #include "master/state/format.h"
 #include "master/tables/layout.h"
 #include "master/tables/overlay.h"
@@ -44,9 +45,15 @@ class GroupMetaLog final : public MetaLog {
   ~GroupMetaLog() override { Stop(); }
 
   void Propose(v1::MetaOp op, Done done) override {
-    absl::MutexLock lock(&mutex_);
-    if (stopping_) return;
-    queue_.push_back({std::move(op), std::move(done), {}});
+    {
+      absl::MutexLock lock(&mutex_);
+      if (stopping_) return;
+      queue_.push_back({std::move(op), std::move(done), {}});
+    }
+    BatchScope::Defer(this, [this] {
+      absl::MutexLock lock(&mutex_);
+      is_due_ = !queue_.empty();
+    });
   }
 
   std::unique_ptr<KeyValueReader> Snapshot() const override { return tables_->Snapshot(); }
@@ -88,6 +95,7 @@ class GroupMetaLog final : public MetaLog {
         if (!failure_.ok()) ReportFailure();
         if (IsInDoubt() && !PLANTED(kFailInDoubt) && !PLANTED(kRefuseInDoubt)) group.clear();
       }
+      const BatchScope batch;
       for (Proposal& proposal : group) {
         if (PLANTED(kRefuseInDoubt) && !failure_.ok())
           *proposal.result.mutable_error() = ToProto(failure_);
@@ -119,11 +127,10 @@ class GroupMetaLog final : public MetaLog {
       group.assign(std::make_move_iterator(queue_.begin()), std::make_move_iterator(end));
       queue_.erase(queue_.begin(), end);
     }
+    is_due_ = !queue_.empty();
     return group;
   }
-  bool SomethingToDo() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) {
-    return stopping_ || !queue_.empty();
-  }
+  bool SomethingToDo() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return stopping_ || is_due_; }
 
   absl::Status ApplyAndCommit(std::vector<Proposal>& group) {
     Overlay changes(tables_.get());
@@ -151,6 +158,7 @@ class GroupMetaLog final : public MetaLog {
     absl::MutexLock lock(&mutex_);
     queue_.insert(queue_.begin(), std::make_move_iterator(from),
                   std::make_move_iterator(group.end()));
+    is_due_ = true;
     group.erase(from, group.end());
   }
 
@@ -207,6 +215,8 @@ class GroupMetaLog final : public MetaLog {
 
   absl::Mutex mutex_;
   std::vector<Proposal> queue_ ABSL_GUARDED_BY(mutex_);
+  // False while the queue is empty, or has only the start of a batch that is still being proposed.
+  bool is_due_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   bool abandoned_ ABSL_GUARDED_BY(mutex_) = false;
 

@@ -27,7 +27,7 @@ test('common_http', executable('common_http_test', 'http/http_server_test.cc', '
   suite: 'unit', protocol: 'gtest')
 # Parsers for user input: addresses, sizes and durations.
 test('common_written', executable('common_written_test', 'util/address_test.cc', 'util/plural_test.cc', 'util/path_prefix_test.cc', 'util/units_test.cc',
-    'escape_test.cc', 'os/trusted_directory_test.cc', 'util/time_parser_test.cc',
+    'escape_test.cc', 'os/trusted_directory_test.cc', 'util/time_parser_test.cc', 'util/batch_scope_test.cc',
     include_directories: root, dependencies: [common, gtest], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('common_program', executable('common_program_test', 'config/config_file_test.cc', 'config/program_test.cc',

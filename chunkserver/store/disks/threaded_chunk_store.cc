@@ -8,6 +8,7 @@
 
 #include "chunkserver/store/core/import.h"
 #include "chunkserver/store/core/replica_compression.h"
+#include "common/util/batch_scope.h"
 
 namespace appendfs {
 namespace {
@@ -96,7 +97,9 @@ void ThreadedChunkStore::Stage(StoreChange change, uint64_t token) {
 }
 
 void ThreadedChunkStore::Dispatch() {
-  if (staged_.exchange(false)) commit_wakeup_.Signal();
+  BatchScope::Defer(this, [this] {
+    if (staged_.exchange(false)) commit_wakeup_.Signal();
+  });
 }
 
 absl::StatusOr<ReadResult> ThreadedChunkStore::Read(ChunkHandle handle, uint64_t offset,

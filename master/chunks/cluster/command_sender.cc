@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "absl/container/node_hash_map.h"
 #include "common/str_cat.h"
+#include "common/util/batch_scope.h"
 #include "common/util/message_budget.h"
 
 namespace appendfs {
@@ -11,6 +13,7 @@ struct LaneOptions {
   size_t items_per_call;
   size_t max_concurrent_calls;  // limit on the calls in flight to one server
   Duration timeout;             // timeout of each call
+  bool waits_for_batch = true;  // the items of one BatchScope share a call
 };
 
 namespace {
@@ -19,7 +22,7 @@ constexpr LaneOptions kCreate{256, 2, std::chrono::seconds(2)};
 constexpr LaneOptions kFence{512, 2, std::chrono::seconds(2)};
 // A conform may copy a whole chunk. Small batches and many concurrent calls keep the short ones
 // from waiting long.
-constexpr LaneOptions kConform{16, 8, std::chrono::seconds(30)};
+constexpr LaneOptions kConform{16, 8, std::chrono::seconds(30), /*waits_for_batch=*/false};
 constexpr LaneOptions kOpen{512, 2, std::chrono::seconds(2)};
 constexpr LaneOptions kDelete{256, 1, std::chrono::seconds(10)};
 
@@ -45,13 +48,13 @@ class CommandSender::Lane {
       : client_(client), origin_(origin), on_no_response_(on_no_response), options_(options) {}
 
   void Send(const CommandTarget& target, Item item, Done<Answer> done) {
-    {
-      absl::MutexLock lock(&mutex_);
-      Queue& queue = queues_[target.server];
-      if (target.registration >= queue.target.registration) queue.target = target;
-      queue.waiting.push_back({std::move(item), std::move(done)});
-    }
-    Pump(target.server);
+    absl::ReleasableMutexLock lock(&mutex_);
+    Queue& queue = queues_[target.server];
+    if (target.registration >= queue.target.registration) queue.target = target;
+    queue.waiting.push_back({std::move(item), std::move(done)});
+    lock.Release();
+    if (!options_.waits_for_batch) return Pump(target.server);
+    BatchScope::Defer(&queue, [this, server = target.server] { Pump(server); });
   }
 
   void Stop() {
@@ -132,6 +135,7 @@ class CommandSender::Lane {
             ? response.status()
             : MakeError(v1::INPUT_OUTPUT, StrCat("chunkserver answered ", response->items_size(),
                                                  " of ", dones.size(), " commands"));
+    const BatchScope batch;
     for (size_t i = 0; i < dones.size(); ++i) {
       if (!fits) {
         std::move(dones[i])(failure);
@@ -152,7 +156,7 @@ class CommandSender::Lane {
   const LaneOptions options_;
 
   absl::Mutex mutex_;
-  absl::flat_hash_map<ServerId, Queue> queues_ ABSL_GUARDED_BY(mutex_);
+  absl::node_hash_map<ServerId, Queue> queues_ ABSL_GUARDED_BY(mutex_);
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

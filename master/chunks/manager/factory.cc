@@ -1,5 +1,6 @@
 #include "master/chunks/chunk_manager.h"
 
+#include "common/util/batching_executor.h"
 #include "master/chunks/manager/chunk_manager_impl.h"
 
 namespace appendfs {
@@ -9,7 +10,7 @@ absl::StatusOr<std::unique_ptr<ChunkManager>> ChunkManager::Create(
     const Clock& clock, uint64_t incarnation, std::string cluster_uuid) {
   return ChunkManagerImpl::Create(
       options, log, sessions, clock, incarnation, std::move(cluster_uuid),
-      {MakeServerClient(options.credentials), MakeThreadExecutor("chunks")});
+      {MakeServerClient(options.credentials), MakeBatchingExecutor(MakeThreadExecutor("chunks"))});
 }
 
 }  // namespace appendfs

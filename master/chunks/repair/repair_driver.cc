@@ -34,15 +34,17 @@ void RepairDriver::OnSettled(const RecoveryResult& chunk) {
 }
 
 void RepairDriver::OnTick(Duration now) {
-  RunDue(now);
+  RunDue(now, /*is_tick=*/true);
   ReportIfDone();
 }
 
-void RepairDriver::RunDue(Duration now) {
+void RepairDriver::RunDue(Duration now, bool is_tick) {
   const bool may_delete = cluster_.MayDelete();
   // The leader lease has lapsed for a moment. Leave the due tasks for later.
   if (!may_delete && !cluster_.safe_mode) return;
-  for (const RepairTask& task : planner_.Plan(now, !may_delete)) Run(task);
+  const std::vector<RepairTask> tasks =
+      is_tick ? planner_.Plan(now, !may_delete) : planner_.PlanBriefly(now, !may_delete);
+  for (const RepairTask& task : tasks) Run(task);
 }
 
 void RepairDriver::Run(const RepairTask& task) {

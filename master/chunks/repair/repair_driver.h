@@ -37,7 +37,7 @@ class RepairDriver {
  private:
   using Record = absl::StatusOr<std::optional<v1::ChunkRecord>>;
 
-  void RunDue(Duration now) CLUSTER_LOCKED;
+  void RunDue(Duration now, bool is_tick = false) CLUSTER_LOCKED;
   void Run(const RepairTask& task) CLUSTER_LOCKED;
   void Seal(const RepairTask& task, Record record) CLUSTER_LOCKED;
   void Conform(const RepairTask& task, Record record) CLUSTER_LOCKED;

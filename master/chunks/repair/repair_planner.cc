@@ -8,6 +8,7 @@ namespace appendfs {
 namespace {
 
 constexpr size_t kRechecksPerPlan = 2000;
+constexpr size_t kRechecksPerBriefPlan = 8;
 // Checking this many chunks takes about a millisecond.
 constexpr size_t kQuickRechecksPerPlan = 20'000;
 // Recheck interval for a chunk that cannot be helped now, for example for lack of servers. Events
@@ -87,13 +88,33 @@ void RepairPlanner::RecheckSome(Duration now) {
     round_ = std::exchange(next_round_, std::nullopt);
 }
 
-std::vector<RepairTask> RepairPlanner::Plan(Duration now, bool safe_mode) {
-  std::vector<RepairTask> tasks;
+std::optional<std::vector<ChunkHandle>> RepairPlanner::ListWaiting(size_t limit) const {
+  if (waiting_.size() > limit) return std::nullopt;
+  std::vector<ChunkHandle> handles;
+  for (const auto& [handle, waiting] : waiting_) handles.push_back(handle);
+  return handles;
+}
+
+void RepairPlanner::UpdateBestSpread(Duration now) {
   const Spread best = servers_.best_spread();
   // The best spread has improved, so some chunks may now span more failure domains.
   if (best > std::exchange(best_spread_, best)) RecheckAll(now);
+}
+
+std::vector<RepairTask> RepairPlanner::Plan(Duration now, bool safe_mode) {
+  UpdateBestSpread(now);
   if (!safe_mode) RecheckSome(now);
-  for (size_t checks = 0; checks < kRechecksPerPlan && !due_.empty(); ++checks) {
+  return PlanDue(kRechecksPerPlan, now, safe_mode);
+}
+
+std::vector<RepairTask> RepairPlanner::PlanBriefly(Duration now, bool safe_mode) {
+  UpdateBestSpread(now);
+  return PlanDue(kRechecksPerBriefPlan, now, safe_mode);
+}
+
+std::vector<RepairTask> RepairPlanner::PlanDue(size_t max_checks, Duration now, bool safe_mode) {
+  std::vector<RepairTask> tasks;
+  for (size_t checks = 0; checks < max_checks && !due_.empty(); ++checks) {
     auto [when, handle] = *due_.begin();
     if (when > now) break;
     due_.erase(due_.begin());

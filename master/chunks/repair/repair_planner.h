@@ -55,6 +55,9 @@ class RepairPlanner {
   void RecheckAll(Duration now);
   // Returns the tasks to start now. In safe mode nothing is copied or deleted.
   std::vector<RepairTask> Plan(Duration now, bool safe_mode);
+  // Like Plan, but does only a little work, and leaves any backlog of checks to Plan. For callers
+  // that run once per task or chunk, and would otherwise hold the cluster mutex without a break.
+  std::vector<RepairTask> PlanBriefly(Duration now, bool safe_mode);
   void OnDone(const RepairTask& task, const absl::Status& status, Duration now);
 
   // Moves a replica: copies it to `to`, then deletes it on `from`. The move is cancelled if the
@@ -89,6 +92,10 @@ class RepairPlanner {
   // Returns the number of chunks that may need work, excluding lost chunks.
   size_t waiting() const { return waiting_.size() - lost_.size(); }
   bool rechecking_all() const { return round_.has_value(); }
+  // Returns the chunks that may need work, including lost ones, or nullopt if there are more than
+  // `limit`.
+  std::optional<std::vector<ChunkHandle>> ListWaiting(size_t limit) const;
+  bool IsWaiting(ChunkHandle handle) const { return waiting_.contains(handle); }
   size_t waiting_copies(ReplicationPriority priority) const { return queue_.count(priority); }
 
  private:
@@ -127,6 +134,8 @@ class RepairPlanner {
   // Returns true if the chunk has three good, well-placed replicas and no others.
   bool IsFullyReplicated(ChunkHandle handle, const SealedChunk& chunk) const;
   void RecheckSome(Duration now);
+  void UpdateBestSpread(Duration now);
+  std::vector<RepairTask> PlanDue(size_t max_checks, Duration now, bool safe_mode);
   ReplicaCounts CountReplicas(ChunkHandle handle, const SealedChunk& chunk, Duration now) const;
   // Returns when to recheck a chunk for which nothing can be done now.
   Duration NextRecheck(Duration since, Duration now) const;

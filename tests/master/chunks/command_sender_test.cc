@@ -4,6 +4,7 @@
 
 #include <vector>
 
+#include "common/util/batch_scope.h"
 #include "tests/common/large_memory.h"
 
 namespace appendfs {
@@ -56,6 +57,21 @@ TEST(CommandSender, DedupTablesExceedMessageLimit_SplitOverSeveralCalls) {
   EXPECT_EQ(servers.creates.size(), 4u) << "one chunk each";
   for (const v1::CreateChunksRequest& request : servers.creates)
     EXPECT_LT(request.ByteSizeLong(), size_t{16} << 20);
+  sender.Stop();
+}
+
+TEST(CommandSender, ItemsOfOneBatchScope_ShareOneCallPerServer) {
+  FakeServers servers;
+  CommandSender sender(
+      servers, [] { return v1::CommandOrigin(); }, [](ServerId) {});
+  {
+    const BatchScope batch;
+    for (uint64_t item = 0; item < 200; ++item)
+      sender.Send({ServerId(1 + item % 40), "server", 1}, v1::CreateChunksRequest::Item(),
+                  [](const auto&) {});
+  }
+  EXPECT_EQ(servers.creates.size(), 40u);
+  for (const v1::CreateChunksRequest& request : servers.creates) EXPECT_EQ(request.items_size(), 5);
   sender.Stop();
 }
 

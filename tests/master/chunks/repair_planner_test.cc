@@ -144,6 +144,18 @@ TEST_F(RepairPlannerTest, ServerLost_RecheckedDuringTheGrace_CopiedWhenItEnds) {
   EXPECT_EQ(Plan().size(), 1u);
 }
 
+TEST_F(RepairPlannerTest, PlanBriefly_LeavesScanAndBacklogToPlan) {
+  AddServers(3);
+  AddMany(100, 1100, {1, 2, 3});
+  planner_.RecheckAll(now_);
+  planner_.PlanBriefly(now_, /*safe_mode=*/false);
+  EXPECT_TRUE(planner_.rechecking_all());
+  EXPECT_GT(planner_.waiting(), 900u);
+  EXPECT_LT(planner_.waiting(), 1000u);
+  Plan();
+  EXPECT_EQ(planner_.waiting(), 0u);
+}
+
 TEST_F(RepairPlannerTest, NoSource_NothingIsInvented) {
   AddServers(3);
   AddChunk({{1, ReplicaHealth::kDamaged}, {2, ReplicaHealth::kDamaged}});
