@@ -1,5 +1,5 @@
 project('appendfs', 'cpp',
-  version: '0.1.0',
+  version: files('VERSION'),
   license: 'Apache-2.0',
   meson_version: '>=1.0',
   # The compiler spends most of its time on headers, so the sources of a target are compiled in
@@ -17,8 +17,7 @@ project('appendfs', 'cpp',
   ])
 
 cpp = meson.get_compiler('cpp')
-add_project_arguments('-D_FILE_OFFSET_BITS=64', '-DAPPENDFS_VERSION="@0@"'.format(meson.project_version()),
-  language: 'cpp')
+add_project_arguments('-D_FILE_OFFSET_BITS=64', language: 'cpp')
 if get_option('planted')
   add_project_arguments('-DAPPENDFS_PLANTED', language: 'cpp')
 endif

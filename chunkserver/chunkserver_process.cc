@@ -50,6 +50,7 @@
 #include "common/rpc/server.h"
 #include "common/security/credentials.h"
 #include "common/str_cat.h"
+#include "common/version.h"
 #include "common/wait.h"
 
 namespace appendfs {
@@ -274,7 +275,7 @@ ServerSettings ChunkserverProcess::Components::MakeRuntimeSettings(
 
 absl::Status ChunkserverProcess::Components::ServeHttp(const ChunkserverOptions& options) {
   HttpServer::Options http_options{
-      APPENDFS_VERSION, [this] { return IsReady(); }, {metrics, rpc_metrics}};
+      ProgramVersion(), [this] { return IsReady(); }, {metrics, rpc_metrics}};
   http_options.allowed_hosts = {options.listen, options.advertise, options.http};
   const std::string host = options.listen.substr(0, options.listen.rfind(':'));
   APPENDFS_ASSIGN_OR_RETURN(http, HttpServer::Start(options.http, StrCat(host, ":", port->port()),

@@ -7,6 +7,12 @@ if get_option('b_sanitize') == 'thread'
   tsan = declare_dependency(link_whole: tsan_lib)
 endif
 
+# The only target that is compiled with the version number.
+version_lib = static_library('appendfs_version', 'version.cc',
+  include_directories: root,
+  cpp_args: '-DAPPENDFS_VERSION="@0@"'.format(meson.project_version()),
+  override_options: ['unity=off'])
+
 # Status, ids, clocks and the protocol version.
 common_base_lib = static_library('appendfs_common_base',
   'escape.cc',
@@ -18,6 +24,7 @@ common_base_lib = static_library('appendfs_common_base',
   'status.cc',
   'utf8.cc',
   'wait.cc',
+  link_whole: version_lib,
   include_directories: root,
   dependencies: [messages, absl, threads, tsan])
 common_base = declare_dependency(link_with: common_base_lib,

@@ -12,7 +12,7 @@ namespace appendfs {
 // when an old version is dropped, and `current` with every addition that peers must know about.
 // common/protocol_emulation.cc lists the fields added in each version.
 inline constexpr uint32_t kLowestProtocol = 1;
-inline constexpr uint32_t kCurrentProtocol = 10;
+inline constexpr uint32_t kCurrentProtocol = 11;
 
 v1::ProtocolVersion OurProtocol();
 

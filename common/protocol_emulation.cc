@@ -114,6 +114,9 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.ReplicateReply.supports_forwarding", 10},
     {"appendfs.v1.KeepAliveRequest.path_claim", 10},
     {"appendfs.v1.KeepAliveResponse.path_claim", 10},
+    {"appendfs.v1.KeepAliveRequest.program_version", 11},
+    {"appendfs.v1.OpenSessionRequest.program_version", 11},
+    {"appendfs.v1.RegisterRequest.program_version", 11},
 };
 constexpr int kUnknownField = 15'000;
 

@@ -21,9 +21,18 @@
 //
 // Client and File are safe for concurrent use by multiple goroutines.
 //
-// The package needs cgo and the C library (Debian: libappendfs-dev). The manual page appendfs(3)
-// lists the options. Point the go command at the installed module, a checkout or a git server:
+// A File is a suitable writer for log and log/slog; see the examples.
+//
+// The package needs cgo and the C library, from libappendfs-dev or the client tarball. The manual
+// page appendfs(3) lists the options. The module path names no real host, so map it to the URL of
+// your clone:
+//
+//	git config --global url.file:///srv/git/appendfs.insteadOf https://appendfs.invalid/appendfs
+//	GOPRIVATE=appendfs.invalid go get appendfs.invalid/appendfs.git/go@main
+//
+// Programs that import the package as "appendfs" replace that path with the installed sources, a
+// checkout or the module:
 //
 //	go mod edit -require appendfs@v0.0.0 -replace appendfs=/usr/share/gocode/src/appendfs
-//	go mod edit -require appendfs@v0.0.0 -replace appendfs=git.example/logs/appendfs.git/go@main
+//	go mod edit -require appendfs@v0.0.0 -replace appendfs=appendfs.invalid/appendfs.git/go@main
 package appendfs

@@ -1,4 +1,7 @@
-package appendfs_test
+// The examples do not import the package, because programs know it under two import paths and
+// "go mod tidy" resolves the imports of tests too.
+
+package appendfs
 
 import (
 	"context"
@@ -8,15 +11,13 @@ import (
 	"log"
 	"os"
 	"time"
-
-	"appendfs"
 )
 
 // The master's address comes from the environment variable APPENDFS_MASTER.
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	client, err := appendfs.New(ctx, "", "timeout=10s")
+	client, err := New(ctx, "", "timeout=10s")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func Example() {
 // A log.Logger can write to a File. Lines are queued and sent in batches.
 func ExampleClient_OpenFile() {
 	ctx := context.Background()
-	client, err := appendfs.New(ctx, "")
+	client, err := New(ctx, "")
 	if err != nil {
 		log.Fatal(err)
 	}

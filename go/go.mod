@@ -1,3 +1,3 @@
-module appendfs
+module appendfs.invalid/appendfs.git/go
 
 go 1.19

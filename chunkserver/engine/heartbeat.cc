@@ -11,6 +11,7 @@
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/message_budget.h"
+#include "common/version.h"
 
 namespace appendfs {
 namespace {
@@ -137,6 +138,7 @@ absl::Status Heartbeat::Register() {
   const ChunkStore::Usage usage = store_.usage();
   v1::RegisterRequest request;
   *request.mutable_version() = OurProtocol();
+  request.set_program_version(ProgramVersion());
   request.set_cluster_uuid(self.cluster_uuid);
   request.set_server_id(self.server.value());
   request.set_address(address_);

@@ -28,7 +28,8 @@ Json ToJson(const v1::SessionInfo& session) {
                {"silent_ms", session.silent_ms()},
                {"heard", IsoTime(LastSeenNs(session))},
                {"open_files", session.open_files()},
-               {"identity", session.identity()}});
+               {"identity", session.identity()},
+               {"version", session.program_version()}});
   if (session.spool())
     json.update(
         {{"spooled_bytes", session.fill().bytes()}, {"room_bytes", session.fill().room_bytes()}});
@@ -66,15 +67,15 @@ void PrintSessions(const v1::ListSessionsResponse& sessions, Output& output) {
     output.out << "no sessions\n";
     return;
   }
-  Table table("rlrlll");
-  table.Add({"CLIENT", "CONNECTED", "FILES", "UNRESPONSIVE", "SPOOL", "DESCRIPTION"});
+  Table table("rlrllll");
+  table.Add({"CLIENT", "CONNECTED", "FILES", "UNRESPONSIVE", "SPOOL", "VERSION", "DESCRIPTION"});
   for (const v1::SessionInfo& one : sessions.sessions())
     table.Add({StrCat(one.client_id()), LocalTime(one.opened_ns()),
                one.spool() ? "" : StrCat(one.open_files()),
                one.silent_ms() < kUnresponsiveMs ? ""
                                                  : StrCat(HumanTime(one.silent_ms() / 1000),
                                                           ", since ", LocalTime(LastSeenNs(one))),
-               DescribeSpoolUsage(one), PrintableName(one.description())});
+               DescribeSpoolUsage(one), one.program_version(), PrintableName(one.description())});
   output.out << table.Render();
 }
 

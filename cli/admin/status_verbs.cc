@@ -76,6 +76,12 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
             {"closed", status.closed()},
             {"identities", status.identities()},
             {"open_programs", status.open_programs()}};
+  json["versions"] = Json::array();
+  for (const v1::VersionCount& count : status.versions())
+    json["versions"].push_back({{"version", count.program_version()},
+                                {"masters", count.masters()},
+                                {"chunkservers", count.chunkservers()},
+                                {"clients", count.clients()}});
   json["slow_servers"] = Json::array();
   for (const v1::ServerAddress& server : status.slow_servers())
     json["slow_servers"].push_back(
@@ -114,19 +120,22 @@ void PrintServers(const v1::ListServersResponse& servers, Output& output) {
                       {"capacity_bytes", server.capacity_bytes()},
                       {"available_bytes", server.available_bytes()},
                       {"heartbeat_age_ms", server.heartbeat_age_ms()},
+                      {"version", server.program_version()},
                       {"disks", Json::array()}});
       for (const v1::DiskInfo& disk : server.disks()) list.back()["disks"].push_back(ToJson(disk));
     }
     output.out << ToPrettyText(list) << "\n";
     return;
   }
-  Table table("rlllrrrr");
-  table.Add({"ID", "ADDRESS", "DOMAIN", "STATE", "CHUNKS", "SIZE", "AVAILABLE", "HEARTBEAT"});
+  Table table("rlllrrrrl");
+  table.Add(
+      {"ID", "ADDRESS", "DOMAIN", "STATE", "CHUNKS", "SIZE", "AVAILABLE", "HEARTBEAT", "VERSION"});
   for (const v1::ServerInfo& server : servers.servers()) {
     table.Add({StrCat(server.server_id()), server.address(), server.domain(), StateOf(server),
                StrCat(server.chunks()), HumanBytes(server.capacity_bytes()),
                HumanBytes(server.available_bytes()),
-               absl::StrFormat("%.1fs", static_cast<double>(server.heartbeat_age_ms()) / 1000)});
+               absl::StrFormat("%.1fs", static_cast<double>(server.heartbeat_age_ms()) / 1000),
+               server.program_version()});
     // A single healthy disk needs no row of its own.
     const auto failed = std::count_if(server.disks().begin(), server.disks().end(),
                                       [](const auto& disk) { return !disk.failure().empty(); });
@@ -134,7 +143,7 @@ void PrintServers(const v1::ListServersResponse& servers, Output& output) {
     for (const v1::DiskInfo& disk : server.disks())
       table.Add({"", PrintableName(disk.directory()), "",
                  disk.failure().empty() ? "disk" : "failed", StrCat(disk.chunks()),
-                 HumanBytes(disk.capacity_bytes()), HumanBytes(disk.available_bytes()), ""});
+                 HumanBytes(disk.capacity_bytes()), HumanBytes(disk.available_bytes()), "", ""});
   }
   output.out << table.Render();
 }
@@ -186,6 +195,15 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
        StrCat(Counted(status.inodes(), "inode"), ", ", Counted(status.sessions(), "session")));
   line("master", StrCat("up ", HumanTime(status.uptime_ms() / 1000),
                         status.safe_mode() ? ", safe mode" : ""));
+  if (status.versions_size() == 1) line("version", status.versions(0).program_version());
+  if (status.versions_size() > 1) {
+    line("version", "mixed");
+    for (const v1::VersionCount& count : status.versions())
+      line("",
+           StrCat(PrintableName(count.program_version()), ": ", Counted(count.masters(), "master"),
+                  ", ", Counted(count.chunkservers(), "chunkserver"), ", ",
+                  Counted(count.clients(), "client")));
+  }
   // A cluster that never used authentication has no identities.
   if (status.identities() > 0)
     line("access",

@@ -32,6 +32,7 @@ protobuf_soname = '.'.join([protobuf_file[0], protobuf_file[1], protobuf_file[2]
 
 c_library = shared_library('appendfs', 'shim.cc', 'last_error.cc', 'loader.cc',
   version: '1.0.0',
+  link_with: version_lib,
   include_directories: root,
   cpp_args: ['-fno-exceptions', '-fno-rtti', '-DAPPENDFS_PROTOBUF="@0@"'.format(protobuf_soname)],
   gnu_symbol_visibility: 'hidden',

@@ -4,13 +4,14 @@
 #include "client/c/include/appendfs.h"
 #include "client/c/last_error.h"
 #include "client/c/loader.h"
+#include "common/version.h"
 
 #pragma GCC visibility push(default)
 namespace appendfs::c {
 extern "C" {
 
 int appendfs_interface() { return APPENDFS_INTERFACE; }
-const char* appendfs_version() { return APPENDFS_VERSION; }
+const char* appendfs_version() { return appendfs::ProgramVersion(); }
 const char* appendfs_error() { return LastErrorMessage(); }
 const char* appendfs_reason() { return LastReason(); }
 

@@ -10,6 +10,7 @@
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
+#include "common/version.h"
 #include "common/wait.h"
 
 namespace appendfs {
@@ -88,6 +89,7 @@ void Session::Close() {
 absl::Status Session::OpenNew(Duration deadline) {
   v1::OpenSessionRequest request;
   *request.mutable_version() = OurProtocol();
+  request.set_program_version(ProgramVersion());
   request.set_cluster_uuid(cluster_uuid_.empty() ? options_.cluster_uuid : cluster_uuid_);
   request.set_description(ToValidUtf8(options_.description));
   APPENDFS_ASSIGN_OR_RETURN(v1::OpenSessionResponse response, master_.Call(request, deadline));
@@ -197,6 +199,7 @@ void Session::Run(Listener& listener) {
 
 void Session::KeepAlive() {
   v1::KeepAliveRequest request;
+  request.set_program_version(ProgramVersion());
   uint64_t known;
   {
     absl::MutexLock lock(&mutex_);
@@ -265,6 +268,7 @@ void Session::Renew() {
     LOG(INFO) << "connected to the cluster: client=" << id();
   listener_->OnNewSession(id());
   v1::KeepAliveRequest reclaim;
+  reclaim.set_program_version(ProgramVersion());
   {
     absl::MutexLock lock(&mutex_);
     reclaim.set_client_id(id_.value());

@@ -9,6 +9,7 @@
 #include "common/planted.h"
 #include "common/protocol.h"
 #include "common/utf8.h"
+#include "common/version.h"
 
 namespace appendfs {
 namespace {
@@ -91,6 +92,7 @@ absl::StatusOr<bool> SpoolSession::CheckOwn(const v1::SpoolFill& fill, Duration 
     if (id() != before && fill.bytes() == 0) return false;
   }
   v1::KeepAliveRequest request;
+  request.set_program_version(ProgramVersion());
   request.set_client_id(id().value());
   *request.mutable_spool() = fill;
   if (!HasReason(master_.Call(request, deadline).status(), v1::SESSION_EXPIRED)) return false;
@@ -107,6 +109,7 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
       previous && !started_ && !owner_.location.empty() && owner_.location == sessions.location;
   v1::OpenSessionRequest request;
   *request.mutable_version() = OurProtocol();
+  request.set_program_version(ProgramVersion());
   request.set_cluster_uuid(cluster_uuid_);
   request.set_description(ToValidUtf8(description_));
   request.set_spool(true);

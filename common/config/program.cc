@@ -28,6 +28,7 @@
 #include "common/os/systemd.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/version.h"
 
 namespace appendfs {
 namespace {
@@ -98,7 +99,7 @@ Program::Program(std::string name, std::string description, ProgramKind kind)
       log_level_(kind == ProgramKind::kServer ? "info" : "warning") {
   OccupyStandardDescriptors();
   EscapeStreamsToTerminals();
-  app_.set_version_flag("--version", StrCat(name_, " ", APPENDFS_VERSION));
+  app_.set_version_flag("--version", StrCat(name_, " ", ProgramVersion()));
   app_.config_formatter(file_);
   app_.allow_config_extras(CLI::config_extras_mode::error);
   // A configuration file that was named explicitly must exist. The default one is optional.

@@ -23,6 +23,12 @@
 
 #include "common/clock.h"
 
+// A static program has no dynamic symbols to override. It is linked with --wrap=syscall instead.
+#ifdef APPENDFS_STATIC
+extern "C" long __real_syscall(long number, ...) noexcept;
+#define syscall __wrap_syscall
+#endif
+
 namespace appendfs {
 namespace {
 
@@ -31,6 +37,9 @@ using SystemCall = long (*)(long number, ...) noexcept;
 // Returns libc's `syscall`. The pointer is constant-initialized, because the guard of a dynamically
 // initialized static may itself make this call.
 SystemCall RealSyscall() {
+#ifdef APPENDFS_STATIC
+  return __real_syscall;
+#else
   static constinit std::atomic<SystemCall> known = nullptr;
   SystemCall call = known.load(std::memory_order_relaxed);
   if (call != nullptr) return call;
@@ -38,6 +47,7 @@ SystemCall RealSyscall() {
   if (call == nullptr) std::abort();
   known.store(call, std::memory_order_relaxed);
   return call;
+#endif
 }
 
 // The last converted deadline. After a spurious wakeup the wait is restarted with the same wall

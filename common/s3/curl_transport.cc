@@ -6,6 +6,7 @@
 
 #include "common/s3/http_transport.h"
 #include "common/str_cat.h"
+#include "common/version.h"
 
 namespace appendfs {
 namespace {
@@ -104,7 +105,7 @@ class CurlTransport final : public HttpTransport {
     curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);  // cancelling does not wait for a DNS lookup
     curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
     curl_easy_setopt(easy, CURLOPT_SSLVERSION, long{CURL_SSLVERSION_TLSv1_2});
-    curl_easy_setopt(easy, CURLOPT_USERAGENT, "appendfs/" APPENDFS_VERSION);
+    curl_easy_setopt(easy, CURLOPT_USERAGENT, StrCat("appendfs/", ProgramVersion()).c_str());
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT, kConnectTimeoutSeconds);
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, kMinBytesPerSecond);
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, kStallSeconds);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/http/families.h"
+#include "common/version.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -126,7 +127,7 @@ class MountMetrics final : public prometheus::Collectable {
 
 absl::StatusOr<std::unique_ptr<HttpServer>> ServeMetrics(MountState& state) {
   HttpServer::Options context;
-  context.version = APPENDFS_VERSION;
+  context.version = ProgramVersion();
   context.ready = [&state] {
     return state.unmounting ? MakeError(v1::SHUTTING_DOWN, "it is being unmounted")
                             : absl::OkStatus();

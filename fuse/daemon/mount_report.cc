@@ -14,6 +14,7 @@
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
+#include "common/version.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -153,7 +154,7 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   report.set_daemon_pid(getpid());
   report.set_restarts(state.journal == nullptr ? 0 : state.journal->restarts);
   report.set_upgrade_failed(state.upgrade_failed);
-  report.set_program_version(APPENDFS_VERSION);
+  report.set_program_version(ProgramVersion());
   report.set_cluster_uuid(state.client.cluster_uuid());
   report.set_client_id(state.client.id().value());
   report.set_uptime_ms(Millis(state.calls->Now() - state.begun));

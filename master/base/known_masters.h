@@ -5,6 +5,7 @@
 
 #include "common/status.h"
 #include "common/str_cat.h"
+#include "common/version.h"
 #include "proto/masters.pb.h"
 
 namespace appendfs {
@@ -34,11 +35,11 @@ class KnownMasters {
 inline absl::Status CheckNoneRunsAnotherRelease(const KnownMasters& masters) {
   const v1::ListMastersResponse list = masters.List();
   for (const v1::MasterState& master : list.masters())
-    if (master.reachable() && master.program_version() != APPENDFS_VERSION)
+    if (master.reachable() && master.program_version() != ProgramVersion())
       return MakeError(
           v1::VERSION_MISMATCH,
           StrCat("master ", master.member().address(), " runs AppendFS ", master.program_version(),
-                 ", but this master runs ", APPENDFS_VERSION, ": upgrade all masters first"));
+                 ", but this master runs ", ProgramVersion(), ": upgrade all masters first"));
   return absl::OkStatus();
 }
 

@@ -10,6 +10,7 @@
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/base/master_addresses.h"
+#include "master/base/peer_version.h"
 #include "master/calls/lease_check.h"
 #include "master/calls/security_update.h"
 #include "master/state/accepted_batches.h"
@@ -132,8 +133,10 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
   if (request.description().size() > kMaxDescriptionBytes)
     return std::move(reply)(MakeError(v1::INVALID, "the client's description is too long"));
   auto opened = [this, caller, owner = request.spool_owner(),
+                 version = std::string(PeerVersion(request.program_version())),
                  reply = std::move(reply)](absl::StatusOr<ClientId> client) mutable {
     if (!client.ok()) return std::move(reply)(client.status());
+    context_.sessions.RecordVersion(*client, version);
     v1::OpenSessionResponse response;
     *response.mutable_version() = OurProtocol();
     response.set_client_id(client->value());
@@ -183,6 +186,9 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
                                ? context_.sessions.Reclaim(client, ToInodes(request.open_inodes()))
                                : context_.sessions.KeepAlive(client, caller.identity));
   if (request.has_spool()) context_.sessions.RecordFill(client, request.spool());
+  // A path claim may come from another process than the session's owner.
+  if (!request.has_path_claim())
+    context_.sessions.RecordVersion(client, PeerVersion(request.program_version()));
   ExchangeSecurityState(client, caller, request.security_number(), request.next_key(), response);
   return response;
 }

@@ -1,10 +1,12 @@
 #include "master/monitoring/cluster_status.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
 #include "common/str_cat.h"
+#include "common/version.h"
 #include "master/archive/archiver.h"
 #include "master/auth/identities.h"
 #include "master/expiry/expiry_driver.h"
@@ -31,6 +33,31 @@ void AddMasters(const LeaderContext& context, v1::GetStatusResponse& status) {
   for (std::string& reason : FindMasterProblems(list)) {
     status.add_reasons(std::move(reason));
     if (status.health() == "ok") status.set_health("degraded");
+  }
+}
+
+// Counts the running processes by release. Mixed releases are normal during a rolling upgrade, so
+// they do not affect the health. Call after AddMasters.
+void AddVersions(const LeaderContext& context, v1::GetStatusResponse& status) {
+  std::map<std::string, v1::VersionCount> counts;
+  if (status.masters().empty()) counts[ProgramVersion()].set_masters(1);
+  for (const v1::MasterState& master : status.masters()) {
+    if (!master.reachable()) continue;
+    v1::VersionCount& count = counts[master.program_version()];
+    count.set_masters(count.masters() + 1);
+  }
+  const v1::ListServersResponse servers = context.chunks.ListServers();
+  for (const v1::ServerInfo& server : servers.servers()) {
+    if (!server.alive()) continue;
+    v1::VersionCount& count = counts[server.program_version()];
+    count.set_chunkservers(count.chunkservers() + 1);
+  }
+  for (const auto& [version, clients] : context.sessions.CountByVersion())
+    counts[version].set_clients(clients);
+  for (auto& [version, count] : counts) {
+    if (version.empty()) continue;
+    count.set_program_version(version);
+    *status.add_versions() = std::move(count);
   }
 }
 
@@ -83,6 +110,7 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   context.chunks.FillStatus(status);
   AddDiskSpace(context, status);
   AddMasters(context, status);
+  AddVersions(context, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));
   if (context.archiver) APPENDFS_RETURN_IF_ERROR(context.archiver->FillStatus(status));

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/protocol.h"
+#include "common/version.h"
 
 namespace appendfs {
 
@@ -16,7 +17,7 @@ MemberLink::MemberLink(std::shared_ptr<FrameLink> link, std::shared_ptr<void> li
       on_refused_(std::move(on_refused)) {
   messages_.AddSeparate([&](auto& outgoing) {
     *outgoing.header.mutable_hello() = std::move(hello);
-    outgoing.header.set_program_version(APPENDFS_VERSION);
+    outgoing.header.set_program_version(ProgramVersion());
   });
 }
 

@@ -12,6 +12,7 @@
 #include "common/protocol.h"
 #include "common/security/credentials.h"
 #include "common/str_cat.h"
+#include "common/version.h"
 #include "master/raft/consensus_core.h"
 #include "master/raft/master_list.h"
 #include "master/raft/table_changes.h"
@@ -308,7 +309,7 @@ v1::ListMastersResponse RaftMember::List() const {
       state.set_reachable(!state.rolled_back());
       state.set_sync_us(worker_.storage().syncs().Slowest(clock_.Monotonic()));
       state.set_usual_sync_us(worker_.storage().syncs().Median(clock_.Monotonic()));
-      state.set_program_version(APPENDFS_VERSION);
+      state.set_program_version(ProgramVersion());
       state.set_protocol(OurProtocol().current());
       state.set_disk_full(links_.is_own_disk_full());
       continue;

@@ -15,6 +15,7 @@
 #include "common/os/server_file_system.h"
 #include "common/security/credentials.h"
 #include "common/str_cat.h"
+#include "common/version.h"
 #include "common/web/responses.h"
 #include "master/auth/local_identity.h"
 #include "master/base/disk_space_monitor.h"
@@ -152,9 +153,9 @@ class RunningMaster final : public MasterProcess {
   }
   std::string DescribeStart() const {
     if (const uint64_t leader = incarnation(); leader != 0 && role_manager_.List().self() == 0)
-      return StrCat("the master ", APPENDFS_VERSION, " has started, incarnation ", leader,
+      return StrCat("the master ", ProgramVersion(), " has started, incarnation ", leader,
                     "; safe mode until the chunkservers have reported");
-    return StrCat("the master ", APPENDFS_VERSION, " has started as a replicated master");
+    return StrCat("the master ", ProgramVersion(), " has started as a replicated master");
   }
 
   std::vector<std::string> HttpHosts() const {
@@ -177,7 +178,7 @@ class RunningMaster final : public MasterProcess {
     relayed_pages_ = Pages(/*is_relayed=*/true);
     published_pages_.Publish(relayed_pages_);
     HttpServer::Options http{
-        APPENDFS_VERSION, [this] { return IsReady(); }, {}, Pages(/*is_relayed=*/false)};
+        ProgramVersion(), [this] { return IsReady(); }, {}, Pages(/*is_relayed=*/false)};
     http.metrics.push_back(std::make_shared<MasterMetrics>(
         [this] { return Status(); }, [this] { return ListServers(); },
         [this] { return role_manager_.List(); }));

@@ -25,6 +25,7 @@ v1::SessionInfo ToProto(const ClientInfo& client) {
   info.set_open_files(client.open_files);
   info.set_spool(client.is_spool);
   info.set_identity(client.identity);
+  info.set_program_version(client.version);
   if (client.is_spool) *info.mutable_fill() = client.fill;
   return info;
 }

@@ -17,8 +17,8 @@ absl::StatusOr<std::vector<ClientInfo>> ListClients(const KeyValueReader& tables
             record.ParseFromArray(value.data(), static_cast<int>(value.size())))
           clients.push_back({*client, record.description(), record.opened_ns(),
                              sessions.IdleTime(*client), open_inodes.CountOpen(*client),
-                             record.spool(), sessions.IdentityOf(*client),
-                             sessions.FillOf(*client)});
+                             record.spool(), sessions.IdentityOf(*client), sessions.FillOf(*client),
+                             sessions.VersionOf(*client)});
         return true;
       }));
   return clients;

@@ -22,7 +22,8 @@ struct ClientInfo {
   size_t open_files = 0;
   bool is_spool = false;
   uint64_t identity = 0;
-  v1::SpoolFill fill;  // the spool's last reported usage; spool sessions only
+  v1::SpoolFill fill;   // the spool's last reported usage; spool sessions only
+  std::string version;  // the client's release; empty until it contacts this leader
 };
 // Returns all clients with a live session, ordered by client id, so the newest come last.
 absl::StatusOr<std::vector<ClientInfo>> ListClients(const KeyValueReader& tables,

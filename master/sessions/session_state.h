@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <string>
 
 #include "common/clock.h"
 #include "proto/master.pb.h"
@@ -27,6 +28,7 @@ struct SessionState {
   // `copied_through` and `superseded` mirror the fields of the same names in SessionRecord.
   uint64_t copied_through = 0;
   bool superseded = false;
+  std::string version;  // the client's release; empty until it contacts this leader
 
   Duration IdleTime(const Clock& clock) const {
     const Duration here = clock.Monotonic() - last_keepalive;

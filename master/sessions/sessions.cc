@@ -235,6 +235,26 @@ class LoggedSessions final : public Sessions {
     return found == sessions_.end() ? v1::SpoolFill() : found->second.fill;
   }
 
+  void RecordVersion(ClientId client, std::string_view version) override {
+    absl::MutexLock lock(&mutex_);
+    const auto found = sessions_.find(client);
+    if (found != sessions_.end()) found->second.version = version;
+  }
+
+  std::string VersionOf(ClientId client) const override {
+    absl::MutexLock lock(&mutex_);
+    const auto found = sessions_.find(client);
+    return found == sessions_.end() ? "" : found->second.version;
+  }
+
+  std::map<std::string, uint32_t> CountByVersion() const override {
+    std::map<std::string, uint32_t> counts;
+    absl::MutexLock lock(&mutex_);
+    for (const auto& [client, session] : sessions_)
+      if (!session.is_spool && !session.version.empty()) ++counts[session.version];
+    return counts;
+  }
+
   absl::Status Reclaim(ClientId client, const std::vector<InodeId>& inodes) override {
     APPENDFS_RETURN_IF_ERROR(KeepAlive(client));
     open_inodes_.Reclaim(client, inodes);

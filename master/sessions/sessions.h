@@ -1,8 +1,11 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -103,6 +106,13 @@ class Sessions : public SessionTable {
   // full and is empty again.
   virtual void RecordFill(ClientId spool, const v1::SpoolFill& fill) = 0;
   virtual v1::SpoolFill FillOf(ClientId spool) const = 0;
+  // Records the release that a client runs, in memory only.
+  virtual void RecordVersion(ClientId client, std::string_view version) = 0;
+  // Returns the client's release, or an empty string if it has not contacted this leader.
+  virtual std::string VersionOf(ClientId client) const = 0;
+  // Returns the number of sessions for each known release. Spool sessions are not counted, because
+  // their process has a regular session too.
+  virtual std::map<std::string, uint32_t> CountByVersion() const = 0;
   virtual absl::Status Reclaim(ClientId client, const std::vector<InodeId>& inodes) = 0;
 
   // Returns OK if the session is live, and SESSION_EXPIRED with the remedy otherwise.

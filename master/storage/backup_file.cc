@@ -6,6 +6,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
+#include "common/version.h"
 #include "master/state/format.h"
 #include "master/tables/layout.h"
 #include "master/tables/overlay.h"
@@ -104,7 +105,7 @@ absl::StatusOr<v1::BackupTotals> WriteBackup(
   head.set_cluster_uuid(identity.cluster_uuid);
   head.set_applied_index(identity.applied_index);
   head.set_made_ns(now_ns);
-  head.set_program_version(APPENDFS_VERSION);
+  head.set_program_version(ProgramVersion());
   APPENDFS_RETURN_IF_ERROR(writer.Write(first));
   uint64_t records = 0;
   for (int i = 0; i < kTableCount; ++i) {

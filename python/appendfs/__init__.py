@@ -15,7 +15,9 @@ PermissionError ...), and InDoubtError for an append that may have been done. Wi
 spool="/var/spool/app", an append that times out raises SpooledError and is delivered later.
 
 All may be used by several threads. A process that was forked from one that had connected cannot
-connect (errno is EOWNERDEAD): connect after the fork. Needs libappendfs.so.1.
+connect (errno is EOWNERDEAD): connect after the fork.
+
+The package needs libappendfs.so.1, which the wheel includes.
 """
 
 from appendfs._client import Client, DirEntry, connect

@@ -83,8 +83,11 @@ FUNCTIONS: dict[str, tuple[Any, list[Any]]] = {
 def _load() -> dict[str, Any]:
     """By name without "appendfs_". What was installed with this package comes first."""
     name = "libappendfs.so.1"
-    beside = Path(__file__).resolve().parents[3] / name
-    library = ctypes.CDLL(str(beside) if beside.exists() else name, use_errno=True)
+    package = Path(__file__).resolve().parent
+    # A wheel has the library inside the package, and an installed tree in its lib directory.
+    candidates = (package / "lib" / name, package.parent.parent.parent / name)
+    path = next((str(candidate) for candidate in candidates if candidate.exists()), name)
+    library = ctypes.CDLL(path, use_errno=True)
     found = {}
     for function, (returns, takes) in FUNCTIONS.items():
         found[function] = getattr(library, f"appendfs_{function}")

@@ -10,18 +10,28 @@ import pytest
 
 from cluster import STAGE, Cluster, environment
 from here import Here
-from tools import daemon, run
+from tools import bash, daemon, run
 
 LIBRARY = Path(__file__).resolve().parents[1] / "library"
 PROGRAM = LIBRARY / "go" / "main.go"
 TYPES = LIBRARY / "types" / "main.go"
 PACKAGE = STAGE / "share" / "gocode" / "src" / "appendfs"
+MODULE_PATH = "appendfs.invalid/appendfs.git/go"
 
 # The installed tree may have been copied from where its .pc file says it is.
 PKG_CONFIG = f"""#!/bin/sh
 export PKG_CONFIG_PATH={STAGE}/lib/pkgconfig
 exec pkg-config --define-variable=prefix={STAGE} "$@"
 """
+
+
+def git_environment(repository: Path, cache: Path) -> dict[str, str]:
+    """Makes the go command fetch the module from a local repository, as go/doc.go describes."""
+    return {
+        "GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": f"url.file://{repository}.insteadOf",
+        "GIT_CONFIG_VALUE_0": "https://appendfs.invalid/appendfs",
+        "GOPRIVATE": "appendfs.invalid/appendfs.git", "GOPROXY": "off", "GOMODCACHE": str(cache),
+    }
 
 
 class Module:
@@ -112,7 +122,32 @@ def test_spool_keeps_records_while_the_servers_hang(
 def test_examples_of_the_package_do_what_they_say(module: Module) -> None:
     """With what `go vet` finds in them and in the package."""
     module.go("vet", "appendfs")
-    module.go("test", "appendfs")
+    module.go("test", "-run", "^Example($|Client)", "appendfs")
+
+
+def test_slog_example_passes(module: Module) -> None:
+    if "go1.21" not in module.go("list", "-f", "{{context.ReleaseTags}}", "runtime"):
+        pytest.skip("log/slog needs Go 1.21: run ./dev matrix trixie")
+    assert "--- PASS: Example_slog" in module.go("test", "-v", "-run", "slog", "appendfs")
+
+
+def test_module_is_fetched_from_git_under_both_import_paths(module: Module, tmp_path: Path) -> None:
+    repository = tmp_path / "repository"
+    shutil.copytree(PACKAGE, repository / "go")
+    bash("git init -b main && git add . && git -c user.name=test -c user.email=test@appendfs.invalid"
+         " commit -m test", cwd=repository)
+    variables = module.environment | git_environment(repository, tmp_path / "modules")
+    for path, add in (
+        (MODULE_PATH, f"get {MODULE_PATH}@main"),
+        ("appendfs", f"mod edit -require appendfs@v0.0.0 -replace appendfs={MODULE_PATH}@main"),
+    ):
+        directory = tmp_path / Path(path).name
+        directory.mkdir()
+        source = PROGRAM.read_text().replace('\t"appendfs"', f'\t"{path}"')
+        (directory / "main.go").write_text(source)
+        bash(f"go mod init program && go {add} && go mod tidy && go build", cwd=directory,
+             env=variables, timeout=200)
+        assert MODULE_PATH in module.go("version", "-m", str(directory / "program"))
 
 
 def test_types_of_the_package_fit_another_processor(module: Module, tmp_path: Path) -> None:

@@ -4,11 +4,23 @@
 # in, so it gets one of its own. With --quick they are neither small nor checked.
 verb_deb() {
   local out=$PWD/$BUILD/deb build=$PWD/$BUILD quick='' check=(lintian)
-  case ${1:-} in
-    '') ;;
-    --quick) quick=yes check=() ;;
-    *) die "deb: unknown option $1 (--quick)" ;;
-  esac
+  local suite=''
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --quick) quick=yes check=() ;;
+      --suite)
+        [ -n "${2:-}" ] || die "deb: --suite needs a Debian release, such as trixie"
+        suite=$2
+        shift
+        ;;
+      *) die "deb: unknown option $1 (--quick, --suite SUITE)" ;;
+    esac
+    shift
+  done
+  if [ -n "$suite" ]; then
+    verb_suite "$suite" deb ${quick:+--quick} | sed "s|/src/build/|$build-$suite/build/|"
+    return
+  fi
   install_packages "${BUILD_PACKAGES[@]}" "${DEB_PACKAGES[@]}" "${check[@]}"
   install_engine
   # Not into the stage, because a running cluster may use it.
@@ -16,7 +28,7 @@ verb_deb() {
   compile "$BUILD" programs
   rm -rf "$out"
   mkdir -p "$out/appendfs"
-  cp -rL debian "$out/appendfs/"
+  cp -rL debian CHANGELOG.md VERSION "$out/appendfs/"
   (
     cd "$out/appendfs"
     [ -z "$quick" ] || export DPKG_DEB_COMPRESSOR_TYPE=none

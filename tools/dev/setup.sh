@@ -2,7 +2,7 @@
 
 # To build and to run: all that `up` installs.
 BUILD_PACKAGES=(
-  meson ninja-build g++ pkg-config
+  meson ninja-build g++ pkg-config patchelf
   libfuse3-dev libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev
   librocksdb-dev libgoogle-glog-dev libcli11-dev libisal-dev prometheus-cpp-dev
   libcpp-httplib-dev nlohmann-json3-dev libabsl-dev libasio-dev libssl-dev
@@ -20,18 +20,27 @@ TEST_PACKAGES=(
   procps iproute2 btrfs-progs e2fsprogs python3-pytest python3-pytest-xdist python3-pytest-rerunfailures
   # the log software of docs/log-software.md, and what reads logs
   rsyslog bsdutils nginx-light logrotate rsync apache2-utils bsdextrautils tar gzip xz-utils zstd sed vim-tiny
-  bzip2 lz4 apache2-bin runit daemontools less lnav multitail git openjdk-17-jdk-headless
+  bzip2 lz4 apache2-bin runit daemontools less lnav multitail git default-jdk-headless
   nfs-ganesha nfs-ganesha-vfs libnfs-utils
-  libivykis0 libnet1 libwrap0 libjson-c5 libpcre3 libglib2.0-0
+  libnet1 libwrap0 libjson-c5
   # programs in Go, and the manifests of containers
   golang-go python3-yaml
   # appendfs.LogHandler in a program that uses greenlets
   python3-gevent
+  # pip install
+  python3-venv
   # a certificate for the HTTPS server of the archive's tests
   openssl
   # the status page, in a browser
   chromium chromium-driver python3-selenium
 )
+
+# The libraries of syslog-ng whose names changed after Debian 12.
+if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
+  TEST_PACKAGES+=(libivykis0 libpcre3 libglib2.0-0)
+else
+  TEST_PACKAGES+=(libivykis0t64 libpcre2-8-0 libglib2.0-0t64)
+fi
 
 # What `check` adds to that.
 CHECK_PACKAGES=(clang clang-tidy clang-format flake8 mypy shellcheck)
@@ -102,10 +111,29 @@ install_engine() {
   fi
 }
 
+# Where apt is not available, names all missing build dependencies at once. Meson would stop at the
+# first one.
+check_build_dependencies() {
+  local name missing=()
+  for name in c++ meson ninja pkg-config protoc grpc_cpp_plugin python3 fusermount3; do
+    command -v "$name" >/dev/null || missing+=("$name (program)")
+  done
+  while read -r name; do
+    pkg-config --exists "$name" 2>/dev/null || missing+=("$name (pkg-config)")
+  done < <(sed -n "s/^[a-z0-9_]* = dependency('\([^']*\)').*/\1/p" meson.build |
+    grep -vx threads; printf '%s\n' absl_status libcurl expat)
+  for name in asio.hpp bzlib.h; do
+    c++ -E -x c++ -include "$name" /dev/null >/dev/null 2>&1 || missing+=("$name (header)")
+  done
+  [ ${#missing[@]} -eq 0 ] ||
+    die "this system has no apt; install these dependencies yourself:$(printf '\n  %s' "${missing[@]}")"
+}
+
 # install_packages PACKAGE...
 install_packages() {
   if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
-    die "setup knows Debian only; here you need the equivalents of: $*"
+    check_build_dependencies
+    return
   fi
   local missing
   mapfile -t missing < <(missing_packages "$@")

@@ -6,6 +6,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/address.h"
+#include "master/base/peer_version.h"
 
 namespace appendfs {
 namespace {
@@ -131,6 +132,7 @@ ServerTable::Registration ServerTable::Register(ServerId id, const v1::RegisterR
   server.known = true;
   server.address = request.address();
   SetDomain(server, request.domain());
+  server.version = PeerVersion(request.program_version());
   server.start_id = request.start_id();
   server.protocol = request.version().current();
   if (server.registration == 0) std::erase(unregistered_, server.slot);

@@ -40,6 +40,7 @@ struct ServerState {
   // The replicas that the report did not contain have been dropped from the chunk table.
   bool report_checked = false;
   bool declared_dead = false;  // the server's heartbeat timeout has been handled
+  std::string version;         // the release; empty until the server registers with this leader
   uint64_t start_id = 0;       // identifies the server's process; changes with each restart
   uint32_t protocol = 0;       // newest protocol version that the server supports
   uint64_t registration = 0;   // counts the server's registrations with this master; 0 if none

@@ -99,6 +99,14 @@ TEST_F(ConfigFileTest, AnyEncodingOrLineEnding_IsRead) {
   }
 }
 
+TEST_F(ConfigFileTest, BigEndianUtf16WithASurrogatePair_IsConverted) {
+  std::string bytes;
+  for (const char16_t unit : std::u16string(u"\uFEFFlisten = \u00E4\u20AC\U0001F600\n"))
+    bytes += {static_cast<char>(unit >> 8), static_cast<char>(unit)};
+  EXPECT_EQ(Read(bytes), "");
+  EXPECT_EQ(listen_, "\u00E4\u20AC\U0001F600");
+}
+
 TEST_F(ConfigFileTest, ApostropheInAName_OpensNoQuotes) {
   EXPECT_EQ(Read("data-dir = /srv/o'brien   # her disk\nlisten=\"a # b\"\n"), "");
   EXPECT_THAT(data_dirs_, ElementsAre("/srv/o'brien"));

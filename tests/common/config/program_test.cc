@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "absl/time/clock.h"
+#include "common/version.h"
 #include "tests/common/temp_dir.h"
 
 namespace appendfs {
@@ -223,7 +224,7 @@ TEST_F(ProgramTest, HelpAndVersion_OnOutput_Code0) {
   EXPECT_THAT(help.output, HasSubstr("APPENDFS_DATA_DIR"));
   RunResult version = Run({"--version"}, never);
   EXPECT_EQ(version.code, 0);
-  EXPECT_EQ(version.output, "appendfs-test " APPENDFS_VERSION "\n");
+  EXPECT_EQ(version.output, std::string("appendfs-test ") + ProgramVersion() + "\n");
 }
 
 TEST_F(ProgramTest, WaitForStop_ReturnsTheSignal) {

@@ -11,6 +11,7 @@
 
 #include "common/protocol.h"
 #include "common/security/join_token.h"
+#include "common/version.h"
 #include "master/auth/identities.h"
 #include "master/auth/local_identity.h"
 #include "master/state/format.h"
@@ -74,7 +75,7 @@ class FakeMasters final : public KnownMasters {
     master.mutable_member()->set_member_id(member);
     master.mutable_member()->set_address(address);
     master.set_reachable(true);
-    master.set_program_version(APPENDFS_VERSION);
+    master.set_program_version(ProgramVersion());
   }
   v1::ListMastersResponse list;
 };

@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include "common/version.h"
 #include "master/expiry/rule_change.h"
 #include "master/state/format.h"
 #include "master/state/last_restore.h"
@@ -258,7 +259,7 @@ TEST_F(ExpiryTest, FirstRule_WithAnOlderMaster_IsRefused) {
       v1::ListMastersResponse list;
       v1::MasterState& master = *list.add_masters();
       master.set_reachable(true);
-      master.set_program_version(APPENDFS_VERSION);
+      master.set_program_version(ProgramVersion());
       master.set_protocol(9);
       return list;
     }

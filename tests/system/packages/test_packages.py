@@ -54,9 +54,17 @@ def join(machine: Machine) -> None:
     """)
 
 
+def start_chunkserver(machine: Machine, port: int) -> Daemon:
+    server = Unit(machine, SERVERS[1])
+    if port == 9410:
+        return server.start(APPENDFS_ADVERTISE="127.0.0.1:9410")
+    machine.run("install", "-d", "-o", "appendfs", f"/srv/{port}")
+    return server.start(APPENDFS_DATA_DIR=f"/srv/{port}/data", APPENDFS_LISTEN=f"127.0.0.1:{port}")
+
+
 def start_servers(machine: Machine) -> list[Daemon]:
     """A master and three chunkservers; those that a machine has once are the units' own."""
-    master, server = Unit(machine, SERVERS[0]), Unit(machine, SERVERS[1])
+    master = Unit(machine, SERVERS[0])
     running = [master.start()]
     # It listens before it serves, and systemd waits for the latter.
     status = ("appendfs", "admin", "--local", "status")
@@ -64,12 +72,7 @@ def start_servers(machine: Machine) -> list[Daemon]:
     master.started(running[0])
     if not machine.has("/etc/appendfs/chunkserver.join"):
         join(machine)
-    running.append(server.start(APPENDFS_ADVERTISE="127.0.0.1:9410"))
-    for port in (9420, 9430):
-        machine.run("install", "-d", "-o", "appendfs", f"/srv/{port}")
-        running.append(server.start(
-            APPENDFS_DATA_DIR=f"/srv/{port}/data", APPENDFS_LISTEN=f"127.0.0.1:{port}"
-        ))
+    running += [start_chunkserver(machine, port) for port in (9410, 9420, 9430)]
 
     def all_alive() -> bool:
         return "3 of 3 alive" in machine.run("appendfs", "admin", "status", check=False)
@@ -97,7 +100,9 @@ def raise_version(machine: Machine) -> str:
 def test_packages_install_serve_upgrade_and_go(machine: Machine) -> None:
     machine.shell("dpkg --install /packages/*.deb")
     assert not machine.has("/var/lib/appendfs/master"), "a cluster was begun by installing"
-    assert "0.1" in machine.run("appendfs", "--version")
+    release = (CHECKOUT / "VERSION").read_text().strip()
+    assert machine.run("appendfs", "--version") == f"appendfs {release}\n"
+    assert machine.run("dpkg-query", "-W", "-f=${Version}", "appendfs").split("+")[0] == release
 
     running = start_servers(machine)
     refused = machine.run("appendfs", "--identity", "none", "ls", "/", check=False)

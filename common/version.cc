@@ -1,0 +1,7 @@
+#include "common/version.h"
+
+namespace appendfs {
+
+const char* ProgramVersion() { return APPENDFS_VERSION; }
+
+}  // namespace appendfs

@@ -1,0 +1,65 @@
+"""A rolling upgrade with apt from the previous release, while a program writes to a mount."""
+
+import json
+from collections.abc import Callable
+
+import pytest
+
+from packages.machine import Machine
+from packages.test_packages import CHECKOUT, start_chunkserver, start_servers
+from packages.unit import Unit
+from tools import wait_until
+
+RELEASE = (CHECKOUT / "VERSION").read_text().strip()
+# With ack=commit, each line in /acknowledged is durable. The first error ends the writer.
+WRITER = """
+exec 3>>/mnt/log
+for ((line = 1; line <= 100000; line++)); do
+  [ ! -e /stop ] || break
+  echo $line >&3
+  echo $line >>/acknowledged
+  sleep 0.02
+done
+touch /finished
+"""
+
+
+@pytest.mark.seconds(1200)
+def test_upgrade_loses_no_line_of_a_running_writer(boot: Callable[..., Machine]) -> None:
+    machine = boot("bookworm")
+    machine.apt_install("procps", *CHECKOUT.glob("build-previous/build/deb/appendfs*.deb"))
+    previous = machine.run("appendfs", "--version").split()[1]
+    assert previous != RELEASE
+    master, *chunkservers = start_servers(machine)
+    machine.shell("mount -t appendfs -o ack=commit localhost:9400 /mnt; touch /acknowledged")
+    machine.start("bash", "-ec", WRITER)
+
+    def status() -> dict:
+        return json.loads(machine.run("appendfs", "admin", "status", "--json", check=False) or "{}")
+
+    def versions() -> dict[str, tuple[int, int, int]]:
+        return {one["version"]: (one["masters"], one["chunkservers"], one["clients"])
+                for one in status()["versions"]}
+
+    def await_health_and_progress() -> None:
+        before = machine.run("cat", "/acknowledged").count("\n")
+        wait_until(lambda: machine.run("cat", "/acknowledged").count("\n") > before + 100)
+        wait_until(lambda: status().get("health") == "ok", timeout=120)
+
+    await_health_and_progress()
+    machine.apt_install(*CHECKOUT.glob("build/deb/appendfs*.deb"))
+    for port, chunkserver in zip((9410, 9420, 9430), chunkservers):
+        chunkserver.stop()
+        start_chunkserver(machine, port)
+        await_health_and_progress()
+    master.stop()
+    Unit(machine, "appendfs-master").start()
+    await_health_and_progress()
+    # The old mount has no keeper, so it runs the previous release until it is mounted again.
+    wait_until(lambda: versions() == {previous: (0, 0, 1), RELEASE: (1, 3, 0)})
+
+    machine.run("touch", "/stop")
+    wait_until(lambda: machine.has("/finished"))
+    machine.shell("umount --lazy /mnt; mount -t appendfs localhost:9400 /mnt")
+    assert machine.run("cat", "/mnt/log") == machine.run("cat", "/acknowledged")
+    wait_until(lambda: versions() == {RELEASE: (1, 3, 1)})

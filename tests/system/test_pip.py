@@ -1,0 +1,65 @@
+"""`pip install` into a virtual environment. matrix/test_client.py has the slower cases."""
+
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from cluster import STAGE, environment
+from here import Here
+from tools import run
+
+CHECKOUT = Path(__file__).resolve().parents[2]
+
+APPEND_AND_FOLLOW = """
+import importlib.metadata, logging, sys
+import appendfs
+
+master, path = sys.argv[1:]
+assert appendfs.version() == importlib.metadata.version("appendfs")
+client = appendfs.connect(master)
+with client.open(path, "a") as log:
+    log.write("direct\\n")
+import lzma, ssl  # the bundled libraries must not shadow those of the host
+lines = iter(client.follow(path))
+assert next(lines) == b"direct\\n"
+logging.getLogger().addHandler(appendfs.LogHandler(path, master=master))
+logging.error("logged")
+assert next(lines) == b"logged\\n"
+"""
+
+
+@pytest.fixture(scope="module")
+def venv(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    directory = tmp_path_factory.mktemp("venv")
+    run(sys.executable, "-m", "venv", directory, timeout=120)
+    return directory
+
+
+def install(venv: Path, library: str | Path, check: bool = True) -> str:
+    return run(venv / "bin/pip", "install", "--no-index", "--force-reinstall", CHECKOUT, check=check,
+               env=environment(APPENDFS_WHEEL_LIBRARY=str(library)), timeout=120).stderr
+
+
+def test_wheel_carries_the_library(here: Here, venv: Path, tmp_path: Path) -> None:
+    script = ("import pathlib, sys, portable_library;"
+              "portable_library.build_library(*map(pathlib.Path, sys.argv[1:]))")
+    run(sys.executable, "-c", script, CHECKOUT / "build", tmp_path / "lib",
+        cwd=CHECKOUT / "tools/dist", timeout=120)
+    install(venv, tmp_path / "lib")
+    shutil.rmtree(tmp_path / "lib")
+    maps = run(venv / "bin/python", "-c", APPEND_AND_FOLLOW + "print(open('/proc/self/maps').read())",
+               here.cluster.master, f"{here.name}/log", env=environment()).stdout
+    assert "appendfs/lib/appendfs/libprotobuf" in maps and "libgrpc" not in maps
+
+
+def test_wheel_without_a_library_uses_the_installed_one(here: Here, venv: Path) -> None:
+    install(venv, "system")
+    assert not list(venv.rglob("libappendfs*"))
+    run(venv / "bin/python", "-c", APPEND_AND_FOLLOW, here.cluster.master, f"{here.name}/log",
+        env=environment(LD_LIBRARY_PATH=str(STAGE / "lib")))
+
+
+def test_directory_without_the_library_is_refused(venv: Path, tmp_path: Path) -> None:
+    assert f"{tmp_path} has no self-contained library" in install(venv, tmp_path, check=False)
