@@ -47,3 +47,10 @@ messages = declare_dependency(link_with: messages_lib, sources: message_headers,
   include_directories: root, dependencies: protobuf)
 services = declare_dependency(link_with: services_lib, sources: [message_headers, service_headers],
   include_directories: root, dependencies: [messages, grpc])
+
+# Only appendfs-csi uses this file, and compiles it into a library of its own.
+csi_proto = custom_target('csi_proto',
+  input: 'csi.proto',
+  output: ['csi.pb.h', 'csi.pb.cc', 'csi.grpc.pb.h', 'csi.grpc.pb.cc'],
+  command: [protoc, '-I' + source_root, '--cpp_out=' + build_root, '--grpc_out=' + build_root,
+    '--plugin=protoc-gen-grpc=' + grpc_plugin.full_path(), '@INPUT@'])

@@ -21,6 +21,7 @@ MAY_INCLUDE: dict[str, set[str]] = {
     "client": {"common", "proto"},
     "fuse": {"client", "common", "proto"},
     "cli": {"client", "common", "proto"},
+    "csi": {"cli", "client", "common", "proto"},
 }
 
 # part → its folders, from the highest layer to the lowest. A file may include headers of its own
@@ -48,6 +49,7 @@ LAYERS: dict[str, list[str]] = {
     ],
     "fuse": ["daemon", "keeper", "ops", "inotify", "state", "files", "kernel"],
     "cli": [".", "cluster", "console", "admin", "files", "policy", "copy", "mounts", "support"],
+    "csi": [".", "controller", "node", "base"],
 }
 
 # library → (what including it looks like, the only files that may)
@@ -76,6 +78,9 @@ ADAPTERS = {
             "master/services/stream_writer.h",
             "master/services/reply.h",
             "master/services/retention_check.h",
+            "csi/base/requests.h",
+            "csi/*_service.h",
+            "csi/plugin_server.cc",
         ],
     ),
     "Asio": (

@@ -1,6 +1,6 @@
 # Sourced by ./dev: checks of the sources.
 
-PARTS=(common master chunkserver client fuse cli)
+PARTS=(common master chunkserver client fuse cli csi)
 CHECKS=(format include-rule usings clocks names pages words negations lint tidy)
 
 check_format() {

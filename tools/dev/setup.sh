@@ -29,6 +29,8 @@ TEST_PACKAGES=(
   python3-gevent
   # pip install
   python3-venv
+  # the client that tests the CSI driver
+  python3-grpcio python3-protobuf
   # a certificate for the HTTPS server of the archive's tests
   openssl
   # the status page, in a browser

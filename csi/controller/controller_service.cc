@@ -1,0 +1,149 @@
+#include "csi/controller/controller_service.h"
+
+#include "common/security/subject.h"
+#include "common/str_cat.h"
+#include "csi/base/names.h"
+#include "csi/controller/admin_connection.h"
+#include "csi/controller/attachments.h"
+#include "csi/controller/volume_store.h"
+
+namespace appendfs::csi {
+namespace {
+
+// Drops the entries that Kubernetes adds for its own use.
+ParameterMap DriverParameters(const google::protobuf::Map<std::string, std::string>& all) {
+  ParameterMap parameters;
+  for (const auto& entry : all)
+    if (!entry.first.starts_with("csi.storage.k8s.io/") &&
+        !entry.first.starts_with("storage.kubernetes.io/"))
+      parameters.emplace(entry.first, entry.second);
+  return parameters;
+}
+
+absl::StatusOr<SizeRange> ToSizeRange(const spec::CapacityRange& range) {
+  const int64_t min = range.required_bytes(), max = range.limit_bytes();
+  if (min < 0 || max < 0 || (max != 0 && max < min))
+    return absl::InvalidArgumentError(
+        StrCat("the capacity range from ", min, " to ", max, " bytes is negative or empty"));
+  return SizeRange{static_cast<uint64_t>(min), static_cast<uint64_t>(max)};
+}
+
+absl::Status CheckCapabilities(
+    const google::protobuf::RepeatedPtrField<spec::VolumeCapability>& capabilities) {
+  if (capabilities.empty()) return RequireField("volume capabilities", "");
+  for (const auto& capability : capabilities) APPENDFS_RETURN_IF_ERROR(CheckCapability(capability));
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+grpc::Status ControllerService::Handle(const grpc::ServerContext& context, std::string_view method,
+                                       const std::string& id,
+                                       absl::FunctionRef<absl::Status(const Admin&)> handler) {
+  return HandleRequest(method, id, [&] {
+    APPENDFS_RETURN_IF_ERROR(RequireField("volume id", id));
+    return locks_.Run(id, [&] {
+      // A request that timed out while it waited must not undo a later one.
+      if (context.IsCancelled()) return absl::CancelledError("the caller cancelled the request");
+      APPENDFS_ASSIGN_OR_RETURN(const auto admin, ConnectAdmin(client_.options()));
+      return handler(*admin);
+    });
+  });
+}
+
+grpc::Status ControllerService::ControllerGetCapabilities(grpc::ServerContext*, const spec::Empty*,
+                                                          spec::ControllerCapabilities* response) {
+  using Is = spec::ControllerCapabilities;
+  for (const auto type : {Is::CREATE_DELETE_VOLUME, Is::PUBLISH_UNPUBLISH_VOLUME,
+                          Is::PUBLISH_READONLY, Is::EXPAND_VOLUME})
+    response->add_capabilities()->mutable_rpc()->set_type(type);
+  return grpc::Status::OK;
+}
+
+grpc::Status ControllerService::CreateVolume(grpc::ServerContext* context,
+                                             const spec::CreateRequest* request,
+                                             spec::CreateResponse* response) {
+  // CSI allows almost any name, including ".." and names with slashes.
+  const std::string& name = request->name();
+  const std::string id =
+      StrCat(directory_, "/", CheckSubjectName(name).ok() ? name : VolumeKey(name));
+  return Handle(*context, "CreateVolume", id, [&](const Admin& admin) {
+    APPENDFS_RETURN_IF_ERROR(RequireField("name", name));
+    APPENDFS_RETURN_IF_ERROR(CheckCapabilities(request->volume_capabilities()));
+    if (request->has_volume_content_source())
+      return absl::InvalidArgumentError("clones and snapshots are not supported: omit dataSource");
+    APPENDFS_ASSIGN_OR_RETURN(const SizeRange size, ToSizeRange(request->capacity_range()));
+    const ParameterMap parameters = DriverParameters(request->parameters());
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t capacity,
+                              VolumeStore(client_, admin).Create(id, parameters, size));
+    response->mutable_volume()->set_volume_id(id);
+    response->mutable_volume()->set_capacity_bytes(static_cast<int64_t>(capacity));
+    return absl::OkStatus();
+  });
+}
+
+grpc::Status ControllerService::DeleteVolume(grpc::ServerContext* context,
+                                             const spec::DeleteRequest* request, spec::Empty*) {
+  const std::string& id = request->volume_id();
+  return Handle(*context, "DeleteVolume", id,
+                [&](const Admin& admin) { return VolumeStore(client_, admin).Delete(id); });
+}
+
+grpc::Status ControllerService::ControllerExpandVolume(grpc::ServerContext* context,
+                                                       const spec::ExpandRequest* request,
+                                                       spec::ExpandResponse* response) {
+  const std::string& id = request->volume_id();
+  return Handle(*context, "ControllerExpandVolume", id, [&](const Admin& admin) {
+    APPENDFS_ASSIGN_OR_RETURN(const SizeRange size, ToSizeRange(request->capacity_range()));
+    if (size.min_bytes == 0 && size.max_bytes == 0) return RequireField("capacity range", "");
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t capacity,
+                              VolumeStore(client_, admin).Expand(id, size));
+    response->set_capacity_bytes(static_cast<int64_t>(capacity));
+    return absl::OkStatus();
+  });
+}
+
+grpc::Status ControllerService::ControllerPublishVolume(grpc::ServerContext* context,
+                                                        const spec::AttachRequest* request,
+                                                        spec::AttachResponse* response) {
+  const std::string& id = request->volume_id();
+  return Handle(*context, "ControllerPublishVolume", id, [&](const Admin& admin) {
+    APPENDFS_RETURN_IF_ERROR(RequireField("node id", request->node_id()));
+    APPENDFS_RETURN_IF_ERROR(CheckCapability(request->volume_capability()));
+    const ParameterMap attributes = DriverParameters(request->volume_context());
+    APPENDFS_ASSIGN_OR_RETURN(v1::Export access,
+                              VolumeStore(client_, admin).GuestAccess(id, attributes));
+    if (request->readonly() || IsReadOnly(request->volume_capability()))
+      access.set_rights(v1::RIGHTS_READ);
+    APPENDFS_ASSIGN_OR_RETURN(const std::string token,
+                              Attach(admin, id, request->node_id(), access));
+    if (!token.empty()) (*response->mutable_publish_context())[kJoinTokenKey] = token;
+    return absl::OkStatus();
+  });
+}
+
+grpc::Status ControllerService::ControllerUnpublishVolume(grpc::ServerContext* context,
+                                                          const spec::DetachRequest* request,
+                                                          spec::Empty*) {
+  const std::string& id = request->volume_id();
+  return Handle(*context, "ControllerUnpublishVolume", id,
+                [&](const Admin& admin) { return Detach(admin, id, request->node_id()); });
+}
+
+grpc::Status ControllerService::ValidateVolumeCapabilities(grpc::ServerContext* context,
+                                                           const spec::ValidateRequest* request,
+                                                           spec::ValidateResponse* response) {
+  const std::string& id = request->volume_id();
+  return Handle(*context, "ValidateVolumeCapabilities", id, [&](const Admin& admin) {
+    absl::Status supported = CheckCapabilities(request->volume_capabilities());
+    if (request->volume_capabilities().empty()) return supported;
+    APPENDFS_RETURN_IF_ERROR(VolumeStore(client_, admin).Find(id).status());
+    if (supported.ok())
+      *response->mutable_confirmed()->mutable_volume_capabilities() =
+          request->volume_capabilities();
+    response->set_message(std::string(supported.message()));
+    return absl::OkStatus();
+  });
+}
+
+}  // namespace appendfs::csi

@@ -1,0 +1,92 @@
+#include "csi/controller/volume_parameters.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_split.h"
+#include "common/str_cat.h"
+#include "common/util/units.h"
+
+namespace appendfs::csi {
+namespace {
+
+absl::Status ReadSeconds(const std::string& text, uint64_t& seconds) {
+  // The commands take a bare number as seconds. A StorageClass has no confirmation step, so "30"
+  // meant as days would delete logs.
+  if (double number = 0; absl::SimpleAtod(text, &number))
+    return absl::InvalidArgumentError("add a unit, as in 30d or 12h");
+  APPENDFS_ASSIGN_OR_RETURN(const auto duration, ParseDuration(text));
+  seconds = std::chrono::duration_cast<std::chrono::seconds>(duration).count();
+  return seconds > 0 ? absl::OkStatus() : absl::InvalidArgumentError("use at least 1s, or omit it");
+}
+
+absl::Status ReadExpireAbove(const std::string& text, VolumeParameters& into) {
+  if (text.ends_with('%')) {
+    uint64_t& percent = into.expire_above_percent;
+    if (absl::SimpleAtoi(text.substr(0, text.size() - 1), &percent) && percent > 0 && percent < 100)
+      return absl::OkStatus();
+  } else {
+    // Kubernetes writes GiB as Gi.
+    into.expire_above_bytes = ParseBytes(text.ends_with('i') ? text + "B" : text).value_or(0);
+    if (into.expire_above_bytes >= 1 << 20) return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError("use 1% to 99% of the volume, or a size of at least 1Mi");
+}
+
+absl::Status ReadOwner(const std::string& text, v1::Export::Owner& owner) {
+  const std::vector<std::string> ids = absl::StrSplit(text, ':');
+  uint32_t uid = 0, gid = 0;
+  if (ids.size() != 2 || !absl::SimpleAtoi(ids[0], &uid) || !absl::SimpleAtoi(ids[1], &gid))
+    return absl::InvalidArgumentError("use a numeric UID:GID, as in 1000:1000");
+  owner.set_uid(uid);
+  owner.set_gid(gid);
+  return absl::OkStatus();
+}
+
+absl::Status ReadRights(const std::string& text, v1::Rights& rights) {
+  constexpr std::pair<const char*, v1::Rights> kNames[] = {
+      {"read", v1::RIGHTS_READ}, {"append", v1::RIGHTS_APPEND}, {"write", v1::RIGHTS_WRITE}};
+  for (const auto& [name, value] : kNames) {
+    if (text != name) continue;
+    rights = value;
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError("use read, append or write");
+}
+
+absl::Status ReadParameter(const std::string& name, const std::string& text,
+                           VolumeParameters& into) {
+  if (name == "rights") return ReadRights(text, into.rights);
+  if (name == "owner") return ReadOwner(text, into.owner.emplace());
+  if (name == "expireAfter") return ReadSeconds(text, into.expire_after_seconds);
+  if (name == "expireAbove") return ReadExpireAbove(text, into);
+  if (name == "retainFor") return ReadSeconds(text, into.retain_seconds);
+  if (name == "sealAfter") return ReadSeconds(text, into.seal_after_seconds);
+  if (name == "maxFiles") {
+    APPENDFS_ASSIGN_OR_RETURN(into.max_files, ParseCount(text));
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      "unknown name: use rights, owner, maxFiles, expireAfter, expireAbove, retainFor or "
+      "sealAfter");
+}
+
+}  // namespace
+
+uint64_t VolumeParameters::ExpireAboveBytes(uint64_t capacity_bytes) const {
+  if (expire_above_percent == 0) return expire_above_bytes;
+  return std::max<uint64_t>(capacity_bytes / 100 * expire_above_percent, 1);
+}
+
+absl::StatusOr<VolumeParameters> ParseParameters(const ParameterMap& parameters) {
+  VolumeParameters parsed;
+  for (const auto& [name, text] : parameters)
+    if (const absl::Status status = ReadParameter(name, text, parsed); !status.ok())
+      return absl::InvalidArgumentError(
+          StrCat("parameter ", name, "='", text, "': ", status.message()));
+  return parsed;
+}
+
+}  // namespace appendfs::csi

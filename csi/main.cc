@@ -1,0 +1,129 @@
+// appendfs-csi: the Container Storage Interface driver, which provides Kubernetes volumes.
+
+#include <glog/logging.h>
+
+#include <filesystem>
+#include <thread>
+
+#include "common/config/program.h"
+#include "common/str_cat.h"
+#include "common/util/address.h"
+#include "csi/base/identity_store.h"
+#include "csi/base/names.h"
+#include "csi/controller/controller_service.h"
+#include "csi/node/mount_supervisor.h"
+#include "csi/node/node_service.h"
+#include "csi/plugin_server.h"
+
+namespace appendfs::csi {
+namespace {
+
+struct DriverOptions {
+  std::string role, master, socket, join, node_id;
+  std::string directory = "/volumes";
+  std::string state_directory = "/var/lib/appendfs-csi";
+  std::string request_directory = "/run/appendfs-csi";
+};
+
+absl::Status CheckOptions(DriverOptions& options) {
+  for (const std::string& path :
+       {options.directory, options.state_directory, options.request_directory})
+    if (!IsNormalPath(path))
+      return absl::InvalidArgumentError(
+          StrCat("'", path, "': give an absolute directory below /, without a trailing slash"));
+  if (options.role == "mounts") return absl::OkStatus();
+  if (options.master.empty() || options.socket.empty())
+    return absl::InvalidArgumentError(StrCat("the ", options.role, " needs --master and --socket"));
+  if (options.role == "node" && options.node_id.empty())
+    return absl::InvalidArgumentError("the node needs --node-id: use its name in Kubernetes");
+  APPENDFS_ASSIGN_OR_RETURN(options.master, ParseAddresses(options.master, kMasterPort));
+  return absl::OkStatus();
+}
+
+// The client's session also rotates the controller's key, so the identity stays valid however
+// rarely volumes change.
+absl::StatusOr<std::unique_ptr<Client>> ConnectController(FileSystem& files,
+                                                          const DriverOptions& options) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto token, LoadJoinToken(files, options.join));
+  IdentityStore identities(files, options.state_directory, options.master);
+  const auto connect = [&]() -> absl::StatusOr<std::unique_ptr<Client>> {
+    APPENDFS_ASSIGN_OR_RETURN(const std::string identity,
+                              identities.Ensure("controller", token, v1::ROLE_OPERATOR));
+    return Client::Connect({.master = options.master, .identity = identity});
+  };
+  while (true) {
+    absl::StatusOr<std::unique_ptr<Client>> client = connect();
+    if (HasReason(client.status(), v1::ACCESS_DENIED))
+      return absl::PermissionDeniedError(
+          StrCat(client.status().message(),
+                 "; give --join a file with a new token from 'appendfs admin invite operator'"));
+    if (client.ok() || !IsTransient(client.status())) return client;
+    LOG(WARNING) << "waiting for the cluster: " << client.status().message();
+    std::this_thread::sleep_for(std::chrono::seconds(2));
+  }
+}
+
+absl::Status RunController(Program& program, FileSystem& files, const DriverOptions& options) {
+  program.ExitOnSignals();
+  APPENDFS_RETURN_IF_ERROR(files.MakeDirectory(options.state_directory));
+  APPENDFS_ASSIGN_OR_RETURN(const auto client, ConnectController(files, options));
+  ControllerService service(*client, options.directory);
+  return ServePlugin(options.socket, service, [&] { program.WaitForStop(); });
+}
+
+absl::Status RunNode(Program& program, FileSystem& files, const DriverOptions& options) {
+  const std::string identities = options.state_directory + "/volumes";
+  for (const std::string& path : {options.request_directory, options.state_directory, identities})
+    APPENDFS_RETURN_IF_ERROR(files.MakeDirectory(path));
+  NodeVolumes volumes(files, options.master, identities, options.request_directory);
+  NodeService service(volumes, options.node_id);
+  return ServePlugin(options.socket, service, [&] { program.WaitForStop(); });
+}
+
+absl::Status RunMounts(FileSystem& files, const DriverOptions& options) {
+  std::error_code error;
+  const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);
+  if (error) return ErrnoError("read", "/proc/self/exe", error.value());
+  APPENDFS_RETURN_IF_ERROR(files.MakeDirectory(options.request_directory));
+  return MountSupervisor(files, options.request_directory, self.parent_path() / "mount.appendfs")
+      .Run();
+}
+
+absl::Status RunRole(Program& program, const DriverOptions& options) {
+  const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
+  if (options.role == "controller") return RunController(program, *files, options);
+  if (options.role == "node") return RunNode(program, *files, options);
+  return RunMounts(*files, options);
+}
+
+}  // namespace
+}  // namespace appendfs::csi
+
+int main(int argc, char** argv) {
+  using namespace appendfs::csi;
+  constexpr char kName[] = "appendfs-csi";
+  appendfs::Program program(kName, "Provides AppendFS directories as Kubernetes volumes (CSI).");
+  DriverOptions options;
+  program.app()
+      .add_option("ROLE", options.role, "The part of the driver to run")
+      ->required()
+      ->check(CLI::IsMember({"controller", "node", "mounts"}));
+  program.Add("--master", options.master,
+              "Addresses of the masters as HOST:PORT, separated by commas");
+  program.Add("--socket", options.socket, "Unix socket on which to serve CSI requests");
+  program.Add("--join", options.join, "Controller: file with an operator's join token");
+  program.Add("--directory", options.directory,
+              "Controller: the cluster's directory for new volumes");
+  program.Add("--node-id", options.node_id, "Node: the unique name of this node");
+  program.Add("--state-dir", options.state_directory,
+              "Directory for identities; must survive a reboot");
+  program.Add("--request-dir", options.request_directory,
+              "Directory for mount requests; should be empty after a reboot");
+  if (const int code = program.Parse(argc, argv); code >= 0) return code;
+
+  const absl::Status usage = CheckOptions(options);
+  const absl::Status status = usage.ok() ? RunRole(program, options) : usage;
+  if (status.ok()) return 0;
+  appendfs::PrintError(kName, std::string(status.message()));
+  return usage.ok() ? 1 : 2;
+}

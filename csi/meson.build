@@ -1,0 +1,34 @@
+# The driver only handles control requests; file data goes through mount.appendfs. It is therefore
+# compiled without optimization and as one unit, which keeps the build short.
+csi_options = ['optimization=0', 'unity_size=32']
+
+csi_proto_lib = static_library('appendfs_csi_proto', csi_proto,
+  include_directories: root, dependencies: [grpc, protobuf], override_options: csi_options)
+
+programs += executable('appendfs-csi',
+  'base/identity_store.cc',
+  'base/names.cc',
+  'base/requests.cc',
+  'base/volume_locks.cc',
+  'controller/admin_connection.cc',
+  'controller/attachments.cc',
+  'controller/controller_service.cc',
+  'controller/remove_tree.cc',
+  'controller/volume_parameters.cc',
+  'controller/volume_rules.cc',
+  'controller/volume_store.cc',
+  'node/kernel_mounts.cc',
+  'node/keeper_process.cc',
+  'node/mount_directory.cc',
+  'node/mount_supervisor.cc',
+  'node/node_service.cc',
+  'node/node_volumes.cc',
+  'plugin_server.cc',
+  'main.cc',
+  csi_proto[0], csi_proto[2],
+  cpp_args: '-DAPPENDFS_CSI_VERSION="@0@"'.format(meson.project_version()),
+  link_with: csi_proto_lib,
+  dependencies: [cli_support, grpc],
+  override_options: csi_options,
+  install: true,
+  install_dir: get_option('sbindir'))

@@ -1,0 +1,106 @@
+#include "csi/node/node_service.h"
+
+#include "csi/base/names.h"
+
+namespace appendfs::csi {
+namespace {
+
+// Calls `handler` with the volume's key and the resolved path.
+grpc::Status HandleAtPath(
+    std::string_view method, const std::string& id, const std::string& path,
+    absl::FunctionRef<absl::Status(const std::string& key, const std::string& path)> handler) {
+  return HandleRequest(method, id, [&] {
+    APPENDFS_RETURN_IF_ERROR(RequireField("volume id", id));
+    APPENDFS_ASSIGN_OR_RETURN(const std::string resolved, ResolveMountPath(path));
+    return handler(VolumeKey(id), resolved);
+  });
+}
+
+void AddUsage(spec::VolumeStats& stats, spec::VolumeStats::Unit unit, uint64_t total, uint64_t free,
+              uint64_t available) {
+  spec::VolumeStats::Usage& usage = *stats.add_usage();
+  usage.set_unit(unit);
+  usage.set_total(static_cast<int64_t>(total));
+  usage.set_used(static_cast<int64_t>(total - free));
+  usage.set_available(static_cast<int64_t>(available));
+}
+
+absl::Status GetStats(const NodeVolumes& volumes, const spec::VolumeAtPath& request,
+                      spec::VolumeStats& stats) {
+  APPENDFS_RETURN_IF_ERROR(RequireField("volume id", request.volume_id()));
+  APPENDFS_RETURN_IF_ERROR(RequireField("volume path", request.path()));
+  const std::string path = ResolveMountPath(request.path()).value_or(request.path());
+  APPENDFS_ASSIGN_OR_RETURN(const auto space, volumes.Stat(VolumeKey(request.volume_id()), path));
+  AddUsage(stats, spec::VolumeStats::BYTES, space.f_blocks * space.f_frsize,
+           space.f_bfree * space.f_frsize, space.f_bavail * space.f_frsize);
+  AddUsage(stats, spec::VolumeStats::INODES, space.f_files, space.f_ffree, space.f_favail);
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+grpc::Status NodeService::NodeGetCapabilities(grpc::ServerContext*, const spec::Empty*,
+                                              spec::NodeCapabilities* response) {
+  using Is = spec::NodeCapabilities;
+  for (const auto type : {Is::STAGE_UNSTAGE_VOLUME, Is::GET_VOLUME_STATS})
+    response->add_capabilities()->mutable_rpc()->set_type(type);
+  return grpc::Status::OK;
+}
+
+grpc::Status NodeService::NodeGetInfo(grpc::ServerContext*, const spec::Empty*,
+                                      spec::NodeInfo* response) {
+  response->set_node_id(node_id_);
+  return grpc::Status::OK;
+}
+
+grpc::Status NodeService::NodeStageVolume(grpc::ServerContext*, const spec::StageRequest* request,
+                                          spec::Empty*) {
+  const auto stage = [&](const std::string& key, const std::string& path) {
+    APPENDFS_RETURN_IF_ERROR(CheckCapability(request->volume_capability()));
+    std::optional<JoinToken> token;
+    if (request->publish_context().contains(kJoinTokenKey)) {
+      APPENDFS_ASSIGN_OR_RETURN(token,
+                                ParseJoinToken(request->publish_context().at(kJoinTokenKey)));
+    }
+    return volumes_.Stage(key, path, token, MountOptionsOf(request->volume_capability()));
+  };
+  return HandleAtPath("NodeStageVolume", request->volume_id(), request->staging_target_path(),
+                      stage);
+}
+
+grpc::Status NodeService::NodeUnstageVolume(grpc::ServerContext*, const spec::VolumeAtPath* request,
+                                            spec::Empty*) {
+  return HandleAtPath(
+      "NodeUnstageVolume", request->volume_id(), request->path(),
+      [&](const std::string& key, const std::string& path) { return volumes_.Unstage(key, path); });
+}
+
+grpc::Status NodeService::NodePublishVolume(grpc::ServerContext*,
+                                            const spec::PublishRequest* request, spec::Empty*) {
+  const auto publish = [&](const std::string& key, const std::string& path) {
+    APPENDFS_RETURN_IF_ERROR(CheckCapability(request->volume_capability()));
+    APPENDFS_ASSIGN_OR_RETURN(const std::string staging_path,
+                              ResolveMountPath(request->staging_target_path()));
+    // Kubelet sends only the first of a volume's access modes, so the mode is ignored here. The
+    // controller has already given a read-only volume a read-only identity.
+    return volumes_.Publish(key, staging_path, {path, request->readonly()});
+  };
+  return HandleAtPath("NodePublishVolume", request->volume_id(), request->target_path(), publish);
+}
+
+grpc::Status NodeService::NodeUnpublishVolume(grpc::ServerContext*,
+                                              const spec::VolumeAtPath* request, spec::Empty*) {
+  return HandleAtPath("NodeUnpublishVolume", request->volume_id(), request->path(),
+                      [&](const std::string& key, const std::string& path) {
+                        return volumes_.Unpublish(key, path);
+                      });
+}
+
+// Not logged, because kubelet polls it.
+grpc::Status NodeService::NodeGetVolumeStats(grpc::ServerContext*,
+                                             const spec::VolumeAtPath* request,
+                                             spec::VolumeStats* response) {
+  return ToCsiStatus(GetStats(volumes_, *request, *response));
+}
+
+}  // namespace appendfs::csi

@@ -1,0 +1,29 @@
+{{- if .Values.csi.enabled }}
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata:
+  name: csi.appendfs
+spec:
+  attachRequired: true  # attaching creates the node's identity for the volume
+  # Every user in a pod has the permissions of the volume's owner, and chown is refused.
+  fsGroupPolicy: None
+  volumeLifecycleModes: [Persistent]
+{{- range $name, $class := .Values.storageClasses }}
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: {{ $name }}
+provisioner: csi.appendfs
+allowVolumeExpansion: true
+reclaimPolicy: {{ $class.reclaimPolicy | default "Delete" }}
+mountOptions: {{ $class.mountOptions | default list | toJson }}
+{{- with $class.parameters }}
+parameters:
+  {{- range $key, $value := . }}
+  {{- /* Helm would print a large number with an exponent. */}}
+  {{ $key }}: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
+  {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
