@@ -2,10 +2,12 @@
 
 #include <glog/logging.h>
 
+#include <atomic>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "chunkserver/archive/cold_reader.h"
 #include "chunkserver/compression/compressor.h"
 #include "chunkserver/engine/chunk_reader.h"
 #include "chunkserver/engine/command_handler.h"
@@ -27,6 +29,7 @@
 #include "chunkserver/rpc/command_stream.h"
 #include "chunkserver/rpc/control_service.h"
 #include "chunkserver/rpc/fetch_client.h"
+#include "chunkserver/rpc/grpc_access_client.h"
 #include "chunkserver/rpc/grpc_registry_client.h"
 #include "chunkserver/rpc/owners_service.h"
 #include "chunkserver/rpc/peer_stream_client.h"
@@ -34,6 +37,7 @@
 #include "chunkserver/rpc/presence_service.h"
 #include "chunkserver/rpc/scrub_service.h"
 #include "chunkserver/rpc/trace_service.h"
+#include "chunkserver/rpc/transfer_service.h"
 #include "chunkserver/search/line_searcher.h"
 #include "chunkserver/startup_reporter.h"
 #include "chunkserver/store/disks/disk_set.h"
@@ -82,6 +86,7 @@ struct ChunkserverProcess::Components {
 
   absl::Status Start(const ChunkserverOptions& options,
                      absl::AnyInvocable<void(absl::Status) &&> on_fatal);
+  void StartArchive();
   void ScheduleTick(Executor& on);
   absl::Status Listen(const std::string& listen);
   std::shared_ptr<FrameLink::Owner> OnLink(LinkKind kind, const std::shared_ptr<FrameLink>& link);
@@ -116,12 +121,18 @@ struct ChunkserverProcess::Components {
   std::unique_ptr<LineSearcher> searcher;
   std::unique_ptr<Compressor> compressor;
   std::unique_ptr<FetchClient> fetcher;
+  std::unique_ptr<RecallFetcher> recall_fetcher;
   std::unique_ptr<ReplicaReconciler> reconciler;
   std::unique_ptr<CommandHandler> command_handler;
   std::unique_ptr<WorkerPool> command_pool, copy_pool, verify_pool;
   std::unique_ptr<DiskReaders> readers;
+  std::atomic<bool> stopping = false;  // cancels the requests to the bucket
+  std::unique_ptr<PresignedClient> bucket;
+  std::unique_ptr<ArchiveAccessClient> archive_access;
+  std::unique_ptr<ColdReader> cold_reader;
+  std::unique_ptr<TransferRunner> transfers;
   std::unique_ptr<ControlService> control_service;
-  std::unique_ptr<grpc::Service> scrub_service, trace_service;
+  std::unique_ptr<grpc::Service> scrub_service, trace_service, transfer_service;
   std::unique_ptr<OwnersService> owners_service;
   std::unique_ptr<PresenceService> presence_service;
   std::unique_ptr<RpcServer> server;
@@ -203,7 +214,8 @@ absl::Status ChunkserverProcess::Components::Start(
                                    compressor->backlog_bytes()};
   });
   fetcher = std::make_unique<FetchClient>(*membership, *links, *timers, clock);
-  reconciler = std::make_unique<ReplicaReconciler>(*engine, *store, *fetcher);
+  recall_fetcher = std::make_unique<RecallFetcher>(*fetcher);
+  reconciler = std::make_unique<ReplicaReconciler>(*engine, *store, *recall_fetcher);
   command_handler = std::make_unique<CommandHandler>(*engine, *store, *reconciler, *membership);
   command_handler->SetNewLeaderCallback([this](const v1::GreetRequest& announcement) {
     master->Follow(announcement.master(),
@@ -218,11 +230,12 @@ absl::Status ChunkserverProcess::Components::Start(
   owners_service = std::make_unique<OwnersService>(*engine, *command_pool);
   presence_service = std::make_unique<PresenceService>(*command_handler);
   trace_service = MakeTraceService(engine->trace(), *membership);
+  StartArchive();
   APPENDFS_ASSIGN_OR_RETURN(
-      server,
-      RpcServer::StartPortless({control_service.get(), scrub_service.get(), owners_service.get(),
-                                presence_service.get(), trace_service.get()},
-                               rpc_metrics.get(), nullptr, credentials));
+      server, RpcServer::StartPortless(
+                  {control_service.get(), scrub_service.get(), owners_service.get(),
+                   presence_service.get(), trace_service.get(), transfer_service.get()},
+                  rpc_metrics.get(), nullptr, credentials));
   APPENDFS_RETURN_IF_ERROR(Listen(options.listen));
   address = options.advertise.empty() ? AdvertisedAddress(options.listen, port->port())
                                       : options.advertise;
@@ -237,8 +250,21 @@ absl::Status ChunkserverProcess::Components::Start(
   heartbeat->SetCompressionCallbacks(
       [this] { return compressor->Candidates(); },
       [this](auto handles, auto levels) { compressor->Advise(handles, levels); });
+  heartbeat->SetArchiveCallback([this](bool has_data) { cold_reader->SetEnabled(has_data); });
   heartbeat->Start();
   return ServeHttp(options);
+}
+
+void ChunkserverProcess::Components::StartArchive() {
+  bucket = std::make_unique<PresignedClient>(
+      [this] { return MakeCurlTransport("", [this] { return stopping.load(); }); }, clock);
+  archive_access = MakeGrpcAccessClient([this] { return master->current(); }, credentials);
+  cold_reader = std::make_unique<ColdReader>(
+      ColdReader::Dependencies{*archive_access, *bucket, *membership, *searcher, *timers, clock});
+  transfers = std::make_unique<TransferRunner>(
+      TransferRunner::Dependencies{*archive_access, *bucket, *membership, *store, *reader,
+                                   *command_handler, *recall_fetcher, clock});
+  transfer_service = MakeTransferService(*transfers);
 }
 
 // Returns the settings that operators can change at run time, with the command-line options as
@@ -251,6 +277,10 @@ ServerSettings ChunkserverProcess::Components::MakeRuntimeSettings(
   };
   using Unit = ServerSettings::Unit;
   ServerSettings settings;
+  settings.Add("archive-cache", Unit::kBytes, ColdChunkCache::kDefaultBytes,
+               [this](uint64_t bytes) { cold_reader->SetCacheBytes(bytes); });
+  settings.Add("archive-rate", Unit::kBytesPerSecond, TransferRunner::kDefaultBytesPerSecond,
+               [this](uint64_t rate) { transfers->SetRate(rate); });
   settings.Add("log-level", Unit::kNone, static_cast<uint64_t>(LogLevel()),
                [](uint64_t level) { SetLogLevel(static_cast<int>(level)); });
   settings.AddWithOrigin("park-after", Unit::kMilliseconds,
@@ -317,7 +347,8 @@ std::shared_ptr<FrameLink::Owner> ChunkserverProcess::Components::OnLink(
       return std::make_shared<PeerStreamServer>(link, *engine, *membership);
     case LinkKind::kCalls:
       return std::make_shared<CallStream>(
-          link, CallStream::Server{*reader, *searcher, *membership, *grants, *readers, *leases});
+          link, CallStream::Server{*reader, *searcher, *membership, *grants, *readers, *leases,
+                                   cold_reader.get()});
     case LinkKind::kCommands:
       return std::make_shared<CommandStream>(
           link, CommandStream::Server{*command_handler, *membership, *copy_pool});
@@ -349,6 +380,9 @@ void ChunkserverProcess::Components::Stop() {
   if (engine) engine->StopAppends();
   if (port) port->Close();
   if (fetcher) fetcher->Stop();  // commands wait for fetches, and gRPC waits for commands
+  stopping = true;
+  if (cold_reader) cold_reader->Stop();
+  if (transfers) transfers->Stop();
   if (server) server->Shutdown(kShutdownTimeout);
   if (command_pool) command_pool->Stop();
   if (copy_pool) copy_pool->Stop();

@@ -4,6 +4,7 @@ subdir('store')
 subdir('engine')
 subdir('search')
 subdir('compression')
+subdir('archive')
 subdir('rpc')
 subdir('monitoring')
 

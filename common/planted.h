@@ -85,6 +85,13 @@
   X(kExpireGrown, 0, "expire a file that has grown since the scan") \
   X(kExpireOpen, 0, "expire a file that was opened since the scan") \
   X(kExpireCountsTrash, 0, "count the trash for an expiry rule's size limit") \
+  X(kLogFailedUpload, 0, "log an object although its upload has failed") \
+  X(kColdUnverified, 0, "make a chunk cold without reading its objects back") \
+  X(kSweepNamedObject, 0, "delete an object that an older catalogue names") \
+  X(kAddOldObject, 0, "log an object of an earlier round, which a sweep may delete") \
+  X(kMergeDropsObjects, 0, "merge chunks without passing their objects on") \
+  X(kRestorePastHole, 0, "restore the chunks that follow one that is not in the bucket") \
+  X(kForgetLastCopy, 0, "forget the objects of a chunk that has no replicas") \
   X(kIgnoreForeignMark, 0, "write to a bucket prefix that another cluster has marked")
 // clang-format on
 

@@ -117,6 +117,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.KeepAliveRequest.program_version", 11},
     {"appendfs.v1.OpenSessionRequest.program_version", 11},
     {"appendfs.v1.RegisterRequest.program_version", 11},
+    {"appendfs.v1.Chunk.tier", 11},
+    {"appendfs.v1.HeartbeatResponse.archives_data", 11},
 };
 constexpr int kUnknownField = 15'000;
 

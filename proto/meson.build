@@ -6,7 +6,7 @@ protoc = find_program('protoc')
 grpc_plugin = find_program('grpc_cpp_plugin')
 
 message_sources = []
-foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkserver', 'meta_log', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'consensus', 'security', 'search', 'retention', 'compression', 'sessions', 'position', 'console', 'expiry', 'archive']
+foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkserver', 'meta_log', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'consensus', 'security', 'search', 'retention', 'compression', 'sessions', 'position', 'console', 'expiry', 'archive', 'archive_object', 'archive_data']
   message_sources += custom_target(name + '_pb',
     input: name + '.proto',
     output: [name + '.pb.h', name + '.pb.cc'],
@@ -16,7 +16,7 @@ foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkse
     install_dir: [get_option('includedir') / 'appendfs' / 'cpp' / 'proto', false])
 endforeach
 service_sources = []
-foreach name : ['registry', 'admin', 'chunkserver', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'security', 'retention', 'compression', 'sessions', 'console', 'expiry', 'archive']
+foreach name : ['registry', 'admin', 'chunkserver', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'security', 'retention', 'compression', 'sessions', 'console', 'expiry', 'archive', 'archive_data']
   service_sources += custom_target(name + '_grpc',
     input: name + '.proto',
     output: [name + '.grpc.pb.h', name + '.grpc.pb.cc'],

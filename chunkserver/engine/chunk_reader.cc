@@ -97,6 +97,11 @@ absl::StatusOr<v1::TimeIndexResponse> ChunkReader::ReadTimes(const v1::TimeIndex
   APPENDFS_ASSIGN_OR_RETURN(const ReplicaState state, store_.State(handle));
   const uint64_t known = state.epoch == Epoch(request.epoch()) ? request.known_length() : 0;
   const uint64_t length = std::min(index.length(), std::max(state.committed_length, known));
+  return FindTimes(index, length, request);
+}
+
+v1::TimeIndexResponse ChunkReader::FindTimes(const TimeIndex& index, uint64_t length,
+                                             const v1::TimeIndexRequest& request) {
   v1::TimeIndexResponse response;
   response.set_committed_length(length);
   for (const TimeIndex::Span& span : index.Find(request.offset(), request.since_second(),

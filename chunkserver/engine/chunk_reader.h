@@ -27,6 +27,9 @@ class ChunkReader {
   void Read(const v1::ReadRequest& request, Answer answer);
   absl::StatusOr<ReadResult> Fetch(const v1::FetchRequest& request);
   absl::StatusOr<v1::TimeIndexResponse> ReadTimes(const v1::TimeIndexRequest& request);
+  // Answers the request from the index of a chunk with `length` committed bytes.
+  static v1::TimeIndexResponse FindTimes(const TimeIndex& index, uint64_t length,
+                                         const v1::TimeIndexRequest& request);
   // Queries the lengths of several chunks. Calls `answer` when all are known, with one item per
   // query, in request order.
   void TailLengths(const v1::TailLengthsRequest& request,

@@ -16,22 +16,36 @@ GrantVerifier::GrantVerifier(const GrantKeyring& keys, const ChunkStore& store, 
                              std::function<void()> request_keys)
     : keys_(keys), store_(store), clock_(clock), request_keys_(std::move(request_keys)) {}
 
-absl::StatusOr<Grant> GrantVerifier::Verify(const Subject& guest, std::string_view grant,
-                                            ChunkHandle chunk) {
+absl::Status GrantVerifier::Denial(const Subject& guest, ChunkHandle chunk,
+                                   std::string_view problem) {
+  return MakeError(v1::ACCESS_DENIED, StrCat("chunk=", chunk, ": the grant presented by guest ",
+                                             guest.name, " is ", problem));
+}
+
+absl::StatusOr<Grant> GrantVerifier::Open(const Subject& guest, std::string_view grant,
+                                          ChunkHandle chunk) {
   absl::StatusOr<Grant> claims = keys_.Open(grant);
   if (HasReason(claims.status(), v1::GRANT_OUTDATED) && GrantKeyNumber(grant) > keys_.newest())
     RequestKeys();
-  if (!claims.ok()) return claims;
-  const auto deny = [&](std::string_view problem) {
-    return MakeError(v1::ACCESS_DENIED, StrCat("chunk=", chunk, ": the grant presented by guest ",
-                                               guest.name, " is ", problem));
-  };
-  if (claims->guest != guest.number) return deny("for another host");
+  if (claims.ok() && claims->guest != guest.number) return Denial(guest, chunk, "for another host");
+  return claims;
+}
+
+absl::StatusOr<Grant> GrantVerifier::Verify(const Subject& guest, std::string_view grant,
+                                            ChunkHandle chunk) {
+  APPENDFS_ASSIGN_OR_RETURN(const Grant claims, Open(guest, grant, chunk));
   APPENDFS_ASSIGN_OR_RETURN(const ReplicaState replica, store_.State(chunk));
   if (replica.damaged)
     return MakeError(v1::REPLICA_DAMAGED, StrCat("chunk=", chunk, ": ", replica.damage));
-  if (claims->inode != replica.identity.inode) return deny("for another file");
+  if (claims.inode != replica.identity.inode) return Denial(guest, chunk, "for another file");
   return claims;
+}
+
+absl::StatusOr<InodeId> GrantVerifier::ReadableFile(const Subject& guest, std::string_view grant,
+                                                    ChunkHandle chunk) {
+  APPENDFS_ASSIGN_OR_RETURN(const Grant claims, Open(guest, grant, chunk));
+  if (claims.rights < v1::RIGHTS_READ) return Denial(guest, chunk, "not for reading");
+  return claims.inode;
 }
 
 void GrantVerifier::RequestKeys() {

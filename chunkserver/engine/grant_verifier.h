@@ -29,8 +29,14 @@ class GrantVerifier {
   // or for another file, and with GRANT_OUTDATED if this server does not have its key. Any other
   // error is the reason why the chunk cannot be used on this server.
   absl::StatusOr<Grant> Verify(const Subject& guest, std::string_view grant, ChunkHandle chunk);
+  // Like Verify, for a chunk that this server does not have. Returns the file that the grant lets
+  // the guest read. The caller must check that the chunk belongs to it.
+  absl::StatusOr<InodeId> ReadableFile(const Subject& guest, std::string_view grant,
+                                       ChunkHandle chunk);
 
  private:
+  absl::StatusOr<Grant> Open(const Subject& guest, std::string_view grant, ChunkHandle chunk);
+  static absl::Status Denial(const Subject& guest, ChunkHandle chunk, std::string_view problem);
   void RequestKeys();
 
   const GrantKeyring& keys_;

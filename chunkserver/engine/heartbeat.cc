@@ -315,6 +315,7 @@ absl::Status Heartbeat::SendHeartbeat(const std::vector<ChunkEvent>& events) {
   } else {
     events_.Acknowledge(static_cast<size_t>(request.events_size()));
     settings_.OnHeartbeat(response);
+    if (on_archive_) on_archive_(response.archives_data());
     membership_.UpdatePosition(response.position());
     const auto& drained = response.drained_disks();
     store_.DrainDisks({drained.data(), static_cast<size_t>(drained.size())});

@@ -56,6 +56,10 @@ class Heartbeat {
   using Candidates = std::function<std::vector<ChunkHandle>()>;
   using Advise = std::function<void(std::span<const ChunkHandle>, std::span<const uint32_t>)>;
   void SetCompressionCallbacks(Candidates candidates, Advise advise);
+  // Sets the callback that gets HeartbeatResponse.archives_data. Call before Start.
+  void SetArchiveCallback(std::function<void(bool)> on_archive) {
+    on_archive_ = std::move(on_archive);
+  }
   void Start();
   void Stop();
   // Makes the server register again, so that the master learns its new identity. Thread-safe.
@@ -101,7 +105,8 @@ class Heartbeat {
   std::string domain_;
   Candidates candidates_;  // lists replicas to compress; null if compression is disabled
   Advise advise_;
-  IdentityManager* identity_ = nullptr;  // null if there is no authentication
+  std::function<void(bool)> on_archive_;  // may be null
+  IdentityManager* identity_ = nullptr;   // null if there is no authentication
   std::atomic<bool> must_register_{false};
 
   // The remaining members, except `thread_`, are used only by the heartbeat thread.

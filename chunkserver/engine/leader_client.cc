@@ -97,6 +97,11 @@ void LeaderClient::Follow(const std::string& address, const std::vector<std::str
   if (old_client) old_client->Cancel();
 }
 
+std::string LeaderClient::current() {
+  absl::MutexLock lock(&mutex_);
+  return current_;
+}
+
 void LeaderClient::OnAnswer(const std::vector<std::string>& masters) {
   absl::MutexLock lock(&mutex_);
   failed_attempts_ = 0;

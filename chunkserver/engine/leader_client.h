@@ -34,6 +34,8 @@ class LeaderClient final : public RegistryClient {
   // Switches to the master at `address`, which has announced that it is the leader, and updates the
   // list of masters. Cancels a call that is in flight to another master.
   void Follow(const std::string& address, const std::vector<std::string>& masters);
+  // Returns the address of the master that gets the calls now.
+  std::string current();
 
  private:
   // Returns the client for the current master, and creates it if necessary.

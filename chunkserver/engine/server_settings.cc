@@ -14,6 +14,7 @@ namespace {
 std::string WithUnit(uint64_t value, ServerSettings::Unit unit) {
   if (unit == ServerSettings::Unit::kMilliseconds) return DurationToString(value);
   if (unit == ServerSettings::Unit::kBytesPerSecond) return StrCat(BytesToString(value), "/s");
+  if (unit == ServerSettings::Unit::kBytes) return BytesToString(value);
   return StrCat(value);
 }
 

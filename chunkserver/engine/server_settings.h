@@ -14,7 +14,7 @@ namespace appendfs {
 // starts, and then used only by that thread.
 class ServerSettings {
  public:
-  enum class Unit { kNone, kMilliseconds, kBytesPerSecond };
+  enum class Unit { kNone, kMilliseconds, kBytesPerSecond, kBytes };
 
   // Adds a setting. `apply` is called whenever its value changes. The names and units are defined
   // in master/jobs/catalogue.cc.

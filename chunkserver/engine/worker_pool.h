@@ -20,6 +20,11 @@ class WorkerPool {
   ~WorkerPool();  // runs the queued work and joins the threads
 
   void Post(absl::AnyInvocable<void() &&> work);
+  // Like Post, for a pool that starts without threads because most servers never use it.
+  void PostWithThreads(size_t threads, absl::AnyInvocable<void() &&> work) {
+    AddThreadsForStalled(threads);
+    Post(std::move(work));
+  }
   // Grows the pool to its normal size plus `stalled`, the number of threads that are blocked,
   // possibly forever. The pool never shrinks.
   void AddThreadsForStalled(size_t stalled);

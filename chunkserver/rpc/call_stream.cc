@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "chunkserver/archive/cold_reader.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -30,6 +31,14 @@ int64_t BytesToCharge(const v1::DataCall& call) {
     case v1::DataCall::CALL_NOT_SET: break;
   }
   return kCallBytes;
+}
+
+void SetRequest(v1::DataCall& call, const v1::ReadRequest& read) { *call.mutable_read() = read; }
+void SetRequest(v1::DataCall& call, const v1::SearchRequest& search) {
+  *call.mutable_search() = search;
+}
+void SetRequest(v1::DataCall& call, const v1::TimeIndexRequest& times) {
+  *call.mutable_time_index() = times;
 }
 
 }  // namespace
@@ -102,23 +111,48 @@ void CallStream::Refuse(PendingCall pending, const absl::Status& why) {
   Answer(pending, std::move(header), Buffer());
 }
 
-void CallStream::AnswerRead(PendingCall pending, const absl::StatusOr<ReadResult>& result) {
-  if (!result.ok()) return Refuse(pending, result.status());
+template <class Request>
+void CallStream::RefuseUnlessCold(PendingCall pending, const Request& request,
+                                  const absl::Status& why) {
+  const bool lacks_replica =
+      HasReason(why, v1::UNKNOWN_CHUNK) || HasReason(why, v1::REPLICA_DAMAGED);
+  if (!lacks_replica || !server_.cold || !server_.cold->enabled()) return Refuse(pending, why);
+  ColdReader::Request cold{.handle = ChunkHandle(request.handle()), .local_error = why};
+  SetRequest(cold.call, request);
+  // The client takes the chunk for the file's tail, and must update its chunk list.
+  if (cold.call.read().fresh()) return Refuse(pending, why);
+  if (authorizer_.is_guest()) {
+    const absl::StatusOr<InodeId> file =
+        server_.grants.ReadableFile(*peer_, request.grant(), cold.handle);
+    if (!file.ok()) return Refuse(pending, file.status());
+    cold.guest_file = *file;
+  }
+  server_.cold->Serve(std::move(cold),
+                      [self = Self(), pending](absl::StatusOr<ColdReader::Reply> reply) {
+                        if (!reply.ok()) return self->Refuse(pending, reply.status());
+                        self->Answer(pending, std::move(reply->header), std::move(reply->payload));
+                      });
+}
+
+void CallStream::AnswerRead(PendingCall pending, const ReadResult& result) {
   v1::DataAnswer header;
-  header.mutable_read()->set_committed_length(result->committed_length);
-  header.mutable_read()->set_crc32c(result->crc32c);
-  Answer(pending, std::move(header), result->payload);
+  header.mutable_read()->set_committed_length(result.committed_length);
+  header.mutable_read()->set_crc32c(result.crc32c);
+  Answer(pending, std::move(header), result.payload);
 }
 
 void CallStream::Read(PendingCall pending, const v1::ReadRequest& request) {
   const absl::Status allowed =
       authorizer_.Check(ChunkHandle(request.handle()), request.grant(), v1::RIGHTS_READ);
-  if (!allowed.ok()) return Refuse(pending, allowed);
+  if (!allowed.ok()) return RefuseUnlessCold(pending, request, allowed);
   auto read = [self = Self(), pending, request](const absl::Status& ready) {
     if (!ready.ok()) return self->Refuse(pending, ready);
-    self->server_.reader.Read(request, [self, pending](const absl::StatusOr<ReadResult>& result) {
-      self->AnswerRead(pending, result);
-    });
+    self->server_.reader.Read(request,
+                              [self, pending, request](const absl::StatusOr<ReadResult>& result) {
+                                if (!result.ok())
+                                  return self->RefuseUnlessCold(pending, request, result.status());
+                                self->AnswerRead(pending, *result);
+                              });
   };
   if (request.fresh())
     read(absl::OkStatus());
@@ -146,23 +180,25 @@ void CallStream::Fetch(PendingCall pending, const v1::FetchRequest& request) {
 void CallStream::Search(PendingCall pending, const v1::SearchRequest& request) {
   const absl::Status allowed =
       authorizer_.Check(ChunkHandle(request.handle()), request.grant(), v1::RIGHTS_READ);
-  if (!allowed.ok()) return Refuse(pending, allowed);
-  server_.searcher.Search(request, [self = Self(), pending](absl::StatusOr<FoundLines> found) {
-    if (!found.ok()) return self->Refuse(pending, found.status());
-    v1::DataAnswer header;
-    *header.mutable_search() = std::move(found->header);
-    self->Answer(pending, std::move(header), std::move(found->payload));
-  });
+  if (!allowed.ok()) return RefuseUnlessCold(pending, request, allowed);
+  server_.searcher.Search(request,
+                          [self = Self(), pending, request](absl::StatusOr<FoundLines> found) {
+                            if (!found.ok())
+                              return self->RefuseUnlessCold(pending, request, found.status());
+                            v1::DataAnswer header;
+                            *header.mutable_search() = std::move(found->header);
+                            self->Answer(pending, std::move(header), std::move(found->payload));
+                          });
 }
 
 void CallStream::ReadTimes(PendingCall pending, const v1::TimeIndexRequest& request) {
   const ChunkHandle handle(request.handle());
   const absl::Status allowed = authorizer_.Check(handle, request.grant(), v1::RIGHTS_READ);
-  if (!allowed.ok()) return Refuse(pending, allowed);
+  if (!allowed.ok()) return RefuseUnlessCold(pending, request, allowed);
   server_.readers.Post(handle, [self = Self(), pending, request](const absl::Status& ready) {
     absl::StatusOr<v1::TimeIndexResponse> times =
         ready.ok() ? self->server_.reader.ReadTimes(request) : ready;
-    if (!times.ok()) return self->Refuse(pending, times.status());
+    if (!times.ok()) return self->RefuseUnlessCold(pending, request, times.status());
     v1::DataAnswer header;
     *header.mutable_time_index() = *std::move(times);
     self->Answer(pending, std::move(header), Buffer());

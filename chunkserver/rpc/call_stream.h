@@ -17,6 +17,8 @@
 
 namespace appendfs {
 
+class ColdReader;
+
 // The server side of a call link, which carries length queries, reads, fetches and searches. Reads
 // of a chunk's tail, which is usually in memory, are served on the link's thread. Requests that may
 // block on a disk run on that disk's reader threads. Stops reading while too many requested bytes
@@ -33,6 +35,7 @@ class CallStream final : public ServerStream<v1::DataAnswer>, public LengthLease
     GrantVerifier& grants;
     DiskReaders& readers;
     LengthLeases& leases;
+    ColdReader* cold = nullptr;  // serves chunks that have no replica; may be null
   };
   CallStream(std::shared_ptr<FrameLink> link, const Server& server)
       : ServerStream(link),
@@ -62,8 +65,11 @@ class CallStream final : public ServerStream<v1::DataAnswer>, public LengthLease
   ResultsByIndex TakeRefused(v1::TailLengthsRequest& request);
   uint32_t GrantLeases(const v1::TailLengthsRequest& request);
   void Answer(PendingCall pending, v1::DataAnswer header, Buffer payload);
-  void AnswerRead(PendingCall pending, const absl::StatusOr<ReadResult>& result);
+  void AnswerRead(PendingCall pending, const ReadResult& result);
   void Refuse(PendingCall pending, const absl::Status& why);
+  // Like Refuse, but tries the archive if the error is that there is no usable replica here.
+  template <class Request>
+  void RefuseUnlessCold(PendingCall pending, const Request& request, const absl::Status& why);
 
   std::shared_ptr<CallStream> Self() {
     return std::static_pointer_cast<CallStream>(this->shared_from_this());

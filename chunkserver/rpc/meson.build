@@ -13,7 +13,9 @@ chunkserver_rpc_lib = static_library('appendfs_chunkserver_rpc',
   'replicate_queue.cc',
   'scrub_service.cc',
   'trace_service.cc',
+  'grpc_access_client.cc',
+  'transfer_service.cc',
   include_directories: root,
-  dependencies: [chunkserver_engine, links, rpc])
+  dependencies: [chunkserver_engine, chunkserver_archive, links, rpc])
 chunkserver_rpc = declare_dependency(link_with: chunkserver_rpc_lib,
-  dependencies: [chunkserver_engine, links, rpc])
+  dependencies: [chunkserver_engine, chunkserver_archive, links, rpc])

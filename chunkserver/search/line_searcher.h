@@ -24,6 +24,8 @@ class LineSearcher final : public ChunkSearcher {
   LineSearcher(ChunkReader& reader, ChunkStore& store);
   ~LineSearcher() override;  // fails the queued searches, then joins the threads
   void Search(const v1::SearchRequest& request, Answer answer) override;
+  // Returns the compiled pattern of the request.
+  absl::StatusOr<std::shared_ptr<const LineFinder>> FinderFor(const v1::SearchRequest& request);
 
  private:
   struct QueuedSearch {
@@ -41,7 +43,6 @@ class LineSearcher final : public ChunkSearcher {
   ChunkStore& store_;
   const SystemClock clock_;
 
-  absl::StatusOr<std::shared_ptr<const LineFinder>> FinderFor(const v1::SearchRequest& request);
   // A recently compiled pattern. Patterns are cached because compiling often takes longer than the
   // search itself.
   struct CachedPattern {

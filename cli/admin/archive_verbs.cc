@@ -2,11 +2,18 @@
 
 #include <CLI/CLI.hpp>
 #include <chrono>
+#include <memory>
+#include <optional>
+#include <thread>
 
+#include "cli/admin/archive_rule_verb.h"
 #include "cli/support/format.h"
+#include "cli/support/progress.h"
 #include "cli/support/run_command.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
+#include "common/util/plural.h"
+#include "common/util/units.h"
 
 namespace appendfs::cli {
 namespace {
@@ -34,6 +41,10 @@ absl::StatusOr<ExitCode> CallAndPrintArchive(const MasterAdminClient& master, Ou
     output.out << "the cluster has no archive; see --archive in appendfs-master(8)\n";
   } else {
     output.out << DescribeArchive(status) << "\n";
+    if (status.has_usage())
+      output.out << DescribeArchiveUsage(status.usage()) << "; "
+                 << Counted(status.usage().objects(), "object") << " of "
+                 << BytesWithUnit(status.usage().object_bytes()) << "\n";
     if (!status.problem().empty()) output.out << EscapeControls(status.problem()) << "\n";
     if (!archive.catalogues().empty()) output.out << table.Render();
   }
@@ -57,9 +68,10 @@ absl::StatusOr<ExitCode> CheckArchive(const MasterAdminClient& master, Output& o
                       {{"location", check.location()}, {"tls", check.uses_tls()}, {"tests", tests}})
                << "\n";
   else if (error.empty())
-    output.out << check.location() << " can store the metadata; file data is not archived\n"
-               << (check.uses_tls() ? ""
-                                    : "warning: with http://, all file names travel unencrypted\n");
+    output.out << check.location() << " can be the archive\n"
+               << (check.uses_tls()
+                       ? ""
+                       : "warning: with http://, all names and data travel unencrypted\n");
   if (!error.empty()) return MakeError(v1::INPUT_OUTPUT, error);
   return ExitCode::kDone;
 }
@@ -69,9 +81,59 @@ absl::StatusOr<ExitCode> TakeOverArchive(const MasterAdminClient& master, Output
       master.WithTimeoutOfAtLeast(kArchiveTimeout), output);
 }
 
+// Polls until the round that the leader has started is complete. Gives up if rounds fail and
+// nothing is uploaded for `limit`.
+absl::StatusOr<v1::ArchiveStatus> AwaitSync(const MasterAdminClient& master, Duration limit,
+                                            bool shows_progress) {
+  constexpr Duration kSyncPoll = std::chrono::milliseconds(100);
+  const SystemClock clock;
+  v1::SyncArchiveRequest request;
+  std::optional<Progress> progress;
+  uint64_t min_pending = UINT64_MAX;
+  for (Duration advanced = clock.Monotonic();; std::this_thread::sleep_for(kSyncPoll)) {
+    const absl::StatusOr<v1::SyncArchiveResponse> response = master.Call(request);
+    const bool is_overdue = clock.Monotonic() - advanced >= limit;
+    if (request.has_ticket() && !is_overdue &&
+        (IsTransient(response.status()) || HasReason(response.status(), v1::NOT_LEADER)))
+      continue;  // a failover
+    if (!response.ok()) return response.status();
+    const v1::ArchiveStatus& status = response->status();
+    if (response->done()) return status;
+    *request.mutable_ticket() = response->ticket();
+    const bool is_failing =
+        response->attempted() && (status.state() != "ok" || status.lost_chunks() > 0);
+    if (is_failing && (is_overdue || status.state() != "failing"))
+      return MakeError(v1::INPUT_OUTPUT, status.problem());
+    const uint64_t pending = status.usage().pending_bytes();
+    if (!is_failing) advanced = clock.Monotonic();
+    if (pending == 0 || pending >= min_pending) continue;
+    if (progress) {
+      progress->Advance(min_pending - pending);
+      advanced = clock.Monotonic();
+    } else {
+      progress.emplace("uploading", pending, shows_progress);
+    }
+    min_pending = pending;
+  }
+}
+
+absl::StatusOr<ExitCode> SyncArchive(const MasterAdminClient& master, const Context& context,
+                                     Output& output) {
+  APPENDFS_ASSIGN_OR_RETURN(
+      const v1::ArchiveStatus status,
+      AwaitSync(master, master.options().timeout, !output.json && Progress::IsTerminal()));
+  if (status.rules() == 0)
+    context.Warn("no directory has an archive rule, so only the metadata is in the bucket");
+  output.out << (output.json ? ToPrettyText({{"archive", ArchiveStatusToJson(status)}})
+                             : DescribeArchive(status))
+             << "\n";
+  return ExitCode::kDone;
+}
+
 }  // namespace
 
 Json ArchiveStatusToJson(const v1::ArchiveStatus& status) {
+  const v1::ArchiveUsage& usage = status.usage();
   return {
       {"state", status.state().empty() ? "off" : status.state()},
       {"problem", status.problem()},
@@ -79,22 +141,53 @@ Json ArchiveStatusToJson(const v1::ArchiveStatus& status) {
       {"metadata_as_of", status.restorable_ns() ? Json(IsoTime(status.restorable_ns())) : Json()},
       {"behind", status.behind()},
       {"catalogues", status.catalogues()},
-      {"catalogue_bytes", status.catalogue_bytes()}};
+      {"catalogue_bytes", status.catalogue_bytes()},
+      {"rules", status.rules()},
+      {"data_as_of", status.data_ns() ? Json(IsoTime(status.data_ns())) : Json()},
+      {"local_bytes", usage.local_bytes()},
+      {"pending_bytes", usage.pending_bytes()},
+      {"archived_bytes", usage.archived_bytes()},
+      {"cold_bytes", usage.cold_bytes()},
+      {"recalling_bytes", usage.recalling_bytes()},
+      {"objects", usage.objects()},
+      {"object_bytes", usage.object_bytes()},
+      {"lost_chunks", status.lost_chunks()}};
 }
 
 std::string DescribeArchive(const v1::ArchiveStatus& status) {
   const std::string state = StrCat(status.state(), status.behind() ? ", behind" : "");
   if (status.restorable_ns() == 0)
     return StrCat(state, "; this leader has not written a catalogue");
-  return StrCat(state, "; metadata (no file data) as of ", LocalTime(status.restorable_ns()),
-                " in ", status.location());
+  if (status.data_ns() != 0)
+    return StrCat(state, "; restorable up to ", LocalTime(status.data_ns()), " from ",
+                  status.location());
+  return StrCat(
+      state,
+      status.rules() == 0 ? "; metadata (no file data)" : "; file data is incomplete; metadata",
+      " as of ", LocalTime(status.restorable_ns()), " in ", status.location());
+}
+
+std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage) {
+  std::string text = StrCat(BytesWithUnit(usage.local_bytes()), " only local, ",
+                            BytesWithUnit(usage.archived_bytes()), " archived, ",
+                            BytesWithUnit(usage.cold_bytes()), " cold");
+  if (usage.pending_bytes() > 0)
+    text += StrCat(", ", BytesWithUnit(usage.pending_bytes()), " to upload");
+  if (usage.recalling_bytes() > 0)
+    text += StrCat(", ", BytesWithUnit(usage.recalling_bytes()), " to recall");
+  return text;
 }
 
 void AddArchiveVerbs(CLI::App& app, Context& context) {
-  CLI::App* const archive = app.add_subcommand(
-      "archive", "Manage the backups of the metadata in an S3 bucket; file data is not copied");
-  archive->fallthrough();
-  archive->require_subcommand(1);
+  CLI::App* const archive = AddArchiveRuleVerb(app, context);
+  AddVerb(*archive, context, "sync",
+          "Wait until everything that was acknowledged so far can be restored from the bucket",
+          [&context] {
+            return RunMutatingCommand(context,
+                                      [&](const MasterAdminClient& master, Output& output) {
+                                        return SyncArchive(master, context, output);
+                                      });
+          });
   AddVerb(
       *archive, context, "status", "Show the state of the archive, and list its catalogues",
       [&context] { return RunAdminCommand(context, CallAndPrintArchive<v1::GetArchiveRequest>); });
@@ -110,6 +203,7 @@ void AddArchiveVerbs(CLI::App& app, Context& context) {
           [&context] {
             return RunMutatingCommand(context, CallAndPrintArchive<v1::ForgetArchiveRequest>);
           });
+  for (CLI::App* verb : archive->get_subcommands({})) verb->excludes(archive->get_option("DIR"));
 }
 
 }  // namespace appendfs::cli

@@ -14,5 +14,6 @@ void AddArchiveVerbs(CLI::App& app, Context& context);
 Json ArchiveStatusToJson(const v1::ArchiveStatus& status);
 // Returns one line with the time up to which the metadata can be restored.
 std::string DescribeArchive(const v1::ArchiveStatus& status);
+std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage);
 
 }  // namespace appendfs::cli

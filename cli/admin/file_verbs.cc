@@ -68,6 +68,9 @@ Json ToJson(const v1::ChunkInfo& info) {
             {"capacity", chunk.capacity()},  {"primary_id", chunk.primary_id()}};
   if (chunk.state() == v1::SEALED) json["crc32c"] = absl::StrFormat("%08x", chunk.crc32c());
   if (!info.sha256().empty()) json["sha256"] = absl::BytesToHexString(ToAbsl(info.sha256()));
+  json["tier"] = chunk.tier() == v1::TIER_LOCAL  ? "local"
+                 : chunk.tier() == v1::TIER_COLD ? "cold"
+                                                 : "archived";
   json["replicas"] = Json::array();
   for (const v1::ReplicaInfo& replica : info.replicas())
     json["replicas"].push_back(ToJson(replica));
@@ -177,7 +180,8 @@ void PrintFile(const std::string& path, const v1::GetFileResponse& file,
       row.assign(6, "");
     }
     if (info.replicas().empty()) {
-      row.insert(row.end(), {"none", "", ""});
+      const bool is_local = chunk.tier() == v1::TIER_LOCAL;
+      row.insert(row.end(), {is_local ? "none" : "the bucket", is_local ? "" : "cold", ""});
       table.Add(std::move(row));
     }
   }

@@ -15,6 +15,10 @@ bool IsFinal(const v1::Chunk& chunk) {
   return chunk.state() == v1::SEALED || chunk.state() == v1::PARKED;
 }
 
+bool IsOnlyInBucket(const v1::ChunkInfo& info) {
+  return info.chunk().tier() != v1::TIER_LOCAL && info.replicas().empty();
+}
+
 std::string Describe(const v1::ChunkInfo& info) {
   std::string text;
   for (const v1::ReplicaInfo& replica : info.replicas())
@@ -49,6 +53,7 @@ ReplicaVerdict VerdictOf(const v1::Chunk& chunk, const v1::ReplicaInfo& replica)
 }
 
 ChunkVerdict VerdictOf(const v1::ChunkInfo& info) {
+  if (IsOnlyInBucket(info)) return ChunkVerdict::kHealthy;
   int good = 0, unreachable = 0;
   for (const v1::ReplicaInfo& replica : info.replicas()) {
     const ReplicaVerdict verdict = VerdictOf(info.chunk(), replica);
@@ -56,7 +61,7 @@ ChunkVerdict VerdictOf(const v1::ChunkInfo& info) {
     unreachable += verdict == ReplicaVerdict::kUnreachable;
   }
   if (good >= kTargetReplicas) return ChunkVerdict::kHealthy;
-  if (good == 2) return ChunkVerdict::kUnderReplicated;
+  if (good == 2 || info.chunk().tier() != v1::TIER_LOCAL) return ChunkVerdict::kUnderReplicated;
   if (good == 1) return ChunkVerdict::kAtRisk;
   return unreachable > 0 ? ChunkVerdict::kUnavailable : ChunkVerdict::kLost;
 }
@@ -82,7 +87,9 @@ void FsckReport::Add(const v1::TreeFile& file) {
       if (!IsFinal(info.chunk())) length = std::max(length, replica.length());
     }
     bytes_ += length;
-    if (info.replicas_size() < kTargetReplicas)
+    if (IsOnlyInBucket(info))
+      ++cold_chunks_;
+    else if (info.replicas_size() < kTargetReplicas)
       replicas_[static_cast<size_t>(ReplicaVerdict::kMissing)] +=
           kTargetReplicas - info.replicas_size();
     if (verdict < ChunkVerdict::kAtRisk) continue;
@@ -134,6 +141,7 @@ void FsckReport::Finish(std::optional<uint64_t> read_bytes) {
       json["chunk_states"][std::string(NameOf(static_cast<ChunkVerdict>(i)))] = chunks_[i];
       json["replicas"][std::string(NameOf(static_cast<ReplicaVerdict>(i)))] = replicas_[i];
     }
+    json["cold_chunks"] = cold_chunks_;
     if (read_bytes) json["read_bytes"] = *read_bytes;
     output_.out << ToText(json) << "\n";
     return;
@@ -150,6 +158,10 @@ void FsckReport::Finish(std::optional<uint64_t> read_bytes) {
               << of(replicas_, ReplicaVerdict::kMissing) << " missing, "
               << of(replicas_, ReplicaVerdict::kDamaged) << " damaged, "
               << of(replicas_, ReplicaVerdict::kUnreachable) << " unreachable\n";
+  if (cold_chunks_ > 0)
+    output_.out
+        << "    cold: " << cold_chunks_
+        << " chunks are only in the bucket, and were not checked; see 'appendfs archive status'\n";
   if (read_bytes) output_.out << "    read: " << BytesWithUnit(*read_bytes) << " from the disks\n";
 }
 

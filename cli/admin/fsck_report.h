@@ -51,7 +51,7 @@ class FsckReport {
   Output& output_;
   File file_;
   uint64_t last_inode_ = 0;
-  uint64_t files_ = 0, directories_ = 0, bytes_ = 0, all_chunks_ = 0;
+  uint64_t files_ = 0, directories_ = 0, bytes_ = 0, all_chunks_ = 0, cold_chunks_ = 0;
   std::array<uint64_t, 5> replicas_{}, chunks_{};  // replica and chunk counts, indexed by verdict
 };
 

@@ -34,6 +34,7 @@ cli_admin_lib = static_library('appendfs_cli_admin',
   'trace_verbs.cc',
   'verbs.cc',
   'archive_verbs.cc',
+  'archive_rule_verb.cc',
   include_directories: root,
   dependencies: cli_copy)
 cli_admin = declare_dependency(link_with: cli_admin_lib, dependencies: cli_copy)

@@ -22,6 +22,7 @@ struct Step {
 constexpr Step kSteps[] = {
     {"expiry of /", "expire"},
     {"is not being archived", "archive status"},
+    {"the archive cannot ", "archive status"},
     {" is older than the cluster", "admin events --kind metadata-rolled-back"},
     {"new files cannot be written", "admin servers", "nothing can be appended to new files"},
     {" masters are left", "admin masters"},

@@ -31,6 +31,7 @@ std::string InUnits(uint64_t value, const Unit (&units)[N], const char* smallest
 std::string FormatValue(const v1::Setting& setting, uint64_t value) {
   switch (setting.kind()) {
     case v1::Setting::MILLISECONDS: return value ? InUnits(value, kTimes, "ms") : "0s";
+    case v1::Setting::BYTES:
     case v1::Setting::BYTES_PER_SECOND: return InUnits(value, kSizes, "");
     case v1::Setting::WORD:
       if (value < static_cast<uint64_t>(setting.words_size()))
@@ -58,6 +59,7 @@ absl::StatusOr<uint64_t> Parse(const v1::Setting& setting, const std::string& te
       if (time.ok()) value = static_cast<uint64_t>(time->count());
       break;
     }
+    case v1::Setting::BYTES:
     case v1::Setting::BYTES_PER_SECOND: value = ParseBytes(text); break;
     case v1::Setting::WORD:
       for (int i = 0; i < setting.words_size(); ++i)
@@ -74,6 +76,7 @@ const char* UnitName(const v1::Setting& setting) {
   switch (setting.kind()) {
     case v1::Setting::MILLISECONDS: return "ms";
     case v1::Setting::BYTES_PER_SECOND: return "bytes/s";
+    case v1::Setting::BYTES: return "bytes";
     case v1::Setting::PERCENT: return "%";
     default: return "";
   }

@@ -191,6 +191,7 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
                           Counted(expiry.files_by_age() + expiry.files_by_size(), "file"),
                           " removed by this leader"));
   if (status.has_archive()) line("archive", DescribeArchive(status.archive()));
+  if (status.archive().has_usage()) line("tiers", DescribeArchiveUsage(status.archive().usage()));
   line("metadata",
        StrCat(Counted(status.inodes(), "inode"), ", ", Counted(status.sessions(), "session")));
   line("master", StrCat("up ", HumanTime(status.uptime_ms() / 1000),

@@ -166,7 +166,8 @@ CLI::App* AddVerb(CLI::App& parent, Context& context, const std::string& name,
       "--json (see 'appendfs --help')");
   verb->callback([&context, verb, action = std::move(action)] {
     RefuseEmptyValues(*verb);
-    context.action = action;
+    // The callback of a nested subcommand has run first.
+    if (verb->get_subcommands().empty()) context.action = action;
   });
   return verb;
 }

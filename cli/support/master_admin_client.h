@@ -76,6 +76,9 @@
   X(Archive, CheckArchive, CheckArchiveRequest, CheckArchiveResponse)                    \
   X(Archive, TakeOverArchive, TakeOverArchiveRequest, GetArchiveResponse)                \
   X(Archive, ForgetArchive, ForgetArchiveRequest, GetArchiveResponse)                    \
+  X(Archive, SetArchiveRule, SetArchiveRuleRequest, SetArchiveRuleResponse)              \
+  X(Archive, ListArchiveRules, ListArchiveRulesRequest, ListArchiveRulesResponse)        \
+  X(Archive, SyncArchive, SyncArchiveRequest, SyncArchiveResponse)                       \
   X(Sessions, ListSessions, ListSessionsRequest, ListSessionsResponse)                   \
   X(Sessions, EndSpool, EndSpoolRequest, EndSpoolResponse)
 // clang-format on

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,6 +32,24 @@ class Bucket {
   virtual absl::StatusOr<std::vector<Object>> List(const std::string& directory) = 0;
   // Succeeds if there is no such object.
   virtual absl::Status Delete(const std::string& key) = 0;
+
+  // The defaults of the next three methods use those above.
+
+  // Visits all objects below `directory`, at any depth and in any order.
+  virtual absl::Status ListTree(const std::string& directory,
+                                const std::function<void(const Object&)>& visit);
+  static constexpr size_t kMaxKeysPerDelete = 1000;
+  virtual absl::Status DeleteMany(std::span<const std::string> keys);
+  // Returns NO_ENTRY unless the object exists in this version, or in any if `version` is empty.
+  // Returns the version otherwise, which is empty in a bucket without versions.
+  virtual absl::StatusOr<std::string> FindVersion(const std::string& key,
+                                                  const std::string& version);
+
+  // Returns true if the operator has enabled Object Lock.
+  virtual bool has_object_lock() const { return false; }
+  // Protects a version in compliance mode, so that not even the bucket's owner can delete it before
+  // `until_ns`.
+  virtual absl::Status Lock(const std::string& key, const std::string& version, uint64_t until_ns);
 };
 
 }  // namespace appendfs

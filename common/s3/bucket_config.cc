@@ -13,8 +13,9 @@ namespace {
 
 using ConfigValues = std::map<std::string, std::string>;
 
-constexpr std::string_view kConfigNames[] = {"endpoint",   "bucket",     "prefix",  "region",
-                                             "access-key", "secret-key", "ca-file", "addressing"};
+constexpr std::string_view kConfigNames[] = {"endpoint", "bucket",     "prefix",
+                                             "region",   "access-key", "secret-key",
+                                             "ca-file",  "addressing", "object-lock"};
 
 std::string Trimmed(std::string text) {
   absl::StripAsciiWhitespace(&text);
@@ -40,7 +41,8 @@ absl::StatusOr<ConfigValues> ParseValues(std::string_view text, const std::strin
       return MakeError(v1::INVALID,
                        StrCat(path, ":", number,
                               ": expected NAME = VALUE, with one of the names endpoint, bucket, "
-                              "prefix, region, access-key, secret-key, ca-file and addressing"));
+                              "prefix, region, access-key, secret-key, ca-file, addressing and "
+                              "object-lock"));
     std::string value = Trimmed(line.substr(equals + 1));
     if (value.size() >= 2 && value.starts_with('"') && value.ends_with('"'))
       value = value.substr(1, value.size() - 2);
@@ -94,6 +96,10 @@ absl::StatusOr<BucketConfig> ParseBucketConfig(std::string_view text, const std:
   config.bucket_in_host = addressing == "virtual";
   if (!addressing.empty() && addressing != "path" && !config.bucket_in_host)
     return invalid("addressing must be 'path' or 'virtual'");
+  const std::string& object_lock = values["object-lock"];
+  config.object_lock = object_lock == "compliance";
+  if (!object_lock.empty() && object_lock != "off" && !config.object_lock)
+    return invalid("object-lock must be 'compliance' or 'off'");
   return config;
 }
 

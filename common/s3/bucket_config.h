@@ -19,6 +19,7 @@ struct BucketConfig {
   std::string access_key, secret_key;
   std::string ca_file;          // empty for the system's CAs
   bool bucket_in_host = false;  // virtual-hosted style rather than path style
+  bool object_lock = false;     // retained files may be locked in the bucket, in compliance mode
 };
 
 // Errors are INVALID, and name `path` and the line. They never quote a value, which may be a key.

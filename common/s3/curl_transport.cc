@@ -13,6 +13,7 @@ namespace {
 
 constexpr int kCancelPollMs = 100;
 constexpr long kConnectTimeoutSeconds = 10;
+constexpr long kReceiveBufferBytes = 256 << 10;
 // A transfer may take any time, but fails if it is slower than this for so long.
 constexpr long kMinBytesPerSecond = 1000, kStallSeconds = 30;
 
@@ -34,6 +35,12 @@ size_t WriteResponseBody(char* bytes, size_t /*size*/, size_t count, void* conte
   if (transfer.response.body.size() + count > transfer.max_bytes) return 0;
   transfer.response.body.append(bytes, count);
   return count;
+}
+
+std::string ResponseHeader(CURL* easy, const char* name) {
+  curl_header* header = nullptr;
+  return curl_easy_header(easy, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK ? header->value
+                                                                                 : "";
 }
 
 absl::Status CurlError(CURLcode code, std::string_view detail) {
@@ -70,6 +77,8 @@ class CurlTransport final : public HttpTransport {
     const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers(lines,
                                                                               curl_slist_free_all);
     CurlTransfer transfer{.unsent = request.body, .max_bytes = request.max_response_bytes};
+    if (request.headers.contains("range"))
+      transfer.response.body.reserve(request.max_response_bytes);
     std::array<char, CURL_ERROR_SIZE> detail{};
     const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> easy(curl_easy_init(),
                                                                    curl_easy_cleanup);
@@ -84,9 +93,9 @@ class CurlTransport final : public HttpTransport {
     long status = 0;
     curl_easy_getinfo(easy.get(), CURLINFO_RESPONSE_CODE, &status);
     transfer.response.status = static_cast<int>(status);
-    curl_header* date = nullptr;
-    if (curl_easy_header(easy.get(), "date", 0, CURLH_HEADER, -1, &date) == CURLHE_OK)
-      transfer.response.date = date->value;
+    transfer.response.date = ResponseHeader(easy.get(), "date");
+    transfer.response.content_range = ResponseHeader(easy.get(), "content-range");
+    transfer.response.version = ResponseHeader(easy.get(), "x-amz-version-id");
     return std::move(transfer.response);
   }
 
@@ -111,12 +120,19 @@ class CurlTransport final : public HttpTransport {
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, kStallSeconds);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, WriteResponseBody);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, &transfer);
-    if (!ca_file_.empty()) {
+    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, kReceiveBufferBytes);
+    if (!request.ca_pem.empty()) {
+      curl_blob pem{const_cast<char*>(request.ca_pem.data()), request.ca_pem.size(),
+                    CURL_BLOB_COPY};
+      curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &pem);
+      curl_easy_setopt(easy, CURLOPT_CAPATH, nullptr);
+    } else if (!ca_file_.empty()) {
       curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file_.c_str());
       curl_easy_setopt(easy, CURLOPT_CAPATH, nullptr);
     }
     curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request.method.c_str());
-    if (request.method != "PUT") return;
+    if (request.method != "PUT" && request.method != "POST") return;
     curl_easy_setopt(easy, CURLOPT_UPLOAD, 1L);
     curl_easy_setopt(easy, CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request.body.size()));
     curl_easy_setopt(easy, CURLOPT_READFUNCTION, ReadRequestBody);

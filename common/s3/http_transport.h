@@ -21,11 +21,13 @@ class HttpTransport {
     std::map<std::string, std::string> headers;  // with lower-case names
     std::string_view body;
     size_t max_response_bytes = 64 << 20;
+    std::string_view ca_pem;  // replaces the transport's CAs unless it is empty
   };
   struct Response {
     int status = 0;
     std::string date;  // the Date header
     std::string body;
+    std::string content_range, version;  // the headers Content-Range and x-amz-version-id
   };
 
   virtual ~HttpTransport() = default;

@@ -1,7 +1,9 @@
 # The client for S3-compatible object stores. Only servers link it.
 s3_lib = static_library('appendfs_s3',
+  'bucket.cc',
   'bucket_config.cc',
   'curl_transport.cc',
+  'presigned_client.cc',
   'responses.cc',
   's3_bucket.cc',
   'signer.cc',

@@ -61,6 +61,8 @@ constexpr KnownS3Error kKnownS3Errors[] = {
      "access is denied: allow the key to list the bucket, and to put, get and delete objects"},
     {"NoSuchBucket", "", v1::INVALID, "the bucket does not exist: create it, or check its name"},
     {"NoSuchKey", "", v1::NO_ENTRY, "the object does not exist"},
+    {"NoSuchVersion", "", v1::NO_ENTRY, "the object does not exist"},
+    {"InvalidRange", "", v1::CHECKSUM_MISMATCH, "the object is shorter than it was written"},
     {"AuthorizationHeaderMalformed", "", v1::INVALID, kWrongRegion},
     {"PermanentRedirect", "", v1::INVALID, kWrongRegion},
     {"RequestTimeTooSkewed", "", v1::INVALID,
@@ -103,6 +105,18 @@ absl::StatusOr<ListingPage> ParseListingPage(std::string_view body) {
   if (is_encoded)
     for (Bucket::Object& listed : page.objects) listed.key = UrlDecode(listed.key);
   return page;
+}
+
+absl::Status ParseDeleteResult(std::string_view body) {
+  const absl::StatusOr<std::vector<XmlElement>> elements = ParseXmlElements(body);
+  if (!elements.ok() || elements->empty() || elements->back().path != "/DeleteResult")
+    return MakeError(v1::INPUT_OUTPUT, "the response to a deletion is malformed");
+  for (const auto& [path, text] : *elements)
+    if (path == "/DeleteResult/Error/Code" && text != "NoSuchKey")
+      return MakeError(v1::INPUT_OUTPUT, StrCat("an object was not deleted (",
+                                                EscapeControls(text.substr(0, kMaxQuotedBytes)),
+                                                "): allow the key to delete objects"));
+  return absl::OkStatus();
 }
 
 std::optional<int64_t> ClockSkewSeconds(const HttpTransport::Response& response, uint64_t now_ns) {

@@ -20,6 +20,11 @@ struct ListingPage {
 // complete, because callers conclude that objects do not exist.
 absl::StatusOr<ListingPage> ParseListingPage(std::string_view body);
 
+// Returns OK if the body is a DeleteObjects response that reports no failure.
+absl::Status ParseDeleteResult(std::string_view body);
+
+inline constexpr uint64_t kMaxS3ErrorBytes = 8 << 10;  // of an error response to a ranged GET
+
 // Returns how many seconds the local clock is ahead of the server's, if the response has a date.
 std::optional<int64_t> ClockSkewSeconds(const HttpTransport::Response& response, uint64_t now_ns);
 // Describes a difference from `ClockSkewSeconds`, with the remedy.

@@ -4,15 +4,15 @@
 #include <set>
 #include <utility>
 
+#include "absl/time/time.h"
 #include "common/s3/responses.h"
-#include "common/security/secrets.h"
+#include "common/s3/retry.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
 
-constexpr int kMaxS3Attempts = 4;
-constexpr Duration kFirstS3Backoff = std::chrono::milliseconds(200);
+constexpr char kS3Namespace[] = " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
 constexpr uint64_t kMaxObjectBytes = 5ull << 30;
 constexpr int kMaxKeysPerPage = 1000;
 
@@ -39,26 +39,26 @@ absl::Status S3Bucket::WithLocation(const absl::Status& status) const {
   return MakeError(ReasonOf(status), StrCat(location(), ": ", FromAbsl(status.message())));
 }
 
-absl::StatusOr<std::string> S3Bucket::SendOnce(const S3Request& request) {
+absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& request) {
   HttpTransport::Request http = SignS3Request(config_, request, clock_.WallNanos());
-  if (request.method == "GET" && !request.key.empty()) http.max_response_bytes = kMaxObjectBytes;
+  if (request.method == "GET" && !request.key.empty())
+    http.max_response_bytes =
+        request.headers.contains("range") ? kMaxS3ErrorBytes : kMaxObjectBytes;
   APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, transport_->Send(http));
   clock_skew_seconds_ = ClockSkewSeconds(response, clock_.WallNanos());
   if (response.status / 100 != 2) return S3Error(response, clock_.WallNanos());
-  return std::move(response.body);
+  return response;
 }
 
-absl::StatusOr<std::string> S3Bucket::Send(const S3Request& request) {
-  for (int attempt = 1;; ++attempt) {
-    absl::StatusOr<std::string> body = SendOnce(request);
-    if (body.ok()) return body;
+absl::StatusOr<HttpTransport::Response> S3Bucket::Send(const S3Request& request) {
+  auto result = SendWithRetries(*transport_, [&](int attempt) {
+    absl::StatusOr<HttpTransport::Response> response = SendOnce(request);
     // No other writer uses the key, so an earlier attempt has succeeded and its response was lost.
-    if (attempt > 1 && HasReason(body.status(), v1::ENTRY_EXISTS)) return std::string();
-    if (!IsTransient(body.status()) || attempt == kMaxS3Attempts)
-      return WithLocation(body.status());
-    const int jitter = static_cast<unsigned char>(RandomBytes(1)[0]);
-    transport_->Pause(kFirstS3Backoff * (1 << (attempt - 1)) * (256 + jitter) / 512);
-  }
+    if (attempt > 1 && HasReason(response.status(), v1::ENTRY_EXISTS)) response.emplace();
+    return response;
+  });
+  if (!result.ok()) return WithLocation(result.status());
+  return result;
 }
 
 absl::Status S3Bucket::Put(const std::string& key, std::string_view bytes) {
@@ -84,7 +84,9 @@ absl::Status S3Bucket::PutWithMd5(const std::string& key, std::string_view bytes
 }
 
 absl::StatusOr<std::string> S3Bucket::Get(const std::string& key) {
-  return Send({.method = "GET", .key = config_.prefix + key});
+  const S3Request request{.method = "GET", .key = config_.prefix + key};
+  APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, Send(request));
+  return std::move(response.body);
 }
 
 absl::StatusOr<std::vector<Bucket::Object>> S3Bucket::List(const std::string& directory) {
@@ -93,6 +95,19 @@ absl::StatusOr<std::vector<Bucket::Object>> S3Bucket::List(const std::string& di
 
 absl::StatusOr<std::vector<Bucket::Object>> S3Bucket::ListInPages(const std::string& directory,
                                                                   int page_size) {
+  std::vector<Object> objects;
+  APPENDFS_RETURN_IF_ERROR(VisitListing(directory, page_size, /*recursive=*/false,
+                                        [&](const Object& object) { objects.push_back(object); }));
+  return objects;
+}
+
+absl::Status S3Bucket::ListTree(const std::string& directory,
+                                const std::function<void(const Object&)>& visit) {
+  return VisitListing(directory, kMaxKeysPerPage, /*recursive=*/true, visit);
+}
+
+absl::Status S3Bucket::VisitListing(const std::string& directory, int page_size, bool recursive,
+                                    const std::function<void(const Object&)>& visit) {
   const std::string prefix = config_.prefix + directory;
   // Without the encoding, one foreign key with a control character would make the XML invalid.
   S3Request request{.method = "GET",
@@ -101,19 +116,18 @@ absl::StatusOr<std::vector<Bucket::Object>> S3Bucket::ListInPages(const std::str
                               {"list-type", "2"},
                               {"max-keys", StrCat(page_size)},
                               {"prefix", prefix}}};
-  std::vector<Object> objects;
+  if (recursive) request.query.erase("delimiter");
   std::set<std::string> tokens;
   while (true) {
-    APPENDFS_ASSIGN_OR_RETURN(const std::string body, Send(request));
-    const absl::StatusOr<ListingPage> page = ParseListingPage(body);
+    APPENDFS_ASSIGN_OR_RETURN(const HttpTransport::Response response, Send(request));
+    const absl::StatusOr<ListingPage> page = ParseListingPage(response.body);
     if (!page.ok()) return WithLocation(page.status());
     for (const Object& object : page->objects) {
       if (!object.key.starts_with(prefix))
         return WithLocation(MakeError(v1::INPUT_OUTPUT, "the server lists keys of another prefix"));
-      if (object.key != prefix)
-        objects.push_back({object.key.substr(config_.prefix.size()), object.bytes});
+      if (object.key != prefix) visit({object.key.substr(config_.prefix.size()), object.bytes});
     }
-    if (page->next_token.empty()) return objects;
+    if (page->next_token.empty()) return absl::OkStatus();
     if (!tokens.insert(page->next_token).second)
       return WithLocation(MakeError(v1::INPUT_OUTPUT, "the server repeats a page of its listing"));
     request.query["continuation-token"] = page->next_token;
@@ -124,6 +138,58 @@ absl::Status S3Bucket::Delete(const std::string& key) {
   absl::Status status = Send({.method = "DELETE", .key = config_.prefix + key}).status();
   if (HasReason(status, v1::NO_ENTRY)) return absl::OkStatus();
   return status;
+}
+
+absl::Status S3Bucket::DeleteMany(std::span<const std::string> keys) {
+  if (keys.empty()) return absl::OkStatus();
+  // Neither the prefix nor any key of ours has a character that XML would have to escape.
+  std::string body = StrCat("<Delete", kS3Namespace, "><Quiet>true</Quiet>");
+  for (const std::string& key : keys)
+    body += StrCat("<Object><Key>", config_.prefix, key, "</Key></Object>");
+  body += "</Delete>";
+  const auto response = Send({.method = "POST",
+                              .query = {{"delete", ""}},
+                              .headers = {{"content-md5", ContentMd5(body)}},
+                              .body = body});
+  if (HasReason(response.status(), v1::NOT_SUPPORTED)) return Bucket::DeleteMany(keys);
+  if (!response.ok()) return response.status();
+  const absl::Status deleted = ParseDeleteResult(response->body);
+  return deleted.ok() ? deleted : WithLocation(deleted);
+}
+
+absl::Status S3Bucket::DeleteVersion(const std::string& key, const std::string& version) {
+  return Send({.method = "DELETE", .key = config_.prefix + key, .query = {{"versionId", version}}})
+      .status();
+}
+
+absl::StatusOr<std::string> S3Bucket::FindVersion(const std::string& key,
+                                                  const std::string& version) {
+  // The response to a HEAD would not say whether the object or the bucket is missing.
+  S3Request request{
+      .method = "GET", .key = config_.prefix + key, .headers = {{"range", "bytes=0-0"}}};
+  if (!version.empty()) request.query["versionId"] = version;
+  APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, Send(request));
+  return std::move(response.version);
+}
+
+absl::Status S3Bucket::Lock(const std::string& key, const std::string& version, uint64_t until_ns) {
+  if (version.empty())
+    return WithLocation(MakeError(v1::NOT_SUPPORTED,
+                                  "the bucket has no versions: create it with Object Lock, or "
+                                  "remove object-lock from the archive file"));
+  const std::string until =
+      absl::FormatTime("%Y-%m-%dT%H:%M:%SZ",
+                       absl::FromUnixSeconds(static_cast<int64_t>(until_ns / 1'000'000'000 + 1)),
+                       absl::UTCTimeZone());
+  const std::string body =
+      StrCat("<Retention", kS3Namespace, "><Mode>COMPLIANCE</Mode><RetainUntilDate>", until,
+             "</RetainUntilDate></Retention>");
+  return Send({.method = "PUT",
+               .key = config_.prefix + key,
+               .query = {{"retention", ""}, {"versionId", version}},
+               .headers = {{"content-md5", ContentMd5(body)}},
+               .body = body})
+      .status();
 }
 
 }  // namespace appendfs

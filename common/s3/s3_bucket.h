@@ -31,18 +31,27 @@ class S3Bucket final : public Bucket {
   absl::StatusOr<std::string> Get(const std::string& key) override;
   absl::StatusOr<std::vector<Object>> List(const std::string& directory) override;
   absl::Status Delete(const std::string& key) override;
+  absl::Status ListTree(const std::string& directory,
+                        const std::function<void(const Object&)>& visit) override;
+  absl::Status DeleteMany(std::span<const std::string> keys) override;
+  absl::StatusOr<std::string> FindVersion(const std::string& key,
+                                          const std::string& version) override;
+  bool has_object_lock() const override { return config_.object_lock; }
+  absl::Status Lock(const std::string& key, const std::string& version, uint64_t until_ns) override;
 
   // For testing a server's behaviour.
   absl::Status PutWithMd5(const std::string& key, std::string_view bytes, const std::string& md5);
   absl::StatusOr<std::vector<Object>> ListInPages(const std::string& directory, int page_size);
+  absl::Status DeleteVersion(const std::string& key, const std::string& version);
   // Returns how far the local clock was ahead of the server's at the last response.
   std::optional<int64_t> clock_skew_seconds() const { return clock_skew_seconds_; }
   const BucketConfig& config() const { return config_; }
 
  private:
-  // Returns the body of the response.
-  absl::StatusOr<std::string> Send(const S3Request& request);
-  absl::StatusOr<std::string> SendOnce(const S3Request& request);
+  absl::StatusOr<HttpTransport::Response> Send(const S3Request& request);
+  absl::StatusOr<HttpTransport::Response> SendOnce(const S3Request& request);
+  absl::Status VisitListing(const std::string& directory, int page_size, bool recursive,
+                            const std::function<void(const Object&)>& visit);
   absl::Status WithLocation(const absl::Status& status) const;
 
   const BucketConfig config_;

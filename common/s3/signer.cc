@@ -3,6 +3,7 @@
 #include <openssl/evp.h>
 
 #include <array>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
@@ -26,47 +27,104 @@ std::string UriEncode(std::string_view text, std::string_view unreserved = "-_.~
   return encoded;
 }
 
+// The steps that signed headers and presigned URLs have in common.
+class RequestSigner {
+ public:
+  RequestSigner(const BucketConfig& config, S3Request unsigned_request, uint64_t now_ns)
+      : request(std::move(unsigned_request)),
+        time(absl::FormatTime("%Y%m%dT%H%M%SZ", absl::FromUnixNanos(static_cast<int64_t>(now_ns)),
+                              absl::UTCTimeZone())),
+        config_(config) {
+    request.headers["host"] =
+        config.bucket_in_host ? StrCat(config.bucket, ".", config.host) : config.host;
+  }
+
+  std::string Credential() const { return StrCat(config_.access_key, "/", Scope()); }
+  std::string HeaderNames() const {
+    std::string names;
+    for (const auto& [name, value] : request.headers)
+      names += StrCat(names.empty() ? "" : ";", name);
+    return names;
+  }
+  std::string Url() const {
+    return StrCat(config_.uses_tls ? "https://" : "http://", request.headers.at("host"), Path(),
+                  request.query.empty() ? "" : "?", Query());
+  }
+  std::string Signature(std::string_view body_hash) const {
+    std::string canonical = StrCat(request.method, "\n", Path(), "\n", Query(), "\n");
+    for (const auto& [name, value] : request.headers) canonical += StrCat(name, ":", value, "\n");
+    canonical += StrCat("\n", HeaderNames(), "\n", body_hash);
+    std::string key = HmacSha256(StrCat("AWS4", config_.secret_key), time.substr(0, 8));
+    key = HmacSha256(HmacSha256(HmacSha256(key, config_.region), "s3"), "aws4_request");
+    return absl::BytesToHexString(
+        HmacSha256(key, StrCat("AWS4-HMAC-SHA256\n", time, "\n", Scope(), "\n",
+                               absl::BytesToHexString(Sha256(canonical)))));
+  }
+
+  S3Request request;
+  const std::string time;
+
+ private:
+  std::string Scope() const {
+    return StrCat(time.substr(0, 8), "/", config_.region, "/s3/aws4_request");
+  }
+  std::string Path() const {
+    std::string path = config_.bucket_in_host ? "" : StrCat("/", config_.bucket);
+    if (path.empty() || !request.key.empty()) path += StrCat("/", UriEncode(request.key, "-_.~/"));
+    return path;
+  }
+  std::string Query() const {
+    std::string query;
+    for (const auto& [name, value] : request.query)
+      query += StrCat(query.empty() ? "" : "&", UriEncode(name), "=", UriEncode(value));
+    return query;
+  }
+
+  const BucketConfig& config_;
+};
+
 }  // namespace
 
 HttpTransport::Request SignS3Request(const BucketConfig& config, const S3Request& request,
                                      uint64_t now_ns) {
-  const std::string host =
-      config.bucket_in_host ? StrCat(config.bucket, ".", config.host) : config.host;
-  std::string path = config.bucket_in_host ? "" : StrCat("/", config.bucket);
-  if (path.empty() || !request.key.empty()) path += StrCat("/", UriEncode(request.key, "-_.~/"));
-  std::string query;
-  for (const auto& [name, value] : request.query)
-    query += StrCat(query.empty() ? "" : "&", UriEncode(name), "=", UriEncode(value));
-  const std::string time = absl::FormatTime(
-      "%Y%m%dT%H%M%SZ", absl::FromUnixNanos(static_cast<int64_t>(now_ns)), absl::UTCTimeZone());
+  RequestSigner signer(config, request, now_ns);
   const std::string body_hash = absl::BytesToHexString(Sha256(request.body));
-
+  signer.request.headers["x-amz-content-sha256"] = body_hash;
+  signer.request.headers["x-amz-date"] = signer.time;
   HttpTransport::Request http{.method = request.method,
-                              .url = StrCat(config.uses_tls ? "https://" : "http://", host, path,
-                                            query.empty() ? "" : "?", query),
-                              .headers = request.headers,
+                              .url = signer.Url(),
+                              .headers = signer.request.headers,
                               .body = request.body};
-  http.headers["host"] = host;
-  http.headers["x-amz-content-sha256"] = body_hash;
-  http.headers["x-amz-date"] = time;
-  std::string header_lines, header_names;
-  for (const auto& [name, value] : http.headers) {
-    header_lines += StrCat(name, ":", value, "\n");
-    header_names += StrCat(header_names.empty() ? "" : ";", name);
-  }
-  const std::string canonical = StrCat(request.method, "\n", path, "\n", query, "\n", header_lines,
-                                       "\n", header_names, "\n", body_hash);
-  const std::string day = time.substr(0, 8);
-  const std::string scope = StrCat(day, "/", config.region, "/s3/aws4_request");
-  std::string key = HmacSha256(StrCat("AWS4", config.secret_key), day);
-  key = HmacSha256(HmacSha256(HmacSha256(key, config.region), "s3"), "aws4_request");
-  const std::string signature =
-      HmacSha256(key, StrCat("AWS4-HMAC-SHA256\n", time, "\n", scope, "\n",
-                             absl::BytesToHexString(Sha256(canonical))));
   http.headers["authorization"] =
-      StrCat("AWS4-HMAC-SHA256 Credential=", config.access_key, "/", scope,
-             ",SignedHeaders=", header_names, ",Signature=", absl::BytesToHexString(signature));
+      StrCat("AWS4-HMAC-SHA256 Credential=", signer.Credential(),
+             ",SignedHeaders=", signer.HeaderNames(), ",Signature=", signer.Signature(body_hash));
   return http;
+}
+
+std::string PresignS3Url(const BucketConfig& config, const S3Request& request, uint64_t now_ns,
+                         std::chrono::seconds lifetime) {
+  RequestSigner signer(config, request, now_ns);
+  signer.request.query.insert({{"X-Amz-Algorithm", "AWS4-HMAC-SHA256"},
+                               {"X-Amz-Credential", signer.Credential()},
+                               {"X-Amz-Date", signer.time},
+                               {"X-Amz-Expires", StrCat(lifetime.count())},
+                               {"X-Amz-SignedHeaders", signer.HeaderNames()}});
+  return StrCat(signer.Url(), "&X-Amz-Signature=", signer.Signature("UNSIGNED-PAYLOAD"));
+}
+
+std::string PresignUpload(const BucketConfig& config, const std::string& key,
+                          const std::string& content_md5, uint64_t now_ns) {
+  return PresignS3Url(
+      config,
+      {.method = "PUT", .key = config.prefix + key, .headers = {{"content-md5", content_md5}}},
+      now_ns, kPresignedUrlLifetime);
+}
+
+std::string PresignDownload(const BucketConfig& config, const std::string& key,
+                            const std::string& version, uint64_t now_ns) {
+  S3Request request{.method = "GET", .key = config.prefix + key};
+  if (!version.empty()) request.query["versionId"] = version;
+  return PresignS3Url(config, request, now_ns, kPresignedUrlLifetime);
 }
 
 std::string ContentMd5(std::string_view body) {

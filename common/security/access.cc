@@ -50,7 +50,13 @@ constexpr Method kMethods[] = {
     {"Archive/CheckArchive", kAuditedOperator},
     {"Archive/ForgetArchive", kAuditedOperator},
     {"Archive/GetArchive", kInspector},
+    {"Archive/ListArchiveRules", kInspector},
+    {"Archive/SetArchiveRule", kAuditedOperator},
+    {"Archive/SyncArchive", kOperator},
     {"Archive/TakeOverArchive", kAuditedOperator},
+    {"ArchiveAccess/LocateChunk", kServer},
+    {"ArchiveAccess/SignUpload", kServer},
+    {"ArchiveTransfer/Transfer", kMaster},
     {"Backup/ListUnknown", kInspector},
     {"Backup/Save", kAuditedOperator},  // a backup exposes all metadata
     {"ChunkControl/Conform", kMaster},

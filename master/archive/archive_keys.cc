@@ -75,6 +75,45 @@ std::vector<Catalogue> ObsoleteCatalogues(const std::vector<Catalogue>& catalogu
   return obsolete;
 }
 
+std::string NamesKey(std::string_view cluster, const Catalogue& catalogue) {
+  return StrCat(cluster, "/names", catalogue.key.substr(catalogue.key.rfind('/')), ".zst");
+}
+
+absl::StatusOr<std::vector<std::string>> ListNames(Bucket& bucket, std::string_view cluster) {
+  const std::string directory = StrCat(cluster, "/names/");
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Bucket::Object> objects, bucket.List(directory));
+  std::vector<std::string> keys;
+  for (const Bucket::Object& object : objects) {
+    const std::string name = object.key.substr(directory.size());
+    if (name.ends_with(".zst") && !ParseKeyNumbers(name.substr(0, name.rfind('.')), 4).empty())
+      keys.push_back(object.key);
+  }
+  return keys;
+}
+
+uint64_t NewObjectId() { return ParseKeyNumbers(RandomKeyPart(), 1).front(); }
+
+std::string DataDirectory(std::string_view cluster) { return StrCat(cluster, "/data/"); }
+
+std::string ObjectKey(std::string_view cluster, const ObjectName& name) {
+  return absl::StrFormat("%s%016x/%016x-%016x-%016x.zst", DataDirectory(cluster), name.inode,
+                         name.offset, name.round, name.id);
+}
+
+std::string ObjectKey(std::string_view cluster, uint64_t inode, const v1::ArchiveObject& object) {
+  return ObjectKey(cluster, {inode, object.offset(), object.round(), object.id()});
+}
+
+std::optional<ObjectName> ParseObjectKey(std::string_view cluster, std::string_view key) {
+  std::string text(
+      key.substr(std::min(key.size(), DataDirectory(cluster).size()), 4 * kKeyDigits + 3));
+  std::ranges::replace(text, '/', '-');
+  const std::vector<uint64_t> numbers = ParseKeyNumbers(text, 4);
+  if (numbers.empty()) return std::nullopt;
+  const ObjectName name{numbers[0], numbers[1], numbers[2], numbers[3]};
+  return ObjectKey(cluster, name) == key ? std::optional(name) : std::nullopt;
+}
+
 std::string NewOwnerMark(uint64_t generation, uint64_t incarnation) {
   return absl::StrFormat("%016x-%016x-%s", generation, incarnation, RandomKeyPart());
 }

@@ -3,6 +3,8 @@
 //
 //   PREFIX/CLUSTER/
 //     catalogues/TIME-GENERATION-INDEX-RANDOM   a backup (master/storage/backup_file.h) in zstd
+//     names/TIME-GENERATION-INDEX-RANDOM.zst    each path of that catalogue with its objects
+//     data/INODE/OFFSET-ROUND-RANDOM.zst        a range of a file, in zstd
 //     owners/GENERATION-INCARNATION-RANDOM      an owner mark; the content is for operators
 //     checks/RANDOM/...                         temporary objects of `appendfs archive check`
 //
@@ -10,12 +12,14 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "common/clock.h"
 #include "common/s3/bucket.h"
+#include "proto/archive_object.pb.h"
 
 namespace appendfs {
 
@@ -37,6 +41,21 @@ absl::StatusOr<std::vector<Catalogue>> ListCatalogues(Bucket& bucket, std::strin
 // the last two hours, or the end of any day within `keep`. Never includes the newest.
 std::vector<Catalogue> ObsoleteCatalogues(const std::vector<Catalogue>& catalogues, uint64_t now_ns,
                                           Duration keep);
+
+std::string NamesKey(std::string_view cluster, const Catalogue& catalogue);
+// Returns the keys of the name lists. Objects with other names are left out.
+absl::StatusOr<std::vector<std::string>> ListNames(Bucket& bucket, std::string_view cluster);
+
+// The numbers in the key of a data object.
+struct ObjectName {
+  uint64_t inode = 0, offset = 0, round = 0, id = 0;
+};
+uint64_t NewObjectId();
+std::string DataDirectory(std::string_view cluster);
+std::string ObjectKey(std::string_view cluster, const ObjectName& name);
+std::string ObjectKey(std::string_view cluster, uint64_t inode, const v1::ArchiveObject& object);
+// Returns nullopt unless ObjectKey could have returned `key`.
+std::optional<ObjectName> ParseObjectKey(std::string_view cluster, std::string_view key);
 
 std::string NewOwnerMark(uint64_t generation, uint64_t incarnation);
 std::string OwnerMarkKey(std::string_view cluster, std::string_view mark);

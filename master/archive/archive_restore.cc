@@ -5,7 +5,9 @@
 #include <vector>
 
 #include "common/escape.h"
+#include "common/util/units.h"
 #include "master/archive/catalogue_codec.h"
+#include "master/state/archive_rules.h"
 #include "master/storage/restore.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -72,6 +74,7 @@ absl::StatusOr<Catalogue> RestoreFromArchive(Bucket& bucket, const ArchiveRestor
     APPENDFS_ASSIGN_OR_RETURN(cluster, FindOnlyCluster(bucket));
   }
   APPENDFS_ASSIGN_OR_RETURN(Catalogue catalogue, ChooseCatalogue(bucket, cluster, options.at_ns));
+  options.on_progress(StrCat("downloading the catalogue (", BytesToString(catalogue.bytes), ")"));
   APPENDFS_ASSIGN_OR_RETURN(std::string bytes, Download(bucket, cluster, catalogue));
   v1::ArchiveRecord record;
   record.set_read_only(options.read_only);
@@ -89,15 +92,30 @@ absl::StatusOr<Catalogue> RestoreFromArchive(Bucket& bucket, const ArchiveRestor
     APPENDFS_ASSIGN_OR_RETURN(const auto marks, ListOwnerMarks(bucket, cluster));
     record.mutable_marks()->Add(marks.begin(), marks.end());
   }
+  bool is_verified = false;
   const auto read = [&](const BackupParser::Visit& visit) {
-    return DecodeCatalogue(catalogue.key, bytes, visit);
+    constexpr uint64_t kRecordsPerReport = 1'000'000;
+    uint64_t records = 0;
+    const std::string_view step = std::exchange(is_verified, true) ? "restored" : "verified";
+    return DecodeCatalogue(catalogue.key, bytes, [&](const v1::BackupFrame& frame) {
+      const uint64_t before =
+          std::exchange(records, records + static_cast<uint64_t>(frame.keys_size()));
+      if (records / kRecordsPerReport > before / kRecordsPerReport)
+        options.on_progress(StrCat(step, " ", records / kRecordsPerReport, " million records"));
+      return visit(frame);
+    });
   };
-  APPENDFS_RETURN_IF_ERROR(RestoreBackup(catalogue.key, read, tables, now_ns).status());
-  // After a crash at this point, the claim predates the restore, and nothing is written.
-  record.set_restored_ns(now_ns);
-  Overlay changes(&tables);
-  PutRecord(changes, Table::kMeta, layout::kArchiveKey, record);
-  APPENDFS_RETURN_IF_ERROR(tables.Commit(changes));
+  const auto finish = [&](KeyValueTransaction& meta) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord original, GetArchiveRecord(meta));
+    record.set_round(original.round());
+    record.set_data_ns(original.data_ns());
+    record.set_restored_ns(now_ns);
+    PutRecord(meta, Table::kMeta, layout::kArchiveKey, record);
+    if (!options.servers_lost) return absl::OkStatus();
+    options.on_progress("matching the files with their objects");
+    return ApplyServerLoss(tables, meta, options.on_cut);
+  };
+  APPENDFS_RETURN_IF_ERROR(RestoreBackup(catalogue.key, read, tables, now_ns, finish).status());
   return catalogue;
 }
 

@@ -1,160 +1,106 @@
 #include "master/archive/archiver.h"
 
 #include <algorithm>
-#include <future>
 #include <utility>
 
 #include "common/s3/s3_bucket.h"
 #include "common/str_cat.h"
+#include "common/util/plural.h"
+#include "common/util/units.h"
+#include "master/archive/archive_scan.h"
 #include "master/archive/bucket_check.h"
 
 namespace appendfs {
 namespace {
 
-constexpr Duration kArchivePoll = std::chrono::milliseconds(250);
+constexpr Duration kArchivePoll = std::chrono::milliseconds(100);
 constexpr Duration kFirstRoundRetry = std::chrono::seconds(2);
-constexpr int kPeriodsUntilBehind = 3;
-// The pause after a round is at least this many times its length.
+// The pause after a catalogue is at least this many times as long as its encoding took. Time spent
+// waiting for the bucket does not count, or one slow request would cost several periods.
 constexpr int kRoundRestFactor = 9;
+// A round uploads its backlog for nine tenths of a period, but at least this long.
+constexpr Duration kMinUploadTime = std::chrono::seconds(30);
+// How long a new leader waits for the chunkservers' reports before it archives what it can.
+constexpr Duration kMaxReportWait = std::chrono::seconds(30);
 
-absl::Status NoArchiveFile() {
-  return MakeError(v1::INVALID,
-                   "the leader has no archive: start every master with --archive FILE");
+// An operator's client would take a transient error of the bucket for one of its own connection.
+absl::Status AsFinalError(const absl::Status& status) {
+  if (!HasReason(status, v1::UNREACHABLE)) return status;
+  return MakeError(v1::INPUT_OUTPUT, FromAbsl(status.message()));
 }
-
-// Passes the outcome of a proposal to a waiting thread, also if the log drops the callback.
-class CommitOutcome {
- public:
-  ~CommitOutcome() { promise.set_value(status); }
-
-  std::promise<absl::Status> promise;
-  absl::Status status = MakeError(v1::NOT_LEADER, "the master is no longer the leader");
-};
 
 }  // namespace
 
 Archiver::Archiver(Context context)
     : context_(std::move(context)),
-      succeeded_at_(context_.clock.Monotonic()),
-      executor_(MakeThreadExecutor("archive")) {
-  state_.mutable_status()->set_state("starting");
-}
+      cluster_(context_),
+      monitor_(context_),
+      has_data_(MayHaveArchivedData(*cluster_.Snapshot()).value_or(true)),
+      created_(context_.clock.Monotonic()),
+      rounds_(MakeThreadExecutor("archive")),
+      requests_(MakeThreadExecutor("archive-admin")) {}
 
 void Archiver::Start() {
-  if (!context_.file.empty()) executor_->Post([this, &work = *executor_] { Tick(work); });
+  if (!context_.file.empty()) rounds_->Post([this, &work = *rounds_] { Tick(work); });
+}
+
+bool Archiver::IsRoundDue() {
+  const Duration now = context_.clock.Monotonic();
+  if (has_data_ && now < created_ + kMaxReportWait && !cluster_.tiers().MayDelete()) return false;
+  if (is_round_requested_.exchange(false)) {
+    incomplete_rounds_ = 0;
+    return true;
+  }
+  Duration interval = period_;
+  if (incomplete_rounds_ > 0)
+    interval = std::min(interval, kFirstRoundRetry * (1 << std::min(incomplete_rounds_, 16)));
+  return now >= std::max(round_began_ + interval, rests_until_);
 }
 
 void Archiver::Tick(Executor& executor) {
-  const Duration period = period_;
-  const Duration due =
-      failed_rounds_ == 0
-          ? std::max(round_began_ + period,
-                     round_ended_ + (round_ended_ - round_began_) * kRoundRestFactor)
-          : round_ended_ + std::min(period, kFirstRoundRetry * (1 << std::min(failed_rounds_, 16)));
-  const bool is_due = round_began_ == Duration() || context_.clock.Monotonic() >= due;
-  if (is_due && !IsCancelled()) RunRound(/*take_over=*/false).IgnoreError();  // it is in `state_`
+  if (!cluster_.IsCancelled() && IsRoundDue())
+    RunRound(/*take_over=*/false).IgnoreError();  // the monitor has it
   executor.PostAfter(kArchivePoll, [this, &executor] { Tick(executor); });
 }
 
-absl::Status Archiver::Commit(const v1::ArchiveRecord& record) {
-  v1::MetaOp op;
-  op.set_now_ns(context_.clock.WallNanos());
-  *op.mutable_set_archive()->mutable_record() = record;
-  auto outcome = std::make_unique<CommitOutcome>();
-  std::future<absl::Status> committed = outcome->promise.get_future();
-  context_.log.Propose(std::move(op), [outcome = std::move(outcome)](
-                                          const absl::StatusOr<v1::MetaResult>& result) mutable {
-    outcome->status =
-        result.ok() && result->has_error() ? FromProto(result->error()) : result.status();
-    outcome.reset();
-  });
-  while (committed.wait_for(kArchivePoll) != std::future_status::ready)
-    if (stopping_) return MakeError(v1::NOT_LEADER, "the master is no longer the leader");
-  return committed.get();
-}
-
-absl::StatusOr<CatalogueRound::Result> Archiver::TryRound(bool take_over) {
-  const auto is_cancelled = [this] { return IsCancelled(); };
-  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket,
-                            S3Bucket::Open(context_.file, context_.clock, is_cancelled));
-  {
-    absl::MutexLock lock(&mutex_);
-    state_.mutable_status()->set_location(bucket->location());
-  }
-  return CatalogueRound{
-      .bucket = *bucket,
-      .cluster = context_.cluster,
-      .log = {.snapshot = [this] { return context_.log.Snapshot(); },
-              .commit = [this](const v1::ArchiveRecord& record) { return Commit(record); }},
-      .clock = context_.clock,
+absl::StatusOr<ArchiveRound::Result> Archiver::TryRound(bool take_over) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
+  monitor_.SetLocation(bucket->location());
+  const ArchiveRound round{
+      .context = cluster_.JobContext(*bucket),
       .keep = keep_,
       .take_over = take_over,
-      .is_cancelled = is_cancelled}
-      .Run();
+      .deadline = round_began_ + std::max(period_.load() * 9 / 10, kMinUploadTime),
+      .on_progress = [this](uint64_t left, uint64_t uploaded) {
+        monitor_.OnUploadProgress(left, uploaded);
+      }};
+  return round.Run();
 }
 
 absl::Status Archiver::RunRound(bool take_over) {
+  const uint64_t number = ++begun_round_;
   round_began_ = context_.clock.Monotonic();
-  const absl::StatusOr<CatalogueRound::Result> result = TryRound(take_over);
-  round_ended_ = context_.clock.Monotonic();
-  failed_rounds_ = result.ok() ? 0 : failed_rounds_ + 1;
+  const absl::StatusOr<ArchiveRound::Result> result = TryRound(take_over);
+  const bool is_complete = result.ok() && result->uploads.is_complete;
+  incomplete_rounds_ = is_complete ? 0 : incomplete_rounds_ + 1;
+  if (result.ok())
+    rests_until_ = context_.clock.Monotonic() + result->catalogue.encoding_time * kRoundRestFactor;
   // To a deposed leader, the marks of its successor look like those of another cluster.
-  if (IsCancelled() || HasReason(result.status(), v1::INTERRUPTED))
-    return MakeError(v1::NOT_LEADER, "the master is no longer the leader");
-  const std::string state = result.ok()                                     ? "ok"
-                            : HasReason(result.status(), v1::WRONG_CLUSTER) ? "contested"
-                            : HasReason(result.status(), v1::READ_ONLY)     ? "read-only"
-                                                                            : "failing";
-  absl::MutexLock lock(&mutex_);
-  v1::ArchiveStatus& status = *state_.mutable_status();
-  status.set_problem(result.ok() ? ""
-                                 : StrCat("the metadata is not being archived: ",
-                                          FromAbsl(result.status().message())));
-  if (state != status.state() && (state == "failing" || state == "contested"))
-    context_.events.Emit({state == "failing" ? "archive-failing" : "archive-contested",
-                          ClusterEvent::Level::kWarning, status.problem()});
-  if (state != status.state() && result.ok() && status.state() != "starting")
-    context_.events.Emit({"archive-resumed", ClusterEvent::Level::kInfo,
-                          StrCat("the metadata is archived in ", status.location(), " again")});
-  status.set_state(state);
-  if (!result.ok()) {
-    status.set_failures(status.failures() + 1);
-    return result.status();
+  if (cluster_.IsCancelled() || HasReason(result.status(), v1::INTERRUPTED)) {
+    is_round_requested_ = true;  // the leader lease may have lapsed only for a moment
+    return LeadershipEndedError();
   }
-  succeeded_at_ = round_ended_;
-  status.set_restorable_ns(result->restorable_ns);
-  status.set_catalogues(result->catalogues.size());
-  status.set_catalogue_bytes(0);
-  state_.clear_catalogues();
-  for (const Catalogue& catalogue : result->catalogues) {
-    v1::CatalogueInfo& info = *state_.add_catalogues();
-    info.set_key(catalogue.key);
-    info.set_made_ns(catalogue.made_ns);
-    info.set_bytes(catalogue.bytes);
-    status.set_catalogue_bytes(status.catalogue_bytes() + catalogue.bytes);
+  monitor_.OnRound(result);
+  if (has_data_) {
+    if (!maintenance_)
+      maintenance_ = std::make_unique<MaintenanceDriver>(cluster_, monitor_, context_.clock);
+    if (is_sweep_requested_.exchange(false) || (result.ok() && result->audit))
+      maintenance_->SweepSoon();
+    maintenance_->OnRound(result.ok() ? &result->catalogue : nullptr);
   }
-  return absl::OkStatus();
-}
-
-absl::StatusOr<v1::GetArchiveResponse> Archiver::Get() const {
-  v1::GetArchiveResponse response;
-  if (context_.file.empty()) {
-    // A failover to a master without the option must not end the backups unnoticed.
-    APPENDFS_ASSIGN_OR_RETURN(const auto record, GetArchiveRecord(*context_.log.Snapshot()));
-    if (record.marks().empty()) return response;
-    response.mutable_status()->set_state("failing");
-    response.mutable_status()->set_problem(
-        "the metadata is not being archived: the leader runs without --archive; give every master "
-        "that option, or run 'appendfs archive forget'");
-  }
-  absl::MutexLock lock(&mutex_);
-  if (!context_.file.empty()) response = state_;
-  const Duration period = period_;
-  v1::ArchiveStatus& status = *response.mutable_status();
-  status.set_period_ms(static_cast<uint64_t>(period / std::chrono::milliseconds(1)));
-  status.set_behind(status.state() != "read-only" &&
-                    context_.clock.Monotonic() - succeeded_at_ > period * kPeriodsUntilBehind);
-  return response;
+  if (is_complete) complete_round_ = number;
+  ended_round_ = number;
+  return result.status();
 }
 
 absl::Status Archiver::FillStatus(v1::GetStatusResponse& status) const {
@@ -164,38 +110,93 @@ absl::Status Archiver::FillStatus(v1::GetStatusResponse& status) const {
   if (archive.status().problem().empty()) return absl::OkStatus();
   status.add_reasons(archive.status().problem());
   if (status.health() == "ok") status.set_health("degraded");
+  if (archive.status().lost_chunks() > 0) status.set_health("critical");
   return absl::OkStatus();
 }
 
+absl::StatusOr<v1::SyncArchiveResponse> Archiver::Sync(const v1::SyncArchiveRequest& request) {
+  if (context_.file.empty()) return NoArchiveFileError();
+  v1::SyncArchiveResponse response;
+  v1::SyncTicket& ticket = *response.mutable_ticket() = request.ticket();
+  if (ticket.round() == 0 || ticket.incarnation() != context_.incarnation) {
+    ticket.set_incarnation(context_.incarnation);
+    ticket.set_round(begun_round_ + 1);
+    is_round_requested_ = true;
+  }
+  response.set_attempted(ended_round_ >= ticket.round());
+  const bool is_complete = complete_round_ >= ticket.round();
+  APPENDFS_ASSIGN_OR_RETURN(const v1::GetArchiveResponse archive, Get());
+  *response.mutable_status() = archive.status();
+  response.set_done(is_complete && archive.status().lost_chunks() == 0);
+  return response;
+}
+
 void Archiver::Check(Done<v1::CheckArchiveResponse> done) {
-  executor_->Post([this, done = std::move(done)]() mutable {
-    if (context_.file.empty()) return std::move(done)(NoArchiveFile());
-    const auto bucket =
-        S3Bucket::Open(context_.file, context_.clock, [this] { return IsCancelled(); });
+  is_sweep_requested_ = true;
+  requests_->Post([this, done = std::move(done)]() mutable {
+    const auto bucket = cluster_.OpenBucket();
     if (!bucket.ok()) return std::move(done)(bucket.status());
-    std::move(done)(CheckBucket(**bucket, context_.cluster));
+    std::move(done)(CheckBucket(**bucket, context_.cluster, context_.clock,
+                                [this] { return cluster_.IsCancelled(); }));
   });
 }
 
 void Archiver::TakeOver(Done<v1::GetArchiveResponse> done) {
-  executor_->Post([this, done = std::move(done)]() mutable {
-    const absl::Status status =
-        context_.file.empty() ? NoArchiveFile() : RunRound(/*take_over=*/true);
-    // The caller would take UNREACHABLE for an error of its connection to this master.
-    if (HasReason(status, v1::UNREACHABLE))
-      return std::move(done)(MakeError(v1::INPUT_OUTPUT, FromAbsl(status.message())));
-    if (!status.ok()) return std::move(done)(status);
-    std::move(done)(Get());
+  if (context_.file.empty()) return std::move(done)(NoArchiveFileError());
+  rounds_->Post([this, done = std::move(done)]() mutable {
+    const absl::Status status = RunRound(/*take_over=*/true);
+    std::move(done)(status.ok() ? Get() : AsFinalError(status));
   });
 }
 
+absl::Status Archiver::TrySetRule(const v1::SetArchiveRuleOp& rule) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto policies, AllArchivePolicies(*cluster_.Snapshot()));
+  if (policies.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
+    const v1::CheckArchiveResponse check = CheckBucket(*bucket, context_.cluster, context_.clock,
+                                                       [this] { return cluster_.IsCancelled(); });
+    for (const v1::CheckArchiveResponse::Test& test : check.tests())
+      if (!test.error().empty())
+        return MakeError(v1::INPUT_OUTPUT, StrCat("the bucket has failed the test '", test.name(),
+                                                  "': ", test.error()));
+  }
+  v1::MetaOp op;
+  *op.mutable_set_archive_rule() = rule;
+  APPENDFS_RETURN_IF_ERROR(cluster_.Commit(std::move(op)).status());
+  has_data_ = true;
+  is_round_requested_ = true;
+  return absl::OkStatus();
+}
+
+void Archiver::SetRule(v1::SetArchiveRuleOp op, Done<v1::SetArchiveRuleResponse> done) {
+  requests_->Post([this, op = std::move(op), done = std::move(done)]() mutable {
+    if (const absl::Status status = TrySetRule(op); !status.ok()) return std::move(done)(status);
+    std::move(done)(v1::SetArchiveRuleResponse());
+  });
+}
+
+absl::Status Archiver::TryForget() {
+  if (!context_.file.empty())
+    return MakeError(v1::INVALID,
+                     "the leader still has an archive: restart all masters without --archive");
+  if (has_data_) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto policies, AllArchivePolicies(*cluster_.Snapshot()));
+    APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveUsage usage,
+                              CountArchiveUsage(cluster_, context_.clock.WallNanos()));
+    if (!policies.empty() || usage.objects() > 0)
+      return MakeError(v1::INVALID,
+                       StrCat("the cluster still has ", Counted(policies.size(), "archive rule"),
+                              ", and files refer to ", BytesToString(usage.object_bytes()),
+                              " in the bucket: start the masters with --archive, lift all rules, "
+                              "and wait until 'appendfs archive status' shows only local data"));
+  }
+  return cluster_.OwnerLog().commit({});
+}
+
 void Archiver::Forget(Done<v1::GetArchiveResponse> done) {
-  executor_->Post([this, done = std::move(done)]() mutable {
-    if (!context_.file.empty())
-      return std::move(done)(MakeError(
-          v1::INVALID, "the leader still has an archive: restart all masters without --archive"));
-    if (const absl::Status status = Commit({}); !status.ok()) return std::move(done)(status);
-    std::move(done)(Get());
+  requests_->Post([this, done = std::move(done)]() mutable {
+    const absl::Status status = TryForget();
+    std::move(done)(status.ok() ? Get() : status);
   });
 }
 

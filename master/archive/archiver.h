@@ -4,22 +4,19 @@
 #include <memory>
 #include <string>
 
-#include "absl/base/thread_annotations.h"
 #include "absl/functional/any_invocable.h"
-#include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "common/executor.h"
-#include "master/archive/catalogue_round.h"
-#include "master/base/events.h"
-#include "master/base/leader_lease.h"
-#include "master/tables/meta_log.h"
+#include "master/archive/archive_monitor.h"
+#include "master/archive/leader_cluster.h"
+#include "master/archive/maintenance_driver.h"
 #include "proto/archive.pb.h"
 
 namespace appendfs {
 
-// Runs a `CatalogueRound` each period on its own thread, and serves operators' requests about the
-// archive. Nothing else in the master waits for the bucket. The archive file is read again for
-// every round, so keys can be rotated without a restart.
+// Runs an `ArchiveRound` each period on its own thread, and serves the requests about the archive.
+// Nothing else in the master waits for the bucket. The archive file is read again for every round,
+// so keys can be rotated without a restart.
 //
 // Owned by `LeaderState`. The log must be stopped before this is destroyed. Thread-safe.
 class Archiver {
@@ -27,56 +24,58 @@ class Archiver {
   static constexpr Duration kDefaultPeriod = std::chrono::minutes(10);
   static constexpr Duration kDefaultKeep = std::chrono::hours(7 * 24);
 
-  struct Context {
-    std::string file;  // the archive file; empty if this master has none
-    std::string cluster;
-    MetaLog& log;
-    const LeaderLease& lease;
-    const Clock& clock;
-    ClusterEvents& events;
-  };
+  using Context = ArchiveContext;
   explicit Archiver(Context context);
   ~Archiver() { Stop(); }
 
   // Starts the rounds. Call it once, after the settings have been applied.
   void Start();
   // Cancels the requests to the bucket, so that pending calls finish soon.
-  void Stop() { stopping_ = true; }
+  void Stop() { cluster_.Stop(); }
   void SetPeriod(Duration period) { period_ = period; }
   void SetKeep(Duration keep) { keep_ = keep; }
 
-  absl::StatusOr<v1::GetArchiveResponse> Get() const;
+  absl::StatusOr<v1::GetArchiveResponse> Get() const { return monitor_.Get(period_); }
   absl::Status FillStatus(v1::GetStatusResponse& status) const;
+  // Returns true if the cluster has ever had an archive rule.
+  bool has_data() const { return has_data_; }
+  ObjectSigner& signer() { return cluster_.signer(); }
 
-  // These run between rounds, and call `done` on the archiver's thread (proto/archive.proto).
+  // The requests of operators (proto/archive.proto). `done` runs on one of the archiver's threads.
   template <class Response>
   using Done = absl::AnyInvocable<void(absl::StatusOr<Response>) &&>;
   void Check(Done<v1::CheckArchiveResponse> done);
   void TakeOver(Done<v1::GetArchiveResponse> done);
   void Forget(Done<v1::GetArchiveResponse> done);
+  void SetRule(v1::SetArchiveRuleOp op, Done<v1::SetArchiveRuleResponse> done);
+  absl::StatusOr<v1::SyncArchiveResponse> Sync(const v1::SyncArchiveRequest& request);
 
  private:
   void Tick(Executor& executor);
+  bool IsRoundDue();
   // Runs a round, and records and reports its outcome.
   absl::Status RunRound(bool take_over);
-  absl::StatusOr<CatalogueRound::Result> TryRound(bool take_over);
-  absl::Status Commit(const v1::ArchiveRecord& record);
-  bool IsCancelled() const { return stopping_ || !context_.lease.Leads(); }
+  absl::StatusOr<ArchiveRound::Result> TryRound(bool take_over);
+  absl::Status TrySetRule(const v1::SetArchiveRuleOp& rule);
+  absl::Status TryForget();
 
   const Context context_;
+  LeaderCluster cluster_;
+  ArchiveMonitor monitor_;
   std::atomic<Duration> period_{kDefaultPeriod}, keep_{kDefaultKeep};
-  std::atomic<bool> stopping_ = false;
-  // Only used on the executor: the monotonic start and end of the last round, and the number of
-  // rounds that have failed in a row.
-  Duration round_began_{}, round_ended_{};
-  int failed_rounds_ = 0;
+  std::atomic<bool> has_data_;
+  std::atomic<bool> is_round_requested_ = true, is_sweep_requested_ = false;
+  // The numbers of the last rounds that have begun, ended, and ended with all uploads.
+  std::atomic<uint64_t> begun_round_ = 0, ended_round_ = 0, complete_round_ = 0;
 
-  mutable absl::Mutex mutex_;
-  v1::GetArchiveResponse state_ ABSL_GUARDED_BY(mutex_);
-  Duration succeeded_at_ ABSL_GUARDED_BY(mutex_);  // or when this master became the leader
+  // Only used by `rounds_`. The times are monotonic.
+  const Duration created_;
+  Duration round_began_{}, rests_until_{};
+  int incomplete_rounds_ = 0;                       // in a row
+  std::unique_ptr<MaintenanceDriver> maintenance_;  // null until there is data
 
-  // Declared last because its tasks use the other members.
-  const std::unique_ptr<Executor> executor_;
+  // Declared last because their tasks use the other members.
+  const std::unique_ptr<Executor> rounds_, requests_;
 };
 
 }  // namespace appendfs

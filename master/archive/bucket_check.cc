@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/s3/presigned_client.h"
 #include "common/s3/responses.h"
 #include "common/security/secrets.h"
 #include "common/str_cat.h"
@@ -21,8 +22,13 @@ constexpr size_t kCheckObjectBytes = 64 << 10;
 
 class BucketChecker {
  public:
-  BucketChecker(S3Bucket& bucket, std::string directory)
-      : bucket_(bucket), directory_(std::move(directory)) {}
+  BucketChecker(S3Bucket& bucket, std::string directory, const Clock& clock,
+                const std::function<bool()>& is_cancelled)
+      : bucket_(bucket),
+        directory_(std::move(directory)),
+        clock_(clock),
+        presigned_([&] { return MakeCurlTransport(bucket.config().ca_file, is_cancelled); },
+                   clock) {}
 
   absl::Status Connect() { return bucket_.List(directory_).status(); }
   absl::Status CompareClocks() {
@@ -57,6 +63,40 @@ class BucketChecker {
     written_.insert(key);
     return Require(false, "the server stores uploads with a wrong Content-MD5: use another server");
   }
+  absl::Status UsePresignedUrls() {
+    const std::string key = directory_ + "presigned", md5 = ContentMd5(bytes_);
+    const uint64_t now_ns = clock_.WallNanos();
+    APPENDFS_RETURN_IF_ERROR(
+        presigned_.Put({PresignUpload(bucket_.config(), key, md5, now_ns)}, bytes_, md5));
+    written_.insert(key);
+    APPENDFS_ASSIGN_OR_RETURN(
+        const std::string range,
+        presigned_.GetRange({PresignDownload(bucket_.config(), key, "", now_ns)}, 100, 200));
+    return Require(range == bytes_.substr(100, 200),
+                   "a range of an object has the wrong bytes: use another server");
+  }
+
+  absl::Status Lock() {
+    constexpr uint64_t kLockNs = Duration(std::chrono::seconds(2 * kMaxCheckedSkewSeconds)).count();
+    const std::string& key = *written_.begin();
+    APPENDFS_ASSIGN_OR_RETURN(const std::string version, bucket_.FindVersion(key, ""));
+    APPENDFS_RETURN_IF_ERROR(bucket_.Lock(key, version, clock_.WallNanos() + kLockNs));
+    bucket_.DeleteVersion(key, version).IgnoreError();  // the bucket must refuse this
+    const absl::Status found = bucket_.FindVersion(key, version).status();
+    return HasReason(found, v1::NO_ENTRY)
+               ? Require(
+                     false,
+                     "the server deletes locked objects: remove object-lock from the archive file")
+               : found;
+  }
+
+  absl::Status DeleteMany() {
+    const std::vector<std::string> keys(std::next(written_.begin()), written_.end());
+    APPENDFS_RETURN_IF_ERROR(bucket_.DeleteMany(keys));
+    for (const std::string& key : keys) written_.erase(key);
+    return absl::OkStatus();
+  }
+
   absl::Status Delete() {
     for (const std::string& key : std::exchange(written_, {}))
       APPENDFS_RETURN_IF_ERROR(bucket_.Delete(key));
@@ -71,13 +111,16 @@ class BucketChecker {
 
   S3Bucket& bucket_;
   const std::string directory_;
+  const Clock& clock_;
+  PresignedClient presigned_;
   const std::string bytes_ = RandomBytes(kCheckObjectBytes);
   std::set<std::string> written_;
 };
 
 }  // namespace
 
-v1::CheckArchiveResponse CheckBucket(S3Bucket& bucket, std::string_view cluster) {
+v1::CheckArchiveResponse CheckBucket(S3Bucket& bucket, std::string_view cluster, const Clock& clock,
+                                     const std::function<bool()>& is_cancelled) {
   constexpr std::pair<const char*, absl::Status (BucketChecker::*)()> kTests[] = {
       {"access", &BucketChecker::Connect},
       {"clock", &BucketChecker::CompareClocks},
@@ -85,13 +128,18 @@ v1::CheckArchiveResponse CheckBucket(S3Bucket& bucket, std::string_view cluster)
       {"read", &BucketChecker::Read},
       {"list in pages", &BucketChecker::List},
       {"refuse a damaged upload", &BucketChecker::WriteDamaged},
+      {"presigned URLs and ranges", &BucketChecker::UsePresignedUrls},
+      {"Object Lock", &BucketChecker::Lock},
+      {"delete in a batch", &BucketChecker::DeleteMany},
       {"delete", &BucketChecker::Delete},
       {"list after deleting", &BucketChecker::List}};
-  BucketChecker checker(bucket, StrCat(cluster, "/checks/", RandomKeyPart(), "/"));
+  BucketChecker checker(bucket, StrCat(cluster, "/checks/", RandomKeyPart(), "/"), clock,
+                        is_cancelled);
   v1::CheckArchiveResponse response;
   response.set_location(bucket.location());
   response.set_uses_tls(bucket.config().uses_tls);
   for (const auto& [name, run] : kTests) {
+    if (run == &BucketChecker::Lock && !bucket.has_object_lock()) continue;
     const absl::Status status = std::invoke(run, checker);
     v1::CheckArchiveResponse::Test& test = *response.add_tests();
     test.set_name(name);

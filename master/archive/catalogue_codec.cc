@@ -9,8 +9,9 @@
 
 namespace appendfs {
 
-absl::StatusOr<std::string> EncodeCatalogue(const KeyValueReader& tables, uint64_t now_ns,
-                                            const std::function<bool()>& is_cancelled) {
+absl::StatusOr<std::string> CompressToFrame(
+    const std::function<absl::Status(const ByteSink&)>& write,
+    const std::function<bool()>& is_cancelled) {
   const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
                                                                      ZSTD_freeCCtx);
   CHECK(context != nullptr);
@@ -28,11 +29,17 @@ absl::StatusOr<std::string> EncodeCatalogue(const KeyValueReader& tables, uint64
       if (directive == ZSTD_e_end ? left == 0 : in.pos == in.size) return absl::OkStatus();
     }
   };
-  APPENDFS_RETURN_IF_ERROR(WriteBackup(tables, now_ns, [&](std::string_view bytes) {
-                             return compress(bytes, ZSTD_e_continue);
-                           }).status());
+  APPENDFS_RETURN_IF_ERROR(
+      write([&](std::string_view bytes) { return compress(bytes, ZSTD_e_continue); }));
   APPENDFS_RETURN_IF_ERROR(compress("", ZSTD_e_end));
   return encoded;
+}
+
+absl::StatusOr<std::string> EncodeCatalogue(const KeyValueReader& tables, uint64_t now_ns,
+                                            const std::function<bool()>& is_cancelled) {
+  return CompressToFrame(
+      [&](const ByteSink& sink) { return WriteBackup(tables, now_ns, sink).status(); },
+      is_cancelled);
 }
 
 absl::StatusOr<v1::BackupHead> DecodeCatalogue(const std::string& name, std::string_view bytes,

@@ -11,6 +11,13 @@
 
 namespace appendfs {
 
+// Returns the bytes that `write` passes to its argument as one zstd frame, or INTERRUPTED as soon
+// as `is_cancelled` returns true.
+using ByteSink = std::function<absl::Status(std::string_view)>;
+absl::StatusOr<std::string> CompressToFrame(
+    const std::function<absl::Status(const ByteSink&)>& write,
+    const std::function<bool()>& is_cancelled);
+
 // A catalogue is a backup of the tables in one zstd frame, so `zstd -d` turns it into a file for
 // `appendfs-master --restore`.
 

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 
 #include "master/archive/catalogue_codec.h"
+#include "master/archive/name_list.h"
 #include "master/state/format.h"
 
 namespace appendfs {
@@ -15,23 +17,44 @@ absl::StatusOr<Catalogue> CatalogueOf(const KeyValueReader& tables) {
   return Catalogue{.generation = masters.generation(), .index = id.applied_index};
 }
 
+// Gives the newest catalogue its name list, and deletes the lists of deleted catalogues.
+absl::Status UpdateNameLists(const CatalogueRound& round, PrefixOwner& owner,
+                             const CatalogueRound::Result& result) {
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> keys, ListNames(round.bucket, round.cluster));
+  APPENDFS_RETURN_IF_ERROR(owner.Verify().status());
+  const std::string newest = NamesKey(round.cluster, result.catalogues.back());
+  if (std::ranges::count(keys, newest) == 0) {
+    const auto write = [&](const ByteSink& sink) { return WriteNameList(*result.tables, sink); };
+    APPENDFS_ASSIGN_OR_RETURN(const std::string names, CompressToFrame(write, round.is_cancelled));
+    APPENDFS_RETURN_IF_ERROR(round.bucket.Put(newest, names));
+  }
+  std::set<std::string> needed;
+  for (const Catalogue& catalogue : result.catalogues)
+    needed.insert(NamesKey(round.cluster, catalogue));
+  for (const std::string& key : keys)
+    if (!needed.contains(key)) APPENDFS_RETURN_IF_ERROR(round.bucket.Delete(key));
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<CatalogueRound::Result> CatalogueRound::Run() const {
   PrefixOwner owner(bucket, cluster, log);
   Result result{.restorable_ns = clock.WallNanos()};
   std::vector<Catalogue>& catalogues = result.catalogues;
-  APPENDFS_ASSIGN_OR_RETURN(Catalogue current, CatalogueOf(*log.snapshot()));
+  std::shared_ptr<const KeyValueReader>& tables = result.tables = log.snapshot();
+  APPENDFS_ASSIGN_OR_RETURN(Catalogue current, CatalogueOf(*tables));
   APPENDFS_ASSIGN_OR_RETURN(catalogues, ListCatalogues(bucket, cluster));
   if (take_over || catalogues.empty() || catalogues.back().generation != current.generation ||
       catalogues.back().index != current.index) {
-    APPENDFS_RETURN_IF_ERROR(owner.Renew(take_over));
+    APPENDFS_RETURN_IF_ERROR(owner.Renew(take_over, clock.WallNanos(), data_ns));
     result.restorable_ns = clock.WallNanos();
-    std::unique_ptr<KeyValueReader> tables = log.snapshot();
+    tables = log.snapshot();
     APPENDFS_ASSIGN_OR_RETURN(current, CatalogueOf(*tables));
+    const Duration began = clock.Monotonic();
     APPENDFS_ASSIGN_OR_RETURN(const std::string bytes,
                               EncodeCatalogue(*tables, result.restorable_ns, is_cancelled));
-    tables.reset();
+    result.encoding_time = clock.Monotonic() - began;
     // The new catalogue must sort last, even if the previous leader's clock was ahead.
     current.made_ns =
         std::max(result.restorable_ns, catalogues.empty() ? 0 : catalogues.back().made_ns + 1);
@@ -50,6 +73,8 @@ absl::StatusOr<CatalogueRound::Result> CatalogueRound::Run() const {
     APPENDFS_RETURN_IF_ERROR(bucket.Delete(old.key));
     std::erase_if(catalogues, [&old](const Catalogue& one) { return one.key == old.key; });
   }
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_data, MayHaveArchivedData(*tables));
+  if (has_data) APPENDFS_RETURN_IF_ERROR(UpdateNameLists(*this, owner, result));
   return result;
 }
 

@@ -1,13 +1,29 @@
-# Backups of the metadata in an S3-compatible bucket.
+# The metadata and the file data in an S3-compatible bucket.
 master_archive_lib = static_library('appendfs_master_archive',
+  'archive_cluster.cc',
   'archive_keys.cc',
+  'archive_monitor.cc',
   'archive_restore.cc',
+  'archive_round.cc',
+  'archive_scan.cc',
   'archiver.cc',
   'bucket_check.cc',
   'catalogue_codec.cc',
   'catalogue_round.cc',
+  'grpc_transfers.cc',
+  'leader_cluster.cc',
+  'maintenance_driver.cc',
+  'name_list.cc',
+  'object_signer.cc',
   'prefix_owner.cc',
+  'restore_report.cc',
+  'rule_requests.cc',
+  'server_loss.cc',
+  'sweep_job.cc',
+  'tier_policy.cc',
+  'tiering_job.cc',
+  'upload_job.cc',
   include_directories: root,
-  dependencies: [master_storage, master_state, s3, zstd])
+  dependencies: [master_storage, master_state, rpc, s3, zstd, json])
 master_archive = declare_dependency(link_with: master_archive_lib,
-  dependencies: [master_storage, master_state, s3])
+  dependencies: [master_storage, master_state, rpc, s3])

@@ -19,12 +19,6 @@ constexpr int kRememberedMarks = 16;
 
 }  // namespace
 
-absl::StatusOr<v1::ArchiveRecord> GetArchiveRecord(const KeyValueReader& tables) {
-  APPENDFS_ASSIGN_OR_RETURN(
-      auto record, GetRecord<v1::ArchiveRecord>(tables, Table::kMeta, layout::kArchiveKey));
-  return std::move(record).value_or(v1::ArchiveRecord());
-}
-
 PrefixOwner::PrefixOwner(Bucket& bucket, std::string cluster, Log log)
     : bucket_(bucket), cluster_(std::move(cluster)), log_(std::move(log)) {}
 
@@ -42,14 +36,16 @@ absl::StatusOr<std::vector<std::string>> PrefixOwner::Verify() {
   if (!record.marks().empty() && record.restored_ns() != restored_ns)
     return refuse(v1::WRONG_CLUSTER, "the metadata was restored from a file or recovered");
   APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> marks, ListOwnerMarks(bucket_, cluster_));
+  // Another thread of this leader may have renewed the mark during the listing.
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord current, GetArchiveRecord(*log_.snapshot()));
   for (const std::string& mark : marks)
-    if (std::ranges::count(record.marks(), mark) == 0 && !PLANTED(kIgnoreForeignMark))
+    if (std::ranges::count(current.marks(), mark) == 0 && !PLANTED(kIgnoreForeignMark))
       return refuse(v1::WRONG_CLUSTER,
                     "a restored or cloned copy of this cluster has written here");
   return marks;
 }
 
-absl::Status PrefixOwner::Renew(bool take_over) {
+absl::Status PrefixOwner::Renew(bool take_over, uint64_t now_ns, uint64_t data_ns) {
   // Verifying first keeps a cluster that has lost the prefix from stopping the new owner.
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> listed,
                             take_over ? ListOwnerMarks(bucket_, cluster_) : Verify());
@@ -61,6 +57,8 @@ absl::Status PrefixOwner::Renew(bool take_over) {
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t restored_ns, LastRestoreNs(*tables));
   v1::ArchiveRecord record;
   record.set_restored_ns(restored_ns);
+  record.set_round(std::max(before.round() + 1, now_ns));
+  record.set_data_ns(data_ns != 0 ? data_ns : before.data_ns());
   for (int i = std::max(0, before.marks_size() - kRememberedMarks); i < before.marks_size(); ++i)
     record.add_marks(before.marks(i));
   for (const std::string& mark : listed)

@@ -7,13 +7,11 @@
 
 #include "common/s3/bucket.h"
 #include "common/status.h"
+#include "master/state/archive_rules.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
 
 namespace appendfs {
-
-// Returns the cluster's claim, which is empty if it has none.
-absl::StatusOr<v1::ArchiveRecord> GetArchiveRecord(const KeyValueReader& tables);
 
 // Keeps two clusters with the same UUID, such as a restored one and the original, from writing to
 // one prefix (docs/design/archive.md). Each logs its owner marks before it writes them to the
@@ -35,8 +33,9 @@ class PrefixOwner {
   // or delete, and before doing so.
   absl::StatusOr<std::vector<std::string>> Verify();
   // Replaces the marks in the bucket with a new one, which no earlier copy of the cluster knows.
-  // With `take_over`, the marks of other clusters are replaced too.
-  absl::Status Renew(bool take_over);
+  // With `take_over`, the marks of other clusters are replaced too. This starts a new
+  // ArchiveRecord.round, and sets ArchiveRecord.data_ns unless `data_ns` is 0.
+  absl::Status Renew(bool take_over, uint64_t now_ns = 0, uint64_t data_ns = 0);
 
  private:
   Bucket& bucket_;

@@ -57,4 +57,19 @@ inline absl::Status CheckAllRunThisRelease(const KnownMasters& masters) {
   return CheckNoneRunsAnotherRelease(masters);
 }
 
+// Returns an error unless all masters support `protocol`. Call it before the first use of a feature
+// that raises the format of the tables: an older follower would apply the change, and could then
+// never lead or restart.
+inline absl::Status CheckAllSupport(const KnownMasters& masters, uint32_t protocol,
+                                    std::string_view feature) {
+  APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(masters));
+  const v1::ListMastersResponse list = masters.List();
+  for (const v1::MasterState& master : list.masters())
+    if (master.protocol() < protocol)
+      return MakeError(v1::VERSION_MISMATCH,
+                       StrCat("master ", master.member().address(), " does not support ", feature,
+                              ": upgrade all masters first"));
+  return absl::OkStatus();
+}
+
 }  // namespace appendfs

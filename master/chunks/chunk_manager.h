@@ -27,6 +27,7 @@
 namespace appendfs {
 
 class ChunkMapCache;
+class ChunkTiers;
 class Credentials;
 class SessionTable;
 class FleetControl;
@@ -147,6 +148,8 @@ class ChunkManager {
   // no waiting recovery.
   virtual void ForceSeal(const v1::ForceSealRequest& request, std::string host, ForceDone done) = 0;
   virtual FleetControl& fleet() = 0;
+  // Returns the archive's view of the chunks, or null if this manager does not support an archive.
+  virtual ChunkTiers* tiers() { return nullptr; }
   // Returns the addresses of the live servers with a protocol version lower than the given one.
   virtual std::vector<std::string> ServersBelowProtocol(uint32_t) const { return {}; }
 };

@@ -67,6 +67,7 @@ master_chunks_lib = static_library('appendfs_master_chunks',
   'repair/copyset_mover.cc',
   'status/exposure_counter.cc',
   'recovery/recovery_queue.cc',
+  'repair/tier_driver.cc',
   include_directories: root,
   dependencies: [master_state, links, rpc])
 master_chunks = declare_dependency(link_with: master_chunks_lib,

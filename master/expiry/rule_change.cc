@@ -16,18 +16,6 @@ constexpr uint32_t kProtocolWithExpiry = 10;
 constexpr uint64_t kMaxAfterSeconds = 100ull * 366 * 24 * 3600;
 constexpr int kMaxListedFiles = 1000;
 
-// An older follower would apply the rule to its tables, and could then never lead or restart.
-absl::Status CheckAllSupportExpiry(const KnownMasters& masters) {
-  APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(masters));
-  const v1::ListMastersResponse list = masters.List();
-  for (const v1::MasterState& master : list.masters())
-    if (master.protocol() < kProtocolWithExpiry)
-      return MakeError(v1::VERSION_MISMATCH,
-                       StrCat("master ", master.member().address(),
-                              " does not support expiry: upgrade all masters first"));
-  return absl::OkStatus();
-}
-
 absl::StatusOr<v1::ExpiryRule> ChangedRule(const std::optional<v1::ExpiryRule>& before,
                                            const v1::SetExpiryRequest& request) {
   v1::ExpiryRule rule;
@@ -90,7 +78,8 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
     }
   } else {
     APPENDFS_ASSIGN_OR_RETURN(*change.op.mutable_rule(), ChangedRule(before, request));
-    if (!in_use && !request.dry_run()) APPENDFS_RETURN_IF_ERROR(CheckAllSupportExpiry(masters));
+    if (!in_use && !request.dry_run())
+      APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithExpiry, "expiry"));
     effective = DirectoryExpiry{inode, change.op.rule()};
   }
   ExpiryScan scan(tables, effective.value_or(DirectoryExpiry()), std::move(options));

@@ -19,10 +19,14 @@ constexpr uint64_t kMiB = 1 << 20, kTiB = kMiB << 20;
 constexpr std::array<std::string_view, 2> kOffOrOn = {"off", "on"};
 
 constexpr SettingSpec kSettings[] = {
+    {"archive-cache", Setting::BYTES, Home::kServers, 64 * kMiB, kTiB, 256 * kMiB,
+     "Memory in which each chunkserver caches cold data"},
     {"archive-keep", Setting::MILLISECONDS, Home::kMaster, kDay, 3650 * kDay, 7 * kDay,
      "How long one metadata backup per day is kept in the archive's bucket"},
     {"archive-period", Setting::MILLISECONDS, Home::kMaster, kSecond, kDay, 600 * kSecond,
-     "How often the metadata is backed up to the archive's bucket, if there is one"},
+     "How often new data and the metadata are copied to the archive's bucket, if there is one"},
+    {"archive-rate", Setting::BYTES_PER_SECOND, Home::kServers, kMiB, kTiB, 64 * kMiB,
+     "Bandwidth limit for uploads, verifications and recalls, per chunkserver"},
     {"balance", Setting::WORD, Home::kFleet, 0, 1, 1,
      "Whether replicas move from full chunkservers to empty ones", kOffOrOn},
     {"balance-threshold", Setting::PERCENT, Home::kFleet, 1, 100, Balancer::kDefaultThreshold,
@@ -75,6 +79,7 @@ absl::StatusOr<const SettingSpec*> FindSetting(std::string_view name) {
 std::string FormatSetting(const SettingSpec& spec, uint64_t value) {
   if (value < spec.words.size()) return std::string(spec.words[value]);
   if (spec.kind == v1::Setting::MILLISECONDS) return DurationToString(value);
+  if (spec.kind == v1::Setting::BYTES) return BytesToString(value);
   if (spec.kind == v1::Setting::BYTES_PER_SECOND) return StrCat(BytesToString(value), "/s");
   return StrCat(value, spec.kind == v1::Setting::PERCENT ? "%" : "");
 }

@@ -8,6 +8,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/path_prefix.h"
+#include "master/state/archive_rules.h"
 #include "master/state/ops/trash_table.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -46,6 +47,18 @@ uint64_t SavedTime(const KeyValueReader& tables) {
 }
 
 }  // namespace
+
+// Returns the bytes of a file that are only in the archive's bucket.
+absl::StatusOr<uint64_t> ColdBytesOf(const KeyValueReader& tables, InodeId inode) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_archive, MayHaveArchivedData(tables));
+  uint64_t bytes = 0;
+  if (!has_archive) return bytes;
+  APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, 0, [&](const v1::ChunkRecord& record) {
+    if (record.chunk().tier() == v1::TIER_COLD) bytes += record.chunk().length();
+    return true;
+  }));
+  return bytes;
+}
 
 uint64_t BytesToFree(const ChunkManager::Space& space) {
   const uint64_t wanted = space.total_bytes / 20;
@@ -149,9 +162,14 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
     step.add_inodes(entry.inode.value());
     if (to_free_ == 0) return true;
     const absl::StatusOr<TrashedBytes> size = BytesOfTrashed(*tables, entry.inode);
-    status = size.status();
+    const absl::StatusOr<uint64_t> cold = ColdBytesOf(*tables, entry.inode);
+    status = size.ok() ? cold.status() : size.status();
     if (!status.ok()) return false;
-    to_free_ -= std::min(to_free_, size->bytes * kReplicationFactor);
+    if (!due && *cold > 0 && *cold == size->bytes && !size->open_tail) {
+      step.mutable_inodes()->RemoveLast();  // purging it early would free no space
+      return true;
+    }
+    to_free_ -= std::min(to_free_, (size->bytes - *cold) * kReplicationFactor);
     measure_at_ = now + kSettle;
     early |= !due;
     return true;

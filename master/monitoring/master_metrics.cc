@@ -105,7 +105,7 @@ void AddArchive(const v1::ArchiveStatus& archive, std::vector<MetricFamily>& all
                   "Time up to which the metadata can be restored from the bucket; 0 if unknown.",
                   static_cast<double>(archive.restorable_ns()) / 1e9));
   all.push_back(GaugeFamily("appendfs_archive_behind",
-                            "1 if the metadata has not been archived for three periods.",
+                            "1 if the archive has not been complete for three periods.",
                             archive.behind()));
   all.push_back(GaugeFamily("appendfs_archive_contested",
                             "1 if a copy of this cluster may use the same bucket prefix.",
@@ -114,8 +114,31 @@ void AddArchive(const v1::ArchiveStatus& archive, std::vector<MetricFamily>& all
                             "Size of the metadata backups in the bucket.",
                             static_cast<double>(archive.catalogue_bytes())));
   all.push_back(CounterFamily("appendfs_archive_failures_total",
-                              "Failed attempts to archive the metadata.",
+                              "Rounds of the archive that have failed.",
                               static_cast<double>(archive.failures())));
+  all.push_back(
+      GaugeFamily("appendfs_archive_data_timestamp_seconds",
+                  "Time up to which archived files can be restored from the bucket; 0 if unknown.",
+                  static_cast<double>(archive.data_ns()) / 1e9));
+  all.push_back(GaugeFamily("appendfs_archive_lost_chunks",
+                            "Chunks that have no replica, and lack an object in the bucket.",
+                            static_cast<double>(archive.lost_chunks())));
+  all.push_back(CounterFamily("appendfs_archive_uploaded_bytes_total",
+                              "Uncompressed file data that was uploaded.",
+                              static_cast<double>(archive.uploaded_bytes())));
+  const v1::ArchiveUsage& usage = archive.usage();
+  all.push_back(GaugeFamily("appendfs_archive_object_bytes",
+                            "Size of the objects that files refer to.",
+                            static_cast<double>(usage.object_bytes())));
+  auto bytes = GaugeFamily(
+      "appendfs_archive_data_bytes",
+      "Uncompressed file data by where it is stored; 0 until there is an archive rule.");
+  for (const auto& [tier, value] :
+       {std::pair("local", usage.local_bytes()), std::pair("pending", usage.pending_bytes()),
+        std::pair("archived", usage.archived_bytes()), std::pair("cold", usage.cold_bytes()),
+        std::pair("recalling", usage.recalling_bytes())})
+    bytes.metric.push_back(GaugeValue(static_cast<double>(value), {{"tier", tier}}));
+  all.push_back(std::move(bytes));
 }
 
 void AddServers(const v1::ListServersResponse& servers, std::vector<MetricFamily>& all) {

@@ -136,7 +136,7 @@ void AddOptions(Program& program, CommandLine& line) {
       ->check(CLI::Range(kMinKeepMerged, kMaxKeepMerged));
   program.Add("--archive", line.options.archive_file,
               "File with the endpoint and keys of an S3 bucket, to which the leader uploads "
-              "backups of the metadata. File data is not uploaded");
+              "backups of the metadata, and the files under an 'appendfs archive' rule");
   // --grant-key-period is a hidden option for tests. Grant keys rotate automatically.
   program
       .Add("--grant-key-period", line.options.grant_key_seconds,
@@ -159,7 +159,7 @@ void AddOptions(Program& program, CommandLine& line) {
                    "and exit"),
       app.add_flag("--restore-archive", line.restore_archive,
                    "Restore the metadata from the bucket of --archive into an empty --data-dir, "
-                   "check it, and exit. The chunkservers must still have the file data")};
+                   "check it, and exit. Add --servers-lost if the chunkservers are gone too")};
   for (CLI::Option* one : offline) {
     one->configurable(false);
     for (CLI::Option* other : offline)
@@ -177,6 +177,11 @@ void AddOptions(Program& program, CommandLine& line) {
       ->check([](const std::string& time) {
         return std::string(ParseTimeNs(time, SystemClock().WallNanos()).status().message());
       })
+      ->needs(offline[4]);
+  app.add_flag("--servers-lost", line.servers_lost,
+               "With --restore-archive: forget all chunkservers, and cut each file to the bytes "
+               "that are in the bucket")
+      ->configurable(false)
       ->needs(offline[4]);
   app.add_flag("--read-only", line.read_only,
                "With --restore-archive: a drill, which never writes to the bucket")

@@ -17,7 +17,7 @@ struct CommandLine {
 
   bool check = false, forget_unknown = false, alone = false, yes_lose_names = false;
   std::string backup;  // path of the backup to restore
-  bool restore_archive = false, read_only = false;
+  bool restore_archive = false, read_only = false, servers_lost = false;
   std::string restore_at;  // the raw value of --at
 };
 

@@ -187,8 +187,9 @@ absl::Status LeaderState::OpenServices() {
   clients_ = std::make_unique<ClientStreams>(*calls_, *inode_leases_, dependencies_.calls);
   trash_ =
       std::make_unique<Trash>(*opened_.log, *chunks_, clock, MakeThreadExecutor("trash"), events);
-  archiver_ = std::make_unique<Archiver>(Archiver::Context{
-      options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock, events});
+  archiver_ = std::make_unique<Archiver>(
+      Archiver::Context{options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock,
+                        events, chunks_->tiers(), opened_.incarnation, dependencies_.credentials});
   context_->archiver = archiver_.get();
   settings_ =
       std::make_unique<Settings>(*opened_.log, *chunks_, *trash_, clock, events, LocalSettings());
@@ -204,6 +205,7 @@ absl::Status LeaderState::OpenServices() {
   services_.push_back(MakeFleetService(*context_));
   services_.push_back(MakeBackupService(*context_));
   services_.push_back(MakeArchiveService(*context_, *archiver_));
+  services_.push_back(MakeArchiveAccessService(*context_, *archiver_));
   services_.push_back(MakeLockService(*context_, *locks_));
   services_.push_back(MakePressureService(*context_));
   services_.push_back(MakeTrashService(*context_, *trash_, *inode_leases_));

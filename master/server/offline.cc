@@ -12,6 +12,7 @@
 #include "common/str_cat.h"
 #include "common/util/time_parser.h"
 #include "master/archive/archive_restore.h"
+#include "master/archive/restore_report.h"
 #include "master/raft/consensus_log.h"
 #include "master/raft/forced_standalone.h"
 #include "master/server/ownership_restorer.h"
@@ -153,24 +154,34 @@ absl::StatusOr<bool> RestoreDataDirectoryFromArchive(const CommandLine& line, st
   const SystemClock clock;
   if (line.options.archive_file.empty())
     return MakeError(v1::INVALID, "--restore-archive needs --archive FILE, which names the bucket");
-  ArchiveRestoreOptions options{.cluster = line.options.cluster, .read_only = line.read_only};
+  ArchiveRestoreOptions options{.cluster = line.options.cluster,
+                                .read_only = line.read_only,
+                                .servers_lost = line.servers_lost};
+  std::vector<CutFile> cut_files;
+  options.on_cut = [&](const CutFile& file) { cut_files.push_back(file); };
+  options.on_progress = [&](std::string_view step) { out << step << "\n" << std::flush; };
   if (!line.restore_at.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(options.at_ns, ParseTimeNs(line.restore_at, clock.WallNanos()));
   }
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket,
                             S3Bucket::Open(line.options.archive_file, clock, [] { return false; }));
-  const auto restore = [&](FileSystem&, DurableTables& tables) -> absl::Status {
+  const auto restore = [&](FileSystem& files, DurableTables& tables) -> absl::Status {
     out << "restoring from " << bucket->location() << "\n" << std::flush;
     APPENDFS_ASSIGN_OR_RETURN(const Catalogue catalogue,
                               RestoreFromArchive(*bucket, options, tables, clock.WallNanos()));
-    out << "the metadata is as of " << CatalogueTime(catalogue)
-        << "; file data is only on the chunkservers\n";
+    out << "the metadata is as of " << CatalogueTime(catalogue) << "\n";
+    APPENDFS_RETURN_IF_ERROR(PrintRestoredData(tables, line.servers_lost, out));
+    APPENDFS_RETURN_IF_ERROR(
+        ReportCutFiles(tables, cut_files, files, line.options.data_dir + "/cut-files.txt", out));
+    options.on_progress("checking the metadata");
     return absl::OkStatus();
   };
   APPENDFS_ASSIGN_OR_RETURN(const bool healthy, RestoreInto(line.options.data_dir, restore, out));
   out << "restored into " << line.options.data_dir
-      << (line.read_only
-              ? "; the bucket is unchanged. Do not connect the chunkservers to this copy\n"
+      << (line.read_only ? "; the bucket is unchanged. Do not connect the cluster's chunkservers "
+                           "to this copy\n"
+          : line.servers_lost
+              ? "; start appendfs-master there, and chunkservers with empty directories\n"
               : kAfterRestore);
   return healthy;
 }

@@ -1,7 +1,10 @@
 #include <utility>
 
 #include "common/rpc/peer.h"
+#include "common/str_cat.h"
+#include "common/util/units.h"
 #include "master/archive/archiver.h"
+#include "master/archive/rule_requests.h"
 #include "master/calls/lease_check.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
@@ -46,7 +49,49 @@ class ArchiveService final : public v1::Archive::CallbackService {
                           [&](auto reply) { archiver_.Forget(std::move(reply)); });
   }
 
+  grpc::ServerUnaryReactor* SetArchiveRule(grpc::CallbackServerContext* context,
+                                           const v1::SetArchiveRuleRequest* request,
+                                           v1::SetArchiveRuleResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      const absl::StatusOr<v1::SetArchiveRuleOp> op = CheckLeaderLease(
+          context_, PlanArchiveRule(*context_.log.Snapshot(), context_.masters, *request));
+      if (!op.ok()) return std::move(reply)(op.status());
+      const ClusterEvent event{"archive-changed", ClusterEvent::Level::kInfo,
+                               StrCat("archive rule of ", request->path(), " ", Describe(*op),
+                                      " by ", CallerOf(*context))};
+      archiver_.SetRule(*op, [events = context_.events, event, reply = std::move(reply)](
+                                 absl::StatusOr<v1::SetArchiveRuleResponse> result) mutable {
+        if (result.ok()) events->Emit(event);
+        std::move(reply)(std::move(result));
+      });
+    });
+  }
+
+  grpc::ServerUnaryReactor* ListArchiveRules(grpc::CallbackServerContext* context,
+                                             const v1::ListArchiveRulesRequest* request,
+                                             v1::ListArchiveRulesResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      std::move(reply)(
+          CheckLeaderLease(context_, appendfs::ListArchiveRules(*context_.log.Snapshot())));
+    });
+  }
+
+  grpc::ServerUnaryReactor* SyncArchive(grpc::CallbackServerContext* context,
+                                        const v1::SyncArchiveRequest* request,
+                                        v1::SyncArchiveResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      std::move(reply)(CheckLeaderLease(context_, archiver_.Sync(*request)));
+    });
+  }
+
  private:
+  static std::string Describe(const v1::SetArchiveRuleOp& op) {
+    if (!op.has_rule()) return "lifted";
+    if (op.rule().exempt()) return "set to never";
+    const uint64_t seconds = op.rule().cold_after_seconds();
+    return seconds == 0 ? "set" : StrCat("set to cold after ", DurationToString(seconds * 1000));
+  }
+
   const LeaderContext context_;
   Archiver& archiver_;
 };

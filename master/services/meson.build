@@ -21,6 +21,7 @@ master_services_lib = static_library('appendfs_master_services',
   'console_service.cc',
   'expiry_service.cc',
   'archive_service.cc',
+  'archive_access_service.cc',
   include_directories: root,
   dependencies: [master_monitoring, master_jobs, master_raft])
 master_services = declare_dependency(link_with: master_services_lib,

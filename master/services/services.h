@@ -39,6 +39,8 @@ std::unique_ptr<grpc::Service> MakeAdminService(const LeaderContext& leader_cont
 // Manages the backups of the metadata in a bucket.
 std::unique_ptr<grpc::Service> MakeArchiveService(const LeaderContext& leader_context,
                                                   Archiver& archiver);
+std::unique_ptr<grpc::Service> MakeArchiveAccessService(const LeaderContext& leader_context,
+                                                        Archiver& archiver);
 // Serves one backup at a time, without blocking other requests.
 std::unique_ptr<grpc::Service> MakeBackupService(const LeaderContext& leader_context);
 std::unique_ptr<grpc::Service> MakeEventsService(const EventLog& events);

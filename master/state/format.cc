@@ -45,7 +45,8 @@ absl::Status PutFormat(KeyValueTransaction& tables, uint64_t version) {
   for (const auto& [key, with] : {std::pair(layout::kAuthorityKey, layout::kFormatWithAuthority),
                                   std::pair(layout::kRetainedTimeKey, layout::kFormatWithRetention),
                                   std::pair(layout::kDigestsKey, layout::kFormatWithDigests),
-                                  std::pair(layout::kExpiryKey, layout::kFormatWithExpiry)}) {
+                                  std::pair(layout::kExpiryKey, layout::kFormatWithExpiry),
+                                  std::pair(layout::kArchiveDataKey, layout::kFormatWithArchive)}) {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> there,
                               tables.Get(Table::kMeta, key));
     if (there) version = with;
@@ -139,6 +140,10 @@ void FormatForRetention(KeyValueTransaction& tables) {
 void FormatForDigests(KeyValueTransaction& tables) {
   tables.Put(Table::kMeta, layout::kDigestsKey, "");
   RaiseFormat(tables, layout::kFormatWithDigests);
+}
+
+void FormatForArchive(KeyValueTransaction& tables) {
+  RaiseFormat(tables, layout::kFormatWithArchive);
 }
 
 absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules) {

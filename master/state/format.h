@@ -35,6 +35,8 @@ void FormatForRetention(KeyValueTransaction& tables);
 void FormatForDigests(KeyValueTransaction& tables);
 // Raises the format version while there are expiry rules, and lowers it when the last one is gone.
 absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules);
+// Raises the format when the first archive rule is set.
+void FormatForArchive(KeyValueTransaction& tables);
 // Removes the CA with all identities and invitations. Their numbers are not reused. If the cluster
 // was closed, records that it must be closed again with a new CA.
 absl::Status RemoveAuthority(KeyValueTransaction& tables);

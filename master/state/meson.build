@@ -47,6 +47,9 @@ master_state_lib = static_library('appendfs_master_state',
   'chunk_pages.cc',
   'expiry_rules.cc',
   'ops/expiry_operations.cc',
+  'archive_rules.cc',
+  'chunk_objects.cc',
+  'ops/archive_operations.cc',
   include_directories: root,
   dependencies: master_tables)
 master_state = declare_dependency(link_with: master_state_lib, dependencies: master_tables)

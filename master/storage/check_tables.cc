@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "master/state/chunk_objects.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -175,6 +176,10 @@ class Checker {
               location->index() != chunk.index())
             Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode,
                          " is not found by its handle"));
+          if (HasWrongObjects(record) ||
+              (chunk.tier() != v1::TIER_LOCAL && !IsFullyArchived(record)))
+            Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode,
+                         " does not match its objects in the archive"));
           APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::InodeRecord> file, FindAny(inode));
           if (!file) {
             // An orphan's chunks are purged in steps, and may outlive its inode.

@@ -31,6 +31,12 @@ absl::StatusOr<std::string> ToRecover(const std::string& value) {
   if (!record.ParseFromString(value))
     return MakeError(v1::INPUT_OUTPUT, "the backup has a chunk that does not parse");
   v1::Chunk& chunk = *record.mutable_chunk();
+  if (chunk.tier() == v1::TIER_COLD) {
+    // The chunk may have been recalled since, and its objects deleted. Any replicas stay until the
+    // objects have been read back again.
+    chunk.set_tier(v1::TIER_ARCHIVED);
+    return record.SerializeAsString();
+  }
   if (chunk.state() == v1::SEALED) return value;
   chunk.set_state(v1::RECOVERING);
   chunk.set_epoch(chunk.epoch() + kEpochSkip);
@@ -116,7 +122,8 @@ absl::StatusOr<v1::BackupHead> RestoreBackup(FileSystem& files, const std::strin
 }
 
 absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const BackupSource& read,
-                                             DurableTables& tables, uint64_t now_ns) {
+                                             DurableTables& tables, uint64_t now_ns,
+                                             const RestoreStep& last_step) {
   APPENDFS_RETURN_IF_ERROR(CheckEmptyForRestore(tables));
   APPENDFS_RETURN_IF_ERROR(read([&](const v1::BackupFrame& frame) {
                              return TableNamed(frame.table()).status();
@@ -156,6 +163,7 @@ absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const Back
   APPENDFS_ASSIGN_OR_RETURN(next_handle, GetNumber(settings, layout::kNextHandleKey));
   record.set_kept_below(next_handle);
   PutRecord(settings, Table::kMeta, kRestoredKey, record);
+  if (last_step) APPENDFS_RETURN_IF_ERROR(last_step(settings));
   settings.Delete(Table::kMeta, kRestoringKey);
   APPENDFS_RETURN_IF_ERROR(tables.Commit(settings));
   return head;

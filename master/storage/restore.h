@@ -29,10 +29,13 @@ namespace appendfs {
 absl::StatusOr<v1::BackupHead> RestoreBackup(FileSystem& files, const std::string& path,
                                              DurableTables& tables, uint64_t now_ns);
 // Like the above, for a backup that is not a file. `read` passes the whole backup to its argument,
-// and is called twice.
+// and is called twice. `last_step` runs when all other tables are written, and gets the meta table,
+// whose commit completes the restore.
+using RestoreStep = std::function<absl::Status(KeyValueTransaction& meta)>;
 using BackupSource = std::function<absl::StatusOr<v1::BackupHead>(const BackupParser::Visit&)>;
 absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const BackupSource& read,
-                                             DurableTables& tables, uint64_t now_ns);
+                                             DurableTables& tables, uint64_t now_ns,
+                                             const RestoreStep& last_step = nullptr);
 // Returns INVALID unless the tables are empty.
 absl::Status CheckEmptyForRestore(const KeyValueReader& tables);
 

@@ -29,7 +29,8 @@
 //                    kFormatWithAuthority in both cases, while there is a CA;
 //                    kFormatWithRetention in all cases, once retention has been used, and
 //                    kFormatWithDigests once SHA-256 digests are stored;
-//                    kFormatWithExpiry while there is an expiry rule
+//                    kFormatWithExpiry while there is an expiry rule;
+//                    kFormatWithArchive once there has been an archive rule
 //   cluster_uuid     text, 36 characters, generated at the first start
 //   applied_index    number: index of the last operation applied
 //   incarnation      number: increases each time a master becomes the leader
@@ -65,6 +66,8 @@
 //   digests          empty: some chunks have a SHA-256 digest; absent: none ever had
 //   expiry           empty: some directory may have an expiry rule; absent: none has
 //   archive          ArchiveRecord; absent: the cluster has never written to a bucket
+//   archive_data     number: when data that is not in the bucket last came under an archive rule,
+//                    in ns since the epoch; absent: there has never been a rule
 //   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0
@@ -83,7 +86,7 @@ namespace appendfs::layout {
 
 // The newest format that this master can read. It is raised when an older master could misread the
 // tables; a master refuses tables with a newer format.
-inline constexpr uint64_t kFormatVersion = 6;
+inline constexpr uint64_t kFormatVersion = 7;
 // The tables of a replicated master are complete only together with its Raft log, so they have
 // their own format.
 inline constexpr uint64_t kFormatStandalone = 1, kFormatReplicated = 2;
@@ -95,6 +98,8 @@ inline constexpr uint64_t kFormatWithRetention = 4;
 inline constexpr uint64_t kFormatWithDigests = 5;
 // A release that does not know expiry rules would ignore them, and drop some.
 inline constexpr uint64_t kFormatWithExpiry = 6;
+// A release that does not know archived data would report cold chunks as lost.
+inline constexpr uint64_t kFormatWithArchive = 7;
 
 inline constexpr std::string_view kFormatVersionKey = "format_version";
 inline constexpr std::string_view kClusterUuidKey = "cluster_uuid";
@@ -127,6 +132,7 @@ inline constexpr std::string_view kRetainedTimeKey = "retained_time";
 inline constexpr std::string_view kDigestsKey = "digests";
 inline constexpr std::string_view kExpiryKey = "expiry";
 inline constexpr std::string_view kArchiveKey = "archive";
+inline constexpr std::string_view kArchiveDataKey = "archive_data";
 
 // Encodes a number for a key, or for a value of the meta table: 8 bytes, big-endian.
 std::string EncodeNumber(uint64_t number);

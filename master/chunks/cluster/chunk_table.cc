@@ -104,6 +104,15 @@ void ChunkTable::SealParked(ChunkHandle handle) {
   sealed_map_->Put(handle, sealed);
 }
 
+bool ChunkTable::SetTier(ChunkHandle handle, v1::ChunkTier tier) {
+  const SealedChunk* before = FindSealed(handle);
+  if (!before || before->tier() == tier) return false;
+  SealedChunk changed = *before;
+  changed.set_tier(tier);
+  sealed_map_->Put(handle, changed);
+  return true;
+}
+
 void ChunkTable::RemoveSealed(ChunkHandle handle) { sealed_map_->Erase(handle); }
 
 void ChunkTable::RemoveOpen(ChunkHandle handle) {

@@ -46,17 +46,26 @@ class SealedChunk {
   SealedChunk() = default;
   explicit SealedChunk(const v1::Chunk& record)  // `record` must be SEALED or PARKED
       : SealedChunk(record.length(), record.crc32c(), Epoch(record.epoch()),
-                    record.state() == v1::PARKED) {}
-  SealedChunk(uint64_t length, uint32_t crc32c, Epoch epoch, bool parked = false)
+                    record.state() == v1::PARKED, record.tier()) {}
+  SealedChunk(uint64_t length, uint32_t crc32c, Epoch epoch, bool parked = false,
+              v1::ChunkTier tier = v1::TIER_LOCAL)
       : length_(static_cast<uint32_t>(length)),
         crc32c_(crc32c),
         epoch_(static_cast<uint32_t>(epoch.value())),
-        parked_(parked) {}
+        parked_(parked),
+        tier_(static_cast<uint8_t>(tier)) {}
 
   uint64_t length() const { return length_; }
   uint32_t crc32c() const { return crc32c_; }
   Epoch epoch() const { return Epoch(epoch_); }
   bool parked() const { return parked_; }
+  v1::ChunkTier tier() const { return static_cast<v1::ChunkTier>(tier_); }
+  // For a chunk in a ChunkTable, call ChunkTable::SetTier instead.
+  void set_tier(v1::ChunkTier tier) { tier_ = static_cast<uint8_t>(tier); }
+  // Returns true if the bucket has all bytes, so that the chunk survives without replicas.
+  bool in_bucket() const { return tier() != v1::TIER_LOCAL; }
+  bool cold() const { return tier() == v1::TIER_COLD; }
+  bool only_in_bucket() const { return in_bucket() && count_ == 0; }
   // Records that the parked chunk was sealed in the metadata log. Its good replicas become kHolder
   // until they are sealed too. For a chunk in a ChunkTable, call ChunkTable::SealParked instead.
   void Seal();
@@ -74,6 +83,7 @@ class SealedChunk {
   uint32_t epoch_ = 0;
   uint8_t count_ = 0;
   bool parked_ = false;
+  uint8_t tier_ = v1::TIER_LOCAL;
   std::array<Replica, kMaxReplicas> replicas_;
 };
 
@@ -122,6 +132,8 @@ class ChunkTable {
   void UseSealed(std::shared_ptr<SealedChunkMap> map);
   // Applies SealedChunk::Seal to a chunk in the table.
   void SealParked(ChunkHandle handle);
+  // Returns false if there is no such sealed chunk, or it already has the tier.
+  bool SetTier(ChunkHandle handle, v1::ChunkTier tier);
   // Removes the open chunk. If it was sealed or parked, the caller adds it with AddSealed.
   void RemoveOpen(ChunkHandle handle);
   void RemoveSealed(ChunkHandle handle);

@@ -6,13 +6,13 @@ namespace appendfs {
 namespace {
 
 SealedChunk WithoutReplicas(const SealedChunk& chunk) {
-  return {chunk.length(), chunk.crc32c(), chunk.epoch(), chunk.parked()};
+  return {chunk.length(), chunk.crc32c(), chunk.epoch(), chunk.parked(), chunk.tier()};
 }
 
 bool HaveSameRecord(const std::optional<SealedChunk>& a, const std::optional<SealedChunk>& b) {
   if (!a || !b) return !a && !b;
-  return std::tuple(a->length(), a->crc32c(), a->epoch(), a->parked()) ==
-         std::tuple(b->length(), b->crc32c(), b->epoch(), b->parked());
+  return std::tuple(a->length(), a->crc32c(), a->epoch(), a->parked(), a->tier()) ==
+         std::tuple(b->length(), b->crc32c(), b->epoch(), b->parked(), b->tier());
 }
 
 void PutOrErase(SealedChunks& chunks, ChunkHandle handle, const std::optional<SealedChunk>& chunk) {

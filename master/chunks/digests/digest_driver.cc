@@ -92,8 +92,8 @@ void DigestDriver::ReadDue() {
 void DigestDriver::Read(v1::ChunkRecord record) {
   const ChunkHandle handle(record.chunk().handle());
   const SealedChunk* sealed = cluster_.chunks.FindSealed(handle);
-  if (sealed == nullptr || sealed->parked())
-    // The chunk was removed or merged.
+  if (sealed == nullptr || sealed->parked() || sealed->cold())
+    // The chunk was removed or merged, or has no replicas to read.
     return planner_.OnRead(std::move(record), false, cluster_.Now());
   std::vector<ServerId> servers;
   for (const SealedChunk::Replica& replica : sealed->replicas()) {

@@ -36,6 +36,7 @@ v1::DrainResponse Decommissioner::StateOf(const ServerState& server) const {
   // A server that has not registered with this master could have any chunk.
   const bool unseen = server.registration == 0;
   cluster_.chunks.ForEachSealed([&](ChunkHandle, const SealedChunk& chunk) CLUSTER_LOCKED {
+    if (chunk.cold() || chunk.only_in_bucket()) return;
     const SealedChunk::Replica* replica = chunk.Find(server.slot);
     if (!unseen && (!replica || replica->health == ReplicaHealth::kDamaged)) return;
     const bool counted =
@@ -137,7 +138,7 @@ absl::Status Decommissioner::CheckCanForget(const ServerState& server, bool lose
                             " still being recovered from the loss of ", server_name,
                             ": wait, or see 'appendfs admin force-seal'"));
   cluster_.chunks.ForEachSealed([&](ChunkHandle, const SealedChunk& chunk) CLUSTER_LOCKED {
-    lost += !HasSource(chunk, cluster_.servers);
+    lost += !chunk.in_bucket() && !HasSource(chunk, cluster_.servers);
   });
   if (lost > 0)
     return MakeError(

@@ -28,6 +28,7 @@ ChunkManagerImpl::ChunkManagerImpl(const ChunkManagerOptions& options, MetaLog& 
       quarantine_(cluster_, handle_allocator_, gc_driver_),
       repair_driver_(cluster_, gc_driver_,
                      [this](InodeId file) CLUSTER_LOCKED { digest_driver_.OnSealed(file); }),
+      tier_driver_(cluster_, repair_driver_.planner(), gc_driver_),
       digest_driver_(cluster_, repair_driver_.planner()),
       balancer_driver_(cluster_, repair_driver_.planner()),
       merge_driver_(cluster_, handle_allocator_, gc_driver_, repair_driver_.planner(),

@@ -27,6 +27,7 @@
 #include "master/chunks/repair/gc_driver.h"
 #include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_driver.h"
+#include "master/chunks/repair/tier_driver.h"
 #include "master/chunks/status/replica_inspector.h"
 #include "master/chunks/status/status_reporter.h"
 #include "master/chunks/tails/tail_driver.h"
@@ -64,6 +65,7 @@ class ChunkManagerImpl final : public ChunkManager {
   std::vector<v1::ChunkInfo> InspectChunks(std::span<const v1::Chunk> chunks) override;
   void ForceSeal(const v1::ForceSealRequest& request, std::string host, ForceDone done) override;
   FleetControl& fleet() override { return fleet_; }
+  ChunkTiers* tiers() override { return &tier_driver_; }
   std::vector<std::string> ServersBelowProtocol(uint32_t protocol) const override;
 
  private:
@@ -84,6 +86,7 @@ class ChunkManagerImpl final : public ChunkManager {
   GcDriver gc_driver_;
   Quarantine quarantine_;
   RepairDriver repair_driver_;
+  TierDriver tier_driver_;
   DigestDriver digest_driver_;
   BalancerDriver balancer_driver_;
   MergeDriver merge_driver_;

@@ -15,7 +15,9 @@ size_t LongestRun(std::span<const v1::Chunk> chunks, uint64_t chunk_bytes) {
   uint64_t length = 0, largest = 0;
   for (size_t i = 0; i < std::min(chunks.size(), kMaxParts); ++i) {
     const v1::Chunk& chunk = chunks[i];
-    if (chunk.state() != v1::SEALED || length + chunk.length() > chunk_bytes) break;
+    if (chunk.state() != v1::SEALED || chunk.tier() == v1::TIER_COLD ||
+        length + chunk.length() > chunk_bytes)
+      break;
     length += chunk.length();
     largest = std::max(largest, chunk.length());
     if (i > 0 && 2 * largest <= length) longest = i + 1;

@@ -359,8 +359,10 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Sealed& end) {
     settled.servers.insert(settled.servers.end(), end.strays.begin(), end.strays.end());
   } else {
     SealedChunk& sealed = cluster_.chunks.AddSealed(chunk.record);
-    for (ServerId server : end.holders)
-      sealed.Set(*cluster_.servers.Find(server), ReplicaHealth::kHolder);
+    // A forced seal takes the bytes of the archive if the replicas have fewer.
+    const ReplicaHealth health =
+        sealed.in_bucket() ? ReplicaHealth::kDamaged : ReplicaHealth::kHolder;
+    for (ServerId server : end.holders) sealed.Set(*cluster_.servers.Find(server), health);
     for (ServerId server : end.strays)
       sealed.Set(*cluster_.servers.Find(server), ReplicaHealth::kStray);
   }

@@ -60,6 +60,7 @@ void RepairPlanner::RecheckIfUnhealthy(ChunkHandle handle, Duration now, bool sa
 }
 
 bool RepairPlanner::IsFullyReplicated(ChunkHandle handle, const SealedChunk& chunk) const {
+  if (chunk.cold() || chunk.only_in_bucket()) return chunk.only_in_bucket();
   const auto as_it_should_be = [this](const SealedChunk::Replica& replica) {
     const ServerState& server = servers_.AtSlot(replica.server);
     return replica.health == ReplicaHealth::kGood && server.alive && !server.draining;
@@ -151,6 +152,9 @@ std::optional<Duration> RepairPlanner::Decide(ChunkHandle handle, SealedChunk& c
                                               Waiting& waiting, Duration now, bool safe_mode,
                                               std::vector<RepairTask>& tasks) {
   const ReplicaCounts counts = CountReplicas(handle, chunk, now);
+  // The archive recalls the first replica, if the chunk needs one.
+  if (chunk.only_in_bucket() && counts.running == 0) return std::nullopt;
+  if (chunk.cold()) return DecideCold(handle, chunk, counts, now, safe_mode, tasks);
   if (counts.IsLost())
     lost_.insert(handle);
   else
@@ -182,6 +186,23 @@ std::optional<Duration> RepairPlanner::Decide(ChunkHandle handle, SealedChunk& c
   queue_.Put(handle, queued ? std::optional(need->priority) : std::nullopt);
   if (need && !queued) again = std::min(again, need->from);
   return again != kNever || queued ? again : now + kIdleRecheckInterval;
+}
+
+Duration RepairPlanner::DecideCold(ChunkHandle handle, SealedChunk& chunk,
+                                   const ReplicaCounts& counts, Duration now, bool safe_mode,
+                                   std::vector<RepairTask>& tasks) {
+  queue_.Put(handle, std::nullopt);
+  moves_.Remove(handle);
+  if (safe_mode) return now + kIdleRecheckInterval;
+  for (const ReplicaCounts::Live& at : counts.live) {
+    if (at.running) continue;
+    // If the chunk is recalled while the deletion is in flight, the replica must not count as good.
+    chunk.Set(*at.server, ReplicaHealth::kStray);
+    Launch({RepairTask::Kind::kDelete, handle, at.server->id, {}}, tasks);
+  }
+  DeletePossibleStrays(handle, chunk, tasks);
+  DropOfflineReplicas(chunk);
+  return now + options_.retry;
 }
 
 // Conforms are allowed even in safe mode: the log, or the recovery that just sealed the chunk,
@@ -308,7 +329,8 @@ std::optional<Duration> RepairPlanner::DecideParked(ChunkHandle handle, const Se
       whole || bad > 0 ||
       !CopysetTargets(servers_, counts.holders, counts.taken, chunk.length(), now).empty() ||
       PlaceCopy(servers_.Candidates(now), chunk.length(), counts.taken);
-  if (!safe_mode && !counts.sources.empty() && helps)
+  // A lost chunk can be recalled from the archive once it is sealed.
+  if (!safe_mode && (counts.sources.empty() ? waiting.must_seal && counts.IsLost() : helps))
     Launch({RepairTask::Kind::kSeal, handle, ServerId(), {}}, tasks);
   return now + kIdleRecheckInterval;
 }
@@ -344,9 +366,9 @@ ReplicationQueue::Decision RepairPlanner::LaunchCopy(ChunkHandle handle,
   const ReplicaCounts counts = CountReplicas(handle, chunk, now);
   const std::optional<DueCopy> need = NeedsCopy(counts, waiting_.at(handle).since, options_);
   const bool moves = priority == ReplicationPriority::kMove;
-  const bool still =
-      !chunk.parked() && (moves ? counts.IsComplete() && moves_.CanMove(handle, chunk)
-                                : need && need->priority == priority && need->from <= now);
+  const bool still = !chunk.parked() && !chunk.cold() &&
+                     (moves ? counts.IsComplete() && moves_.CanMove(handle, chunk)
+                            : need && need->priority == priority && need->from <= now);
   if (!still) return ReplicationQueue::Decision::kNotNeeded;
   RepairTask task{RepairTask::Kind::kCopy, handle, {}, {}};
   const ServerId to = moves ? moves_.Find(handle)->to : ServerId();

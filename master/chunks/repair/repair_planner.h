@@ -118,6 +118,9 @@ class RepairPlanner {
                                        const ReplicaCounts& counts, const Waiting& waiting,
                                        Duration now, bool safe_mode,
                                        std::vector<RepairTask>& tasks);
+  // Decide for a cold chunk, which needs no replicas.
+  Duration DecideCold(ChunkHandle handle, SealedChunk& chunk, const ReplicaCounts& counts,
+                      Duration now, bool safe_mode, std::vector<RepairTask>& tasks);
   // Conforms or deletes the live replicas that are not good. Returns true if there are any.
   bool FixReplicas(ChunkHandle handle, const ReplicaCounts& counts, Duration now, bool safe_mode,
                    std::vector<RepairTask>& tasks);

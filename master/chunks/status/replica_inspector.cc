@@ -51,6 +51,7 @@ std::vector<std::string> Sha256Of(const KeyValueReader& tables, std::span<const 
 // been replaced yet.
 std::vector<ReplicaInspector::Target> ReplicaInspector::TargetsFor(const v1::Chunk& chunk) const {
   std::vector<Target> target;
+  if (IsReadFromBucket(cluster_.chunks, cluster_.servers, chunk)) return target;
   // Just after the master's start, servers that have not registered yet may still respond.
   const bool settled = cluster_.Now() - cluster_.started() > cluster_.options().dead_after;
   const OpenChunk* open = cluster_.chunks.FindOpen(ChunkHandle(chunk.handle()));

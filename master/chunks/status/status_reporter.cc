@@ -167,8 +167,9 @@ void StatusReporter::CountChunk(const SealedChunk& chunk, const Spread& best_spr
   count.exposure.Add(cluster_.servers, {holders.data(), good});
   ++count.all;
   count.parked += chunk.parked();
+  if (chunk.cold() || (chunk.in_bucket() && good == 0)) return;
   unhealthy.under_replicated += good < kReplicationFactor;
-  unhealthy.single_replica += good == 1;
+  unhealthy.single_replica += good == 1 && !chunk.in_bucket();
   unhealthy.unavailable += good == 0;
   unhealthy.misplaced +=
       staying >= kReplicationFactor && SpreadOfStaying(chunk, cluster_.servers) < best_spread;

@@ -31,6 +31,7 @@ Html UseOf(uint64_t used, uint64_t limit, std::string (*show)(uint64_t)) {
 std::string ShowSetting(const v1::Setting& setting, uint64_t value) {
   switch (setting.kind()) {
     case v1::Setting::MILLISECONDS: return value == 0 ? "0 s" : FormatTimeSpan(value);
+    case v1::Setting::BYTES: return Bytes(value);
     case v1::Setting::BYTES_PER_SECOND: return Bytes(value) + "/s";
     case v1::Setting::PERCENT: return StrCat(value, " %");
     case v1::Setting::WORD:

@@ -80,6 +80,27 @@ Html CapacityTile(const StatusView& view) {
   return Tile("Capacity", HtmlOf(bytes(usable)), more);
 }
 
+Html ArchiveTiles(const v1::ArchiveStatus& archive) {
+  Html restorable = HtmlOf("no catalogue from this leader"_html);
+  if (archive.data_ns() != 0)
+    restorable = HtmlOf("restorable up to "_html, FormatTimestamp(archive.data_ns()));
+  else if (archive.restorable_ns() != 0)
+    restorable = HtmlOf(archive.rules() == 0 ? "metadata, without file data, as of "_html
+                                             : "file data is incomplete; metadata as of "_html,
+                        FormatTimestamp(archive.restorable_ns()));
+  Html html = Tile("Archive", HtmlOf(archive.behind() ? "behind" : archive.state()), restorable);
+  if (!archive.has_usage()) return html;
+  const v1::ArchiveUsage& usage = archive.usage();
+  const auto size = [](uint64_t bytes) { return FormatSize(static_cast<double>(bytes)); };
+  Html others = HtmlOf(size(usage.archived_bytes()), " archived, "_html, size(usage.local_bytes()),
+                       " only local"_html);
+  if (usage.pending_bytes() > 0)
+    others << HtmlOf(", "_html, size(usage.pending_bytes()), " to upload"_html);
+  if (usage.recalling_bytes() > 0)
+    others << HtmlOf(", "_html, size(usage.recalling_bytes()), " to recall"_html);
+  return html << Tile("Cold data", HtmlOf(size(usage.cold_bytes())), others);
+}
+
 Html Tiles(const StatusView& view) {
   const v1::GetStatusResponse& status = view.status;
   Html html;
@@ -96,11 +117,7 @@ Html Tiles(const StatusView& view) {
         HtmlOf(expiry.rules() == 1 ? "rule; "_html : "rules; "_html,
                FormatSize(static_cast<double>(expiry.bytes_by_age() + expiry.bytes_by_size())),
                " removed by this leader"_html));
-  if (const v1::ArchiveStatus& archive = status.archive(); status.has_archive())
-    html << Tile("Archive", HtmlOf(archive.behind() ? "behind" : archive.state()),
-                 archive.restorable_ns() == 0 ? HtmlOf("no catalogue from this leader"_html)
-                                              : HtmlOf("metadata, without file data, as of "_html,
-                                                       FormatTimestamp(archive.restorable_ns())));
+  if (status.has_archive()) html << ArchiveTiles(status.archive());
   return html << "</section>"_html;
 }
 

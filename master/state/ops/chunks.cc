@@ -4,6 +4,7 @@
 #include <set>
 
 #include "master/state/append_time.h"
+#include "master/state/chunk_objects.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
@@ -39,20 +40,6 @@ absl::StatusOr<v1::ChunkRecord> GetUnsealed(const KeyValueReader& tables, ChunkH
   return *std::move(record);
 }
 
-// Updates a file's times for an append at `appended_ns`, unless utimens was called later.
-void AdvanceTimes(v1::InodeRecord& file, uint64_t appended_ns) {
-  v1::Attributes& attributes = *file.mutable_attributes();
-  attributes.set_ctime_ns(std::max(attributes.ctime_ns(), appended_ns));
-  if (appended_ns <= attributes.mtime_set_ns()) {
-    file.set_appended_ns(std::max(file.appended_ns(), appended_ns));
-    return;
-  }
-  bool was_set = attributes.mtime_set_ns() != 0;
-  attributes.set_mtime_ns(was_set ? appended_ns : std::max(attributes.mtime_ns(), appended_ns));
-  attributes.clear_mtime_set_ns();
-  file.clear_appended_ns();
-}
-
 // Checks the end of a recovery: it must complete in the epoch in which it was logged.
 absl::Status CheckRecovery(const v1::Chunk& chunk, uint64_t epoch, uint64_t length) {
   if (epoch != chunk.epoch() || chunk.state() != v1::RECOVERING)
@@ -71,6 +58,8 @@ template <class Request>
 absl::Status RecordAppends(const v1::Chunk& chunk, const Request& request, v1::ChunkRecord& record,
                            Operation& operation) {
   record.set_mtime_ns(std::max(record.mtime_ns(), request.mtime_ns()));
+  // Possible only if replicas have lost committed bytes. Other bytes will take their place.
+  if (ArchivedLength(record) > request.length() || HasWrongObjects(record)) record.clear_objects();
   PutChunk(operation.tables, record);
   if (request.length() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord file,
@@ -212,22 +201,25 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
                             GetInodeOrTrashed(tables, InodeId(chunk.inode())));
 
   const uint64_t charged = BytesCharged(file);
-  APPENDFS_RETURN_IF_ERROR(RecordGrowth(tables, request.length(), file));
-  APPENDFS_RETURN_IF_ERROR(RecordGrowthTime(tables, request.length(), operation.now_ns(), file));
-  file.set_tail_bytes(0);
   chunk.set_state(v1::SEALED);
   chunk.set_length(request.length());
   chunk.set_crc32c(request.crc32c());
   record.clear_memory();
+  // The objects have committed bytes, so a forced seal must not give them up with the replicas.
+  if (HasWrongObjects(record) && request.has_forced()) SealAtArchivedLength(record);
+  if (HasWrongObjects(record)) record.clear_objects();
+  APPENDFS_RETURN_IF_ERROR(RecordGrowth(tables, chunk.length(), file));
+  APPENDFS_RETURN_IF_ERROR(RecordGrowthTime(tables, chunk.length(), operation.now_ns(), file));
+  file.set_tail_bytes(0);
   *file.mutable_memory() = request.memory();
-  if (request.length() == 0) {
+  if (chunk.length() == 0) {
     APPENDFS_RETURN_IF_ERROR(DropTail(file, chunk, operation));
   } else {
-    record.set_mtime_ns(request.mtime_ns());
+    record.set_mtime_ns(chunk.tier() == v1::TIER_LOCAL ? request.mtime_ns() : operation.now_ns());
     PutChunk(tables, record);
     v1::Attributes& attributes = *file.mutable_attributes();
-    attributes.set_sealed_bytes(attributes.sealed_bytes() + request.length());
-    AdvanceTimes(file, request.mtime_ns());
+    attributes.set_sealed_bytes(attributes.sealed_bytes() + chunk.length());
+    AdvanceTimes(file, record.mtime_ns());
     file.set_tail_sealed(true);
   }
   APPENDFS_RETURN_IF_ERROR(ChargeGrowth(tables, file, charged));

@@ -6,7 +6,9 @@
 
 #include <set>
 
+#include "common/planted.h"
 #include "common/util/crc32c.h"
+#include "master/state/chunk_objects.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
 #include "master/tables/layout.h"
@@ -75,6 +77,9 @@ absl::Status ApplyMergeChunks(const v1::MergeChunksOp& request, Operation& opera
   for (uint64_t member : request.members()) chunk.add_replicas()->set_server_id(member);
   for (const v1::ChunkRecord& part : parts) {
     const v1::Chunk& merged = part.chunk();
+    // The merged chunk takes the objects over, so that no catalogue has less than the previous one.
+    if (ArchivedLength(record) == chunk.length() && !PLANTED(kMergeDropsObjects))
+      record.mutable_objects()->MergeFrom(part.objects());
     chunk.set_crc32c(CombineCrc32c(chunk.crc32c(), merged.crc32c(), merged.length()));
     chunk.set_length(chunk.length() + merged.length());
     record.set_mtime_ns(std::max(record.mtime_ns(), part.mtime_ns()));

@@ -105,4 +105,8 @@ absl::Status ApplySetCompression(const v1::SetCompressionOp& request, Operation&
 absl::Status ApplySetExpiry(const v1::SetExpiryOp& request, Operation& operation);
 absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation);
 
+// The archive (archive_operations.cc).
+absl::Status ApplySetArchiveRule(const v1::SetArchiveRuleOp& request, Operation& operation);
+absl::Status ApplyArchiveChunks(const v1::ArchiveChunksOp& request, Operation& operation);
+
 }  // namespace appendfs

@@ -1,0 +1,116 @@
+#include "chunkserver/archive/cold_reader.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+
+#include "chunkserver/engine/chunk_reader.h"
+#include "common/str_cat.h"
+
+namespace appendfs {
+namespace {
+
+// The threads mostly wait for the bucket.
+constexpr size_t kColdReadThreads = 32;
+// Clients give a read up after 2 s, and a search after 10 s.
+constexpr Duration kColdReadTimeout = std::chrono::milliseconds(1500);
+constexpr Duration kColdSearchTimeout = std::chrono::seconds(8);
+
+// The callback of a request, which either the worker or the timer calls.
+struct FirstAnswer {
+  void Give(absl::StatusOr<ColdReader::Reply> reply) {
+    if (!is_given.exchange(true)) std::exchange(answer, nullptr)(std::move(reply));
+  }
+
+  ColdReader::Answer answer;
+  std::atomic<bool> is_given = false;
+};
+
+}  // namespace
+
+ColdReader::ColdReader(const Dependencies& dependencies)
+    : dependencies_(dependencies),
+      cache_(dependencies.leader, dependencies.bucket, dependencies.clock) {}
+
+void ColdReader::Stop() {
+  stopping_ = true;
+  pool_.Stop();
+}
+
+void ColdReader::Serve(Request request, Answer answer) {
+  if (stopping_) return std::move(answer)(request.local_error);
+  if (request.call.read().length() > ChunkReader::kMaxBytes)
+    return std::move(answer)(
+        MakeError(v1::INVALID, StrCat("a read of more than ", ChunkReader::kMaxBytes, " bytes")));
+  const auto first = std::make_shared<FirstAnswer>();
+  first->answer = std::move(answer);
+  dependencies_.timers.PostAfter(
+      request.call.has_search() ? kColdSearchTimeout : kColdReadTimeout,
+      [pending = std::weak_ptr(first), handle = request.handle] {
+        if (const auto late = pending.lock())
+          late->Give(MakeError(v1::NOT_READY,
+                               StrCat("chunk=", handle,
+                                      " is cold, and the archive's bucket has not responded yet")));
+      });
+  pool_.PostWithThreads(kColdReadThreads, [this, first, request = std::move(request)] {
+    if (first->is_given) return;  // the client has retried meanwhile
+    first->Give(stopping_ ? request.local_error : Run(request));
+    cache_.Trim();
+  });
+}
+
+absl::StatusOr<ColdReader::Reply> ColdReader::Run(const Request& request) {
+  const auto chunk = cache_.Get(request.handle, dependencies_.membership.self().server);
+  if (HasReason(chunk.status(), v1::UNKNOWN_CHUNK)) return request.local_error;
+  if (chunk.ok() && request.guest_file &&
+      request.guest_file != InodeId((*chunk)->location().chunk().inode()))
+    return MakeError(v1::ACCESS_DENIED,
+                     StrCat("chunk=", request.handle, ": the guest's grant is for another file"));
+  absl::StatusOr<Reply> reply = chunk.ok() ? RunCall(request.call, *chunk) : chunk.status();
+  if (reply.ok()) return reply;
+  // The retry gets new URLs, and does not find damaged bytes in the cache.
+  cache_.Erase(request.handle);
+  const std::string what = StrCat("chunk=", request.handle, " cannot be read from the archive");
+  LOG_EVERY_T(WARNING, 5) << what << ": " << reply.status().message();
+  // The bucket's reasons would mislead the client, and its address is not for guests.
+  return MakeError(v1::INPUT_OUTPUT, request.guest_file
+                                         ? what
+                                         : StrCat(what, ": ", FromAbsl(reply.status().message())));
+}
+
+absl::StatusOr<ColdReader::Reply> ColdReader::RunCall(const v1::DataCall& call,
+                                                      const std::shared_ptr<ArchivedChunk>& chunk) {
+  Reply reply;
+  if (call.has_time_index()) {
+    APPENDFS_ASSIGN_OR_RETURN(*reply.header.mutable_time_index(),
+                              chunk->ReadTimes(call.time_index()));
+  } else if (call.has_search()) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto finder, dependencies_.searcher.FinderFor(call.search()));
+    APPENDFS_ASSIGN_OR_RETURN(FoundLines found,
+                              chunk->Search(call.search(), *finder, dependencies_.clock));
+    *reply.header.mutable_search() = std::move(found.header);
+    reply.payload = std::move(found.payload);
+  } else {
+    APPENDFS_ASSIGN_OR_RETURN(ReadResult read,
+                              chunk->Read(call.read().offset(), call.read().length()));
+    reply.header.mutable_read()->set_committed_length(read.committed_length);
+    reply.header.mutable_read()->set_crc32c(read.crc32c);
+    reply.payload = std::move(read.payload);
+    if (chunk->TakeReadAhead(call.read().offset())) ReadAhead(chunk, call.read().offset());
+  }
+  return reply;
+}
+
+// Errors are left to the read that needs the bytes.
+void ColdReader::ReadAhead(const std::shared_ptr<ArchivedChunk>& chunk, uint64_t offset) {
+  pool_.Post([chunk, offset] { chunk->Prefetch(offset + 1).IgnoreError(); });
+  for (const uint64_t handle : chunk->location().next_handles())
+    pool_.Post([this, handle] {
+      if (stopping_) return;
+      const auto next = cache_.Get(ChunkHandle(handle), dependencies_.membership.self().server);
+      if (next.ok()) (*next)->Prefetch().IgnoreError();
+      cache_.Trim();
+    });
+}
+
+}  // namespace appendfs

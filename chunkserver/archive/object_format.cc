@@ -1,0 +1,84 @@
+#include "chunkserver/archive/object_format.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "chunkserver/compression/frame_boundary.h"
+#include "chunkserver/search/word_table.h"
+#include "chunkserver/store/byte_codec.h"
+#include "chunkserver/store/compressed/frame_reader.h"
+#include "chunkserver/store/compressed/zstd_frames.h"
+#include "common/util/crc32c.h"
+
+namespace appendfs {
+namespace {
+
+constexpr uint32_t kTimeFrameMagic = 0x184D2A51;
+// Lower than the level for chunk files, because an upload cannot wait for an idle CPU.
+constexpr int kObjectZstdLevel = 3;
+
+std::string EncodeTimeFrame(uint64_t begin, uint64_t end, const TimeIndex& times) {
+  TimeIndex own;
+  for (const TimeIndex::Span& span : times.Find(begin, 0, SIZE_MAX))
+    if (span.begin < end) own.Extend(std::min(span.end, end) - begin, span.second, span.exact);
+  own.ExtendInexact(end - begin, /*mtime_ns=*/0);
+  const std::string index = own.Encode();
+  std::string frame;
+  ByteWriter writer(frame);
+  writer.U32(kTimeFrameMagic);
+  writer.U32(static_cast<uint32_t>(sizeof(uint32_t) + index.size()));
+  writer.U32(Crc32c(index));
+  writer.Bytes(index);
+  return frame;
+}
+
+}  // namespace
+
+absl::StatusOr<EncodedObject> EncodeObject(uint64_t begin, uint64_t end, const TimeIndex& times,
+                                           ReadChunkBytes read) {
+  EncodedObject object;
+  FrameTable table;
+  const auto add_frame = [&](uint64_t plain_bytes, const std::string& frame) {
+    table.Add(plain_bytes, frame.size());
+    object.bytes += frame;
+  };
+  FrameCompressor compressor(kObjectZstdLevel);
+  WordTableBuilder words;
+  std::string text;  // read, but not yet compressed
+  for (uint64_t at = begin; at < end || !text.empty();) {
+    while (at < end && text.size() < kFrameBytes + kLongLine) {
+      APPENDFS_ASSIGN_OR_RETURN(
+          const Buffer part,
+          read(at, static_cast<uint32_t>(std::min<uint64_t>(kFrameBytes, end - at))));
+      at += part.size();
+      text += part.view();
+    }
+    const std::string_view plain = FirstFrame(text);
+    APPENDFS_ASSIGN_OR_RETURN(const std::string frame, compressor.Compress(plain));
+    add_frame(plain.size(), frame);
+    words.Add(plain);
+    object.crc32c = ExtendCrc32c(object.crc32c, plain);
+    text.erase(0, plain.size());
+  }
+  add_frame(0, EncodeTimeFrame(begin, end, times));
+  add_frame(0, FrameReader::EncodeWordTable(words.Encode()));
+  object.bytes += table.Encode();
+  return object;
+}
+
+absl::StatusOr<TimeIndex> DecodeTimeFrame(std::string_view frame, uint64_t length) {
+  ByteReader reader(frame);
+  const uint32_t magic = reader.U32();
+  ByteReader body(reader.String());
+  const uint32_t crc32c = body.U32();
+  const std::string_view encoded = body.Bytes(body.left());
+  std::optional<TimeIndex> index;
+  if (magic == kTimeFrameMagic && reader.AtEnd() && body.ok() && Crc32c(encoded) == crc32c)
+    index = TimeIndex::Decode(encoded);
+  if (!index || index->length() != length)
+    return MakeError(v1::CHECKSUM_MISMATCH, "the object's time index is damaged");
+  return *std::move(index);
+}
+
+}  // namespace appendfs

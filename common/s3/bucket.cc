@@ -1,0 +1,32 @@
+#include "common/s3/bucket.h"
+
+namespace appendfs {
+
+absl::Status Bucket::ListTree(const std::string& directory,
+                              const std::function<void(const Object&)>& visit) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Object> entries, List(directory));
+  for (const Object& entry : entries)
+    if (entry.key.ends_with('/'))
+      APPENDFS_RETURN_IF_ERROR(ListTree(entry.key, visit));
+    else
+      visit(entry);
+  return absl::OkStatus();
+}
+
+absl::Status Bucket::DeleteMany(std::span<const std::string> keys) {
+  for (const std::string& key : keys) APPENDFS_RETURN_IF_ERROR(Delete(key));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> Bucket::FindVersion(const std::string& key,
+                                                const std::string& /*version*/) {
+  APPENDFS_RETURN_IF_ERROR(Get(key).status());
+  return std::string();
+}
+
+absl::Status Bucket::Lock(const std::string& /*key*/, const std::string& /*version*/,
+                          uint64_t /*until_ns*/) {
+  return MakeError(v1::NOT_SUPPORTED, location() + " does not support Object Lock");
+}
+
+}  // namespace appendfs

@@ -1,0 +1,113 @@
+#include "master/archive/maintenance_driver.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "common/s3/s3_bucket.h"
+#include "master/archive/archive_scan.h"
+
+namespace appendfs {
+namespace {
+
+constexpr Duration kTieringPoll = std::chrono::milliseconds(200);
+// A longer run would act on outdated rules, and keep an old snapshot of the tables.
+constexpr Duration kMaxTieringTime = std::chrono::minutes(10);
+constexpr Duration kFirstTieringRetry = std::chrono::seconds(2);
+// A day at the default period. A sweep reads all catalogues, and each run that locks objects keeps
+// one catalogue for as long as them.
+constexpr int kRoundsPerSweep = 144, kRoundsPerLock = 144;
+constexpr int kRoundsPerSweepRetry = 6;
+// The upload of a catalogue can take effect after it has timed out, or after a failover. A sweep
+// waits for this many good rounds, so that it sees such a catalogue.
+constexpr int kGoodRoundsBeforeSweep = 3;
+
+}  // namespace
+
+MaintenanceDriver::MaintenanceDriver(LeaderCluster& cluster, ArchiveMonitor& monitor,
+                                     const Clock& clock)
+    : cluster_(cluster),
+      monitor_(monitor),
+      clock_(clock),
+      tiering_(MakeThreadExecutor("archive-tiers")),
+      sweeping_(MakeThreadExecutor("archive-sweep")) {
+  tiering_->Post([this, &executor = *tiering_] { PollTiering(executor); });
+}
+
+void MaintenanceDriver::CountUsage() {
+  const absl::StatusOr<v1::ArchiveUsage> usage = CountArchiveUsage(cluster_, clock_.WallNanos());
+  if (usage.ok()) monitor_.SetUsage(*usage);
+}
+
+void MaintenanceDriver::OnRound(const CatalogueRound::Result* catalogue) {
+  CountUsage();
+  {
+    absl::MutexLock lock(&mutex_);
+    next_tiering_ = catalogue ? TieringInput{catalogue->tables, catalogue->catalogues.back().key}
+                              : TieringInput();
+  }
+  good_rounds_ = catalogue ? std::min(good_rounds_ + 1, kGoodRoundsBeforeSweep) : 0;
+  if (!catalogue || ++rounds_ < next_sweep_round_ || good_rounds_ < kGoodRoundsBeforeSweep ||
+      !cluster_.tiers().MayDelete())
+    return;
+  next_sweep_round_ = INT64_MAX;
+  sweeping_->Post([this, tables = catalogue->tables] {
+    const absl::StatusOr<bool> is_whole = RunSweep(*tables);
+    if (!cluster_.IsCancelled()) monitor_.OnSweep(is_whole.status());
+    next_sweep_round_ =
+        rounds_ + (is_whole.value_or(false) ? kRoundsPerSweep : kRoundsPerSweepRetry);
+  });
+}
+
+void MaintenanceDriver::SweepSoon() {
+  if (next_sweep_round_ != INT64_MAX) next_sweep_round_ = 0;
+}
+
+absl::StatusOr<bool> MaintenanceDriver::RunSweep(const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
+  SweepJob job(cluster_.JobContext(*bucket));
+  APPENDFS_ASSIGN_OR_RETURN(const SweepJob::Audit audit, job.FindMissing(tables));
+  monitor_.OnAudit(audit);
+  // An unused object may have an earlier copy of the lost bytes.
+  if (audit.lost_chunks > 0) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t deleted, job.DeleteUnused());
+  LOG(INFO) << "archive swept: deleted " << deleted << " unused objects";
+  return audit.repaired_chunks == 0;
+}
+
+absl::StatusOr<TieringJob::Result> MaintenanceDriver::RunTiering(const TieringInput& input) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
+  TieringJob job(cluster_.JobContext(*bucket),
+                 {.catalogue = input.catalogue,
+                  .may_lock = rounds_ >= next_lock_round_,
+                  .deadline = clock_.Monotonic() + kMaxTieringTime,
+                  .on_recalled = [this](uint64_t bytes) { monitor_.OnRecalled(bytes); }});
+  APPENDFS_ASSIGN_OR_RETURN(TieringJob::Result result,
+                            input.tables ? job.Run(*input.tables) : job.Run(*cluster_.Snapshot()));
+  if (result.has_locked && !result.has_postponed) next_lock_round_ = rounds_ + kRoundsPerLock;
+  if (result.has_changed) CountUsage();
+  return result;
+}
+
+void MaintenanceDriver::PollTiering(Executor& executor) {
+  executor.PostAfter(kTieringPoll, [this, &executor] { PollTiering(executor); });
+  if (cluster_.IsCancelled() || !cluster_.tiers().MayDelete()) return;
+  std::optional<TieringInput> input;
+  {
+    absl::MutexLock lock(&mutex_);
+    input = std::exchange(next_tiering_, std::nullopt);
+  }
+  if (!input && clock_.Monotonic() < retry_at_) return;
+  const absl::StatusOr<TieringJob::Result> result = RunTiering(input.value_or(TieringInput()));
+  // A retry has no catalogue, so its success says nothing about making chunks cold.
+  if (!cluster_.IsCancelled() && (input || !result.ok() || result->has_changed))
+    monitor_.OnTiering(result);
+  // Recalls do not wait for the next round.
+  const bool is_done = result.ok() && result->problem.ok() && !result->has_postponed;
+  retry_pause_ = is_done ? Duration::zero()
+                         : std::clamp(2 * retry_pause_, kFirstTieringRetry, kMaxTieringTime);
+  retry_at_ = is_done ? Duration::max() : clock_.Monotonic() + retry_pause_;
+}
+
+}  // namespace appendfs

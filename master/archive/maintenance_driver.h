@@ -1,0 +1,57 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/synchronization/mutex.h"
+#include "common/executor.h"
+#include "master/archive/archive_monitor.h"
+#include "master/archive/leader_cluster.h"
+
+namespace appendfs {
+
+// Runs a TieringJob after each round, and a SweepJob about once a day. Each has its own thread,
+// because either may take hours, and must not delay the uploads. Owned by the Archiver.
+class MaintenanceDriver {
+ public:
+  MaintenanceDriver(LeaderCluster& cluster, ArchiveMonitor& monitor, const Clock& clock);
+
+  // Called after each round, on the rounds' thread. `catalogue` is null if the round has failed.
+  void OnRound(const CatalogueRound::Result* catalogue);
+
+  // Makes the next good round start a sweep. Called on the rounds' thread.
+  void SweepSoon();
+
+ private:
+  struct TieringInput {
+    // The contents and the key of a catalogue. Without them, the current tables are used.
+    std::shared_ptr<const KeyValueReader> tables;
+    std::string catalogue;
+  };
+  void PollTiering(Executor& executor);
+  absl::StatusOr<TieringJob::Result> RunTiering(const TieringInput& input);
+  // Returns true if the bucket has all objects.
+  absl::StatusOr<bool> RunSweep(const KeyValueReader& tables);
+  void CountUsage();
+
+  LeaderCluster& cluster_;
+  ArchiveMonitor& monitor_;
+  const Clock& clock_;
+
+  std::atomic<int64_t> rounds_ = 0;            // that have written or confirmed a catalogue
+  std::atomic<int64_t> next_sweep_round_ = 0;  // INT64_MAX while a sweep runs
+  int good_rounds_ = 0;                        // in a row; used only by OnRound
+  // Used only by the tiering thread.
+  int64_t next_lock_round_ = 0;
+  Duration retry_at_ = Duration::max(), retry_pause_{};
+
+  absl::Mutex mutex_;
+  std::optional<TieringInput> next_tiering_ ABSL_GUARDED_BY(mutex_);
+
+  // Declared last because their tasks use the other members.
+  const std::unique_ptr<Executor> tiering_, sweeping_;
+};
+
+}  // namespace appendfs

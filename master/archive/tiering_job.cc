@@ -1,0 +1,164 @@
+#include "master/archive/tiering_job.h"
+
+#include <algorithm>
+
+#include "common/planted.h"
+#include "master/archive/archive_keys.h"
+#include "master/archive/archive_scan.h"
+#include "master/archive/tier_policy.h"
+#include "master/chunks/repair/replica_command.h"
+#include "master/state/chunk_objects.h"
+#include "master/state/directory_policy.h"
+
+namespace appendfs {
+namespace {
+
+// Targets are chosen by the free space at the start of a batch, so a batch must not fill a server.
+constexpr size_t kMaxTransfersPerBatch = 64;
+constexpr size_t kMaxChangesPerBatch = 1024;
+
+}  // namespace
+
+absl::Status TieringJob::Lock(const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
+  // Whole days, because the bucket refuses a retry that would shorten the lock by a second.
+  constexpr uint64_t kStepNs = Duration(std::chrono::hours(24)).count();
+  const uint64_t until_ns =
+      (policy.RetainedUntilNs(context_.clock.WallNanos()) + kObjectLockMargin.count()) / kStepNs *
+      kStepNs;
+  const auto lock = [&](const std::string& key,
+                        const std::string& known) -> absl::StatusOr<std::string> {
+    APPENDFS_ASSIGN_OR_RETURN(std::string version, context_.bucket.FindVersion(key, known));
+    APPENDFS_RETURN_IF_ERROR(context_.bucket.Lock(key, version, until_ns));
+    return version;
+  };
+  // Objects are of little use without a catalogue that names them.
+  if (until_ns > catalogue_locked_until_ns_) {
+    APPENDFS_RETURN_IF_ERROR(lock(options_.catalogue, "").status());
+    catalogue_locked_until_ns_ = until_ns;
+    result_.has_locked = true;
+  }
+  v1::ArchiveChunksOp::Change change;
+  change.set_handle(record.chunk().handle());
+  change.set_last_object(LastObjectId(record));
+  change.mutable_lock()->set_until_ns(until_ns);
+  for (const v1::ArchiveObject& object : record.objects()) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        *change.mutable_lock()->add_versions(),
+        lock(ObjectKey(context_.uuid, record.chunk().inode(), object), object.version()));
+  }
+  changes_.push_back(std::move(change));
+  return absl::OkStatus();
+}
+
+void TieringJob::AddTransfer(const v1::ChunkRecord& record,
+                             absl::StatusOr<ChunkTiers::Target> target,
+                             v1::TransferRequest request) {
+  if (!target.ok()) return result_.problem.Update(WithChunk(record.chunk(), target.status()));
+  // The server can locate only an archived chunk, and the replicas of a cold one are deleted.
+  if (record.chunk().tier() != v1::TIER_ARCHIVED)
+    changes_.push_back(TierChange(record, v1::TIER_ARCHIVED));
+  transfers_.push_back({*std::move(target), std::move(request)});
+  records_.push_back(record);
+}
+
+absl::Status TieringJob::Visit(const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
+  if (record.objects().empty()) return absl::OkStatus();
+  const v1::Chunk& chunk = record.chunk();
+  ChunkTiers& tiers = context_.cluster.tiers();
+  const auto next_step = [&](bool may_lock) {
+    return NextTierStep(record, policy, tiers.ReplicasOf(ChunkHandle(chunk.handle())),
+                        context_.clock.WallNanos(), may_lock);
+  };
+  TierStep step =
+      next_step(has_catalogue() && options_.may_lock && context_.bucket.has_object_lock());
+  if (step == TierStep::kNone) return absl::OkStatus();
+  result_.has_postponed = context_.clock.Monotonic() > options_.deadline;
+  if (result_.has_postponed) return absl::OkStatus();
+  if (step == TierStep::kLock) {
+    if (const absl::Status locked = Lock(record, policy); !locked.ok()) {
+      result_.problem.Update(WithChunk(chunk, locked));
+      step = next_step(/*may_lock=*/false);  // a recall, if the old lock is too short
+    }
+  }
+
+  v1::TransferRequest request;
+  if (PLANTED(kColdUnverified) && step == TierStep::kVerifyAndMarkCold) step = TierStep::kMarkCold;
+  switch (step) {
+    case TierStep::kNone:
+    case TierStep::kLock: break;
+    case TierStep::kSeal: tiers.SealParked(ChunkHandle(chunk.handle())); break;
+    case TierStep::kMarkArchived: changes_.push_back(TierChange(record, v1::TIER_ARCHIVED)); break;
+    case TierStep::kMarkCold:
+      if (has_catalogue()) changes_.push_back(TierChange(record, v1::TIER_COLD));
+      break;
+    case TierStep::kForgetObjects:
+      if (has_catalogue()) changes_.push_back(TierChange(record, v1::TIER_LOCAL));
+      break;
+    case TierStep::kVerifyAndMarkCold:
+      request.set_verify(chunk.handle());
+      if (has_catalogue()) AddTransfer(record, tiers.ChooseUploader(chunk, 0), std::move(request));
+      break;
+    case TierStep::kRecall:
+      *request.mutable_recall() = ReplicaCommand(record);
+      AddTransfer(record, tiers.ChooseRecallTarget(chunk), std::move(request));
+      break;
+  }
+  const bool is_full =
+      transfers_.size() >= kMaxTransfersPerBatch || changes_.size() >= kMaxChangesPerBatch;
+  return is_full ? Flush() : absl::OkStatus();
+}
+
+void TieringJob::OnVerified(const v1::ChunkRecord& record, const absl::Status& status) {
+  if (status.ok()) return changes_.push_back(TierChange(record, v1::TIER_COLD));
+  if (!HasReason(status, v1::NO_ENTRY) && !HasReason(status, v1::CHECKSUM_MISMATCH))
+    return result_.problem.Update(WithChunk(record.chunk(), status));
+  ++result_.damaged_chunks;
+  changes_.push_back(TierChange(record, v1::TIER_LOCAL));
+}
+
+absl::Status TieringJob::CommitChanges() {
+  ArchiveCluster::Changes changes = std::exchange(changes_, {});
+  const auto makes_cold = [](const auto& change) { return change.tier() == v1::TIER_COLD; };
+  if (std::ranges::any_of(changes, makes_cold))
+    APPENDFS_RETURN_IF_ERROR(context_.Owner().Verify().status());
+  // Replicas may have been lost since the step was chosen.
+  std::erase_if(changes, [this](const v1::ArchiveChunksOp::Change& change) {
+    return change.has_tier() && change.tier() == v1::TIER_LOCAL && !PLANTED(kForgetLastCopy) &&
+           context_.cluster.tiers().ReplicasOf(ChunkHandle(change.handle())) <
+               ChunkTiers::Replicas::kSome;
+  });
+  APPENDFS_ASSIGN_OR_RETURN(const auto changed, context_.cluster.CommitChanges(changes));
+  result_.has_changed |= !changed.empty();
+  return absl::OkStatus();
+}
+
+absl::Status TieringJob::Flush() {
+  APPENDFS_RETURN_IF_ERROR(CommitChanges());
+  context_.cluster.RunTransfers(
+      transfers_, [this](size_t i, const absl::StatusOr<v1::TransferResponse>& response) {
+        const v1::Chunk& chunk = records_[i].chunk();
+        if (HasReason(response.status(), v1::UNKNOWN_CHUNK)) return;  // removed or merged meanwhile
+        if (transfers_[i].request.has_verify()) return OnVerified(records_[i], response.status());
+        if (!response.ok()) return result_.problem.Update(WithChunk(chunk, response.status()));
+        context_.cluster.tiers().OnRecalled(ChunkHandle(chunk.handle()),
+                                            ServerId(transfers_[i].target.origin.server_id()));
+        result_.has_changed = true;
+        options_.on_recalled(chunk.length());
+      });
+  transfers_.clear();
+  records_.clear();
+  return CommitChanges();
+}
+
+absl::StatusOr<TieringJob::Result> TieringJob::Run(const KeyValueReader& tables) {
+  // During a count, a file may seem to be under another rule than its own.
+  APPENDFS_ASSIGN_OR_RETURN(result_.has_postponed, IsCountingAny(tables));
+  if (result_.has_postponed) return result_;
+  APPENDFS_RETURN_IF_ERROR(ScanChunksWithPolicy(
+      context_.cluster, tables,
+      [this](const auto& record, const auto& policy) { return Visit(record, policy); }));
+  APPENDFS_RETURN_IF_ERROR(Flush());
+  return result_;
+}
+
+}  // namespace appendfs

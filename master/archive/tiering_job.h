@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "master/archive/archive_cluster.h"
+
+namespace appendfs {
+
+// Takes each chunk one step towards its tier (tier_policy.h): makes old chunks cold, recalls chunks
+// that need replicas, and forgets the objects of files that are no longer archived. Used once, by
+// one thread.
+class TieringJob {
+ public:
+  struct Options {
+    // The key of a catalogue with exactly the job's tables. If it is empty, the bucket is failing
+    // or belongs to another copy of the cluster, and the job gives up neither replicas nor objects.
+    std::string catalogue;
+    bool may_lock = false;
+    Duration deadline = Duration::max();  // the rest is left for the next run
+    std::function<void(uint64_t bytes)> on_recalled = [](uint64_t) {};
+  };
+  TieringJob(ArchiveJobContext context, Options options)
+      : context_(std::move(context)), options_(std::move(options)) {}
+
+  struct Result {
+    bool has_changed = false, has_locked = false, has_postponed = false;
+    uint64_t damaged_chunks =
+        0;                 // their objects failed the verification, and will be uploaded again
+    absl::Status problem;  // why a step has failed, if one has
+  };
+  // Returns the errors of the tables, the log and PrefixOwner.
+  absl::StatusOr<Result> Run(const KeyValueReader& tables);
+
+ private:
+  absl::Status Visit(const v1::ChunkRecord& record, const FileArchivePolicy& policy);
+  absl::Status Lock(const v1::ChunkRecord& record, const FileArchivePolicy& policy);
+  void AddTransfer(const v1::ChunkRecord& record, absl::StatusOr<ChunkTiers::Target> target,
+                   v1::TransferRequest request);
+  void OnVerified(const v1::ChunkRecord& record, const absl::Status& status);
+  // Commits `changes_`, runs `transfers_`, and commits their results.
+  absl::Status Flush();
+  absl::Status CommitChanges();
+  bool has_catalogue() const { return !options_.catalogue.empty(); }
+
+  const ArchiveJobContext context_;
+  const Options options_;
+
+  ArchiveCluster::Changes changes_;
+  std::vector<ArchiveTransfer> transfers_;
+  std::vector<v1::ChunkRecord> records_;  // of each transfer
+  uint64_t catalogue_locked_until_ns_ = 0;
+  Result result_;
+};
+
+}  // namespace appendfs

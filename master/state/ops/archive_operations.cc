@@ -1,0 +1,112 @@
+// The operations that set archive rules, and record what is in the bucket.
+#include <algorithm>
+#include <optional>
+
+#include "common/planted.h"
+#include "master/state/archive_rules.h"
+#include "master/state/chunk_objects.h"
+#include "master/state/directory_policy.h"
+#include "master/state/format.h"
+#include "master/state/ops/operation.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
+
+namespace appendfs {
+namespace {
+
+// The next three functions return false if the change does not fit. `record` is then discarded.
+
+bool AddArchiveObject(const v1::ArchiveObject& object, uint64_t round, v1::ChunkRecord& record) {
+  if (object.round() != round && !PLANTED(kAddOldObject)) return false;
+  // The objects of a cold chunk were read back, and the new one was not.
+  if (record.chunk().tier() == v1::TIER_COLD || object.length() == 0) return false;
+  const uint64_t before = ArchivedLength(record);
+  auto& objects = *record.mutable_objects();
+  while (!objects.empty() && objects.rbegin()->offset() >= object.offset()) objects.RemoveLast();
+  if (record.chunk().base_offset() + ArchivedLength(record) != object.offset()) return false;
+  *objects.Add() = object;
+  record.clear_locked_until_ns();
+  if (record.chunk().state() == v1::SEALED && IsFullyArchived(record))
+    record.mutable_chunk()->set_tier(v1::TIER_ARCHIVED);
+  return ArchivedLength(record) >= before && !HasWrongObjects(record);
+}
+
+absl::StatusOr<bool> SetChunkTier(v1::ChunkTier tier, Operation& operation,
+                                  v1::ChunkRecord& record) {
+  const v1::ChunkTier before = record.chunk().tier();
+  record.mutable_chunk()->set_tier(tier);
+  APPENDFS_ASSIGN_OR_RETURN(const FileArchivePolicy policy,
+                            ArchivePolicyOf(operation.tables, InodeId(record.chunk().inode())));
+  if (tier == v1::TIER_LOCAL) {
+    if (before == v1::TIER_COLD) return false;
+    record.clear_objects();
+    record.clear_locked_until_ns();
+    if (policy.is_archived)
+      PutNumber(operation.tables, layout::kArchiveDataKey, operation.now_ns());
+    return true;
+  }
+  if (record.chunk().state() != v1::SEALED || !IsFullyArchived(record)) return false;
+  if (tier == v1::TIER_ARCHIVED) return true;
+  // Until a count has reached the file, a new retention period or rule may be missing from its
+  // policy.
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_counting, IsCountingAny(operation.tables));
+  return !is_counting && policy.MayBeCold(record, operation.now_ns());
+}
+
+bool RecordObjectLock(const v1::ArchiveChunksOp::Lock& lock, v1::ChunkRecord& record) {
+  if (lock.versions_size() != record.objects_size()) return false;
+  for (int i = 0; i < lock.versions_size(); ++i)
+    record.mutable_objects(i)->set_version(lock.versions(i));
+  record.set_locked_until_ns(lock.until_ns());
+  return true;
+}
+
+absl::StatusOr<bool> ApplyArchiveChange(const v1::ArchiveChunksOp::Change& change, uint64_t round,
+                                        Operation& operation, v1::ChunkRecord& record) {
+  if (change.has_add()) return AddArchiveObject(change.add(), round, record);
+  if (change.last_object() != LastObjectId(record)) return false;
+  if (change.has_tier()) return SetChunkTier(change.tier(), operation, record);
+  return change.has_lock() && RecordObjectLock(change.lock(), record);
+}
+
+}  // namespace
+
+absl::Status ApplySetArchiveRule(const v1::SetArchiveRuleOp& request, Operation& operation) {
+  bool widens = false;
+  APPENDFS_RETURN_IF_ERROR(
+      ChangePolicy(operation.tables, InodeId(request.inode()), [&](v1::QuotaRecord& policy) {
+        widens = (!policy.has_archive() || policy.archive().exempt()) && !request.rule().exempt();
+        if (request.has_rule())
+          *policy.mutable_archive() = request.rule();
+        else
+          policy.clear_archive();
+      }));
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_data, MayHaveArchivedData(operation.tables));
+  if (widens || !has_data) PutNumber(operation.tables, layout::kArchiveDataKey, operation.now_ns());
+  FormatForArchive(operation.tables);
+  return absl::OkStatus();
+}
+
+absl::Status ApplyArchiveChunks(const v1::ArchiveChunksOp& request, Operation& operation) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord archive, GetArchiveRecord(operation.tables));
+  v1::ArchivedChunks& result = *operation.result.mutable_archived();
+  size_t bytes = 0;
+  for (const v1::ArchiveChunksOp::Change& change : request.changes()) {
+    if (bytes >= kBytesPerStep) break;
+    result.set_examined(result.examined() + 1);
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::ChunkRecord> record,
+                              FindChunk(operation.tables, ChunkHandle(change.handle())));
+    if (!record) continue;
+    APPENDFS_ASSIGN_OR_RETURN(const bool fits,
+                              ApplyArchiveChange(change, archive.round(), operation, *record));
+    if (!fits) continue;
+    PutChunk(operation.tables, *record);
+    bytes += record->ByteSizeLong();
+    v1::ArchivedChunks::Applied& applied = *result.add_applied();
+    applied.set_handle(change.handle());
+    applied.set_tier(record->chunk().tier());
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace appendfs
