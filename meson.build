@@ -18,6 +18,9 @@ project('appendfs', 'cpp',
 
 cpp = meson.get_compiler('cpp')
 add_project_arguments('-D_FILE_OFFSET_BITS=64', language: 'cpp')
+# Unity builds include sources by their absolute path. With that path in __FILE__, ccache could not
+# share its results between checkouts.
+add_project_arguments('-fmacro-prefix-map=' + meson.global_build_root() + '/=', language: 'cpp')
 if get_option('planted')
   add_project_arguments('-DAPPENDFS_PLANTED', language: 'cpp')
 endif

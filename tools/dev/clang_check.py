@@ -44,7 +44,7 @@ def flags_of(entry: dict[str, str]) -> list[str]:
             skip = False
         elif word in DROPPED:
             skip = word in {"-MQ", "-MF", "-o"}
-        elif word != entry["file"]:
+        elif word != entry["file"] and not word.startswith("-fmacro-prefix-map="):
             flags.append(word)
     return flags
 
