@@ -45,6 +45,7 @@ void Archiver::Start() {
 }
 
 bool Archiver::IsRoundDue() {
+  if (!context_.check_is_current().ok()) return false;
   const Duration now = context_.clock.Monotonic();
   if (has_data_ && now < created_ + kMaxReportWait && !cluster_.tiers().MayDelete()) return false;
   if (is_round_requested_.exchange(false)) {
@@ -64,6 +65,7 @@ void Archiver::Tick(Executor& executor) {
 }
 
 absl::StatusOr<ArchiveRound::Result> Archiver::TryRound(bool take_over) {
+  APPENDFS_RETURN_IF_ERROR(context_.check_is_current());
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
   monitor_.SetLocation(bucket->location());
   const ArchiveRound round{
@@ -116,6 +118,7 @@ absl::Status Archiver::FillStatus(v1::GetStatusResponse& status) const {
 
 absl::StatusOr<v1::SyncArchiveResponse> Archiver::Sync(const v1::SyncArchiveRequest& request) {
   if (context_.file.empty()) return NoArchiveFileError();
+  APPENDFS_RETURN_IF_ERROR(context_.check_is_current());
   v1::SyncArchiveResponse response;
   v1::SyncTicket& ticket = *response.mutable_ticket() = request.ticket();
   if (ticket.round() == 0 || ticket.incarnation() != context_.incarnation) {

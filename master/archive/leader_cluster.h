@@ -26,6 +26,8 @@ struct ArchiveContext {
   ChunkTiers* tiers = nullptr;  // may be null only if the cluster never gets an archive rule
   uint64_t incarnation = 0;
   std::shared_ptr<Credentials> credentials;  // may be null
+  // Fails while the metadata is, or may be, an old copy. That must not become the newest catalogue.
+  std::function<absl::Status()> check_is_current = absl::OkStatus;
 };
 
 // The ArchiveCluster of a real leader. Owned by the Archiver. Thread-safe.

@@ -189,7 +189,8 @@ absl::Status LeaderState::OpenServices() {
       std::make_unique<Trash>(*opened_.log, *chunks_, clock, MakeThreadExecutor("trash"), events);
   archiver_ = std::make_unique<Archiver>(
       Archiver::Context{options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock,
-                        events, chunks_->tiers(), opened_.incarnation, dependencies_.credentials});
+                        events, chunks_->tiers(), opened_.incarnation, dependencies_.credentials,
+                        [this] { return chunks_->CheckMetadataIsCurrent(); }});
   context_->archiver = archiver_.get();
   settings_ =
       std::make_unique<Settings>(*opened_.log, *chunks_, *trash_, clock, events, LocalSettings());

@@ -28,6 +28,8 @@ bool FuzzBucketError(std::string_view bytes) {
   const std::string text(bytes);
   const std::string message(S3Error({403, text, text}, 1).message());
   CHECK_EQ(message, EscapeControls(message));
+  const std::string deletion(ParseDeleteResult(bytes).message());
+  CHECK_EQ(deletion, EscapeControls(deletion));
   return true;
 }
 

@@ -65,5 +65,6 @@ test('expiry', executable('expiry_test', 'expiry/expiry_test.cc', 'expiry/expiry
     include_directories: root, dependencies: [memory_tables, master_expiry, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('archive', executable('archive_test', 'archive/archive_test.cc', '../common/s3/s3_test.cc',
+    'archive/archive_data_test.cc', 'archive/archive_model_test.cc',
     include_directories: root, dependencies: [memory_tables, master_archive, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')

@@ -31,8 +31,8 @@ TEST_PACKAGES=(
   python3-venv
   # the client that tests the CSI driver
   python3-grpcio python3-protobuf
-  # a certificate for the HTTPS server of the archive's tests
-  openssl
+  # the archive's tests: a certificate for HTTPS, and a second S3 client
+  openssl curl
   # the status page, in a browser
   chromium chromium-driver python3-selenium
 )
@@ -90,15 +90,19 @@ unpack_packages() {
   done
 }
 
-# install_garage: an S3 server for the archive's tests. Debian has none, so it is from conda-forge.
-install_garage() {
-  [ -x "$UNPACKED/garage/bin/garage" ] && return
-  if command -v micromamba >/dev/null; then
-    note "installing Garage into $UNPACKED/garage"
-    micromamba create -q -y -p "$UNPACKED/garage" --override-channels -c conda-forge garage \
-      >&2 </dev/null && return
-  fi
-  note "Garage, which is installed with micromamba, is not available: its test will be skipped"
+# install_s3_servers: for the archive's tests. Debian has none, so they are from conda-forge.
+install_s3_servers() {
+  local package name
+  for package in garage minio-server; do
+    name=${package%-server}
+    [ -x "$UNPACKED/$name/bin/$name" ] && continue
+    if command -v micromamba >/dev/null; then
+      note "installing $package into $UNPACKED/$name"
+      micromamba create -q -y -p "$UNPACKED/$name" --override-channels -c conda-forge "$package" \
+        >&2 </dev/null && continue
+    fi
+    note "$package, which is installed with micromamba, is not available: its tests will be skipped"
+  done
 }
 
 # install_engine: what it takes to build the engine of several masters; without it there is one.

@@ -14,6 +14,13 @@ PLANTED_IN_DRIVERS=(
   'kExpireOpen tests/master/expiry_test Seeds/ExpiryModelTest.*'
   'kExpireCountsTrash tests/master/expiry_test Seeds/ExpiryModelTest.*'
   'kIgnoreForeignMark tests/master/archive_test ArchiveTest.Twin_*'
+  'kLogFailedUpload tests/master/archive_test Seeds/ArchiveModelTest.*'
+  'kColdUnverified tests/master/archive_test Seeds/ArchiveModelTest.*'
+  'kSweepNamedObject tests/master/archive_test Seeds/ArchiveModelTest.*'
+  'kAddOldObject tests/master/archive_test Seeds/ArchiveModelTest.*'
+  'kMergeDropsObjects tests/master/archive_test Seeds/ArchiveModelTest.*'
+  'kRestorePastHole tests/master/archive_test Seeds/ArchiveModelTest.*'
+  'kForgetLastCopy tests/master/archive_test Seeds/ArchiveModelTest.*'
 )
 
 build_in() {

@@ -5,11 +5,13 @@
 #include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <random>
 #include <string>
 #include <utility>
 
 #include "absl/synchronization/blocking_counter.h"
 #include "common/str_cat.h"
+#include "master/state/chunk_objects.h"
 #include "master/state/ops/namespace_state_machine.h"
 #include "master/storage/group_meta_log.h"
 #include "master/storage/rocksdb_tables.h"
@@ -94,6 +96,25 @@ class Filler {
   uint64_t client_ = 0, sequence_ = 0, answered_ = 0;
 };
 
+// The caller must write `file`.
+void AddSealedChunk(Overlay& changes, v1::ChunkRecord& record, v1::InodeRecord& file) {
+  v1::Chunk& chunk = *record.mutable_chunk();
+  chunk.set_inode(file.attributes().inode());
+  chunk.set_epoch(2);
+  chunk.set_handle(Must(TakeNumbers(changes, layout::kNextHandleKey, 1)));
+  chunk.set_index(file.chunk_count());
+  chunk.set_base_offset(file.attributes().sealed_bytes());
+  PutChunk(changes, record);
+  v1::HandleRecord location;
+  location.set_inode(chunk.inode());
+  location.set_index(chunk.index());
+  PutRecord(changes, Table::kHandles, layout::IdKey(ChunkHandle(chunk.handle())), location);
+  file.set_chunk_count(chunk.index() + 1);
+  file.mutable_attributes()->set_sealed_bytes(chunk.base_offset() + chunk.length());
+  file.set_tail_handle(chunk.handle());
+  file.set_tail_sealed(true);
+}
+
 // Gives an empty file `count` full sealed chunks. The rows are written directly, because the three
 // operations that make a chunk would take minutes for a million.
 void AddChunks(DurableTables& tables, InodeId inode, uint32_t count) {
@@ -101,8 +122,6 @@ void AddChunks(DurableTables& tables, InodeId inode, uint32_t count) {
   v1::InodeRecord file = Must(GetInode(tables, inode));
   v1::ChunkRecord record;
   v1::Chunk& chunk = *record.mutable_chunk();
-  chunk.set_inode(inode.value());
-  chunk.set_epoch(2);
   chunk.set_state(v1::SEALED);
   chunk.set_length(kDefaultChunkBytes);
   chunk.set_capacity(kDefaultChunkBytes);
@@ -110,20 +129,34 @@ void AddChunks(DurableTables& tables, InodeId inode, uint32_t count) {
   while (file.chunk_count() < count) {
     Overlay changes(&tables);
     for (uint32_t i = 0; i < kChunksPerCommit && file.chunk_count() < count; ++i) {
-      chunk.set_handle(Must(TakeNumbers(changes, layout::kNextHandleKey, 1)));
-      chunk.set_index(file.chunk_count());
-      chunk.set_base_offset(file.attributes().sealed_bytes());
-      PutChunk(changes, record);
-      v1::HandleRecord location;
-      location.set_inode(inode.value());
-      location.set_index(chunk.index());
-      PutRecord(changes, Table::kHandles, layout::IdKey(ChunkHandle(chunk.handle())), location);
-      file.set_chunk_count(chunk.index() + 1);
-      file.mutable_attributes()->set_sealed_bytes(chunk.base_offset() + chunk.length());
+      AddSealedChunk(changes, record, file);
     }
-    file.set_tail_handle(chunk.handle());
-    file.set_tail_sealed(true);
     PutInode(changes, file);
+    Must(tables.Commit(changes));
+  }
+}
+
+// Gives each empty file one cold chunk. No bucket has its object.
+void AddColdChunks(DurableTables& tables) {
+  constexpr uint64_t kFilesPerCommit = 10'000;
+  std::mt19937_64 random(1);  // so that a catalogue compresses no better than a real one
+  const uint64_t end = Must(GetNumber(tables, layout::kNextInodeKey));
+  for (uint64_t first = 1; first < end; first += kFilesPerCommit) {
+    Overlay changes(&tables);
+    for (uint64_t inode = first; inode < std::min(end, first + kFilesPerCommit); ++inode) {
+      v1::InodeRecord file = Must(GetInode(tables, InodeId(inode)));
+      if (file.attributes().type() != v1::REGULAR || file.chunk_count() > 0) continue;
+      v1::ChunkRecord record;
+      v1::ArchiveObject& object = *record.add_objects();
+      object.set_length(1 + random() % kDefaultChunkBytes);
+      object.set_crc32c(static_cast<uint32_t>(random()));
+      object.set_stored_bytes(object.length() / 7);
+      object.set_id(random());
+      SealAtArchivedLength(record);
+      record.mutable_chunk()->set_tier(v1::TIER_COLD);
+      AddSealedChunk(changes, record, file);
+      PutInode(changes, file);
+    }
     Must(tables.Commit(changes));
   }
 }
@@ -131,10 +164,12 @@ void AddChunks(DurableTables& tables, InodeId inode, uint32_t count) {
 int Main(int argc, char** argv) {
   uint64_t files = 1'000'000;
   uint32_t chunks = 0;
+  bool cold = false;
   std::string directory;
   CLI::App app("Makes the metadata of a cluster with many empty files.");
   app.add_option("--files", files, "How many")->capture_default_str();
   app.add_option("--chunks", chunks, "Also make the file /large with this many chunks");
+  app.add_flag("--cold", cold, "Give each file a cold chunk");
   app.add_option("directory", directory, "For appendfs-master --data-dir")->required();
   CLI11_PARSE(app, argc, argv);
   const double began = NowSeconds();
@@ -147,6 +182,7 @@ int Main(int argc, char** argv) {
   filler.Fill(files);
   opened.log->Stop();
   if (large) AddChunks(*tables, large, chunks);
+  if (cold) AddColdChunks(*tables);
   std::printf("%lu files made within %.0f s\n", static_cast<unsigned long>(files),
               NowSeconds() - began);
   return 0;

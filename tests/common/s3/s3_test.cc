@@ -15,13 +15,15 @@ using testing::HasSubstr;
 using testing::Not;
 
 // The examples in Amazon's "Signature Calculations for the Authorization Header".
+constexpr uint64_t kExampleNs = 1'369'353'600ull * 1'000'000'000;
+const BucketConfig kExampleBucket{.host = "s3.amazonaws.com",
+                                  .bucket = "examplebucket",
+                                  .access_key = "AKIAIOSFODNN7EXAMPLE",
+                                  .secret_key = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
+                                  .bucket_in_host = true};
+
 std::string SignExample(const S3Request& request) {
-  const BucketConfig config{.host = "s3.amazonaws.com",
-                            .bucket = "examplebucket",
-                            .access_key = "AKIAIOSFODNN7EXAMPLE",
-                            .secret_key = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
-                            .bucket_in_host = true};
-  return SignS3Request(config, request, 1'369'353'600ull * 1'000'000'000).headers["authorization"];
+  return SignS3Request(kExampleBucket, request, kExampleNs).headers["authorization"];
 }
 
 TEST(Signer, AmazonsExamples_HaveTheirSignatures) {
@@ -40,6 +42,21 @@ TEST(Signer, AmazonsExamples_HaveTheirSignatures) {
   EXPECT_THAT(SignExample({.method = "GET", .query = {{"prefix", "J"}, {"max-keys", "2"}}}),
               EndsWith("34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"));
   EXPECT_EQ(ContentMd5(""), "1B2M2Y8AsgTpgAmY7PhCfg==");
+}
+
+// The example in Amazon's "Authenticating Requests: Using Query Parameters".
+TEST(Signer, AmazonsPresignedUrl_HasItsSignature) {
+  EXPECT_THAT(PresignS3Url(kExampleBucket, {.method = "GET", .key = "test.txt"}, kExampleNs,
+                           std::chrono::hours(24)),
+              EndsWith("=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404"));
+}
+
+TEST(DeleteResult, FailureInsideASuccessfulResponse_IsAnError) {
+  EXPECT_TRUE(ParseDeleteResult("<DeleteResult/>").ok());
+  EXPECT_FALSE(
+      ParseDeleteResult("<DeleteResult><Error><Code>AccessDenied</Code></Error></DeleteResult>")
+          .ok());
+  EXPECT_FALSE(ParseDeleteResult("<html/>").ok());
 }
 
 constexpr char kKeys[] = "access-key = A\nsecret-key = hush\n";

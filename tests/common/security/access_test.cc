@@ -70,13 +70,14 @@ TEST_F(AccessTest, EachMethod_IsAllowedForSomeRole) {
 
 TEST_F(AccessTest, EachRole_MayCallThese) {
   EXPECT_EQ(MayCallAs(v1::ROLE_MASTER),
-            (std::set<std::string>{"ChunkControl/Conform", "ChunkControl/CreateChunks",
-                                   "ChunkControl/DeleteChunks", "ChunkControl/Fence",
-                                   "ChunkControl/Greet", "ChunkControl/Inspect",
-                                   "ChunkControl/OpenChunks", "Masters/CopyTables", "Masters/Join",
-                                   "Masters/List", "Presence/Ask", "ReplicaOwners/List"}));
+            (std::set<std::string>{
+                "ArchiveTransfer/Transfer", "ChunkControl/Conform", "ChunkControl/CreateChunks",
+                "ChunkControl/DeleteChunks", "ChunkControl/Fence", "ChunkControl/Greet",
+                "ChunkControl/Inspect", "ChunkControl/OpenChunks", "Masters/CopyTables",
+                "Masters/Join", "Masters/List", "Presence/Ask", "ReplicaOwners/List"}));
   EXPECT_EQ(MayCallAs(v1::ROLE_SERVER),
-            (std::set<std::string>{"ServerRegistry/Heartbeat", "ServerRegistry/Register",
+            (std::set<std::string>{"ArchiveAccess/LocateChunk", "ArchiveAccess/SignUpload",
+                                   "ServerRegistry/Heartbeat", "ServerRegistry/Register",
                                    "ServerRegistry/ReportChunks"}));
   EXPECT_EQ(
       MayCallAs(v1::ROLE_MOUNT),
@@ -91,6 +92,7 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                       "Admin/GetStatus",
                                       "Admin/ListServers",
                                       "Archive/GetArchive",
+                                      "Archive/ListArchiveRules",
                                       "Backup/ListUnknown",
                                       "ChunkControl/Inspect",
                                       "Compression/ListCompression",
@@ -121,6 +123,8 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
   std::set<std::string> done = {"Admin/ForceSeal",
                                 "Archive/CheckArchive",
                                 "Archive/ForgetArchive",
+                                "Archive/SetArchiveRule",
+                                "Archive/SyncArchive",
                                 "Archive/TakeOverArchive",
                                 "Backup/Save",
                                 "Compression/SetCompression",

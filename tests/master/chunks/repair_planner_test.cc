@@ -16,6 +16,23 @@ TEST_F(RepairPlannerTest, ThreeGood_Nothing) {
   EXPECT_EQ(planner_.waiting(), 0u);
 }
 
+TEST_F(RepairPlannerTest, Cold_LosesItsReplicasOutsideSafeMode_AndNoneCountsAsGoodMeanwhile) {
+  AddServers(4);
+  AddChunk({{1, ReplicaHealth::kGood}, {2, ReplicaHealth::kGood}, {3, ReplicaHealth::kGood}});
+  chunks_.SetTier(kChunk, v1::TIER_COLD);
+  EXPECT_TRUE(Plan(/*safe_mode=*/true).empty());
+  Pass(seconds(4), {1, 2, 3, 4});
+  const auto tasks = Plan();
+  ASSERT_EQ(tasks.size(), 3u);
+  EXPECT_EQ(CountGood(*chunks_.FindSealed(kChunk), servers_), 0u);
+  for (const RepairTask& task : tasks) {
+    EXPECT_EQ(task.kind, Kind::kDelete);
+    planner_.OnDone(task, absl::OkStatus(), now_);
+  }
+  EXPECT_TRUE(Plan().empty());
+  EXPECT_FALSE(planner_.IsWaiting(kChunk));
+}
+
 TEST_F(RepairPlannerTest, Parked_ThreeGood_Nothing) {
   AddServers(4);
   AddChunk({{1, ReplicaHealth::kGood}, {2, ReplicaHealth::kGood}, {3, ReplicaHealth::kGood}},

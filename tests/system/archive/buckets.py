@@ -1,17 +1,20 @@
-"""S3 servers on loopback for the tests: a fake one, Garage, and HTTPS in front of either."""
+"""S3 servers on loopback for the tests: a fake one, Garage, MinIO, and HTTPS in front of any."""
 
 import base64
 import contextlib
 import email.utils
 import hashlib
 import http.client
+import json
 import os
+import re
 import secrets
+import socketserver
 import ssl
 import subprocess
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -21,11 +24,19 @@ from ports import free_port
 from tools import run, wait_until
 
 GARAGE = Path("/usr/local/lib/appendfs-dev/garage/bin/garage")
+MINIO = Path("/usr/local/lib/appendfs-dev/minio/bin/minio")
 GARAGE_ENVIRONMENT: dict[str, str] = {}  # the user's variables could override its configuration
+
+
+class Range(bytes):
+    """The body of a partial response."""
+
+    content_range = ""
 
 
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
     server: "Server"
 
     def serve(self) -> None:
@@ -35,21 +46,29 @@ class Handler(BaseHTTPRequestHandler):
         now = time.time() + self.server.skew
         self.send_header("Date", email.utils.formatdate(now, usegmt=True))
         self.send_header("Content-Length", str(len(answer)))
+        if isinstance(answer, Range):
+            self.send_header("Content-Range", answer.content_range)
         self.end_headers()
         self.wfile.write(answer)
 
-    do_GET = do_PUT = do_DELETE = serve
+    do_GET = do_PUT = do_POST = do_DELETE = serve
 
 
 class Server(ThreadingHTTPServer):
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", free_port()), Handler)
+    request_queue_size = 128
+
+    def __init__(self, address: tuple[str, int] | None = None) -> None:
+        super().__init__(address or ("127.0.0.1", free_port()), Handler)
         self.skew = 0
 
     def answer(
         self, method: str, path: str, headers: dict[str, str], body: bytes
     ) -> tuple[int, bytes]:
         raise NotImplementedError
+
+    def server_bind(self) -> None:
+        socketserver.TCPServer.server_bind(self)  # without the base class's DNS lookup
+        self.server_port = self.server_address[1]
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         """Masters are killed in the middle of requests."""
@@ -67,13 +86,15 @@ class Server(ThreadingHTTPServer):
 class FakeBucket(Server):
     """The bucket "logs". It does not verify signatures."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, address: tuple[str, int] | None = None) -> None:
+        super().__init__(address)
         self.objects: dict[str, bytes] = {}
         self.checks_md5 = True
         self.responds = threading.Event()
         self.responds.set()
-        self.requests = 0
+        self.requests = self.fetched_bytes = 0
+        self.latency = 0.0  # seconds
+        self.is_failing = False
 
     def settings(self) -> dict[str, str]:
         return {
@@ -86,10 +107,17 @@ class FakeBucket(Server):
     ) -> tuple[int, bytes]:
         self.requests += 1
         self.responds.wait()
+        time.sleep(self.latency)
+        if self.is_failing:
+            return 503, b"<Error><Code>SlowDown</Code></Error>"
         url = urlsplit(path)
         key = url.path.removeprefix("/logs/")
-        if url.query:
+        if "list-type" in url.query:
             return 200, self.listing(dict(parse_qsl(url.query, keep_blank_values=True)))
+        if method == "POST":
+            for key in re.findall("<Key>(.*?)</Key>", body.decode()):
+                self.objects.pop(key, None)
+            return 200, b"<DeleteResult/>"
         if method == "PUT":
             digest = base64.b64encode(hashlib.md5(body).digest()).decode()
             if self.checks_md5 and headers["content-md5"] != digest:
@@ -98,14 +126,24 @@ class FakeBucket(Server):
             return 200, b""
         if key not in self.objects:
             return 404, b"<Error><Code>NoSuchKey</Code></Error>"
+        if method == "GET" and "range" in headers:
+            first, last = map(int, headers["range"].removeprefix("bytes=").split("-"))
+            part = Range(memoryview(self.objects[key])[first:last + 1])
+            part.content_range = f"bytes {first}-{first + len(part) - 1}/{len(self.objects[key])}"
+            self.fetched_bytes += len(part)
+            return 206, part
         if method == "GET":
             return 200, self.objects[key]
         del self.objects[key]
         return 204, b""
 
+    def keys(self, directory: str) -> list[str]:
+        return sorted(key for key in list(self.objects) if f"/{directory}/" in key)
+
     def listing(self, query: dict[str, str]) -> bytes:
         prefix, objects = query["prefix"], dict(self.objects)
-        names = {key.removeprefix(prefix).partition("/")[:2] for key in objects
+        delimiter = query.get("delimiter", "\0")
+        names = {key.removeprefix(prefix).partition(delimiter)[:2] for key in objects
                  if key.startswith(prefix)}
         keys = sorted(key for name in names
                       if (key := prefix + "".join(name)) > query.get("continuation-token", ""))
@@ -143,7 +181,11 @@ class TlsProxy(Server):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
             connection.request(method, path, body, headers)
             response = connection.getresponse()
-            return response.status, response.read()
+            if response.status != 206:
+                return response.status, response.read()
+            part = Range(response.read())
+            part.content_range = response.headers["Content-Range"]
+            return 206, part
 
 
 class Garage:
@@ -192,6 +234,58 @@ class Garage:
                 yield
             finally:
                 server.kill()
+
+
+class Minio:
+    """One node with the bucket "logs", which has Object Lock. By default MinIO looks for updates
+    at its start, and opens a second port for its console; both are switched off."""
+
+    def __init__(self, directory: Path) -> None:
+        self.port, self.directory, self.secret = free_port(), directory, secrets.token_hex(16)
+
+    def settings(self) -> dict[str, str]:
+        return {
+            "endpoint": f"http://127.0.0.1:{self.port}", "bucket": "logs",
+            "access-key": "tester", "secret-key": self.secret, "object-lock": "compliance",
+        }
+
+    def request(self, method: str, path: str, *options: str) -> str:
+        """A request by the bucket's owner. Returns the body of any response."""
+        return str(run(
+            "curl", "-sS", "--noproxy", "*", "-X", method, "--aws-sigv4", "aws:amz:us-east-1:s3",
+            "--user", f"tester:{self.secret}", *options, f"http://127.0.0.1:{self.port}/logs{path}",
+        ).stdout)
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        variables = {
+            "HOME": str(self.directory), "MINIO_ROOT_USER": "tester",
+            "MINIO_ROOT_PASSWORD": self.secret, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
+            "MINIO_CALLHOME_ENABLE": "off",
+        }
+        with open(self.directory / "minio.log", "wb") as log, subprocess.Popen(
+            [MINIO, "server", "--quiet", "--address", f"127.0.0.1:{self.port}",
+             self.directory / "minio"], stdout=log, stderr=log, env=variables,
+        ) as server:
+            try:
+                with_lock = ("-H", "x-amz-bucket-object-lock-enabled: true")
+                wait_until(lambda: self.request("PUT", "", *with_lock) == "")
+                yield
+            finally:
+                server.kill()
+
+
+def rebuild_files(objects: Mapping[str, bytes]) -> dict[str, bytes]:
+    """The contents of each path of the newest name list, read without AppendFS."""
+    def decompress(stored: bytes) -> bytes:
+        return bytes(run("zstd", "-dc", input=stored, text=False).stdout)
+
+    names = max(key for key in list(objects) if "/names/" in key)
+    top = names.partition("/names/")[0]
+    return {
+        file["path"]: decompress(b"".join(objects[f"{top}/{key}"] for key in file["objects"]))
+        for file in map(json.loads, decompress(objects[names]).splitlines())
+    }
 
 
 def write_archive_file(path: Path, settings: dict[str, str]) -> None:

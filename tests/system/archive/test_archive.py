@@ -1,13 +1,14 @@
 """The backups of the metadata in a bucket: the check, restores, outages and a second cluster."""
 
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from archive.buckets import GARAGE, FakeBucket, Garage, TlsProxy, write_archive_file
+from archive.sites import archive_of
 from cluster import Cluster
 from operations.scrape import get
 from operations.test_backup import master, write
@@ -17,14 +18,6 @@ from tools import run, wait_until
 MakeCluster = Callable[..., Cluster]
 
 
-@pytest.fixture(name="bucket")
-def fixture_bucket() -> Iterator[FakeBucket]:
-    bucket = FakeBucket()
-    with bucket.running():
-        yield bucket
-        bucket.responds.set()
-
-
 def start(make_cluster: MakeCluster, file: Path, proxy: int = 0, **arguments: Any) -> Cluster:
     settings = {"APPENDFS_ARCHIVE": str(file)}
     if proxy:
@@ -32,10 +25,6 @@ def start(make_cluster: MakeCluster, file: Path, proxy: int = 0, **arguments: An
     cluster = make_cluster(settings=settings, **{"mounts": 0, **arguments})
     cluster.cli("admin", "config", "set", "archive-period", "1s")
     return cluster
-
-
-def archive_of(cluster: Cluster) -> Any:
-    return cluster.admin_status()["archive"]
 
 
 def await_catalogue(cluster: Cluster) -> str:
@@ -110,7 +99,7 @@ def test_check_failover_and_a_bucket_that_hangs(
     proxy = FakeBucket()
     with proxy.running():
         cluster = start(make_cluster, file, proxy.server_port, masters=3, chunkservers=1)
-        assert "file data is not archived" in cluster.cli("archive", "check").stdout
+        assert "can be the archive" in cluster.cli("archive", "check").stdout
         assert proxy.requests == 0
     bucket.checks_md5 = False
     assert "Content-MD5" in check_fails(cluster)

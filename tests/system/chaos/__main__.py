@@ -1,5 +1,5 @@
 """python3 -m chaos [--minutes N] [--seed S] [--masters N] [--chunkservers N] [--racks N]
-[--closed] [--spool] [--distance MS] [--power-loss DIR] [--plant BUG]"""
+[--closed] [--spool] [--archive] [--distance MS] [--power-loss DIR] [--plant BUG]"""
 
 import argparse
 import random
@@ -35,6 +35,9 @@ def main():
     parser.add_argument("--closed", action="store_true", help="everybody has an identity")
     parser.add_argument("--spool", action="store_true", help="every mount has a spool")
     parser.add_argument(
+        "--archive", action="store_true", help="add a bucket with outages, and make chunks cold"
+    )
+    parser.add_argument(
         "--no-keeper", action="store_true", help="mount without a keeper, and kill no daemon"
     )
     parser.add_argument("--no-full-disks", action="store_true", help="needs no loop devices")
@@ -59,6 +62,7 @@ def main():
             masters=arguments.masters,
             closed=arguments.closed,
             spool=arguments.spool,
+            archive=arguments.archive,
             keeper=not arguments.no_keeper,
             round_trip_ms=arguments.distance,
             full_disks=not arguments.no_full_disks,

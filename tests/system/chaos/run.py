@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from chaos import disks, report, slow_disks
+from chaos.archive import Archive
 from chaos.faults import Injector
 from chaos.hosts import DIRECTORY, GUESTS_DIRECTORY, Hosts, master_names
 from chaos.load import Load
@@ -37,6 +38,7 @@ class Settings:
     closed: bool = False  # who has no identity is refused, and one mount is a guest
     spool: bool = False  # mounts keep on a disk of theirs what the cluster does not take
     keeper: bool = False  # mounts have a keeper, and their daemons are killed too
+    archive: bool = False  # all files are archived in a bucket that has outages, and go cold
     round_trip_ms: float = 0  # between any two hosts; needs a C++ compiler
     full_disks: bool = True
     power_loss: Path | None = None  # servers that lose what was not synced when they are killed
@@ -56,11 +58,13 @@ def run_chaos(settings, say=print):
     full_disks = settings.full_disks and not settings.power_loss
     scratch = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY}-{os.getpid()}-"))
     planted = {"APPENDFS_PLANT": settings.plant} if settings.plant else {}
+    archive = Archive(scratch, settings.seed) if settings.archive else None
     cluster = load = None
     try:
         cluster = Hosts(
             settings.servers, MOUNTS, CHUNK_BYTES, settings.power_loss,
-            {**(CLOSED if settings.closed else {}), **planted, **slow_disks.prepare(scratch)},
+            {**(CLOSED if settings.closed else {}), **planted, **slow_disks.prepare(scratch),
+             **(archive.variables if archive else {})},
             # With power loss a full disk would show at a sync, not at a write, and fail that
             # server.
             disks.prepare(names + (masters if len(masters) > 1 else [])) if full_disks else None,
@@ -75,6 +79,8 @@ def run_chaos(settings, say=print):
         )
         if settings.closed:
             cluster.cli("compress", GUESTS_DIRECTORY, "on")
+        if archive:
+            archive.start(cluster)
         load = Load(cluster, scratch)
         injector = Injector(cluster, load, tell, bool(settings.power_loss))
         planner = Planner(
@@ -84,7 +90,9 @@ def run_chaos(settings, say=print):
         problems += load.finish()
         tell("the load has ended; looking at what is there")
         verdict = Verdict(cluster, load, injector)
-        problems += verdict.reach()
+        if archive:
+            archive.end_outages()
+        problems += verdict.reach(partial(archive.verify, cluster, tell) if archive else None)
         report.tell(load, injector, verdict, problems, start, say)
         if problems and settings.evidence:
             _keep(settings.evidence, cluster, scratch, verdict)
@@ -93,6 +101,8 @@ def run_chaos(settings, say=print):
     finally:
         if load:
             load.kill()
+        if archive:
+            archive.close()
         if cluster:
             cluster.close()
         shutil.rmtree(scratch, ignore_errors=True)

@@ -46,8 +46,9 @@ class Verdict:
     def bytes(self):
         return sum(len(data) for data in self._contents.values())
 
-    def reach(self):
-        """All problems, in words. Stops the cluster in between."""
+    def reach(self, check_contents=None):
+        """All problems, in words. Stops the cluster in between. `check_contents` gets the bytes of
+        each file, before the replicas are compared."""
         self._attempt(lambda: self.cluster.wait_healthy(HEALTHY_SECONDS))
         self._attempt(self._empty_quarantine)
         for file in self.load.files:
@@ -56,6 +57,8 @@ class Verdict:
             self._attempt(lambda rotator=rotator: self._check_rotated(rotator))
         for reader in self.load.readers:
             self._attempt(lambda reader=reader: self._check_reader(reader))
+        if check_contents:
+            self._attempt(lambda: check_contents(self._contents))
         plans = {}
         for file in self._contents:
             self._attempt(

@@ -124,6 +124,7 @@ def ask_of_servers(ask: Asker, scratch: Path) -> None:
     ask("admin config reset", "scrub-rate")
     ask("admin scrub", "--now", "--wait")
     ask("admin fsck", "--read")
+    ask("archive")
     ask("archive status")
     ask("admin restored")
     ask("admin backup", scratch / "backup")

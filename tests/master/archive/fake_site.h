@@ -1,0 +1,195 @@
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "common/util/crc32c.h"
+#include "master/archive/archive_round.h"
+#include "master/archive/tiering_job.h"
+#include "master/state/chunk_objects.h"
+#include "master/state/directory_policy.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
+#include "tests/common/fake_time.h"
+#include "tests/master/archive/fake_bucket.h"
+#include "tests/master/state/tiny_namespace.h"
+
+namespace appendfs {
+
+// A cluster for the archive's jobs: the real metadata state machine, and chunkservers that are
+// reduced to the set of chunks that have replicas. Objects hold uncompressed bytes.
+class FakeSite final : public ArchiveCluster, public ChunkTiers {
+ public:
+  FakeSite(FakeBucket& bucket, FakeClock& clock) : bucket_(bucket), clock_(clock) {}
+
+  v1::MetaResult Apply(const v1::MetaOp& op) {
+    clock_.Advance(std::chrono::milliseconds(1));
+    ns.SetTime(clock_.WallNanos() - 1);
+    v1::MetaResult result = ns.Run(op);
+    ns.Change([](auto& tables) { TakeNumbers(tables, layout::kAppliedIndexKey, 1).IgnoreError(); });
+    for (const auto& chunk : result.archived().applied())
+      if (chunk.tier() == v1::TIER_COLD) replicated.erase(chunk.handle());
+    return result;
+  }
+  void SetRule(uint64_t directory, uint64_t cold_after_seconds) {
+    v1::MetaOp op;
+    op.mutable_set_archive_rule()->set_inode(directory);
+    op.mutable_set_archive_rule()->mutable_rule()->set_cold_after_seconds(cold_after_seconds);
+    EXPECT_FALSE(Apply(op).has_error());
+  }
+  static std::vector<v1::ChunkRecord> ChunksOf(const KeyValueReader& tables, uint64_t inode) {
+    std::vector<v1::ChunkRecord> chunks;
+    EXPECT_TRUE(ScanChunksOf(tables, InodeId(inode), 0, [&](const v1::ChunkRecord& record) {
+                  chunks.push_back(record);
+                  return true;
+                }).ok());
+    return chunks;
+  }
+  std::vector<v1::ChunkRecord> ChunksOf(uint64_t inode) const {
+    return ChunksOf(ns.tables(), inode);
+  }
+  std::string BytesOf(const v1::Chunk& chunk) {
+    return contents[chunk.inode()].substr(chunk.base_offset(),
+                                          HasKnownLength(chunk) ? chunk.length() : SIZE_MAX);
+  }
+  std::string ObjectBytesOf(const v1::ChunkRecord& record) const {
+    std::string bytes;
+    for (const v1::ArchiveObject& object : record.objects()) {
+      const auto found = bucket_.objects.find(ObjectKey(uuid, record.chunk().inode(), object));
+      bytes += found == bucket_.objects.end() ? "(missing)" : found->second;
+    }
+    return bytes;
+  }
+
+  void Append(uint64_t inode, const std::string& bytes) {
+    const v1::InodeRecord file = GetInode(ns.tables(), InodeId(inode)).value();
+    if (file.tail_handle() == 0 || file.tail_sealed()) {
+      v1::MetaOp op = ns.AllocateOp(inode, file.tail_handle(), ns.Reserve());
+      op.mutable_allocate_chunk()->set_capacity(1 << 20);
+      replicated.insert(Apply(op).chunk().chunk().handle());
+    }
+    contents[inode] += bytes;
+  }
+  // Returns the operation that seals the file's open tail, which is now being recovered.
+  v1::MetaOp BeginSeal(uint64_t inode) {
+    const v1::Chunk tail = ChunksOf(inode).back().chunk();
+    Apply(ns.RecoverOp(tail.handle(), 2));
+    v1::MetaOp op = ns.SealOp(tail.handle(), 2, BytesOf(tail).size(), clock_.WallNanos());
+    op.mutable_seal_chunk()->set_crc32c(Crc32c(BytesOf(tail)));
+    return op;
+  }
+  void Seal(uint64_t inode) {
+    if (ChunksOf(inode).empty() || ChunksOf(inode).back().chunk().state() != v1::OPEN) return;
+    EXPECT_FALSE(Apply(BeginSeal(inode)).has_error());
+  }
+  // Merges the two chunks before the last one, if they have replicas.
+  void Merge(uint64_t inode) {
+    const std::vector<v1::ChunkRecord> chunks = ChunksOf(inode);
+    if (chunks.size() < 3) return;
+    v1::MetaOp op;
+    v1::MergeChunksOp& merge = *op.mutable_merge_chunks();
+    for (const size_t back : {3, 2}) {
+      const uint64_t part = chunks[chunks.size() - back].chunk().handle();
+      if (!replicated.contains(part)) return;
+      merge.add_parts(part);
+      merge.add_members(back);
+    }
+    merge.set_handle(ns.Reserve());
+    replicated.insert(Apply(op).chunk().chunk().handle());
+  }
+
+  ArchiveJobContext context() { return {*this, bucket_, uuid, clock_}; }
+  absl::StatusOr<ArchiveRound::Result> Round() {
+    return ArchiveRound{.context = context(), .keep = std::chrono::hours(24)}.Run();
+  }
+  absl::StatusOr<TieringJob::Result> Tier(const CatalogueRound::Result& catalogue) {
+    return TieringJob(context(), {.catalogue = catalogue.catalogues.back().key})
+        .Run(*catalogue.tables);
+  }
+  absl::StatusOr<uint64_t> Sweep(const CatalogueRound::Result& catalogue) {
+    SweepJob job(context());
+    APPENDFS_RETURN_IF_ERROR(job.FindMissing(*catalogue.tables).status());
+    return job.DeleteUnused();
+  }
+
+  // --- ArchiveCluster
+  std::unique_ptr<KeyValueReader> Snapshot() const override {
+    return static_cast<const DurableTables&>(ns.tables()).Snapshot();
+  }
+  absl::StatusOr<v1::MetaResult> Commit(v1::MetaOp op) override {
+    if (!may_commit(op)) return LeadershipEndedError();
+    return Apply(op);
+  }
+  ChunkTiers& tiers() override { return *this; }
+  void RunTransfers(std::span<const ArchiveTransfer> transfers,
+                    const OnTransferDone& on_done) override {
+    for (size_t i = 0; i < transfers.size(); ++i)
+      if (clock_.Monotonic() <= transfers[i].start_by) on_done(i, Transfer(transfers[i].request));
+  }
+  void Pause(Duration time) override { clock_.Advance(time); }
+  bool IsCancelled() const override { return false; }
+
+  // --- ChunkTiers
+  void Propose(v1::ArchiveChunksOp, Done) override { ADD_FAILURE() << "jobs use Commit"; }
+  bool MayDelete() const override { return true; }
+  Replicas ReplicasOf(ChunkHandle handle) const override {
+    return replicated.contains(handle.value()) ? Replicas::kAll : Replicas::kNone;
+  }
+  absl::StatusOr<Target> ChooseUploader(const v1::Chunk& chunk, int) override {
+    if (replicated.contains(chunk.handle()) && !unreachable.contains(chunk.handle()))
+      return Target();
+    return MakeError(v1::NOT_READY, "no replica");
+  }
+  absl::StatusOr<Target> ChooseRecallTarget(const v1::Chunk&) const override { return Target(); }
+  bool IsBucketReader(const v1::Chunk&, ServerId) const override { return true; }
+  bool IsAlive(ServerId) const override { return true; }
+  void OnRecalled(ChunkHandle handle, ServerId) override { replicated.insert(handle.value()); }
+  void SealParked(ChunkHandle) override { ADD_FAILURE() << "no chunk is parked"; }
+
+  TinyNamespace ns;
+  const std::string uuid = ReadTablesId(ns.tables())->cluster_uuid;
+  std::map<uint64_t, std::string> contents;    // the committed bytes of each inode
+  std::set<uint64_t> replicated, unreachable;  // handles
+  uint64_t uploaded_bytes = 0;
+  std::function<bool(const v1::MetaOp&)> may_commit = [](const v1::MetaOp&) { return true; };
+  std::function<void(std::string&)> damage = [](std::string&) {};  // gets each object
+
+ private:
+  absl::StatusOr<v1::TransferResponse> Transfer(const v1::TransferRequest& request) {
+    const uint64_t handle = request.has_upload()   ? request.upload().chunk().handle()
+                            : request.has_recall() ? request.recall().handle()
+                                                   : request.verify();
+    const auto record = FindChunk(ns.tables(), ChunkHandle(handle)).value();
+    if (!record) return MakeError(v1::UNKNOWN_CHUNK, "removed");
+    const v1::Chunk& chunk = record->chunk();
+    v1::TransferResponse response;
+    if (!request.has_upload()) {
+      const bool is_intact = ObjectBytesOf(*record) == BytesOf(chunk);
+      APPENDFS_RETURN_IF_ERROR(bucket_.Run([] {}));
+      if (!is_intact) return MakeError(v1::CHECKSUM_MISMATCH, "damaged");
+      return response;
+    }
+    if (chunk.state() != request.upload().chunk().state())
+      return MakeError(v1::CHUNK_SEALED, "sealed");
+    std::string bytes =
+        BytesOf(chunk).substr(request.upload().object().offset() - chunk.base_offset());
+    if (bytes.empty()) return response;
+    response.mutable_object()->set_length(bytes.size());
+    response.mutable_object()->set_crc32c(Crc32c(bytes));
+    uploaded_bytes += bytes.size();
+    damage(bytes);
+    APPENDFS_RETURN_IF_ERROR(
+        bucket_.Put(ObjectKey(uuid, chunk.inode(), request.upload().object()), bytes));
+    return response;
+  }
+
+  FakeBucket& bucket_;
+  FakeClock& clock_;
+};
+
+}  // namespace appendfs
