@@ -9,6 +9,7 @@
 #include "common/os/file_system.h"
 #include "common/rpc/prepare.h"
 #include "common/str_cat.h"
+#include "common/version.h"
 #include "csi/base/requests.h"
 #include "proto/csi.grpc.pb.h"
 
@@ -20,7 +21,7 @@ class IdentityService final : public spec::Identity::Service {
   grpc::Status GetPluginInfo(grpc::ServerContext*, const spec::Empty*,
                              spec::PluginInfo* response) override {
     response->set_name("csi.appendfs");
-    response->set_vendor_version(APPENDFS_CSI_VERSION);
+    response->set_vendor_version(ProgramVersion());
     return grpc::Status::OK;
   }
 

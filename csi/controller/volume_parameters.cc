@@ -64,13 +64,19 @@ absl::Status ReadParameter(const std::string& name, const std::string& text,
   if (name == "expireAbove") return ReadExpireAbove(text, into);
   if (name == "retainFor") return ReadSeconds(text, into.retain_seconds);
   if (name == "sealAfter") return ReadSeconds(text, into.seal_after_seconds);
+  if (name == "coldAfter") return ReadSeconds(text, into.cold_after_seconds);
+  if (name == "archive") {
+    if (text != "true" && text != "false") return absl::InvalidArgumentError("use true or false");
+    into.archive = text == "true";
+    return absl::OkStatus();
+  }
   if (name == "maxFiles") {
     APPENDFS_ASSIGN_OR_RETURN(into.max_files, ParseCount(text));
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
-      "unknown name: use rights, owner, maxFiles, expireAfter, expireAbove, retainFor or "
-      "sealAfter");
+      "unknown name: use rights, owner, maxFiles, expireAfter, expireAbove, retainFor, sealAfter, "
+      "archive or coldAfter");
 }
 
 }  // namespace
@@ -86,6 +92,8 @@ absl::StatusOr<VolumeParameters> ParseParameters(const ParameterMap& parameters)
     if (const absl::Status status = ReadParameter(name, text, parsed); !status.ok())
       return absl::InvalidArgumentError(
           StrCat("parameter ", name, "='", text, "': ", status.message()));
+  if (parsed.cold_after_seconds != 0 && !parsed.archive.value_or(false))
+    return absl::InvalidArgumentError("parameter coldAfter needs the archive: add archive=true");
   return parsed;
 }
 

@@ -20,6 +20,8 @@ struct VolumeParameters {
   uint64_t expire_after_seconds = 0;
   uint64_t expire_above_bytes = 0, expire_above_percent = 0;  // at most one is set
   uint64_t retain_seconds = 0, seal_after_seconds = 0;
+  std::optional<bool> archive;  // if absent, the rule of the parent directory applies
+  uint64_t cold_after_seconds = 0;
 
   // Returns the size limit of the expiry rule for a volume of this capacity.
   uint64_t ExpireAboveBytes(uint64_t capacity_bytes) const;

@@ -54,6 +54,13 @@ absl::Status ApplyRules(const cli::MasterAdminClient& admin, const std::string& 
                         const VolumeParameters& parameters, uint64_t capacity_bytes) {
   APPENDFS_RETURN_IF_ERROR(ApplyExpiry(admin, path, parameters.expire_after_seconds,
                                        parameters.ExpireAboveBytes(capacity_bytes)));
+  if (parameters.archive.has_value()) {
+    v1::SetArchiveRuleRequest archive;
+    archive.set_exempt(!*parameters.archive);
+    archive.set_path(path);
+    archive.set_cold_after_seconds(parameters.cold_after_seconds);
+    APPENDFS_RETURN_IF_ERROR(admin.Call(archive).status());
+  }
   // The controller cannot undo retention, so it follows the rules that the cluster may refuse.
   if (parameters.retain_seconds != 0 || parameters.seal_after_seconds != 0) {
     v1::SetRetentionRequest retention;

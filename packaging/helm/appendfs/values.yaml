@@ -9,6 +9,7 @@ externalMasters: ""
 
 # An empty storageClassName selects the default class, which must not be one of AppendFS.
 master:
+  archiveSecret: ""  # a Secret with the key archive.conf: see docs/operations/archive.md
   storage: 10Gi
   storageClassName: ""
   nodeSelector: {}

@@ -84,6 +84,13 @@ def test_upgrade_adds_classes_and_replaces_no_mount_pod(server: ApiServer) -> No
     assert json.loads(mounts.stdout)["spec"]["updateStrategy"]["type"] == "OnDelete"
 
 
+def test_archive_secret_is_private_to_the_masters(server: ApiServer) -> None:
+    server.helm("upgrade", *RELEASE, "--set=master.archiveSecret=bucket")
+    found = server.kubectl("-n", NAMESPACE, "get", "statefulset", "appendfs-master", "-ojson")
+    volumes = json.loads(found.stdout)["spec"]["template"]["spec"]["volumes"]
+    assert {"name": "archive", "secret": {"secretName": "bucket", "defaultMode": 0o440}} in volumes
+
+
 def test_kustomize_manifests_are_accepted(server: ApiServer) -> None:
     text = server.kubectl("kustomize", str(manifests.DIRECTORY)).stdout
     created = server.kubectl(

@@ -185,7 +185,7 @@ def test_volume_with_a_retained_file_loses_nothing(driver: Driver, node: Node) -
     assert cluster.cli("ls", volume).stdout.split() == ["empty", "log"]
     with refused("FAILED_PRECONDITION", "appendfs retain --local"):
         driver.delete(driver.create("unused", retainFor="1d"))
-    (local,) = cluster.dir.glob("master*/**/*.sock")
+    local = Path(cluster.process("master")["data_dir"]) / "admin.sock"
     cluster.cli("retain", volume, "off", "--master", f"unix:{local}")
     driver.delete(volume)
 
@@ -232,7 +232,8 @@ def test_bad_parameters_leave_no_volume(driver: Driver) -> None:
         ("expireafter", "1d", "unknown name"), ("expireAfter", "30", "add a unit"),
         ("expireAbove", "80", "1% to 99%"), ("expireAbove", "0%", "1% to 99%"),
         ("rights", "all", "read, append or write"), ("owner", "www", "UID:GID"),
-        ("retainFor", "40000d", "years"),
+        ("retainFor", "40000d", "years"), ("coldAfter", "7d", "archive=true"),
+        ("archive", "yes", "true or false"), ("archive", "true", "--archive"),
     ):
         with refused("INVALID_ARGUMENT", message):
             driver.create("bad", **{name: value})

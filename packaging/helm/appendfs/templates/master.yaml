@@ -60,6 +60,9 @@ spec:
               value: {{ include "appendfs.masters" . }}
             # Applies to a new cluster only. An existing cluster keeps its mode.
             - {name: APPENDFS_DEFAULT_CLOSED, value: "true"}
+            {{- with .Values.master.archiveSecret }}
+            - {name: APPENDFS_ARCHIVE, value: /run/secrets/appendfs-archive/archive.conf}
+            {{- end }}
           # The first master creates the cluster, and the others join it. If a cluster already
           # exists, the first master has lost its volume and joins too. A join token proves that a
           # cluster exists, so with a token the master waits for the others. A closed cluster
@@ -107,9 +110,16 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/appendfs}
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
+            {{- with .Values.master.archiveSecret }}
+            - {name: archive, mountPath: /run/secrets/appendfs-archive, readOnly: true}
+            {{- end }}
       volumes:
         # The join token, which you create on the first master: docs/containers.md.
         - {name: join, secret: {secretName: appendfs-join-master, optional: true}}
+        {{- with .Values.master.archiveSecret }}
+        # The master refuses a file that all users can read.
+        - {name: archive, secret: {secretName: {{ . }}, defaultMode: 0440}}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
