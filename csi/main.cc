@@ -40,25 +40,24 @@ absl::Status CheckOptions(DriverOptions& options) {
   return absl::OkStatus();
 }
 
-// The client's session also rotates the controller's key, so the identity stays valid however
-// rarely volumes change.
-absl::StatusOr<std::unique_ptr<Client>> ConnectController(FileSystem& files,
-                                                          const DriverOptions& options) {
+// Waits for the cluster, because the chart starts it at the same time as the controller.
+absl::StatusOr<std::unique_ptr<ControllerService>> ConnectController(FileSystem& files,
+                                                                     const DriverOptions& options) {
   APPENDFS_ASSIGN_OR_RETURN(const auto token, LoadJoinToken(files, options.join));
   IdentityStore identities(files, options.state_directory, options.master);
-  const auto connect = [&]() -> absl::StatusOr<std::unique_ptr<Client>> {
+  const auto connect = [&]() -> absl::StatusOr<std::unique_ptr<ControllerService>> {
     APPENDFS_ASSIGN_OR_RETURN(const std::string identity,
                               identities.Ensure("controller", token, v1::ROLE_OPERATOR));
-    return Client::Connect({.master = options.master, .identity = identity});
+    return ControllerService::Connect(options.master, identity, options.directory);
   };
   while (true) {
-    absl::StatusOr<std::unique_ptr<Client>> client = connect();
-    if (HasReason(client.status(), v1::ACCESS_DENIED))
+    absl::StatusOr<std::unique_ptr<ControllerService>> service = connect();
+    if (HasReason(service.status(), v1::ACCESS_DENIED))
       return absl::PermissionDeniedError(
-          StrCat(client.status().message(),
+          StrCat(service.status().message(),
                  "; give --join a file with a new token from 'appendfs admin invite operator'"));
-    if (client.ok() || !IsTransient(client.status())) return client;
-    LOG(WARNING) << "waiting for the cluster: " << client.status().message();
+    if (service.ok() || !IsTransient(service.status())) return service;
+    LOG(WARNING) << "waiting for the cluster: " << service.status().message();
     std::this_thread::sleep_for(std::chrono::seconds(2));
   }
 }
@@ -66,9 +65,8 @@ absl::StatusOr<std::unique_ptr<Client>> ConnectController(FileSystem& files,
 absl::Status RunController(Program& program, FileSystem& files, const DriverOptions& options) {
   program.ExitOnSignals();
   APPENDFS_RETURN_IF_ERROR(files.MakeDirectory(options.state_directory));
-  APPENDFS_ASSIGN_OR_RETURN(const auto client, ConnectController(files, options));
-  ControllerService service(*client, options.directory);
-  return ServePlugin(options.socket, service, [&] { program.WaitForStop(); });
+  APPENDFS_ASSIGN_OR_RETURN(const auto service, ConnectController(files, options));
+  return ServePlugin(options.socket, *service, [&] { program.WaitForStop(); });
 }
 
 absl::Status RunNode(Program& program, FileSystem& files, const DriverOptions& options) {

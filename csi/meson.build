@@ -1,15 +1,13 @@
 # The driver only handles control requests; file data goes through mount.appendfs. It is therefore
-# compiled without optimization and as one unit, which keeps the build short.
-csi_options = ['optimization=0', 'unity_size=32']
+# compiled without optimization, which keeps the build short.
+csi_options = ['optimization=0']
 
 csi_proto_lib = static_library('appendfs_csi_proto', csi_proto,
   include_directories: root, dependencies: [grpc, protobuf], override_options: csi_options)
 
-programs += executable('appendfs-csi',
-  'base/identity_store.cc',
-  'base/names.cc',
-  'base/requests.cc',
-  'base/volume_locks.cc',
+# A separate target, because client/appendfs.h and common/os/file_system.h both declare `File` and
+# so cannot share a unity source.
+csi_controller_lib = static_library('appendfs_csi_controller',
   'controller/admin_connection.cc',
   'controller/attachments.cc',
   'controller/controller_service.cc',
@@ -17,6 +15,15 @@ programs += executable('appendfs-csi',
   'controller/volume_parameters.cc',
   'controller/volume_rules.cc',
   'controller/volume_store.cc',
+  csi_proto[0], csi_proto[2],
+  dependencies: [cli_support, grpc],
+  override_options: csi_options)
+
+programs += executable('appendfs-csi',
+  'base/identity_store.cc',
+  'base/names.cc',
+  'base/requests.cc',
+  'base/volume_locks.cc',
   'node/kernel_mounts.cc',
   'node/keeper_process.cc',
   'node/mount_directory.cc',
@@ -26,7 +33,7 @@ programs += executable('appendfs-csi',
   'plugin_server.cc',
   'main.cc',
   csi_proto[0], csi_proto[2],
-  link_with: csi_proto_lib,
+  link_with: [csi_controller_lib, csi_proto_lib],
   dependencies: [cli_support, grpc],
   override_options: csi_options,
   install: true,

@@ -37,6 +37,17 @@ absl::Status CheckCapabilities(
 
 }  // namespace
 
+absl::StatusOr<std::unique_ptr<ControllerService>> ControllerService::Connect(
+    const std::string& masters, const std::string& identity, const std::string& directory) {
+  const ClientOptions options{.master = masters, .identity = identity};
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<Client> client, Client::Connect(options));
+  return std::make_unique<ControllerService>(std::move(client), directory);
+}
+
+ControllerService::ControllerService(std::unique_ptr<Client> client, std::string directory)
+    : client_(std::move(client)), directory_(std::move(directory)) {}
+ControllerService::~ControllerService() = default;
+
 grpc::Status ControllerService::Handle(const grpc::ServerContext& context, std::string_view method,
                                        const std::string& id,
                                        absl::FunctionRef<absl::Status(const Admin&)> handler) {
@@ -45,7 +56,7 @@ grpc::Status ControllerService::Handle(const grpc::ServerContext& context, std::
     return locks_.Run(id, [&] {
       // A request that timed out while it waited must not undo a later one.
       if (context.IsCancelled()) return absl::CancelledError("the caller cancelled the request");
-      APPENDFS_ASSIGN_OR_RETURN(const auto admin, ConnectAdmin(client_.options()));
+      APPENDFS_ASSIGN_OR_RETURN(const auto admin, ConnectAdmin(client_->options()));
       return handler(*admin);
     });
   });
@@ -75,7 +86,7 @@ grpc::Status ControllerService::CreateVolume(grpc::ServerContext* context,
     APPENDFS_ASSIGN_OR_RETURN(const SizeRange size, ToSizeRange(request->capacity_range()));
     const ParameterMap parameters = DriverParameters(request->parameters());
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t capacity,
-                              VolumeStore(client_, admin).Create(id, parameters, size));
+                              VolumeStore(*client_, admin).Create(id, parameters, size));
     response->mutable_volume()->set_volume_id(id);
     response->mutable_volume()->set_capacity_bytes(static_cast<int64_t>(capacity));
     return absl::OkStatus();
@@ -86,7 +97,7 @@ grpc::Status ControllerService::DeleteVolume(grpc::ServerContext* context,
                                              const spec::DeleteRequest* request, spec::Empty*) {
   const std::string& id = request->volume_id();
   return Handle(*context, "DeleteVolume", id,
-                [&](const Admin& admin) { return VolumeStore(client_, admin).Delete(id); });
+                [&](const Admin& admin) { return VolumeStore(*client_, admin).Delete(id); });
 }
 
 grpc::Status ControllerService::ControllerExpandVolume(grpc::ServerContext* context,
@@ -97,7 +108,7 @@ grpc::Status ControllerService::ControllerExpandVolume(grpc::ServerContext* cont
     APPENDFS_ASSIGN_OR_RETURN(const SizeRange size, ToSizeRange(request->capacity_range()));
     if (size.min_bytes == 0 && size.max_bytes == 0) return RequireField("capacity range", "");
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t capacity,
-                              VolumeStore(client_, admin).Expand(id, size));
+                              VolumeStore(*client_, admin).Expand(id, size));
     response->set_capacity_bytes(static_cast<int64_t>(capacity));
     return absl::OkStatus();
   });
@@ -112,7 +123,7 @@ grpc::Status ControllerService::ControllerPublishVolume(grpc::ServerContext* con
     APPENDFS_RETURN_IF_ERROR(CheckCapability(request->volume_capability()));
     const ParameterMap attributes = DriverParameters(request->volume_context());
     APPENDFS_ASSIGN_OR_RETURN(v1::Export access,
-                              VolumeStore(client_, admin).GuestAccess(id, attributes));
+                              VolumeStore(*client_, admin).GuestAccess(id, attributes));
     if (request->readonly() || IsReadOnly(request->volume_capability()))
       access.set_rights(v1::RIGHTS_READ);
     APPENDFS_ASSIGN_OR_RETURN(const std::string token,
@@ -137,7 +148,7 @@ grpc::Status ControllerService::ValidateVolumeCapabilities(grpc::ServerContext* 
   return Handle(*context, "ValidateVolumeCapabilities", id, [&](const Admin& admin) {
     absl::Status supported = CheckCapabilities(request->volume_capabilities());
     if (request->volume_capabilities().empty()) return supported;
-    APPENDFS_RETURN_IF_ERROR(VolumeStore(client_, admin).Find(id).status());
+    APPENDFS_RETURN_IF_ERROR(VolumeStore(*client_, admin).Find(id).status());
     if (supported.ok())
       *response->mutable_confirmed()->mutable_volume_capabilities() =
           request->volume_capabilities();

@@ -1,13 +1,18 @@
 #pragma once
 
+#include <memory>
 #include <string>
-#include <utility>
 
-#include "cli/support/master_admin_client.h"
-#include "client/appendfs.h"
 #include "csi/base/requests.h"
 #include "csi/base/volume_locks.h"
 #include "proto/csi.grpc.pb.h"
+
+namespace appendfs {
+class Client;
+namespace cli {
+class MasterAdminClient;
+}  // namespace cli
+}  // namespace appendfs
 
 namespace appendfs::csi {
 
@@ -15,9 +20,13 @@ namespace appendfs::csi {
 // `main`, and called on gRPC's threads.
 class ControllerService final : public spec::Controller::Service {
  public:
-  // `client` must have an operator's identity. New volumes are created in `directory`.
-  ControllerService(Client& client, std::string directory)
-      : client_(client), directory_(std::move(directory)) {}
+  // Opens a session with an operator's identity file. The session also rotates the identity's key,
+  // however rarely volumes change. New volumes are created in `directory`.
+  static absl::StatusOr<std::unique_ptr<ControllerService>> Connect(const std::string& masters,
+                                                                    const std::string& identity,
+                                                                    const std::string& directory);
+  ControllerService(std::unique_ptr<Client> client, std::string directory);
+  ~ControllerService() override;
 
   grpc::Status ControllerGetCapabilities(grpc::ServerContext*, const spec::Empty*,
                                          spec::ControllerCapabilities* response) override;
@@ -40,7 +49,7 @@ class ControllerService final : public spec::Controller::Service {
   grpc::Status Handle(const grpc::ServerContext& context, std::string_view method,
                       const std::string& id, absl::FunctionRef<absl::Status(const Admin&)> handler);
 
-  Client& client_;
+  const std::unique_ptr<Client> client_;
   const std::string directory_;
   VolumeLocks locks_;
 };
