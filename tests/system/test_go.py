@@ -134,8 +134,8 @@ def test_slog_example_passes(module: Module) -> None:
 def test_module_is_fetched_from_git_under_both_import_paths(module: Module, tmp_path: Path) -> None:
     repository = tmp_path / "repository"
     shutil.copytree(PACKAGE, repository / "go")
-    bash("git init -b main && git add . && git -c user.name=test -c user.email=test@appendfs.invalid"
-         " commit -m test", cwd=repository)
+    bash("git init -b main && git add . && git -c user.name=test"
+         " -c user.email=test@appendfs.invalid commit -m test", cwd=repository)
     variables = module.environment | git_environment(repository, tmp_path / "modules")
     for path, add in (
         (MODULE_PATH, f"get {MODULE_PATH}@main"),

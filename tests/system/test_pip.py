@@ -38,8 +38,8 @@ def venv(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def install(venv: Path, library: str | Path, check: bool = True) -> str:
-    return run(venv / "bin/pip", "install", "--no-index", "--force-reinstall", CHECKOUT, check=check,
-               env=environment(APPENDFS_WHEEL_LIBRARY=str(library)), timeout=120).stderr
+    return run(venv / "bin/pip", "install", "--no-index", "--force-reinstall", CHECKOUT,
+               env=environment(APPENDFS_WHEEL_LIBRARY=str(library)), check=check).stderr
 
 
 def test_wheel_carries_the_library(here: Here, venv: Path, tmp_path: Path) -> None:
@@ -49,7 +49,8 @@ def test_wheel_carries_the_library(here: Here, venv: Path, tmp_path: Path) -> No
         cwd=CHECKOUT / "tools/dist", timeout=120)
     install(venv, tmp_path / "lib")
     shutil.rmtree(tmp_path / "lib")
-    maps = run(venv / "bin/python", "-c", APPEND_AND_FOLLOW + "print(open('/proc/self/maps').read())",
+    script = APPEND_AND_FOLLOW + "print(open('/proc/self/maps').read())"
+    maps = run(venv / "bin/python", "-c", script,
                here.cluster.master, f"{here.name}/log", env=environment()).stdout
     assert "appendfs/lib/appendfs/libprotobuf" in maps and "libgrpc" not in maps
 

@@ -13,7 +13,7 @@ matrix_client() {
   for suite in bullseye bookworm trixie; do
     bootstrap_suite $suite
   done
-  verb_dist
+  ./dev dist
   matrix_tests client
 }
 

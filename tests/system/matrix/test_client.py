@@ -47,7 +47,8 @@ def test_programs_mount_in_an_empty_root(
     shutil.copy(tree / "bin/appendfs", tmp_path)
     shutil.copy(tree / "sbin/mount.appendfs", tmp_path)
     result = run("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "bash",
-                 "-ec", IN_EMPTY_ROOT, cwd=tmp_path, env=environment(APPENDFS_MASTER=cluster.master))
+                 "-ec", IN_EMPTY_ROOT, cwd=tmp_path,
+                 env=environment(APPENDFS_MASTER=cluster.master))
     assert result.stdout == "mounted\ncommand\n"
 
 
