@@ -4,7 +4,9 @@
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <filesystem>
@@ -18,6 +20,11 @@
 
 namespace appendfs {
 namespace {
+
+// glibc wraps open_tree(2) only since 2.36, and the portable library must load with 2.34.
+int OpenTree(int directory, const char* path, unsigned flags) {
+  return static_cast<int>(syscall(SYS_open_tree, directory, path, flags));
+}
 
 constexpr char kGuardAttribute[] = "trusted.appendfs.guard";
 // Limits the open descriptors and the recursion.
@@ -92,7 +99,7 @@ UniqueFd OpenCoveredDirectory(const std::string& path) {
   const std::filesystem::path point(path);
   // A clone of the parent's mount does not contain the mounts below it.
   const UniqueFd parent(
-      open_tree(AT_FDCWD, point.parent_path().c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
+      OpenTree(AT_FDCWD, point.parent_path().c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
   if (parent.get() < 0) return UniqueFd(-1);
   return UniqueFd(openat(parent.get(), point.filename().c_str(),
                          O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));

@@ -47,6 +47,10 @@ def test_wheel_carries_the_library(here: Here, venv: Path, tmp_path: Path) -> No
               "portable_library.build_library(*map(pathlib.Path, sys.argv[1:]))")
     run(sys.executable, "-c", script, CHECKOUT / "build", tmp_path / "lib",
         cwd=CHECKOUT / "tools/dist", timeout=120)
+    if "=bookworm" in Path("/etc/os-release").read_text():  # where releases are built
+        script = "import make_dist as m, sys; m.check_baseline(m.Path(sys.argv[1]))"
+        run(sys.executable, "-c", script, tmp_path / "lib", cwd=CHECKOUT / "tools/dist")
+    assert not list(tmp_path.rglob("libc6.copyright")), "a part of glibc was bundled"
     install(venv, tmp_path / "lib")
     shutil.rmtree(tmp_path / "lib")
     script = APPEND_AND_FOLLOW + "print(open('/proc/self/maps').read())"

@@ -17,7 +17,8 @@ CLIENT = "client/c/appendfs-client.so"
 
 STATIC = {"-lgrpc++", "-lgrpc", "-lgpr", "-lupb", "-laddress_sorting", "-lcares", "-lssl",
           "-lcrypto", "-lz"}
-FROM_HOST = ("libc.so", "libm.so", "libstdc++.so", "libgcc_s.so")
+FROM_HOST = ("libc.so", "libm.so", "libpthread.so", "libdl.so", "librt.so",
+             "libstdc++.so", "libgcc_s.so")
 # These have process-wide state, so a program that uses the same version must share one copy with
 # the client. The others get private names, or they would shadow newer versions of the host.
 KEEP_NAME = ("libprotobuf.", "libglog.", "libgflags.", "libabsl_")
