@@ -25,7 +25,7 @@ def test_cluster_serves_and_takes_hosts_of_the_other_release(
     assert first.shell(f"{MOUNT}; echo alone >>/mnt/old; appendfs cat /old") == "alone\n"
 
     second = boot(suites[1], network_of=first.pid)
-    second.apt_install(*PACKAGES[suites[1]].glob("appendfs[_-][!m]*.deb"))
+    second.apt_install(*PACKAGES[suites[1]].glob("appendfs*.deb"))
     second.run("appendfs", "join", input=first.shell("appendfs admin invite mount"))
     second.run("tee", "/etc/appendfs/chunkserver.join",
                input=first.shell("appendfs admin invite server"))
