@@ -159,7 +159,8 @@ ADAPTERS = {
 C_HEADERS = r"c(errno|stddef|stdint|stdio|stdlib|string)"
 C_ONLY = {
     "client/c/include/appendfs.h": r"std(int|def)\.h|sys/types\.h",
-    "client/c/shim.cc": r"client/c/(loader|last_error|include/appendfs)\.h",
+    "client/c/shim.cc": r"client/c/(loader|last_error|include/appendfs)\.h|common/version\.h",
+    "common/version.*": r"common/version\.h",
     "client/c/loader.*": r"client/c/(calls|loader|last_error)\.h|dlfcn\.h|pthread\.h|atomic|"
     + C_HEADERS,
     "client/c/last_error.*": r"client/c/last_error\.h|" + C_HEADERS,

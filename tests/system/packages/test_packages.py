@@ -161,7 +161,7 @@ def test_systemd_is_told_of_units_and_of_what_is_removed(machine: Machine) -> No
         assert "--system daemon-reload" in told(), server
     running = start_servers(machine)
     raise_version(machine)
-    machine.shell("dpkg --install /packages/appendfs-*.deb")
+    machine.shell("dpkg --install /packages/appendfs-{master,chunkserver}_*.deb")
     assert not any("stop" in line for line in told()), "an upgrade stops servers"
 
     for server in SERVERS:
