@@ -122,7 +122,7 @@ def test_damaged_object_is_replaced_before_the_replicas_go(
     assert "archive-object-replaced" in cluster.cli("admin", "events").stdout
     assert cluster.cli("cat", "/web/log", text=False).stdout == NEWER
 
-    cluster.cli("retain", "/web", "--for", "1d", "--yes")  # the bucket's owner could delete it
+    cluster.cli("retain", "/web", "1d")  # the bucket's owner could delete it
     await_tier(cluster, "/web/log", "archived")
 
 
@@ -158,7 +158,7 @@ def test_retained_file_is_cold_only_under_object_lock(
     with minio.running():
         write_archive_file(file, minio.settings())
         cluster = start_site(make_cluster, file, closed=False)
-        cluster.cli("retain", "/web", "--for", "30d", "--yes")
+        cluster.cli("retain", "/web", "30d")
         for name in ("sealed", "growing"):
             write(cluster.m / "web" / name, NEWER)
         cluster.cli("seal", "/web/sealed")
