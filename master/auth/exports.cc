@@ -67,7 +67,10 @@ absl::Status Exports::CheckCluster() const {
     return MakeError(v1::NOT_SUPPORTED,
                      "this cluster is open (no authentication), so it cannot restrict clients: run "
                      "'appendfs admin close' before inviting guests");
-  APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(context_.masters));
+  // Only the first guest adds records that an older master may not know. Later ones must not need
+  // all masters, because each Kubernetes pod that moves off a failed node needs a new guest.
+  if (log_.guests().newest_key() == 0)
+    APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(context_.masters));
   for (const ConnectedPeer& peer : context_.connected.List())
     if (peer.role == v1::ROLE_SERVER && !peer.supports_guests)
       return MakeError(
