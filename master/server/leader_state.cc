@@ -96,9 +96,6 @@ absl::Status LeaderState::OpenLog() {
 absl::Status LeaderState::OpenChunks() {
   SessionOptions session_options;
   session_options.timeout = std::chrono::seconds(options_.session_timeout_seconds);
-  // Unreachable masters are not checked. Otherwise a mount that starts while a master is down would
-  // have no spool for its whole lifetime.
-  session_options.may_spool = [this] { return CheckNoneRunsAnotherRelease(dependencies_.masters); };
   session_options.events = &dependencies_.events;
   APPENDFS_ASSIGN_OR_RETURN(sessions_, Sessions::Create(session_options, *opened_.log, open_inodes_,
                                                         dependencies_.clock));
