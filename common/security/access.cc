@@ -52,7 +52,7 @@ constexpr Method kMethods[] = {
     {"Archive/GetArchive", kInspector},
     {"Archive/ListArchiveRules", kInspector},
     {"Archive/SetArchiveRule", kAuditedOperator},
-    {"Archive/SyncArchive", kOperator},
+    {"Archive/SyncArchive", kAuditedOperator},
     {"Archive/TakeOverArchive", kAuditedOperator},
     {"ArchiveAccess/LocateChunk", kServer},
     {"ArchiveAccess/SignUpload", kServer},

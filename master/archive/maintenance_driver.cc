@@ -47,6 +47,9 @@ void MaintenanceDriver::OnRound(const CatalogueRound::Result* catalogue) {
     next_tiering_ = catalogue ? TieringInput{catalogue->tables, catalogue->catalogues.back().key}
                               : TieringInput();
   }
+  // A running sweep may have listed the bucket before the request, so the request waits for it.
+  if (next_sweep_round_ != INT64_MAX && std::exchange(is_sweep_requested_, false))
+    next_sweep_round_ = 0;
   good_rounds_ = catalogue ? std::min(good_rounds_ + 1, kGoodRoundsBeforeSweep) : 0;
   if (!catalogue || ++rounds_ < next_sweep_round_ || good_rounds_ < kGoodRoundsBeforeSweep ||
       !cluster_.tiers().MayDelete())
@@ -58,10 +61,6 @@ void MaintenanceDriver::OnRound(const CatalogueRound::Result* catalogue) {
     next_sweep_round_ =
         rounds_ + (is_whole.value_or(false) ? kRoundsPerSweep : kRoundsPerSweepRetry);
   });
-}
-
-void MaintenanceDriver::SweepSoon() {
-  if (next_sweep_round_ != INT64_MAX) next_sweep_round_ = 0;
 }
 
 absl::StatusOr<bool> MaintenanceDriver::RunSweep(const KeyValueReader& tables) {

@@ -22,7 +22,7 @@ class MaintenanceDriver {
   void OnRound(const CatalogueRound::Result* catalogue);
 
   // Makes the next good round start a sweep. Called on the rounds' thread.
-  void SweepSoon();
+  void SweepSoon() { is_sweep_requested_ = true; }
 
  private:
   struct TieringInput {
@@ -43,6 +43,7 @@ class MaintenanceDriver {
   std::atomic<int64_t> rounds_ = 0;            // that have written or confirmed a catalogue
   std::atomic<int64_t> next_sweep_round_ = 0;  // INT64_MAX while a sweep runs
   int good_rounds_ = 0;                        // in a row; used only by OnRound
+  bool is_sweep_requested_ = false;            // used only on the rounds' thread
   // Used only by the tiering thread.
   int64_t next_lock_round_ = 0;
   Duration retry_at_ = Duration::max(), retry_pause_{};

@@ -50,6 +50,7 @@ absl::StatusOr<v1::ForceSealResponse> ForceSealDriver::DescribeLoss(ChunkHandle 
     warning += StrCat("If it is sealed now, it ends with the data on server ",
                       Names(response.answering()), ". Acknowledged data that is only on server ",
                       Names(response.missing()), " is LOST, even if those servers return.");
+  warning += " Any bytes that are in the archive are kept.";
   response.set_warning(warning);
   return response;
 }

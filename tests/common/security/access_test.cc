@@ -32,6 +32,8 @@ class AccessTest : public testing::Test {
     const auto* pool = google::protobuf::DescriptorPool::generated_pool();
     for (const auto& entry : std::filesystem::directory_iterator(APPENDFS_SOURCES "/proto")) {
       if (entry.path().extension() != ".proto") continue;
+      // The CSI driver serves these on its own Unix socket, which has no roles.
+      if (entry.path().filename() == "csi.proto") continue;
       const auto* file = pool->FindFileByName("proto/" + entry.path().filename().string());
       EXPECT_NE(file, nullptr) << entry.path();
       for (int i = 0; file != nullptr && i < file->service_count(); ++i)

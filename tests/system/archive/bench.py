@@ -75,7 +75,8 @@ def logs(options: argparse.Namespace) -> None:
 
         list(pool.map(line, range(options.logs)))
         cluster.cli("archive", "sync", timeout=900)
-        ages, times, began = [], [], time.monotonic()
+        ages: list[float] = []
+        times, began = [], time.monotonic()
         while time.monotonic() < began + 190:
             times += list(pool.map(line, range(len(ages) % 20, options.logs, 20)))
             ages.append(time.time() - restorable_time(cluster))

@@ -1,6 +1,7 @@
 """Files that are only in the bucket, and how they meet the other features."""
 
 import errno
+import os
 import re
 import shutil
 import time
@@ -106,6 +107,25 @@ def test_bucket_is_slow_or_down(
     bucket.is_failing = False
     cluster.cli("archive", "sync")
     assert rebuild_files(bucket.objects)["/web/down"] == b"cold\nduring the outage\n"
+
+
+def test_spool_delivers_to_a_cold_file(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
+) -> None:
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    cluster.cli("archive", "/web", "--cold-after", "1s")
+    with cluster.mounted(f"spool={cluster.dir}/spool,ack=spool") as point:
+        with open(point / "web" / "log", "ab", buffering=0) as log:
+            log.write(b"cold\n")
+            await_tier(cluster, "/web/log", "cold")
+            await_no_replicas(cluster)
+            cluster.lose_power("master", "cs1", "cs2", "cs3")
+            log.write(b"spooled\n")
+            os.fsync(log.fileno())
+            cluster.start()
+        wait_until(lambda: cluster.cli("cat", "/web/log").stdout == "cold\nspooled\n")
+    cluster.cli("archive", "sync")
+    assert rebuild_files(bucket.objects) == {"/web/log": b"cold\nspooled\n"}
 
 
 def test_damaged_object_is_replaced_before_the_replicas_go(

@@ -110,7 +110,11 @@ def test_sweep_deletes_only_unused_objects_and_finds_lost_ones(
     stored = bucket.objects.pop(kept)
     cluster.cli("archive", "check")
     wait_until(lambda: cluster.admin_status()["health"] == "critical")
-    assert "/web/kept" in cluster.cli("admin", "events", "--kind", "archive-object-lost").stdout
+    # An event about a file appears once the leader has looked up the path, in the background.
+    event = wait_until(
+        lambda: cluster.cli("admin", "events", "--kind", "archive-object-lost").stdout
+    )
+    assert "/web/kept" in event
     assert "cannot find the objects" in cluster.cli("archive", "sync", check=False).stderr
     bucket.objects[kept] = stored
     sweep(cluster)
