@@ -38,11 +38,13 @@ csi:
   # The mounts have no memory limit, because reaching it would kill all mounts of the node.
   mounts:
     requests: {cpu: 100m, memory: 256Mi}
+  # Required: the repository with the images of the Kubernetes CSI sidecars, or your mirror of it.
+  sidecarRepository: ""
   sidecars:
-    provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.1.0
-    attacher: registry.k8s.io/sig-storage/csi-attacher:v4.7.0
-    resizer: registry.k8s.io/sig-storage/csi-resizer:v1.12.0
-    registrar: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.12.0
+    provisioner: csi-provisioner:v5.1.0
+    attacher: csi-attacher:v4.7.0
+    resizer: csi-resizer:v1.12.0
+    registrar: csi-node-driver-registrar:v2.12.0
 
 # StorageClasses by name. appendfs-csi(8) lists the parameters and mount options.
 storageClasses:

@@ -6,7 +6,10 @@ from containers.manifests import DIRECTORY, NAMESPACE, Object
 from tools import run
 
 CHART = DIRECTORY.parent / "helm" / "appendfs"
-RELEASE = ("appendfs", str(CHART), f"--namespace={NAMESPACE}", "--set=image.repository=appendfs")
+RELEASE = (
+    "appendfs", str(CHART), f"--namespace={NAMESPACE}", "--set=image.repository=appendfs",
+    "--set=csi.sidecarRepository=registry.example",
+)
 
 
 def render(*options: str) -> list[Object]:

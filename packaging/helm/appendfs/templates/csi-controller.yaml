@@ -57,7 +57,7 @@ spec:
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
         {{- range list "provisioner" "attacher" "resizer" }}
         - name: {{ . }}
-          image: {{ index $.Values.csi.sidecars . }}
+          image: {{ required "set csi.sidecarRepository" $.Values.csi.sidecarRepository }}/{{ index $.Values.csi.sidecars . }}
           args:
             - --csi-address=/csi/csi.sock
             - --leader-election

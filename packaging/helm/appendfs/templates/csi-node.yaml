@@ -56,7 +56,7 @@ spec:
             {{- include "appendfs.nodeMounts" . | nindent 12 }}
             - {name: plugin, mountPath: /csi}
         - name: registrar
-          image: {{ .Values.csi.sidecars.registrar }}
+          image: {{ required "set csi.sidecarRepository" $.Values.csi.sidecarRepository }}/{{ .Values.csi.sidecars.registrar }}
           args:
             - --csi-address=/csi/csi.sock
             - --kubelet-registration-path={{ $plugin }}/csi.sock
