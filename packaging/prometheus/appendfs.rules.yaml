@@ -116,7 +116,7 @@ groups:
         labels:
           severity: warn
         annotations:
-          summary: "the metadata is not being backed up to the bucket"
+          summary: "metadata or file data is not being copied to the bucket"
           description: "`appendfs archive status` shows the cause, and the age of the newest backup."
 
       - alert: AppendfsExpiryBlocked
