@@ -20,6 +20,7 @@
 #include "cli/mounts/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
+#include "common/os/control_socket.h"
 #include "common/os/mount_point_guard.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
@@ -258,7 +259,7 @@ absl::StatusOr<Unmounted> RemoveStaleMount(const MountEntry& mount, bool expects
   } else {
     APPENDFS_RETURN_IF_ERROR(Detach(mount.mountpoint, /*lazy=*/true));
   }
-  if (CheckSocketOf(mount).ok()) unlink(SocketOf(mount).c_str());
+  if (CheckSocketOf(mount).ok()) RemoveUnusedControlSocket(SocketOf(mount));
   return done;
 }
 

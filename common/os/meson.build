@@ -2,6 +2,7 @@
 common_os_lib = static_library('appendfs_common_os',
   'direct_writer.cc',
   'directory_names.cc',
+  'control_socket.cc',
   'file_system.cc',
   'huge_page_pool.cc',
   'listen_sockets.cc',

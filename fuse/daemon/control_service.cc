@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "common/os/control_socket.h"
 #include "common/os/mount_table.h"
 #include "common/protocol.h"
 #include "common/rpc/server.h"
@@ -73,11 +74,13 @@ class GrpcControlServer final : public ControlServer {
   ~GrpcControlServer() override {
     if (server_ == nullptr) return;
     server_->Shutdown(kShutdownGrace);
-    unlink(socket_.c_str());
+    RemoveUnusedControlSocket(socket_);
   }
 
   absl::Status Serve() {
-    unlink(socket_.c_str());  // a killed daemon may have left its socket behind
+    // Without the lock there is a small chance of losing the socket, which beats having none.
+    const absl::StatusOr<UniqueFd> lock = LockControlSockets(socket_);
+    unlink(socket_.c_str());  // of an earlier mount with this device number
     APPENDFS_ASSIGN_OR_RETURN(server_, RpcServer::Start(StrCat("unix:", socket_), {&service_}));
     if (chmod(socket_.c_str(), 0600) != 0) return ErrnoError("protect", socket_, errno);
     return absl::OkStatus();

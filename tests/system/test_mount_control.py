@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import APPENDFS, environment, mounts_below
+from cluster import APPENDFS, Cluster, environment, mounts_below
 from tools import DIES_WITH_US, run, wait_until
 
 PATIENCE = 90  # seconds until a test gives up; what is asserted is what happens
@@ -405,6 +405,23 @@ def test_umount_of_a_mount_that_a_container_has_names_it(stubborn):
         assert not mounts_below(point) and not gone(pid)
         container.communicate("\n", timeout=PATIENCE)
         wait_until(lambda: gone(pid), PATIENCE, "the daemon to end with the container")
+
+
+@pytest.mark.alone  # another test's mount could take the device number
+def test_daemon_that_exits_late_keeps_the_socket_of_the_next_mount(stubborn: Cluster) -> None:
+    with stubborn.mounted("nokeeper") as first:
+        pid, device = stats(first)["pid"], first.stat().st_dev
+        os.kill(pid, signal.SIGSTOP)
+        with contextlib.ExitStack() as stack:
+            try:
+                run("umount", "--lazy", "--no-canonicalize", first)
+                # The kernel assigns the lowest free number, and lower ones may be free by now.
+                mounts = (stack.enter_context(stubborn.mounted()) for _ in range(10))
+                second = next(mount for mount in mounts if mount.stat().st_dev == device)
+            finally:
+                os.kill(pid, signal.SIGCONT)
+            wait_until(lambda: gone(pid), PATIENCE, "the first daemon to exit")
+            assert stats(second)["pid"] != pid
 
 
 @pytest.mark.alone
