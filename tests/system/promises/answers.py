@@ -213,7 +213,8 @@ def ask_after_a_restore(ask: Asker, scratch: Path) -> None:
     ask("admin restored")
     cluster.restart("cs1")
     cluster.restart("cs2")
-    wait_until(lambda: ask("admin restored")["chunks"], what="chunks that the backup does not know")
+    wait_until(lambda: any("path" in chunk for chunk in ask("admin restored")["chunks"]),
+               what="a chunk that the backup does not know, of a file that it knows")
     ask("admin events")
     ask("admin restored", "--save-to", scratch / "saved")
 
@@ -241,6 +242,7 @@ def answers(cluster: Cluster, scratch: Path) -> set[str]:
     ask_of_names(ask, scratch)
     ask_of_servers(ask, scratch)
     (cluster.m / "d" / "unknown").write_bytes(b"made after the backup\n")
+    cluster.cli("append", "/d/log", input="a chunk after the backup\n" * (CHUNK // 10))
     ask_of_a_broken_cluster(ask)
     ask_after_a_restore(ask, scratch)
     ask_of_identities(ask)
