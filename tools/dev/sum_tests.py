@@ -22,6 +22,8 @@ def count(path: str) -> tuple[int, int, int]:
         children = {child.tag for child in case}
         if children & {"failure", "error"}:
             failed += 1
+            # The runners' own reports are far up in a long log, which CI may truncate.
+            print(f"FAILED {case.get('classname')}::{case.get('name')}", file=sys.stderr)
         elif "skipped" in children or case.get("status") == "notrun":
             skipped += 1
         else:
