@@ -359,7 +359,13 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Sealed& end) {
     settled.servers.insert(settled.servers.end(), end.strays.begin(), end.strays.end());
   } else {
     SealedChunk& sealed = cluster_.chunks.AddSealed(chunk.record);
-    // A forced seal takes the bytes of the archive if the replicas have fewer.
+    // A seal takes the bytes of the archive if the replicas have fewer.
+    if (sealed.in_bucket())
+      cluster_.events().Emit(
+          {"recovered-from-archive", ClusterEvent::Level::kError,
+           StrCat("chunk ", chunk.handle(), ": its replicas have lost committed data; the ",
+                  chunk.record.length(), " archived bytes are kept, but later ones may be lost"),
+           ServerId(), chunk.handle(), chunk.inode()});
     const ReplicaHealth health =
         sealed.in_bucket() ? ReplicaHealth::kDamaged : ReplicaHealth::kHolder;
     for (ServerId server : end.holders) sealed.Set(*cluster_.servers.Find(server), health);
@@ -375,6 +381,10 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Abandoned& end) {
                << " inode=" << chunk.inode() << ": " << end.why.message();
   if (HasReason(end.why, v1::UNKNOWN_CHUNK) || HasReason(end.why, v1::NO_ENTRY))
     return Drop(chunk, end.why);
+  if (HasReason(end.why, v1::REPLICA_DAMAGED)) {
+    running_.erase(chunk.handle());
+    return Recover(chunk, "the archive has bytes that its replicas lack", ChunkUse::kFinished);
+  }
   cluster_.PostAfter(kReloadDelay, [this, handle = chunk.handle()] { Reload(handle); });
   on_settled_({chunk.record, RecoveryResult::Outcome::kDisputed, {}, end.why});
 }

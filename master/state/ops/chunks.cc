@@ -58,8 +58,10 @@ template <class Request>
 absl::Status RecordAppends(const v1::Chunk& chunk, const Request& request, v1::ChunkRecord& record,
                            Operation& operation) {
   record.set_mtime_ns(std::max(record.mtime_ns(), request.mtime_ns()));
-  // Possible only if replicas have lost committed bytes. Other bytes will take their place.
-  if (ArchivedLength(record) > request.length() || HasWrongObjects(record)) record.clear_objects();
+  // Other bytes must not take the place of archived ones, so such a chunk can only be sealed.
+  if (ArchivedLength(record) > request.length() || HasWrongObjects(record))
+    return MakeError(v1::REPLICA_DAMAGED,
+                     StrCat("chunk ", chunk.handle(), ": its replicas lack archived bytes"));
   PutChunk(operation.tables, record);
   if (request.length() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord file,
@@ -205,9 +207,8 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
   chunk.set_length(request.length());
   chunk.set_crc32c(request.crc32c());
   record.clear_memory();
-  // The objects have committed bytes, so a forced seal must not give them up with the replicas.
-  if (HasWrongObjects(record) && request.has_forced()) SealAtArchivedLength(record);
-  if (HasWrongObjects(record)) record.clear_objects();
+  // Objects have only committed bytes, so they win over replicas that were lost or rolled back.
+  if (HasWrongObjects(record)) SealAtArchivedLength(record);
   APPENDFS_RETURN_IF_ERROR(RecordGrowth(tables, chunk.length(), file));
   APPENDFS_RETURN_IF_ERROR(RecordGrowthTime(tables, chunk.length(), operation.now_ns(), file));
   file.set_tail_bytes(0);

@@ -1,0 +1,103 @@
+"""The archive of a cluster with machines that are rolled back, cloned or outlive the site."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from archive.buckets import FakeBucket, rebuild_files
+from archive.sites import MakeCluster, archive_of, await_tier, restore_site, start_site
+from archive.test_lost_site import sweep
+from cluster import APPENDFS, Cluster, environment
+from operations.test_backup import write
+from tools import run, wait_until
+
+CHUNKSERVERS = ("cs1", "cs2", "cs3")
+
+
+def take_image(cluster: Cluster, names: tuple[str, ...], image: Path) -> None:
+    """Copies the data directories while their servers are paused, as a snapshot of a VM does."""
+    image.mkdir(exist_ok=True)
+    for name in names:
+        cluster.kill(name, "STOP")
+    try:
+        run("cp", "-a", *(cluster.dir / name for name in names), image)
+    finally:
+        for name in names:
+            cluster.kill(name, "CONT")
+
+
+@pytest.mark.parametrize("is_parked", [False, True], ids=["open", "parked"])
+def test_rolled_back_chunkservers_get_their_lines_from_the_archive(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path,
+    is_parked: bool,
+) -> None:
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    cluster.cli("admin", "config", "reset", "park-after")
+    cluster.cli("archive", "/web")
+    cluster.cli("append", "/web/log", input="in the image\n")
+    take_image(cluster, CHUNKSERVERS, tmp_path / "image")
+    cluster.cli("append", "/web/log", input="only in the archive\n")
+    cluster.cli("archive", "sync")
+    if is_parked:
+        cluster.cli("admin", "config", "set", "park-after", "1s")
+        wait_until(lambda: cluster.admin_status()["parked_chunks"] == 1)
+    cluster.lose_power(*CHUNKSERVERS)
+    for name in CHUNKSERVERS:
+        shutil.rmtree(cluster.dir / name)
+        shutil.move(tmp_path / "image" / name, cluster.dir)
+    cluster.start()
+
+    cluster.cli("append", "/web/log", input="later\n")
+    text = "in the image\nonly in the archive\nlater\n"
+    assert cluster.cli("cat", "/web/log").stdout == text
+    cluster.cli("archive", "sync")
+    assert rebuild_files(bucket.objects) == {"/web/log": text.encode()}
+    cluster.wait_healthy()
+    if not is_parked:
+        wait_until(lambda: "/web/log" in cluster.cli(
+            "admin", "events", "--kind", "recovered-from-archive").stdout)
+
+
+def test_clone_of_a_running_master_leaves_the_bucket_alone(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
+) -> None:
+    original = start_site(make_cluster, archive_file, closed=False)
+    original.cli("archive", "/web", "--cold-after", "1s")
+    write(original.m / "web" / "old", b"old\n")
+    await_tier(original, "/web/old", "cold")
+    take_image(original, ("master",), tmp_path / "image")
+    write(original.m / "web" / "new", b"unknown to the clone\n")
+    await_tier(original, "/web/new", "cold")
+
+    clone = make_cluster(
+        settings={"APPENDFS_ARCHIVE": str(archive_file)}, mounts=0, closed=False,
+        prepare=lambda directory: shutil.move(tmp_path / "image" / "master", directory),
+    )
+    wait_until(lambda: archive_of(clone)["state"] == "contested")
+    clone.cli("rm", "/web/old")
+    assert "take-over" in clone.cli("archive", "sync", check=False).stderr
+    sweep(original)
+    assert rebuild_files(bucket.objects) == {
+        "/web/old": b"old\n", "/web/new": b"unknown to the clone\n"
+    }
+
+
+def test_spool_outlives_the_site(
+    make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
+) -> None:
+    old = start_site(make_cluster, archive_file, closed=False)
+    old.cli("archive", "/web")
+    spool = tmp_path / "spool"
+    with old.mounted(f"spool={spool},ack=spool,timeout=1s") as mount:
+        write(mount / "web" / "log", b"archived\n")
+        wait_until(lambda: old.cli("cat", "/web/log").stdout)
+        old.cli("archive", "sync")
+        with open(mount / "web" / "log", "ab", buffering=0) as log:
+            old.lose_power()
+            log.write(b"spooled\n")
+        run(APPENDFS, "umount", mount, env=environment())
+
+    new, _ = restore_site(make_cluster, archive_file)
+    with new.mounted(f"spool={spool}"):
+        wait_until(lambda: new.cli("cat", "/web/log").stdout == "archived\nspooled\n")
