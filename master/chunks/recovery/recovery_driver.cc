@@ -9,6 +9,7 @@
 
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/util/batch_scope.h"
 #include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/placement.h"
 #include "master/state/reads.h"
@@ -24,6 +25,11 @@ constexpr Duration kStuckAfter = std::chrono::seconds(10);
 // After this long, a recovery no longer counts against the limit for background recoveries. It is
 // waiting for a server or a copy, and must not hold up the chunks of other servers.
 constexpr Duration kSlotTimeout = std::chrono::seconds(2);
+
+// Unparking takes two log writes and two rounds of commands, which cost about the same for one
+// chunk as for ten. So while other recoveries are running, new ones are collected for a moment.
+constexpr size_t kMinRunningToHold = 2;
+constexpr Duration kUnparkWindow = std::chrono::milliseconds(8);
 
 constexpr Duration kFlapWindow = std::chrono::seconds(10);
 constexpr int kFlapThreshold = 3;
@@ -214,8 +220,18 @@ void RecoveryDriver::Unpark(const v1::ChunkRecord& record) {
   if (record.chunk().state() != v1::PARKED || !parked || !parked->parked()) return;
   cluster_.chunks.RemoveSealed(handle);
   OpenChunk& chunk = cluster_.AddOpen(record.chunk());
+  if (!held_.empty() || running_.size() >= kMinRunningToHold) {
+    if (held_.empty()) cluster_.PostAfter(kUnparkWindow, [this] { ReleaseHeld(); });
+    held_.insert(handle);
+  }
   Start(chunk, SetupOf(chunk, ChunkUse::kAppended, cluster_.Now()),
         "it is parked, and a client appends", /*is_routine=*/true);
+}
+
+void RecoveryDriver::ReleaseHeld() {
+  const BatchScope batch;
+  absl::MutexLock lock(&cluster_.mutex);
+  for (const ChunkHandle handle : std::exchange(held_, {})) Drive(handle);
 }
 
 void RecoveryDriver::Force(OpenChunk& chunk, const std::string& host) {
@@ -287,6 +303,7 @@ void RecoveryDriver::ReportIfStuck(const OpenChunk& chunk, Running& running, Dur
 // --- actions --------------------------------------------------------------------------------
 
 void RecoveryDriver::Drive(ChunkHandle handle) {
+  if (held_.contains(handle)) return;
   for (;;) {
     const auto running = running_.find(handle);
     if (running == running_.end()) return;

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
 #include "master/chunks/cluster/cluster_state.h"
@@ -110,6 +111,8 @@ class RecoveryDriver {
                                Duration now) const CLUSTER_LOCKED;
   void Start(OpenChunk& chunk, const ChunkRecovery::Setup& setup, std::string_view why,
              bool is_routine) CLUSTER_LOCKED;
+  // Releases the held recoveries together, so that they share their log writes and commands.
+  void ReleaseHeld();
   void StartOrQueue(OpenChunk& chunk, std::string_view why, bool is_idle) CLUSTER_LOCKED;
   // Starts queued recoveries until the limit for background recoveries is reached.
   void StartQueued(Duration now) CLUSTER_LOCKED;
@@ -144,6 +147,8 @@ class RecoveryDriver {
   absl::flat_hash_map<ChunkHandle, FlapState> flapping_ ABSL_GUARDED_BY(cluster_.mutex);
   // Every entry is an open chunk that has no running recovery.
   RecoveryQueue queue_ ABSL_GUARDED_BY(cluster_.mutex);
+  // Chunks that are being unparked, and whose actions wait for ReleaseHeld.
+  absl::btree_set<ChunkHandle> held_ ABSL_GUARDED_BY(cluster_.mutex);
   std::atomic<bool> may_expedite_{false};
   Duration last_server_up_ ABSL_GUARDED_BY(cluster_.mutex){};  // when a server last registered
 };

@@ -66,6 +66,20 @@ TEST_F(ManagerQueueTest, AllRestarted_AppendsAndReadsDoNotWaitForTheOtherChunks)
   EXPECT_EQ(log_->recoveries, int{kLogs});
 }
 
+TEST_F(ManagerQueueTest, ManyParkedLogsGetALine_TheFirstDoNotWaitAndTheRestReopenTogether) {
+  StartWithOpenLogs(3);
+  RestartEverything();
+  ASSERT_TRUE(AllAreRecovered());
+  log_->recoveries = 0;
+  std::vector<decltype(StartOpenTail(InodeId()))> requests;
+  requests.reserve(kLogs);
+  for (const v1::Chunk& tail : tails_) requests.push_back(StartOpenTail(InodeId(tail.inode())));
+  time_.RunFor(milliseconds(7));
+  EXPECT_EQ(log_->recoveries, 2);
+  time_.RunFor(milliseconds(30));
+  for (const auto& request : requests) EXPECT_EQ(request->answer.value().value().epoch(), 3u);
+}
+
 TEST_F(ManagerQueueTest, TwoServersDown_QueuedChunksAreStuckAndCanBeForced) {
   StartWithOpenLogs(3);
   fleet_.Kill(0);
