@@ -38,6 +38,7 @@ class ArchivedChunk {
 
   // Fetches the objects that start at or after `offset`.
   absl::Status Prefetch(uint64_t offset = 0);
+  absl::Status PrefetchFirstObject() { return objects_.front().Prefetch(); }
   // Returns true the first time that the object at `offset` turns out to be read sequentially.
   bool TakeReadAhead(uint64_t offset);
 

@@ -16,6 +16,13 @@ constexpr size_t kColdReadThreads = 32;
 constexpr Duration kColdReadTimeout = std::chrono::milliseconds(1500);
 constexpr Duration kColdSearchTimeout = std::chrono::seconds(8);
 
+// Returns true for the first full read-ahead block of a chunk. Detecting the stream by its frames
+// would take six requests to the bucket in a row, each time that it reaches another server.
+bool StartsStream(const v1::ReadRequest& read) {
+  constexpr uint64_t kClientBlockBytes = 1 << 20;
+  return read.length() >= kClientBlockBytes && read.offset() <= kClientBlockBytes;
+}
+
 // The callback of a request, which either the worker or the timer calls.
 struct FirstAnswer {
   void Give(absl::StatusOr<ColdReader::Reply> reply) {
@@ -91,6 +98,7 @@ absl::StatusOr<ColdReader::Reply> ColdReader::RunCall(const v1::DataCall& call,
     *reply.header.mutable_search() = std::move(found.header);
     reply.payload = std::move(found.payload);
   } else {
+    if (StartsStream(call.read())) APPENDFS_RETURN_IF_ERROR(chunk->PrefetchFirstObject());
     APPENDFS_ASSIGN_OR_RETURN(ReadResult read,
                               chunk->Read(call.read().offset(), call.read().length()));
     reply.header.mutable_read()->set_committed_length(read.committed_length);

@@ -17,7 +17,7 @@ from archive.buckets import FakeBucket, write_archive_file
 from archive.sites import (
     archive_of, await_no_replicas, await_tier, restorable_time, restore_site, start_site,
 )
-from cluster import STAGE, Cluster
+from cluster import APPENDFS, STAGE, Cluster
 from packing.programs import write_access_log
 from tools import Acks, bash, finish_writer, run, start_writer, wait_until
 
@@ -103,6 +103,7 @@ def cold(options: argparse.Namespace) -> None:
             for part in range(max(options.mib // SAMPLE_MIB, 2)):
                 log.write(sample + (f"request {word} failed\n".encode() if part == 1 else b""))
             os.fsync(log.fileno())
+        cluster.cli("admin", "config", "set", "archive-rate", "1G")
         cluster.cli("archive", "/web", "--cold-after", "1s")
         await_tier(cluster, "/web/log", "cold", 3600)
         await_no_replicas(cluster)
@@ -116,15 +117,20 @@ def cold(options: argparse.Namespace) -> None:
 
         endpoint = bucket.settings()["endpoint"]
         urls = " ".join(f"{endpoint}/logs/{key}" for key in bucket.keys("data"))
-        ratios = []
-        for _ in range(min(options.rounds, 3)):
-            cluster.stop()  # empties the caches
-            cluster.start()
-            mount = seconds_of(f"cat {cluster.m}/web/log >/dev/null")
-            curl = seconds_of(f"curl -sS --noproxy '*' {urls} | zstd -dc >/dev/null")
-            ratios.append(curl / mount)
-        print(f"sequential read through a mount: {describe(ratios)} of curl | zstd -d; "
-              f"{options.mib / mount:.0f} and {options.mib / curl:.0f} MiB/s in the last run")
+        readers = {
+            "a mount": f"cat {cluster.m}/web/log",
+            "appendfs cat": f"{APPENDFS} --master {cluster.master} cat /web/log",
+        }
+        for name, command in readers.items():
+            ratios = []
+            for _ in range(min(options.rounds, 3)):
+                cluster.stop()  # empties the caches
+                cluster.start()
+                ours = seconds_of(f"{command} >/dev/null")
+                curl = seconds_of(f"curl -sS --noproxy '*' {urls} | zstd -dc >/dev/null")
+                ratios.append(curl / ours)
+            print(f"sequential read with {name}: {describe(ratios)} of curl | zstd -d; "
+                  f"{options.mib / ours:.0f} and {options.mib / curl:.0f} MiB/s in the last run")
 
 
 def restore(options: argparse.Namespace) -> None:
