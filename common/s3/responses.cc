@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/time/time.h"
 #include "common/escape.h"
@@ -26,7 +25,7 @@ std::string UrlDecode(const std::string& text) {
   std::string decoded;
   for (size_t at = 0; at < text.size(); ++at) {
     if (text[at] == '%' && is_hex(at + 1) && is_hex(at + 2)) {
-      decoded += absl::HexStringToBytes(text.substr(at + 1, 2));
+      decoded += static_cast<char>(std::stoi(text.substr(at + 1, 2), nullptr, 16));
       at += 2;
     } else {
       decoded += text[at] == '+' ? ' ' : text[at];
