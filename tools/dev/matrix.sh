@@ -1,6 +1,6 @@
-# Sourced by ./dev: the tests on other distributions. They are too slow for CI.
+# Sourced by ./dev: the tests on other distributions and processors. They are too slow for CI.
 
-MATRIX_JOBS=(client packages upgrade trixie)
+MATRIX_JOBS=(client packages upgrade trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
 UPGRADE_FROM=41b7296
 
@@ -42,6 +42,57 @@ matrix_trixie() {
   verb_suite trixie test --quick
   # Debian 12's Go has no log/slog.
   verb_suite trixie test test_go
+}
+
+# unpack_arm64_libraries ROOT: unpacks them instead of installing them, because not all can be
+# installed next to those of the machine's own architecture.
+unpack_arm64_libraries() {
+  local root=$1 state=$1.apt libraries=(libgtest-dev libgmock-dev) package
+  [ ! -d "$root" ] || return 0
+  for package in "${BUILD_PACKAGES[@]}"; do
+    [[ $package != *-dev ]] || libraries+=("$package")
+  done
+  mkdir -p "$state"/{lists,archives}/partial
+  local apt=(apt-get -qq -o APT::Architecture=arm64 -o APT::Architectures=arm64
+    -o Dir::State::Status=/dev/null -o "Dir::State::Lists=$state/lists" -o "Dir::Cache=$state")
+  "${apt[@]}" update
+  "${apt[@]}" install --download-only --no-install-recommends "${libraries[@]}"
+  for package in "$state"/archives/*.deb; do
+    dpkg-deb -x "$package" "$state/root"
+  done
+  local link
+  find "$state/root" -lname '/*' | while read -r link; do
+    ln -sfn "$root$(readlink "$link")" "$link"
+  done
+  mv "$state/root" "$root"
+  rm -r "$state"
+}
+
+matrix_arm64() {
+  local directory=$BUILD-arm64
+  local root=$PWD/$directory/root
+  install_packages g++-aarch64-linux-gnu qemu-user
+  unpack_arm64_libraries "$root"
+  cat >"$directory/cross.ini" <<TEXT
+[binaries]
+cpp = ['aarch64-linux-gnu-g++', '--sysroot=$root']
+ar = 'aarch64-linux-gnu-ar'
+strip = 'aarch64-linux-gnu-strip'
+pkgconfig = 'pkg-config'
+
+[properties]
+sys_root = '$root'
+pkg_config_libdir = ['$root/usr/lib/aarch64-linux-gnu/pkgconfig', '$root/usr/share/pkgconfig']
+
+[host_machine]
+system = 'linux'
+cpu_family = 'aarch64'
+cpu = 'aarch64'
+endian = 'little'
+TEXT
+  configure "$directory/build" --cross-file "$directory/cross.ini" -Doptimization=0 -Dconsensus=disabled
+  compile "$directory/build" tests/chunkserver/store/disk_formats_test
+  qemu-aarch64 -L "$root" "$directory/build/tests/chunkserver/store/disk_formats_test" --gtest_brief=1
 }
 
 verb_matrix() {

@@ -28,6 +28,15 @@ test('compressor', executable('compressor_test', '../compression/compressor_test
     include_directories: root, dependencies: [chunk_store, chunkserver_compression, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest', timeout: 120)
 
+# The tests of checksums, file formats and the journal, for `./dev matrix arm64`.
+if meson.is_cross_build()
+  executable('disk_formats_test',
+    '../../common/util/crc32c_test.cc', 'compressed_file_test.cc', 'parts_test.cc',
+    'store_core_test.cc', 'store_damage_test.cc', 'store_open_test.cc',
+    include_directories: root, dependencies: [chunk_store, sim_file_system, gtest, gmock],
+    override_options: ['unity=off'])
+endif
+
 benchmark = dependency('benchmark', required: false)
 if benchmark.found()
   executable('store_benchmark', 'store_benchmark.cc',
