@@ -126,14 +126,16 @@ class FakeMasterOfClients final : public FakeMasterClient {
       : master_(master), guest_(guest) {}
   void OpenTail(const v1::OpenTailRequest& request, Duration,
                 absl::AnyInvocable<void(Result<v1::Chunk>) &&> done) override {
-    executor_->Post(
-        [this, client = ClientId(request.client_id()),
-         failed = request.failed_reason() == v1::GRANT_OUTDATED ? 0 : request.failed_epoch(),
-         done = std::move(done)]() mutable {
-          Result<v1::Chunk> tail = failed == 0 ? master_.tail() : master_.Recover(failed);
-          if (tail.ok() && guest_ != 0) master_.Grant(guest_, client, *tail);
-          std::move(done)(std::move(tail));
-        });
+    // As in the real master, neither an old grant nor a slow primary causes a recovery.
+    const bool keeps_tail =
+        request.failed_reason() == v1::GRANT_OUTDATED || request.failed_reason() == v1::TIMED_OUT;
+    executor_->Post([this, client = ClientId(request.client_id()),
+                     failed = keeps_tail ? 0 : request.failed_epoch(),
+                     done = std::move(done)]() mutable {
+      Result<v1::Chunk> tail = failed == 0 ? master_.tail() : master_.Recover(failed);
+      if (tail.ok() && guest_ != 0) master_.Grant(guest_, client, *tail);
+      std::move(done)(std::move(tail));
+    });
   }
 
  private:

@@ -132,6 +132,20 @@ class FakePlans final : public PlanSource {
   std::function<void()> on_ask;
 };
 
+// Timers that fire only in tests that enable them. Otherwise a pause of the test's thread would
+// cause a hedged read, and change the number of requests.
+class HedgeTimers final : public Executor {
+ public:
+  void Enable() { thread_ = MakeThreadExecutor("timers"); }
+  void Post(absl::AnyInvocable<void() &&> work) override { PostAfter({}, std::move(work)); }
+  void PostAfter(Duration delay, absl::AnyInvocable<void() &&> work) override {
+    if (thread_) thread_->PostAfter(delay, std::move(work));
+  }
+
+ private:
+  std::unique_ptr<Executor> thread_;
+};
+
 inline std::string Pattern(size_t bytes, int salt) {
   std::string text(bytes, '\0');
   for (size_t i = 0; i < bytes; ++i) text[i] = static_cast<char>((i * 131 + salt + i / 251) & 0xff);
@@ -193,7 +207,7 @@ class ReaderTest : public testing::Test {
   std::mutex mutex_;
   std::set<std::pair<uint64_t, Reason>> reported_;
   std::string near_;
-  std::unique_ptr<Executor> timers_ = MakeThreadExecutor("timers");
+  std::unique_ptr<HedgeTimers> timers_ = std::make_unique<HedgeTimers>();
   ReplicaReader replicas_{chunks_,
                           clock_,
                           *timers_,

@@ -122,6 +122,7 @@ TEST_F(ReaderTest, HungReplica_ReadIsHedgedAndReplicaAvoided) {
   AddChunk(v1::SEALED, Pattern(1000, 1));
   near_ = "s2";
   chunks_.servers["s2"].hung = true;
+  timers_->Enable();
   EXPECT_EQ(Read(0, 1000), all_);
   EXPECT_EQ(chunks_.servers["s2"].reads, 1);
   EXPECT_EQ(Read(0, 1000), all_);
@@ -136,6 +137,7 @@ TEST_F(ReaderTest, HungPrimary_OthersBehind_ItsLateAnswerIsTaken) {
   AddChunk(v1::OPEN, Pattern(1000, 1));
   known_->Raise(1000);
   chunks_.servers["s1"].hung = true;
+  timers_->Enable();
   chunks_.servers["s2"].behind = chunks_.servers["s3"].behind = 10;
   std::thread waker([this] {
     while (true) {

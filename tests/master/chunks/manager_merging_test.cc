@@ -263,7 +263,8 @@ TEST_F(ManagerMergingTest, AnyFailures_TheFileIsWholeAtEveryStep) {
   EXPECT_TRUE(time_.RunUntil([&] { return Plan(inode).chunks_size() <= 12; }, seconds(300)));
   time_.RunFor(seconds(60));
   EXPECT_EQ(Content(inode), all);
-  EXPECT_EQ(Replicas(), 3u * Plan(inode).chunks_size());
+  // A merged chunk that a stopped master did not log any more is unknown, and stays in quarantine.
+  EXPECT_EQ(Replicas() - Status().quarantined_replicas(), 3u * Plan(inode).chunks_size());
 }
 
 }  // namespace
