@@ -38,7 +38,8 @@ class DirectoryRulesTest : public ::testing::Test {
   // Returns the directories with a policy that applies to `inode`, nearest first.
   std::vector<uint64_t> Above(uint64_t inode) {
     std::vector<uint64_t> directories;
-    for (const v1::QuotaRecord& rules : PoliciesFor(ns_.tables(), InodeId(inode)).value())
+    const auto policies = PoliciesFor(ns_.tables(), InodeId(inode));
+    for (const v1::QuotaRecord& rules : policies.value())
       directories.push_back(rules.directory());
     return directories;
   }
