@@ -63,3 +63,36 @@ def test_upgrade_loses_no_line_of_a_running_writer(boot: Callable[..., Machine])
     machine.shell("umount --lazy /mnt; mount -t appendfs localhost:9400 /mnt")
     assert machine.run("cat", "/mnt/log") == machine.run("cat", "/acknowledged")
     wait_until(lambda: versions() == {RELEASE: (1, 3, 1)})
+
+
+@pytest.mark.seconds(1200)
+def test_masters_of_both_releases_lead_each_other(boot: Callable[..., Machine]) -> None:
+    machine = boot("bookworm")
+    machine.apt_install(*CHECKOUT.glob("build-previous/build/deb/appendfs*.deb"))
+    machine.shell("appendfs cluster start --dir /c --masters 3 --closed --mount /mnt")
+    machine.apt_install(*CHECKOUT.glob("build/deb/appendfs*.deb"))
+
+    def shell(script: str) -> str:
+        return machine.shell(f'eval "$(appendfs cluster env --dir /c)"; {script}')
+
+    def masters() -> list[dict]:
+        return json.loads(shell("appendfs admin masters --json"))["masters"]
+
+    addresses = [master["address"] for master in masters()]
+    expected = ""
+    for upgraded in ("master1", "master2", "master3"):
+        shell(f"appendfs cluster restart {upgraded} --dir /c")
+        for leader in addresses:
+            wait_until(lambda: shell(f"appendfs admin masters lead {leader}"))
+            name = f"{upgraded}-{leader}"
+            shell(f"""
+                mkdir /{name}
+                mount -t appendfs -o spool=/{name}.spool "$APPENDFS_MASTER" /{name}
+                echo old mount >>/mnt/{name}
+                echo new mount >>/{name}/{name}
+                appendfs umount /{name}
+            """)
+            expected += "old mount\nnew mount\n"
+    assert shell("cat /mnt/*") == expected
+    wait_until(lambda: {master["version"] for master in masters()} == {RELEASE})
+    shell("appendfs admin fsck --read")
