@@ -22,6 +22,7 @@ matrix_packages() {
   verb_deb --quick
   verb_deb --quick --suite trixie
   matrix_tests fresh_systems
+  matrix_tests archive_runbook
 }
 
 matrix_upgrade() {

@@ -1,0 +1,59 @@
+"""Runs the commands of docs/operations/archive.md on minimal systems, with Garage as the bucket."""
+
+import contextlib
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from archive.buckets import GARAGE, Garage, write_archive_file
+from packages.machine import Machine
+from packages.test_packages import CHECKOUT, start_servers
+from packages.unit import Unit
+from promises.stored_cluster import private_network
+from tools import wait_until
+
+PAGE = (CHECKOUT / "docs/operations/archive.md").read_text()
+MOUNT = "mount -t appendfs localhost:9400 /mnt"
+
+
+def commands_of(heading: str) -> list[str]:
+    """Returns the code blocks of a section."""
+    section = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return [block for block in section.strip("\n").split("\n\n") if block.startswith("    ")]
+
+
+@pytest.mark.seconds(1200)
+@pytest.mark.skipif(not GARAGE.exists(), reason="./dev setup installs Garage with micromamba")
+def test_set_up_then_drill_then_loss_of_the_site(
+    boot: Callable[..., Machine], tmp_path: Path
+) -> None:
+    garage = Garage(tmp_path)
+    write_archive_file(tmp_path / "archive.conf", garage.settings())
+    with contextlib.ExitStack() as stack:
+        with private_network():
+            stack.enter_context(garage.running())
+            old, spare, new = (boot("bookworm", network_of=os.getpid()) for _ in range(3))
+        for machine in old, spare, new:
+            machine.apt_install("procps", *CHECKOUT.glob("build/deb/appendfs*.deb"))
+            machine.run("install", "-m600", machine.upload(tmp_path / "archive.conf"),
+                        "/etc/appendfs/")
+
+        master, *_ = start_servers(old)
+        _, configure, check = commands_of("Set up")
+        old.shell(configure.replace("systemctl restart appendfs-master", ""))
+        master.stop()
+        Unit(old, "appendfs-master").start()
+        old.shell(f"{MOUNT}; mkdir /mnt/web; echo archived >>/mnt/web/access.log")
+        old.shell(f"{check}; appendfs archive /web; appendfs archive sync")
+
+        assert "\narchived\n" in spare.shell("\n".join(commands_of("Restore drill")))
+        old.shell("echo after the drill >>/mnt/web/access.log; appendfs archive sync")
+        old.close()
+        wait_until(lambda: f":{9400:X} " not in new.shell("grep ' 0A ' /proc/net/tcp*"))
+
+        new.shell(*commands_of("Restore after the loss of the site"))
+        start_servers(new)
+        new.shell(f"{MOUNT}; echo restored >>/mnt/web/access.log; appendfs archive sync")
+        assert new.run("cat", "/mnt/web/access.log") == "archived\nafter the drill\nrestored\n"
