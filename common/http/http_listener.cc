@@ -40,6 +40,7 @@ void HttpListener::Run() {
     if (listen_after_bind()) ::close(duplicate);
     if (stopping_) return;
     LOG(WARNING) << "HTTP: failed to accept a connection; retrying";
+    stop();  // newer versions of httplib do not listen again until this clears the failure
     std::this_thread::sleep_for(kAcceptRetryDelay);
   }
 }
