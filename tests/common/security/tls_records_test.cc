@@ -115,6 +115,8 @@ TEST_P(TlsRecordsTest, ManyRecords_KeepTheirSequenceNumbers) {
 
 TEST_P(TlsRecordsTest, Padding_IsLeftOut) {
   ASSERT_EQ(SSL_set_block_padding(theirs_->get(), 512), 1);
+  // Newer versions of OpenSSL apply the setting with the next key.
+  ASSERT_EQ(SSL_key_update(theirs_->get(), SSL_KEY_UPDATE_NOT_REQUESTED), 1);
   const std::string wire = theirs_->Seal(Text(10));
   ASSERT_GT(wire.size(), 512u);
   EXPECT_EQ(Open(wire), Text(10));
