@@ -82,6 +82,23 @@ def test_cold_file_reads_as_before_and_comes_back(
     assert outputs() == before
 
 
+def test_compressed_replicas_are_archived_and_recalled(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
+) -> None:
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    write(cluster.m / "web" / "log", NEWER)
+    cluster.cli("seal", "/web/log")
+    wait_until(lambda: len(list(cluster.dir.glob("cs*/chunks/*/*.zst"))) == 3
+               and not list(cluster.dir.glob("cs*/chunks/*/*.data")), 180, "compressed replicas")
+    cluster.cli("archive", "/web", "--cold-after", "1s")
+    await_no_replicas(cluster)
+    assert rebuild_files(bucket.objects) == {"/web/log": NEWER}
+    assert cluster.cli("grep", "-c", "newer 77 ", "/web/log").stdout == "1\n"
+    cluster.cli("archive", "/web", "--lift")
+    await_tier(cluster, "/web/log", "local")
+    assert cluster.cli("cat", "/web/log", text=False).stdout == NEWER
+
+
 def test_bucket_is_slow_or_down(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
