@@ -9,6 +9,7 @@
 #include <random>
 
 #include "common/str_cat.h"
+#include "tests/common/crash_copy.h"
 #include "tests/common/temp_dir.h"
 
 namespace appendfs {
@@ -49,7 +50,7 @@ class ConsensusLogTest : public ::testing::Test {
   // Copies the data directory as a crash would leave it, and returns the copy's path.
   std::string Copy() {
     const std::string to = dir_ / StrCat("copy", ++copies_);
-    std::filesystem::copy(dir_ / "data", to, std::filesystem::copy_options::recursive);
+    CopyAsIfCrashed(dir_ / "data", to);
     return to;
   }
   static std::string NewestLogOf(const std::string& data_dir) {

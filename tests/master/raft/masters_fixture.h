@@ -26,6 +26,7 @@
 #include "master/storage/rocksdb_tables.h"
 #include "master/tables/layout.h"
 #include "proto/consensus.pb.h"
+#include "tests/common/crash_copy.h"
 #include "tests/common/temp_dir.h"
 #include "tests/master/raft/faulty_log.h"
 
@@ -148,7 +149,7 @@ class Masters : public testing::Test {
   void Crash(uint64_t id) {
     const std::string& directory = At(id).directory;
     const std::string left = StrCat(directory, "-left");
-    std::filesystem::copy(directory, left, std::filesystem::copy_options::recursive);
+    CopyAsIfCrashed(directory, left);
     Stop(id);
     std::filesystem::remove_all(directory);
     std::filesystem::rename(left, directory);

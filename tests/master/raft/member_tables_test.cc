@@ -14,6 +14,7 @@
 #include "master/storage/rocksdb_tables.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
+#include "tests/common/crash_copy.h"
 #include "tests/common/temp_dir.h"
 #include "tests/master/state/tiny_namespace.h"
 
@@ -111,16 +112,10 @@ class MemberTablesTest : public ::testing::Test {
     EXPECT_TRUE(finished.ok()) << finished;
     return *std::move(copy);
   }
-  // Copies a directory as a crash would leave it. Retries if RocksDB removes a file during the
-  // copy.
+  // Copies a directory as a crash would leave it, and returns the copy's path.
   std::string Crash(const std::string& data_dir) {
-    std::error_code gone;
-    std::string to;
-    do {
-      to = dir_ / StrCat("crashed", ++copies_);
-      std::filesystem::copy(data_dir, to, std::filesystem::copy_options::recursive, gone);
-    } while (gone == std::errc::no_such_file_or_directory);
-    EXPECT_FALSE(gone) << gone.message();
+    std::string to = dir_ / StrCat("crashed", ++copies_);
+    CopyAsIfCrashed(data_dir, to);
     return to;
   }
 
