@@ -12,7 +12,7 @@ BUILD_PACKAGES=(
 )
 
 # What `deb` adds; and lintian, which the tests go without.
-DEB_PACKAGES=(debhelper dh-python)
+DEB_PACKAGES=(build-essential debhelper dh-python)
 
 # What `setup` and `test` add to both.
 TEST_PACKAGES=(
