@@ -17,6 +17,10 @@ ABSEIL_HEADERS=(
   absl/functional/{any_invocable,function_ref}.h absl/strings/str_cat.h absl/synchronization/mutex.h
 )
 
+# Fewer garbage collections and page faults in the compiler; neither changes its output.
+[[ $1 == *clang* ]] || set -- "$@" --param=ggc-min-heapsize=524288
+export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
+
 original=("$@")
 command=() header_flags=() dependency_flags=() dependencies='' object=''
 while [ $# -gt 0 ]; do

@@ -2,7 +2,7 @@
 
 # To build and to run: all that `up` installs.
 BUILD_PACKAGES=(
-  meson ninja-build g++ pkg-config patchelf
+  meson ninja-build g++ ccache pkg-config patchelf
   libfuse3-dev libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev
   librocksdb-dev libgoogle-glog-dev libcli11-dev libisal-dev prometheus-cpp-dev
   libcpp-httplib-dev nlohmann-json3-dev libabsl-dev libasio-dev libssl-dev
@@ -16,7 +16,7 @@ DEB_PACKAGES=(build-essential debhelper dh-python)
 
 # What `setup` and `test` add to both.
 TEST_PACKAGES=(
-  ccache libgtest-dev libgmock-dev libbenchmark-dev
+  libgtest-dev libgmock-dev libbenchmark-dev
   procps iproute2 btrfs-progs e2fsprogs python3-pytest python3-pytest-xdist python3-pytest-rerunfailures
   # the log software of docs/log-software.md, and what reads logs
   rsyslog bsdutils nginx-light logrotate rsync apache2-utils bsdextrautils tar gzip xz-utils zstd sed vim-tiny
