@@ -156,6 +156,10 @@ def test_types_of_the_package_fit_another_processor(module: Module, tmp_path: Pa
     with_c = [path for path in sources if 'import "C"' in path.read_text()]
     include = STAGE / "include" / "appendfs"
     module.go("tool", "cgo", "-objdir", str(tmp_path), "--", f"-I{include}", *map(str, with_c))
+    # Newer versions of Go use a type that runtime/cgo has only with a C compiler.
+    generated = tmp_path / "_cgo_gotypes.go"
+    text = generated.read_text().replace("_cgopackage.Incomplete", "struct{}")
+    generated.write_text(text.replace("import _cgopackage", "import _"))
     for path in set(sources) - set(with_c):
         shutil.copy(path, tmp_path)
     module.go("build", "-o", "types", str(TYPES))

@@ -39,8 +39,7 @@ class DirectoryRulesTest : public ::testing::Test {
   std::vector<uint64_t> Above(uint64_t inode) {
     std::vector<uint64_t> directories;
     const auto policies = PoliciesFor(ns_.tables(), InodeId(inode));
-    for (const v1::QuotaRecord& rules : policies.value())
-      directories.push_back(rules.directory());
+    for (const v1::QuotaRecord& rules : policies.value()) directories.push_back(rules.directory());
     return directories;
   }
   bool Under(uint64_t inode, uint64_t directory) {

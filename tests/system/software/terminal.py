@@ -11,6 +11,9 @@ import subprocess
 import termios
 import threading
 
+# The cursor position and the device attributes. Newer versions of lnav wait for them at startup.
+REPLIES = {b"\x1b[6n": b"\x1b[1;1R", b"\x1b[c": b"\x1b[?1;2c"}
+
 
 class Screen:
     """What the program has drawn so far, control sequences included."""
@@ -33,6 +36,9 @@ class Screen:
             except OSError:  # EIO: nobody has the terminal open any more
                 return
             self._drawn += drawn
+            for query, reply in REPLIES.items():
+                if query in drawn:
+                    os.write(self._descriptor, reply)
 
     def shows(self, text):
         return text.encode() in bytes(self._drawn)

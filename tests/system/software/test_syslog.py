@@ -103,9 +103,10 @@ def test_rsyslog_reads_with_inotify(here: Here, tmp_path: Path) -> None:
 
 
 def syslog_ng(conf, tmp_path):
+    (module,) = SYSLOG_NG.glob("lib/syslog-ng/*/libafsocket.so")
     return daemon(
         SYSLOG_NG / "sbin/syslog-ng", "--foreground", "--no-caps", "--stderr", "--cfgfile", conf,
-        "--module-path", SYSLOG_NG / "lib/syslog-ng/3.38", "--pidfile", tmp_path / "pid",
+        "--module-path", module.parent, "--pidfile", tmp_path / "pid",
         "--persist-file", tmp_path / "persist", "--control", tmp_path / "control",
         env={**os.environ, "LD_LIBRARY_PATH": str(SYSLOG_NG / "lib/syslog-ng")},
     )

@@ -107,7 +107,9 @@ def apache(here, tmp_path):
     )
     with open(conf, "a", encoding="ascii") as file:
         file.write("User nobody\nGroup nogroup\n")
-    with daemon("apache2", "-f", conf, "-DFOREGROUND", stderr=subprocess.DEVNULL) as process:
+    with daemon(
+        "apache2", "-d", tmp_path, "-f", conf, "-DFOREGROUND", stderr=subprocess.DEVNULL
+    ) as process:
         wait_listening(port)
         yield process, port
 
