@@ -18,9 +18,8 @@ def ganesha(directory, tmp_path):
     """The address of an NFS server of that directory, while the block runs."""
     port, log = free_port(), tmp_path / "ganesha.log"
     conf = write_recipe(tmp_path, "ganesha.conf", {"/mnt/logs": directory, "2049": port})
-    # Since version 6, Ganesha exits by default if it lacks CAP_SYS_RESOURCE, as in a container.
-    if "V4." not in run("ganesha.nfsd", "-v").stdout:
-        conf.write_text(conf.read_text().replace("{", "{ Allow_Set_Io_Flusher_Fail = true;", 1))
+    if "V6." in run("ganesha.nfsd", "-v").stdout:
+        pytest.skip("NFS-Ganesha 6 cannot export a mount: see docs/log-software.md")
     with daemon(
         "ganesha.nfsd", "-F", "-f", conf, "-L", log, "-p", tmp_path / "ganesha.pid",
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
