@@ -116,10 +116,14 @@ TEST_F(ChunkStoreTest, Append_ManyBatchesPastManySegments_AllThere) {
   for (uint64_t token = first; token <= token_; ++token)
     ASSERT_TRUE(listener_.Wait(token).status.ok());
   store_->SetCommitted(kChunk, expected.size());
-  EXPECT_EQ(ReadAll(kChunk), expected);
+  // Not EXPECT_EQ, because its diff of 28 MB exhausts the machine's memory.
+  EXPECT_TRUE(ReadAll(kChunk) == expected);
   EXPECT_EQ(*store_->PrefixCrc32c(kChunk, 100000), Crc32c(expected.substr(0, 100000)));
   Reopen();
-  EXPECT_EQ(ReadAll(kChunk), expected);
+  // The stored committed length is older if the last checkpoint ran just before SetCommitted. After
+  // a restart, a recovery commits what is durable.
+  store_->SetCommitted(kChunk, store_->State(kChunk).value().durable_length);
+  EXPECT_TRUE(ReadAll(kChunk) == expected);
 }
 
 // Reads run concurrently with appends, truncations, chunk file writes and checkpoints. A block that
@@ -234,6 +238,7 @@ TEST_F(ChunkStoreTest, Append_AlternatingSmallAndLarge_AllIsThere) {
   }
   EXPECT_TRUE(ReadAll(kChunk) == all);
   Reopen();
+  store_->SetCommitted(kChunk, store_->State(kChunk).value().durable_length);
   EXPECT_TRUE(ReadAll(kChunk) == all);
 }
 
