@@ -33,6 +33,7 @@ auto InodeLeaseTable::Watch(Watcher watcher, InodeId id) -> std::optional<Invali
       link.unacked[each] = {old->number, link.lease_end};
     }
     link.unacked_until = std::max(link.unacked_until, link.lease_end);
+    unsettled_.insert(watcher);
   }
   link.watched_before = std::exchange(link.watched, {id});
   link.watched_before.erase(id);
@@ -41,7 +42,9 @@ auto InodeLeaseTable::Watch(Watcher watcher, InodeId id) -> std::optional<Invali
 
 void InodeLeaseTable::Leave(Watcher watcher) {
   auto link = links_.find(watcher);
-  if (link != links_.end()) link->second.gone = true;
+  if (link == links_.end()) return;
+  link->second.gone = true;
+  unsettled_.insert(watcher);
 }
 
 auto InodeLeaseTable::Change(const std::vector<InodeId>& ids, Watcher except, Duration now,
@@ -52,7 +55,8 @@ auto InodeLeaseTable::Change(const std::vector<InodeId>& ids, Watcher except, Du
   for (InodeId id : ids) {
     // A watcher that has not acknowledged an earlier invalidation may still use stale data, so wait
     // for it too.
-    for (const auto& [watcher, link] : links_) {
+    for (Watcher watcher : unsettled_) {
+      const Link& link = links_.at(watcher);
       auto pending = link.unacked.find(id);
       if (watcher == except || pending == link.unacked.end() || pending->second.until <= now)
         continue;
@@ -76,6 +80,7 @@ auto InodeLeaseTable::Change(const std::vector<InodeId>& ids, Watcher except, Du
     }
     if (link.lease_end > now) {
       link.unacked_until = std::max(link.unacked_until, link.lease_end);
+      unsettled_.insert(watcher);
       waiting.awaited[watcher] = {invalidation.number, link.lease_end};
     }
     if (!link.gone) result.invalidations.push_back(std::move(invalidation));
@@ -94,20 +99,23 @@ auto InodeLeaseTable::Expire(Duration now) -> std::vector<Done> {
   for (Waiting& waiting : waiting_)
     std::erase_if(waiting.awaited,
                   [&](const auto& pending) { return pending.second.until <= now; });
-  for (auto link = links_.begin(); link != links_.end();) {
-    auto at = link++;
-    if (at->second.unacked_until <= now) at->second.unacked.clear();
-    if (!at->second.gone || at->second.lease_end > now) continue;
-    for (const auto& watched : {at->second.watched, at->second.watched_before})
-      for (InodeId id : watched) Unwatch(at->first, id);
-    links_.erase(at);
-  }
+  std::erase_if(unsettled_, [&](Watcher watcher) {
+    Link& link = links_.at(watcher);
+    if (link.unacked_until <= now) link.unacked.clear();
+    if (!link.gone) return link.unacked.empty();
+    if (link.lease_end > now) return false;
+    for (const auto& watched : {link.watched, link.watched_before})
+      for (InodeId id : watched) Unwatch(watcher, id);
+    links_.erase(watcher);
+    return true;
+  });
   return TakeDone(now);
 }
 
 Duration InodeLeaseTable::NextDue() const {
   Duration next = Duration::max();
-  for (const auto& [watcher, link] : links_) {
+  for (Watcher watcher : unsettled_) {
+    const Link& link = links_.at(watcher);
     if (link.gone) next = std::min(next, link.lease_end);
     if (!link.unacked.empty()) next = std::min(next, link.unacked_until);
   }
@@ -119,8 +127,8 @@ Duration InodeLeaseTable::NextDue() const {
 }
 
 bool InodeLeaseTable::IsWatched(InodeId id) const {
-  return watchers_.contains(id) || std::any_of(links_.begin(), links_.end(), [&](const auto& link) {
-           return link.second.unacked.contains(id);
+  return watchers_.contains(id) || std::ranges::any_of(unsettled_, [&](Watcher watcher) {
+           return links_.at(watcher).unacked.contains(id);
          });
 }
 
@@ -138,6 +146,7 @@ void InodeLeaseTable::StopWaitingFor(Watcher watcher, uint64_t number) {
   if (link == links_.end()) return;
   absl::erase_if(link->second.unacked,
                  [&](const auto& pending) { return pending.second.number <= number; });
+  if (link->second.unacked.empty() && !link->second.gone) unsettled_.erase(watcher);
   for (Waiting& waiting : waiting_) {
     auto pending = waiting.awaited.find(watcher);
     if (pending != waiting.awaited.end() && pending->second.number <= number)

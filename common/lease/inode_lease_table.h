@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -104,6 +105,9 @@ class InodeLeaseTable {
   const Duration hold_until_;
   Watcher last_watcher_ = 0;
   std::map<Watcher, Link> links_;
+  // The links that are gone or have unacknowledged invalidations. A change visits only these, so
+  // its cost does not grow with the number of clients.
+  std::set<Watcher> unsettled_;
   absl::flat_hash_map<InodeId, absl::flat_hash_set<Watcher>> watchers_;
   std::vector<Waiting> waiting_;  // changes that cannot be acknowledged yet, oldest first
 };
