@@ -9,6 +9,9 @@ namespace appendfs {
 namespace {
 
 constexpr size_t kFilesPerScan = 100;
+// The scan of all files pauses for this multiple of the time that a batch took. It runs on the
+// thread that allocates chunks, and lasts for minutes after each failover of a large cluster.
+constexpr int kScanPauseFactor = 19;
 constexpr Duration kMaxMergeBackoff = std::chrono::hours(1);
 
 }  // namespace
@@ -31,6 +34,7 @@ std::optional<MergeScan> MergePlanner::TakeScan(Duration now) {
   }
   scanning_ = scan.all_from || !scan.files.empty();
   if (!scanning_) return std::nullopt;
+  scan_began_ = now;
   return scan;
 }
 
@@ -43,10 +47,10 @@ void MergePlanner::OnRuns(std::vector<MergeRun> runs, std::string next, Duration
     else
       waiting_.push_back(std::move(run));
   }
-  if (next.empty())
-    next_scan_ = now + options_.scan_interval;
-  else
-    all_from_ = std::move(next);
+  next_scan_ = now + options_.scan_interval;
+  if (next.empty()) return;
+  all_from_ = std::move(next);
+  next_scan_ = std::min(next_scan_, now + kScanPauseFactor * (now - scan_began_));
 }
 
 void MergePlanner::Skip() {

@@ -87,7 +87,7 @@ class MergePlanner {
   absl::flat_hash_map<InodeId, uint64_t> files_;    // files to scan, and from which offset
   absl::flat_hash_map<InodeId, Backoff> backoffs_;  // files in which the last merge failed
   bool scanning_ = false;
-  Duration next_scan_{}, next_merge_{};
+  Duration scan_began_{}, next_scan_{}, next_merge_{};
 };
 
 }  // namespace appendfs

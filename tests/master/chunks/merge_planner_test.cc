@@ -84,5 +84,15 @@ TEST_F(MergePlannerTest, ManyFilesCannotBeMerged_OthersHaveTheirTurn) {
   }
 }
 
+TEST_F(MergePlannerTest, ScanOfAllFiles_TakesATwentiethOfTheTime) {
+  using std::chrono::milliseconds;
+  ASSERT_TRUE(planner_.TakeScan(now_));
+  planner_.OnRuns({}, "next key", now_ + milliseconds(10));
+  EXPECT_FALSE(planner_.TakeScan(now_ + milliseconds(199)));
+  const std::optional<MergeScan> scan = planner_.TakeScan(now_ + milliseconds(200));
+  ASSERT_TRUE(scan);
+  EXPECT_EQ(scan->all_from, "next key");
+}
+
 }  // namespace
 }  // namespace appendfs
