@@ -136,11 +136,10 @@ absl::StatusOr<std::optional<v1::ChunkRecord>> GetChunk(const KeyValueReader& ta
 absl::Status ScanChunks(const KeyValueReader& tables,
                         const std::function<bool(const v1::ChunkRecord&)>& visit) {
   bool parsed = true;
-  // One record is reused, because for a million chunks allocation costs more than reading.
   v1::ChunkRecord record;
   APPENDFS_RETURN_IF_ERROR(
       tables.Scan(Table::kChunks, "", "", [&](std::string_view, std::string_view value) {
-        parsed = record.ParseFromArray(value.data(), static_cast<int>(value.size()));
+        parsed = ParseChunkRecord(value, record);
         return parsed && visit(record);
       }));
   if (!parsed) return MakeError(v1::INPUT_OUTPUT, "a chunk in the metadata tables is damaged");

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/hash/hash.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
@@ -14,6 +15,12 @@
 
 namespace appendfs {
 namespace {
+
+// A row of the chunk table names its inode twice: in its key and in its record.
+uint64_t HashLocation(uint64_t handle, uint64_t key_inode, uint64_t inode, uint32_t index) {
+  // One round mixes the last value too little for a sum: swapped indexes could cancel out.
+  return absl::HashOf(absl::HashOf(index, inode, key_inode, handle), handle, uint64_t{0});
+}
 
 class Checker {
  public:
@@ -38,6 +45,13 @@ class Checker {
     if (report_.fault_count++ < TablesReport::kMaxFaults) report_.faults.push_back(std::move(what));
   }
 
+  static bool Parse(std::string_view value, google::protobuf::MessageLite& record) {
+    return record.ParseFromArray(value.data(), static_cast<int>(value.size()));
+  }
+  static bool Parse(std::string_view value, v1::ChunkRecord& record) {
+    return ParseChunkRecord(value, record);
+  }
+
   // Calls `see` for every record of a table, with the number at the start of its key. A record that
   // cannot be parsed is reported as a fault.
   template <class Record>
@@ -45,13 +59,13 @@ class Checker {
       Table table, uint64_t* count,
       const std::function<absl::Status(uint64_t, std::string_view, Record&)>& see) {
     absl::Status status;
+    Record record;
     const std::string_view name = kTableNames[static_cast<size_t>(table)];
     absl::Status scanned =
         tables_.Scan(table, "", "", [&](std::string_view key, std::string_view value) {
           if (count) ++*count;
           std::optional<uint64_t> number = layout::DecodeNumber(key.substr(0, 8));
-          Record record;
-          if (number && record.ParseFromArray(value.data(), static_cast<int>(value.size())))
+          if (number && Parse(value, record))
             status = see(*number, key, record);
           else
             Fault(StrCat("table ", name, ": a record does not parse"));
@@ -164,8 +178,39 @@ class Checker {
   }
 
   absl::Status CheckChunks() {
+    std::optional<uint64_t> last_inode;
+    bool has_file = false;
     return ForEach<v1::ChunkRecord>(
         Table::kChunks, &report_.chunks,
+        [&](uint64_t inode, std::string_view, v1::ChunkRecord& record) -> absl::Status {
+          const v1::Chunk& chunk = record.chunk();
+          location_sum_ += HashLocation(chunk.handle(), inode, chunk.inode(), chunk.index());
+          if (HasWrongObjects(record) ||
+              (chunk.tier() != v1::TIER_LOCAL && !IsFullyArchived(record)))
+            Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode,
+                         " does not match its objects in the archive"));
+          if (std::exchange(last_inode, inode) != inode) {
+            APPENDFS_ASSIGN_OR_RETURN(has_file, MayHaveChunks(inode));
+          }
+          if (!has_file)
+            Fault(StrCat("chunk ", chunk.handle(), ": its inode ", inode, " is missing"));
+          return absl::OkStatus();
+        });
+  }
+
+  absl::StatusOr<bool> MayHaveChunks(uint64_t inode) const {
+    APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::InodeRecord> file, FindAny(inode));
+    if (file) return true;
+    // An orphan's chunks are purged in steps, and may outlive its inode.
+    APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> orphan,
+                              tables_.Get(Table::kOrphans, layout::IdKey(InodeId(inode))));
+    return orphan.has_value();
+  }
+
+  // Reports the chunks for which the handle table has no location, or a wrong one.
+  absl::Status LookUpAllChunks() {
+    return ForEach<v1::ChunkRecord>(
+        Table::kChunks, nullptr,
         [&](uint64_t inode, std::string_view, v1::ChunkRecord& record) -> absl::Status {
           const v1::Chunk& chunk = record.chunk();
           APPENDFS_ASSIGN_OR_RETURN(
@@ -176,29 +221,21 @@ class Checker {
               location->index() != chunk.index())
             Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode,
                          " is not found by its handle"));
-          if (HasWrongObjects(record) ||
-              (chunk.tier() != v1::TIER_LOCAL && !IsFullyArchived(record)))
-            Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode,
-                         " does not match its objects in the archive"));
-          APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::InodeRecord> file, FindAny(inode));
-          if (!file) {
-            // An orphan's chunks are purged in steps, and may outlive its inode.
-            APPENDFS_ASSIGN_OR_RETURN(std::optional<std::string> orphan,
-                                      tables_.Get(Table::kOrphans, layout::IdKey(InodeId(inode))));
-            if (!orphan)
-              Fault(StrCat("chunk ", chunk.handle(), ": its inode ", inode, " is missing"));
-          }
           return absl::OkStatus();
         });
   }
 
   absl::Status CheckHandles() {
-    uint64_t handles = 0;
+    uint64_t handles = 0, location_sum = 0;
     APPENDFS_RETURN_IF_ERROR(ForEach<v1::HandleRecord>(
-        Table::kHandles, &handles, [&](uint64_t handle, std::string_view, v1::HandleRecord&) {
+        Table::kHandles, &handles,
+        [&](uint64_t handle, std::string_view key, v1::HandleRecord& at) {
           highest_handle_ = std::max(highest_handle_, handle);
+          if (key.size() == sizeof(handle))
+            location_sum += HashLocation(handle, at.inode(), at.inode(), at.index());
           return absl::OkStatus();
         }));
+    if (location_sum != location_sum_) APPENDFS_RETURN_IF_ERROR(LookUpAllChunks());
     if (handles != report_.chunks)
       Fault(StrCat("there are ", report_.chunks, " chunks and ", handles, " handles"));
     return ForEach<v1::GarbageRecord>(
@@ -347,6 +384,9 @@ class Checker {
   absl::flat_hash_map<uint64_t, uint32_t> names_of_, entries_of_;
   // The usage that is charged to each quota, excluding nested quotas.
   absl::flat_hash_map<uint64_t, Usage> usage_of_;
+  // The sum of HashLocation over the chunk table. Comparing it with that of the handle table saves
+  // one lookup per chunk, which would be most of the time that a new master needs to join.
+  uint64_t location_sum_ = 0;
   uint64_t trashed_ = 0;
   uint64_t latest_retention_start_ =
       0;  // latest start of a file's retention, on the retention clock

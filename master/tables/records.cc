@@ -1,5 +1,7 @@
 #include "master/tables/records.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include "master/tables/layout.h"
 
 namespace appendfs {
@@ -90,16 +92,27 @@ absl::StatusOr<std::optional<v1::ChunkRecord>> FindChunk(const KeyValueReader& t
       tables, Table::kChunks, layout::ChunkKey(InodeId(location->inode()), location->index()));
 }
 
+bool ParseChunkRecord(std::string_view value, v1::ChunkRecord& record) {
+  // Clearing the record would free the chunk and its list of replicas.
+  v1::Chunk* const chunk = record.release_chunk();
+  if (chunk) chunk->Clear();
+  record.Clear();
+  record.set_allocated_chunk(chunk);
+  google::protobuf::io::CodedInputStream input(reinterpret_cast<const uint8_t*>(value.data()),
+                                               static_cast<int>(value.size()));
+  return record.MergeFromCodedStream(&input) && input.ConsumedEntireMessage();
+}
+
 absl::Status ScanChunksOf(const KeyValueReader& tables, InodeId inode, uint32_t from_index,
                           const std::function<bool(v1::ChunkRecord&)>& visit) {
   bool parsed = true;
-  APPENDFS_RETURN_IF_ERROR(
-      tables.Scan(Table::kChunks, layout::IdKey(inode), layout::ChunkKey(inode, from_index),
-                  [&](std::string_view key, std::string_view value) {
-                    v1::ChunkRecord record;
-                    parsed = record.ParseFromArray(value.data(), static_cast<int>(value.size()));
-                    return parsed && visit(record);
-                  }));
+  v1::ChunkRecord record;
+  APPENDFS_RETURN_IF_ERROR(tables.Scan(Table::kChunks, layout::IdKey(inode),
+                                       layout::ChunkKey(inode, from_index),
+                                       [&](std::string_view key, std::string_view value) {
+                                         parsed = ParseChunkRecord(value, record);
+                                         return parsed && visit(record);
+                                       }));
   if (!parsed) return Damaged(StrCat("a chunk of inode ", inode, " does not parse"));
   return absl::OkStatus();
 }

@@ -58,6 +58,9 @@ absl::StatusOr<v1::DentryRecord> GetDentry(const KeyValueReader& tables, InodeId
 
 absl::StatusOr<std::optional<v1::ChunkRecord>> FindChunk(const KeyValueReader& tables,
                                                          ChunkHandle handle);
+// Parses `value` into `record`, and reuses the memory of its previous contents. Returns false if
+// the value is corrupt. For scans, in which allocation would cost more than reading.
+bool ParseChunkRecord(std::string_view value, v1::ChunkRecord& record);
 // Visits a file's chunks in order, from `from_index` on, until `visit` returns false.
 absl::Status ScanChunksOf(const KeyValueReader& tables, InodeId inode, uint32_t from_index,
                           const std::function<bool(v1::ChunkRecord&)>& visit);

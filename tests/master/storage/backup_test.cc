@@ -288,5 +288,24 @@ TEST_F(CheckTablesTest, RecordThatDoesNotParse_IsFound) {
   EXPECT_FALSE(CheckTables(changes_).ok() && Faults().empty());
 }
 
+TEST_F(CheckTablesTest, HandlesWithSwappedLocations_AreBothFound) {
+  const auto handles = All(names_.tables(), Table::kHandles);
+  ASSERT_EQ(handles.size(), 2u);
+  changes_.Put(Table::kHandles, handles.begin()->first, handles.rbegin()->second);
+  changes_.Put(Table::kHandles, handles.rbegin()->first, handles.begin()->second);
+  const auto fault = HasSubstr("is not found by its handle");
+  EXPECT_THAT(CheckTables(changes_)->faults, testing::ElementsAre(fault, fault));
+}
+
+TEST_F(CheckTablesTest, LostHandle_IsFound) {
+  changes_.Delete(Table::kHandles, All(names_.tables(), Table::kHandles).begin()->first);
+  EXPECT_THAT(Faults(), HasSubstr("is not found by its handle"));
+}
+
+TEST_F(CheckTablesTest, LostInode_IsReportedForEachOfItsChunks) {
+  changes_.Delete(Table::kInodes, layout::IdKey(InodeId(names_.Find(2, "log-3"))));
+  EXPECT_THAT(CheckTables(changes_)->faults, testing::Contains(HasSubstr(": its inode")).Times(2));
+}
+
 }  // namespace
 }  // namespace appendfs
