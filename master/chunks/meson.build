@@ -68,6 +68,7 @@ master_chunks_lib = static_library('appendfs_master_chunks',
   'status/exposure_counter.cc',
   'recovery/recovery_queue.cc',
   'repair/tier_driver.cc',
+  'cluster/chunk_summary.cc',
   include_directories: root,
   dependencies: [master_state, links, rpc])
 master_chunks = declare_dependency(link_with: master_chunks_lib,

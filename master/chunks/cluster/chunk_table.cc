@@ -30,6 +30,7 @@ bool SealedChunk::Drop(ServerSlot server) {
   for (size_t i = 0; i < count_; ++i) {
     if (replicas_[i].server != server) continue;
     replicas_[i] = replicas_[--count_];
+    replicas_[count_] = {};
     return true;
   }
   return false;
@@ -44,6 +45,17 @@ const SealedChunk::Replica* SealedChunk::Find(ServerSlot server) const {
 void SealedChunk::Unconfirm(ServerSlot server) {
   for (size_t i = 0; i < count_; ++i)
     if (replicas_[i].server == server) replicas_[i].mark = 0;
+}
+
+SealedChunk SealedChunk::GroupKey() const {
+  SealedChunk key(0, 0, Epoch(), parked_, tier());
+  key.count_ = count_;
+  for (const Replica& replica : replicas()) {
+    size_t rank = 0;
+    for (const Replica& other : replicas()) rank += other.server < replica.server;
+    key.replicas_[rank] = replica;
+  }
+  return key;
 }
 
 bool OpenChunk::HasMember(ServerId server) const {
@@ -143,7 +155,7 @@ OpenChunk* ChunkTable::OpenOf(InodeId inode) {
 
 SealedChunk* ChunkTable::FindSealed(ChunkHandle handle) {
   auto it = sealed_->find(handle);
-  return it == sealed_->end() ? nullptr : &it->second;
+  return it == sealed_->end() ? nullptr : &sealed_map_->TrackChanges(it->second);
 }
 
 const SealedChunk* ChunkTable::FindSealed(ChunkHandle handle) const {
@@ -165,14 +177,12 @@ void ChunkTable::ForEachOpenOn(ServerId server, absl::FunctionRef<void(OpenChunk
 }
 
 void ChunkTable::ForEachSealed(absl::FunctionRef<void(ChunkHandle, SealedChunk&)> visit) {
-  for (auto& [handle, chunk] : *sealed_) visit(handle, chunk);
+  sealed_map_->ChangeSome(ChunkHandle(), sealed_count(), visit);
 }
 
 std::optional<ChunkHandle> ChunkTable::ForSomeSealed(
     ChunkHandle from, size_t count, absl::FunctionRef<void(ChunkHandle, SealedChunk&)> visit) {
-  auto it = sealed_->lower_bound(from);
-  for (; it != sealed_->end() && count > 0; ++it, --count) visit(it->first, it->second);
-  return it == sealed_->end() ? std::nullopt : std::optional(it->first);
+  return sealed_map_->ChangeSome(from, count, visit);
 }
 
 std::optional<ChunkHandle> ChunkTable::ForSomeSealed(
@@ -187,5 +197,7 @@ void ChunkTable::ForEachSealed(
     absl::FunctionRef<void(ChunkHandle, const SealedChunk&)> visit) const {
   for (const auto& [handle, chunk] : *sealed_) visit(handle, chunk);
 }
+
+const ChunkSummary& ChunkTable::UpdateSummary() { return sealed_map_->UpdateSummary(); }
 
 }  // namespace appendfs

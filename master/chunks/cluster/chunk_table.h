@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -40,6 +41,7 @@ class SealedChunk {
     uint8_t mark = 0;  // ServerState::mark when the server confirmed the replica; else 0
 
     bool confirmed(const ServerState& by) const { return mark != 0 && mark == by.mark; }
+    bool operator==(const Replica&) const = default;
   };
   static constexpr size_t kMaxReplicas = 6;
 
@@ -76,6 +78,17 @@ class SealedChunk {
   bool Drop(ServerSlot server);
   const Replica* Find(ServerSlot server) const;
   void Unconfirm(ServerSlot server);
+
+  // Returns a copy without replicas. Does not read them, so another thread may be changing them.
+  SealedChunk WithoutReplicas() const { return {length_, crc32c_, epoch(), parked_, tier()}; }
+  // Returns a copy with only the state, the tier and the sorted replicas; see ChunkSummary.
+  SealedChunk GroupKey() const;
+  bool operator==(const SealedChunk&) const = default;
+  template <class Hash>
+  friend Hash AbslHashValue(Hash hash, const SealedChunk& chunk) {
+    const auto [first, second, third] = std::bit_cast<std::array<uint64_t, 3>>(chunk.replicas_);
+    return Hash::combine(std::move(hash), first, second, third, chunk.parked_, chunk.tier_);
+  }
 
  private:
   uint32_t length_ = 0;  // in bytes; a chunk is at most 1 GiB
@@ -115,10 +128,15 @@ struct OpenChunk {
 // Returns the health of a replica of a sealed or parked chunk, according to its server's report.
 ReplicaHealth ClassifyReport(const SealedChunk& chunk, const v1::ReplicaReport& report);
 
+class ChunkSummary;
 class SealedChunkMap;
 
 // All chunks of the cluster. Durable state comes from the tables and the log; replica locations
 // come from the servers' reports. Not thread-safe.
+//
+// A caller may change the replicas of a SealedChunk through a returned pointer or reference. That
+// permission expires when a sealed chunk is added, replaced or removed, when the sealed chunks are
+// visited, and with UpdateSummary.
 class ChunkTable {
  public:
   ChunkTable() { LoadSealed({}); }
@@ -160,6 +178,9 @@ class ChunkTable {
       ChunkHandle from, size_t count,
       absl::FunctionRef<void(ChunkHandle, const SealedChunk&)> visit) const;
   void ForEachSealed(absl::FunctionRef<void(ChunkHandle, const SealedChunk&)> visit) const;
+  // Returns the current summary of the sealed and parked chunks. Call it regularly, because the
+  // table keeps a copy of each chunk that was accessed since the last call.
+  const ChunkSummary& UpdateSummary();
   size_t open_count() const { return open_.size(); }
   size_t sealed_count() const { return sealed_->size(); }
 

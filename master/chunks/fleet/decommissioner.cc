@@ -8,12 +8,13 @@
 
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/repair/replica_counts.h"
 
 namespace appendfs {
 namespace {
 
-// How often drains are checked for completion. Each check scans all chunks.
+// How often drains are checked for completion.
 constexpr Duration kDrainCheckInterval = std::chrono::seconds(5);
 
 }  // namespace
@@ -35,16 +36,16 @@ v1::DrainResponse Decommissioner::StateOf(const ServerState& server) const {
   uint64_t left = 0, bytes = 0;
   // A server that has not registered with this master could have any chunk.
   const bool unseen = server.registration == 0;
-  cluster_.chunks.ForEachSealed([&](ChunkHandle, const SealedChunk& chunk) CLUSTER_LOCKED {
-    if (chunk.cold() || chunk.only_in_bucket()) return;
+  for (const auto& [chunk, totals] : cluster_.chunks.UpdateSummary().groups()) {
+    if (chunk.cold() || chunk.only_in_bucket()) continue;
     const SealedChunk::Replica* replica = chunk.Find(server.slot);
-    if (!unseen && (!replica || replica->health == ReplicaHealth::kDamaged)) return;
+    if (!unseen && (!replica || replica->health == ReplicaHealth::kDamaged)) continue;
     const bool counted =
         replica && server.alive && !server.draining && replica->health == ReplicaHealth::kGood;
-    if (CountGood(chunk, cluster_.servers) - counted >= kReplicationFactor) return;
-    ++left;
-    bytes += chunk.length();
-  });
+    if (CountGood(chunk, cluster_.servers) - counted >= kReplicationFactor) continue;
+    left += totals.chunks;
+    bytes += totals.bytes;
+  }
   cluster_.chunks.ForEachOpen([&](const OpenChunk& chunk) { left += chunk.HasMember(server.id); });
   state.set_chunks_left(left);
   state.set_bytes_left(bytes);
@@ -137,9 +138,8 @@ absl::Status Decommissioner::CheckCanForget(const ServerState& server, bool lose
                      StrCat(Counted(members, "chunk is", "chunks are"),
                             " still being recovered from the loss of ", server_name,
                             ": wait, or see 'appendfs admin force-seal'"));
-  cluster_.chunks.ForEachSealed([&](ChunkHandle, const SealedChunk& chunk) CLUSTER_LOCKED {
-    lost += !chunk.in_bucket() && !HasSource(chunk, cluster_.servers);
-  });
+  for (const auto& [chunk, totals] : cluster_.chunks.UpdateSummary().groups())
+    if (!chunk.in_bucket() && !HasSource(chunk, cluster_.servers)) lost += totals.chunks;
   if (lost > 0)
     return MakeError(
         v1::NOT_PERMITTED,
@@ -178,7 +178,9 @@ void Decommissioner::Remove(ServerId id) {
   const ServerSlot slot = cluster_.servers.SlotOf(id);
   recovery_driver_.OnServerDown(id);
   cluster_.servers.Remove(id);
-  cluster_.chunks.ForEachSealed([slot](ChunkHandle, SealedChunk& chunk) { chunk.Drop(slot); });
+  const auto is_on_server = [slot](const auto& group) { return group.first.Find(slot) != nullptr; };
+  if (std::ranges::any_of(cluster_.chunks.UpdateSummary().groups(), is_on_server))
+    cluster_.chunks.ForEachSealed([slot](ChunkHandle, SealedChunk& chunk) { chunk.Drop(slot); });
   repair_.RecheckAll(cluster_.Now());
   gc_driver_.Forget(id);
   quarantine_.ForgetServer(id);

@@ -113,6 +113,7 @@ void ChunkManagerImpl::Tick() {
     digest_driver_.OnTick(now);
     quarantine_.OnTick(now);
     gc_driver_.OnTick(now);
+    cluster_.chunks.UpdateSummary();
   }
   ScheduleTick();
 }

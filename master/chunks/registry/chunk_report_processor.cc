@@ -33,7 +33,10 @@ absl::Status ChunkReportProcessor::Process(const v1::ReportChunksRequest& reques
   APPENDFS_RETURN_IF_ERROR(CheckAndMarkAlive(request));
   const ServerState server = *cluster_.servers.Find(id);
   const Duration now = cluster_.Now();
-  for (const v1::ReplicaReport& report : request.replicas()) ProcessReplica(server, report, now);
+  for (const v1::ReplicaReport& report : request.replicas()) {
+    ProcessReplica(server, report, now);
+    cluster_.chunks.UpdateSummary();  // cheapest while the chunk is in the CPU's cache
+  }
   if (request.last()) OnComplete(id);
   return absl::OkStatus();
 }
@@ -43,7 +46,7 @@ void ChunkReportProcessor::ProcessReplica(const ServerState& server,
   const ChunkHandle handle(report.handle());
   if (OpenChunk* open = cluster_.chunks.FindOpen(handle))
     return ProcessOpenReplica(*open, server.id, report);
-  const SealedChunk* sealed = cluster_.chunks.FindSealed(handle);
+  SealedChunk* sealed = cluster_.chunks.FindSealed(handle);
   if (!sealed) return quarantine_.OnUnknown(server.id, report);
   ReplicaHealth health = ClassifyReport(*sealed, report);
   // A recovery has verified this replica's bytes, which the report of an unsealed replica cannot
@@ -53,8 +56,8 @@ void ChunkReportProcessor::ProcessReplica(const ServerState& server,
       report.length() == sealed->length())
     health = ReplicaHealth::kHolder;
   if (repair_.MayBeDeleted(handle, server.id)) health = ReplicaHealth::kStray;
-  repair_.SetReplica(handle, server.slot, health);
-  repair_.RecheckIfUnhealthy(handle, now, cluster_.safe_mode);
+  repair_.SetReplica(handle, *sealed, server.slot, health);
+  repair_.RecheckIfUnhealthy(handle, *sealed, now, cluster_.safe_mode);
 }
 
 void ChunkReportProcessor::ProcessOpenReplica(OpenChunk& chunk, ServerId server,

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "master/chunks/cluster/chunk_summary.h"
+
 namespace appendfs {
 namespace {
 
@@ -20,11 +22,22 @@ void MissingReplicaScanner::OnReported(ServerId server, Duration now) {
 void MissingReplicaScanner::OnTick(Duration now) {
   if (in_pass_.empty()) in_pass_.swap(waiting_);
   if (in_pass_.empty()) return;
+  if (next_ == ChunkHandle() && !MayAnyBeMissing()) return FinishPass();
   const std::optional<ChunkHandle> next = chunks_.ForSomeSealed(
       next_, kChunksScannedPerBatch,
       [&](ChunkHandle handle, SealedChunk& chunk) { DropMissing(handle, chunk, now); });
   next_ = next.value_or(ChunkHandle());
   if (!next) FinishPass();
+}
+
+bool MissingReplicaScanner::MayAnyBeMissing() {
+  const ChunkSummary::Groups& groups = chunks_.UpdateSummary().groups();
+  if (groups.size() > kChunksScannedPerBatch) return true;
+  for (const auto& [chunk, totals] : groups)
+    for (const SealedChunk::Replica& replica : chunk.replicas())
+      if (!replica.confirmed(servers_.AtSlot(replica.server)) && in_pass_.contains(replica.server))
+        return true;
+  return false;
 }
 
 void MissingReplicaScanner::DropMissing(ChunkHandle handle, SealedChunk& chunk, Duration now) {

@@ -14,7 +14,7 @@ namespace appendfs {
 
 // Drops the replicas that the chunk table lists but their server's full report did not contain.
 // Finding them takes a pass over all chunks, so one pass serves all servers that have reported
-// before it starts. The reports of a whole cluster after a failover therefore share a few passes. A
+// before it starts. The pass is skipped if the chunk summary shows that no replica is missing. A
 // pure state machine over the two tables, which it does not own; not thread-safe.
 class MissingReplicaScanner {
  public:
@@ -33,6 +33,7 @@ class MissingReplicaScanner {
     uint64_t registration = 0;
     size_t missing = 0;  // number of replicas dropped so far
   };
+  bool MayAnyBeMissing();
   void DropMissing(ChunkHandle handle, SealedChunk& chunk, Duration now);
   void FinishPass();
 

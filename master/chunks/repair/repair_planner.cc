@@ -1,7 +1,9 @@
 #include "master/chunks/repair/repair_planner.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/placement.h"
 
 namespace appendfs {
@@ -50,12 +52,16 @@ void RepairPlanner::SetGrace(Duration grace, Duration now) {
 }
 
 void RepairPlanner::RecheckIfUnhealthy(ChunkHandle handle, Duration now, bool safe_mode) {
-  const SealedChunk* chunk = chunks_.FindSealed(handle);
-  if (!chunk) return;
+  if (const SealedChunk* chunk = chunks_.FindSealed(handle))
+    RecheckIfUnhealthy(handle, *chunk, now, safe_mode);
+}
+
+void RepairPlanner::RecheckIfUnhealthy(ChunkHandle handle, const SealedChunk& chunk, Duration now,
+                                       bool safe_mode) {
   const bool unhealthy =
-      safe_mode ? std::any_of(chunk->replicas().begin(), chunk->replicas().end(),
+      safe_mode ? std::any_of(chunk.replicas().begin(), chunk.replicas().end(),
                               [](const auto& r) { return r.health != ReplicaHealth::kGood; })
-                : !IsFullyReplicated(handle, *chunk);
+                : !IsFullyReplicated(handle, chunk);
   if (unhealthy || waiting_.contains(handle)) Recheck(handle, now);
 }
 
@@ -77,23 +83,30 @@ void RepairPlanner::RecheckAll(Duration now) {
     next_round_ = Round{now, {}};
 }
 
+bool RepairPlanner::AreAllFullyReplicated() {
+  if (!waiting_.empty() || !possible_strays_.empty()) return false;
+  const ChunkSummary::Groups& groups = chunks_.UpdateSummary().groups();
+  return groups.size() <= kQuickRechecksPerPlan &&
+         std::ranges::all_of(groups, [this](const auto& group) {
+           return IsFullyReplicated(ChunkHandle(), group.first);
+         });
+}
+
 void RepairPlanner::RecheckSome(Duration now) {
   if (!round_) return;
+  if (AreAllFullyReplicated()) {
+    round_ = next_round_ = std::nullopt;
+    return;
+  }
   const auto recheck = [&](ChunkHandle handle, const SealedChunk& chunk) {
     if (!IsFullyReplicated(handle, chunk) || waiting_.contains(handle))
       Schedule(handle, now, round_->since);
   };
-  if (auto next = chunks_.ForSomeSealed(round_->next, kQuickRechecksPerPlan, recheck))
+  if (auto next =
+          std::as_const(chunks_).ForSomeSealed(round_->next, kQuickRechecksPerPlan, recheck))
     round_->next = *next;
   else
     round_ = std::exchange(next_round_, std::nullopt);
-}
-
-std::optional<std::vector<ChunkHandle>> RepairPlanner::ListWaiting(size_t limit) const {
-  if (waiting_.size() > limit) return std::nullopt;
-  std::vector<ChunkHandle> handles;
-  for (const auto& [handle, waiting] : waiting_) handles.push_back(handle);
-  return handles;
 }
 
 void RepairPlanner::UpdateBestSpread(Duration now) {
@@ -105,15 +118,16 @@ void RepairPlanner::UpdateBestSpread(Duration now) {
 std::vector<RepairTask> RepairPlanner::Plan(Duration now, bool safe_mode) {
   UpdateBestSpread(now);
   if (!safe_mode) RecheckSome(now);
-  return PlanDue(kRechecksPerPlan, now, safe_mode);
+  return PlanDue(/*briefly=*/false, now, safe_mode);
 }
 
 std::vector<RepairTask> RepairPlanner::PlanBriefly(Duration now, bool safe_mode) {
   UpdateBestSpread(now);
-  return PlanDue(kRechecksPerBriefPlan, now, safe_mode);
+  return PlanDue(/*briefly=*/true, now, safe_mode);
 }
 
-std::vector<RepairTask> RepairPlanner::PlanDue(size_t max_checks, Duration now, bool safe_mode) {
+std::vector<RepairTask> RepairPlanner::PlanDue(bool briefly, Duration now, bool safe_mode) {
+  const size_t max_checks = briefly ? kRechecksPerBriefPlan : kRechecksPerPlan;
   std::vector<RepairTask> tasks;
   for (size_t checks = 0; checks < max_checks && !due_.empty(); ++checks) {
     auto [when, handle] = *due_.begin();
@@ -131,7 +145,7 @@ std::vector<RepairTask> RepairPlanner::PlanDue(size_t max_checks, Duration now, 
     it->second.next = *again;
     if (*again != kNever) due_.emplace(*again, handle);
   }
-  if (!safe_mode) LaunchCopies(now, tasks);
+  if (!safe_mode) LaunchCopies(briefly, now, tasks);
   return tasks;
 }
 
@@ -231,12 +245,15 @@ bool RepairPlanner::FixReplicas(ChunkHandle handle, const ReplicaCounts& counts,
 }
 
 void RepairPlanner::SetReplica(ChunkHandle handle, ServerSlot server, ReplicaHealth health) {
-  SealedChunk* chunk = chunks_.FindSealed(handle);
+  if (SealedChunk* chunk = chunks_.FindSealed(handle)) SetReplica(handle, *chunk, server, health);
+}
+
+void RepairPlanner::SetReplica(ChunkHandle handle, SealedChunk& chunk, ServerSlot server,
+                               ReplicaHealth health) {
   const ServerState& state = servers_.AtSlot(server);
-  if (!chunk || chunk->Set(state, health)) return;
-  DropOfflineReplicas(*chunk);
-  if (!chunk->Set(state, health))
-    RecordPossibleStray(handle, state.id, /*failed=*/true, Duration());
+  if (chunk.Set(state, health)) return;
+  DropOfflineReplicas(chunk);
+  if (!chunk.Set(state, health)) RecordPossibleStray(handle, state.id, /*failed=*/true, Duration());
 }
 
 void RepairPlanner::RecordPossibleStray(ChunkHandle handle, ServerId server, bool failed,
@@ -344,8 +361,8 @@ void RepairPlanner::Launch(RepairTask task, std::vector<RepairTask>& tasks) {
   if (running_.Begin(task)) tasks.push_back(std::move(task));
 }
 
-void RepairPlanner::LaunchCopies(Duration now, std::vector<RepairTask>& tasks) {
-  queue_.Serve([&](ChunkHandle handle, ReplicationPriority priority) {
+void RepairPlanner::LaunchCopies(bool briefly, Duration now, std::vector<RepairTask>& tasks) {
+  const auto launch = [&](ChunkHandle handle, ReplicationPriority priority) {
     if (!chunks_.FindSealed(handle)) {
       Forget(handle);
       return ReplicationQueue::Decision::kNotNeeded;
@@ -356,7 +373,8 @@ void RepairPlanner::LaunchCopies(Duration now, std::vector<RepairTask>& tasks) {
     if (decision == ReplicationQueue::Decision::kNotNeeded)
       Schedule(handle, now + options_.retry, now);
     return decision;
-  });
+  };
+  queue_.Serve(launch, briefly);
 }
 
 ReplicationQueue::Decision RepairPlanner::LaunchCopy(ChunkHandle handle,

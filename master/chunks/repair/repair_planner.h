@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <vector>
 
@@ -44,12 +43,15 @@ class RepairPlanner {
   // dropped; those servers report them again when they return. If there is still no slot, this
   // replica is deleted as soon as the chunk is fully replicated.
   void SetReplica(ChunkHandle handle, ServerSlot server, ReplicaHealth health);
+  void SetReplica(ChunkHandle handle, SealedChunk& chunk, ServerSlot server, ReplicaHealth health);
 
   // Schedules a check of a chunk that has changed.
   void Recheck(ChunkHandle handle, Duration now);
   // Like Recheck, but skips a chunk that is obviously healthy; meant for bulk use. In safe mode
   // missing replicas are ignored, because most have just not been reported yet.
   void RecheckIfUnhealthy(ChunkHandle handle, Duration now, bool safe_mode);
+  void RecheckIfUnhealthy(ChunkHandle handle, const SealedChunk& chunk, Duration now,
+                          bool safe_mode);
   // Rechecks every chunk that is not obviously healthy, in batches over the next calls to Plan.
   // Call it when a server has changed or safe mode has ended.
   void RecheckAll(Duration now);
@@ -92,9 +94,6 @@ class RepairPlanner {
   // Returns the number of chunks that may need work, excluding lost chunks.
   size_t waiting() const { return waiting_.size() - lost_.size(); }
   bool rechecking_all() const { return round_.has_value(); }
-  // Returns the chunks that may need work, including lost ones, or nullopt if there are more than
-  // `limit`.
-  std::optional<std::vector<ChunkHandle>> ListWaiting(size_t limit) const;
   bool IsWaiting(ChunkHandle handle) const { return waiting_.contains(handle); }
   size_t waiting_copies(ReplicationPriority priority) const { return queue_.count(priority); }
 
@@ -105,7 +104,7 @@ class RepairPlanner {
     std::optional<Duration> surplus_since;
     bool must_seal = false;
   };
-  using Due = std::multimap<Duration, ChunkHandle>;
+  using Due = absl::btree_multimap<Duration, ChunkHandle>;
   // As the time of a chunk's next check: do not check the chunk until an event triggers that.
   static constexpr Duration kNever = Duration::max();
 
@@ -136,13 +135,15 @@ class RepairPlanner {
                             std::vector<RepairTask>& tasks);
   // Returns true if the chunk has three good, well-placed replicas and no others.
   bool IsFullyReplicated(ChunkHandle handle, const SealedChunk& chunk) const;
+  // Returns true if the chunk summary shows that a recheck of all chunks would find nothing.
+  bool AreAllFullyReplicated();
   void RecheckSome(Duration now);
   void UpdateBestSpread(Duration now);
-  std::vector<RepairTask> PlanDue(size_t max_checks, Duration now, bool safe_mode);
+  std::vector<RepairTask> PlanDue(bool briefly, Duration now, bool safe_mode);
   ReplicaCounts CountReplicas(ChunkHandle handle, const SealedChunk& chunk, Duration now) const;
   // Returns when to recheck a chunk for which nothing can be done now.
   Duration NextRecheck(Duration since, Duration now) const;
-  void LaunchCopies(Duration now, std::vector<RepairTask>& tasks);
+  void LaunchCopies(bool briefly, Duration now, std::vector<RepairTask>& tasks);
   ReplicationQueue::Decision LaunchCopy(ChunkHandle handle, ReplicationPriority priority,
                                         Duration now, std::vector<RepairTask>& tasks);
   void Launch(RepairTask task, std::vector<RepairTask>& tasks);

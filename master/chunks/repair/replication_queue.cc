@@ -31,21 +31,25 @@ bool ReplicationQueue::endangered() const {
   });
 }
 
-void ReplicationQueue::Serve(absl::FunctionRef<Decision(ChunkHandle, ReplicationPriority)> serve) {
-  for (ReplicationPriority priority : kInOrder) ServeLevel(priority, serve);
+void ReplicationQueue::Serve(absl::FunctionRef<Decision(ChunkHandle, ReplicationPriority)> serve,
+                             bool briefly) {
+  for (ReplicationPriority priority : kInOrder) ServeLevel(priority, briefly, serve);
 }
 
 void ReplicationQueue::ServeLevel(
-    ReplicationPriority priority,
+    ReplicationPriority priority, bool briefly,
     absl::FunctionRef<Decision(ChunkHandle, ReplicationPriority)> serve) {
   Level& level = Of(priority);
   size_t blocked = 0;
+  bool started = false;
   for (size_t left = level.chunks.size();
        left > 0 && !level.chunks.empty() && blocked < kMaxBlocked && !throttle_.Full();) {
     auto at = level.chunks.lower_bound(level.next);
     if (at == level.chunks.end()) at = level.chunks.begin();
     const ChunkHandle handle = *at;
     const Decision decision = serve(handle, priority);
+    if (briefly && started && decision == Decision::kBusy) return;
+    started |= decision == Decision::kStart;
     level.next = decision == Decision::kStart ? handle : handle.Next();
     left -= decision != Decision::kStart;
     blocked += decision == Decision::kBusy;

@@ -3,9 +3,9 @@
 #include <array>
 #include <cstddef>
 #include <optional>
-#include <set>
 #include <span>
 
+#include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "common/clock.h"
 #include "common/ids.h"
@@ -40,8 +40,10 @@ class ReplicationQueue {
   };
   // Calls `serve` for queued chunks in priority order. kNoTarget and kNotNeeded remove the chunk.
   // Each call visits a limited number of blocked chunks, and the next call continues with others,
-  // so that one busy server does not block the whole queue.
-  void Serve(absl::FunctionRef<Decision(ChunkHandle, ReplicationPriority)> serve);
+  // so that one busy server does not block the whole queue. If `briefly`, a priority is left at
+  // the first blocked chunk after a start, because a finished copy makes room for only one more.
+  void Serve(absl::FunctionRef<Decision(ChunkHandle, ReplicationPriority)> serve,
+             bool briefly = false);
 
   // Chooses the source and the target for `task`. If the caller starts the copy, it must record
   // that in `throttle()`. `to` is the target if the copy is a move. `failed` lists the servers to
@@ -55,7 +57,7 @@ class ReplicationQueue {
 
  private:
   struct Level {
-    std::set<ChunkHandle> chunks;
+    absl::btree_set<ChunkHandle> chunks;
     ChunkHandle next;  // round-robin cursor: serve the first chunk at or after this handle
   };
   static constexpr size_t kPriorities = 4;
@@ -63,7 +65,7 @@ class ReplicationQueue {
   const Level& Of(ReplicationPriority priority) const {
     return levels_[static_cast<size_t>(priority)];
   }
-  void ServeLevel(ReplicationPriority priority,
+  void ServeLevel(ReplicationPriority priority, bool briefly,
                   absl::FunctionRef<Decision(ChunkHandle, ReplicationPriority)> serve);
 
   // Returns the target, or an invalid id if there is none. Sets `busy` if all suitable targets are

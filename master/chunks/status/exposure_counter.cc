@@ -6,7 +6,8 @@
 
 namespace appendfs {
 
-void ExposureCounter::Add(const ServerTable& servers, std::span<const ServerSlot> holders) {
+void ExposureCounter::Add(const ServerTable& servers, std::span<const ServerSlot> holders,
+                          uint64_t chunks) {
   constexpr int kSlotBits = std::numeric_limits<ServerSlot>::digits;
   static_assert(kReplicationFactor * kSlotBits <= 64);
   std::array<ServerSlot, kReplicationFactor> slots;
@@ -23,7 +24,7 @@ void ExposureCounter::Add(const ServerTable& servers, std::span<const ServerSlot
   if (servers.copysets().empty() || servers.copysets().Find(members))
     planned_.insert(key);
   else
-    ++chunks_outside_;
+    chunks_outside_ += chunks;
 }
 
 void ExposureCounter::Merge() {

@@ -15,8 +15,8 @@ namespace appendfs {
 // thread-safe.
 class ExposureCounter {
  public:
-  // Counts a chunk with good replicas on these live servers.
-  void Add(const ServerTable& servers, std::span<const ServerSlot> holders);
+  // Counts `chunks` chunks with good replicas on these live servers.
+  void Add(const ServerTable& servers, std::span<const ServerSlot> holders, uint64_t chunks = 1);
   // Merges the sets that Add has collected. Call it between batches, without the cluster mutex:
   // before chunks have migrated into copysets there may be millions of sets.
   void Merge();

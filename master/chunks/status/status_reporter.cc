@@ -6,19 +6,14 @@
 #include <vector>
 
 #include "common/str_cat.h"
+#include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/placement.h"
 #include "master/chunks/repair/replica_counts.h"
 
 namespace appendfs {
 namespace {
 
-constexpr size_t kChunksCountedPerLock = 20'000;
-// A table up to this size is scanned for each request, which takes a few milliseconds.
-constexpr size_t kMaxChunksAlwaysScanned = 50'000;
-// The background scan counts 100,000 chunks per second, which takes about 1 % of a core.
-constexpr size_t kChunksPerBackgroundStep = 5000;
-constexpr Duration kBackgroundStepInterval = std::chrono::milliseconds(50);
-constexpr Duration kPauseBetweenScans = std::chrono::seconds(5);
+constexpr size_t kGroupsCountedPerLock = 20'000;
 
 uint64_t Milliseconds(Duration duration) {
   return static_cast<uint64_t>(
@@ -70,93 +65,40 @@ v1::ListServersResponse StatusReporter::ListServers() const {
 // --- counting chunks ---------------------------------------------------------------------------
 
 StatusReporter::AtRest StatusReporter::CountAtRest() const {
-  if (std::optional<AtRest> updated = UpdateLastScan()) return *std::move(updated);
   AtRest count;
-  for (std::optional<ChunkHandle> next = ChunkHandle(); next;) {
-    if (*next != ChunkHandle()) ClusterState::YieldMutex();
-    {
-      absl::MutexLock lock(&cluster_.mutex);
-      next = CountSomeAtRest(*next, kChunksCountedPerLock, count);
-    }
+  cluster_.mutex.Lock();
+  const Spread best_spread = BestSpreadWithSpace();
+  const ChunkSummary::Groups& current = cluster_.chunks.UpdateSummary().groups();
+  const std::vector<std::pair<SealedChunk, ChunkSummary::Totals>> groups(current.begin(),
+                                                                         current.end());
+  size_t counted = 0;
+  for (const auto& [chunk, totals] : groups) {
+    CountGroup(chunk, totals.chunks, best_spread, count);
+    if (++counted % kGroupsCountedPerLock != 0) continue;
+    cluster_.mutex.Unlock();
     count.exposure.Merge();
+    ClusterState::YieldMutex();
+    cluster_.mutex.Lock();
   }
-  if (count.all <= kMaxChunksAlwaysScanned) return count;
-  auto scan = std::make_shared<const AtRest>(count);
-  absl::MutexLock lock(&cluster_.mutex);
-  if (!last_scan_) ScanInBackground(kPauseBetweenScans, ChunkHandle(), std::make_shared<AtRest>());
-  last_scan_.swap(scan);
+  cluster_.mutex.Unlock();
   return count;
 }
 
-// After a failover or a change of a server, the planner first has to find the affected chunks.
-bool StatusReporter::PlannerIsCurrent() const {
-  return !cluster_.safe_mode && !repair_driver_.planner().rechecking_all();
-}
-
-std::optional<StatusReporter::AtRest> StatusReporter::UpdateLastScan() const {
-  absl::ReleasableMutexLock lock(&cluster_.mutex);
-  const size_t all = cluster_.chunks.sealed_count();
-  const std::shared_ptr<const AtRest> scan = last_scan_;
-  if (all <= kMaxChunksAlwaysScanned || !scan || !scan->is_reusable || !PlannerIsCurrent())
-    return std::nullopt;
-  const auto handles = repair_driver_.planner().ListWaiting(kChunksCountedPerLock);
-  if (!handles) return std::nullopt;
-  AtRest waiting;
-  for (ChunkHandle handle : *handles)
-    if (const SealedChunk* chunk = cluster_.chunks.FindSealed(handle))
-      CountChunk(*chunk, Spread{}, waiting);
-  lock.Release();
-
-  AtRest count = *scan;
-  count.all = all;
-  count.parked = std::min(count.parked, count.all);
-  count.unhealthy = waiting.unhealthy;
-  count.unhealthy.misplaced = scan->unhealthy.misplaced;
-  return count;
-}
-
-void StatusReporter::ScanInBackground(Duration delay, ChunkHandle from,
-                                      std::shared_ptr<AtRest> count) const {
-  cluster_.PostAfter(delay, [this, from, count = std::move(count)] {
-    std::optional<ChunkHandle> next;
-    {
-      absl::MutexLock lock(&cluster_.mutex);
-      next = CountSomeAtRest(from, kChunksPerBackgroundStep, *count);
-    }
-    count->exposure.Merge();
-    if (next) return ScanInBackground(kBackgroundStepInterval, *next, count);
-    ScanInBackground(kPauseBetweenScans, ChunkHandle(), std::make_shared<AtRest>());
-    absl::MutexLock lock(&cluster_.mutex);
-    last_scan_ = count;
-  });
-}
-
-std::optional<ChunkHandle> StatusReporter::CountSomeAtRest(ChunkHandle from, size_t limit,
-                                                           AtRest& count) const {
+Spread StatusReporter::BestSpreadWithSpace() const {
   std::vector<PlacementCandidate> with_space = cluster_.servers.Candidates(cluster_.Now());
   std::erase_if(with_space, [&](const PlacementCandidate& server) {
     return server.available_bytes <= cluster_.options().chunk_bytes;
   });
-  const Spread best_spread = BestSpread(with_space);
-  count.is_reusable &= PlannerIsCurrent();
-  const auto problems = [&] { return count.unhealthy.under_replicated + count.unhealthy.damaged; };
-  const ChunkTable& chunks = cluster_.chunks;
-  return chunks.ForSomeSealed(from, limit,
-                              [&](ChunkHandle handle, const SealedChunk& chunk) CLUSTER_LOCKED {
-                                const uint64_t before = problems();
-                                CountChunk(chunk, best_spread, count);
-                                if (count.is_reusable && problems() != before)
-                                  count.is_reusable = repair_driver_.planner().IsWaiting(handle);
-                              });
+  return BestSpread(with_space);
 }
 
-void StatusReporter::CountChunk(const SealedChunk& chunk, const Spread& best_spread,
+void StatusReporter::CountGroup(const SealedChunk& chunk, uint64_t size, const Spread& best_spread,
                                 AtRest& count) const {
   UnhealthyChunkCounts& unhealthy = count.unhealthy;
   size_t good = 0, staying = 0;
   std::array<ServerSlot, SealedChunk::kMaxReplicas> holders;
   for (const SealedChunk::Replica& replica : chunk.replicas()) {
-    unhealthy.damaged += replica.health == ReplicaHealth::kDamaged;
+    if (replica.health == ReplicaHealth::kDamaged) unhealthy.damaged += size;
     const ServerState& server = cluster_.servers.AtSlot(replica.server);
     if (!server.alive) continue;
     const bool holds =
@@ -164,15 +106,15 @@ void StatusReporter::CountChunk(const SealedChunk& chunk, const Spread& best_spr
     if (holds) holders[good++] = replica.server;
     staying += holds && !server.draining;
   }
-  count.exposure.Add(cluster_.servers, {holders.data(), good});
-  ++count.all;
-  count.parked += chunk.parked();
+  count.exposure.Add(cluster_.servers, {holders.data(), good}, size);
+  count.all += size;
+  if (chunk.parked()) count.parked += size;
   if (chunk.cold() || (chunk.in_bucket() && good == 0)) return;
-  unhealthy.under_replicated += good < kReplicationFactor;
-  unhealthy.single_replica += good == 1 && !chunk.in_bucket();
-  unhealthy.unavailable += good == 0;
-  unhealthy.misplaced +=
-      staying >= kReplicationFactor && SpreadOfStaying(chunk, cluster_.servers) < best_spread;
+  if (good < kReplicationFactor) unhealthy.under_replicated += size;
+  if (good == 1 && !chunk.in_bucket()) unhealthy.single_replica += size;
+  if (good == 0) unhealthy.unavailable += size;
+  if (staying >= kReplicationFactor && SpreadOfStaying(chunk, cluster_.servers) < best_spread)
+    unhealthy.misplaced += size;
 }
 
 void StatusReporter::CountOpen(UnhealthyChunkCounts& count, ExposureCounter& exposure) const {
@@ -194,7 +136,7 @@ void StatusReporter::CountOpen(UnhealthyChunkCounts& count, ExposureCounter& exp
 // --- the complete status -------------------------------------------------------------------------
 
 void StatusReporter::Fill(v1::GetStatusResponse& status) const {
-  auto [at_rest, parked, unhealthy, exposure, is_reusable] = CountAtRest();
+  auto [at_rest, parked, unhealthy, exposure] = CountAtRest();
   absl::MutexLock lock(&cluster_.mutex);
   const Duration now = cluster_.Now();
   CountOpen(unhealthy, exposure);

@@ -1,7 +1,6 @@
 #pragma once
 
-#include <memory>
-#include <optional>
+#include <cstdint>
 
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/fleet/copyset_driver.h"
@@ -16,11 +15,8 @@
 namespace appendfs {
 
 // Builds the cluster status for operators. Takes the cluster mutex itself, and releases it
-// periodically while counting, because there may be millions of chunks.
-//
-// A large chunk table is not scanned for each request. The counts of missing and damaged replicas
-// come from the chunks that the RepairPlanner tracks, so they are always current. The statistics
-// (parked and misplaced chunks, copysets in use) come from a slow scan in the background.
+// periodically while counting: the ChunkSummary may have a million groups until the chunks have
+// migrated into copysets.
 class StatusReporter {
  public:
   StatusReporter(ClusterState& cluster, const RecoveryDriver& recovery_driver,
@@ -42,20 +38,13 @@ class StatusReporter {
     uint64_t all = 0, parked = 0;
     UnhealthyChunkCounts unhealthy;
     ExposureCounter exposure;
-    // False if the RepairPlanner did not track all unhealthy chunks during the scan.
-    bool is_reusable = true;
   };
   AtRest CountAtRest() const;
-  // Returns the counts without a scan, or nullopt if that is not possible now.
-  std::optional<AtRest> UpdateLastScan() const;
-  // Counts up to `limit` chunks, starting at `from`. Returns the handle to continue from, or
-  // nullopt at the end.
-  std::optional<ChunkHandle> CountSomeAtRest(ChunkHandle from, size_t limit,
-                                             AtRest& count) const CLUSTER_LOCKED;
-  void CountChunk(const SealedChunk& chunk, const Spread& best_spread,
+  // Returns the best failure domain spread that the servers with free space allow.
+  Spread BestSpreadWithSpace() const CLUSTER_LOCKED;
+  // Counts a group of `size` chunks that are like `chunk`.
+  void CountGroup(const SealedChunk& chunk, uint64_t size, const Spread& best_spread,
                   AtRest& count) const CLUSTER_LOCKED;
-  bool PlannerIsCurrent() const CLUSTER_LOCKED;
-  void ScanInBackground(Duration delay, ChunkHandle from, std::shared_ptr<AtRest> count) const;
   // Adds the chunks that are open or being recovered.
   void CountOpen(UnhealthyChunkCounts& count, ExposureCounter& exposure) const CLUSTER_LOCKED;
   void AddServers(v1::GetStatusResponse& status) const CLUSTER_LOCKED;
@@ -69,9 +58,6 @@ class StatusReporter {
   const Registry& registry_;
   const Quarantine& quarantine_;
   const CopysetDriver& copyset_driver_;
-  // The result of the last complete scan. Null until a large table is first scanned, which also
-  // starts the background scans.
-  mutable std::shared_ptr<const AtRest> last_scan_ ABSL_GUARDED_BY(cluster_.mutex);
 };
 
 }  // namespace appendfs

@@ -10,7 +10,7 @@ class ManagerLargeStatusTest : public ManagerTest {
  protected:
   static constexpr uint32_t kChunks = 51'000;
 
-  // Restarts the master with kChunks sealed chunks on three servers, and requests the first scan.
+  // Restarts the master with kChunks sealed chunks on three servers.
   void SetUp() override {
     options_.chunk_map_cache = nullptr;
     StartCluster(3);
@@ -39,7 +39,7 @@ class ManagerLargeStatusTest : public ManagerTest {
   uint64_t first_ = 0;
 };
 
-TEST_F(ManagerLargeStatusTest, HealthIsCurrent_StatisticsFollowInTheBackground) {
+TEST_F(ManagerLargeStatusTest, AllCounts_AreCurrent) {
   const auto idle = OpenTail(MakeFile("idle"));
   ASSERT_TRUE(idle.ok()) << idle.status();
   WriteAll(*idle, "line");
@@ -51,14 +51,10 @@ TEST_F(ManagerLargeStatusTest, HealthIsCurrent_StatisticsFollowInTheBackground) 
   time_.RunFor(std::chrono::seconds(1));
   EXPECT_EQ(Status().chunks(), kChunks + 1);
   EXPECT_EQ(Status().open_chunks(), 0u);
-  EXPECT_EQ(Status().parked_chunks(), 0u) << "the request has scanned all chunks";
+  EXPECT_EQ(Status().parked_chunks(), 1u);
   EXPECT_EQ(Status().lost_chunks(), 1u);
   EXPECT_EQ(Status().damaged_replicas(), 3u);
   EXPECT_EQ(Status().health(), "critical");
-
-  time_.RunFor(std::chrono::seconds(6));
-  EXPECT_EQ(Status().parked_chunks(), 1u);
-  EXPECT_EQ(Status().lost_chunks(), 1u);
 
   // The first status that shows the server as down also counts all its chunks.
   fleet_.Kill(0);

@@ -119,5 +119,20 @@ TEST_F(RepairPlannerTest, ManyChunks_FewConcurrentCopies) {
   EXPECT_EQ(done, 20u);
 }
 
+TEST_F(RepairPlannerTest, OneCopyHasEnded_BriefPassStopsAfterItsReplacement) {
+  using Decision = ReplicationQueue::Decision;
+  ReplicationQueue queue(servers_, {});
+  for (uint64_t handle = 1; handle <= 1000; ++handle)
+    queue.Put(ChunkHandle(handle), ReplicationPriority::kMissing);
+  std::vector<uint64_t> visited;
+  const auto serve = [&](ChunkHandle handle, ReplicationPriority) {
+    visited.push_back(handle.value());
+    if (handle != ChunkHandle(3)) return Decision::kBusy;
+    return visited.size() == 3 ? Decision::kStart : Decision::kNotNeeded;
+  };
+  queue.Serve(serve, /*briefly=*/true);
+  EXPECT_EQ(visited, (std::vector<uint64_t>{1, 2, 3, 3, 4}));
+}
+
 }  // namespace
 }  // namespace appendfs

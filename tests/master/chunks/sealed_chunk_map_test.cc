@@ -1,6 +1,10 @@
 #include "master/chunks/cluster/sealed_chunk_map.h"
 
 #include <gtest/gtest.h>
+#include <malloc.h>
+
+#include <fstream>
+#include <random>
 
 #include "master/chunks/registry/missing_replica_scanner.h"
 
@@ -57,6 +61,83 @@ TEST_F(SealedChunkMapTest, CacheDropsTheMap_LeaderKeepsIt_AndRecordsNoDifference
   EXPECT_NE(leader_->FindSealed(kSecond), nullptr);
 }
 
+TEST_F(SealedChunkMapTest, RandomChangesAcrossTerms_SummaryEqualsARecount) {
+  const uint32_t seed = std::random_device()();
+  SCOPED_TRACE(testing::Message() << "seed " << seed);
+  std::mt19937 random(seed);
+  for (int step = 0; step < 100'000; ++step) {
+    const ChunkHandle handle(random() % 40);
+    v1::Chunk record;
+    record.set_handle(handle.value());
+    record.set_length(random() % 1000);
+    record.set_state(random() % 2 ? v1::PARKED : v1::SEALED);
+    ServerState server;
+    server.slot = static_cast<ServerSlot>(random() % 8);
+    server.mark = static_cast<uint8_t>(1 + random() % 2);
+    switch (random() % 20) {
+      case 0: leader_->AddSealed(record).Set(server, ReplicaHealth::kGood); break;
+      case 1: leader_->RemoveSealed(handle); break;
+      case 2: leader_->SealParked(handle); break;
+      case 3: leader_->SetTier(handle, v1::TIER_COLD); break;
+      case 4: map_->Commit(handle, SealedChunk(record)); break;
+      case 5: map_->Commit(handle, std::nullopt); break;
+      case 6:
+        leader_->ForSomeSealed(handle, 5, [&](ChunkHandle visited, SealedChunk& chunk) {
+          chunk.Drop(server.slot);
+          if (random() % 2) leader_->FindSealed(visited)->Unconfirm(0);
+        });
+        break;
+      case 7:
+        if (random() % 20 != 0) break;
+        leader_.emplace();
+        map_->Commit(handle, SealedChunk(record));
+        leader_->UseSealed(map_->Lend());
+        break;
+      case 8: {
+        ChunkSummary recount;
+        for (const auto& [any, chunk] : map_->chunks()) recount.Add(chunk);
+        ASSERT_TRUE(leader_->UpdateSummary().groups() == recount.groups()) << "step " << step;
+        break;
+      }
+      default:
+        if (SealedChunk* chunk = leader_->FindSealed(handle))
+          chunk->Set(server, static_cast<ReplicaHealth>(random() % 4));
+    }
+  }
+}
+
+TEST_F(SealedChunkMapTest, SameReplicasInAnotherOrder_ShareAGroup) {
+  ServerState server;
+  for (server.slot = 1; server.slot <= 3; ++server.slot)
+    leader_->FindSealed(kFirst)->Set(server, ReplicaHealth::kGood);
+  for (server.slot = 3; server.slot >= 1; --server.slot)
+    leader_->FindSealed(kSecond)->Set(server, ReplicaHealth::kGood);
+  const ChunkSummary::Groups& groups = leader_->UpdateSummary().groups();
+  ASSERT_EQ(groups.size(), 1u);
+  EXPECT_EQ(groups.begin()->second, (ChunkSummary::Totals{.chunks = 2, .bytes = 200}));
+}
+
+TEST_F(SealedChunkMapTest, LargeMapIsReplaced_ItsMemoryIsReturned) {
+  if (::mallinfo2().uordblks == 0) GTEST_SKIP() << "this is not glibc's allocator";
+  const auto resident_pages = [] {
+    int64_t size = 0, resident = 0;
+    std::ifstream("/proc/self/statm") >> size >> resident;
+    return resident;
+  };
+  const auto load = [&] {
+    SealedChunks chunks;
+    for (uint64_t handle = 1; handle <= 1'000'000; ++handle)
+      chunks.emplace_hint(chunks.end(), handle, sealed_);
+    leader_->LoadSealed(std::move(chunks));
+  };
+  ::malloc_trim(0);
+  const int64_t before = resident_pages();
+  load();
+  const int64_t one_map = resident_pages() - before;
+  load();
+  EXPECT_LT(resident_pages() - before, one_map * 3 / 2);
+}
+
 // Chunk N has one replica, on server 1 + N % kServers. All servers have registered again since.
 class MissingReplicaScannerTest : public testing::Test {
  protected:
@@ -103,6 +184,13 @@ TEST_F(MissingReplicaScannerTest, AllServersReport_TwoPassesFindWhatIsMissing) {
     ASSERT_NE(IsListed(handle), is_missing(handle)) << "chunk=" << handle;
   for (const ServerState& server : servers_.all()) EXPECT_TRUE(server.report_checked);
   EXPECT_EQ(repair_.waiting(), 6u);
+}
+
+TEST_F(MissingReplicaScannerTest, NothingIsMissing_NoChunkIsScanned) {
+  for (uint64_t handle = kServers; handle <= kChunks; handle += kServers) Confirm(handle);
+  scanner_.OnReported(HolderOf(kServers), now_);
+  EXPECT_TRUE(servers_.Find(HolderOf(kServers))->report_checked);
+  EXPECT_EQ(scanner_.scanned_chunks(), 0u);
 }
 
 TEST_F(MissingReplicaScannerTest, ServerRegistersAgainDuringThePass_ItsReplicasAreKept) {
