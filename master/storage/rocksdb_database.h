@@ -49,6 +49,9 @@ class RocksDbDatabase {
   static absl::StatusOr<bool> HasTables(const std::string& directory);
 
   rocksdb::DB& db() const { return *db_; }
+  rocksdb::ColumnFamilyHandle* family(Table table) const {
+    return handles_[static_cast<size_t>(table)];
+  }
 
  private:
   // A handle is null if its table does not exist, because a read-only open does not create tables.

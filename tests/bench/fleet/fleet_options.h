@@ -16,7 +16,10 @@ struct FleetOptions {
   // Each server's bandwidth for copies, in MiB/s. With the default, only the master limits healing.
   uint64_t repair_mib_per_second = 1 << 20;
   bool random_placement = false;  // the chunks start on random sets of servers
-  bool only_healing = false;      // measures only the loss of one server
+  // If healing takes longer than this, its total time is projected from its rate and the run ends.
+  double max_healing_seconds = 3 * 3600;
+  bool replace_master = false;  // also measures how long a new master takes to join
+  bool only_healing = false;    // measures only the loss of one server
 };
 
 }  // namespace appendfs::bench

@@ -70,6 +70,7 @@ FleetRun::FleetRun(const FleetOptions& options, const std::filesystem::path& dir
 
 void FleetRun::Record(std::string_view name, double value) {
   figures_ << value << " " << name << std::endl;
+  std::cerr << "  " << name << ": " << value << "\n";  // a large run takes an hour
 }
 
 void FleetRun::Run() {
@@ -82,7 +83,8 @@ void FleetRun::Run() {
   ConnectClients();
   MeasureIdle();
   if (!options.only_healing) MeasureTakeover();
-  MeasureHealing("lost server", [](ServerId server) { return server == ServerId(1); });
+  if (options.replace_master) MeasureJoin();
+  if (!MeasureHealing("lost server", [](ServerId server) { return server == ServerId(1); })) return;
   if (options.only_healing || options.racks < 2) return;
   const FleetLayout& fleet = context_.layout;
   MeasureHealing("lost rack", [&](ServerId server) {
@@ -120,14 +122,18 @@ void FleetRun::WaitForReports(uint64_t incarnation) {
 void FleetRun::StartMasters() {
   std::vector<std::string> addresses;
   for (const auto& server : servers_) addresses.push_back(server->address());
-  FillMetadata(masters_.DataDirectory(0), context_.options, context_.layout, addresses);
+  const std::vector<InodeId> files =
+      CreateMetadata(masters_.DataDirectory(0), context_.options, context_.layout, addresses);
   masters_.Start(0);
   WaitUntil("the first master", absl::Milliseconds(100),
             [&] { return masters_.FindLeader(1).has_value(); });
   for (size_t master = 1; master < MasterProcesses::kCount; ++master) masters_.Start(master);
   WaitForLeader();
-  // Restart them, because copying the tables has filled their caches and write buffers.
   masters_.KillAll();
+  std::vector<std::string> directories;
+  for (size_t master = 0; master < MasterProcesses::kCount; ++master)
+    directories.push_back(masters_.DataDirectory(master));
+  AddChunks(directories, context_.options, context_.layout, files);
   const double began = NowSeconds();
   for (size_t master = 0; master < MasterProcesses::kCount; ++master) masters_.Start(master);
   WaitForLeader();
@@ -199,6 +205,9 @@ void FleetRun::MeasureIdle() {
   const double began = NowSeconds();
   const v1::GetStatusResponse status = masters_.Status(leader_);
   Record("idle: admin status, ms", 1000 * (NowSeconds() - began));
+  const double checking = NowSeconds();
+  masters_.CheckDrain(leader_, servers_.front()->address());
+  Record("idle: progress of a drain, ms", 1000 * (NowSeconds() - checking));
   if (!status.has_copysets()) return;
   Record("copysets in use", static_cast<double>(status.copysets().in_use()));
   Record("risk of loss from three failures, %", 100 * status.copysets().loss_probability());
@@ -233,10 +242,24 @@ void FleetRun::MeasureTakeover() {
   WaitForLeader();
 }
 
-void FleetRun::MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost) {
+void FleetRun::MeasureJoin() {
+  const size_t replaced = leader_ == 1 ? 2 : 1;  // the first master is started without --join
+  masters_.Kill(replaced);
+  std::filesystem::remove_all(masters_.DataDirectory(replaced));
+  WaitUntil("the loss of a master", absl::Milliseconds(100),
+            [&] { return !masters_.FindLeader(MasterProcesses::kCount); });
+  WhileCreating("new master", [&] {
+    const double began = NowSeconds();
+    masters_.Start(replaced);
+    WaitForLeader();
+    Record("new master: joined in, s", NowSeconds() - began);
+  });
+}
+
+bool FleetRun::MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost) {
   const uint64_t before = context_.copies;
+  uint64_t lost = 0, healed = 0;
   WhileCreating(what, [&] {
-    uint64_t lost = 0;
     for (const auto& server : servers_)
       if (server->is_alive() && is_lost(server->id())) lost += server->Kill();
     Record(StrCat(what, ": replicas"), static_cast<double>(lost));
@@ -244,14 +267,24 @@ void FleetRun::MeasureHealing(std::string_view what, const std::function<bool(Se
     WaitUntil("the first copy", absl::Milliseconds(2),
               [&] { return lost == 0 || context_.copies > before; });
     const double began = NowSeconds(), cpu = masters_.CpuSeconds(leader_);
-    WaitUntil("the last copy", absl::Milliseconds(10),
-              [&] { return context_.copies >= before + lost; });
-    const double seconds = NowSeconds() - began, copies = std::max(1.0, static_cast<double>(lost));
-    Record(StrCat(what, ": healed in, s"), seconds);
+    masters_.Status(leader_);
+    Record(StrCat(what, ": admin status, ms"), 1000 * (NowSeconds() - began));
+    WaitUntil("the last copy", absl::Milliseconds(10), [&] {
+      healed = std::min(context_.copies - before, lost);
+      return healed == lost || NowSeconds() - began > context_.options.max_healing_seconds;
+    });
+    const double seconds = NowSeconds() - began,
+                 copies = std::max(1.0, static_cast<double>(healed));
+    const double share = healed == lost ? 1 : copies / static_cast<double>(lost);
+    Record(StrCat(what, ": healed (the rest is projected), %"), 100 * share);
+    Record(StrCat(what, ": healed in, s"), seconds / share);
     Record(StrCat(what, ": healed at, MiB/s"), copies * kDefaultChunkBytes / kMebibyte / seconds);
     Record(StrCat(what, ": CPU of the leader per replica, us"),
            1e6 * (masters_.CpuSeconds(leader_) - cpu) / copies);
   });
+  Record(StrCat(what, ": peak memory of the leader, MiB"),
+         masters_.PeakMemoryBytes(leader_) / kMebibyte);
+  if (healed < lost) return false;
   // The leader must agree, and the clients' open chunks must have been repaired too.
   v1::GetStatusResponse status;
   WaitUntil("full replication", absl::Seconds(1), [&] {
@@ -262,6 +295,7 @@ void FleetRun::MeasureHealing(std::string_view what, const std::function<bool(Se
   if (status.has_copysets())
     Record(StrCat(what, ": chunks outside copysets afterwards"),
            static_cast<double>(status.copysets().chunks_outside()));
+  return true;
 }
 
 }  // namespace appendfs::bench

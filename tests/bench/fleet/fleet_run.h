@@ -34,7 +34,9 @@ class FleetRun {
   void ConnectClients();
   void MeasureIdle();
   void MeasureTakeover();
-  void MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost);
+  void MeasureJoin();
+  // Returns false if the healing did not finish within FleetOptions::max_healing_seconds.
+  bool MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost);
 
   void WaitForLeader();
   // Waits until all live servers have reported to a leader with at least this incarnation.

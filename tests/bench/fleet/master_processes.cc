@@ -33,10 +33,10 @@ template <class Service, class Request, class Response>
 absl::StatusOr<Response> CallMaster(const std::string& address,
                                     grpc::Status (Service::Stub::*method)(grpc::ClientContext*,
                                                                           const Request&,
-                                                                          Response*)) {
+                                                                          Response*),
+                                    Request request = {}) {
   grpc::ClientContext context;
   SetDeadline(context, std::chrono::minutes(2));
-  Request request;
   *request.mutable_version() = OurProtocol();
   Response response;
   const auto stub = Service::NewStub(MakeChannel(address));
@@ -131,6 +131,12 @@ v1::GetStatusResponse MasterProcesses::Status(size_t leader) const {
   }
 }
 
+void MasterProcesses::CheckDrain(size_t leader, const std::string& server) const {
+  v1::DrainRequest request;
+  request.set_server(server);
+  Must(CallMaster<v1::Fleet>(addresses_[leader], &v1::Fleet::Stub::Drain, request));
+}
+
 double MasterProcesses::CpuSeconds(size_t master) const {
   clockid_t clock = 0;
   timespec used = {};
@@ -139,11 +145,11 @@ double MasterProcesses::CpuSeconds(size_t master) const {
   return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
 }
 
-double MasterProcesses::MemoryBytes(size_t master) const {
+double MasterProcesses::StatusBytes(size_t master, std::string_view field) const {
   std::ifstream status(StrCat("/proc/", pids_[master], "/status"));
   double kibibytes = 0;
   for (std::string word; status >> word;)
-    if (word == "RssAnon:" && status >> kibibytes) return kibibytes * 1024;
+    if (word == field && status >> kibibytes) return kibibytes * 1024;
   throw std::runtime_error("a master has exited: see " + DataDirectory(master) + ".log");
 }
 

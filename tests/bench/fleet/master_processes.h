@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "proto/admin.pb.h"
@@ -32,12 +33,18 @@ class MasterProcesses {
   // Returns true if the master is the leader and has left safe mode.
   bool HasLeftSafeMode(size_t master) const;
   v1::GetStatusResponse Status(size_t leader) const;
+  // Asks how many chunks a drain of the server still has to move.
+  void CheckDrain(size_t leader, const std::string& server) const;
 
   double CpuSeconds(size_t master) const;
   // Returns the resident memory, without the pages of the program and other files.
-  double MemoryBytes(size_t master) const;
+  double MemoryBytes(size_t master) const { return StatusBytes(master, "RssAnon:"); }
+  double PeakMemoryBytes(size_t master) const { return StatusBytes(master, "VmHWM:"); }
 
  private:
+  // Returns a size from the master's /proc/PID/status.
+  double StatusBytes(size_t master, std::string_view field) const;
+
   const std::filesystem::path program_, directory_;
   std::vector<std::string> addresses_;
   std::vector<pid_t> pids_ = std::vector<pid_t>(kCount);  // 0 if the master is not running
