@@ -3,10 +3,10 @@ project('appendfs', 'cpp',
   license: 'Apache-2.0',
   meson_version: '>=1.0',
   # The compiler spends most of its time on headers, so the sources of a target are compiled in
-  # groups of 16. Names in unnamed namespaces must therefore differ within a target.
+  # groups of 80. Names in unnamed namespaces must therefore differ within a target.
   default_options: [
     'unity=on',
-    'unity_size=16',
+    'unity_size=80',
     'cpp_std=c++20',
     'buildtype=release',
     'optimization=2',
@@ -29,6 +29,10 @@ add_project_arguments(cpp.get_supported_arguments(
   '-Wthread-safety'), language: 'cpp')
 
 root = include_directories('.')
+
+# For targets that handle neither file data nor the metadata requests of clients. -O1 saves about a
+# third of their compile time.
+less_optimized = get_option('optimization') == '2' ? ['optimization=1'] : []
 
 protobuf = dependency('protobuf')
 grpc = dependency('grpc++')

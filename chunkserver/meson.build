@@ -14,7 +14,8 @@ chunkserver_process_lib = static_library('appendfs_chunkserver_process',
   'startup_reporter.cc',
   include_directories: root,
   dependencies: [chunkserver_rpc, chunkserver_monitoring, chunkserver_compression, program,
-    server_files])
+    server_files],
+  override_options: less_optimized)
 chunkserver_process = declare_dependency(link_with: chunkserver_process_lib,
   dependencies: [chunkserver_rpc, chunkserver_monitoring, chunkserver_compression, program,
     server_files])
@@ -22,5 +23,6 @@ chunkserver_process = declare_dependency(link_with: chunkserver_process_lib,
 chunkserver_program = executable('appendfs-chunkserver', 'main.cc', 'check_program.cc',
   include_directories: root,
   dependencies: [chunkserver_process, glog],
-  install: true, install_dir: get_option('sbindir'))
+  install: true, install_dir: get_option('sbindir'),
+  override_options: less_optimized)
 programs += chunkserver_program

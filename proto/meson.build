@@ -5,7 +5,12 @@ build_root = meson.project_build_root().replace(meson.global_build_root(), '@BUI
 protoc = find_program('protoc')
 grpc_plugin = find_program('grpc_cpp_plugin')
 
+# The messages of appends, reads, metadata requests and chunk reports, and all that they import.
+core_protos = ['types', 'master', 'master_calls', 'registry', 'chunkserver', 'meta_log', 'consensus',
+  'search', 'position', 'pressure', 'security', 'masters', 'archive_object']
 message_sources = []
+core_sources = []
+admin_sources = []
 foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkserver', 'meta_log', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'consensus', 'security', 'search', 'retention', 'compression', 'sessions', 'position', 'console', 'expiry', 'archive', 'archive_object', 'archive_data']
   message_sources += custom_target(name + '_pb',
     input: name + '.proto',
@@ -14,6 +19,11 @@ foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkse
     command: [protoc, '-I' + source_root, '--cpp_out=' + build_root, '@INPUT@'],
     install: name == 'types',  # client/appendfs.h includes it
     install_dir: [get_option('includedir') / 'appendfs' / 'cpp' / 'proto', false])
+  if name in core_protos
+    core_sources += message_sources[-1]
+  else
+    admin_sources += message_sources[-1]
+  endif
 endforeach
 service_sources = []
 foreach name : ['registry', 'admin', 'chunkserver', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'security', 'retention', 'compression', 'sessions', 'console', 'expiry', 'archive', 'archive_data']
@@ -36,11 +46,15 @@ endforeach
 
 quiet = ['-Wno-unused-parameter', '-Wno-array-bounds', '-Wno-stringop-overflow']
 # protoc gives the same names to statics of all its sources.
-messages_lib = static_library('appendfs_messages', message_sources,
+admin_messages_lib = static_library('appendfs_admin_messages', admin_sources, message_headers,
+  include_directories: root, dependencies: protobuf, cpp_args: quiet,
+  override_options: ['unity=off'] + less_optimized)
+messages_lib = static_library('appendfs_messages', core_sources, link_whole: admin_messages_lib,
   include_directories: root, dependencies: protobuf, cpp_args: quiet,
   override_options: ['unity=off'])
 services_lib = static_library('appendfs_services', service_sources, message_headers,
-  include_directories: root, dependencies: [grpc, protobuf], cpp_args: quiet)
+  include_directories: root, dependencies: [grpc, protobuf], cpp_args: quiet,
+  override_options: less_optimized)
 
 # Most code depends on the messages only. Only the gRPC adapters depend on the services.
 messages = declare_dependency(link_with: messages_lib, sources: message_headers,

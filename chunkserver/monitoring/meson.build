@@ -5,6 +5,7 @@ chunkserver_monitoring_lib = static_library('appendfs_chunkserver_monitoring',
   'load_meter.cc',
   'server_metrics.cc',
   include_directories: root,
-  dependencies: [chunk_store, http])
+  dependencies: [chunk_store, http],
+  override_options: less_optimized)
 chunkserver_monitoring = declare_dependency(link_with: chunkserver_monitoring_lib,
   dependencies: [chunk_store, http])

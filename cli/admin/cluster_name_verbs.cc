@@ -33,7 +33,7 @@ ExitCode PrintAlias(const Context& context, const absl::StatusOr<SavedCluster>& 
   return ExitCode::kDone;
 }
 
-ExitCode ListNames(const Context& context) {
+ExitCode ListClusterNames(const Context& context) {
   const absl::StatusOr<std::vector<SavedCluster>> clusters = SavedClusters::OfThisUser().List();
   if (!clusters.ok()) return context.Report(clusters.status());
   Json list = Json::array();
@@ -75,7 +75,7 @@ void AddClusterNameVerbs(CLI::App& app, Context& context) {
   verb->add_option("MASTER", add->masters, "HOST:PORT, or several separated by commas")->required();
 
   AddVerb(*names, context, "list", "List the aliases and the files that define them",
-          [&context] { return ListNames(context); });
+          [&context] { return ListClusterNames(context); });
 
   auto remove = std::make_shared<NameArguments>();
   verb = AddVerb(*names, context, "remove", "Remove an alias; the cluster is not affected",

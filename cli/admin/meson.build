@@ -1,5 +1,5 @@
 # `appendfs admin`, `appendfs join` and saved clusters.
-cli_admin_lib = static_library('appendfs_cli_admin',
+cli_admin_sources = files(
   'authority_verb.cc',
   'backup_verbs.cc',
   'chunk_rescue.cc',
@@ -34,7 +34,4 @@ cli_admin_lib = static_library('appendfs_cli_admin',
   'trace_verbs.cc',
   'verbs.cc',
   'archive_verbs.cc',
-  'archive_rule_verb.cc',
-  include_directories: root,
-  dependencies: cli_copy)
-cli_admin = declare_dependency(link_with: cli_admin_lib, dependencies: cli_copy)
+  'archive_rule_verb.cc')

@@ -28,7 +28,7 @@ absl::Status NoReplicaError() {
   return MakeError(v1::UNKNOWN_CHUNK, "no reachable chunkserver has this data");
 }
 
-std::string FirstLine(const std::string& text) { return text.substr(0, text.find('\n')); }
+std::string TextBeforeNewline(const std::string& text) { return text.substr(0, text.find('\n')); }
 
 }  // namespace
 
@@ -108,7 +108,7 @@ void PrintSavedFile(const SavedFile& file, Output& output) {
   output.out << file.bytes << " bytes" << (file.gaps.empty() ? ", complete" : "");
   if (file.path.empty())
     output.out << ", created after the backup, begins with: "
-               << PrintableName(FirstLine(file.beginning));
+               << PrintableName(TextBeforeNewline(file.beginning));
   output.out << "\n";
   for (const SavedFile::Gap& gap : file.gaps)
     output.out << "  missing: bytes " << gap.offset << " to " << gap.offset + gap.length - 1
@@ -131,7 +131,7 @@ void PrintSaved(const std::string& directory, const std::vector<SavedFile>& file
       if (!file.path.empty()) AddBytes(one, "path", file.path);
       AddBytes(one, "local", file.local);
       one["bytes"] = file.bytes;
-      AddBytes(one, "beginning", FirstLine(file.beginning));
+      AddBytes(one, "beginning", TextBeforeNewline(file.beginning));
       one["missing"] = Json::array();
       for (const SavedFile::Gap& gap : file.gaps)
         one["missing"].push_back(

@@ -26,7 +26,7 @@ std::string DescribeDrainTarget(const v1::DrainResponse& drain) {
                               : StrCat(drain.disk(), " of ", DescribeServer(drain));
 }
 
-std::string Progress(const v1::DrainResponse& drain) {
+std::string DescribeDrain(const v1::DrainResponse& drain) {
   return StrCat(DescribeDrainTarget(drain), ": ", Counted(drain.chunks_left(), "chunk"),
                 drain.disk().empty() ? StrCat(" (", BytesWithUnit(drain.bytes_left()), ")") : "",
                 " left", drain.obstacle().empty() ? "" : StrCat("; ", drain.obstacle()));
@@ -55,7 +55,7 @@ void PrintDrain(const v1::DrainResponse& drain, Output& output) {
   } else if (!drain.draining()) {
     output.out << DescribeDrainTarget(drain) << " is not being drained\n";
   } else {
-    output.out << Progress(drain) << "\n";
+    output.out << DescribeDrain(drain) << "\n";
   }
 }
 
@@ -68,7 +68,7 @@ absl::StatusOr<v1::DrainResponse> WaitForDrain(const MasterAdminClient& master,
   auto printed = std::chrono::steady_clock::time_point();
   for (int unanswered = 0; !drain.removable() && drain.draining();) {
     if (!output.json && std::chrono::steady_clock::now() - printed >= kDrainProgressInterval) {
-      output.out << Progress(drain) << std::endl;
+      output.out << DescribeDrain(drain) << std::endl;
       printed = std::chrono::steady_clock::now();
     }
     std::this_thread::sleep_for(kDrainPollInterval);

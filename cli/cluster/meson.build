@@ -1,5 +1,5 @@
 # `appendfs cluster`: trial clusters on one machine.
-cli_cluster_lib = static_library('appendfs_cli_cluster',
+cli_cluster_sources = files(
   'cluster.cc',
   'cluster_verbs.cc',
   'directory_check.cc',
@@ -8,7 +8,4 @@ cli_cluster_lib = static_library('appendfs_cli_cluster',
   'plan.cc',
   'ports.cc',
   'process.cc',
-  'programs.cc',
-  include_directories: root,
-  dependencies: [cli_admin, cli_mounts])
-cli_cluster = declare_dependency(link_with: cli_cluster_lib, dependencies: [cli_admin, cli_mounts])
+  'programs.cc')

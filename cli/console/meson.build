@@ -5,8 +5,7 @@ console_assets = custom_target('console_assets',
     'ConsoleAsset', '@INPUT@'])
 
 # `appendfs console`: the web console on the user's machine.
-cli_console_lib = static_library('appendfs_cli_console',
-  console_assets,
+cli_console_sources = files(
   'console_router.cc',
   'console_verb.cc',
   'file_excerpt.cc',
@@ -16,7 +15,4 @@ cli_console_lib = static_library('appendfs_cli_console',
   'grep_stream.cc',
   'lazy_client.cc',
   'leader_page_client.cc',
-  'line_snippet.cc',
-  include_directories: root,
-  dependencies: [cli_files, web])
-cli_console = declare_dependency(link_with: cli_console_lib, dependencies: [cli_files, web])
+  'line_snippet.cc')

@@ -1,5 +1,5 @@
 # Subcommands that list, read, search and append to files.
-cli_files_lib = static_library('appendfs_cli_files',
+cli_files_sources = files(
   'append_verb.cc',
   'grep.cc',
   'grep_verb.cc',
@@ -16,7 +16,4 @@ cli_files_lib = static_library('appendfs_cli_files',
   'status_format.cc',
   'grep_targets.cc',
   'merge_by_time.cc',
-  'time_options.cc',
-  include_directories: root,
-  dependencies: [cli_copy, cli_policy])
-cli_files = declare_dependency(link_with: cli_files_lib, dependencies: [cli_copy, cli_policy])
+  'time_options.cc')

@@ -21,7 +21,7 @@
 namespace appendfs::cli {
 namespace {
 
-constexpr uint64_t kBlockBytes = 64 << 10;
+constexpr uint64_t kTailBlockBytes = 64 << 10;
 constexpr uint64_t kReadBytes = 1 << 20;
 
 std::string LineObject(FileOffset offset, std::string_view line, const std::string& path) {
@@ -169,7 +169,7 @@ absl::StatusOr<FileOffset> FindLastLines(File& file, uint64_t size, uint64_t lin
   if (lines == 0 || size == 0) return FileOffset(size);
   uint64_t end = size;
   while (end > start) {
-    uint64_t begin = end - std::min(end - start, kBlockBytes);
+    uint64_t begin = end - std::min(end - start, kTailBlockBytes);
     APPENDFS_ASSIGN_OR_RETURN(Buffer block, file.Read(FileOffset(begin), end - begin));
     if (block.size() != end - begin) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
     std::string_view bytes = block.view();

@@ -7,5 +7,6 @@ web_lib = static_library('appendfs_web',
   'html.cc',
   'template.cc',
   include_directories: root,
-  dependencies: http)
+  dependencies: http,
+  override_options: less_optimized)
 web = declare_dependency(link_with: web_lib, dependencies: http)

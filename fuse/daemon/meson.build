@@ -11,14 +11,16 @@ fuse_lib = static_library('appendfs_fuse',
   'spool_directory.cc',
   'stop_signals.cc',
   include_directories: root,
-  dependencies: [fuse_ops, fuse_keeper, fuse_inotify, http, rpc, fuse3])
+  dependencies: [fuse_ops, fuse_keeper, fuse_inotify, http, rpc, fuse3],
+  override_options: less_optimized)
 fuse = declare_dependency(link_with: fuse_lib,
   dependencies: [fuse_ops, fuse_keeper, fuse_inotify, http, rpc])
 
 programs += executable('mount.appendfs', 'main.cc', 'command_line.cc',
   dependencies: [fuse, client, program],
   install: true,
-  install_dir: get_option('sbindir'))
+  install_dir: get_option('sbindir'),
+  override_options: less_optimized)
 # mount(8) uses this name for the type fuse.appendfs, which the kernel shows, and for remounts.
 install_symlink('mount.fuse.appendfs', pointing_to: 'mount.appendfs',
   install_dir: get_option('sbindir'))

@@ -24,6 +24,7 @@ master_archive_lib = static_library('appendfs_master_archive',
   'tiering_job.cc',
   'upload_job.cc',
   include_directories: root,
-  dependencies: [master_storage, master_state, rpc, s3, zstd, json])
+  dependencies: [master_storage, master_state, rpc, s3, zstd, json],
+  override_options: less_optimized)
 master_archive = declare_dependency(link_with: master_archive_lib,
   dependencies: [master_storage, master_state, rpc, s3])

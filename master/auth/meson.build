@@ -19,5 +19,6 @@ master_auth_lib = static_library('appendfs_master_auth',
   'server_bindings.cc',
   'signing.cc',
   include_directories: root,
-  dependencies: master_state)
+  dependencies: master_state,
+  override_options: less_optimized)
 master_auth = declare_dependency(link_with: master_auth_lib, dependencies: master_state)

@@ -6,6 +6,7 @@ master_expiry_lib = static_library('appendfs_master_expiry',
   'expiry_scan.cc',
   'rule_change.cc',
   include_directories: root,
-  dependencies: [master_sessions, master_state])
+  dependencies: [master_sessions, master_state],
+  override_options: less_optimized)
 master_expiry = declare_dependency(link_with: master_expiry_lib,
   dependencies: [master_sessions, master_state])

@@ -8,5 +8,6 @@ master_jobs_lib = static_library('appendfs_master_jobs',
   'trash.cc',
   'trash_clock.cc',
   include_directories: root,
-  dependencies: master_state)
+  dependencies: master_state,
+  override_options: less_optimized)
 master_jobs = declare_dependency(link_with: master_jobs_lib, dependencies: master_state)

@@ -34,6 +34,7 @@ master_monitoring_lib = static_library('appendfs_master_monitoring',
   'rate_sampler.cc',
   'usable_capacity.cc',
   include_directories: root,
-  dependencies: [master_calls, master_expiry, master_archive, web])
+  dependencies: [master_calls, master_expiry, master_archive, web],
+  override_options: less_optimized)
 master_monitoring = declare_dependency(link_with: master_monitoring_lib,
   dependencies: [master_calls, master_expiry, master_archive, web])

@@ -18,7 +18,8 @@ master_server_lib = static_library('appendfs_master_server',
   'standby_backup_service.cc',
   'standby_registry_service.cc',
   include_directories: root,
-  dependencies: [master_services, master_raft, program, server_files])
+  dependencies: [master_services, master_raft, program, server_files],
+  override_options: less_optimized)
 master_server = declare_dependency(link_with: master_server_lib,
   dependencies: [master_services, master_raft, program, server_files])
 
@@ -29,5 +30,6 @@ master_program = executable('appendfs-master', 'command_line.cc', 'main.cc', 'of
   install_rpath: '$ORIGIN/../lib/appendfs',
   dependencies: master_server,
   install: true,
-  install_dir: get_option('sbindir'))
+  install_dir: get_option('sbindir'),
+  override_options: less_optimized)
 programs += master_program

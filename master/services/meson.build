@@ -23,6 +23,7 @@ master_services_lib = static_library('appendfs_master_services',
   'archive_service.cc',
   'archive_access_service.cc',
   include_directories: root,
-  dependencies: [master_monitoring, master_jobs, master_raft])
+  dependencies: [master_monitoring, master_jobs, master_raft],
+  override_options: less_optimized)
 master_services = declare_dependency(link_with: master_services_lib,
   dependencies: [master_monitoring, master_jobs, master_raft])

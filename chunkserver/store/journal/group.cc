@@ -7,8 +7,9 @@
 namespace appendfs {
 namespace {
 
-constexpr std::string_view kMagic = "AFSGRP01";
-constexpr size_t kCopyBelow = 4096;  // copying a smaller payload is cheaper than another iovec
+constexpr std::string_view kGroupMagic = "AFSGRP01";
+constexpr size_t kCopyIntoGroupBelow =
+    4096;  // copying a smaller payload is cheaper than another iovec
 
 }  // namespace
 
@@ -16,7 +17,7 @@ std::string GroupHeader::Encode() const {
   std::string out;
   out.reserve(kBytes);
   ByteWriter writer(out);
-  writer.Bytes(kMagic);
+  writer.Bytes(kGroupMagic);
   writer.U64(journal_id);
   writer.U64(sequence);
   writer.U64(previous);
@@ -30,9 +31,9 @@ std::string GroupHeader::Encode() const {
 }
 
 std::optional<GroupHeader> GroupHeader::Decode(std::string_view bytes) {
-  if (bytes.size() < kBytes || !bytes.starts_with(kMagic)) return std::nullopt;
+  if (bytes.size() < kBytes || !bytes.starts_with(kGroupMagic)) return std::nullopt;
   bytes = bytes.substr(0, kBytes);
-  ByteReader reader(bytes.substr(kMagic.size()));
+  ByteReader reader(bytes.substr(kGroupMagic.size()));
   GroupHeader header;
   header.journal_id = reader.U64();
   header.sequence = reader.U64();
@@ -52,7 +53,7 @@ uint64_t AlignGroup(uint64_t bytes) {
 
 void GroupWriter::AddPayload(const Buffer& payload) {
   payload_bytes_ += payload.size();
-  if (payload.size() >= kCopyBelow) {
+  if (payload.size() >= kCopyIntoGroupBelow) {
     runs_.push_back({.large = payload});
     return;
   }

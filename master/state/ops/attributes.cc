@@ -7,9 +7,7 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kPermissionBits = 07777;
 constexpr uint32_t kSetUid = 04000;
-constexpr uint32_t kSetGid = 02000;
 constexpr uint32_t kGroupExecute = 00010;
 
 absl::Status CheckRequest(const v1::SetAttributesRequest& request) {

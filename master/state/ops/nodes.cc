@@ -14,8 +14,6 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kPermissionBits = 07777;
-constexpr uint32_t kSetGid = 02000;
 constexpr uint32_t kMaxLinks = 65000;
 
 absl::Status CheckRequest(const v1::MakeNodeRequest& request) {

@@ -27,6 +27,9 @@ struct Operation {
 // can have a record of a megabyte.
 inline constexpr size_t kBytesPerStep = 128u << 10;
 
+inline constexpr uint32_t kPermissionBits = 07777;
+inline constexpr uint32_t kSetGid = 02000;
+
 // The clients' mutations: ApplyMakeNode, ApplyRename and so on, one for each MUTATION row in
 // common/master_rpcs.h (nodes.cc, rename.cc, attributes.cc, xattrs.cc).
 #define APPENDFS_DECLARE_APPLY(Name, Request, ...) \

@@ -11,7 +11,7 @@
 namespace appendfs {
 namespace {
 
-constexpr InodeId kX(7);
+constexpr InodeId kLeasedInode(7);
 
 class FakeLink final : public InodeLeases::Link {
  public:
@@ -31,9 +31,9 @@ TEST(WatchesTest, WatcherHasAcked_ChangeWaitsOnlyForTheHoldTime) {
   const auto link = std::make_shared<FakeLink>();
   const InodeLeases::Watcher watcher = watches.Join(link);
   ASSERT_TRUE(watches.Renew(watcher));
-  watches.Watch(watcher, {kX});
+  watches.Watch(watcher, {kLeasedInode});
   absl::Notification done;
-  watches.Change({kX}, /*except=*/0, [&done] { done.Notify(); });
+  watches.Change({kLeasedInode}, /*except=*/0, [&done] { done.Notify(); });
   ASSERT_NE(link->last, 0u);
   watches.OnAck(watcher, link->last);
   EXPECT_TRUE(done.WaitForNotificationWithTimeout(absl::Seconds(30)));
