@@ -13,6 +13,10 @@ bool HasTheBytes(const SealedChunk::Replica& replica) {
 
 ReplicaCounts::ReplicaCounts(const SealedChunk& chunk, const ServerTable& servers,
                              std::span<const ServerId> busy, Duration now) {
+  const size_t capacity = chunk.replicas().size() + busy.size();
+  live.reserve(capacity);
+  domains.reserve(capacity);
+  for (std::vector<ServerId>* ids : {&sources, &taken, &holders}) ids->reserve(capacity);
   auto expect = [&](const ServerState& server) {
     const std::optional<Duration> until = server.ExpectedUntil(now);
     if (until) expected_by = expected++ == 0 ? *until : std::min(expected_by, *until);
