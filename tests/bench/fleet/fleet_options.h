@@ -16,10 +16,11 @@ struct FleetOptions {
   // Each server's bandwidth for copies, in MiB/s. With the default, only the master limits healing.
   uint64_t repair_mib_per_second = 1 << 20;
   bool random_placement = false;  // the chunks start on random sets of servers
-  // If healing takes longer than this, its total time is projected from its rate and the run ends.
+  // If healing takes longer than this, its total time is projected from its rate.
   double max_healing_seconds = 3 * 3600;
   bool replace_master = false;  // also measures how long a new master takes to join
-  bool only_healing = false;    // measures only the loss of one server
+  bool no_takeover = false;
+  bool only_healing = false;  // measures only the loss of one server
 };
 
 }  // namespace appendfs::bench

@@ -82,9 +82,9 @@ void FleetRun::Run() {
   StartMasters();
   ConnectClients();
   MeasureIdle();
-  if (!options.only_healing) MeasureTakeover();
+  if (!options.only_healing && !options.no_takeover) MeasureTakeover();
   if (options.replace_master) MeasureJoin();
-  if (!MeasureHealing("lost server", [](ServerId server) { return server == ServerId(1); })) return;
+  MeasureHealing("lost server", [](ServerId server) { return server == ServerId(1); });
   if (options.only_healing || options.racks < 2) return;
   const FleetLayout& fleet = context_.layout;
   MeasureHealing("lost rack", [&](ServerId server) {
@@ -256,12 +256,14 @@ void FleetRun::MeasureJoin() {
   });
 }
 
-bool FleetRun::MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost) {
+void FleetRun::MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost) {
   const uint64_t before = context_.copies;
-  uint64_t lost = 0, healed = 0;
+  // An earlier loss may not have been healed within the time limit.
+  uint64_t lost = awaited_copies_ - std::min(awaited_copies_, before), healed = 0;
   WhileCreating(what, [&] {
     for (const auto& server : servers_)
       if (server->is_alive() && is_lost(server->id())) lost += server->Kill();
+    awaited_copies_ = before + lost;
     Record(StrCat(what, ": replicas"), static_cast<double>(lost));
     // The time until the first copy is the heartbeat timeout plus --repair-after, at any size.
     WaitUntil("the first copy", absl::Milliseconds(2),
@@ -284,7 +286,7 @@ bool FleetRun::MeasureHealing(std::string_view what, const std::function<bool(Se
   });
   Record(StrCat(what, ": peak memory of the leader, MiB"),
          masters_.PeakMemoryBytes(leader_) / kMebibyte);
-  if (healed < lost) return false;
+  if (healed < lost) return;
   // The leader must agree, and the clients' open chunks must have been repaired too.
   v1::GetStatusResponse status;
   WaitUntil("full replication", absl::Seconds(1), [&] {
@@ -295,7 +297,6 @@ bool FleetRun::MeasureHealing(std::string_view what, const std::function<bool(Se
   if (status.has_copysets())
     Record(StrCat(what, ": chunks outside copysets afterwards"),
            static_cast<double>(status.copysets().chunks_outside()));
-  return true;
 }
 
 }  // namespace appendfs::bench

@@ -35,8 +35,7 @@ class FleetRun {
   void MeasureIdle();
   void MeasureTakeover();
   void MeasureJoin();
-  // Returns false if the healing did not finish within FleetOptions::max_healing_seconds.
-  bool MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost);
+  void MeasureHealing(std::string_view what, const std::function<bool(ServerId)>& is_lost);
 
   void WaitForLeader();
   // Waits until all live servers have reported to a leader with at least this incarnation.
@@ -54,6 +53,7 @@ class FleetRun {
   std::vector<std::unique_ptr<SimulatedClient>> clients_;
   std::shared_ptr<LeaderWatch> leader_watch_;  // finds the leader for all simulated servers
   size_t leader_ = 0;
+  uint64_t awaited_copies_ = 0;  // FleetContext::copies when all losses so far are healed
 };
 
 }  // namespace appendfs::bench

@@ -132,9 +132,10 @@ int Main(int argc, char** argv) {
                "Start with the chunks on random sets of servers instead of in copysets");
   app.add_flag("--only-healing", options.only_healing, "Skip the takeover and the lost rack");
   app.add_option("--max-healing-seconds", options.max_healing_seconds,
-                 "End the run if healing takes longer, and project the time from the rate")
+                 "If healing takes longer, project its time from the rate and continue")
       ->check(CLI::Range(1, 3 * 3600));
   app.add_flag("--replace-master", options.replace_master, "Also measure the join of a new master");
+  app.add_flag("--no-takeover", options.no_takeover, "Skip the takeover");
   app.add_flag("--no-tenth", without_tenth, "Skip the run at one tenth of the size");
   CLI11_PARSE(app, argc, argv);
   google::InitGoogleLogging(argv[0]);
