@@ -62,8 +62,16 @@ def test_old_copy_halts_and_the_newest_directory_goes_on(make_cluster, tmp_path,
     assert events(cluster, "--kind", "metadata-rolled-back")
     left = cluster.cli("admin", "safe-mode", "--leave", check=False)
     assert left.returncode != 0 and OLD_COPY in left.stdout
-    refused = cluster.cli("--timeout", "1s", "rm", "/before", check=False)
-    assert refused.returncode != 0 and OLD_COPY in refused.stderr
+
+    def removal_names_the_rollback() -> bool:
+        refused = cluster.cli("--timeout", "1s", "rm", "/before", check=False)
+        if refused.returncode == 0:
+            pytest.fail("a rolled-back master removed a file")
+        return OLD_COPY in refused.stderr
+
+    # A halted leader may transfer the leadership, because no chunkserver is registered with it.
+    # Its successor gives another reason until a chunkserver has reached it.
+    wait_until(removal_names_the_rollback)
 
     switch(cluster, tmp_path / "old", tmp_path / "new")
     write(cluster.m / "after", b"again\n")
