@@ -80,7 +80,8 @@ std::optional<LeaderTransferPolicy::Recommendation> LeaderTransferPolicy::CheckR
     best = &master;
     best_count = found->second;
   }
-  cut_off_count_ = best ? cut_off_count_ + 1 : 0;
+  // Refused chunkservers try the other masters too, but those have the same metadata.
+  cut_off_count_ = best && !reach.rolled_back ? cut_off_count_ + 1 : 0;
   if (cut_off_count_ < kCutOffThreshold) return std::nullopt;
   return Recommendation{StrCat(reach.here, " chunkservers can reach this master, but ", best_count,
                                " others can reach only ", best->member().address()),

@@ -27,6 +27,8 @@ class LeaderTransferPolicy {
   struct ServerReachability {
     size_t here = 0;
     std::map<MemberId, size_t> elsewhere;
+    // The leader refuses all chunkservers because its metadata is an old copy.
+    bool rolled_back = false;
   };
   // Returns a recommended transfer, if any. The leader calls it about once per second with the
   // masters' state and its own free space check. A full disk causes a transfer whenever another

@@ -133,6 +133,9 @@ LeaderTransferPolicy::ServerReachability ReplicatedMaster::CountReachability(
   LeaderTransferPolicy::ServerReachability reach;
   const auto leading = context_.leading.Acquire();
   if (waiting.empty() || !leading) return reach;
+  v1::GetStatusResponse status;
+  leading->context().chunks.FillStatus(status);
+  reach.rolled_back = status.rolled_back();
   const v1::ListServersResponse known = leading->context().chunks.ListServers();
   for (const v1::ServerInfo& server : known.servers()) {
     if (server.alive()) {

@@ -72,6 +72,11 @@ TEST_F(LeaderTransferPolicyTest, Evaluate_ChunkserversReachOnlyIneligibleMasters
   EXPECT_FALSE(After(100));
 }
 
+TEST_F(LeaderTransferPolicyTest, Evaluate_ChunkserversAreRefusedAfterRollback_NoTransfer) {
+  reach_ = {.elsewhere = {{MemberId(2), 3}}, .rolled_back = true};
+  EXPECT_FALSE(After(100));
+}
+
 TEST_F(LeaderTransferPolicyTest, Evaluate_AllDisksAreSlow_NoTransfer) {
   for (v1::MasterState& master : *masters_.mutable_masters()) master.set_usual_sync_us(400'000);
   EXPECT_FALSE(After(100));

@@ -62,16 +62,10 @@ def test_old_copy_halts_and_the_newest_directory_goes_on(make_cluster, tmp_path,
     assert events(cluster, "--kind", "metadata-rolled-back")
     left = cluster.cli("admin", "safe-mode", "--leave", check=False)
     assert left.returncode != 0 and OLD_COPY in left.stdout
-
-    def removal_names_the_rollback() -> bool:
-        refused = cluster.cli("--timeout", "1s", "rm", "/before", check=False)
-        if refused.returncode == 0:
-            pytest.fail("a rolled-back master removed a file")
-        return OLD_COPY in refused.stderr
-
-    # A halted leader may transfer the leadership, because no chunkserver is registered with it.
-    # Its successor gives another reason until a chunkserver has reached it.
-    wait_until(removal_names_the_rollback)
+    # The command retries for longer than the 3 s after which a leader without chunkservers resigns.
+    refused = cluster.cli("--timeout", "5s", "rm", "/before", check=False)
+    assert refused.returncode != 0 and OLD_COPY in refused.stderr
+    assert "can reach only" not in cluster.logs(lines=10_000)
 
     switch(cluster, tmp_path / "old", tmp_path / "new")
     write(cluster.m / "after", b"again\n")
