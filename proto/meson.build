@@ -20,9 +20,9 @@ foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkse
     install: name == 'types',  # client/appendfs.h includes it
     install_dir: [get_option('includedir') / 'appendfs' / 'cpp' / 'proto', false])
   if name in core_protos
-    core_sources += message_sources[-1]
+    core_sources += message_sources[-1][1]
   else
-    admin_sources += message_sources[-1]
+    admin_sources += message_sources[-1][1]
   endif
 endforeach
 service_sources = []
@@ -45,13 +45,18 @@ foreach target : service_sources
 endforeach
 
 quiet = ['-Wno-unused-parameter', '-Wno-array-bounds', '-Wno-stringop-overflow']
-# protoc gives the same names to statics of all its sources.
-admin_messages_lib = static_library('appendfs_admin_messages', admin_sources, message_headers,
+join_messages = [find_program('python3'), files('../tools/build/join_messages.py'), '@OUTPUT@',
+  '@INPUT@']
+admin_messages_lib = static_library('appendfs_admin_messages',
+  custom_target(input: admin_sources, output: 'admin_messages.cc', command: join_messages),
+  message_headers,
   include_directories: root, dependencies: protobuf, cpp_args: quiet,
-  override_options: ['unity=off'] + less_optimized)
-messages_lib = static_library('appendfs_messages', core_sources, link_whole: admin_messages_lib,
-  include_directories: root, dependencies: protobuf, cpp_args: quiet,
-  override_options: ['unity=off'])
+  override_options: less_optimized)
+messages_lib = static_library('appendfs_messages',
+  custom_target(input: core_sources, output: 'core_messages.cc', command: join_messages),
+  message_headers,
+  link_whole: admin_messages_lib, include_directories: root, dependencies: protobuf,
+  cpp_args: quiet)
 services_lib = static_library('appendfs_services', service_sources, message_headers,
   include_directories: root, dependencies: [grpc, protobuf], cpp_args: quiet,
   override_options: less_optimized)
