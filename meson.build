@@ -2,11 +2,11 @@ project('appendfs', 'cpp',
   version: files('VERSION'),
   license: 'Apache-2.0',
   meson_version: '>=1.0',
-  # The compiler spends most of its time on headers, so the sources of a target are compiled in
-  # groups of 80. Names in unnamed namespaces must therefore differ within a target.
+  # The compiler spends most of its time on headers, so a target is compiled as one unit, and
+  # neighbouring layers share a target. Names in unnamed namespaces must differ within a target.
   default_options: [
     'unity=on',
-    'unity_size=80',
+    'unity_size=128',
     'cpp_std=c++20',
     'buildtype=release',
     'optimization=2',

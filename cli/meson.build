@@ -16,6 +16,7 @@ cli_admin_lib = static_library('appendfs_cli_admin',
   dependencies: [cli_support, web],
   override_options: less_optimized)
 cli_files_lib = static_library('appendfs_cli_files', cli_copy_sources, cli_files_sources,
+  'cli_main.cc',
   dependencies: cli_support)
 cli = declare_dependency(link_with: [cli_files_lib, cli_admin_lib],
   dependencies: [cli_support, web])

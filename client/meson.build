@@ -1,13 +1,9 @@
 # Types and errors that all layers of the client library share.
-client_base_lib = static_library('appendfs_client_base',
+client_base_sources = files(
   'append_errors.cc',
-  'local_host.cc',
-  include_directories: root,
-  dependencies: [links, rpc, absl, glog, threads])
-client_base = declare_dependency(link_with: client_base_lib,
-  dependencies: [links, rpc, absl, glog, threads])
+  'local_host.cc')
 
-# One library for each layer, from the lowest to the highest (tests/include_rule has the order).
+# The layers, from the lowest to the highest (tests/include_rule has the order).
 subdir('restart')
 subdir('rpc')
 subdir('spool')
@@ -18,11 +14,16 @@ subdir('impl')
 subdir('offline')
 subdir('follow')
 
-client_libs = [client_follow_lib, client_offline_lib, client_impl_lib, client_meta_lib,
-  client_read_lib, client_append_lib, client_spool_lib, client_rpc_lib, client_restart_lib,
-  client_base_lib]
-client = declare_dependency(link_with: client_libs, include_directories: root,
-  dependencies: [common, links, rpc, absl, glog, threads])
+client_lib = static_library('appendfs_client',
+  client_base_sources, client_rpc_sources, client_append_sources,
+  client_read_sources, client_meta_sources, client_impl_sources, client_offline_sources,
+  client_follow_sources,
+  dependencies: [common, links, rpc, glog])
+# A separate target, because client/appendfs.h and common/os/file_system.h both declare `File`.
+client_spool_lib = static_library('appendfs_client_spool', client_spool_sources,
+  dependencies: [common, links, rpc, glog])
+client_libs = [client_lib, client_spool_lib, client_restart_lib]
+client = declare_dependency(link_with: client_libs, dependencies: [common, links, rpc, glog])
 
 subdir('c')
 subdir('cpp')

@@ -6,8 +6,8 @@ if get_option('planted')
 endif
 # The master's tables in memory.
 memory_tables_lib = static_library('appendfs_memory_tables', 'master/memory_tables.cc',
-  include_directories: root, dependencies: master_storage)
-memory_tables = declare_dependency(link_with: memory_tables_lib, dependencies: master_storage)
+  include_directories: root, dependencies: master_metadata)
+memory_tables = declare_dependency(link_with: memory_tables_lib, dependencies: master_metadata)
 subdir('bench')
 subdir('common')
 subdir('power_loss')

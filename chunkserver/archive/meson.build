@@ -1,5 +1,5 @@
 # Uploads to the archive's bucket, and reads from it.
-chunkserver_archive_lib = static_library('appendfs_chunkserver_archive',
+chunkserver_archive_sources = files(
   'archived_chunk.cc',
   'cold_chunk_cache.cc',
   'cold_reader.cc',
@@ -7,8 +7,4 @@ chunkserver_archive_lib = static_library('appendfs_chunkserver_archive',
   'object_reader.cc',
   'recall_fetcher.cc',
   'remote_file.cc',
-  'transfer_runner.cc',
-  include_directories: root,
-  dependencies: [chunkserver_search, s3])
-chunkserver_archive = declare_dependency(link_with: chunkserver_archive_lib,
-  dependencies: [chunkserver_search, s3])
+  'transfer_runner.cc')

@@ -1,12 +1,9 @@
 # The append protocol as state machines, without threads, I/O or clocks.
-chunkserver_core_lib = static_library('appendfs_chunkserver_core',
+chunkserver_core_sources = files(
   'dedup_table.cc',
   'read_index_tracker.cc',
   'replica.cc',
   'sequencer.cc',
   'time_index.cc',
   'chain_policy.cc',
-  'replication_chain.cc',
-  include_directories: root,
-  dependencies: common)
-chunkserver_core = declare_dependency(link_with: chunkserver_core_lib, dependencies: common)
+  'replication_chain.cc')

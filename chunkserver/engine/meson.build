@@ -1,5 +1,5 @@
 # Drives the state machines with threads, peers, the store and the master.
-chunkserver_engine_lib = static_library('appendfs_chunkserver_engine',
+chunkserver_engine_sources = files(
   'append_trace.cc',
   'chunk.cc',
   'chunk_reader.cc',
@@ -24,8 +24,4 @@ chunkserver_engine_lib = static_library('appendfs_chunkserver_engine',
   'server_settings.cc',
   'worker_pool.cc',
   'remote_time_index.cc',
-  'idle_check_queue.cc',
-  include_directories: root,
-  dependencies: [chunk_store, security])
-chunkserver_engine = declare_dependency(link_with: chunkserver_engine_lib,
-  dependencies: [chunk_store, security])
+  'idle_check_queue.cc')

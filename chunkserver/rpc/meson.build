@@ -1,5 +1,5 @@
 # Links for data and commands, and gRPC for the other calls.
-chunkserver_rpc_lib = static_library('appendfs_chunkserver_rpc',
+chunkserver_rpc_sources = files(
   'append_stream_server.cc',
   'call_stream.cc',
   'command_stream.cc',
@@ -14,8 +14,4 @@ chunkserver_rpc_lib = static_library('appendfs_chunkserver_rpc',
   'scrub_service.cc',
   'trace_service.cc',
   'grpc_access_client.cc',
-  'transfer_service.cc',
-  include_directories: root,
-  dependencies: [chunkserver_engine, chunkserver_archive, links, rpc])
-chunkserver_rpc = declare_dependency(link_with: chunkserver_rpc_lib,
-  dependencies: [chunkserver_engine, chunkserver_archive, links, rpc])
+  'transfer_service.cc')

@@ -1,5 +1,5 @@
 # Replicas on disk: the journal, chunk files and sidecars.
-chunk_store_lib = static_library('appendfs_chunk_store',
+chunk_store_sources = files(
   'block_checksums.cc',
   'compressed/compressed_file.cc',
   'compressed/frame_cache.cc',
@@ -43,8 +43,4 @@ chunk_store_lib = static_library('appendfs_chunk_store',
   'scrub/explain_directory.cc',
   'scrub/scrub_plan.cc',
   'scrub/scrubber.cc',
-  'sidecar.cc',
-  include_directories: root,
-  dependencies: [chunkserver_core, glog, zstd])
-chunk_store = declare_dependency(link_with: chunk_store_lib,
-  dependencies: [chunkserver_core, glog, zstd])
+  'sidecar.cc')

@@ -13,7 +13,7 @@ namespace appendfs {
 namespace {
 
 // Returns the delay before the next OpenTail request, which grows exponentially with `failures`.
-Duration Backoff(int failures) {
+Duration RetryDelay(int failures) {
   return std::chrono::milliseconds(failures <= 1 ? 0 : std::min(10 << std::min(failures, 8), 1000));
 }
 constexpr Duration kMaxGrantBackoff = std::chrono::milliseconds(200);
@@ -193,7 +193,7 @@ void AppenderCore::OnGrantRefused(size_t index, const absl::Status& why, Duratio
   needs_grant_ = true;
   ++failures_;
   last_failure_ = why;
-  next_request_at_ = now + std::min(Backoff(failures_), kMaxGrantBackoff);
+  next_request_at_ = now + std::min(RetryDelay(failures_), kMaxGrantBackoff);
   if (HasReason(why, v1::ACCESS_DENIED) && failures_ > kMaxDenials) OnRefusal(why, now);
 }
 
@@ -207,7 +207,7 @@ void AppenderCore::LoseTail(Reason reason, const absl::Status& why, Duration now
   lost_at_ = now;
   needs_grant_ = false;
   if (reason != v1::CHUNK_FULL && reason != v1::CHUNK_SEALED) ++failures_;
-  next_request_at_ = now + Backoff(failures_);
+  next_request_at_ = now + RetryDelay(failures_);
 }
 
 void AppenderCore::OnTail(ClientId requested_as, const AppendTail& tail, Duration now) {
@@ -222,7 +222,7 @@ void AppenderCore::OnTail(ClientId requested_as, const AppendTail& tail, Duratio
       tail.handle == failed_tail_.failed_handle && tail.epoch == failed_tail_.failed_epoch;
   if (failed_before) {
     ++failures_;
-    next_request_at_ = now + Backoff(failures_ + 1);
+    next_request_at_ = now + RetryDelay(failures_ + 1);
     return;
   }
   // The master has replaced the current tail.
@@ -244,7 +244,7 @@ void AppenderCore::OnTailError(const absl::Status& status, Duration now) {
     return;
   }
   ++failures_;
-  next_request_at_ = now + std::max<Duration>(Backoff(failures_), std::chrono::milliseconds(20));
+  next_request_at_ = now + std::max<Duration>(RetryDelay(failures_), std::chrono::milliseconds(20));
   last_failure_ = status;
   if (!MayRetryTailRequest(status)) OnRefusal(status, now);
 }

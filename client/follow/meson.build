@@ -1,6 +1,4 @@
 # Follows a log by its name, across rotations. It uses only the interfaces of client/appendfs.h.
-client_follow_lib = static_library('appendfs_client_follow',
+client_follow_sources = files(
   'path_follower.cc',
-  'rotation_tracker.cc',
-  include_directories: root,
-  dependencies: [client_read, client_meta])
+  'rotation_tracker.cc')

@@ -12,7 +12,7 @@
 namespace appendfs {
 namespace {
 
-constexpr Duration kPrimaryTimeout = std::chrono::seconds(1);
+constexpr Duration kLengthTimeout = std::chrono::seconds(1);
 
 bool IsSame(const v1::Chunk& one, const v1::Chunk& other) {
   return one.handle() == other.handle() && one.epoch() == other.epoch() &&
@@ -66,7 +66,7 @@ struct StatusResolver::PendingLength {
 std::vector<std::shared_ptr<StatusResolver::PendingLength>> StatusResolver::RequestLengths(
     const std::vector<const v1::Chunk*>& tails, Duration deadline,
     const LengthPrefetcher::ByPrimary& ahead) {
-  deadline = std::min(deadline, clock_.Monotonic() + kPrimaryTimeout);
+  deadline = std::min(deadline, clock_.Monotonic() + kLengthTimeout);
   std::vector<std::shared_ptr<PendingLength>> pending_lengths;
   std::map<std::string, std::vector<LengthRequest>> by_primary;
   for (const v1::Chunk* tail : tails) {

@@ -1,5 +1,5 @@
 # Opens files for appending while the cluster is unreachable (the mount option `offline`).
-client_offline_lib = static_library('appendfs_client_offline',
+client_offline_sources = files(
   'connect_offline.cc',
   'known_names.cc',
   'name_table.cc',
@@ -11,6 +11,4 @@ client_offline_lib = static_library('appendfs_client_offline',
   'path_resolver.cc',
   'pending_paths.cc',
   'reconciler.cc',
-  'path_journal.cc',
-  include_directories: root,
-  dependencies: client_impl)
+  'path_journal.cc')

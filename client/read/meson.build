@@ -1,5 +1,5 @@
 # The read path: replica choice, hedged reads, read-ahead and the block cache.
-client_read_lib = static_library('appendfs_client_read',
+client_read_sources = files(
   'block_cache.cc',
   'chunk_list.cc',
   'reader.cc',
@@ -10,7 +10,4 @@ client_read_lib = static_library('appendfs_client_read',
   'time_index_reader.cc',
   'time_range.cc',
   'time_search.cc',
-  'timed_line_reader.cc',
-  include_directories: root,
-  dependencies: client_rpc)
-client_read = declare_dependency(link_with: client_read_lib, dependencies: client_rpc)
+  'timed_line_reader.cc')

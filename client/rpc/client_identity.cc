@@ -16,7 +16,7 @@ namespace {
 constexpr Duration kJoinTimeout = std::chrono::seconds(5);
 // Rate limit for a client that is denied access, where every call would trigger a check.
 constexpr Duration kMinCheckInterval = std::chrono::seconds(1);
-constexpr Duration kPollInterval = std::chrono::seconds(5);
+constexpr Duration kIdentityPollInterval = std::chrono::seconds(5);
 
 bool IsOfMounts(v1::Role role) { return role == v1::ROLE_MOUNT || role == v1::ROLE_GUEST; }
 
@@ -110,7 +110,8 @@ void ClientIdentity::Describe(v1::KeepAliveRequest& request) {
   request.set_next_key(renewal_.next_key());
   {
     absl::MutexLock lock(&mutex_);
-    if (!renewed_ || !stored_ || (checked_at_ && clock_.Monotonic() < *checked_at_ + kPollInterval))
+    if (!renewed_ || !stored_ ||
+        (checked_at_ && clock_.Monotonic() < *checked_at_ + kIdentityPollInterval))
       return;
   }
   ScheduleCheck("");

@@ -1,5 +1,5 @@
 # Connections to masters and chunkservers, the session and the identity.
-client_rpc_lib = static_library('appendfs_client_rpc',
+client_rpc_sources = files(
   'chunk_client.cc',
   'client_identity.cc',
   'tail_length_cache.cc',
@@ -9,8 +9,4 @@ client_rpc_lib = static_library('appendfs_client_rpc',
   'leader_connection.cc',
   'load_credentials.cc',
   'session.cc',
-  'mutation_ids.cc',
-  include_directories: root,
-  dependencies: [client_base, client_restart])
-client_rpc = declare_dependency(link_with: client_rpc_lib,
-  dependencies: [client_base, client_restart])
+  'mutation_ids.cc')

@@ -1,5 +1,5 @@
 # Stores records on the local disk while the cluster is unreachable.
-client_spool_lib = static_library('appendfs_client_spool',
+client_spool_sources = files(
   'client_spool.cc',
   'delivery_verifier.cc',
   'journal.cc',
@@ -14,7 +14,4 @@ client_spool_lib = static_library('appendfs_client_spool',
   'spooled_paths.cc',
   'spool_reader.cc',
   'spool_diagnosis.cc',
-  'spool_side_files.cc',
-  include_directories: root,
-  dependencies: client_rpc)
-client_spool = declare_dependency(link_with: client_spool_lib, dependencies: client_rpc)
+  'spool_side_files.cc')

@@ -8,7 +8,7 @@ using spool_format::kRecordHeaderBytes;
 
 namespace {
 
-constexpr uint64_t kPieceBytes = 1 << 20;  // bytes per read when searching for a record
+constexpr uint64_t kSegmentReadBytes = 1 << 20;  // bytes per read when searching for a record
 
 }  // namespace
 
@@ -56,7 +56,7 @@ bool SegmentReader::IsWrite(std::string_view header, uint64_t offset) const {
 
 uint64_t SegmentReader::FindNext(uint64_t from) {
   while (from + kRecordHeaderBytes <= size_) {
-    const std::string_view piece = Read(from, kPieceBytes);
+    const std::string_view piece = Read(from, kSegmentReadBytes);
     const size_t offsets = piece.size() - kRecordHeaderBytes + 1;
     for (size_t i = 0; i < offsets; ++i) {
       const std::string_view header = piece.substr(i, kRecordHeaderBytes);
@@ -72,7 +72,7 @@ uint64_t SegmentReader::FindLastWrite(uint64_t from) {
   uint64_t last = 0;
   if (!segment_tag_) return last;
   for (uint64_t end = size_; end > from && last == 0;) {
-    const uint64_t begin = end - std::min(end - from, kPieceBytes);
+    const uint64_t begin = end - std::min(end - from, kSegmentReadBytes);
     // Include headers that begin in this range and end after it.
     const std::string_view piece = Read(begin, end - begin + kRecordHeaderBytes - 1);
     for (size_t i = 0; i + kRecordHeaderBytes <= piece.size(); ++i)

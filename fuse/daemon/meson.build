@@ -11,10 +11,10 @@ fuse_lib = static_library('appendfs_fuse',
   'spool_directory.cc',
   'stop_signals.cc',
   include_directories: root,
-  dependencies: [fuse_ops, fuse_keeper, fuse_inotify, http, rpc, fuse3],
+  dependencies: [fuse_core, http, rpc, fuse3],
   override_options: less_optimized)
 fuse = declare_dependency(link_with: fuse_lib,
-  dependencies: [fuse_ops, fuse_keeper, fuse_inotify, http, rpc])
+  dependencies: [fuse_core, http, rpc])
 
 programs += executable('mount.appendfs', 'main.cc', 'command_line.cc',
   dependencies: [fuse, client, program],

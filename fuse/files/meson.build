@@ -1,5 +1,5 @@
 # Open files and directories, and the inodes that the kernel caches.
-fuse_files_lib = static_library('appendfs_fuse_files',
+fuse_files_sources = files(
   'virtual_xattrs.cc',
   'directory_handle.cc',
   'file_handle.cc',
@@ -13,8 +13,4 @@ fuse_files_lib = static_library('appendfs_fuse_files',
   'local_changes.cc',
   'page_cache_read.cc',
   'follower_tracker.cc',
-  'handle_journal.cc',
-  include_directories: root,
-  dependencies: [fuse_kernel, client_restart])
-fuse_files = declare_dependency(link_with: fuse_files_lib,
-  dependencies: [fuse_kernel, client_restart])
+  'handle_journal.cc')

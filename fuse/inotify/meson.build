@@ -1,5 +1,5 @@
 # The option `inotify`: repeats the changes of other hosts as calls on this mount.
-fuse_inotify_lib = static_library('appendfs_fuse_inotify',
+fuse_inotify_sources = files(
   'directory_tracker.cc',
   'event_queue.cc',
   'event_sender.cc',
@@ -10,7 +10,4 @@ fuse_inotify_lib = static_library('appendfs_fuse_inotify',
   'notifier_filter.cc',
   'notifier_process.cc',
   'read_only_guard.cc',
-  'watch_scanner.cc',
-  include_directories: root,
-  dependencies: fuse_state)
-fuse_inotify = declare_dependency(link_with: fuse_inotify_lib, dependencies: fuse_state)
+  'watch_scanner.cc')

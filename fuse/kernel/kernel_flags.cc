@@ -19,7 +19,7 @@ struct KernelFlag {
   unsigned long set, clear;
 };
 
-constexpr std::array<KernelFlag, 23> kFlags = {{
+constexpr std::array<KernelFlag, 23> kKernelFlags = {{
     {"ro", MS_RDONLY, 0},
     {"rw", 0, MS_RDONLY},
     {"nosuid", MS_NOSUID, 0},
@@ -46,7 +46,7 @@ constexpr std::array<KernelFlag, 23> kFlags = {{
 }};
 
 KernelFlag FlagNamed(std::string_view name) {
-  for (const KernelFlag& flag : kFlags)
+  for (const KernelFlag& flag : kKernelFlags)
     if (flag.name == name) return flag;
   return {};
 }

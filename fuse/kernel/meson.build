@@ -1,5 +1,5 @@
 # Requests of the kernel: their callers, threads, interrupts and timeouts.
-fuse_kernel_lib = static_library('appendfs_fuse_kernel',
+fuse_kernel_sources = files(
   'attributes.cc',
   'call_stats.cc',
   'caller.cc',
@@ -8,7 +8,4 @@ fuse_kernel_lib = static_library('appendfs_fuse_kernel',
   'interrupt_monitor.cc',
   'kernel_flags.cc',
   'request_timeout_guard.cc',
-  'request_threads.cc',
-  include_directories: root,
-  dependencies: [common, glog, threads])
-fuse_kernel = declare_dependency(link_with: fuse_kernel_lib, dependencies: [common, glog, threads])
+  'request_threads.cc')

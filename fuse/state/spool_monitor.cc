@@ -7,7 +7,7 @@
 namespace appendfs::fuse {
 namespace {
 
-constexpr Duration kPollInterval = std::chrono::seconds(1);
+constexpr Duration kSpoolPollInterval = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -27,7 +27,7 @@ void SpoolMonitor::Poll() {
     else
       LOG(INFO) << line.text;
   }
-  executor_->PostAfter(kPollInterval, [this] { Poll(); });
+  executor_->PostAfter(kSpoolPollInterval, [this] { Poll(); });
 }
 
 }  // namespace appendfs::fuse

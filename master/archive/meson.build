@@ -1,5 +1,5 @@
 # The metadata and the file data in an S3-compatible bucket.
-master_archive_lib = static_library('appendfs_master_archive',
+master_archive_sources = files(
   'archive_cluster.cc',
   'archive_keys.cc',
   'archive_monitor.cc',
@@ -22,9 +22,4 @@ master_archive_lib = static_library('appendfs_master_archive',
   'sweep_job.cc',
   'tier_policy.cc',
   'tiering_job.cc',
-  'upload_job.cc',
-  include_directories: root,
-  dependencies: [master_storage, master_state, rpc, s3, zstd, json],
-  override_options: less_optimized)
-master_archive = declare_dependency(link_with: master_archive_lib,
-  dependencies: [master_storage, master_state, rpc, s3])
+  'upload_job.cc')

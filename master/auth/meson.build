@@ -1,5 +1,5 @@
 # The CA, join tokens, key rotation and guests.
-master_auth_lib = static_library('appendfs_master_auth',
+master_auth_sources = files(
   'identity_binder.cc',
   'ca_rotation.cc',
   'crossing_links.cc',
@@ -17,8 +17,4 @@ master_auth_lib = static_library('appendfs_master_auth',
   'local_identity.cc',
   'removed_masters.cc',
   'server_bindings.cc',
-  'signing.cc',
-  include_directories: root,
-  dependencies: master_state,
-  override_options: less_optimized)
-master_auth = declare_dependency(link_with: master_auth_lib, dependencies: master_state)
+  'signing.cc')

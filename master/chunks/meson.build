@@ -70,6 +70,6 @@ master_chunks_lib = static_library('appendfs_master_chunks',
   'repair/tier_driver.cc',
   'cluster/chunk_summary.cc',
   include_directories: root,
-  dependencies: [master_state, links, rpc])
+  dependencies: [master_metadata, links, rpc])
 master_chunks = declare_dependency(link_with: master_chunks_lib,
-  dependencies: [master_state, links, rpc])
+  dependencies: [master_metadata, links, rpc])

@@ -14,7 +14,7 @@ namespace {
 using v1::Setting;
 using Home = SettingSpec::Home;
 
-constexpr uint64_t kSecond = 1000, kHour = 3600 * kSecond, kDay = 24 * kHour;
+constexpr uint64_t kOneSecond = 1000, kHour = 3600 * kOneSecond, kDay = 24 * kHour;
 constexpr uint64_t kMiB = 1 << 20, kTiB = kMiB << 20;
 constexpr std::array<std::string_view, 2> kOffOrOn = {"off", "on"};
 
@@ -23,7 +23,7 @@ constexpr SettingSpec kSettings[] = {
      "Memory in which each chunkserver caches cold data"},
     {"archive-keep", Setting::MILLISECONDS, Home::kMaster, kDay, 3650 * kDay, 7 * kDay,
      "How long one metadata backup per day is kept in the archive's bucket"},
-    {"archive-period", Setting::MILLISECONDS, Home::kMaster, kSecond, kDay, 600 * kSecond,
+    {"archive-period", Setting::MILLISECONDS, Home::kMaster, kOneSecond, kDay, 600 * kOneSecond,
      "How often new data and the metadata are copied to the archive's bucket, if there is one"},
     {"archive-rate", Setting::BYTES_PER_SECOND, Home::kServers, kMiB, kTiB, 64 * kMiB,
      "Bandwidth limit for uploads, verifications and recalls, per chunkserver"},
@@ -33,17 +33,17 @@ constexpr SettingSpec kSettings[] = {
      "Allowed difference in disk usage between two chunkservers"},
     {"compress", Setting::WORD, Home::kMaster, 0, 1, 0,
      "Whether files at rest are compressed, unless their directory has its own setting", kOffOrOn},
-    {"keep-merged", Setting::MILLISECONDS, Home::kMaster, 15 * kSecond, 366 * kDay, kDay,
+    {"keep-merged", Setting::MILLISECONDS, Home::kMaster, 15 * kOneSecond, 366 * kDay, kDay,
      "How long small chunks stay on disk after a merge, so that older backups can be restored"},
-    {"key-period", Setting::MILLISECONDS, Home::kMaster, 5 * kSecond, 3650 * kDay, 30 * kDay,
+    {"key-period", Setting::MILLISECONDS, Home::kMaster, 5 * kOneSecond, 3650 * kDay, 30 * kDay,
      "How often the key of each identity in a closed cluster is rotated"},
     {"log-level", Setting::WORD, Home::kAll, 0, kLogLevels.size() - 1, kInfoLevel,
      "Lowest severity that masters and chunkservers log", kLogLevels},
-    {"park-after", Setting::MILLISECONDS, Home::kServers, kSecond, kDay, 60 * kSecond,
+    {"park-after", Setting::MILLISECONDS, Home::kServers, kOneSecond, kDay, 60 * kOneSecond,
      "Time without an append after which a chunk is parked (marked idle)"},
     {"quarantine-keep", Setting::MILLISECONDS, Home::kMaster, 0, 366 * kDay, 3 * kDay,
      "How long replicas of chunks unknown to the metadata are kept; 0s: delete immediately"},
-    {"repair-after", Setting::MILLISECONDS, Home::kMaster, kSecond, kDay, 15 * kSecond,
+    {"repair-after", Setting::MILLISECONDS, Home::kMaster, kOneSecond, kDay, 15 * kOneSecond,
      "How long a chunkserver may be down before its chunks are re-replicated"},
     {"repair-rate", Setting::BYTES_PER_SECOND, Home::kFleet, kMiB, kTiB,
      ReplicationThrottleOptions().bytes_per_second,
@@ -56,7 +56,7 @@ constexpr SettingSpec kSettings[] = {
      "How often all data is read to detect corruption; 0s: only on request"},
     {"scrub-rate", Setting::BYTES_PER_SECOND, Home::kServers, kMiB, kTiB, 64 * kMiB,
      "Bandwidth limit for scrubbing, per disk"},
-    {"slow-append", Setting::MILLISECONDS, Home::kServers, 0, kHour, kSecond,
+    {"slow-append", Setting::MILLISECONDS, Home::kServers, 0, kHour, kOneSecond,
      "Chunkservers log the timing of each append that takes longer than this; 0s: off"},
     {"trash-keep", Setting::MILLISECONDS, Home::kTrash, 0, 36'500 * kDay, 0,
      "How long removed files stay in the trash; 0s: no trash"},

@@ -16,7 +16,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr Duration kPollInterval = std::chrono::seconds(1);
+constexpr Duration kClockPollInterval = std::chrono::seconds(1);
 
 // Returns the step size that is small enough for all retention and auto-seal periods, or nullopt if
 // none is set.
@@ -50,10 +50,11 @@ void RetentionClock::Tick(Executor& executor) {
   const Duration now = clock_.Monotonic();
   if (!step.ok() || !*step) {
     passed_until_ = now;
-    return executor.PostAfter(kPollInterval, again);
+    return executor.PostAfter(kClockPollInterval, again);
   }
   const Duration passed = now - passed_until_;
-  if (passed < **step) return executor.PostAfter(std::min(**step - passed, kPollInterval), again);
+  if (passed < **step)
+    return executor.PostAfter(std::min(**step - passed, kClockPollInterval), again);
   // Advance by one step at most, however late this tick is. Files that became idle since the last
   // tick recorded the clock value from the start of the step, so a larger jump would expire them
   // early.

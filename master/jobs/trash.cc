@@ -16,7 +16,7 @@
 namespace appendfs {
 namespace {
 
-constexpr Duration kTick = std::chrono::seconds(1);
+constexpr Duration kTrashTick = std::chrono::seconds(1);
 // Time for chunkservers to delete the purged chunks and report their new free space.
 constexpr Duration kSettle = std::chrono::seconds(15);
 constexpr uint64_t kSaveTimeIntervalNs = 3600ull * 1'000'000'000;
@@ -117,7 +117,7 @@ void Trash::Tick(Executor& executor) {
   const absl::StatusOr<bool> saves_time = MustSaveTime(time);
   if (!step.ok()) LOG(ERROR) << "the trash cannot be read: " << step.status().message();
   if (!step.ok() || (step->inodes().empty() && !saves_time.value_or(false)))
-    return executor.PostAfter(kTick, [this, &executor] { Tick(executor); });
+    return executor.PostAfter(kTrashTick, [this, &executor] { Tick(executor); });
   if (step->inodes().empty()) saved_time_ = time;
   v1::MetaOp op;
   *op.mutable_purge_trash() = *std::move(step);
@@ -126,7 +126,7 @@ void Trash::Tick(Executor& executor) {
     if (!result.ok()) return;  // the metadata log has failed, which stops the master
     if (result->has_error()) {
       LOG(ERROR) << "the trash cannot be purged: " << result->error().message();
-      return executor.PostAfter(kTick, [this, &executor] { Tick(executor); });
+      return executor.PostAfter(kTrashTick, [this, &executor] { Tick(executor); });
     }
     Discard(*result);
     if (result->id() != 0) LOG(INFO) << "purged " << result->id() << " files from the trash";

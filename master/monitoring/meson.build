@@ -5,8 +5,7 @@ page_assets = custom_target('page_assets',
     '@INPUT@'])
 
 # Events, the audit log, metrics and the web console.
-master_monitoring_lib = static_library('appendfs_master_monitoring',
-  page_assets,
+master_monitoring_sources = files(
   'audit_log.cc',
   'call_metrics.cc',
   'cluster_status.cc',
@@ -32,9 +31,4 @@ master_monitoring_lib = static_library('appendfs_master_monitoring',
   'preview/server_bytes.cc',
   'rate_history.cc',
   'rate_sampler.cc',
-  'usable_capacity.cc',
-  include_directories: root,
-  dependencies: [master_calls, master_expiry, master_archive, web],
-  override_options: less_optimized)
-master_monitoring = declare_dependency(link_with: master_monitoring_lib,
-  dependencies: [master_calls, master_expiry, master_archive, web])
+  'usable_capacity.cc')

@@ -63,9 +63,9 @@ master_raft_lib = static_library('appendfs_master_raft',
   'tables_checksummer.cc',
   'write_behind_tables.cc',
   include_directories: root,
-  dependencies: [master_chunks, master_storage])
+  dependencies: [master_chunks, master_metadata])
 master_raft = declare_dependency(link_with: master_raft_lib, sources: raft_header,
-  dependencies: [master_chunks, master_storage])
+  dependencies: [master_chunks, master_metadata])
 # Lets programs that are not installed find the library.
 with_engine = declare_dependency(dependencies: master_raft,
   link_args: '-Wl,-rpath,' + raft_directory)

@@ -12,8 +12,8 @@
 #include "common/security/certificate_authority.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
+#include "master/base/loopback_address.h"
 #include "master/raft/consensus_log.h"
-#include "master/server/loopback_address.h"
 #include "master/storage/data_directory.h"
 
 namespace appendfs {

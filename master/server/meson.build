@@ -1,5 +1,10 @@
 # A whole master without main(), so that tests can start one.
 master_server_lib = static_library('appendfs_master_server',
+  master_jobs_sources, master_expiry_sources, master_archive_sources, master_monitoring_sources,
+  master_services_sources, page_assets,
+  'command_line.cc',
+  'master_main.cc',
+  'offline.cc',
   'enroll.cc',
   'identity_updater.cc',
   'join_stream.cc',
@@ -18,12 +23,12 @@ master_server_lib = static_library('appendfs_master_server',
   'standby_backup_service.cc',
   'standby_registry_service.cc',
   include_directories: root,
-  dependencies: [master_services, master_raft, program, server_files],
+  dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files],
   override_options: less_optimized)
 master_server = declare_dependency(link_with: master_server_lib,
-  dependencies: [master_services, master_raft, program, server_files])
+  dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files])
 
-master_program = executable('appendfs-master', 'command_line.cc', 'main.cc', 'offline.cc',
+master_program = executable('appendfs-master', 'main.cc',
   include_directories: root,
   # Finds the Raft library relative to the program, because `./dev deb` installs from a copy.
   build_rpath: '$ORIGIN/../raft',

@@ -24,7 +24,7 @@ constexpr size_t kNamesPerPage = 20'000;
 constexpr int kMaxInspections = 3;
 
 // A result page under construction: the files, and all their chunks in one list.
-struct Page {
+struct FsckPage {
   v1::CheckTreeResponse response;
   std::vector<v1::Chunk> chunks;
   std::vector<int> files;  // for each chunk, the index of its file
@@ -52,7 +52,7 @@ class FsckService final : public v1::Fsck::CallbackService {
   absl::StatusOr<v1::CheckTreeResponse> DoCheckTree(const Context& context,
                                                     const v1::CheckTreeRequest& request) {
     APPENDFS_RETURN_IF_ERROR(CheckProtocol(request.version(), "the client"));
-    Page page;
+    FsckPage page;
     APPENDFS_RETURN_IF_ERROR(ReadNames(request, page));
     std::vector<v1::ChunkInfo> infos = context_.chunks.InspectChunks(page.chunks);
     for (int inspections = 1;
@@ -67,7 +67,7 @@ class FsckService final : public v1::Fsck::CallbackService {
     return std::move(page.response);
   }
 
-  absl::Status ReadNames(const v1::CheckTreeRequest& request, Page& page) {
+  absl::Status ReadNames(const v1::CheckTreeRequest& request, FsckPage& page) {
     const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
     APPENDFS_ASSIGN_OR_RETURN(const InodeId root, ResolvePath(*tables, request.path()));
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(*tables, root));
@@ -103,7 +103,7 @@ class FsckService final : public v1::Fsck::CallbackService {
   // Adds an entry to the page. If the page is full, sets the position at which the next page
   // starts.
   absl::Status Visit(const KeyValueReader& tables, const std::string& top, const TreeEntry& entry,
-                     uint32_t from_chunk, Page& page) {
+                     uint32_t from_chunk, FsckPage& page) {
     ++page.names;
     uint32_t chunks = 0;  // if the file continues on the next page, its next chunk index
     if (entry.type == v1::DIRECTORY) {

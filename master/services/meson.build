@@ -1,5 +1,5 @@
 # The gRPC services.
-master_services_lib = static_library('appendfs_master_services',
+master_services_sources = files(
   'admin_service.cc',
   'backup_sender.cc',
   'backup_service.cc',
@@ -21,9 +21,4 @@ master_services_lib = static_library('appendfs_master_services',
   'console_service.cc',
   'expiry_service.cc',
   'archive_service.cc',
-  'archive_access_service.cc',
-  include_directories: root,
-  dependencies: [master_monitoring, master_jobs, master_raft],
-  override_options: less_optimized)
-master_services = declare_dependency(link_with: master_services_lib,
-  dependencies: [master_monitoring, master_jobs, master_raft])
+  'archive_access_service.cc')

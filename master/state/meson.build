@@ -1,5 +1,5 @@
 # The metadata state machine, without threads or I/O.
-master_state_lib = static_library('appendfs_master_state',
+master_state_sources = files(
   'accepted_batches.cc',
   'compression_rules.cc',
   'directory_policy.cc',
@@ -49,7 +49,4 @@ master_state_lib = static_library('appendfs_master_state',
   'ops/expiry_operations.cc',
   'archive_rules.cc',
   'chunk_objects.cc',
-  'ops/archive_operations.cc',
-  include_directories: root,
-  dependencies: master_tables)
-master_state = declare_dependency(link_with: master_state_lib, dependencies: master_tables)
+  'ops/archive_operations.cc')

@@ -6,7 +6,7 @@ rocksdb_env_lib = static_library('appendfs_rocksdb_env',
 rocksdb_env = declare_dependency(link_with: rocksdb_env_lib, dependencies: rocksdb)
 
 # RocksDB, its write-ahead log, group commit and backups.
-master_storage_lib = static_library('appendfs_master_storage',
+master_storage_sources = files(
   'backup_file.cc',
   'check_tables.cc',
   'data_directory.cc',
@@ -19,8 +19,4 @@ master_storage_lib = static_library('appendfs_master_storage',
   'rocksdb_logger.cc',
   'rocksdb_logs.cc',
   'rocksdb_status.cc',
-  'rocksdb_tables.cc',
-  include_directories: root,
-  dependencies: [master_state, rocksdb_env])
-master_storage = declare_dependency(link_with: master_storage_lib,
-  dependencies: [master_state, rocksdb_env])
+  'rocksdb_tables.cc')

@@ -72,7 +72,7 @@ absl::StatusOr<std::optional<Mark>> ReadMark(FileSystem& files, const std::strin
   return mark;
 }
 
-absl::Status Damaged(const std::string& path, std::string_view how) {
+absl::Status DamagedMarker(const std::string& path, std::string_view how) {
   return MakeError(v1::INPUT_OUTPUT,
                    StrCat(path, ", the newest log of the metadata, ", how, kRemedy));
 }
@@ -114,12 +114,12 @@ absl::Status WalMarker::Check(FileSystem& files, const std::string& directory) {
                      StrCat("metadata in ", directory, ": there is no log (*.log)", kRemedy));
   if (!mark || newest > mark->number) return absl::OkStatus();
   const std::string path = StrCat(directory, "/", mark->name);
-  if (newest != mark->number) return Damaged(path, "is missing");
+  if (newest != mark->number) return DamagedMarker(path, "is missing");
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<LocalFile> file,
                             files.Open(path, FileSystem::OpenMode::kRead));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t bytes, file->Size());
   if (bytes < mark->bytes)
-    return Damaged(path, StrCat("is cut short: ", bytes, " bytes of ", mark->bytes));
+    return DamagedMarker(path, StrCat("is cut short: ", bytes, " bytes of ", mark->bytes));
   return absl::OkStatus();
 }
 

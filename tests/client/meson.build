@@ -18,7 +18,7 @@ test('client_appender_model',
 test('client_meta_cache_model',
   executable('client_meta_cache_model_test', 'meta/meta_cache_model.cc', 'meta/meta_cache_model_test.cc',
     include_directories: root,
-    dependencies: [client, master_sessions, gtest]),
+    dependencies: [client, master_metadata, gtest]),
   suite: 'unit', protocol: 'gtest')
 test('client_follow',
   executable('client_follow_test', 'follow/path_follower_test.cc',

@@ -30,4 +30,4 @@ test('fuse_kernel_mount', exe, suite: 'unit', protocol: 'gtest', timeout: 120)
 
 test('fuse_keeper', executable('fuse_keeper_test',
     'keeper/pending_requests_test.cc', 'keeper/restart_policy_test.cc',
-    dependencies: [fuse_keeper, gtest], override_options: unoptimized), suite: 'unit', protocol: 'gtest')
+    dependencies: [fuse_core, gtest], override_options: unoptimized), suite: 'unit', protocol: 'gtest')

@@ -16,7 +16,7 @@ if get_option('tests')
   # Runs every target on its seeds, so that a target cannot break unnoticed between fuzzing runs.
   test('fuzz_targets', executable('fuzz_targets_test', fuzz_targets, 'fuzz_targets_test.cc',
       include_directories: root,
-      dependencies: [chunk_store, chunkserver_search, client, master_storage, memory_tables, program, s3, gtest],
+      dependencies: [chunk_store, chunkserver_engine, client, master_metadata, memory_tables, program, s3, gtest],
       override_options: unoptimized),
     suite: 'unit', protocol: 'gtest')
 endif

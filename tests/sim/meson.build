@@ -19,7 +19,7 @@ appendfs_sim = executable('appendfs-sim',
   'sim_tables.cc', 'simulation.cc', 'paused_client_faults.cc', 'fault_targets.cc', 'failover_faults.cc', 'world.cc',
   'rollback_faults.cc', 'sim_peer_links.cc',
   include_directories: root,
-  dependencies: [sim_file_system, chunkserver_engine, chunk_store, master_chunks, master_storage, master_sessions, master_jobs, master_calls, master_raft, with_engine, client, cli11, glog],
+  dependencies: [sim_file_system, chunkserver_engine, chunk_store, master_chunks, master_metadata, master_server, master_calls, master_raft, with_engine, client, cli11, glog],
   pie: sanitized,
   link_args: sanitized ? [] : ['-no-pie', '-Wl,--section-start=.appendfs_hash_seed=0x30000000'])
 # A few seeds only; ./dev test runs many after the unit tests.

@@ -1,17 +1,13 @@
 #include "master/monitoring/preview/preview.h"
 
 #include "common/str_cat.h"
+#include "master/base/loopback_address.h"
 #include "master/state/reads.h"
 
 namespace appendfs {
 namespace {
 
 constexpr uint32_t kOthersRead = 04, kOthersSearch = 01;
-
-bool IsLoopbackAddress(std::string_view address) {
-  return address.starts_with("localhost:") || address.starts_with("127.") ||
-         address.starts_with("[::1]:");
-}
 
 absl::Status CheckOthers(const KeyValueReader& tables, uint32_t wanted, std::string_view path) {
   APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(tables, path));

@@ -14,7 +14,7 @@ namespace {
 // The timeout for trying all replicas of a chunk. It is short, because a user is waiting for the
 // page.
 constexpr Duration kTotalTimeout = std::chrono::seconds(2);
-constexpr Duration kServerTimeout = std::chrono::milliseconds(600);
+constexpr Duration kPreviewReadTimeout = std::chrono::milliseconds(600);
 
 bool IsFinal(const v1::Chunk& chunk) {
   return chunk.state() == v1::SEALED || chunk.state() == v1::PARKED;
@@ -42,7 +42,7 @@ absl::StatusOr<CallLink::Answer> ServerBytes::CallServer(const std::string& addr
   };
   auto waiting = std::make_shared<Waiting>();
   links_.To(address, cluster_uuid_)
-      ->Call(std::move(call), std::min(deadline, clock_.Monotonic() + kServerTimeout),
+      ->Call(std::move(call), std::min(deadline, clock_.Monotonic() + kPreviewReadTimeout),
              [waiting](absl::StatusOr<CallLink::Answer> answer) {
                waiting->answer = std::move(answer);
                waiting->answered.Notify();

@@ -1,9 +1,9 @@
 executable('appendfs-master-bench', 'fleet.cc', 'main.cc', 'bench_master.cc', '../frame.cc', '../meter.cc',
   include_directories: root,
-  dependencies: [master_storage, master_sessions, master_chunks, master_calls, cli11])
+  dependencies: [master_metadata, master_chunks, master_calls, cli11])
 executable('appendfs-takeover-bench', 'takeover.cc', '../meter.cc',
   include_directories: root,
   dependencies: [master_server, memory_tables])
 executable('appendfs-fill-master', 'fill.cc', '../frame.cc', '../meter.cc',
   include_directories: root,
-  dependencies: [master_storage, cli11])
+  dependencies: [master_metadata, cli11])

@@ -1,3 +1,3 @@
 test('archive_objects', executable('archive_objects_test', 'object_reader_test.cc',
-    include_directories: root, dependencies: [chunkserver_archive, gtest], override_options: unoptimized),
+    include_directories: root, dependencies: [chunkserver_engine, gtest], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')

@@ -25,7 +25,7 @@ test('compressed_file', executable('compressed_file_test', 'compressed_file_test
   suite: 'unit', protocol: 'gtest')
 test('compressor', executable('compressor_test', '../compression/compressor_test.cc',
     '../compression/compression_throttle_test.cc',
-    include_directories: root, dependencies: [chunk_store, chunkserver_compression, gtest, gmock], override_options: unoptimized),
+    include_directories: root, dependencies: [chunk_store, chunkserver_engine, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest', timeout: 120)
 
 # The tests of checksums, file formats and the journal, for `./dev matrix arm64`.

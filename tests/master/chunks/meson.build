@@ -11,7 +11,7 @@ test('master_chunk_manager', executable('master_chunk_manager_test',
     'manager_stop_test.cc', 'manager_tail_test.cc', 'manager_takeover_test.cc',
     'manager_quarantine_test.cc', 'manager_rollback_test.cc', 'manager_slow_server_test.cc',
     'manager_copysets_test.cc', 'manager_large_status_test.cc',
-    include_directories: root, dependencies: [master_chunks, master_storage, memory_tables, gtest, gmock], override_options: unoptimized),
+    include_directories: root, dependencies: [master_chunks, master_metadata, memory_tables, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('master_server_client', executable('server_client_test', 'server_client_test.cc',
     include_directories: root, dependencies: [master_calls, gtest, gmock], override_options: unoptimized),

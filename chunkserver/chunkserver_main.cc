@@ -1,0 +1,115 @@
+#include "chunkserver/chunkserver_main.h"
+
+#include <glog/logging.h>
+
+#include <atomic>
+#include <chrono>
+
+#include "chunkserver/check_program.h"
+#include "chunkserver/chunkserver_process.h"
+#include "common/config/option_values.h"
+#include "common/config/program.h"
+#include "common/util/failure_domain.h"
+
+namespace appendfs {
+
+int ChunkserverMain(int argc, char** argv) {
+  constexpr char kName[] = "appendfs-chunkserver";
+  ChunkserverOptions options;
+  options.listen = "127.0.0.1:9410";
+  Program program(kName, "Stores chunk replicas and orders appends to them.");
+  std::vector<std::string> check;
+  program
+      .Add("--data-dir", options.data_dirs,
+           "Directory for chunk replicas, one per disk; for several, repeat the flag or separate "
+           "them with commas")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->type_name("DIR")
+      ->default_str("");
+  program.app()
+      .add_option("--check", check, "Verify data directories that are not in use, then exit")
+      ->type_name("DIR");
+  program.Add("--listen", options.listen, "HOST:PORT to serve on")
+      ->transform(AddressWith(kChunkserverPort, AddressUse::kListen));
+  program
+      .Add("--advertise", options.advertise,
+           "HOST:PORT that clients and other servers use to reach this chunkserver (default: the "
+           "--listen address, with a wildcard host such as 0.0.0.0 replaced by this machine's host "
+           "name)")
+      ->transform(AddressWith(kChunkserverPort, AddressUse::kConnect));
+  program.Add("--http", options.http,
+              "HOST:PORT for /metrics, /healthz and /readyz, or 'none' to disable HTTP (default: "
+              "the --listen port plus one)");
+  program
+      .Add("--master", options.master,
+           "HOST:PORT of the master, or a comma-separated list of masters (default: the masters "
+           "through which this server joined, otherwise 127.0.0.1:9400)")
+      ->transform(AddressesWith(kMasterPort));
+  program.Add("--join", options.join,
+              "Invitation (join token) for a closed (mutual TLS) cluster, as printed by 'appendfs "
+              "admin invite server', or the absolute PATH of a file that contains it; ignored "
+              "while this server has a valid identity");
+  program.Add("--identity", options.identity,
+              "PEM file with this server's private key and certificate for a closed cluster "
+              "(default: identity.pem in each data directory)");
+  program.Add("--domain", options.domain,
+              "Failure domain of this server, from widest to narrowest level, such as "
+              "rack=r1,host=h7 (default: host= followed by this machine's host name)");
+  const CLI::Option* park_after =
+      program
+          .Add("--park-after", options.park_after,
+               "Seconds without an append after which a chunk is parked")
+          ->transform(TimeIn(std::chrono::seconds(1)));
+  const CLI::Option* park_slow_after =
+      program
+          .Add("--park-slow-after", options.park_slow_after,
+               "Seconds without an append after which the chunk of a slow log is parked; a log is "
+               "slow if a shorter pause has already caused it to be parked. The default does not "
+               "apply if park-after is set")
+          ->transform(TimeIn(std::chrono::seconds(1)));
+  program
+      .Add("--scrub-period", options.scrub_period,
+           "Days in which the scrub reads and verifies all stored data once; with 0, it runs only "
+           "on 'appendfs admin scrub --now'")
+      ->transform(TimeIn(std::chrono::hours(24)));
+  program
+      .Add("--scrub-rate", options.scrub_rate,
+           "Maximum scrub rate for each disk, in MiB per second")
+      ->transform(BytesIn(1 << 20))
+      ->check(CLI::Range(1, 1 << 20));
+  if (int code = program.Parse(argc, argv); code >= 0) return code;
+  if (!check.empty()) return CheckProgram(kName, check);
+  if (options.data_dirs.empty()) {
+    PrintError(kName, "--data-dir is required (see appendfs-chunkserver --help)");
+    return 2;
+  }
+
+  options.park_after_is_set = park_after->count() > 0;
+  options.park_slow_after_is_set = park_slow_after->count() > 0;
+  if (options.domain.empty()) options.domain = HostDomain();
+  if (auto parts = ParseDomain(options.domain); !parts.ok()) {
+    PrintError(kName, std::string(parts.status().message()));
+    return 2;
+  }
+
+  program.ExitOnSignals();
+  std::atomic<bool> refused{false};
+  auto process = ChunkserverProcess::Start(options, [&](absl::Status why) {
+    PrintError(kName, std::string(why.message()));
+    refused = true;
+    program.Stop();
+  });
+  if (!process.ok()) {
+    PrintError(kName, std::string(process.status().message()));
+    return 1;
+  }
+  LOG(INFO) << "serving " << options.data_dirs.size() << " data directories at "
+            << (*process)->address();
+  program.WaitForStop();
+  LOG(INFO) << "stopping";
+  process->reset();
+  return refused ? 1 : 0;
+}
+
+}  // namespace appendfs
