@@ -30,9 +30,18 @@ add_project_arguments(cpp.get_supported_arguments(
 
 root = include_directories('.')
 
-# For targets that handle neither file data nor the metadata requests of clients. -O1 saves about a
-# third of their compile time.
-less_optimized = get_option('optimization') == '2' ? ['optimization=1'] : []
+# Options of targets, by how much their speed matters. Targets without any are the data path.
+less_optimized = []      # administration and startup
+background_options = []  # the management of chunks, and the S3 client
+frontend_options = []    # generated messages, and the CLI's file subcommands
+if get_option('optimization') == '2'
+  less_optimized = ['optimization=1']
+  if get_option('trial')
+    less_optimized = ['optimization=g']
+    background_options = ['optimization=g']
+    frontend_options = ['optimization=1']
+  endif
+endif
 
 protobuf = dependency('protobuf')
 grpc = dependency('grpc++')
@@ -80,7 +89,9 @@ subdir('master')
 subdir('chunkserver')
 subdir('fuse')
 subdir('cli')
-subdir('csi')
+if not get_option('trial')
+  subdir('csi')
+endif
 subdir('man')
 subdir('go')
 subdir('python')

@@ -37,5 +37,6 @@ chunkserver_program = executable('appendfs-chunkserver', 'main.cc',
   include_directories: root,
   dependencies: [chunkserver_process, glog],
   install: true, install_dir: get_option('sbindir'),
-  override_options: less_optimized)
+  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
+  link_whole: [chunkserver_engine_lib, chunk_store_lib, links_lib])
 programs += chunkserver_program

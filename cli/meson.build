@@ -17,10 +17,12 @@ cli_admin_lib = static_library('appendfs_cli_admin',
   override_options: less_optimized)
 cli_files_lib = static_library('appendfs_cli_files', cli_copy_sources, cli_files_sources,
   'cli_main.cc',
-  dependencies: cli_support)
+  dependencies: cli_support,
+  override_options: frontend_options)
 cli = declare_dependency(link_with: [cli_files_lib, cli_admin_lib],
   dependencies: [cli_support, web])
 
 appendfs = executable('appendfs', 'main.cc', dependencies: cli, install: true,
-  override_options: less_optimized)
+  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
+  link_whole: [client_lib, search_lib, links_lib])
 programs += appendfs

@@ -56,7 +56,7 @@ messages_lib = static_library('appendfs_messages',
   custom_target(input: core_sources, output: 'core_messages.cc', command: join_messages),
   message_headers,
   link_whole: admin_messages_lib, include_directories: root, dependencies: protobuf,
-  cpp_args: quiet)
+  cpp_args: quiet, override_options: frontend_options)
 services_lib = static_library('appendfs_services', service_sources, message_headers,
   include_directories: root, dependencies: [grpc, protobuf], cpp_args: quiet,
   override_options: less_optimized)

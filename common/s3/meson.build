@@ -9,5 +9,6 @@ s3_lib = static_library('appendfs_s3',
   'signer.cc',
   'xml_elements.cc',
   include_directories: root,
-  dependencies: [security, dependency('libcurl', version: '>=7.87'), dependency('expat')])
+  dependencies: [security, dependency('libcurl', version: '>=7.87'), dependency('expat')],
+  override_options: background_options)
 s3 = declare_dependency(link_with: s3_lib, dependencies: security)

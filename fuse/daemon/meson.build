@@ -16,11 +16,15 @@ fuse_lib = static_library('appendfs_fuse',
 fuse = declare_dependency(link_with: fuse_lib,
   dependencies: [fuse_core, http, rpc])
 
-programs += executable('mount.appendfs', 'main.cc', 'command_line.cc',
+mount_main_lib = static_library('appendfs_mount_main', 'main.cc', 'command_line.cc',
+  dependencies: [fuse, client, program],
+  override_options: less_optimized)
+programs += executable('mount.appendfs',
+  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
+  link_whole: [fuse_core_lib, client_lib, links_lib, mount_main_lib],
   dependencies: [fuse, client, program],
   install: true,
-  install_dir: get_option('sbindir'),
-  override_options: less_optimized)
+  install_dir: get_option('sbindir'))
 # mount(8) uses this name for the type fuse.appendfs, which the kernel shows, and for remounts.
 install_symlink('mount.fuse.appendfs', pointing_to: 'mount.appendfs',
   install_dir: get_option('sbindir'))

@@ -36,5 +36,6 @@ master_program = executable('appendfs-master', 'main.cc',
   dependencies: master_server,
   install: true,
   install_dir: get_option('sbindir'),
-  override_options: less_optimized)
+  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
+  link_whole: [master_metadata_lib, master_calls_lib, master_raft_lib, links_lib])
 programs += master_program
