@@ -1,6 +1,9 @@
 # Optimizing takes half of the compiler's time, and most tests do not need it. Tests that try
 # thousands of cases are optimized like the programs.
 unoptimized = ['optimization=0']
+# gold links the test programs faster than the default linker.
+gtest = declare_dependency(dependencies: gtest,
+  link_args: cpp.get_supported_link_arguments('-fuse-ld=gold'))
 if get_option('planted')
   gtest = declare_dependency(dependencies: gtest, sources: files('plant_from_environment.cc'))
 endif

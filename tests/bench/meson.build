@@ -1,6 +1,10 @@
-executable('appendfs-bench', 'cluster.cc', 'frame.cc', 'library.cc', 'main.cc', 'meter.cc', 'workloads.cc',
+# `./dev build` and `./dev bench` compile these programs. No test needs them.
+benchmarks = []
+benchmarks += executable('appendfs-bench', 'cluster.cc', 'frame.cc', 'library.cc', 'main.cc', 'meter.cc', 'workloads.cc',
+  build_by_default: false,
   include_directories: root, link_with: c_library, dependencies: [absl, cli11, threads])
 subdir('consensus')
 subdir('links')
 subdir('master')
 subdir('fleet')
+alias_target('benchmarks', benchmarks)

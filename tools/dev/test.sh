@@ -31,15 +31,21 @@ first_fresh_seed() {
   fi
 }
 
-# simulation_tests FILTER [SECONDS]: the known seeds, then new ones for SECONDS (a minute).
+# simulation_tests FILTER SECONDS: the known seeds, then new ones for SECONDS.
 # It uses all cores, so no test with a timeout may run beside it at the same priority.
 simulation_tests() {
-  local filter=$1 seconds=${2:-60}
+  local filter=$1 seconds=$2
   rm -f "$BUILD/simulation-tests.xml"
   [[ simulation == *"$filter"* ]] || return 0
   "$BUILD/tests/sim/appendfs-sim" --seeds 200 --fresh-seconds "$seconds" \
     --fresh-from "$(first_fresh_seed)" --junit "$BUILD/simulation-tests.xml" </dev/null
 }
+
+# The other tests mostly wait. At idle priority, the simulator uses the CPU time that they leave.
+idle_simulation_tests() (
+  chrt --idle --pid 0 "$BASHPID"
+  simulation_tests "$@" >"$BUILD/simulation-tests.out" 2>&1
+)
 
 # pytest_system NAME WHERE FILTER OPTION...: what it found goes to NAME.xml.
 # A failed test is rerun only if it is marked with a reason (tests/system/reruns.py).
@@ -86,9 +92,12 @@ run_tests() {
     $PYTHON tools/dev/sum_tests.py "${failed[*]}" "$BUILD/system-tests.xml"
     return
   fi
+  idle_simulation_tests "$filter" 120 &
+  local simulation=$!
   (unit_tests "$BUILD" "$filter") || failed+=(unit)
-  simulation_tests "$filter" || failed+=(simulation)
   system_tests "$filter" || failed+=(system)
+  wait "$simulation" || failed+=(simulation)
+  cat "$BUILD/simulation-tests.out"
   $PYTHON tools/dev/sum_tests.py "${failed[*]}" \
     "$BUILD/meson-logs/testlog.junit.xml" "$BUILD/simulation-tests.xml" \
     "$BUILD"/system-tests{,-chaos,-alone}.xml
@@ -98,11 +107,7 @@ run_tests() {
 run_quick_tests() {
   local failed=() simulation
   rm -f "$BUILD/system-tests.xml"
-  # The other tests mostly wait. At idle priority, the simulator uses the CPU time that they leave.
-  (
-    chrt --idle --pid 0 "$BASHPID"
-    simulation_tests '' 0
-  ) >"$BUILD/simulation-tests.out" 2>&1 &
+  idle_simulation_tests '' 0 &
   simulation=$!
   (unit_tests "$BUILD" '') || failed+=(unit)
   suite_tests posix || failed+=(system)

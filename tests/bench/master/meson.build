@@ -1,9 +1,12 @@
-executable('appendfs-master-bench', 'fleet.cc', 'main.cc', 'bench_master.cc', '../frame.cc', '../meter.cc',
+benchmarks += executable('appendfs-master-bench', 'fleet.cc', 'main.cc', 'bench_master.cc', '../frame.cc', '../meter.cc',
+  build_by_default: false,
   include_directories: root,
   dependencies: [master_metadata, master_chunks, master_calls, cli11])
-executable('appendfs-takeover-bench', 'takeover.cc', '../meter.cc',
+benchmarks += executable('appendfs-takeover-bench', 'takeover.cc', '../meter.cc',
+  build_by_default: false,
   include_directories: root,
   dependencies: [master_server, memory_tables])
-executable('appendfs-fill-master', 'fill.cc', '../frame.cc', '../meter.cc',
+benchmarks += executable('appendfs-fill-master', 'fill.cc', '../frame.cc', '../meter.cc',
+  build_by_default: false,
   include_directories: root,
   dependencies: [master_metadata, cli11])
