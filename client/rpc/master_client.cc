@@ -216,6 +216,9 @@ class LinkMasterClient final : public MasterClient {
     if (!InterruptionStatus().ok()) return Abandoned(request, /*sent=*/false);
     bool no_leader = false;
     absl::Status error;
+    // Retries visit the followers too. Their NOT_LEADER must not hide why the leader refuses.
+    absl::Status refusal;
+    std::string refused_by;
     while (true) {
       const LeaderConnection::LeaderLink route = connection_->Current();
       const uint64_t meant_for = connection_->incarnation();
@@ -243,7 +246,16 @@ class LinkMasterClient final : public MasterClient {
       if (error.ok() || timeout >= kMinConclusiveAttempt ||
           !HasReason(answer.status(), v1::TIMED_OUT))
         error = answer.status();
-      if (left <= backoff.next()) return no_leader ? NoLeaderError() : error;
+      if (HasReason(answer.status(), v1::NOT_READY) && route.link->incarnation() != 0) {
+        refusal = answer.status();
+        refused_by = route.link->address();
+      } else if (route.link->address() == refused_by && !HasReason(error, v1::NOT_READY)) {
+        refusal = absl::OkStatus();
+      }
+      if (left <= backoff.next()) {
+        if (!no_leader) return error;
+        return refusal.ok() ? NoLeaderError() : refusal;
+      }
       if (HasReason(answer.status(), v1::NOT_LEADER) &&
           connection_->HasOtherIncarnation(route, meant_for))
         continue;
