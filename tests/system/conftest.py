@@ -53,7 +53,6 @@ def pytest_configure(config):
         "alone: fills disks, takes all cores or measures; ./dev test runs no other test beside it",
     )
     config.addinivalue_line("markers", "several_masters: needs the consensus engine")
-    config.addinivalue_line("markers", "slow: skipped if APPENDFS_SKIP_SLOW is 1")
     config.addinivalue_line("markers", reruns.MARKER)
 
 
@@ -67,8 +66,6 @@ def pytest_collection_modifyitems(items):
     items.sort(key=lambda item: item.path.stem not in LONGEST)
     for item in items:
         reruns.apply_marker(item)
-        if item.get_closest_marker("slow") and os.environ.get("APPENDFS_SKIP_SLOW") == "1":
-            item.add_marker(pytest.mark.skip(reason="a slow test: run ./dev matrix slow"))
     reason = reason_to_skip()
     if reason:
         for item in items:

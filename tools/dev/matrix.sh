@@ -1,6 +1,6 @@
 # Sourced by ./dev: the tests on other distributions and processors. They are too slow for CI.
 
-MATRIX_JOBS=(client packages upgrade trixie arm64 slow)
+MATRIX_JOBS=(client packages upgrade trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
 UPGRADE_FROM=41b7296
 
@@ -37,12 +37,6 @@ matrix_upgrade() {
   )
   verb_deb --quick
   matrix_tests upgrade
-}
-
-matrix_slow() {
-  verb_build all
-  APPENDFS_SKIP_SLOW=0 APPENDFS_POWER_LOSS=$PWD/$BUILD/$POWER_LOSS \
-    pytest_system matrix-slow tests/system '' -m slow -n 3
 }
 
 matrix_trixie() {

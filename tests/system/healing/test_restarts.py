@@ -10,7 +10,6 @@ TIMES = int(os.environ.get("APPENDFS_RESTARTS", "20"))
 
 
 @pytest.mark.seconds(120 + 15 * TIMES)
-@pytest.mark.slow
 def test_everything_restarts_at_once_again_and_again(make_cluster, tmp_path):
     cluster = make_cluster()
     files = [Writing(cluster, tmp_path, path=f"f{i}", name=f"w{i}") for i in range(3)]

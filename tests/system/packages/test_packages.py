@@ -97,7 +97,6 @@ def raise_version(machine: Machine) -> str:
                        "Version").strip()
 
 
-@pytest.mark.slow
 def test_packages_install_serve_upgrade_and_go(machine: Machine) -> None:
     machine.shell("dpkg --install /packages/*.deb")
     assert not machine.has("/var/lib/appendfs/master"), "a cluster was begun by installing"
@@ -144,7 +143,6 @@ with appendfs.connect("localhost:9400").open("/log", "a") as log:
     assert not machine.has("/var/lib/appendfs-cluster/master")
 
 
-@pytest.mark.slow
 def test_systemd_is_told_of_units_and_of_what_is_removed(machine: Machine) -> None:
     """What stands in for it writes down what it is asked, and stops nothing."""
     machine.shell("""
