@@ -169,8 +169,9 @@ void Program::ApplyEnvironmentDefaults() {
     const std::string variable = absl::StrReplaceAll(
         option->get_envname(), {{kVariablePrefix, StrCat(kVariablePrefix, "DEFAULT_")}});
     const char* const value = std::getenv(variable.c_str());
+    // Unless asked to, CLI11 2.4 does not store the default of a flag in the flag's variable.
     if (value != nullptr && *value != '\0')
-      option->required(false)->default_val(std::string(value));
+      option->required(false)->run_callback_for_default()->default_val(std::string(value));
   }
 }
 

@@ -207,6 +207,16 @@ TEST_F(ProgramTest, SystemdUnitDefault_HasTheLowestPrecedence) {
   ::unsetenv("APPENDFS_DEFAULT_DATA_DIR");
 }
 
+// The master's unit creates a closed cluster with such a default.
+TEST_F(ProgramTest, SystemdUnitDefault_AppliesToAFlag) {
+  ::setenv("APPENDFS_DEFAULT_VERBOSE", "true", 1);
+  auto verbose = [](Program&, const Values& values) { return values.verbose ? 7 : 8; };
+  EXPECT_EQ(Run({}, verbose).code, 7);
+  EXPECT_EQ(Run({"--config", Config("verbose = false\n")}, verbose).code, 8);
+  EXPECT_EQ(Run({"--verbose=false"}, verbose).code, 8);
+  ::unsetenv("APPENDFS_DEFAULT_VERBOSE");
+}
+
 TEST_F(ProgramTest, BadValue_SaysWhereItWasWritten) {
   auto never = [](Program&, const Values&) { return 0; };
   EXPECT_THAT(Run({"--config", Config("\ncount = many\n")}, never).errors, HasSubstr("conf:2: "));

@@ -1,5 +1,6 @@
 """The packages on minimal Debian 12 and 13 systems, alone and in one cluster."""
 
+import json
 from collections.abc import Callable
 
 import pytest
@@ -22,6 +23,7 @@ def test_cluster_serves_and_takes_hosts_of_the_other_release(
     first = boot(suites[0])
     first.apt_install("procps", *PACKAGES[suites[0]].glob("appendfs*.deb"))
     servers = start_servers(first)
+    assert json.loads(first.run("appendfs", "admin", "status", "--json", check=False))["closed"]
     assert first.shell(f"{MOUNT}; echo alone >>/mnt/old; appendfs cat /old") == "alone\n"
 
     second = boot(suites[1], network_of=first.pid)
