@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -85,37 +86,46 @@ class GrpcLockClient final : public LockClient {
                                        std::function<void(grpc::Status)>);
 
   template <class Request, class Response>
+  struct Call {
+    std::shared_ptr<const Peer> peer;
+    grpc::ClientContext context;
+    Request request;
+    Response response;
+    Done<Response> done;
+  };
+
+  template <class Request, class Response>
   void Start(Method<Request, Response> method, const Request& request, Duration deadline,
              Done<Response> done) {
-    struct Call {
-      grpc::ClientContext context;
-      Request request;
-      Response response;
-      Done<Response> done;
-    };
-    auto* call = new Call{.request = request, .done = std::move(done)};
+    auto* call = new Call<Request, Response>{.request = request, .done = std::move(done)};
     SetDeadline(call->context,
                 std::max<Duration>(deadline - clock_.Monotonic(), std::chrono::milliseconds(10)));
-    const std::shared_ptr<const Peer> peer = Begin(&call->context);
-    if (peer == nullptr) {
+    call->peer = Begin(&call->context);
+    if (call->peer == nullptr) {
       std::move(call->done)(MakeError(v1::SHUTTING_DOWN, "the client was closed"));
       delete call;
       return;
     }
-    (peer->stub->async()->*method)(
-        &call->context, &call->request, &call->response, [this, call, peer](grpc::Status status) {
-          const std::string name = StrCat("master ", peer->address);
-          const absl::Status error = MakeDenialRetriable(*peer, ToError(status, name));
-          if (!AcceptResponse(peer->address, error))
-            std::move(call->done)(
-                MakeError(v1::UNREACHABLE, StrCat(name, " is no longer the leader")));
-          else if (error.ok())
-            std::move(call->done)(std::move(call->response));
-          else
-            std::move(call->done)(error);
-          End(&call->context);
-          delete call;
-        });
+    // Not in the constructor, because most clients never use a lock and need no such threads.
+    std::call_once(first_call_, [this] { callback_threads_ = RetainCallbackThreads(); });
+    const std::shared_ptr<const Peer> peer = call->peer;  // the call may end before this returns
+    (peer->stub->async()->*method)(&call->context, &call->request, &call->response,
+                                   [this, call](const grpc::Status& status) {
+                                     Complete(*call, status);
+                                     End(call);
+                                   });
+  }
+  template <class Request, class Response>
+  void Complete(Call<Request, Response>& call, const grpc::Status& status) {
+    Done<Response> done = std::move(call.done);
+    const std::string name = StrCat("master ", call.peer->address);
+    const absl::Status error = MakeDenialRetriable(*call.peer, ToError(status, name));
+    if (!AcceptResponse(call.peer->address, error))
+      std::move(done)(MakeError(v1::UNREACHABLE, StrCat(name, " is no longer the leader")));
+    else if (error.ok())
+      std::move(done)(std::move(call.response));
+    else
+      std::move(done)(error);
   }
   // A master that stops or loses leadership cancels its calls, which looks like a cancellation by
   // the caller. Map that to UNREACHABLE, because a program waiting for a lock would otherwise see
@@ -143,9 +153,12 @@ class GrpcLockClient final : public LockClient {
     running_[context] = peer->address;
     return peer;
   }
-  void End(grpc::ClientContext* context) {
+  // Releases the call's channel before Stop can return; see RetainCallbackThreads.
+  template <class Request, class Response>
+  void End(Call<Request, Response>* call) {
     absl::MutexLock lock(&mutex_);
-    running_.erase(context);
+    running_.erase(&call->context);
+    delete call;
   }
   // Returns true if `address` is still the current master, so that its response is valid. Advances
   // to the next master if this one was unreachable or not the leader.
@@ -159,6 +172,8 @@ class GrpcLockClient final : public LockClient {
 
   const Clock& clock_;
   const std::shared_ptr<Credentials> credentials_;  // if null, the client uses plaintext
+  std::once_flag first_call_;
+  std::shared_ptr<void> callback_threads_;
   absl::Mutex mutex_;
   // The known masters; entries are never removed.
   std::vector<std::shared_ptr<const Peer>> peers_ ABSL_GUARDED_BY(mutex_);

@@ -1,6 +1,7 @@
 #include "common/rpc/channel.h"
 
 #include <grpcpp/create_channel.h>
+#include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/security/tls_credentials_options.h>
 #include <grpcpp/support/channel_arguments.h>
@@ -9,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_replace.h"
+#include "absl/synchronization/notification.h"
 #include "common/rpc/deadline.h"
 #include "common/rpc/interceptors.h"
 #include "common/rpc/prepare.h"
@@ -114,6 +116,21 @@ std::shared_ptr<grpc::Channel> MakeChannel(const std::string& address,
   grpc::ChannelArguments arguments;
   arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, address);
   return Make(Target(found), {address, credentials, role}, arguments);
+}
+
+std::shared_ptr<void> RetainCallbackThreads() {
+  PrepareGrpc();
+  // Without credentials, a channel connects to nothing and fails every call immediately.
+  const std::shared_ptr<grpc::Channel> channel = grpc::CreateChannel("", nullptr);
+  grpc::ClientContext context;
+  const grpc::Slice empty;
+  const grpc::ByteBuffer request(&empty, 1);
+  grpc::ByteBuffer response;
+  absl::Notification failed;
+  grpc::GenericStub(channel).UnaryCall(&context, "/", grpc::StubOptions(), &request, &response,
+                                       [&failed](const grpc::Status&) { failed.Notify(); });
+  failed.WaitForNotification();
+  return channel;
 }
 
 void SetDeadline(grpc::ClientContext& context, Duration from_now) {

@@ -27,6 +27,12 @@ std::shared_ptr<grpc::Channel> MakeChannel(
     const std::string& address, const std::vector<std::string>& found,
     const std::shared_ptr<Credentials>& credentials = nullptr, v1::Role role = v1::ROLE_MASTER);
 
+// Keeps gRPC's callback threads running until the result is destroyed, which must not happen on one
+// of them. gRPC joins these threads when the last channel that has made a callback call is
+// destroyed, and aborts if that happens inside a callback. So a client of the callback API holds
+// this from before its first call until its callbacks have released their channels.
+std::shared_ptr<void> RetainCallbackThreads();
+
 void SetDeadline(grpc::ClientContext& context, Duration from_now);
 
 }  // namespace appendfs

@@ -207,6 +207,8 @@ class GrpcServerClient final : public ServerClient {
     return stub;
   }
 
+  const std::shared_ptr<void> callback_threads_ = RetainCallbackThreads();
+
   const std::shared_ptr<Credentials> credentials_;  // null if TLS is not used
   const SystemClock clock_{};
   absl::Mutex mutex_;

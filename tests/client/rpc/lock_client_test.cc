@@ -8,6 +8,7 @@
 #include "absl/synchronization/notification.h"
 #include "common/str_cat.h"
 #include "proto/locks.grpc.pb.h"
+#include "tests/common/temp_dir.h"
 
 namespace appendfs {
 namespace {
@@ -48,6 +49,26 @@ TEST(LockClient, MasterStopsWhileALockIsAwaited_IsUnreachable) {
   server->Shutdown(std::chrono::system_clock::now());
   answered.WaitForNotification();
   EXPECT_TRUE(HasReason(status, v1::UNREACHABLE)) << status;
+}
+
+// Runs no gRPC server, because a server would keep the callback threads running.
+TEST(LockClient, DestroyedWhileACallbackIsEnding_DoesNotCrash) {
+  const TempDir directory;
+  const SystemClock clock;
+  std::unique_ptr<LockClient> client = LockClient::Create("unix:" + directory / "none", clock);
+  absl::Notification answered, destroyed, released;
+  // Holds up the callback's thread until the client is gone, unless the client waits for it.
+  std::shared_ptr<void> delay(nullptr, [&](void*) {
+    destroyed.WaitForNotificationWithTimeout(absl::Milliseconds(300));
+    released.Notify();
+  });
+  client->Send(v1::TestLockRequest(), clock.Monotonic() + std::chrono::seconds(60),
+               [&answered, delay = std::move(delay)](const auto&) { answered.Notify(); });
+  answered.WaitForNotification();
+  client = nullptr;
+  EXPECT_TRUE(released.HasBeenNotified());
+  destroyed.Notify();
+  released.WaitForNotification();
 }
 
 }  // namespace

@@ -50,7 +50,7 @@ class ServerClientTest : public testing::Test {
   }
 
   FakePresence service_;
-  const std::unique_ptr<RpcServer> server_ = *RpcServer::Start("127.0.0.1:0", {&service_});
+  std::unique_ptr<RpcServer> server_ = *RpcServer::Start("127.0.0.1:0", {&service_});
   std::unique_ptr<ServerClient> client_ = MakeGrpcServerClient();
 };
 
@@ -95,6 +95,22 @@ TEST_F(ServerClientTest, Destroyed_CancelsPendingLookups) {
   client_ = nullptr;
   EXPECT_TRUE(answered);
   released->Notify();
+}
+
+// The master stops its gRPC server before this client, so a call can hold the last channel.
+TEST_F(ServerClientTest, CallbackReleasesTheLastChannel_DoesNotCrash) {
+  const std::string address = At("127.0.0.1");
+  server_ = nullptr;
+  absl::Notification started, answered;
+  client_->Call(address, v1::PresenceRequest(), seconds(20), [&](const auto& answer) {
+    started.WaitForNotification();
+    EXPECT_FALSE(answer.ok());
+    client_->Reconnect(address);
+    answered.Notify();
+  });
+  started.Notify();
+  answered.WaitForNotification();
+  client_ = nullptr;
 }
 
 // The server side of a command link. It responds only if `answers` is true.
