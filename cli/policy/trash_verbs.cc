@@ -41,11 +41,15 @@ absl::StatusOr<std::string> PathOrAll(const std::string& path) {
   return NormalizePath(path);
 }
 
+// Whether a listing has the removed files that enter the trash when they are closed.
+enum class OpenFiles { kExclude, kInclude };
+
 // Calls `visit` for each page of trashed files at or below `path`.
-absl::Status ForEachPage(const MasterAdminClient& master, const std::string& path,
+absl::Status ForEachPage(const MasterAdminClient& master, const std::string& path, OpenFiles open,
                          absl::FunctionRef<void(v1::ListTrashResponse&)> visit) {
   v1::ListTrashRequest request;
   request.set_path(path);
+  request.set_include_open(open == OpenFiles::kInclude);
   do {
     APPENDFS_ASSIGN_OR_RETURN(v1::ListTrashResponse page, master.Call(request));
     request.set_after(page.next());
@@ -61,7 +65,7 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
   Table table("rrlll");
   table.Add({"ID", "SIZE", "DELETED", "KEPT UNTIL", "PATH"});
   uint64_t keep_seconds = 0, bytes = 0, count = 0;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, [&](v1::ListTrashResponse& page) {
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kExclude, [&](auto& page) {
     keep_seconds = page.keep_seconds();
     for (const v1::TrashedFile& file : page.files()) {
       ++count;
@@ -90,7 +94,7 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
 // Returns the original path of a trashed file, or NO_ENTRY.
 absl::StatusOr<std::string> FindRemovedPath(const MasterAdminClient& master, uint64_t inode) {
   std::string path;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, "", [&](v1::ListTrashResponse& page) {
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, "", OpenFiles::kInclude, [&](auto& page) {
     for (const v1::TrashedFile& file : page.files())
       if (file.inode() == inode) path = file.path();
   }));
@@ -113,7 +117,7 @@ absl::StatusOr<ExitCode> Restore(const MasterAdminClient& master, const RestoreO
   } else {
     APPENDFS_ASSIGN_OR_RETURN(path, NormalizePath(options.what));
     std::vector<v1::TrashedFile> removed;
-    APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, [&](v1::ListTrashResponse& page) {
+    APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kInclude, [&](auto& page) {
       std::move(page.mutable_files()->begin(), page.mutable_files()->end(),
                 std::back_inserter(removed));
     }));
@@ -177,7 +181,7 @@ absl::Status CheckPathToPurge(const MasterAdminClient& master, const std::string
   if (!RequiresDirectory(typed)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, NormalizePath(typed));
   bool is_file = false;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, [&](v1::ListTrashResponse& page) {
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kExclude, [&](auto& page) {
     for (const v1::TrashedFile& file : page.files()) is_file |= file.path() == path;
   }));
   if (!is_file) return absl::OkStatus();

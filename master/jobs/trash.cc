@@ -202,7 +202,7 @@ absl::StatusOr<v1::ListTrashResponse> Trash::List(const v1::ListTrashRequest& re
   response.set_keep_seconds(keep);
   int scanned_entries = 0;
   std::string last;
-  APPENDFS_RETURN_IF_ERROR(ScanTrash(*tables, request.after(), [&](TrashEntry& entry) {
+  const auto add = [&](TrashEntry& entry) {
     if (++scanned_entries > kMaxScannedPerPage || response.files_size() == kFilesPerPage) {
       response.set_next(last);
       return false;
@@ -216,7 +216,12 @@ absl::StatusOr<v1::ListTrashResponse> Trash::List(const v1::ListTrashRequest& re
     file.set_deleted_by(entry.record.deleted_by());
     file.set_until_ns(entry.until_ns);
     return true;
-  }));
+  };
+  // Open files come first, so that one that enters the trash between two pages is not missed.
+  const bool lists_open = request.include_open() && !layout::DecodeTrashKey(request.after());
+  if (lists_open) APPENDFS_RETURN_IF_ERROR(ScanOpenRemovedFiles(*tables, request.after(), add));
+  if (response.next().empty())
+    APPENDFS_RETURN_IF_ERROR(ScanTrash(*tables, lists_open ? "" : request.after(), add));
 
   std::vector<v1::Chunk> open;
   std::vector<v1::TrashedFile*> files;

@@ -10,6 +10,7 @@
 #include "proto/master.pb.h"
 #include "proto/master_calls.pb.h"
 #include "proto/registry.pb.h"
+#include "proto/trash.pb.h"
 
 namespace appendfs {
 namespace {
@@ -40,6 +41,7 @@ TEST(Protocol, Additions_AreFieldsThatExist) {
   v1::FilePlan of_the_names;
   v1::MasterCall of_the_masters;
   v1::ConsensusMessage of_their_agreement;
+  v1::ListTrashRequest of_the_trash;
   const auto* pool = google::protobuf::DescriptorPool::generated_pool();
   for (const ProtocolAddition& addition : ProtocolAdditions()) {
     EXPECT_NE(pool->FindFieldByName(addition.field), nullptr) << addition.field;

@@ -103,13 +103,20 @@ absl::Status ApplySetTrash(const v1::SetTrashOp& request, Operation& operation) 
 absl::Status ApplyRestoreTrash(const v1::RestoreTrashOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
   const InodeId inode(request.inode());
-  absl::StatusOr<v1::InodeRecord> found = GetInodeOrTrashed(tables, inode);
-  if (HasReason(found.status(), v1::NO_ENTRY) || (found.ok() && found->trash_until_ns() == 0))
+  const auto not_in_trash = [inode] {
     return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, " is not in the trash"));
+  };
+  absl::StatusOr<v1::InodeRecord> found = GetInodeOrTrashed(tables, inode);
+  if (HasReason(found.status(), v1::NO_ENTRY)) return not_in_trash();
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord record, std::move(found));
-  const std::string key = layout::TrashKey(record.trash_until_ns(), inode);
+  // A removed file that is still open waits for the trash among the orphans.
+  const bool is_trashed = record.trash_until_ns() != 0;
+  const Table table = is_trashed ? Table::kTrash : Table::kOrphans;
+  const std::string key =
+      is_trashed ? layout::TrashKey(record.trash_until_ns(), inode) : layout::IdKey(inode);
   APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::TrashRecord> trash,
-                            GetRecord<v1::TrashRecord>(tables, Table::kTrash, key));
+                            GetRecord<v1::TrashRecord>(tables, table, key));
+  if (!is_trashed && (!trash || trash->path().empty())) return not_in_trash();
   if (!trash)
     return MakeError(
         v1::INPUT_OUTPUT,
@@ -151,7 +158,7 @@ absl::Status ApplyRestoreTrash(const v1::RestoreTrashOp& request, Operation& ope
   record.mutable_attributes()->set_nlink(1);
   record.mutable_attributes()->set_ctime_ns(operation.now_ns());
   PutInode(tables, record);
-  tables.Delete(Table::kTrash, key);
+  tables.Delete(table, key);
   APPENDFS_RETURN_IF_ERROR(AddName(operation, destination.at(), name, {inode, v1::REGULAR}));
   v1::RestoredFile& restored = *operation.result.mutable_restored();
   restored.set_inode(inode.value());

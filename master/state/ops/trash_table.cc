@@ -81,6 +81,22 @@ absl::Status ScanTrash(const KeyValueReader& tables, std::string_view after,
   return absl::OkStatus();
 }
 
+absl::Status ScanOpenRemovedFiles(const KeyValueReader& tables, std::string_view after,
+                                  const std::function<bool(TrashEntry&)>& visit) {
+  return tables.Scan(Table::kOrphans, "", after, [&](std::string_view key, std::string_view value) {
+    const std::optional<InodeId> inode = layout::DecodeIdKey<InodeId>(key);
+    TrashEntry entry;
+    // An orphan without a path will be purged, or is being purged (removal.cc).
+    if (key == after || !inode ||
+        !entry.record.ParseFromArray(value.data(), static_cast<int>(value.size())) ||
+        entry.record.path().empty())
+      return true;
+    entry.key = key;
+    entry.inode = *inode;
+    return visit(entry);
+  });
+}
+
 absl::StatusOr<bool> IsRetained(const KeyValueReader& tables, InodeId inode) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInodeOrTrashed(tables, inode));
   APPENDFS_ASSIGN_OR_RETURN(const Retention retention, RetentionFrom(tables, record.quota()));

@@ -35,6 +35,10 @@ struct TrashEntry {
 // after the key `after`, or at the beginning if that is empty.
 absl::Status ScanTrash(const KeyValueReader& tables, std::string_view after,
                        const std::function<bool(TrashEntry&)>& visit);
+// Like ScanTrash, for the removed files that enter the trash when they are closed (orphans). Their
+// keys are shorter than those of the trash, and their `until_ns` is 0.
+absl::Status ScanOpenRemovedFiles(const KeyValueReader& tables, std::string_view after,
+                                  const std::function<bool(TrashEntry&)>& visit);
 
 // The size of a file according to the metadata, and its last chunk if only the chunkservers know
 // that chunk's length.

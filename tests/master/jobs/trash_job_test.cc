@@ -119,6 +119,15 @@ class TrashJobTest : public MasterFixture {
     EXPECT_FALSE(ProposeAndWait(*opened_.log, unlink).value().has_error());
     return inode;
   }
+  uint64_t RemoveOpenFile(const std::string& name) {
+    v1::MetaOp make = MakeFileOp(client_, ++sequence_, name);
+    make.mutable_make_node()->set_open(true);
+    const uint64_t inode =
+        ProposeAndWait(*opened_.log, make).value().make_node().entry().attributes().inode();
+    const v1::MetaOp unlink = UnlinkFileOp(client_, ++sequence_, name);
+    EXPECT_FALSE(ProposeAndWait(*opened_.log, unlink).value().has_error());
+    return inode;
+  }
   std::vector<uint64_t> Listed(const std::string& path = "") {
     v1::ListTrashRequest request;
     request.set_path(path);
@@ -229,6 +238,23 @@ TEST_F(TrashJobTest, Restore_AnswersWhereItIsAndWhatChanged) {
   EXPECT_EQ(restored->path(), "/a");
   EXPECT_EQ(restored->changed_size(), 2);
   EXPECT_TRUE(Listed().empty());
+}
+
+TEST_F(TrashJobTest, List_WithOpenFiles_PagesThroughThemAndThenTheTrash) {
+  const uint64_t closed = Remove("closed");
+  std::vector<uint64_t> expected;
+  for (int i = 0; i < 1001; ++i) expected.push_back(RemoveOpenFile("f" + std::to_string(i)));
+  expected.push_back(closed);
+  v1::ListTrashRequest request;
+  request.set_include_open(true);
+  std::vector<uint64_t> listed;
+  do {
+    const v1::ListTrashResponse page = trash_->List(request).value();
+    for (const v1::TrashedFile& file : page.files()) listed.push_back(file.inode());
+    request.set_after(page.next());
+  } while (!request.after().empty());
+  EXPECT_EQ(listed, expected);
+  EXPECT_EQ(Listed(), std::vector{closed});
 }
 
 // The trash can contain a million retained files for a year, so it must not rescan them on every

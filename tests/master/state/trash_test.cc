@@ -243,7 +243,6 @@ TEST_F(TrashTest, OpenFile_GoesToTheTrashWhenItIsClosed) {
   EXPECT_FALSE(ns_.Run(op).has_error());
   EXPECT_TRUE(Trashed().empty());
   EXPECT_TRUE(ns_.Exists(file));
-  EXPECT_EQ(Restore(file).error().reason(), v1::NO_ENTRY);
 
   Keep(0);  // files that were removed earlier still go to the trash
   v1::MetaOp purge;
@@ -253,6 +252,32 @@ TEST_F(TrashTest, OpenFile_GoesToTheTrashWhenItIsClosed) {
   EXPECT_EQ(Trashed()[0].until_ns, ns_.now() + 100'000'000'000);
   EXPECT_FALSE(Restore(file).has_error());
   EXPECT_EQ(ns_.Find(kRoot, "a"), file);
+}
+
+TEST_F(TrashTest, Restore_FileThatIsStillOpen_SurvivesItsClose) {
+  const uint64_t file = ns_.Make(kRoot, "a");
+  v1::MetaOp unlink = ns_.UnlinkOp(kRoot, "a");
+  unlink.add_open_inodes(file);
+  EXPECT_FALSE(ns_.Run(unlink).has_error());
+  EXPECT_EQ(Restore(file).restored().path(), "/a");
+  EXPECT_EQ(ns_.CountPairs(Table::kOrphans), 0);
+  EXPECT_EQ(Restore(file, "/b").error().reason(), v1::NO_ENTRY);
+
+  v1::MetaOp close;
+  close.mutable_purge_orphans()->add_inodes(file);
+  EXPECT_FALSE(ns_.Run(close).has_error());
+  EXPECT_EQ(ns_.Find(kRoot, "a"), file);
+  EXPECT_EQ(ns_.AttributesOf(file).nlink(), 1u);
+  EXPECT_TRUE(Trashed().empty());
+}
+
+TEST_F(TrashTest, Restore_OpenFileRemovedWithoutTheTrash_IsRefused) {
+  Keep(0);
+  const uint64_t file = ns_.Make(kRoot, "a");
+  v1::MetaOp unlink = ns_.UnlinkOp(kRoot, "a");
+  unlink.add_open_inodes(file);
+  EXPECT_FALSE(ns_.Run(unlink).has_error());
+  EXPECT_EQ(Restore(file, "/a").error().reason(), v1::NO_ENTRY);
 }
 
 TEST_F(TrashTest, ChunkOfTrashedFile_CanStillBeSealed) {

@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from here import Here
 from operations.test_events import events
 from tools import bash, run, wait_until
 
@@ -82,6 +83,24 @@ def test_open_file_goes_to_the_trash_when_it_is_closed(here):
     [entry] = wait_until(lambda: trashed(cluster, here.name), what="the closed file in the trash")
     cluster.cli("trash", "restore", entry["id"])
     assert log.read_bytes() == b"before after"
+
+
+def test_file_is_restored_while_its_writer_has_it_open(here: Here) -> None:
+    cluster, log = here.cluster, here.m / "a.log"
+    log.write_bytes(b"an older file with this name")
+    log.unlink()
+    with open(log, "ab", buffering=0) as writer:
+        writer.write(b"before ")
+        log.unlink()
+        cluster.cli("trash", "restore", f"{here.name}/a.log")
+        assert log.stat().st_ino == os.fstat(writer.fileno()).st_ino
+        assert os.fstat(writer.fileno()).st_nlink == 1
+        writer.write(b"after")
+    # The purge of orphans that moves this file to the trash also visits the restored one.
+    with open(here.m / "b.log", "ab"):
+        (here.m / "b.log").unlink()
+    wait_until(lambda: trashed(cluster, f"{here.name}/b.log"))
+    assert (here.m2 / "a.log").read_bytes() == b"before after"
 
 
 def test_purge_deletes_for_good_and_only_what_is_named(here):
