@@ -342,6 +342,10 @@ absl::StatusOr<std::string> ClientImpl::GetXattr(InodeId inode, std::string_view
 }
 
 absl::StatusOr<std::vector<std::string>> ClientImpl::ListXattrs(InodeId inode) {
+  // The ls of coreutils 9.7 lists the attributes of every file, which must not cost a request each.
+  if (const MetaCache* meta_cache = components_->CacheIfValid())
+    if (const auto entry = meta_cache->FindEntry(inode); entry && entry->no_xattrs())
+      return std::vector<std::string>();
   APPENDFS_ASSIGN_OR_RETURN(v1::ListXattrsResponse response,
                             CallForInode(inode, v1::ListXattrsRequest()));
   return std::vector<std::string>(response.names().begin(), response.names().end());

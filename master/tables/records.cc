@@ -152,6 +152,7 @@ absl::Status CheckUnusedHandle(const KeyValueReader& tables, ChunkHandle handle)
 absl::StatusOr<v1::Entry> EntryOf(const KeyValueReader& tables, const v1::InodeRecord& record) {
   v1::Entry entry;
   *entry.mutable_attributes() = record.attributes();
+  entry.set_no_xattrs(record.xattr_bytes() == 0);
   if (record.tail_handle() == 0 || record.tail_sealed()) return entry;
   InodeId inode(record.attributes().inode());
   APPENDFS_ASSIGN_OR_RETURN(

@@ -150,6 +150,10 @@ class FakeCountedMaster final : public FakeMasterClient {
     APPENDFS_RETURN_IF_ERROR(FindOrFail(request.inode()).status());
     return v1::GetXattrResponse();
   }
+  Result<v1::ListXattrsResponse> Call(const v1::ListXattrsRequest&, Duration) override {
+    log_.Add("xattrs");
+    return v1::ListXattrsResponse();
+  }
   // Only returns existing entries; creates nothing.
   Result<v1::MakeNodeResponse> Call(const v1::MakeNodeRequest& request, Duration) override {
     log_.Add("make");
@@ -308,6 +312,18 @@ TEST_F(RoundTripsTest, ExclusiveOpenOfADanglingSymlink_FailsWithEntryExists) {
   Connect();
   const auto file = client_->Open("/lock", {.create = true, .exclusive = true});
   EXPECT_TRUE(HasReason(file.status(), v1::ENTRY_EXISTS)) << file.status();
+}
+
+TEST_F(RoundTripsTest, ListXattrs_CostsNoRequestIfTheCachedEntryHasNone) {
+  const InodeId plain = Add("plain", v1::OPEN, ""), other = Add("other", v1::OPEN, "");
+  master_->entries["plain"].set_no_xattrs(true);
+  Connect();
+  for (const char* name : {"plain", "other"}) ASSERT_TRUE(client_->Lookup(kRootInode, name).ok());
+  log_.Take();
+  EXPECT_THAT(client_->ListXattrs(plain).value(), ElementsAre());
+  EXPECT_THAT(log_.Take(), ElementsAre());
+  EXPECT_TRUE(client_->ListXattrs(other).ok());
+  EXPECT_THAT(log_.Take(), ElementsAre("xattrs"));
 }
 
 TEST_F(RoundTripsTest, CatOfAFileAtRest_IsReadWhileItIsOpened) {

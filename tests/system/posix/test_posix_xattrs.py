@@ -13,7 +13,11 @@ def test_attributes_are_kept_for_every_mount(here):
     (here.m / "f").write_text("x")
     (here.m / "d").mkdir()
     for name in ("f", "d"):
+        for mount in (here.m, here.m2):
+            assert os.listxattr(mount / name) == []
         os.setxattr(here.m / name, "user.binary", bytes(range(256)))
+        for mount in (here.m, here.m2):
+            assert os.listxattr(mount / name) == ["user.binary"]
         os.setxattr(here.m2 / name, "user.empty", b"")
         assert sorted(os.listxattr(here.m / name)) == ["user.binary", "user.empty"]
         assert os.getxattr(here.m2 / name, "user.binary") == bytes(range(256))
