@@ -3,6 +3,8 @@
 # /usr/bin/python3 is Debian's, where python3-pytest is; another one may come
 # first in PATH.
 PYTHON=/usr/bin/python3
+# After it has replaced a crashed worker, xdist can wait forever. A crash fails the run anyway.
+PARALLEL_PYTEST=(--dist loadfile --max-worker-restart 0)
 
 # unit_tests DIR FILTER: runs the unit tests of a build directory. A filter
 # selects the tests whose name contains it, or, if there is none, the cases.
@@ -71,7 +73,7 @@ system_tests() {
   chaos=$!
   trap 'kill "$chaos"' EXIT
   pytest_system system-tests tests/system "$filter" --ignore tests/system/test_chaos.py \
-    -m "not alone" -n 3 --dist loadfile || code=1
+    -m "not alone" -n 3 "${PARALLEL_PYTEST[@]}" || code=1
   wait "$chaos" || code=1
   trap - EXIT
   cat "$BUILD/system-tests-chaos.out"
@@ -81,7 +83,7 @@ system_tests() {
 
 # suite_tests NAME: the system tests of one directory, and nothing else.
 suite_tests() {
-  pytest_system system-tests "tests/system/$1" "" -n 2 --dist loadfile
+  pytest_system system-tests "tests/system/$1" "" -n 2 "${PARALLEL_PYTEST[@]}"
 }
 
 run_tests() {
