@@ -134,6 +134,7 @@ int Program::Parse(std::vector<std::string> arguments) {
     std::vector<std::string> values = WithoutLists(app_, arguments);
     std::ranges::reverse(values);  // CLI11 expects the arguments in reverse order
     app_.parse(std::move(values));
+    ApplySkippedVariables();
   } catch (const CLI::Success& success) {  // CLI11 throws Success for --help and --version
     return app_.exit(success);
   } catch (const CLI::Error& error) {
@@ -172,6 +173,16 @@ void Program::ApplyEnvironmentDefaults() {
     // Unless asked to, CLI11 2.4 does not store the default of a flag in the flag's variable.
     if (value != nullptr && *value != '\0')
       option->required(false)->run_callback_for_default()->default_val(std::string(value));
+  }
+}
+
+// CLI11 2.4 silently skips a variable that an option's validator rejects. That would hide a wrong
+// value, and drop a correct list, which it validates before splitting it.
+void Program::ApplySkippedVariables() {
+  for (CLI::Option* option : app_.get_options()) {
+    if (option->get_envname().empty() || option->count() > 0) continue;
+    const char* const value = std::getenv(option->get_envname().c_str());
+    if (value != nullptr && *value != '\0') option->add_result(std::string(value))->run_callback();
   }
 }
 

@@ -72,6 +72,7 @@ class Program {
 
  private:
   void ApplyEnvironmentDefaults();
+  void ApplySkippedVariables();
   void StartLogging();
 
   // The signal handling state. Shared with the thread that waits for signals, which is never

@@ -226,6 +226,16 @@ TEST_F(ProgramTest, BadValue_SaysWhereItWasWritten) {
   EXPECT_THAT(Run({"--cuont", "3"}, never).errors, HasSubstr("did you mean '--count'?"));
 }
 
+TEST_F(ProgramTest, VariableThatAValidatorRejects_IsAnError) {
+  auto succeed = [](Program&, const Values&) { return 0; };
+  ::setenv("APPENDFS_LOG_LEVEL", "loud", 1);
+  const RunResult refused = Run({}, succeed);
+  EXPECT_EQ(refused.code, 2);
+  EXPECT_THAT(refused.errors, HasSubstr("APPENDFS_LOG_LEVEL: "));
+  EXPECT_EQ(Run({"--log-level", "info"}, succeed).code, 0);
+  ::unsetenv("APPENDFS_LOG_LEVEL");
+}
+
 TEST_F(ProgramTest, HelpAndVersion_OnOutput_Code0) {
   auto never = [](Program&, const Values&) { return 1; };
   RunResult help = Run({"--help"}, never);
