@@ -24,6 +24,9 @@ class BasicCallLink<Calls>::Stream final : public FrameLink::Owner,
       *hello.mutable_version() = OurProtocol();
       hello.set_cluster_uuid(owner_->cluster_uuid_);
       if constexpr (requires { hello.origin(); }) hello.set_origin(owner_->origin_);
+      // Servers ignore this payload. If the address is an HTTP port by mistake, the end of a line
+      // makes that server respond, and the error can name the cause.
+      outgoing.payload.push_back(Buffer::From("\r\n"));
     });
   }
   void Begin() { link_->Begin(this->shared_from_this()); }

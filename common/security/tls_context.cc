@@ -30,6 +30,17 @@ int ChooseProtocol(SSL* session, const unsigned char** chosen, unsigned char* ch
   return SSL_TLSEXT_ERR_OK;
 }
 
+// A private extension of the ClientHello, which servers ignore. If the address is an HTTP port by
+// mistake, the end of a line makes that server respond, and the error can name the cause.
+constexpr unsigned int kLineEndExtension = 0xff42;
+int AddLineEnd(SSL*, unsigned int, unsigned int, const unsigned char** data, size_t* bytes, X509*,
+               size_t, int*, void*) {
+  static constexpr unsigned char kLineEnd[] = {'\r', '\n'};
+  *data = kLineEnd;
+  *bytes = sizeof(kLineEnd);
+  return 1;
+}
+
 // Returns true if `presented` is a master's certificate, signed by the CA with this KeyHash.
 // Masters send the CA certificate too, but it is public, so only the signature proves anything.
 bool IsMasterOf(const std::string& authority, X509& presented, const STACK_OF(X509) * others) {
@@ -66,6 +77,8 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Make() {
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_alpn_select_cb(context, &ChooseProtocol, nullptr);
   if (SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1 ||
+      SSL_CTX_add_custom_ext(context, kLineEndExtension, SSL_EXT_CLIENT_HELLO, &AddLineEnd, nullptr,
+                             nullptr, nullptr, nullptr) != 1 ||
       SSL_CTX_set_num_tickets(context, 0) != 1 || SSL_CTX_set_ciphersuites(context, kCiphers) != 1)
     return OpenSslError(v1::INPUT_OUTPUT, "prepare TLS");
   return made;

@@ -134,8 +134,10 @@ def test_the_command_heeds_owner_group_and_mode_as_a_mount_does(here, cli):
     assert cli("cat", f"{here.name}/secret").stdout == "bytes\n"
 
 
-def test_the_http_port_by_mistake_is_named(here, cli):
+@pytest.mark.parametrize("identity", [(), ("--identity", "none")], ids=["tls", "plaintext"])
+def test_the_http_port_by_mistake_is_named(here, cli, identity):
     host, port = here.cluster.master.split(":")
-    result = cli("df", "--master", f"{host}:{int(port) + 1}", "--timeout", "2s", check=False)
+    address = f"{host}:{int(port) + 1}"
+    result = cli("df", "--master", address, *identity, "--timeout", "2s", check=False)
     assert result.returncode == 2
     assert "is an HTTP port" in result.stderr
