@@ -110,7 +110,7 @@ def pytest_runtest_makereport(item, call):
             report.sections.append((f"logs of {cluster.dir}", cluster.logs()))
 
 
-@pytest.hookimpl(trylast=True)
+@pytest.hookimpl(tryfirst=True)  # newer versions of pytest-rerunfailures hide the shared fixtures
 def pytest_runtest_teardown(item):
     """What a file shares ends with a test that fails: a second try would append to the files of
     the first. pytest has no public word for that."""

@@ -118,7 +118,8 @@ def test_grep_archive_yields_what_its_tool_prints(logs: Cluster, tool: str) -> N
         assert own.returncode != 0 and ours.returncode == 2 and path.encode() in ours.stderr
         # Behind a flipped bit, decoders may produce different garbage.
         intact = os.path.commonprefix([own.stdout, text])
-        assert intact and ours.stdout.startswith(intact), name
+        # lz4 1.10 prints nothing of a small file that is damaged.
+        assert ours.stdout.startswith(intact or text[:1000]), name
     counted = logs.cli("grep", "-c", "", f"/end.{tool}", check=False)
     assert (int(counted.stdout), counted.returncode) == (text.count(b"\n") + 1, 2)
 

@@ -105,6 +105,8 @@ def test_program_that_logs_by_glog_goes_on(compiled, found):
 
 
 def test_java_with_the_jdk_alone(here, found):
+    if "jdk.incubator.foreign" not in run("java", "--list-modules").stdout:
+        pytest.skip("the example uses the foreign function API of JDK 17")
     run(
         "java", "--add-modules", "jdk.incubator.foreign", "--enable-native-access=ALL-UNNAMED",
         SOURCES / "Append.java", f"{here.name}/log", env=found, timeout=200,

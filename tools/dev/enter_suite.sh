@@ -16,4 +16,8 @@ for name in dev proc sys; do
 done
 mount --bind . "$root/src"
 mount --bind "$directory/build" "$root/src/build"
-exec chroot "$root" /usr/bin/env --chdir=/src PATH=/usr/sbin:/usr/bin LC_ALL=C.UTF-8 "$@"
+# Not chroot, which a test would leave whenever it enters another mount namespace.
+cd "$root"
+pivot_root . .
+umount -l .
+exec chroot . /usr/bin/env --chdir=/src PATH=/usr/sbin:/usr/bin LC_ALL=C.UTF-8 "$@"

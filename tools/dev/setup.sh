@@ -37,11 +37,13 @@ TEST_PACKAGES=(
   chromium chromium-driver python3-selenium
 )
 
-# The libraries of syslog-ng whose names changed after Debian 12.
+# After Debian 12, libraries of syslog-ng were renamed, and promtool became a package of its own.
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
   TEST_PACKAGES+=(libivykis0 libpcre3 libglib2.0-0)
+  PROMETHEUS_PACKAGES=(prometheus)
 else
   TEST_PACKAGES+=(libivykis0t64 libpcre2-8-0 libglib2.0-0t64)
+  PROMETHEUS_PACKAGES=(prometheus promtool)
 fi
 
 # What `check` adds to that.
@@ -50,7 +52,6 @@ CHECK_PACKAGES=(clang clang-tidy clang-format flake8 mypy shellcheck)
 # Packages that cannot be installed beside the others (there may be one syslogd only), or bring much that is not needed. They
 # are unpacked here, each into a directory of its name, and run from there.
 UNPACKED=/usr/local/lib/appendfs-dev
-UNPACKED_PACKAGES=(syslog-ng-core prometheus)
 # The sources of etcd's raft library, and what they include. Installed, the first brings 146 others.
 GO_SOURCES=(golang-etcd-server-dev golang-github-gogo-protobuf-dev golang-github-golang-protobuf-1-3-dev)
 
@@ -84,10 +85,9 @@ unpack() {
 
 # unpack_packages: without them all can be built, and only their own tests are skipped.
 unpack_packages() {
-  local package
-  for package in "${UNPACKED_PACKAGES[@]}"; do
-    unpack "$package" "$package" || note "$package is not available: its tests will be skipped"
-  done
+  local skipped='is not available: its tests will be skipped'
+  unpack syslog-ng-core syslog-ng-core || note "syslog-ng $skipped"
+  unpack prometheus "${PROMETHEUS_PACKAGES[@]}" || note "Prometheus $skipped"
 }
 
 # install_s3_servers: for the archive's tests. Debian has none, so they are from conda-forge.
