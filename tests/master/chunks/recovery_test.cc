@@ -89,6 +89,15 @@ TEST_F(RecoveryTest, Fence_DamagedAndUnknown_AreNoAnswers) {
   EXPECT_TRUE(copies_.empty());
 }
 
+TEST_F(RecoveryTest, Describe_NamesForceSealOnceWaitingCannotHelp) {
+  StartThree();
+  Begun();
+  Answer(kA, kDamaged);
+  EXPECT_EQ(recovery_->Describe().find("force-seal"), std::string::npos);
+  Answer(kC, kUnknown);
+  EXPECT_NE(recovery_->Describe().find("force-seal"), std::string::npos);
+}
+
 TEST_F(RecoveryTest, Fence_OneDamaged_TheOtherTwoDecide) {
   StartThree();
   Begun();
