@@ -11,12 +11,14 @@ from tools import run, wait_until
 MakeCluster = Callable[..., Cluster]
 
 
-def start_site(make_cluster: MakeCluster, file: Path, **arguments: Any) -> Cluster:
+def start_site(
+    make_cluster: MakeCluster, file: Path, park_after: str = "1s", **arguments: Any
+) -> Cluster:
     """A cluster with the directory /web, which has no rule yet."""
     settings = {"APPENDFS_ARCHIVE": str(file), **arguments.pop("settings", {})}
     cluster = make_cluster(settings=settings, **{"mounts": 1, **arguments})
     cluster.cli("admin", "config", "set", "archive-period", "1s")
-    cluster.cli("admin", "config", "set", "park-after", "1s")
+    cluster.cli("admin", "config", "set", "park-after", park_after)
     cluster.cli("mkdir", "/web")
     return cluster
 

@@ -1,6 +1,8 @@
 """The archive of a cluster with machines that are rolled back, cloned or outlive the site."""
 
+import os
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
@@ -16,15 +18,26 @@ CHUNKSERVERS = ("cs1", "cs2", "cs3")
 
 
 def take_image(cluster: Cluster, names: tuple[str, ...], image: Path) -> None:
-    """Copies the data directories while their servers are paused, as a snapshot of a VM does."""
+    """Copies the data directories while their servers are paused, as a snapshot of a VM does.
+    The master is always paused. During a slow copy it would declare the chunkservers lost, and move
+    their files on to new chunks."""
     image.mkdir(exist_ok=True)
-    for name in names:
-        cluster.kill(name, "STOP")
+    pids = [cluster.process(name)["pid"] for name in dict.fromkeys(("master", *names))]
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
     try:
         run("cp", "-a", *(cluster.dir / name for name in names), image)
     finally:
-        for name in names:
-            cluster.kill(name, "CONT")
+        for pid in reversed(pids):
+            os.kill(pid, signal.SIGCONT)
+
+
+def roll_chunkservers_back(cluster: Cluster, image: Path) -> None:
+    cluster.lose_power(*CHUNKSERVERS)
+    for name in CHUNKSERVERS:
+        shutil.rmtree(cluster.dir / name)
+        shutil.move(image / name, cluster.dir)
+    cluster.start()
 
 
 @pytest.mark.parametrize("is_parked", [False, True], ids=["open", "parked"])
@@ -32,8 +45,7 @@ def test_rolled_back_chunkservers_get_their_lines_from_the_archive(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path,
     is_parked: bool,
 ) -> None:
-    cluster = start_site(make_cluster, archive_file, closed=False)
-    cluster.cli("admin", "config", "reset", "park-after")
+    cluster = start_site(make_cluster, archive_file, park_after="1h", closed=False)
     cluster.cli("archive", "/web")
     cluster.cli("append", "/web/log", input="in the image\n")
     take_image(cluster, CHUNKSERVERS, tmp_path / "image")
@@ -42,11 +54,8 @@ def test_rolled_back_chunkservers_get_their_lines_from_the_archive(
     if is_parked:
         cluster.cli("admin", "config", "set", "park-after", "1s")
         wait_until(lambda: cluster.admin_status()["parked_chunks"] == 1)
-    cluster.lose_power(*CHUNKSERVERS)
-    for name in CHUNKSERVERS:
-        shutil.rmtree(cluster.dir / name)
-        shutil.move(tmp_path / "image" / name, cluster.dir)
-    cluster.start()
+    assert len(cluster.admin_file("/web/log")["chunks"]) == 1
+    roll_chunkservers_back(cluster, tmp_path / "image")
 
     cluster.cli("append", "/web/log", input="later\n")
     text = "in the image\nonly in the archive\nlater\n"
@@ -57,6 +66,23 @@ def test_rolled_back_chunkservers_get_their_lines_from_the_archive(
     if not is_parked:
         wait_until(lambda: "/web/log" in cluster.cli(
             "admin", "events", "--kind", "recovered-from-archive").stdout)
+
+
+def test_chunk_that_is_newer_than_the_image_comes_back_after_a_force_seal(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
+) -> None:
+    cluster = start_site(make_cluster, archive_file, park_after="1h", closed=False)
+    cluster.cli("archive", "/web")
+    take_image(cluster, CHUNKSERVERS, tmp_path / "image")
+    cluster.cli("append", "/web/log", input="only in the archive\n")
+    cluster.cli("archive", "sync")
+    roll_chunkservers_back(cluster, tmp_path / "image")
+
+    wait_until(lambda: "force-seal" in cluster.cli(
+        "append", "/web/log", "--timeout", "2s", input="refused\n", check=False).stderr)
+    cluster.cli("admin", "force-seal", "/web/log", "--yes-lose-data")
+    cluster.cli("append", "/web/log", input="later\n")
+    assert cluster.cli("cat", "/web/log").stdout == "only in the archive\nlater\n"
 
 
 def test_clone_of_a_running_master_leaves_the_bucket_alone(
