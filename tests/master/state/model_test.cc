@@ -134,17 +134,19 @@ class Model {
   void PurgeTrash(uint64_t inode) { trash_.erase(inode); }
   // Restores a file as `name`, or into `name` if that is a directory.
   Reason Restore(uint64_t inode, uint64_t parent, std::string name) {
-    auto found = trash_.find(inode);
-    if (found == trash_.end()) return v1::NO_ENTRY;
+    std::string path;
+    if (trash_.contains(inode)) path = trash_[inode];
+    if (nodes_.contains(inode)) path = nodes_[inode].trash;
+    if (path.empty()) return v1::NO_ENTRY;
     uint64_t there = Find(nodes_[parent], name);
     if (there && nodes_[there].type == v1::DIRECTORY) {
       parent = there;
-      name = found->second.substr(found->second.rfind('/') + 1);
+      name = path.substr(path.rfind('/') + 1);
       there = Find(nodes_[parent], name);
     }
     if (there) return v1::ENTRY_EXISTS;
     Made(parent, name, v1::REGULAR, inode);
-    trash_.erase(found);
+    trash_.erase(inode);
     return v1::REASON_UNSPECIFIED;
   }
   std::string PathOf(uint64_t directory) {
