@@ -25,8 +25,8 @@ TEST_SECONDS = 240
 
 # Files that take a minute come first: in the end nobody has to wait for one of them.
 LONGEST = {
-    "test_closing", "test_failures", "test_lists", "test_merging", "test_packages", "test_restarts",
-    "test_scrub", "test_stored_data",
+    "test_closing", "test_failures", "test_keys", "test_lists", "test_merging", "test_packages",
+    "test_restarts", "test_scrub", "test_stored_data",
 }
 
 FAILED = pytest.StashKey[bool]()

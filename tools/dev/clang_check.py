@@ -24,6 +24,8 @@ from typing import NamedTuple
 CLANG_FLAGS = ["-Wthread-safety", "-Werror=thread-safety", "-Wno-unknown-warning-option"]
 DROPPED = {"-c", "-MD", "-MQ", "-MF", "-o"}
 MAX_MERGED_SOURCES = 48
+# Their targets do not compile as one unit: they have conflicting flags or headers.
+UNMERGED_FOLDERS = {"client/c", "csi"}
 UNNAMED_NAMESPACE = re.compile(r"^namespace \{$(.*?)^\}  // namespace$", re.MULTILINE | re.DOTALL)
 OWN_INCLUDE = re.compile(r'^#include "(.*)"$', re.MULTILINE)
 COMMENT_OR_STRING = re.compile(r'//.*|"[^"\n]*"')
@@ -109,6 +111,9 @@ def merged(build: str, units: list[Unit]) -> Iterator[Unit]:
     groups: list[tuple[str, Names, list[Unit]]] = []
     for unit in units:
         folder, names = os.path.dirname(os.path.dirname(unit.file)), names_of(build, unit)
+        if folder in UNMERGED_FOLDERS:
+            yield unit
+            continue
         for other, taken, members in groups:
             size = sum(len(member.sources) for member in members) + len(unit.sources)
             if other == folder and size <= MAX_MERGED_SOURCES and not taken.clash_with(names):
