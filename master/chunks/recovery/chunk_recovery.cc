@@ -473,23 +473,12 @@ std::vector<ChunkRecovery::Action> ChunkRecovery::TakeActions() {
 }
 
 std::string ChunkRecovery::Describe() const {
-  const size_t answers = replicas_.Answered();
   switch (state_) {
     case State::kWaiting:
       return StrCat("waiting for its servers: ", replicas_.UpMembers(), " of ", replicas_.Members(),
                     " are alive, ", NeededAnswers(), " are needed");
     case State::kBeginning:
-    case State::kFencing: {
-      std::string text = StrCat("fencing: ", answers, " of ", replicas_.Members(),
-                                " replicas have answered, ", NeededAnswers(), " are needed");
-      const auto unusable = static_cast<size_t>(std::ranges::count_if(
-          replicas_, [](const Replica& r) { return r.member && r.fence == Fence::kUnusable; }));
-      if (replicas_.Members() - unusable < NeededAnswers())
-        text += StrCat("; ", unusable,
-                       " are missing or damaged, so bring their disks back, or see "
-                       "'appendfs admin force-seal'");
-      return text;
-    }
+    case State::kFencing: return StrCat("fencing: ", replicas_.DescribeAnswers(NeededAnswers()));
     case State::kCopying:
       return StrCat("copying ", agreed_.durable_length, " bytes: ", replicas_.LiveHolders(),
                     " live servers hold them, 2 are needed");

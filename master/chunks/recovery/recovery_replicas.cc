@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/planted.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
 
@@ -32,6 +33,18 @@ size_t RecoveryReplicas::Answered() const {
   return static_cast<size_t>(std::count_if(replicas_.begin(), replicas_.end(), [](const auto& r) {
     return r.fence == Fence::kAnswered;
   }));
+}
+
+std::string RecoveryReplicas::DescribeAnswers(size_t needed) const {
+  std::string text =
+      StrCat(Answered(), " of ", Members(), " replicas have answered, ", needed, " are needed");
+  const auto unusable = static_cast<size_t>(std::ranges::count_if(
+      replicas_, [](const Replica& r) { return r.member && r.fence == Fence::kUnusable; }));
+  if (Members() - unusable < needed)
+    text += StrCat("; ", unusable,
+                   " are missing or damaged, so bring their disks back, or see "
+                   "'appendfs admin force-seal'");
+  return text;
 }
 
 size_t RecoveryReplicas::LiveHolders() const {

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -58,6 +59,8 @@ class RecoveryReplicas {
   size_t Answered() const;
   size_t LiveHolders() const;
   size_t CopiesInFlight() const;
+  // Describes the fence responses, with the remedy if `needed` of them can no longer arrive.
+  std::string DescribeAnswers(size_t needed) const;
 
   // Returns the live replicas with the greatest reported length, or with the sealed length if there
   // is one. Longer replicas on servers that are down are ignored, as long as `needed` responses
