@@ -93,7 +93,7 @@ absl::StatusOr<v1::JoinAnswer> Enrollment::Sign(uint64_t number,
   answer.set_authority(record->certificate());
   answer.set_cluster_uuid(context_.cluster_uuid);
   for (std::string& address : context_.addresses()) answer.add_masters(std::move(address));
-  *answer.mutable_state() = log_.State();
+  *answer.mutable_state() = log_.StateFor(identity.role());
   return answer;
 }
 

@@ -127,7 +127,7 @@ void Identities::BindServer(const Subject& subject, ServerId server, Done<v1::Se
   log_.Propose(std::move(op),
                [this, done = std::move(done)](const absl::StatusOr<v1::MetaResult>& bound) mutable {
                  if (!bound.ok()) return std::move(done)(bound.status());
-                 std::move(done)(State());
+                 std::move(done)(log_.StateFor(v1::ROLE_SERVER));
                });
 }
 

@@ -12,6 +12,7 @@
 #include "common/security/join_token.h"
 #include "common/security/secrets.h"
 #include "common/str_cat.h"
+#include "master/state/format.h"
 #include "master/state/grant_key_table.h"
 #include "master/state/identity_table.h"
 
@@ -25,6 +26,15 @@ v1::SecurityState WithoutClients(v1::SecurityState state, const IdentityRecords&
   };
   auto& keys = *state.mutable_keys();
   keys.erase(std::remove_if(keys.begin(), keys.end(), is_client), keys.end());
+  return state;
+}
+
+// A master sends no security state over a plaintext connection, so a peer that called the leader in
+// plaintext would never switch to TLS. Every leader has the CA, and thus an identity.
+v1::SecurityState WithoutPlaintextMasters(v1::SecurityState state, const v1::MasterList& masters) {
+  auto& open = *state.mutable_open_servers();
+  for (const v1::MasterMember& master : masters.masters())
+    open.erase(std::remove(open.begin(), open.end(), master.address()), open.end());
   return state;
 }
 
@@ -59,7 +69,8 @@ v1::SecurityState IdentityLog::State() const {
 
 v1::SecurityState IdentityLog::StateFor(v1::Role role) const {
   absl::MutexLock lock(&mutex_);
-  return role == v1::ROLE_SERVER ? state_ : client_state_;
+  if (role == v1::ROLE_MASTER) return state_;
+  return role == v1::ROLE_SERVER ? server_state_ : client_state_;
 }
 
 void IdentityLog::AddExternalIdentity(const Subject& subject) {
@@ -100,11 +111,13 @@ void IdentityLog::Refresh() {
     APPENDFS_ASSIGN_OR_RETURN(std::string hash, KeyHash(authority->certificate()));
     APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(*tables));
     APPENDFS_ASSIGN_OR_RETURN(v1::GrantKeys grant_keys, ReadGrantKeys(*tables));
+    APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList masters, GetMasters(*tables));
     servers_.Set(identities);
     guests_.Set(identities, std::move(grant_keys));
     {
       absl::MutexLock lock(&mutex_);
-      client_state_ = WithoutClients(state, identities);
+      server_state_ = WithoutPlaintextMasters(state, masters);
+      client_state_ = WithoutClients(server_state_, identities);
       state_ = std::move(state);
       inviting_hash_ = std::move(hash);
       inviting_key_ = authority->inviting() ? authority->key() : "";

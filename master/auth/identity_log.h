@@ -35,7 +35,8 @@ class IdentityLog {
   // Returns the cached security state. Its number is 0 if the cluster has no CA.
   v1::SecurityState State() const;
   // Returns the part of the security state that peers of this role need. Clients never verify other
-  // clients, so they do not get the key numbers of clients.
+  // clients, so they do not get the key numbers of clients. Only masters learn which masters have
+  // no identity yet.
   v1::SecurityState StateFor(v1::Role role) const;
   // While the cluster is being closed, returns the join token for plaintext peers of this role.
   // Otherwise returns an empty string.
@@ -53,7 +54,8 @@ class IdentityLog {
   ServerBindings servers_;
   Guests guests_;
   mutable absl::Mutex mutex_;
-  v1::SecurityState state_ ABSL_GUARDED_BY(mutex_), client_state_ ABSL_GUARDED_BY(mutex_);
+  v1::SecurityState state_ ABSL_GUARDED_BY(mutex_);
+  v1::SecurityState server_state_ ABSL_GUARDED_BY(mutex_), client_state_ ABSL_GUARDED_BY(mutex_);
   // The hash and the key of the CA. The key is empty unless the cluster is being closed.
   std::string inviting_hash_ ABSL_GUARDED_BY(mutex_), inviting_key_ ABSL_GUARDED_BY(mutex_);
 };

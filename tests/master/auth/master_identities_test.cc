@@ -57,6 +57,24 @@ TEST_F(ReplicatedIdentitiesTest, Master_IsReachedInPlaintextUntilItPresentsItsId
   EXPECT_TRUE(HasReason(End(others.identity()->subject().number).status(), v1::INVALID));
 }
 
+// If m2 became the leader, a peer that called it in plaintext would never get a newer state.
+TEST_F(ReplicatedIdentitiesTest, ClientsAndChunkservers_NeverCallAMasterInPlaintext) {
+  connected_.peers = {{.role = v1::ROLE_MASTER, .description = "m2:9400"}};
+  const ServerId server = AddServer("cs1:9410");
+  const auto state_on_join = [&](v1::Role role) {
+    return Send(Call(Invite(role), "host", NewKey::Make().value())).value().state();
+  };
+  for (v1::Role role : {v1::ROLE_MOUNT, v1::ROLE_SERVER, v1::ROLE_OPERATOR}) {
+    EXPECT_THAT(state_on_join(role).open_servers(), ElementsAre("cs1:9410"));
+    EXPECT_THAT(identities_->UpdateFor(role, {}, 0, "").open_servers(), ElementsAre("cs1:9410"));
+  }
+  EXPECT_THAT(state_on_join(v1::ROLE_MASTER).open_servers(), Contains("m2:9400"));
+
+  const Subject cs1{.role = v1::ROLE_SERVER, .number = JoinAs(v1::ROLE_SERVER, "cs1")};
+  const auto bind = [&](auto done) { identities_->BindServer(cs1, server, std::move(done)); };
+  EXPECT_THAT(Await<v1::SecurityState>(bind).value().open_servers(), IsEmpty());
+}
+
 TEST_F(ReplicatedIdentitiesTest, ReinstalledMaster_KeepsOnlyItsNewIdentity) {
   const uint64_t before = JoinAs(v1::ROLE_MASTER, "m2"), now = JoinAs(v1::ROLE_MASTER, "m2-new");
   connected_.peers = {{.role = v1::ROLE_MASTER, .description = "m2:9400", .identity = before}};
