@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "common/str_cat.h"
+#include "common/util/units.h"
 #include "master/sessions/client_list.h"
 
 namespace appendfs {
@@ -19,6 +21,14 @@ constexpr char kTooOld[] =
 // Every live client has called a new leader within this time, because clients call every few
 // seconds. The session of a dead client can last for minutes.
 constexpr Duration kReconnectWindow = std::chrono::seconds(20);
+
+std::string DescribeIdleClient(Duration idle_time, Duration session_timeout) {
+  const auto text = [](Duration time) {
+    return DurationToString(static_cast<uint64_t>(time / std::chrono::seconds(1)) * 1000);
+  };
+  return StrCat("no contact for ", text(idle_time), ": if it has exited, its session expires in ",
+                text(std::max(session_timeout - idle_time, Duration::zero())));
+}
 
 }  // namespace
 
@@ -103,7 +113,10 @@ void PeerRegistry::AddClients(std::vector<ConnectedPeer>& all) const {
     peer.key = seen->second.caller.key;
     peer.state_number = seen->second.state_number;
     peer.can_renew = seen->second.caller.protocol >= kProtocolWithKeyRotation;
-    if (peer.identity == 0 && seen->second.caller.protocol < kProtocolWithAutoJoin)
+    if (peer.identity != 0) continue;
+    if (client.idle_time > kReconnectWindow)
+      peer.join_blocker = DescribeIdleClient(client.idle_time, context_.sessions.timeout());
+    else if (seen->second.caller.protocol < kProtocolWithAutoJoin)
       peer.join_blocker = kTooOld;
   }
 }

@@ -28,7 +28,7 @@ test('pages', executable('pages_test', 'monitoring/pages_test.cc',
 test('locks', executable('locks_test', 'sessions/lock_table_test.cc', 'sessions/locks_test.cc',
     include_directories: root, dependencies: [master_metadata, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
-test('master_calls', executable('master_calls_test', 'calls/master_calls_test.cc',
+test('master_calls', executable('master_calls_test', 'calls/master_calls_test.cc', 'calls/peer_registry_test.cc',
     include_directories: root, dependencies: [memory_tables, master_calls, gtest, gmock], override_options: unoptimized),
   suite: 'unit', protocol: 'gtest')
 test('settings', executable('settings_test', 'jobs/settings_test.cc',
