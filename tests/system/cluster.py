@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
@@ -266,6 +267,8 @@ class Cluster(Questions):
         """Stops everything whatever its state, and fails if something was left."""
         if self in live_clusters:
             live_clusters.remove(self)
+        if sys.exc_info()[0]:  # the test is failing, and its report is made after this cleanup
+            print(self.logs())
         stopped = None
         if (self.dir / "cluster.json").exists():
             stopped = run(
