@@ -121,6 +121,7 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.HeartbeatResponse.archives_data", 11},
     {"appendfs.v1.Entry.no_xattrs", 11},
     {"appendfs.v1.ListTrashRequest.include_open", 11},
+    {"appendfs.v1.OpenSessionRequest.request_id", 11},
 };
 constexpr int kUnknownField = 15'000;
 

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "client/restart/restart_journal.h"
+#include "client/rpc/open_session_request.h"
 #include "common/interruption.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
-#include "common/utf8.h"
 #include "common/version.h"
 #include "common/wait.h"
 
@@ -87,11 +87,8 @@ void Session::Close() {
 }
 
 absl::Status Session::OpenNew(Duration deadline) {
-  v1::OpenSessionRequest request;
-  *request.mutable_version() = OurProtocol();
-  request.set_program_version(ProgramVersion());
-  request.set_cluster_uuid(cluster_uuid_.empty() ? options_.cluster_uuid : cluster_uuid_);
-  request.set_description(ToValidUtf8(options_.description));
+  const v1::OpenSessionRequest request = NewOpenSessionRequest(
+      cluster_uuid_.empty() ? options_.cluster_uuid : cluster_uuid_, options_.description);
   APPENDFS_ASSIGN_OR_RETURN(v1::OpenSessionResponse response, master_.Call(request, deadline));
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(response.version(), "the master"));
   const InodeId root = RootOf(response);

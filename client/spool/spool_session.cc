@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/rpc/open_session_request.h"
 #include "client/spool/spool_identity.h"
 #include "common/planted.h"
 #include "common/protocol.h"
-#include "common/utf8.h"
 #include "common/version.h"
 
 namespace appendfs {
@@ -107,11 +107,7 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
   const ClientId previous = previous_has_ended ? ClientId() : sessions.client;
   const bool may_resume =
       previous && !started_ && !owner_.location.empty() && owner_.location == sessions.location;
-  v1::OpenSessionRequest request;
-  *request.mutable_version() = OurProtocol();
-  request.set_program_version(ProgramVersion());
-  request.set_cluster_uuid(cluster_uuid_);
-  request.set_description(ToValidUtf8(description_));
+  v1::OpenSessionRequest request = NewOpenSessionRequest(cluster_uuid_, description_);
   request.set_spool(true);
   request.set_spool_owner(owner_.id);
   if (may_resume) {

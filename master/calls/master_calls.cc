@@ -132,11 +132,11 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
                          request.cluster_uuid(), ": check the master's address")));
   if (request.description().size() > kMaxDescriptionBytes)
     return std::move(reply)(MakeError(v1::INVALID, "the client's description is too long"));
-  auto opened = [this, caller, owner = request.spool_owner(),
-                 version = std::string(PeerVersion(request.program_version())),
+  auto opened = [this, caller, request,
                  reply = std::move(reply)](absl::StatusOr<ClientId> client) mutable {
     if (!client.ok()) return std::move(reply)(client.status());
-    context_.sessions.RecordVersion(*client, version);
+    client = DeduplicateSession(request, caller, *client);
+    context_.sessions.RecordVersion(*client, PeerVersion(request.program_version()));
     v1::OpenSessionResponse response;
     *response.mutable_version() = OurProtocol();
     response.set_client_id(client->value());
@@ -146,7 +146,7 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
         std::chrono::duration_cast<std::chrono::milliseconds>(context_.sessions.timeout())
             .count()));
     response.set_chunk_bytes(context_.chunk_bytes);
-    response.set_spool_owner(owner);
+    response.set_spool_owner(request.spool_owner());
     FillMasterAddresses(context_.masters, response);
     ExchangeSecurityState(*client, caller, 0, "", response);
     std::move(reply)(std::move(response));
@@ -160,6 +160,16 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
   spool.set_resume_client_id(request.resume_client_id());
   spool.set_previous_owner(request.previous_owner());
   context_.sessions.OpenSpool(std::move(spool), std::move(opened));
+}
+
+// Runs after the commit, because a retry usually arrives while the first attempt is in the log.
+ClientId MasterCalls::DeduplicateSession(const v1::OpenSessionRequest& request,
+                                         const Caller& caller, ClientId opened) {
+  // A resumed spool session may have batches in flight. Only a new session may be ended here.
+  if (request.request_id() == 0 || opened.value() == request.resume_client_id()) return opened;
+  const ClientId first = session_requests_.Record(caller.identity, request.request_id(), opened);
+  if (first != opened) context_.sessions.Close(opened, [](const absl::Status&) {});
+  return first;
 }
 
 template <class Response>

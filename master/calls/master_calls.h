@@ -12,6 +12,7 @@
 #include "master/calls/lease_check.h"
 #include "master/calls/master_reads.h"
 #include "master/calls/peer_registry.h"
+#include "master/calls/recent_session_requests.h"
 #include "proto/master.pb.h"
 #include "proto/meta_log.pb.h"
 
@@ -86,6 +87,10 @@ class MasterCalls {
   absl::Status CheckMetadataIsCurrent() const { return context_.chunks.CheckMetadataIsCurrent(); }
 
  private:
+  // Returns the session to respond with. If `request` is a retry, that is the session of its first
+  // attempt, and `opened` is ended.
+  ClientId DeduplicateSession(const v1::OpenSessionRequest& request, const Caller& caller,
+                              ClientId opened);
   absl::StatusOr<v1::KeepAliveResponse> DoKeepAlive(const v1::KeepAliveRequest& request,
                                                     const Caller& caller);
   // Records the client's identity and security state version, and adds any security update to
@@ -106,6 +111,7 @@ class MasterCalls {
   const LeaderContext context_;
   const MasterReads reads_{context_};
   const CallAuthorizer authorizer_{context_};
+  RecentSessionRequests session_requests_{context_.sessions};
   InodePredictor inode_predictor_;
   AnnouncedTails announced_tails_;
 };

@@ -10,4 +10,5 @@ master_calls_sources = files(
   'master_calls.cc',
   'master_reads.cc',
   'peer_registry.cc',
+  'recent_session_requests.cc',
   'path_claims.cc')

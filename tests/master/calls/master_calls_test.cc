@@ -5,6 +5,7 @@
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/calls/path_claims.h"
+#include "master/sessions/client_list.h"
 #include "tests/master/master_fixture.h"
 
 namespace appendfs {
@@ -90,6 +91,73 @@ TEST_F(MasterCallsTest, OpenSession_WrongClusterOrVersion_IsRefused) {
   request = SessionRequest();
   request.set_description(std::string(5000, 'x'));
   EXPECT_TRUE(HasReason(open(request), v1::INVALID));
+}
+
+class SessionRetryTest : public MasterCallsTest {
+ protected:
+  SessionRetryTest() { request_.set_request_id(77); }
+  ClientId Send(const Caller& caller = {}) {
+    const auto open = [&](auto reply) { calls_.OpenSession(request_, std::move(reply), caller); };
+    return ClientId(Wait<v1::OpenSessionResponse>(open).value().client_id());
+  }
+  size_t CountNewSessions() const {
+    return ListClients(*opened_.log->Snapshot(), *sessions_, files_).value().size() - 1;
+  }
+
+  v1::OpenSessionRequest request_ = SessionRequest();
+};
+
+TEST_F(SessionRetryTest, FirstAttemptInFlight_LeavesOneSession) {
+  calls_.OpenSession(request_, [](const auto&) {});
+  EXPECT_EQ(Send(), ClientId(client_ + 1));
+  EXPECT_EQ(Send(), ClientId(client_ + 1));
+  EXPECT_EQ(CountNewSessions(), 1u);
+}
+
+TEST_F(SessionRetryTest, Spool_LeavesOneSession) {
+  request_.set_spool(true);
+  const ClientId first = Send();
+  EXPECT_EQ(Send(), first);
+  EXPECT_EQ(CountNewSessions(), 1u);
+}
+
+TEST_F(SessionRetryTest, ResumedSpool_IsNeverEnded) {
+  Send();
+  request_.set_spool(true);
+  request_.set_spool_owner(5);
+  request_.set_request_id(78);
+  const ClientId spool = Send();
+  request_.set_request_id(77);
+  request_.set_resume_client_id(spool.value());
+  request_.set_previous_owner(5);
+  request_.set_spool_owner(6);
+  EXPECT_EQ(Send(), spool);
+  EXPECT_TRUE(sessions_->IsLive(spool));
+}
+
+TEST_F(SessionRetryTest, OtherIdentityOrOlderClient_GetsItsOwnSession) {
+  Send({.identity = 4});
+  Send({.identity = 5});
+  request_.clear_request_id();
+  Send();
+  Send();
+  EXPECT_EQ(CountNewSessions(), 4u);
+}
+
+TEST_F(SessionRetryTest, FirstSessionHasEnded_GetsANewOne) {
+  sessions_->Close(Send(), [](const absl::Status&) {});
+  const ClientId second = Send();
+  EXPECT_TRUE(sessions_->IsLive(second));
+  EXPECT_EQ(Send(), second);
+}
+
+TEST_F(SessionRetryTest, TooManyRequests_TheOldestIsEvicted) {
+  RecentSessionRequests recent(*sessions_);
+  const ClientId live(client_), other(999);
+  for (uint64_t id = 1; id <= RecentSessionRequests::kMaxRequests + 1; ++id)
+    recent.Record(0, id, live);
+  EXPECT_EQ(recent.Record(0, 2, other), live);
+  EXPECT_EQ(recent.Record(0, 1, other), other);
 }
 
 TEST_F(MasterCallsTest, UnknownClient_IsExpiredEverywhere) {

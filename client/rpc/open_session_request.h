@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+#include <random>
+#include <string>
+
+#include "common/protocol.h"
+#include "common/utf8.h"
+#include "common/version.h"
+#include "proto/master.pb.h"
+
+namespace appendfs {
+
+// Returns a request for a new session. The leader gives all retries of it the same session.
+inline v1::OpenSessionRequest NewOpenSessionRequest(const std::string& cluster_uuid,
+                                                    const std::string& description) {
+  v1::OpenSessionRequest request;
+  *request.mutable_version() = OurProtocol();
+  request.set_program_version(ProgramVersion());
+  request.set_cluster_uuid(cluster_uuid);
+  request.set_description(ToValidUtf8(description));
+  std::random_device random;
+  request.set_request_id(uint64_t{random()} << 32 | random());
+  return request;
+}
+
+}  // namespace appendfs
