@@ -218,7 +218,10 @@ void TailDriver::CreateReplicas(const ChunkPlacement& placement,
 }
 
 void TailDriver::DiscardReplicas(const ChunkCreation& creation) {
-  for (ServerId server : creation.Failed()) cluster_.servers.Suspect(server, cluster_.Now(), true);
+  // A preallocated chunk may be dropped before healthy servers have had time to respond.
+  const Duration now = cluster_.Now();
+  if (creation.Evaluate(now) == ChunkCreation::State::kFailed)
+    for (ServerId server : creation.Failed()) cluster_.servers.Suspect(server, now, true);
   handle_allocator_.Release(creation.handle());
   gc_driver_.Discard(creation.handle(), creation.placement().members);
 }

@@ -292,6 +292,17 @@ TEST_F(ManagerEndTest, QuotaExhausted_RefusedImmediatelyUntilItIsRaised) {
   EXPECT_EQ(next->base_offset(), 5u);
 }
 
+TEST_F(ManagerEndTest, PreallocatedChunkDroppedEarly_NextChunkHasThreeReplicas) {
+  const size_t primary = PrimaryOf(chunk_);
+  fleet_[(primary + 1) % 3].command_delay = milliseconds(200);
+  ReportFull({fleet_[primary].id, fleet_[(primary + 2) % 3].id});
+  SetQuota(1000);  // the next chunk must be smaller than the preallocated one
+  const auto next = OpenTail(inode_, &chunk_, v1::CHUNK_FULL);
+  ASSERT_TRUE(next.ok()) << next.status();
+  EXPECT_EQ(next->replicas_size(), 3);
+  EXPECT_EQ(Creates(), 9);
+}
+
 TEST_F(ManagerEndTest, ChunkEndsAtAnotherOffset_AnotherIsCreated) {
   ReportFull({});
   fleet_.Kill(PrimaryOf(chunk_));
