@@ -20,6 +20,8 @@ constexpr Duration kAttempt = std::chrono::seconds(2);  // an attempt fails afte
 constexpr Duration kLate = std::chrono::milliseconds(20);
 constexpr Duration kCatchUpDelay = std::chrono::milliseconds(10);
 constexpr Duration kReportAgain = std::chrono::seconds(1);
+// A connection closes asynchronously, so a cancellation can fail reads that start this much later.
+constexpr Duration kMaxCancelDelay = std::chrono::seconds(1);
 
 absl::Status Verify(const ReadReply& reply, const std::string& address) {
   if (Crc32c(reply.payload.view()) == reply.crc32c) return absl::OkStatus();
@@ -230,7 +232,8 @@ void ReplicaReader::OnReply(const std::shared_ptr<PieceRead>& read, size_t index
   if (!error.ok()) {
     // Rate-limited, because a lost chunk is retried until the deadline and the final error reports
     // it. An outdated grant is normal: servers learn of a new key at different times.
-    if (!HasReason(error, v1::GRANT_OUTDATED) && !is_closing_) {
+    if (!HasReason(error, v1::GRANT_OUTDATED) && !is_closing_ &&
+        !WasCancelled(server, attempt.sent, error)) {
       LOG_EVERY_T(WARNING, 5) << "read failed, trying elsewhere: chunk=" << handle
                               << " server=" << server << " offset=" << piece.offset << ": "
                               << error.message();
@@ -251,8 +254,20 @@ void ReplicaReader::CancelStalled(const std::shared_ptr<PieceRead>& read) {
       if (read->attempts[i].open && read->attempts[i].stalled_since)
         stalled.emplace_back(i, *read->attempts[i].stalled_since);
   }
-  for (const auto& [index, since] : stalled)
+  for (const auto& [index, since] : stalled) {
+    {
+      absl::MutexLock lock(&mutex_);
+      last_cancelled_[ServerId(read->replicas[index].server_id())] = clock_.Monotonic();
+    }
     chunks_.CancelIfIdleSince(read->replicas[index].address(), since);
+  }
+}
+
+bool ReplicaReader::WasCancelled(ServerId server, Duration sent, const absl::Status& error) {
+  if (!HasReason(error, v1::UNREACHABLE)) return false;
+  absl::MutexLock lock(&mutex_);
+  const auto cancelled = last_cancelled_.find(server);
+  return cancelled != last_cancelled_.end() && sent <= cancelled->second + kMaxCancelDelay;
 }
 
 void ReplicaReader::ScheduleCheck(Watched watched, Duration at) {

@@ -69,6 +69,9 @@ class ReplicaReader {
   void OnReply(const std::shared_ptr<PieceRead>& read, size_t index,
                absl::StatusOr<ReadReply> reply);
   void CancelStalled(const std::shared_ptr<PieceRead>& read);
+  // Returns true if CancelStalled may have caused this error of an attempt. Cancelling closes the
+  // connection, so it also fails the other reads from that server.
+  bool WasCancelled(ServerId server, Duration sent, const absl::Status& error);
   void ReportBad(ChunkHandle handle, ServerId server, Reason reason);
 
   // An attempt in flight that is monitored for a stall.
@@ -96,6 +99,7 @@ class ReplicaReader {
   // Attempts in flight, keyed by the time of their next stall check.
   std::multimap<Duration, Watched> watched_ ABSL_GUARDED_BY(mutex_);
   Duration timer_at_ ABSL_GUARDED_BY(mutex_) = Duration::max();  // when the timer fires
+  std::map<ServerId, Duration> last_cancelled_ ABSL_GUARDED_BY(mutex_);
   LruMap<std::tuple<ChunkHandle, ServerId, Reason>, Duration> reported_ ABSL_GUARDED_BY(mutex_){
       1024};
 };

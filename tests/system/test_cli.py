@@ -343,6 +343,20 @@ def test_broken_pipe_ends_quietly(here):
         assert process.stderr.read() == b""
 
 
+def test_cancelled_reads_of_a_slow_replica_are_not_logged(make_cluster):
+    cluster = make_cluster(mounts=0, chunk_bytes="1M")
+    text = ("x" * 1023 + "\n") * (16 << 10)
+    cluster.cli("append", "/f", input=text)
+    cluster.cli("seal", "/f")
+    cluster.kill("cs2", "STOP")
+    try:
+        read = cluster.cli("cat", "/f")
+    finally:
+        cluster.kill("cs2", "CONT")
+    assert read.stdout == text
+    assert ": closed" not in read.stderr
+
+
 def test_output_that_cannot_be_written_is_an_error(here):
     (here.m / "f").write_bytes(b"x\n")
     for verb in (["ls"], ["ls", "-l"], ["stat"], ["df"], ["cat"], ["admin", "file"]):
