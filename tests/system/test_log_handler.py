@@ -52,9 +52,10 @@ def attach(logger: logging.Logger, here: Here, name: str = "log", **arguments: A
     return handler
 
 
-def wait_for_stderr(capfd: Capture, text: str) -> None:
-    seen: list[str] = []
-    wait_until(lambda: seen.append(capfd.readouterr().err) or text in "".join(seen), what=text)
+def wait_for_stderr(text: str) -> None:
+    """Reads the file of capfd directly. readouterr() truncates it, which loses a message that the
+    writer process prints at that moment."""
+    wait_until(lambda: text.encode() in os.pread(2, 1 << 20, 0), what=text)
 
 
 def writer_pids(path: str) -> list[int]:
@@ -324,13 +325,13 @@ def test_full_queue_waits_once_then_drops_and_reports(
     logger.addFilter(add_request)
     width = 99 - len(form % {"request": "r7", "message": ""})
     logger.info("%0*d", width, 0)
-    wait_for_stderr(capfd, f"{here.name}/later/log: cannot write, retrying")
+    wait_for_stderr(f"{here.name}/later/log: cannot write, retrying")
     waits = [clock.measure(logger.info, "%0*d", width, number) for number in range(1, 15)]
     assert waits == [0] * 9 + [1] + [0] * 4
     assert handler.dropped == 5
     assert capfd.readouterr().err.count("dropping log records") == 1
     (here.m / "later").mkdir()
-    wait_for_stderr(capfd, "writing again")
+    wait_for_stderr("writing again")
     log = here.m / "later" / "log"
     wait_until(lambda: log.read_text().count("\n") == 11)
     assert "5 log records are missing here" in log.read_text().splitlines()[10]
