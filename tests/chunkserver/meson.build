@@ -1,7 +1,3 @@
-subdir('core')
 subdir('engine')
-subdir('rpc')
-subdir('monitoring')
 subdir('process')
 subdir('search')
-subdir('archive')

@@ -14,7 +14,7 @@
 namespace appendfs {
 namespace {
 
-class FakeUnreachableFetcher final : public ChunkFetcher {
+class UnusedFetcher final : public ChunkFetcher {
   absl::StatusOr<FetchedBytes> Fetch(const std::string& address, ChunkHandle, Epoch, uint64_t,
                                      uint32_t) override {
     return MakeError(v1::UNREACHABLE, address);
@@ -56,7 +56,7 @@ class CommandStreamTest : public testing::Test {
 
   TestCluster cluster_;
   Membership membership_{"ours", ServerId(1)};
-  FakeUnreachableFetcher fetcher_;
+  UnusedFetcher fetcher_;
   ReplicaReconciler reconciler_{cluster_.engine(1), cluster_.store(1), fetcher_};
   CommandHandler handler_{cluster_.engine(1), cluster_.store(1), reconciler_, membership_};
   WorkerPool pool_{"commands", 1};

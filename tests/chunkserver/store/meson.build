@@ -1,31 +1,21 @@
 test('chunk_store', executable('chunk_store_test',
-    'chunk_store_test.cc', 'full_disk_test.cc',
-    include_directories: root, dependencies: [chunk_store, sim_file_system, gtest, gmock], override_options: unoptimized),
-  suite: 'unit', protocol: 'gtest')
-test('chunk_store_core', executable('store_core_test',
-    'descriptors_test.cc', 'exchanged_directory_test.cc', 'parts_test.cc', 'store_core_test.cc', 'store_damage_test.cc', 'store_in_place_test.cc',
-    'scrub_plan_test.cc', 'scrubber_test.cc', 'store_compression_test.cc', 'store_open_test.cc',
-    'store_rewrite_test.cc', 'store_time_index_test.cc',
-    include_directories: root, dependencies: [chunk_store, sim_file_system, gtest, gmock], override_options: unoptimized),
-  suite: 'unit', protocol: 'gtest')
-test('disk_set', executable('disk_set_test',
-    'disk_drain_test.cc', 'disk_set_test.cc',
-    include_directories: root, dependencies: [chunk_store, sim_file_system, gtest, gmock], override_options: unoptimized),
+    'chunk_store_test.cc', 'full_disk_test.cc', 'descriptors_test.cc',
+    'exchanged_directory_test.cc', 'parts_test.cc', 'store_core_test.cc', 'store_damage_test.cc',
+    'store_in_place_test.cc', 'scrub_plan_test.cc', 'scrubber_test.cc', 'store_compression_test.cc',
+    'store_open_test.cc', 'store_rewrite_test.cc', 'store_time_index_test.cc', 'disk_drain_test.cc',
+    'disk_set_test.cc', 'compressed_file_test.cc', 'explain_directory_test.cc',
+    '../core/dedup_table_test.cc', '../core/replica_test.cc',
+    '../core/sequencer_length_query_test.cc', '../core/sequencer_test.cc',
+    '../core/time_index_test.cc', '../core/replication_chain_test.cc',
+    '../compression/compressor_test.cc', '../compression/compression_throttle_test.cc',
+    include_directories: root, override_options: unoptimized,
+    dependencies: [chunk_store, sim_file_system, chunkserver_engine, gtest, gmock]),
   suite: 'unit', protocol: 'gtest', priority: 1, timeout: 120)
-test('explain_directory', executable('explain_directory_test',
-    'explain_directory_test.cc',
-    include_directories: root, dependencies: [chunk_store, sim_file_system, gtest, gmock], override_options: unoptimized),
-  suite: 'unit', protocol: 'gtest')
-test('chunk_store_crash', executable('store_crash_test',
-    'store_crash_test.cc', 'store_model.cc',
-    include_directories: root, dependencies: [chunk_store, sim_file_system, gtest]),
-  suite: 'unit', protocol: 'gtest', timeout: 120)
-test('compressed_file', executable('compressed_file_test', 'compressed_file_test.cc',
-    include_directories: root, dependencies: [chunk_store, gtest], override_options: unoptimized),
-  suite: 'unit', protocol: 'gtest')
-test('compressor', executable('compressor_test', '../compression/compressor_test.cc',
-    '../compression/compression_throttle_test.cc',
-    include_directories: root, dependencies: [chunk_store, chunkserver_engine, gtest, gmock], override_options: unoptimized),
+test('chunkserver_models', executable('chunkserver_models_test',
+    'store_crash_test.cc', 'store_model.cc', '../core/random_protocol_test.cc',
+    '../core/sim_cluster.cc', '../core/sim_server.cc', '../search/word_table_test.cc',
+    include_directories: root,
+    dependencies: [chunk_store, sim_file_system, chunkserver_engine, line_search, gtest]),
   suite: 'unit', protocol: 'gtest', timeout: 120)
 
 # The tests of checksums, file formats and the journal, for `./dev matrix arm64`.

@@ -30,7 +30,7 @@ using testing::HasSubstr;
 using testing::Not;
 using testing::StartsWith;
 
-constexpr absl::Duration kTimeout = absl::Seconds(20);
+constexpr absl::Duration kTlsRpcTimeout = absl::Seconds(20);
 
 // GetStatus returns the caller as the service sees it. GetFile blocks until the call is cancelled.
 class FakeAdmin final : public v1::Admin::CallbackService {
@@ -258,9 +258,9 @@ TEST_F(ClosedRpcTest, Plaintext_IsServedUntilTheClusterCloses) {
     status = std::move(result);
     ended.Notify();
   });
-  ASSERT_TRUE(admin_.came.WaitForNotificationWithTimeout(kTimeout));
+  ASSERT_TRUE(admin_.came.WaitForNotificationWithTimeout(kTlsRpcTimeout));
   RefuseOpen();
-  ASSERT_TRUE(ended.WaitForNotificationWithTimeout(kTimeout)) << "a running call ends";
+  ASSERT_TRUE(ended.WaitForNotificationWithTimeout(kTlsRpcTimeout)) << "a running call ends";
   EXPECT_FALSE(status.ok());
 
   const auto answer = CallGetStatus(channel);
@@ -277,8 +277,8 @@ TEST_F(ClosedRpcTest, RefusedClient_IsDisconnected) {
   RefuseOpen();
   const auto stranger = MakeChannel(open_.address());
   EXPECT_TRUE(HasReason(CallGetStatus(stranger).status(), v1::ACCESS_DENIED));
-  EXPECT_TRUE(
-      stranger->WaitForStateChange(GRPC_CHANNEL_READY, absl::ToChronoTime(absl::Now() + kTimeout)));
+  EXPECT_TRUE(stranger->WaitForStateChange(GRPC_CHANNEL_READY,
+                                           absl::ToChronoTime(absl::Now() + kTlsRpcTimeout)));
 }
 
 TEST_F(ClosedRpcTest, LocalSocket_IsAlwaysAnOperator) {

@@ -16,9 +16,9 @@
 namespace appendfs {
 namespace {
 
-constexpr absl::Duration kTimeout = absl::Seconds(20);
+constexpr absl::Duration kRpcTimeout = absl::Seconds(20);
 
-class FakeAdmin final : public v1::Admin::CallbackService {
+class FakeOpenAdmin final : public v1::Admin::CallbackService {
   grpc::ServerUnaryReactor* GetStatus(grpc::CallbackServerContext* context,
                                       const v1::GetStatusRequest*,
                                       v1::GetStatusResponse* response) override {
@@ -50,7 +50,7 @@ std::pair<grpc::Status, std::string> CallRaw(const std::shared_ptr<grpc::Channel
     status = std::move(result);
     done.Notify();
   });
-  EXPECT_TRUE(done.WaitForNotificationWithTimeout(kTimeout));
+  EXPECT_TRUE(done.WaitForNotificationWithTimeout(kRpcTimeout));
   grpc::Slice slice;
   std::string bytes;
   if (status.ok() && response.DumpToSingleSlice(&slice).ok())
@@ -68,7 +68,7 @@ class RpcServerTest : public testing::Test {
     channel_ = MakeChannel(address_);
   }
 
-  FakeAdmin service_;
+  FakeOpenAdmin service_;
   std::unique_ptr<RpcServer> server_;
   std::string address_;
   std::shared_ptr<grpc::Channel> channel_;
@@ -156,13 +156,13 @@ TEST_F(RpcServerTest, Reflection_ListsTheService) {
   lister.StartWrite(&lister.request);
   lister.StartRead(&lister.response);
   lister.StartCall();
-  ASSERT_TRUE(lister.done.WaitForNotificationWithTimeout(kTimeout));
+  ASSERT_TRUE(lister.done.WaitForNotificationWithTimeout(kRpcTimeout));
   EXPECT_TRUE(lister.status.ok()) << lister.status.error_message();
   EXPECT_NE(lister.bytes.find("appendfs.v1.Admin"), std::string::npos);
 }
 
 TEST_F(RpcServerTest, SecondServer_OnTheSamePort_IsRefused) {
-  FakeAdmin other;
+  FakeOpenAdmin other;
   auto second = RpcServer::Start(address_, {&other});
   ASSERT_FALSE(second.ok());
   EXPECT_EQ(ReasonOf(second.status()), v1::INPUT_OUTPUT);
@@ -173,7 +173,7 @@ TEST_F(RpcServerTest, ServerDown_IsUnreachable_AndReconnectsAfterRestart) {
   server_.reset();
   auto [status, response] = CallRaw(channel_, "/grpc.health.v1.Health/Check");
   EXPECT_EQ(ReasonOf(FromGrpc(status, "cs")), v1::UNREACHABLE);
-  FakeAdmin again;
+  FakeOpenAdmin again;
   auto server = RpcServer::Start(address_, {&again});
   ASSERT_TRUE(server.ok()) << server.status();
   ASSERT_TRUE(

@@ -19,50 +19,50 @@ using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
 constexpr ClientId kOne{101}, kTwo{102};
-constexpr InodeId kFile{7};
+constexpr InodeId kOpenFile{7};
 
 TEST(OpenInodes, TwoClients_BothMustClose) {
   OpenInodes files;
-  ASSERT_TRUE(files.Open(kOne, kFile).ok());
-  ASSERT_TRUE(files.Open(kOne, kFile).ok());  // a repeated open counts once
-  ASSERT_TRUE(files.Open(kTwo, kFile).ok());
-  files.Close(kOne, kFile);
-  EXPECT_TRUE(files.IsOpen(kFile));
-  files.Close(kOne, kFile);
-  EXPECT_TRUE(files.IsOpen(kFile));
+  ASSERT_TRUE(files.Open(kOne, kOpenFile).ok());
+  ASSERT_TRUE(files.Open(kOne, kOpenFile).ok());  // a repeated open counts once
+  ASSERT_TRUE(files.Open(kTwo, kOpenFile).ok());
+  files.Close(kOne, kOpenFile);
+  EXPECT_TRUE(files.IsOpen(kOpenFile));
+  files.Close(kOne, kOpenFile);
+  EXPECT_TRUE(files.IsOpen(kOpenFile));
   files.CloseAll(kTwo);
-  EXPECT_FALSE(files.IsOpen(kFile));
+  EXPECT_FALSE(files.IsOpen(kOpenFile));
 }
 
 TEST(OpenInodes, Reclaiming_EverythingCountsAsOpen) {
   OpenInodes files;
   files.ExpectReclaim(kOne);
   files.ExpectReclaim(kTwo);
-  files.AddOrphan(kFile);
+  files.AddOrphan(kOpenFile);
   files.AddOrphan(InodeId(8));
   EXPECT_TRUE(files.IsOpen(InodeId(12345)));
-  files.Reclaim(kOne, {kFile});
+  files.Reclaim(kOne, {kOpenFile});
   EXPECT_THAT(files.TakeOrphans(), IsEmpty());
   files.CloseAll(kTwo);  // this client never reconnects
   EXPECT_FALSE(files.IsOpen(InodeId(12345)));
   EXPECT_THAT(files.TakeOrphans(), ElementsAre(InodeId(8)));
-  files.Close(kOne, kFile);
-  EXPECT_THAT(files.TakeOrphans(), ElementsAre(kFile));
+  files.Close(kOne, kOpenFile);
+  EXPECT_THAT(files.TakeOrphans(), ElementsAre(kOpenFile));
   EXPECT_THAT(files.TakeOrphans(), IsEmpty());
 }
 
 TEST(OpenInodes, OrphanThatIsOpenedAgain_WaitsForTheLastToClose) {
   OpenInodes files;
-  ASSERT_TRUE(files.Open(kOne, kFile).ok());
-  files.AddOrphan(kFile);
+  ASSERT_TRUE(files.Open(kOne, kOpenFile).ok());
+  files.AddOrphan(kOpenFile);
   EXPECT_THAT(files.TakeOrphans(), IsEmpty());
-  files.Close(kOne, kFile);
-  ASSERT_TRUE(files.Open(kTwo, kFile).ok());
-  ASSERT_TRUE(files.Open(kOne, kFile).ok());
-  files.Close(kTwo, kFile);
+  files.Close(kOne, kOpenFile);
+  ASSERT_TRUE(files.Open(kTwo, kOpenFile).ok());
+  ASSERT_TRUE(files.Open(kOne, kOpenFile).ok());
+  files.Close(kTwo, kOpenFile);
   EXPECT_THAT(files.TakeOrphans(), IsEmpty());
   files.CloseAll(kOne);
-  EXPECT_THAT(files.TakeOrphans(), ElementsAre(kFile));
+  EXPECT_THAT(files.TakeOrphans(), ElementsAre(kOpenFile));
   EXPECT_THAT(files.TakeOrphans(), IsEmpty());
 }
 
