@@ -23,9 +23,12 @@ from typing import NamedTuple
 
 CLANG_FLAGS = ["-Wthread-safety", "-Werror=thread-safety", "-Wno-unknown-warning-option"]
 DROPPED = {"-c", "-MD", "-MQ", "-MF", "-o"}
-MAX_MERGED_SOURCES = 48
-# Their targets do not compile as one unit: they have conflicting flags or headers.
-UNMERGED_FOLDERS = {"client/c", "csi"}
+# Limits the memory for a unit, and the time to check it again after an edit.
+MAX_MERGED_SOURCES = 140
+# Both declare `File`, which is ambiguous in a unit that includes the two.
+CONFLICTING_HEADERS = {"client/appendfs.h": "common/os/file_system.h"}
+# Huge pages save page faults.
+MALLOC_TUNABLES = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864"
 UNNAMED_NAMESPACE = re.compile(r"^namespace \{$(.*?)^\}  // namespace$", re.MULTILINE | re.DOTALL)
 OWN_INCLUDE = re.compile(r'^#include "(.*)"$', re.MULTILINE)
 COMMENT_OR_STRING = re.compile(r'//.*|"[^"\n]*"')
@@ -66,6 +69,8 @@ def units_of(build: str, parts: list[str], alone: bool) -> Iterator[Unit]:
             continue
         with open(os.path.join(build, name), encoding="utf-8") as text:
             sources = re.findall(r"^#include<(.*)>$", text.read(), re.MULTILINE) or [name]
+        if all(source.endswith(".pb.cc") for source in sources):
+            continue
         if alone:
             yield from (Unit(source, flags_of(entry), [source]) for source in sources)
         else:
@@ -99,7 +104,11 @@ def names_of(build: str, unit: Unit) -> Names:
     for source in unit.sources:
         text = read_source(os.path.join(build, source))
         for header in headers_of(text, set()):
-            names.used.update(DECLARED_NAME.findall(read_source(header)))
+            names.used.update(DECLARED_NAME.findall(read_source(header)), [header])
+            if header in CONFLICTING_HEADERS:
+                names.private.add(CONFLICTING_HEADERS[header])
+        if "\nint main(" in text:
+            names.private.add("main")
         for block in UNNAMED_NAMESPACE.findall(text):
             names.private.update(DECLARED_NAME.findall(block))
         names.used.update(UNQUALIFIED_NAME.findall(COMMENT_OR_STRING.sub("", text)))
@@ -107,24 +116,24 @@ def names_of(build: str, unit: Unit) -> Names:
 
 
 def merged(build: str, units: list[Unit]) -> Iterator[Unit]:
-    """Joins units of one meson.build unless one uses a name that is private in another."""
-    groups: list[tuple[str, Names, list[Unit]]] = []
-    for unit in units:
-        folder, names = os.path.dirname(os.path.dirname(unit.file)), names_of(build, unit)
-        if folder in UNMERGED_FOLDERS:
+    """Joins units unless one uses a name that is private in another."""
+    groups: list[tuple[Names, list[Unit]]] = []
+    for unit in sorted(units, key=lambda unit: -len(unit.sources)):
+        if "-fno-exceptions" in unit.flags:
             yield unit
             continue
-        for other, taken, members in groups:
+        names = names_of(build, unit)
+        for taken, members in groups:
             size = sum(len(member.sources) for member in members) + len(unit.sources)
-            if other == folder and size <= MAX_MERGED_SOURCES and not taken.clash_with(names):
+            if size <= MAX_MERGED_SOURCES and not taken.clash_with(names):
                 taken.private.update(names.private)
                 taken.used.update(names.used)
                 members.append(unit)
                 break
         else:
-            groups.append((folder, names, [unit]))
+            groups.append((names, [unit]))
     os.makedirs(os.path.join(build, "clang-check"), exist_ok=True)
-    for number, (_, _, members) in enumerate(groups):
+    for number, (_, members) in enumerate(groups):
         if len(members) == 1:
             yield members[0]
             continue
@@ -180,6 +189,7 @@ def check(
 def main() -> int:
     mode, build, parts = sys.argv[1], sys.argv[2], sys.argv[3:]
     build = os.path.abspath(build)
+    os.environ.setdefault("GLIBC_TUNABLES", MALLOC_TUNABLES)
     cache = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                          "appendfs", "clang-check")
     os.makedirs(cache, exist_ok=True)
