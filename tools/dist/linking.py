@@ -35,12 +35,22 @@ def link(output: Path, *arguments: str | Path) -> set[Path]:
     return {Path(path).resolve() for path in re.findall(r"^(?:/usr)?/lib/.*\.a$", trace, re.M)}
 
 
+def owners_of(files: Iterable[Path]) -> set[str]:
+    """Returns the Debian packages that contain `files`."""
+    # dpkg knows some files only by their path without /usr. A wildcard would match both forms, but
+    # makes dpkg scan its whole database for each file.
+    paths = {str(file).removeprefix("/usr") for file in files}
+    command = ["dpkg-query", "-S", *paths, *("/usr" + path for path in paths)]
+    lines = subprocess.run(command, capture_output=True, text=True).stdout.splitlines()
+    if unknown := paths - {line.partition(": ")[2].removeprefix("/usr") for line in lines}:
+        raise RuntimeError(f"no Debian package contains {', '.join(sorted(unknown))}, so the"
+                           " licence is unknown; build with Debian's libraries")
+    return {line.split(":")[0] for line in lines}
+
+
 def write_notices(directory: Path, files: Iterable[Path], packages: Iterable[str] = ()) -> None:
     """Writes the versions and licences of `packages` and of the packages that own `files`."""
-    # dpkg knows some files only by their path without /usr.
-    patterns = ["*" + str(file).removeprefix("/usr") for file in files]
-    owners = {line.split(":")[0] for line in output_of("dpkg-query", "-S", *patterns).splitlines()}
-    names = sorted(owners.union(packages))
+    names = sorted(owners_of(files).union(packages))
     directory.mkdir(parents=True, exist_ok=True)
     versions = output_of("dpkg-query", "-W", "-f=${source:Package} ${source:Version}\n", *names)
     (directory / "VERSIONS").write_text("".join(sorted(set(versions.splitlines(keepends=True)))))
