@@ -45,6 +45,9 @@ def reason_to_skip():
 def pytest_configure(config):
     # A shell's background jobs ignore it, and so would every program that a test interrupts.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # Likewise under nohup. A handler keeps this process alive, and programs do not inherit it.
+    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: None)
     if reason_to_skip() is None:
         own_mounts.enter()
     config.addinivalue_line("markers", "seconds(n): how long this test may take")
