@@ -32,7 +32,7 @@ def wait_until(condition, timeout=60, what=None):
         waited = time.monotonic() - begin
         if waited >= timeout:
             raise AssertionError(f"not within {timeout} s: {what or condition}; last: {last!r}")
-        time.sleep(min(0.02 + waited / 10, 0.4))
+        time.sleep(min(0.02 + waited / 10, 1))
 
 
 def run(*command, check=True, timeout=60, **options):
