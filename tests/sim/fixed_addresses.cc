@@ -1,6 +1,7 @@
 #include "tests/sim/fixed_addresses.h"
 
 #include <sys/mman.h>
+#include <sys/single_threaded.h>
 
 #include <algorithm>
 #include <atomic>
@@ -62,6 +63,12 @@ Part parts[kParts];
 bool fixed = false;
 std::atomic_flag busy = ATOMIC_FLAG_INIT;
 
+// The atomic exchange is most of the cost of an allocation, and one thread does not need it.
+void Lock() {
+  while (!__libc_single_threaded && busy.test_and_set(std::memory_order_acquire)) {
+  }
+}
+
 size_t PartOf(size_t bytes) {
   if (bytes <= kLargestStepped) return bytes == 0 ? 0 : (bytes - 1) / kSmallest;
   return kSteps + static_cast<size_t>(std::bit_width(bytes - 1)) - 11;
@@ -96,8 +103,7 @@ void* Take(size_t number) {
 
 void* Allocate(size_t bytes) {
   if (fixed && bytes <= kLargest) {
-    while (busy.test_and_set(std::memory_order_acquire)) {
-    }
+    Lock();
     void* block = Take(PartOf(bytes));
     busy.clear(std::memory_order_release);
     if (block != nullptr) return block;
@@ -110,8 +116,7 @@ void* Allocate(size_t bytes) {
 void Free(void* block) {
   const uintptr_t at = reinterpret_cast<uintptr_t>(block) - kBase;
   if (at >= kParts * kPartBytes) return std::free(block);
-  while (busy.test_and_set(std::memory_order_acquire)) {
-  }
+  Lock();
   Part& part = parts[at / kPartBytes];
   *static_cast<void**>(block) = part.freed;
   part.freed = block;
