@@ -1,6 +1,6 @@
-# Optimizing takes half of the compiler's time, and most tests do not need it. Tests that try
-# thousands of cases are optimized like the programs.
-unoptimized = ['optimization=0']
+# -Og compiles almost as fast as -O0, in half the time of -O2. Tests that try thousands of cases
+# are optimized like the programs.
+test_options = get_option('optimization') == '0' ? [] : ['optimization=g']
 # gold links the test programs faster than the default linker.
 gtest = declare_dependency(dependencies: gtest,
   link_args: cpp.get_supported_link_arguments('-fuse-ld=gold'))

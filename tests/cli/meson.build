@@ -9,10 +9,10 @@ if is_variable('client')
       'support/globs_test.cc', 'files/formats_test.cc', 'console/file_excerpt_test.cc',
       'console/grep_stream_test.cc', 'console/line_snippet_test.cc',
       'console/leader_page_client_test.cc', 'admin/next_command_test.cc',
-      include_directories: root, override_options: unoptimized,
+      include_directories: root, override_options: test_options,
       dependencies: [cli, master_chunks, gtest, gmock]),
     suite: 'unit', protocol: 'gtest')
   test('event_feed', executable('event_feed_test', 'admin/event_feed_test.cc',
-      include_directories: root, dependencies: [cli, master_server, with_engine, gtest], override_options: unoptimized),
+      include_directories: root, dependencies: [cli, master_server, with_engine, gtest], override_options: test_options),
     suite: 'unit', protocol: 'gtest')
 endif

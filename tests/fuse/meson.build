@@ -10,7 +10,7 @@ test('fuse', executable('fuse_test',
     'inotify/notifier_filter_test.cc', 'inotify/watch_scanner_test.cc',
     'state/inherited_descriptors_test.cc', 'files/follower_tracker_test.cc',
     'keeper/pending_requests_test.cc', 'keeper/restart_policy_test.cc',
-    include_directories: root, override_options: unoptimized,
+    include_directories: root, override_options: test_options,
     dependencies: [fuse, fuse_core, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')
 
@@ -29,7 +29,7 @@ exe = executable('fuse_kernel_mount_test',
   'kernel_mount/names_test.cc',
   'kernel_mount/read_test.cc',
   'kernel_mount/page_cache_test.cc',
-  dependencies: [fuse, gtest], override_options: unoptimized)
+  dependencies: [fuse, gtest], override_options: test_options)
 # The tests wait up to 30 s for each condition.
 test('fuse_kernel_mount', exe, suite: 'unit', protocol: 'gtest', timeout: 120)
 

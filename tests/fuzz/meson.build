@@ -17,7 +17,7 @@ if get_option('tests')
   test('fuzz_targets', executable('fuzz_targets_test', fuzz_targets, 'fuzz_targets_test.cc',
       include_directories: root,
       dependencies: [chunk_store, chunkserver_engine, client, master_metadata, memory_tables, program, s3, gtest],
-      override_options: unoptimized),
+      override_options: test_options),
     suite: 'unit', protocol: 'gtest')
 endif
 subdir('libfuzzer')

@@ -4,7 +4,7 @@ lossy_lib = static_library('lossy_file_system', 'lossy_bytes.cc', 'lossy_file_sy
   include_directories: root, dependencies: common)
 lossy_file_system = declare_dependency(link_with: lossy_lib, dependencies: common)
 test('lossy_file_system', executable('lossy_file_system_test', 'lossy_file_system_test.cc',
-    include_directories: root, dependencies: [lossy_file_system, gtest, gmock], override_options: unoptimized),
+    include_directories: root, dependencies: [lossy_file_system, gtest, gmock], override_options: test_options),
   suite: 'unit', protocol: 'gtest')
 
 executable('appendfs-master', 'server_file_system.cc', 'tables_env.cc',

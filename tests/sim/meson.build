@@ -5,7 +5,7 @@ sim_file_system = declare_dependency(link_with: sim_file_system_lib, dependencie
 test('file_system_conformance', executable('file_system_conformance_test',
     'file_system_conformance_test.cc',
     include_directories: root,
-    dependencies: [sim_file_system, lossy_file_system, gtest, gmock], override_options: unoptimized),
+    dependencies: [sim_file_system, lossy_file_system, gtest, gmock], override_options: test_options),
   suite: 'unit', protocol: 'gtest')
 
 # Simulates whole clusters on one thread, with faults. The address of the hash seed must not depend

@@ -6,11 +6,11 @@ test('chunkserver_engine', executable('chunkserver_engine_test',
     '../archive/object_reader_test.cc', '../rpc/append_timer_test.cc', '../rpc/call_stream_test.cc',
     '../rpc/command_stream_test.cc', '../rpc/guest_links_test.cc', '../rpc/replicate_queue_test.cc',
     '../search/line_searcher_test.cc', '../monitoring/load_meter_test.cc',
-    include_directories: root, override_options: unoptimized,
+    include_directories: root, override_options: test_options,
     dependencies: [chunkserver_engine, chunkserver_process, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')
 # In a program of its own: another class is called TestCluster there.
 test('chunkserver_identity', executable('chunkserver_identity_test',
     'identity_store_test.cc', 'identity_manager_test.cc',
-    include_directories: root, dependencies: [chunkserver_engine, gtest], override_options: unoptimized),
+    include_directories: root, dependencies: [chunkserver_engine, gtest], override_options: test_options),
   suite: 'unit', protocol: 'gtest')

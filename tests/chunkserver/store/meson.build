@@ -8,7 +8,7 @@ test('chunk_store', executable('chunk_store_test',
     '../core/sequencer_length_query_test.cc', '../core/sequencer_test.cc',
     '../core/time_index_test.cc', '../core/replication_chain_test.cc',
     '../compression/compressor_test.cc', '../compression/compression_throttle_test.cc',
-    include_directories: root, override_options: unoptimized,
+    include_directories: root, override_options: test_options,
     dependencies: [chunk_store, sim_file_system, chunkserver_engine, gtest, gmock]),
   suite: 'unit', protocol: 'gtest', priority: 1, timeout: 120)
 test('chunkserver_models', executable('chunkserver_models_test',

@@ -6,6 +6,6 @@ test('client_spool', executable('client_spool_test',
     '../offline/offline_format_test.cc', '../offline/offline_model_test.cc',
     '../offline/path_resolver_test.cc', '../restart/shared_records_test.cc',
     '../restart/restart_journal_test.cc',
-    include_directories: root, override_options: unoptimized,
+    include_directories: root, override_options: test_options,
     dependencies: [client, sim_file_system, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

@@ -4,6 +4,6 @@ test('consensus', executable('consensus_test',
     'raft_member_test.cc', 'message_batcher_test.cc', 'tables_checksum_test.cc',
     'consensus_log_test.cc', 'member_tables_test.cc', 'forced_standalone_test.cc',
     'write_behind_tables_test.cc',
-    include_directories: root, override_options: unoptimized,
+    include_directories: root, override_options: test_options,
     dependencies: [master_raft, program, with_engine, memory_tables, gtest, gmock]),
   suite: 'unit', protocol: 'gtest', priority: 1, timeout: 90)
