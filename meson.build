@@ -27,6 +27,9 @@ endif
 add_project_arguments(cpp.get_supported_arguments(
   '-Wno-missing-field-initializers', '-Wno-unused-parameter', '-Wnon-virtual-dtor',
   '-Wthread-safety'), language: 'cpp')
+if get_option('trial')
+  add_project_link_arguments(cpp.get_supported_link_arguments('-fuse-ld=gold'), language: 'cpp')
+endif
 
 root = include_directories('.')
 

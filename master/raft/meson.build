@@ -31,7 +31,7 @@ else
 endif
 raft_directory = meson.current_build_dir()
 
-# Replication of the metadata among several masters.
+# Replication of the metadata among several masters. Without the library, it never runs.
 master_raft_lib = static_library('appendfs_master_raft',
   'consensus_core.cc',
   'consensus_worker.cc',
@@ -63,7 +63,8 @@ master_raft_lib = static_library('appendfs_master_raft',
   'tables_checksummer.cc',
   'write_behind_tables.cc',
   include_directories: root,
-  dependencies: [master_chunks, master_metadata])
+  dependencies: [master_chunks, master_metadata],
+  override_options: is_variable('raft') ? [] : background_options)
 master_raft = declare_dependency(link_with: master_raft_lib, sources: raft_header,
   dependencies: [master_chunks, master_metadata])
 # Lets programs that are not installed find the library.

@@ -2,8 +2,8 @@
 # usage: precompiled_headers.sh COMPILER ARGUMENT...
 #
 # Compiles one unit with precompiled library headers, which it keeps in $APPENDFS_PCH_DIR. ccache
-# runs this script on a cache miss (CCACHE_PREFIX), so cache keys, dependency files and the commands
-# that clang-tidy sees do not change. Meson's own support precompiles headers once per target, which
+# runs this script on a cache miss (CCACHE_PREFIX), so dependency files and the commands that
+# clang-tidy sees do not change. Meson's own support precompiles headers once per target, which
 # gains nothing here: most targets are a single unit.
 set -euo pipefail
 
@@ -22,11 +22,17 @@ MESSAGE_HEADERS=(proto/{master,chunkserver}.pb.h)
 # A compilation with a precompiled header does not list all dependencies. They are taken from the
 # preprocessor, which the same ccache process runs first (CCACHE_PREFIX_CPP).
 included=$APPENDFS_PCH_DIR/$PPID.d
-[[ " $* " != *" -E "* ]] || exec "$@" -MD -MF "$included" -MT ''
+if [[ " $* " == *" -E "* ]]; then
+  # ccache only hashes this output, so the macros need not be expanded.
+  [[ $(realpath "$1") == *clang* ]] || set -- "$@" -fdirectives-only
+  exec "$@" -MD -MF "$included" -MT ''
+fi
 
 # Fewer garbage collections and page faults in the compiler; neither changes its output.
 [[ $1 == *clang* ]] || set -- "$@" --param=ggc-min-heapsize=1048576
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
+
+[ -z "${APPENDFS_FEW_WARNINGS:-}" ] || set -- "$@" -w
 
 original=("$@")
 command=() header_flags=() dependencies='' object=''
