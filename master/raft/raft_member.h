@@ -104,6 +104,9 @@ class RaftMember final : public LeaderLease, LockedConsensusCore::Listener, Memb
   v1::MasterList masters() const { return member_list_.masters(); }
   MemberId self() const { return self_.member; }
   MemberId leader() const { return core_.leader(); }  // the current leader; null if unknown
+  // Returns an empty string if the address is unknown. The leader's is always known from its
+  // connection, even while masters() is too old to list the leader.
+  std::string AddressOf(MemberId master) const { return links_.AddressOf(master); }
   // Returns the state of all masters. Except for versions and reachability, the fields are
   // meaningful only on the leader.
   v1::ListMastersResponse List() const;

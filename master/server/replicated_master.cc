@@ -165,13 +165,6 @@ bool ReplicatedMaster::IsOnlyVoter() const {
   return others == 0;
 }
 
-std::string ReplicatedMaster::AddressOf(MemberId member) const {
-  const v1::MasterList list = member_->masters();
-  for (const v1::MasterMember& master : list.masters())
-    if (MemberId(master.member_id()) == member) return master.address();
-  return "";
-}
-
 void ReplicatedMaster::UpdateRole() {
   if (!member_) return;  // Raft has already stopped
   const uint64_t term = member_->leads();
@@ -180,7 +173,7 @@ void ReplicatedMaster::UpdateRole() {
   if (leader_state_) return leader_poller_->SetLeader("");
   context_.port.Follow();
   const MemberId leader = member_->leader();
-  const std::string address = leader == member_->self() ? "" : AddressOf(leader);
+  const std::string address = leader == member_->self() ? "" : member_->AddressOf(leader);
   if (address.empty()) context_.tracker.ClearLeader();
   leader_poller_->SetLeader(address);
 }

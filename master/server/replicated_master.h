@@ -64,7 +64,6 @@ class ReplicatedMaster final : LeaderLease {
   Duration LeadsFor() const override;
   LeaderDependencies MakeLeaderDependencies(uint64_t term);
   bool IsOnlyVoter() const;
-  std::string AddressOf(MemberId member) const;
   // Runs `work` on the thread that creates and destroys every LeaderState, and waits for it.
   void Run(absl::AnyInvocable<void() &&> work);
   // These four methods run on the takeover thread; see Run().

@@ -160,6 +160,26 @@ TEST_F(ReplicatedMastersTest, LeaderStops_NewLeaderHasAllMetadata) {
   EXPECT_EQ(AwaitLeader(*masters_[0], 0).leader(), next.address);
 }
 
+// The restarted master receives the leader's heartbeats before the entry that lists the leader.
+TEST_F(ReplicatedMastersTest, Restart_LeaderJoinedWhileItWasDown_FindsTheLeader) {
+  ASSERT_NO_FATAL_FAILURE(AddThree());
+  Master& first = *masters_[0];
+  Master& restarted = *masters_[2];
+  restarted.process.reset();
+  Add(first.address);
+  const Master& newest = Add(first.address);
+  ASSERT_TRUE(WaitUntil([&] { return CountVoters(first) == 5; }));
+  const uint64_t before = first.process->incarnation();
+  v1::LeadRequest request;
+  request.set_address(newest.address);
+  (void)CallRpc<v1::LeadResponse>(first, request, &v1::Masters::Stub::Lead);
+  ASSERT_EQ(AwaitLeader(first, before).leader(), newest.address);
+
+  ASSERT_NO_FATAL_FAILURE(Start(restarted));
+  EXPECT_EQ(AwaitLeader(restarted, 0).leader(), newest.address);
+  EXPECT_TRUE(WaitUntil([&] { return CountInBackup(restarted.address).ok(); }));
+}
+
 TEST_F(ReplicatedMastersTest, Lead_TransfersLeadership) {
   ASSERT_NO_FATAL_FAILURE(AddThree());
   const uint64_t before = masters_[0]->process->incarnation();
