@@ -72,6 +72,9 @@ absl::Status Sequencer::CloseAsFull(const ClientBatch& batch) {
 void Sequencer::Close() {
   if (full_) return;
   full_ = true;
+  // Repeating the report makes the master fence the chunk, so the last batch gets a whole interval
+  // to commit. An idle chunk gets no ticks, which leaves last_report_ far in the past.
+  last_report_ = std::max(last_report_, last_append_);
   if (!EndIfDone()) output_.Report(FullEvent({}));
 }
 

@@ -194,6 +194,21 @@ TEST_F(SequencerTest, Full_FirstThatDoesNotFit_RefusesAllNewOnes) {
   EXPECT_TRUE(outcomes_.back().second.status.ok());
 }
 
+// A report without the chunk's end makes the master fence the chunk, which fails pending batches.
+TEST_F(SequencerTest, Full_LastBatchPending_AsksForAFenceOnlyAfterTheReportInterval) {
+  now_ += std::chrono::minutes(1);  // the engine does not tick an idle chunk
+  Fill(1, 600);
+  Fill(2, 600);
+  ASSERT_EQ(events_.size(), 1u);
+  EXPECT_NE(events_[0].end, nullptr);
+  sequencer_->Tick(now_ + std::chrono::milliseconds(50));
+  ASSERT_EQ(events_.size(), 1u);
+  sequencer_->Tick(now_ + std::chrono::seconds(1));
+  ASSERT_EQ(events_.size(), 2u);
+  EXPECT_EQ(events_[1].kind, ChunkEvent::Kind::kChunkFull);
+  EXPECT_EQ(events_[1].end, nullptr);
+}
+
 TEST_F(SequencerTest, Full_BeforeEofMismatch_LeavesTheOutcomeInDoubt) {
   Fill(1, 600);
   Fill(2, 600);
