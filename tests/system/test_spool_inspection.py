@@ -27,12 +27,14 @@ def test_spool_behind_a_quota_is_explained_and_readable(cluster: Cluster, tmp_pa
     spool, point, daemon_log = tmp_path / "spool", tmp_path / "mnt", tmp_path / "daemon.log"
     point.mkdir()
     cluster.cli("mkdir", "/web")
-    cluster.cli("quota", "set", "/web", "--bytes", CHUNK)
-    lines = [f"{number:999}\n" for number in range(300)]
+    cluster.cli("quota", "set", "/web", "--bytes", 2 * CHUNK)
+    lines = [f"{number:1023}\n" for number in range(300)]
     # A batch that is spooled while it is in flight can be in both the file and the spool. The quota
     # is therefore used up first, so that the cluster accepts none of the mount's batches.
+    # The lines must fill it exactly: with one byte left, the file would get another chunk.
     fitting = CHUNK // len(lines[0])
     cluster.cli("append", "/web/app.log", input="".join(lines[:fitting]))
+    cluster.cli("quota", "set", "/web", "--bytes", CHUNK)
     with daemon_log.open("w") as errors, daemon(
         STAGE / "sbin" / "mount.appendfs", "-F", cluster.master, point, "-o",
         f"spool={spool},spool_size=64M,ack=spool", stderr=errors,
@@ -50,12 +52,9 @@ def test_spool_behind_a_quota_is_explained_and_readable(cluster: Cluster, tmp_pa
                 log.write(line.encode())
         wait_until(lambda: is_explained("not draining for /web/app.log: a quota is exhausted"))
 
-        def spool_has_the_rest() -> str:
-            rest = cluster.cli("spool", "cat", spool).stdout
-            assert cluster.cli("cat", "/web/app.log").stdout + rest == "".join(lines)
-            return str(rest)
-
-        rest = wait_until(spool_has_the_rest)
+        rest = "".join(lines[fitting:])
+        assert cluster.cli("cat", "/web/app.log").stdout == "".join(lines[:fitting])
+        wait_until(lambda: cluster.cli("spool", "cat", spool).stdout == rest)
         (listed,) = cluster.json("spool", "ls", spool)["files"]
         assert (listed["path"], listed["inode"]) == ("/web/app.log", inode)
         assert (listed["bytes"], listed["records"]) == (len(rest), rest.count("\n"))
