@@ -37,7 +37,7 @@ root = include_directories('.')
 less_optimized = []      # administration and startup
 background_options = []  # the management of chunks, and the S3 client
 frontend_options = []    # generated messages, and the CLI's file subcommands
-if get_option('optimization') == '2'
+if get_option('optimization') in ['1', '2']
   less_optimized = ['optimization=1']
   if get_option('trial')
     less_optimized = ['optimization=g']

@@ -67,8 +67,8 @@ header=$APPENDFS_PCH_DIR/${key:0:16}.h
 # Precompiling costs as much as it saves in three units, so rare combinations go without it. Only
 # one job precompiles, and the others do not wait for it.
 case "${header_flags[*]}" in
-  *-O[2g]*-fPIC*-pthread*) min_uses=1 ;; # the flags of most libraries
-  *-fPIE*) min_uses=5 ;;                 # more than there are programs, but fewer than tests
+  *-O[12g]*-fPIC*-pthread*) min_uses=1 ;; # the flags of most libraries
+  *-fPIE*) min_uses=5 ;;                  # more than there are programs, but fewer than tests
   *) min_uses=3 ;;
 esac
 echo >>"$header.uses"
