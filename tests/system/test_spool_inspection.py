@@ -34,6 +34,7 @@ def test_spool_behind_a_quota_is_explained_and_readable(cluster: Cluster, tmp_pa
     # The lines must fill it exactly: with one byte left, the file would get another chunk.
     fitting = CHUNK // len(lines[0])
     cluster.cli("append", "/web/app.log", input="".join(lines[:fitting]))
+    # Lowered only now, because a client cannot retry the append that exhausts a quota.
     cluster.cli("quota", "set", "/web", "--bytes", CHUNK)
     with daemon_log.open("w") as errors, daemon(
         STAGE / "sbin" / "mount.appendfs", "-F", cluster.master, point, "-o",
