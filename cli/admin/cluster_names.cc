@@ -41,7 +41,7 @@ absl::StatusOr<SavedCluster> ClusterNames::Add(const std::string& name, std::str
   APPENDFS_ASSIGN_OR_RETURN(const std::string addresses, ParseAddresses(master, kMasterPort));
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, FileFor(for_all));
   APPENDFS_ASSIGN_OR_RETURN(ClusterFile file, ReadClusterFile(path));
-  const SavedCluster added{name, addresses, path};
+  SavedCluster added{name, addresses, path};
   if (const auto old = file.clusters.find(name); old != file.clusters.end()) {
     if (old->second.master == addresses) return added;
     return MakeError(v1::ENTRY_EXISTS,

@@ -27,7 +27,7 @@ bool IsFromLeader(const v1::ListMastersResponse& list) {
 }
 
 absl::StatusOr<v1::ListMastersResponse> ListMasters(const MasterAdminClient& master) {
-  APPENDFS_ASSIGN_OR_RETURN(const auto list, master.Call(v1::ListMastersRequest()));
+  APPENDFS_ASSIGN_OR_RETURN(auto list, master.Call(v1::ListMastersRequest()));
   if (IsFromLeader(list)) return list;
   CallOptions options = master.options();
   options.timeout = std::min(options.timeout, kLeaderQueryTimeout);

@@ -13,7 +13,7 @@ namespace appendfs::cli {
 absl::StatusOr<ReadSource> MakeReadSource(std::string path, std::shared_ptr<File> file) {
   const absl::StatusOr<uint64_t> size = file->Size();
   if (size.ok()) return ReadSource{std::move(path), std::move(file), *size, absl::OkStatus()};
-  const absl::Status why = WithPath(path, size.status());
+  absl::Status why = WithPath(path, size.status());
   if (!HasReason(why, v1::TIMED_OUT)) return why;
   const absl::StatusOr<uint64_t> certain = file->SizeAtLeast();
   if (!certain.ok() || *certain == 0) return why;

@@ -72,7 +72,7 @@ absl::Status PathFollower::CheckPath() {
   }
   // Returns false for a file that cannot be read, and an error if a retry may succeed.
   const auto open = [this](InodeId inode) -> absl::StatusOr<bool> {
-    const absl::Status opened = Open(inode);
+    absl::Status opened = Open(inode);
     if (HasReason(opened, v1::ACCESS_DENIED)) {
       if (std::exchange(refused_, inode) != inode) Notify(Event::kUnreadable);
     } else if (!opened.ok() && !HasReason(opened, v1::NO_ENTRY)) {

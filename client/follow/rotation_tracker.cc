@@ -78,7 +78,7 @@ absl::StatusOr<RotationTracker::Files> RotationTracker::Poll() {
 
 absl::StatusOr<std::optional<RotationTracker::Files>> RotationTracker::TryPoll() {
   APPENDFS_ASSIGN_OR_RETURN(const Location now, Locate());
-  const std::optional<Files> unchanged = Files{.current = now.file};
+  std::optional<Files> unchanged = Files{.current = now.file};
   if (!now.directory) {
     last_ = now;
     return unchanged;

@@ -106,7 +106,7 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::Reopen(
     InodeId number, InodeId node,
     absl::FunctionRef<absl::StatusOr<std::shared_ptr<File>>(InodeId)> open) {
   if (std::shared_ptr<File> pending = FileOf(number)) return pending;
-  const auto file = std::make_shared<OfflineFile>(
+  auto file = std::make_shared<OfflineFile>(
       node, components_.ProvisionalAppender(number, components_.spooled_appenders().PathOf(number)),
       components_.max_record_bytes());
   const absl::StatusOr<InodeId> inode = RealInode(number);

@@ -153,7 +153,7 @@ absl::StatusOr<std::optional<CharSet>> ParseClassEscape(PatternCursor& cursor, b
     APPENDFS_ASSIGN_OR_RETURN(const CharSet set, ParseProperty(cursor, ignore_case, negated));
     return std::optional(set);
   }
-  const std::optional<CharSet> set = ShorthandClass(letter, cursor);
+  std::optional<CharSet> set = ShorthandClass(letter, cursor);
   if (!set) return set;
   cursor.Skip(1);
   return std::optional(FinishClass(*set, cursor, /*ignore_case=*/false, negated));

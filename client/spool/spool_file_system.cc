@@ -72,7 +72,7 @@ class SpoolFileSystem final : public FileSystem {
   }
 
   absl::StatusOr<bool> Exists(const std::string& path) override {
-    const absl::Status found = Stat(path).status();
+    absl::Status found = Stat(path).status();
     if (found.ok() || HasReason(found, v1::NO_ENTRY)) return found.ok();
     return found;
   }

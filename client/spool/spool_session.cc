@@ -80,7 +80,7 @@ absl::StatusOr<bool> SpoolSession::CheckOwn(const v1::SpoolFill& fill, Duration 
     if (disputed_ == before) owned_ = false;
   }
   if (!owned_) {
-    const absl::Status acquired = Acquire(/*previous_has_ended=*/false, deadline);
+    absl::Status acquired = Acquire(/*previous_has_ended=*/false, deadline);
     if (!before && !acquired.ok()) return acquired;
     // This happens during a rolling upgrade of the masters. Running without the spool would put new
     // records ahead of the spooled ones, and a conflict with another writer is detected batch by

@@ -53,7 +53,7 @@ class PendingJoin final : public FrameLink::Owner {
     const SystemClock clock;
     for (const Duration until = clock.Monotonic() + timeout; clock.Monotonic() < until;) {
       if (const std::shared_ptr<const Subject> peer = link.peer()) return *peer;
-      const absl::Status closed = Await(kHandshakePoll).status();
+      absl::Status closed = Await(kHandshakePoll).status();
       if (!closed.ok() && !HasReason(closed, v1::TIMED_OUT)) return closed;
     }
     return MakeError(v1::TIMED_OUT, "no answer");

@@ -87,8 +87,7 @@ absl::StatusOr<Grant> GrantKeyring::Open(std::string_view grant) const {
   const std::optional<uint64_t> number = TakeVarint(rest), guest = TakeVarint(rest),
                                 client = TakeVarint(rest), inode = TakeVarint(rest),
                                 rights = TakeVarint(rest);
-  const absl::Status invalid =
-      MakeError(v1::ACCESS_DENIED, "this grant was not signed by a master");
+  absl::Status invalid = MakeError(v1::ACCESS_DENIED, "this grant was not signed by a master");
   // An overlong varint fails without consuming all the text, so later fields may still parse. Check
   // each one.
   if (!number || !guest || !client || !inode || !rights || !rest.empty()) return invalid;

@@ -85,7 +85,7 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Make() {
 }
 
 absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Of(const Identity& identity) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<TlsContext> made, Make());
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<TlsContext> made, Make());
   APPENDFS_ASSIGN_OR_RETURN(const PemContent key, ReadPem(identity.key()));
   APPENDFS_ASSIGN_OR_RETURN(const auto leaf, ReadCertificate(identity.certificate()));
   APPENDFS_ASSIGN_OR_RETURN(const PemContent trusted, ReadPem(identity.trusted_cas()));
@@ -104,7 +104,7 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::Of(const Identity&
 
 absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::ForJoining(
     const std::string& authority) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<TlsContext> made, Make());
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<TlsContext> made, Make());
   made->join_ca_hash_ = authority;
   SSL_CTX_set_cert_verify_callback(made->get(), &VerifyAgainstJoinToken, &made->join_ca_hash_);
   return made;

@@ -66,7 +66,7 @@ absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t le
     absl::StatusOr<Buffer> bytes = file.Read(offset, length);
     if (!bytes.ok() || bytes->size() == length) return bytes;
   }
-  const absl::Status waited = WaitForQueue(file);
+  absl::Status waited = WaitForQueue(file);
   if (!waited.ok() && !HasReason(waited, v1::SPOOLED)) return waited;
   absl::StatusOr<Buffer> bytes = file.Read(offset, length);
   if (!waited.ok() && bytes.ok() && bytes->empty()) return waited;

@@ -100,7 +100,7 @@ class BackupService final : public v1::Backup::CallbackService {
     std::map<uint64_t, v1::UnknownChunk> unknown;
     const v1::ListServersResponse servers = context_.chunks.ListServers();
     for (const v1::ServerInfo& server : servers.servers()) {
-      const absl::Status found =
+      absl::Status found =
           FindUnknown(context, server, context_.credentials, *restore, *tables, unknown);
       if (context.IsCancelled()) return CancelledError();
       if (HasReason(found, v1::INPUT_OUTPUT)) return found;

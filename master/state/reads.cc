@@ -85,7 +85,7 @@ absl::StatusOr<v1::FilePlan> PlanWithoutChunks(const KeyValueReader& tables,
   if (record.attributes().type() != v1::REGULAR)
     return MakeError(v1::INVALID, StrCat("inode ", inode, " is not a regular file"));
   v1::FilePlan plan;
-  const absl::Status may_grow = CheckMayGrow(tables, record);
+  absl::Status may_grow = CheckMayGrow(tables, record);
   if (HasReason(may_grow, v1::INPUT_OUTPUT)) return may_grow;
   plan.set_sealed(!may_grow.ok());
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<uint64_t> final_size, FinalSize(tables, record));

@@ -148,7 +148,7 @@ absl::StatusOr<uint64_t> ReplicaFileReader::Verify(ChunkHandle handle, uint64_t 
     absl::StatusOr<std::unique_ptr<File>> file = nullptr;
     if (plan->needs_file())
       file = OpenPlainUncached(store_.fs, store_.directory, handle, plan->compressed());
-    const absl::Status status = file.ok() ? plan->Run(file->get()).status() : file.status();
+    absl::Status status = file.ok() ? plan->Run(file->get()).status() : file.status();
     if (status.ok()) return bytes;
     // NOT_READY means that the server is out of file descriptors or memory.
     if (HasReason(status, v1::NOT_READY)) return status;
