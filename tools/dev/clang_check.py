@@ -16,12 +16,19 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
 from typing import NamedTuple
 
-CLANG_FLAGS = ["-Wthread-safety", "-Werror=thread-safety", "-Wno-unknown-warning-option"]
+# Version 22 does not run its checks on system headers, which halves the time.
+CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
+CLANG_FLAGS = [
+    "-Wthread-safety", "-Werror=thread-safety", "-Wno-unknown-warning-option",
+    # Clang 22 reports one inside std::stable_sort of libstdc++ 12. GCC reports those in our code.
+    "-Wno-deprecated-declarations",
+]
 DROPPED = {"-c", "-MD", "-MQ", "-MF", "-o"}
 # Limits the memory for a unit, and the time to check it again after an edit.
 MAX_MERGED_SOURCES = 140
@@ -164,7 +171,7 @@ def fingerprint(mode: str, build: str, unit: Unit, configuration: bytes) -> str:
 def command_of(mode: str, unit: Unit) -> list[str]:
     if mode == "syntax":
         return ["clang++", "-fsyntax-only", *CLANG_FLAGS, *unit.flags, unit.file]
-    return ["clang-tidy", "--quiet", "--warnings-as-errors=*", unit.file, "--",
+    return [CLANG_TIDY, "--quiet", "--warnings-as-errors=*", unit.file, "--",
             *CLANG_FLAGS, *unit.flags]
 
 
@@ -195,7 +202,7 @@ def main() -> int:
     os.makedirs(cache, exist_ok=True)
     with open(".clang-tidy", "rb") as file:
         configuration = file.read()
-    configuration += subprocess.run(["clang-tidy", "--version"], capture_output=True,
+    configuration += subprocess.run([CLANG_TIDY, "--version"], capture_output=True,
                                     check=True).stdout
     units = list(units_of(build, parts, alone=mode == "syntax"))
     if mode == "tidy":

@@ -90,6 +90,13 @@ unpack_packages() {
   unpack prometheus "${PROMETHEUS_PACKAGES[@]}" || note "Prometheus $skipped"
 }
 
+# Debian 12 has this version only in its security archive. Without it, the default version runs the
+# same checks more slowly.
+install_fast_clang_tidy() {
+  ! command -v clang-tidy-22 >/dev/null && [ "$(id -u)" -eq 0 ] || return 0
+  (install_packages clang-tidy-22) || note "clang-tidy-22 is not available: using clang-tidy instead"
+}
+
 # install_s3_servers: for the archive's tests. Debian has none, so they are from conda-forge.
 install_s3_servers() {
   local package name
