@@ -51,7 +51,7 @@ def test_directory_deleted_below_the_server(make_cluster, tmp_path, role):
     cluster = make_cluster(disks=2, chunk_bytes="1M")
     for i in range(6):  # so that sealed chunks lie on every disk
         (cluster.m / f"sealed{i}").write_bytes(bytes([i]) * 2_000_000)
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     name = getattr(writing, role)()
     lost = place_of(cluster, name, writing.tail_chunk()["handle"])
     before = time.monotonic()
@@ -112,7 +112,7 @@ def test_disk_answers_with_errors(make_cluster, tmp_path):
     cluster = make_cluster(disks=2, chunk_bytes="1M", prepare=prepare)
     for i in range(6):
         (cluster.m / f"sealed{i}").write_bytes(bytes([i]) * 2_000_000)
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     handle = writing.tail_chunk()["handle"]
     lost = place_of(cluster, "cs1", handle)
     before = time.monotonic()
@@ -184,7 +184,7 @@ def test_bad_spots_cost_replicas_and_the_third_the_disk(make_cluster):
 @pytest.mark.alone
 def test_last_disk_fails(make_cluster, tmp_path):
     cluster = make_cluster(disks=2)
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     before = time.monotonic()
     for place in (cluster.dir / "cs1", cluster.dir / "cs1.disk2"):
         shutil.rmtree(place)

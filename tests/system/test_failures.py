@@ -12,13 +12,15 @@ MOST_STALL_SECONDS = 3
 
 
 class Writing:
-    """A writer on M with fsync per line, until it is told to stop."""
+    """A writer on M with fsync per line, until it is told to stop. Without `pace`, an append is
+    always in flight, but the writer and its cluster use a whole core."""
 
-    def __init__(self, cluster, tmp_path, path="f", name="w"):
+    def __init__(self, cluster, tmp_path, path="f", name="w", pace=0):
         self.cluster, self.path, self.name = cluster, path, name
         self.acks_path, self.stop_path = tmp_path / f"{name}.acks", tmp_path / f"{name}.stop"
         self.process = start_writer(
-            cluster.m / path, name, 0, self.acks_path, "--fsync", "--stop", self.stop_path
+            cluster.m / path, name, 0, self.acks_path, "--fsync", "--stop", self.stop_path,
+            "--pace", str(pace),
         )
         self.wait_for_more()
 

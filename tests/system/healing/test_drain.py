@@ -9,7 +9,7 @@ def test_drained_under_load_and_removed(make_cluster, tmp_path):
     cluster = make_cluster(chunkservers=4, chunk_bytes="1M")
     for i in range(6):
         (cluster.m / f"data{i}").write_bytes(bytes([i]) * 3_000_000)
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     name = writing.replica()
     leaving = server_id(cluster, name)
     said = cluster.json("admin", "drain", str(leaving))

@@ -10,7 +10,7 @@ def test_disk_drained_under_load_and_taken_out(make_cluster, tmp_path):
     cluster = make_cluster(disks=2, chunk_bytes="1M")
     for i in range(8):
         (cluster.m / f"data{i}").write_bytes(bytes([i]) * 2_000_000)
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     name = writing.replica()
     server = str(server_id(cluster, name))
     leaving = cluster.dir / name

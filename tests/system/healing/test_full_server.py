@@ -17,7 +17,7 @@ def test_a_full_server_and_a_lost_one(make_cluster, tmp_path):
         chunkservers=4, chunk_bytes="8M", prepare=small_disk,
         settings={"APPENDFS_REPAIR_AFTER": "2"},
     )
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     full = server_id(cluster, "cs4")
     block = bytes(range(256)) * 4096
     paths = []

@@ -28,7 +28,7 @@ def test_killed_for_good_healed_and_whole(make_cluster, tmp_path):
         with open(cluster.m / f"data{i}", "wb") as file:
             for number in range(blocks):
                 file.write(block(i, number))
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     lost = writing.primary()
     gone = server_id(cluster, lost)
     cluster.wait_safe_mode_left()

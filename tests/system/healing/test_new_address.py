@@ -10,7 +10,7 @@ from test_failures import Writing
 def test_server_returns_under_another_address(make_cluster, tmp_path):
     cluster = make_cluster(settings={"APPENDFS_REPAIR_AFTER": "3600"})  # nothing is copied for it
     (cluster.m / "rest").write_bytes(b"r" * 3_000_000)
-    writing = Writing(cluster, tmp_path)
+    writing = Writing(cluster, tmp_path, pace=0.01)
     name = writing.primary()
     identity = server_id(cluster, name)
     cluster.kill(name)

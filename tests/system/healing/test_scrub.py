@@ -67,7 +67,7 @@ def test_damage_is_found_and_healed_while_a_writer_goes_on(make_cluster, tmp_pat
     assert fsck(cluster, "/f")[0] == 0
 
     writer = start_writer(cluster.m / "log", "w", 0, tmp_path / "acks", "--fsync", "--stop",
-                          str(tmp_path / "stop"))
+                          str(tmp_path / "stop"), "--pace", "0.01")
     dice = random.Random(7)
     flipped = [(name, chunk) for i, chunk in enumerate(chunks[:50])
                for name in [("cs1", "cs2")[i % 2]]]

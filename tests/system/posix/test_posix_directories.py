@@ -3,14 +3,12 @@
 import ctypes
 import errno
 import os
-import subprocess
-import sys
 import threading
 
 import pytest
 
 from calls import call, libc
-from tools import DIES_WITH_US, fails_with, run
+from tools import fails_with, run
 
 
 class Dirent(ctypes.Structure):
@@ -59,26 +57,6 @@ class Stream:
 
     def rewind(self):
         libc.rewinddir(self._dir)
-
-
-def fill(directory, count, mounts):
-    """Makes that many files with names "n-000000" ..., a process per mount."""
-    script = (
-        "import os, sys\n"
-        "os.chdir(sys.argv[1])\n"
-        "for i in range(int(sys.argv[2]), int(sys.argv[3]), int(sys.argv[4])):\n"
-        "    os.mknod('n-%06d' % i)\n"
-    )
-    makers = [
-        subprocess.Popen(
-            [
-                *DIES_WITH_US, sys.executable, "-c", script, str(mount / directory), str(i),
-                str(count), str(len(mounts)),
-            ]
-        )
-        for i, mount in enumerate(mounts)
-    ]
-    assert [maker.wait() for maker in makers] == [0] * len(makers)
 
 
 @call("readdir")
@@ -168,8 +146,11 @@ def test_fifty_thousand_entries(make_cluster):
     cluster = make_cluster(prepare=in_memory)
     count = 50_000
     (cluster.m / "d").mkdir()
-    fill("d", count, [cluster.m, cluster.m2])
     expected = [b"n-%06d" % i for i in range(count)]
+    directory = os.open(cluster.m / "d", os.O_PATH)
+    for name in expected:
+        os.mknod(name, dir_fd=directory)
+    os.close(directory)
     for mount in (cluster.m, cluster.m2):
         assert sorted(os.listdir(os.fsencode(mount / "d"))) == expected
     with Stream(cluster.m / "d") as stream:

@@ -20,15 +20,15 @@ GO_ON = 300  # lines, before and after the cluster is closed
 class Reader:
     """Reads a file again and again from where it was, and keeps what went wrong."""
 
-    def __init__(self, path: Path) -> None:
-        self._path, self._over = path, threading.Event()
+    def __init__(self, path: Path, interval: float) -> None:
+        self._path, self._interval, self._over = path, interval, threading.Event()
         self.bytes, self.errors = b"", list[str]()
         self._thread = threading.Thread(target=self._read)
         self._thread.start()
 
     def _read(self) -> None:
         with open(self._path, "rb", buffering=0) as file:
-            while not self._over.wait(0.01):
+            while not self._over.wait(self._interval):
                 try:
                     self.bytes += file.read(1 << 20)
                 except OSError as error:
@@ -40,15 +40,17 @@ class Reader:
 
 
 @contextmanager
-def in_use(cluster: Cluster, scratch: Path, name: str = "busy.log") -> Iterator[None]:
+def in_use(
+    cluster: Cluster, scratch: Path, name: str = "busy.log", pace: float = 0.005
+) -> Iterator[None]:
     """Somebody appends lines and syncs each, somebody else reads them, before the block, in it and
     after it; no call fails and no line is lost."""
     log, acks, stop = cluster.m / name, scratch / "acks", scratch / "stop"
     log.touch()
     writer = start_writer(
-        log, "w", 0, acks, "--fsync", "--size", str(SIZE), "--pace", "0.005", "--stop", str(stop)
+        log, "w", 0, acks, "--fsync", "--size", str(SIZE), "--pace", str(pace), "--stop", str(stop)
     )
-    reader = Reader(log)
+    reader = Reader(log, 2 * pace)
 
     def wait_for_more() -> None:
         done = len(Acks(acks).sequences) if acks.exists() else 0

@@ -46,7 +46,7 @@ def test_keys_and_authority_change_while_files_are_in_use(tmp_path: Path) -> Non
         def is_replaced() -> bool:
             return bool(cluster.json("admin", "authority")["step"] == "in-use")
 
-        with in_use(cluster, tmp_path):
+        with in_use(cluster, tmp_path, pace=0.025):
             cluster.cli("admin", "config", "set", "key-period", "10s")
             wait_until(lambda: all_have_others(first), SECONDS, "new keys for all")
             wait_until(copy_is_refused, SECONDS, "the old key ends")
@@ -76,7 +76,7 @@ def test_another_master_goes_on_with_the_authority(tmp_path: Path) -> None:
     cluster = Cluster(mounts=1, masters=3)
     try:
         before = cluster.json("admin", "authority")["authority"]
-        with in_use(cluster, tmp_path):
+        with in_use(cluster, tmp_path, pace=0.025):
             cluster.cli("admin", "authority", "replace")
             leader = cluster.name_of_server(cluster.leader())
             cluster.kill(leader)
