@@ -24,6 +24,7 @@ namespace {
 
 struct Options {
   uint64_t seed = 0, seeds = 0, from = 1, fresh = 0, catches = 3;
+  uint64_t fresh_seeds = 0;
   double fresh_seconds = 0;
   bool planted = false, trace = false;
   std::string plant, scenario, junit;
@@ -123,12 +124,12 @@ int RunMany(const Options& options) {
   const double fixed_seconds = SecondsSince(begun);
   Summary fresh;
   begun = SteadyClock::now();
-  if (options.fresh_seconds > 0) {
+  if (options.fresh_seeds > 0 || options.fresh_seconds > 0) {
     batch.from =
         options.fresh != 0 ? options.fresh : 1'000'000 + std::random_device()() % 1'000'000'000ull;
-    batch.seeds = 1'000'000;
-    batch.seconds = options.fresh_seconds;
-    std::printf("fresh seeds from %llu on, for %.0f s\n", Long(batch.from), batch.seconds);
+    batch.seeds = options.fresh_seeds > 0 ? options.fresh_seeds : 1'000'000;
+    if (options.fresh_seconds > 0) batch.seconds = options.fresh_seconds;
+    std::printf("fresh seeds from %llu on\n", Long(batch.from));
     std::fflush(stdout);
     ShowProgress(batch, "fresh");
     fresh = RunSeeds(batch);
@@ -176,6 +177,7 @@ int Main(int argc, char** argv) {
     for (const Scenario& scenario : *all) scenarios.push_back(scenario.name);
   app.add_option("--plot", options.scenario, "run only seeds of this fault scenario")
       ->check(CLI::IsMember(scenarios));
+  app.add_option("--fresh-seeds", options.fresh_seeds, "then run this many new seeds");
   app.add_option("--fresh-seconds", options.fresh_seconds,
                  "then run new seeds for this many seconds");
   app.add_option("--fresh-from", options.fresh, "first of the new seeds (default: random)");

@@ -33,21 +33,15 @@ first_fresh_seed() {
   fi
 }
 
-# simulation_tests FILTER SECONDS: the known seeds, then new ones for SECONDS.
-# It uses all cores, so no test with a timeout may run beside it at the same priority.
+# simulation_tests FILTER COUNT: the known seeds, then COUNT new ones. The other tests mostly wait,
+# and the simulator uses the CPU time that they leave.
 simulation_tests() {
-  local filter=$1 seconds=$2
+  local filter=$1 count=$2
   rm -f "$BUILD/simulation-tests.xml"
   [[ simulation == *"$filter"* ]] || return 0
-  "$BUILD/tests/sim/appendfs-sim" --seeds 200 --fresh-seconds "$seconds" \
-    --fresh-from "$(first_fresh_seed)" --junit "$BUILD/simulation-tests.xml" </dev/null
-}
-
-# The other tests mostly wait. At idle priority, the simulator uses the CPU time that they leave.
-idle_simulation_tests() (
-  chrt --idle --pid 0 "$BASHPID"
-  simulation_tests "$@" >"$BUILD/simulation-tests.out" 2>&1
-)
+  tools/dev/run_idle.sh "$BUILD/tests/sim/appendfs-sim" --seeds 200 --fresh-seeds "$count" \
+    --fresh-from "$(first_fresh_seed)" --junit "$BUILD/simulation-tests.xml"
+} >"$BUILD/simulation-tests.out" 2>&1
 
 # pytest_system NAME WHERE FILTER OPTION...: what it found goes to NAME.xml.
 # A failed test is rerun only if it is marked with a reason (tests/system/reruns.py).
@@ -61,7 +55,7 @@ pytest_system() {
   return $code
 }
 
-# Three files at a time, for tests wait a lot, and beside them chaos, which lasts the longest and
+# Four files at a time, for tests wait a lot, and beside them chaos, which lasts the longest and
 # looks at no clock; then, one by one, those that want the machine to themselves.
 system_tests() {
   local filter=$1 code=0 chaos
@@ -73,7 +67,7 @@ system_tests() {
   chaos=$!
   trap 'kill "$chaos"' EXIT
   pytest_system system-tests tests/system "$filter" --ignore tests/system/test_chaos.py \
-    -m "not alone" -n 3 "${PARALLEL_PYTEST[@]}" || code=1
+    -m "not alone" -n 4 "${PARALLEL_PYTEST[@]}" || code=1
   wait "$chaos" || code=1
   trap - EXIT
   cat "$BUILD/system-tests-chaos.out"
@@ -94,7 +88,7 @@ run_tests() {
     $PYTHON tools/dev/sum_tests.py "${failed[*]}" "$BUILD/system-tests.xml"
     return
   fi
-  idle_simulation_tests "$filter" 120 &
+  simulation_tests "$filter" 30 &
   local simulation=$!
   (unit_tests "$BUILD" "$filter") || failed+=(unit)
   system_tests "$filter" || failed+=(system)
@@ -109,7 +103,7 @@ run_tests() {
 run_quick_tests() {
   local failed=() simulation
   rm -f "$BUILD/system-tests.xml"
-  idle_simulation_tests '' 0 &
+  simulation_tests '' 0 &
   simulation=$!
   (unit_tests "$BUILD" '') || failed+=(unit)
   suite_tests posix || failed+=(system)
