@@ -20,6 +20,7 @@ matrix_client() {
 matrix_packages() {
   bootstrap_suite bookworm
   verb_deb --quick
+  APPENDFS_PACKAGES=$PWD/$BUILD/deb pytest_system matrix-packages "$PACKAGE_TESTS" ''
   verb_deb --quick --suite trixie
   matrix_tests fresh_systems
   matrix_tests archive_runbook

@@ -5,6 +5,8 @@
 PYTHON=/usr/bin/python3
 # After it has replaced a crashed worker, xdist can wait forever. A crash fails the run anyway.
 PARALLEL_PYTEST=(--dist loadfile --max-worker-restart 0)
+# These build the Debian packages. They run in `./dev matrix`, or if a filter selects them.
+PACKAGE_TESTS=tests/system/packages/test_packages.py
 
 # unit_tests DIR FILTER: runs the unit tests of a build directory. A filter
 # selects the tests whose name contains it, or, if there is none, the cases.
@@ -58,16 +60,17 @@ pytest_system() {
 # Four files at a time, for tests wait a lot, and beside them chaos, which lasts the longest and
 # looks at no clock; then, one by one, those that want the machine to themselves.
 system_tests() {
-  local filter=$1 code=0 chaos
+  local filter=$1 code=0 chaos omitted=()
   rm -f "$BUILD"/system-tests{,-chaos,-alone}.xml
   [ -d tests/system ] || return 0
+  [ -n "$filter" ] || omitted=(--ignore "$PACKAGE_TESTS")
   local -x APPENDFS_POWER_LOSS=$PWD/$BUILD/$POWER_LOSS
   pytest_system system-tests-chaos tests/system/test_chaos.py "$filter" \
     >"$BUILD/system-tests-chaos.out" 2>&1 &
   chaos=$!
   trap 'kill "$chaos"' EXIT
   pytest_system system-tests tests/system "$filter" --ignore tests/system/test_chaos.py \
-    -m "not alone" -n 4 "${PARALLEL_PYTEST[@]}" || code=1
+    "${omitted[@]}" -m "not alone" -n 4 "${PARALLEL_PYTEST[@]}" || code=1
   wait "$chaos" || code=1
   trap - EXIT
   cat "$BUILD/system-tests-chaos.out"
