@@ -1,5 +1,7 @@
 """One of four servers is full: the others take over, and what another one loses is healed."""
 
+import os
+
 from healing.replicas import server_id, wait_for_three
 from test_failures import Writing
 from tools import run, wait_until
@@ -17,9 +19,10 @@ def test_a_full_server_and_a_lost_one(make_cluster, tmp_path):
         chunkservers=4, chunk_bytes="8M", prepare=small_disk,
         settings={"APPENDFS_REPAIR_AFTER": "2"},
     )
+    cluster.cli("admin", "balance", "--off")  # it would move chunks off the full server
     writing = Writing(cluster, tmp_path, pace=0.01)
     full = server_id(cluster, "cs4")
-    block = bytes(range(256)) * 4096
+    block = os.urandom(1 << 20)  # compression must not free the space again
     paths = []
 
     def is_full():
