@@ -12,6 +12,7 @@
 #include "client/backoff.h"
 #include "client/rpc/client_identity.h"
 #include "client/rpc/leader_connection.h"
+#include "client/rpc/retry_error_selector.h"
 #include "common/interruption.h"
 #include "common/link/call_link.h"
 #include "common/os/boot_clock.h"
@@ -28,9 +29,6 @@ constexpr Duration kMaxIdle = MasterClient::kAttempt / 2;
 constexpr Duration kRenewBefore = std::chrono::milliseconds(60);
 // How long OpenTail waits for a new leader before it returns the error to its caller.
 constexpr Duration kNewLeaderWait = std::chrono::seconds(1);
-// The timeout of a shorter attempt, such as the last one before a deadline, says little about the
-// cause. It does not replace an earlier error.
-constexpr Duration kMinConclusiveAttempt = std::chrono::seconds(1);
 
 // Returns true if the error comes from the transport or a starting master, not from the request.
 bool IsMasterUnavailable(const absl::Status& status) {
@@ -214,11 +212,7 @@ class LinkMasterClient final : public MasterClient {
     using Rpc = MasterRpc<Request>;
     Backoff backoff(std::chrono::milliseconds(10), std::chrono::milliseconds(250));
     if (!InterruptionStatus().ok()) return Abandoned(request, /*sent=*/false);
-    bool no_leader = false;
-    absl::Status error;
-    // Retries visit the followers too. Their NOT_LEADER must not hide why the leader refuses.
-    absl::Status refusal;
-    std::string refused_by;
+    RetryErrorSelector errors;
     while (true) {
       const LeaderConnection::LeaderLink route = connection_->Current();
       const uint64_t meant_for = connection_->incarnation();
@@ -241,21 +235,12 @@ class LinkMasterClient final : public MasterClient {
       if (HasReason(answer.status(), v1::TIMED_OUT))
         route.link->CloseIfIdleSince(clock_.Monotonic() - kMaxIdle);
       const Duration left = deadline - clock_.Monotonic();
-      no_leader = HasReason(answer.status(), v1::NOT_LEADER) ||
-                  (no_leader && HasReason(answer.status(), v1::TIMED_OUT));
-      if (error.ok() || timeout >= kMinConclusiveAttempt ||
-          !HasReason(answer.status(), v1::TIMED_OUT))
-        error = answer.status();
-      if (HasReason(answer.status(), v1::NOT_READY) && route.link->incarnation() != 0) {
-        refusal = answer.status();
-        refused_by = route.link->address();
-      } else if (route.link->address() == refused_by && !HasReason(error, v1::NOT_READY)) {
-        refusal = absl::OkStatus();
-      }
-      if (left <= backoff.next()) {
-        if (!no_leader) return error;
-        return refusal.ok() ? NoLeaderError() : refusal;
-      }
+      errors.Add({.address = route.link->address(),
+                  .reached_leader = route.link->incarnation() != 0,
+                  .timeout = timeout,
+                  .error = answer.status()});
+      if (left <= backoff.next())
+        return HasReason(errors.error(), v1::NOT_LEADER) ? NoLeaderError() : errors.error();
       if (HasReason(answer.status(), v1::NOT_LEADER) &&
           connection_->HasOtherIncarnation(route, meant_for))
         continue;

@@ -8,5 +8,6 @@ client_rpc_sources = files(
   'master_client.cc',
   'leader_connection.cc',
   'load_credentials.cc',
+  'retry_error_selector.cc',
   'session.cc',
   'mutation_ids.cc')
