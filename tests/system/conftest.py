@@ -55,6 +55,7 @@ def pytest_configure(config):
         "markers",
         "alone: fills disks, takes all cores or measures; ./dev test runs no other test beside it",
     )
+    config.addinivalue_line("markers", "slow: ./dev test runs it, but ./dev test --ci does not")
     config.addinivalue_line("markers", "several_masters: needs the consensus engine")
     config.addinivalue_line("markers", reruns.MARKER)
 

@@ -107,6 +107,7 @@ def chaos(seconds, **how):
 
 @pytest.mark.flaky(reruns=0)  # what is lost once is lost
 @pytest.mark.seconds(SECONDS + 400)
+@pytest.mark.slow
 def test_nothing_acknowledged_is_lost():
     """In a closed cluster, with a guest."""
     chaos(SECONDS, closed=True)

@@ -47,6 +47,7 @@ def is_running(cluster, name):
 
 @pytest.mark.alone
 @pytest.mark.parametrize("role", ["primary", "replica"])
+@pytest.mark.slow
 def test_directory_deleted_below_the_server(make_cluster, tmp_path, role):
     cluster = make_cluster(disks=2, chunk_bytes="1M")
     for i in range(6):  # so that sealed chunks lie on every disk
@@ -133,6 +134,7 @@ def make_unreadable(file):
     file.symlink_to("/proc/self/mem")
 
 
+@pytest.mark.slow
 def test_bad_spots_cost_replicas_and_the_third_the_disk(make_cluster):
     # A pass of the scrub that nobody asked for would count whole replicas meanwhile.
     cluster = make_cluster(

@@ -107,6 +107,7 @@ def test_paused_server_does_not_stop_appends(make_cluster, tmp_path, role):
     assert stall <= MOST_STALL_SECONDS
 
 
+@pytest.mark.slow
 def test_logs_of_one_mount_share_a_primary_and_outlive_it(make_cluster, tmp_path):
     cluster = make_cluster()
     logs = [Writing(cluster, tmp_path, path=f"log{i}", name=f"w{i}") for i in range(6)]

@@ -119,6 +119,7 @@ def test_spool_keeps_records_while_the_servers_hang(
     assert (here.m / "log").read_text() == "spooled\n"
 
 
+@pytest.mark.slow
 def test_examples_of_the_package_do_what_they_say(module: Module) -> None:
     """With what `go vet` finds in them and in the package."""
     module.go("vet", "appendfs")
@@ -131,6 +132,7 @@ def test_slog_example_passes(module: Module) -> None:
     assert "--- PASS: Example_slog" in module.go("test", "-v", "-run", "slog", "appendfs")
 
 
+@pytest.mark.slow
 def test_module_is_fetched_from_git_under_both_import_paths(module: Module, tmp_path: Path) -> None:
     repository = tmp_path / "repository"
     shutil.copytree(PACKAGE, repository / "go")

@@ -174,6 +174,7 @@ def test_openssl_is_the_only_tls_implementation() -> None:
     assert "nettle" not in pkg_config_files()
 
 
+@pytest.mark.slow
 def test_as_a_subproject(here, found, tmp_path):
     """dependency('appendfs') of another project. Only what the program links with is built: the
     rest is the same as in the installed tree."""

@@ -42,6 +42,7 @@ def install(venv: Path, library: str | Path, check: bool = True) -> str:
                env=environment(APPENDFS_WHEEL_LIBRARY=str(library)), check=check).stderr
 
 
+@pytest.mark.slow
 def test_wheel_carries_the_library(here: Here, venv: Path, tmp_path: Path) -> None:
     script = ("import pathlib, sys, portable_library;"
               "portable_library.build_library(*map(pathlib.Path, sys.argv[1:]))")

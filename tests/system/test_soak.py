@@ -30,6 +30,7 @@ def test_a_short_run_is_not_judged():
 
 
 @pytest.mark.seconds(600)
+@pytest.mark.slow
 def test_soak_of_half_a_minute():
     said = []
     assert soak(7, 30, said.append) == [], "\n".join(said)

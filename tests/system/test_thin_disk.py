@@ -58,6 +58,7 @@ def disk_of(cluster: Cluster, name: str) -> dict[str, Any]:
     return disks_of(cluster, name)[0]
 
 
+@pytest.mark.slow
 def test_thin_disk_fills_and_is_extended(
     make_cluster: Callable[..., Cluster], mount_thin: Mount
 ) -> None:

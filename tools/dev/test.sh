@@ -7,6 +7,10 @@ PYTHON=/usr/bin/python3
 PARALLEL_PYTEST=(--dist loadfile --max-worker-restart 0)
 # These build the Debian packages. They run in `./dev matrix`, or if a filter selects them.
 PACKAGE_TESTS=tests/system/packages/test_packages.py
+# What run_tests covers; `./dev test --ci` narrows it.
+KNOWN_SEEDS=200
+FRESH_SEEDS=30
+OMITTED_MARKER=
 
 # unit_tests DIR FILTER: runs the unit tests of a build directory. A filter
 # selects the tests whose name contains it, or, if there is none, the cases.
@@ -41,8 +45,8 @@ simulation_tests() {
   local filter=$1 count=$2
   rm -f "$BUILD/simulation-tests.xml"
   [[ simulation == *"$filter"* ]] || return 0
-  tools/dev/run_idle.sh "$BUILD/tests/sim/appendfs-sim" --seeds 200 --fresh-seeds "$count" \
-    --fresh-from "$(first_fresh_seed)" --junit "$BUILD/simulation-tests.xml"
+  tools/dev/run_idle.sh "$BUILD/tests/sim/appendfs-sim" --seeds "$KNOWN_SEEDS" \
+    --fresh-seeds "$count" --fresh-from "$(first_fresh_seed)" --junit "$BUILD/simulation-tests.xml"
 } >"$BUILD/simulation-tests.out" 2>&1
 
 # pytest_system NAME WHERE FILTER OPTION...: what it found goes to NAME.xml.
@@ -57,24 +61,24 @@ pytest_system() {
   return $code
 }
 
-# Four files at a time, for tests wait a lot, and beside them chaos, which lasts the longest and
+# Three files at a time, for tests wait a lot, and beside them chaos, which lasts the longest and
 # looks at no clock; then, one by one, those that want the machine to themselves.
 system_tests() {
-  local filter=$1 code=0 chaos omitted=()
+  local filter=$1 code=0 chaos omitted=() marker=${OMITTED_MARKER:+not $OMITTED_MARKER}
   rm -f "$BUILD"/system-tests{,-chaos,-alone}.xml
   [ -d tests/system ] || return 0
   [ -n "$filter" ] || omitted=(--ignore "$PACKAGE_TESTS")
   local -x APPENDFS_POWER_LOSS=$PWD/$BUILD/$POWER_LOSS
-  pytest_system system-tests-chaos tests/system/test_chaos.py "$filter" \
+  pytest_system system-tests-chaos tests/system/test_chaos.py "$filter" -m "$marker" \
     >"$BUILD/system-tests-chaos.out" 2>&1 &
   chaos=$!
   trap 'kill "$chaos"' EXIT
   pytest_system system-tests tests/system "$filter" --ignore tests/system/test_chaos.py \
-    "${omitted[@]}" -m "not alone" -n 4 "${PARALLEL_PYTEST[@]}" || code=1
+    "${omitted[@]}" -m "not alone${marker:+ and $marker}" -n 3 "${PARALLEL_PYTEST[@]}" || code=1
   wait "$chaos" || code=1
   trap - EXIT
   cat "$BUILD/system-tests-chaos.out"
-  pytest_system system-tests-alone tests/system "$filter" -m alone || code=1
+  pytest_system system-tests-alone tests/system "$filter" -m "alone${marker:+ and $marker}" || code=1
   return $code
 }
 
@@ -91,7 +95,7 @@ run_tests() {
     $PYTHON tools/dev/sum_tests.py "${failed[*]}" "$BUILD/system-tests.xml"
     return
   fi
-  simulation_tests "$filter" 30 &
+  simulation_tests "$filter" "$FRESH_SEEDS" &
   local simulation=$!
   (unit_tests "$BUILD" "$filter") || failed+=(unit)
   system_tests "$filter" || failed+=(system)
@@ -100,6 +104,15 @@ run_tests() {
   $PYTHON tools/dev/sum_tests.py "${failed[*]}" \
     "$BUILD/meson-logs/testlog.junit.xml" "$BUILD/simulation-tests.xml" \
     "$BUILD"/system-tests{,-chaos,-alone}.xml
+}
+
+# A cold build takes almost half of CI's 45 minutes, and all tests do not fit into the rest.
+select_ci_tests() {
+  KNOWN_SEEDS=25
+  FRESH_SEEDS=15
+  OMITTED_MARKER=slow
+  export APPENDFS_RESTARTS=${APPENDFS_RESTARTS:-4}
+  note "omitting the system tests marked slow and most simulator seeds; ./dev test runs them"
 }
 
 # The tier to run before each commit. It is the same on every run: no new seeds, no chaos.

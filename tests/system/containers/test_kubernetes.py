@@ -120,6 +120,7 @@ def test_pods_are_a_cluster_whose_mount_comes_back(engine: Engine, objects: list
     assert engine.inside(USER, "cat", "/mnt/logs/a.log") == "before\nafter\nmounted\n"
 
 
+@pytest.mark.slow
 def test_master_whose_volume_is_lost_joins_the_others(engine: Engine) -> None:
     """Also the first one, which began the cluster."""
 

@@ -166,6 +166,7 @@ def test_revoked_controller_joins_with_a_new_token(driver: Driver) -> None:
     assert driver.expand(volume, 1 << 30) == 1 << 30
 
 
+@pytest.mark.slow
 def test_new_node_joins_after_all_keys_have_changed(driver: Driver) -> None:
     """The state of a cluster that is a year old: no token or key of its first day is valid."""
     cluster = driver.cluster

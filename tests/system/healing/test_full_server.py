@@ -2,6 +2,8 @@
 
 import os
 
+import pytest
+
 from healing.replicas import server_id, wait_for_three
 from test_failures import Writing
 from tools import run, wait_until
@@ -10,6 +12,7 @@ from tools import run, wait_until
 SMALL = "512m"
 
 
+@pytest.mark.slow
 def test_a_full_server_and_a_lost_one(make_cluster, tmp_path):
     def small_disk(directory):
         (directory / "cs4").mkdir()

@@ -2,6 +2,8 @@
 
 import os
 
+import pytest
+
 from lines import check
 from tools import Acks, finish_writer, start_writer, wait_until
 
@@ -25,6 +27,7 @@ class Follower:
         return self.seen
 
 
+@pytest.mark.slow
 def test_restarts_leave_many_chunks_and_merging_few(make_cluster, tmp_path):
     cluster = make_cluster(settings={"APPENDFS_KEEP_MERGED": "15"})
 

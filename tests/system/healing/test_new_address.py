@@ -2,11 +2,14 @@
 
 import json
 
+import pytest
+
 from healing.replicas import server_id, wait_for_three
 from ports import free_port
 from test_failures import Writing
 
 
+@pytest.mark.slow
 def test_server_returns_under_another_address(make_cluster, tmp_path):
     cluster = make_cluster(settings={"APPENDFS_REPAIR_AFTER": "3600"})  # nothing is copied for it
     (cluster.m / "rest").write_bytes(b"r" * 3_000_000)

@@ -6,6 +6,8 @@ import random
 import time
 from pathlib import Path
 
+import pytest
+
 from operations.scrape import metrics
 from tools import AT_ONCE_SECONDS, Acks, finish_writer, start_writer, wait_until
 
@@ -59,6 +61,7 @@ def fsck(cluster, *arguments):
     return said.returncode, {file["path"]: file["state"] for file in named}, sums
 
 
+@pytest.mark.slow
 def test_damage_is_found_and_healed_while_a_writer_goes_on(make_cluster, tmp_path):
     cluster = make_cluster(mounts=1, chunk_bytes=256 * KIB)
     content = write_random(cluster.m / "f", 60 * 256 * KIB)
@@ -147,6 +150,7 @@ def test_fsck_names_what_is_lost_and_what_is_at_risk(make_cluster):
     )
 
 
+@pytest.mark.slow
 def test_progress_survives_kill_9(make_cluster):
     cluster = make_cluster(mounts=1, chunk_bytes=256 * KIB, settings={"APPENDFS_SCRUB_RATE": "3"})
     length = 20 << 20

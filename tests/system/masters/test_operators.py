@@ -171,6 +171,7 @@ def test_one_master_becomes_three_while_names_change() -> None:
         cluster.close()
 
 
+@pytest.mark.slow
 def test_a_master_was_removed_and_the_cluster_starts_again(three: Cluster) -> None:
     append(three.m / "log", "1\n")
     gone = leader_of(three)

@@ -137,6 +137,7 @@ def test_places_stay(here):
 
 @call("readdir of a large directory")
 @pytest.mark.seconds(900)
+@pytest.mark.slow
 def test_fifty_thousand_entries(make_cluster):
     # The master's log in memory: making so many names is not what is looked at.
     def in_memory(directory):

@@ -137,6 +137,7 @@ def test_a_cluster_of_a_release_is_upgraded_and_closed(release: Path, tmp_path: 
         cluster.close()
 
 
+@pytest.mark.slow
 def test_who_cannot_join_by_himself_keeps_it_open(tmp_path: Path) -> None:
     """A mount that was told to have no identity is named, and refused only if that is wanted."""
     cluster = Cluster(mounts=1, closed=False)

@@ -24,6 +24,7 @@ def certificates(paths: Sequence[Path]) -> list[str]:
     return [path.read_text("ascii").split("-----BEGIN CERTIFICATE-----")[1] for path in paths]
 
 
+@pytest.mark.slow
 def test_keys_and_authority_change_while_files_are_in_use(tmp_path: Path) -> None:
     cluster = Cluster(mounts=2)
     try:
@@ -72,6 +73,7 @@ def test_keys_and_authority_change_while_files_are_in_use(tmp_path: Path) -> Non
 
 
 @pytest.mark.several_masters
+@pytest.mark.slow
 def test_another_master_goes_on_with_the_authority(tmp_path: Path) -> None:
     cluster = Cluster(mounts=1, masters=3)
     try:
