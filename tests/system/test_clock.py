@@ -71,6 +71,7 @@ def appends(path, seconds):
 
 
 @pytest.mark.parametrize("seconds", [-30, 3600], ids=["back", "ahead"])
+@pytest.mark.slow
 def test_clock_is_put_and_nobody_notices(cluster, wall_clock, seconds):
     appends(cluster.m / "log", 0.1)
     wall_clock.put(seconds)

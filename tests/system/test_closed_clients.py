@@ -79,6 +79,7 @@ class Writer:
 @pytest.mark.parametrize(
     "masters", [1, pytest.param(3, marks=pytest.mark.several_masters)],
 )
+@pytest.mark.slow
 def test_mounts_in_use_notice_nothing_when_their_cluster_is_closed(
     make_cluster: Callable[..., Cluster], masters: int,
 ) -> None:

@@ -99,6 +99,7 @@ def test_kill_replica_then_primary_then_the_third_then_master(make_cluster, tmp_
 
 @pytest.mark.alone
 @pytest.mark.parametrize("role", ["replica", "primary"])
+@pytest.mark.slow
 def test_paused_server_does_not_stop_appends(make_cluster, tmp_path, role):
     cluster = make_cluster()
     writing = Writing(cluster, tmp_path)
@@ -143,6 +144,7 @@ def test_namespace_survives_the_master(make_cluster):
     assert (cluster.m2 / "d0/after").read_text() == "new\n"
 
 
+@pytest.mark.slow
 def test_two_servers_lost_names_and_what_is_certain_can_be_read(make_cluster):
     cluster = make_cluster()
     (cluster.m / "d").mkdir()

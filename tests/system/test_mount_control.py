@@ -425,6 +425,7 @@ def test_daemon_that_exits_late_keeps_the_socket_of_the_next_mount(stubborn: Clu
 
 
 @pytest.mark.alone
+@pytest.mark.slow
 def test_wait_for_a_lock_ends_before_the_kernel_aborts_the_mount(stubborn):
     setting = Path("/proc/sys/fs/fuse/max_request_timeout")
     if not setting.exists():

@@ -178,6 +178,7 @@ def test_bad_times_are_refused(
     assert done.returncode != 0 and message in done.stderr and done.stdout == ""
 
 
+@pytest.mark.slow
 def test_every_replica_has_the_times_after_repair(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:

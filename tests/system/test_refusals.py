@@ -57,6 +57,7 @@ def test_what_is_allowed_on_a_written_file(file, here):
     assert (here.m2 / "linked").read_text() == "x\n"
 
 
+@pytest.mark.slow
 def test_no_space(make_cluster):
     # A server keeps 256 MiB free for recovery, and its journal takes up to 128 MiB.
     def small_disks(directory):

@@ -61,14 +61,15 @@ pytest_system() {
   return $code
 }
 
-# Three files at a time, for tests wait a lot, and beside them chaos, which lasts the longest and
-# looks at no clock; then, one by one, those that want the machine to themselves.
+# The tests marked `alone` run first, while the simulator and the checks can still use the CPU time
+# that they leave. The others run three files at a time, with the chaos tests beside them.
 system_tests() {
   local filter=$1 code=0 chaos omitted=() marker=${OMITTED_MARKER:+not $OMITTED_MARKER}
   rm -f "$BUILD"/system-tests{,-chaos,-alone}.xml
   [ -d tests/system ] || return 0
   [ -n "$filter" ] || omitted=(--ignore "$PACKAGE_TESTS")
   local -x APPENDFS_POWER_LOSS=$PWD/$BUILD/$POWER_LOSS
+  pytest_system system-tests-alone tests/system "$filter" -m "alone${marker:+ and $marker}" || code=1
   pytest_system system-tests-chaos tests/system/test_chaos.py "$filter" -m "$marker" \
     >"$BUILD/system-tests-chaos.out" 2>&1 &
   chaos=$!
@@ -78,7 +79,6 @@ system_tests() {
   wait "$chaos" || code=1
   trap - EXIT
   cat "$BUILD/system-tests-chaos.out"
-  pytest_system system-tests-alone tests/system "$filter" -m "alone${marker:+ and $marker}" || code=1
   return $code
 }
 

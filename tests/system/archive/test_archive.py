@@ -91,6 +91,7 @@ def test_restore_and_a_second_cluster(
     wait_until(lambda: archive_of(cluster)["state"] == "ok")
 
 
+@pytest.mark.slow
 def test_check_failover_and_a_bucket_that_hangs(
     make_cluster: MakeCluster, bucket: FakeBucket, tmp_path: Path
 ) -> None:

@@ -82,6 +82,7 @@ def test_cold_file_reads_as_before_and_comes_back(
     assert outputs() == before
 
 
+@pytest.mark.slow
 def test_compressed_replicas_are_archived_and_recalled(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
@@ -99,6 +100,7 @@ def test_compressed_replicas_are_archived_and_recalled(
     assert cluster.cli("cat", "/web/log", text=False).stdout == NEWER
 
 
+@pytest.mark.slow
 def test_bucket_is_slow_or_down(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:

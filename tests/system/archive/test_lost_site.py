@@ -123,6 +123,7 @@ def test_sweep_deletes_only_unused_objects_and_finds_lost_ones(
 
 
 @pytest.mark.skipif(not GARAGE.exists(), reason="./dev setup installs Garage with micromamba")
+@pytest.mark.slow
 def test_drill_of_a_closed_cluster_with_garage_over_https(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:

@@ -85,6 +85,7 @@ def test_chunk_that_is_newer_than_the_image_comes_back_after_a_force_seal(
     assert cluster.cli("cat", "/web/log").stdout == "only in the archive\nlater\n"
 
 
+@pytest.mark.slow
 def test_clone_of_a_running_master_leaves_the_bucket_alone(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
 ) -> None:

@@ -76,6 +76,7 @@ def go_on(rounds: list[int]) -> None:
     wait_until(lambda: len(rounds) > so_far + 2, SECONDS, "names change")
 
 
+@pytest.mark.slow
 def test_the_leader_is_killed_and_nobody_is_told_of_an_error(three: Cluster) -> None:
     with names_change(three.m / "d") as rounds:
         for _ in range(2):

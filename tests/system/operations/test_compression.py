@@ -62,6 +62,7 @@ def test_full_chunks_shrink_and_are_read_as_before(cluster):
             assert mapped[:] == content + b"one more\n"
 
 
+@pytest.mark.slow
 def test_flipped_byte_is_found_and_mended(cluster):
     cluster.cli("compress", "/", "9")
     content = some_lines(2 * CHUNK_BYTES)

@@ -99,6 +99,7 @@ def test_what_operators_do_is_told(make_cluster):
     assert kinds[-2:] == ["maintenance-begun", "maintenance-ended"]
 
 
+@pytest.mark.slow
 def test_a_file_that_is_stuck_is_told_by_its_path(make_cluster):
     cluster = make_cluster(mounts=1)
     (cluster.m / "dir").mkdir()

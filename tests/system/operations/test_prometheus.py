@@ -115,6 +115,7 @@ def test_clusters_with_names_have_alerts_of_their_own(tmp_path):
     ])
 
 
+@pytest.mark.slow
 def test_prometheus_scrapes_the_cluster_and_an_alert_goes_off(make_cluster, tmp_path):
     cluster = make_cluster(mounts=0)
     cluster.wait_healthy()

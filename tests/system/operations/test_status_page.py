@@ -1,5 +1,7 @@
 """The status page in a real browser: it follows the cluster, and names are only text."""
 
+import pytest
+
 from tools import wait_until
 
 HOSTILE = "<img src=x onerror=document.title='taken'>\"'&#?%.log"
@@ -9,6 +11,7 @@ def text(browser, selector):
     return browser.execute_script("return document.querySelector(arguments[0]).innerText", selector)
 
 
+@pytest.mark.slow
 def test_page_follows_the_cluster(make_cluster, browser):
     cluster = make_cluster(mounts=1, closed=False)
     cluster.wait_healthy()

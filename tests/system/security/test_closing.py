@@ -107,6 +107,7 @@ def test_closing_an_open_cluster_disturbs_nobody(tmp_path: Path) -> None:
 
 
 @pytest.mark.several_masters
+@pytest.mark.slow
 def test_closing_three_masters_disturbs_nobody(tmp_path: Path) -> None:
     cluster = Cluster(mounts=1, masters=3, closed=False)
     try:
@@ -122,6 +123,7 @@ def test_closing_three_masters_disturbs_nobody(tmp_path: Path) -> None:
 
 # One release only: the test waits for the session of the stored mount to expire.
 @pytest.mark.parametrize("release", RELEASES[:1], ids=lambda release: release.name)
+@pytest.mark.slow
 def test_a_cluster_of_a_release_is_upgraded_and_closed(release: Path, tmp_path: Path) -> None:
     cluster = StoredCluster(release / "stopped.tar.xz")
     try:

@@ -195,6 +195,7 @@ def test_certificates_of_ones_own(tmp_path: Path) -> None:
 
 
 @pytest.mark.several_masters
+@pytest.mark.slow
 def test_invitations_work_beside_certificates_of_ones_own(tmp_path: Path) -> None:
     """Else no master could ever be added or replaced there, and no host be a guest."""
     addresses = {name: f"127.0.0.1:{free_port()}" for name in ("m1", "m2", "m3")}
