@@ -35,7 +35,8 @@
   SESSION(Open, OpenRequest, FilePlan, open, plan)                                                  \
   SESSION(Release, ReleaseRequest, ReleaseResponse, release, release)                               \
   ASYNC(OpenTail, OpenTailRequest, OpenTailResponse, open_tail, open_tail)                          \
-  ASYNC(ReportReplica, ReportReplicaRequest, ReportReplicaResponse, report_replica, report_replica)
+  ASYNC(ReportReplica, ReportReplicaRequest, ReportReplicaResponse, report_replica, report_replica) \
+  ASYNC(ReportLink, ReportLinkRequest, ReportLinkResponse, report_link, report_link)
 // clang-format on
 
 // These macros expand X(name, request, response, call_field, answer_field) for the selected rows.

@@ -12,7 +12,9 @@ namespace appendfs {
 // when an old version is dropped, and `current` with every addition that peers must know about.
 // common/protocol_emulation.cc lists the fields added in each version.
 inline constexpr uint32_t kLowestProtocol = 1;
-inline constexpr uint32_t kCurrentProtocol = 11;
+inline constexpr uint32_t kCurrentProtocol = 12;
+// The first version with probes of links, positions of disks, and salvage of damaged replicas.
+inline constexpr uint32_t kProtocolWithProbes = 12;
 
 v1::ProtocolVersion OurProtocol();
 

@@ -18,7 +18,7 @@ struct Step {
   }
 };
 
-// The command to suggest for each health problem. The first matching phrase wins.
+// The texts of releases up to 0.2.0, which do not send the command. The first matching phrase wins.
 constexpr Step kSteps[] = {
     {"expiry of /", "expire"},
     {"is not being archived", "archive status"},
@@ -60,6 +60,20 @@ std::string NextCommand(std::string_view reason, std::string_view typed) {
   const auto* const step =
       std::ranges::find_if(kSteps, [reason](const Step& one) { return one.Matches(reason); });
   return StrCat("appendfs ", step == std::end(kSteps) ? kAnyReason : step->command, typed);
+}
+
+std::vector<v1::Problem> ProblemsOf(const v1::GetStatusResponse& status, std::string_view typed) {
+  std::vector<v1::Problem> problems(status.problems().begin(), status.problems().end());
+  for (v1::Problem& problem : problems)
+    problem.set_command(StrCat("appendfs ", problem.command(), typed));
+  if (!problems.empty()) return problems;
+  for (const std::string& reason : status.reasons()) {
+    v1::Problem& problem = problems.emplace_back();
+    problem.set_kind("unknown");
+    problem.set_text(reason);
+    problem.set_command(NextCommand(reason, typed));
+  }
+  return problems;
 }
 
 }  // namespace appendfs::cli

@@ -41,6 +41,17 @@ std::string DescribeExposure(const v1::CopysetStatus& copysets) {
   return text;
 }
 
+Json ToJson(const v1::Problem& problem) {
+  const v1::Problem::Severity severity = problem.severity();
+  return {{"kind", problem.kind()},
+          {"severity", severity == v1::Problem::CRITICAL   ? "critical"
+                       : severity == v1::Problem::DEGRADED ? "degraded"
+                                                           : "unknown"},
+          {"server_id", problem.server_id() != 0 ? Json(problem.server_id()) : Json()},
+          {"text", problem.text()},
+          {"command", problem.command()}};
+}
+
 Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
   Json json{{"cluster_uuid", status.cluster_uuid()},
             {"health", status.health()},
@@ -95,9 +106,11 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
                     {"removed_bytes", expiry.bytes_by_age() + expiry.bytes_by_size()}};
   json["archive"] = ArchiveStatusToJson(status.archive());
   json["next_commands"] = Json::array();
-  for (const std::string& reason : status.reasons()) {
-    json["reasons"].push_back(reason);
-    json["next_commands"].push_back(NextCommand(reason, typed));
+  json["problems"] = Json::array();
+  for (const v1::Problem& problem : ProblemsOf(status, typed)) {
+    json["reasons"].push_back(problem.text());
+    json["next_commands"].push_back(problem.command());
+    json["problems"].push_back(ToJson(problem));
   }
   return json;
 }
@@ -157,9 +170,9 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
     output.out << absl::StreamFormat("%8s%s %s\n", ToAbsl(name), name.empty() ? " " : ":", text);
   };
   line("health", status.health());
-  for (const std::string& reason : status.reasons()) {
-    line("", reason);
-    line("", StrCat("  $ ", NextCommand(reason, typed)));
+  for (const v1::Problem& problem : ProblemsOf(status, typed)) {
+    line("", problem.text());
+    line("", StrCat("  $ ", problem.command()));
   }
   line("servers", StrCat(status.servers_alive(), " of ", status.servers_known(), " alive"));
   line("space", StrCat(BytesWithUnit(status.available_bytes()), " of ",

@@ -9,6 +9,7 @@
 #include "common/util/units.h"
 #include "master/archive/archive_scan.h"
 #include "master/archive/bucket_check.h"
+#include "master/base/problems.h"
 
 namespace appendfs {
 namespace {
@@ -110,9 +111,9 @@ absl::Status Archiver::FillStatus(v1::GetStatusResponse& status) const {
   if (!archive.has_status()) return absl::OkStatus();
   *status.mutable_archive() = archive.status();
   if (archive.status().problem().empty()) return absl::OkStatus();
-  status.add_reasons(archive.status().problem());
-  if (status.health() == "ok") status.set_health("degraded");
-  if (archive.status().lost_chunks() > 0) status.set_health("critical");
+  problems::Add(
+      status, archive.status().lost_chunks() > 0 ? problems::kArchiveLostData : problems::kArchive,
+      archive.status().problem());
   return absl::OkStatus();
 }
 

@@ -328,6 +328,10 @@ void ClientStream::Serve(CallContext call_context, const v1::ReportReplicaReques
   AnswerTo(call_context, request)(calls_.ReportReplica(request));
 }
 
+void ClientStream::Serve(CallContext call_context, const v1::ReportLinkRequest& request) {
+  AnswerTo(call_context, request)(calls_.ReportLink(request, link_->address()));
+}
+
 // Once the tail is open, the file can grow without the master, so every cached size must be
 // invalidated, including the caller's. The caller receives its invalidation before the response, so
 // the response need not wait for its acknowledgement. Other clients that request the same tail do

@@ -107,6 +107,7 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
   void Serve(CallContext call_context, const v1::ReleaseRequest& request);
   void Serve(CallContext call_context, const v1::OpenTailRequest& request);
   void Serve(CallContext call_context, const v1::ReportReplicaRequest& request);
+  void Serve(CallContext call_context, const v1::ReportLinkRequest& request);
 
   absl::StatusOr<v1::Entry> Lookup(CallContext& call_context, const v1::LookupRequest& request);
   absl::StatusOr<v1::Entry> LookupWatched(CallContext& call_context,

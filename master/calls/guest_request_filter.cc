@@ -199,6 +199,10 @@ absl::Status GuestRequestFilter::LimitRequest(v1::CloseSessionRequest&) const {
   return absl::OkStatus();
 }
 template <>
+absl::Status GuestRequestFilter::LimitRequest(v1::ReportLinkRequest&) const {
+  return absl::OkStatus();
+}
+template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::GetAttributesRequest&) const {
   return absl::OkStatus();
 }

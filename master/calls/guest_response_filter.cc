@@ -87,6 +87,7 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
     case Is::kRemoveXattr:
     case Is::kRelease:
     case Is::kReportReplica:
+    case Is::kReportLink:
     case Is::ANSWER_NOT_SET: return;
   }
 }

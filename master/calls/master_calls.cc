@@ -9,6 +9,7 @@
 #include "common/planted.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
+#include "common/util/address.h"
 #include "master/base/master_addresses.h"
 #include "master/base/peer_version.h"
 #include "master/calls/lease_check.h"
@@ -368,6 +369,14 @@ absl::StatusOr<v1::ReportReplicaResponse> MasterCalls::DoReportReplica(
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   context_.chunks.ReportReplica(request);
   return v1::ReportReplicaResponse();
+}
+
+absl::StatusOr<v1::ReportLinkResponse> MasterCalls::ReportLink(const v1::ReportLinkRequest& request,
+                                                               const std::string& peer) {
+  if (absl::Status live = CheckSession(request.client_id()); !live.ok())
+    return CheckLeaderLease<v1::ReportLinkResponse>(context_, live);
+  return CheckLeaderLease<v1::ReportLinkResponse>(
+      context_, context_.chunks.ReportLink(request, std::string(SplitAddress(peer).first)));
 }
 
 }  // namespace appendfs

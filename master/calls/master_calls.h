@@ -76,6 +76,9 @@ class MasterCalls {
   absl::StatusOr<v1::ReportReplicaResponse> ReportReplica(const v1::ReportReplicaRequest& request) {
     return CheckLeaderLease(context_, DoReportReplica(request));
   }
+  // `peer` is the address that the client has connected from.
+  absl::StatusOr<v1::ReportLinkResponse> ReportLink(const v1::ReportLinkRequest& request,
+                                                    const std::string& peer);
 
   const CallAuthorizer& authorizer() const { return authorizer_; }
   AnnouncedTails& announced_tails() { return announced_tails_; }

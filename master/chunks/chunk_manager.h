@@ -118,6 +118,13 @@ class ChunkManager {
   // Seals the chunk at its current length if it is parked. Otherwise does nothing.
   virtual void SealParked(ChunkHandle) {}
   virtual void ReportReplica(const v1::ReportReplicaRequest& report) = 0;
+  // Called when a client on `host` cannot reach a chunkserver, or reaches it again.
+  virtual v1::ReportLinkResponse ReportLink(const v1::ReportLinkRequest&,
+                                            const std::string& /*host*/) {
+    return {};
+  }
+  // Returns a page of the quarantined replicas, starting above the handle `after`.
+  virtual v1::ListQuarantineResponse ListQuarantine(ChunkHandle /*after*/) const { return {}; }
   // Called when a file has been restored from the trash.
   virtual void OnRestored(InodeId) {}
   // Schedules the deletion of chunks that no file refers to any more (MetaResult.garbage).

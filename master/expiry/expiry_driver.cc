@@ -11,6 +11,7 @@
 #include "common/escape.h"
 #include "common/util/plural.h"
 #include "common/util/units.h"
+#include "master/base/problems.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"
@@ -195,8 +196,7 @@ absl::Status ExpiryDriver::FillStatus(v1::GetStatusResponse& status) const {
       expiry.set_blocked_rules(expiry.blocked_rules() + 1);
     else
       expiry.set_paused_rules(expiry.paused_rules() + 1);
-    if (++reasons <= kMaxExpiryReasons) status.add_reasons(rule.problem());
-    if (status.health() == "ok") status.set_health("degraded");
+    if (++reasons <= kMaxExpiryReasons) problems::Add(status, problems::kExpiry, rule.problem());
   }
   return absl::OkStatus();
 }

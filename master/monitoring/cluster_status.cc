@@ -9,6 +9,7 @@
 #include "common/version.h"
 #include "master/archive/archiver.h"
 #include "master/auth/identities.h"
+#include "master/base/problems.h"
 #include "master/expiry/expiry_driver.h"
 #include "master/monitoring/masters_health.h"
 #include "master/state/reads.h"
@@ -22,18 +23,14 @@ namespace {
 void AddDiskSpace(const LeaderContext& context, v1::GetStatusResponse& status) {
   const absl::Status disk_space =
       context.disk_space ? context.disk_space->Check() : absl::OkStatus();
-  if (disk_space.ok()) return;
-  status.add_reasons(std::string(disk_space.message()));
-  status.set_health("critical");
+  if (!disk_space.ok())
+    problems::Add(status, problems::kMasterDiskFull, std::string(disk_space.message()));
 }
 
 void AddMasters(const LeaderContext& context, v1::GetStatusResponse& status) {
   const v1::ListMastersResponse list = context.masters.List();
   *status.mutable_masters() = list.masters();
-  for (std::string& reason : FindMasterProblems(list)) {
-    status.add_reasons(std::move(reason));
-    if (status.health() == "ok") status.set_health("degraded");
-  }
+  for (v1::Problem& problem : FindMasterProblems(list)) *status.add_problems() = std::move(problem);
 }
 
 // Counts the running processes by release. Mixed releases are normal during a rolling upgrade, so
@@ -66,20 +63,25 @@ void AddVersions(const LeaderContext& context, v1::GetStatusResponse& status) {
 // its advice to forget them would lose their data, so this replaces that advice.
 void AdviseInvitingServers(const LeaderContext& context, const v1::ListIdentitiesResponse& list,
                            v1::GetStatusResponse& status) {
-  if (!list.refuses_open() || status.reasons().empty()) return;
+  if (!list.refuses_open() || status.problems().empty()) return;
   const v1::ListServersResponse servers = context.chunks.ListServers();
   for (const v1::ServerInfo& server : servers.servers()) {
     const bool has_identity = std::ranges::any_of(list.identities(), [&](const auto& identity) {
       return !identity.ended() && identity.server_id() == server.server_id();
     });
     if (has_identity) continue;
-    const std::string forget = StrCat("'appendfs admin forget ", server.server_id(), "'");
-    for (std::string& reason : *status.mutable_reasons())
-      if (reason.find(forget) != std::string::npos)
-        reason = StrCat("chunkserver ", server.server_id(), " (", server.address(),
-                        ") is down and has no identity in this closed cluster (backups do not "
-                        "include identities): invite it again with 'appendfs admin invite server', "
-                        "put the token in its join file and restart it; it keeps its data");
+    for (v1::Problem& problem : *status.mutable_problems()) {
+      const bool is_silent = problems::Is(problem, problems::kServerDown) ||
+                             problems::Is(problem, problems::kServerCutOff);
+      if (!is_silent || problem.server_id() != server.server_id()) continue;
+      problem = problems::Make(
+          problems::kServerWithoutIdentity,
+          StrCat("chunkserver ", server.server_id(), " (", server.address(),
+                 ") is down and has no identity in this closed cluster (backups do not "
+                 "include identities): invite it again with 'appendfs admin invite server', "
+                 "put the token in its join file and restart it; it keeps its data"),
+          ServerId(server.server_id()));
+    }
   }
 }
 
@@ -91,10 +93,8 @@ absl::Status AddSecurity(const LeaderContext& context, v1::GetStatusResponse& st
   for (const v1::IdentityInfo& identity : list.identities())
     status.set_identities(status.identities() + (identity.ended() ? 0 : 1));
   status.set_open_programs(static_cast<uint32_t>(list.open_size()));
-  for (std::string& warning : context.identities->Warnings()) {
-    status.add_reasons(std::move(warning));
-    if (status.health() == "ok") status.set_health("degraded");
-  }
+  for (std::string& warning : context.identities->Warnings())
+    problems::Add(status, problems::kCredentials, std::move(warning));
   return absl::OkStatus();
 }
 
@@ -117,10 +117,10 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   APPENDFS_ASSIGN_OR_RETURN(
       std::optional<v1::RestoreRecord> restored,
       GetRecord<v1::RestoreRecord>(*context.log.Snapshot(), Table::kMeta, kRestoredKey));
-  if (restored && restored->kept_below() != 0) {
-    status.add_reasons("the metadata was restored from a backup: see appendfs admin restored");
-    if (status.health() == "ok") status.set_health("degraded");
-  }
+  if (restored && restored->kept_below() != 0)
+    problems::Add(status, problems::kMetadataRestored,
+                  "the metadata was restored from a backup: see appendfs admin restored");
+  problems::DeriveHealth(status);
   return status;
 }
 
@@ -128,6 +128,7 @@ absl::Status ClusterIsReady(const LeaderContext& context) {
   v1::GetStatusResponse status;
   context.chunks.FillStatus(status);
   AddDiskSpace(context, status);
+  problems::DeriveHealth(status);
   if (status.health() != "critical" && !status.safe_mode()) return absl::OkStatus();
   std::string why;
   for (const std::string& reason : status.reasons()) why += StrCat(why.empty() ? "" : "; ", reason);

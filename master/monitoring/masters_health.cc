@@ -1,8 +1,10 @@
 #include "master/monitoring/masters_health.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/str_cat.h"
+#include "master/base/problems.h"
 
 namespace appendfs {
 namespace {
@@ -26,8 +28,11 @@ std::string DescribeRollback(const v1::MasterState& master) {
                 "it with its newest data directory, or with an empty directory and --join");
 }
 
-std::vector<std::string> FindMasterProblems(const v1::ListMastersResponse& list) {
-  std::vector<std::string> reasons;
+std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list) {
+  std::vector<v1::Problem> found;
+  const auto add = [&found](const problems::Kind& kind, std::string text) {
+    found.push_back(problems::Make(kind, std::move(text)));
+  };
   int voters = 0, present = 0;
   for (const v1::MasterState& master : list.masters()) {
     voters += master.member().votes();
@@ -35,37 +40,39 @@ std::vector<std::string> FindMasterProblems(const v1::ListMastersResponse& list)
   }
   const int majority = voters / 2 + 1;
   if (voters > 2 && present <= majority)
-    reasons.push_back(StrCat(present, " of ", voters,
-                             " masters are left: if one more fails, the quorum is lost and ",
-                             "metadata operations block; restart the masters that are down"));
+    add(problems::kQuorumAtRisk,
+        StrCat(present, " of ", voters,
+               " masters are left: if one more fails, the quorum is lost and ",
+               "metadata operations block; restart the masters that are down"));
   for (const v1::MasterState& master : list.masters())
     if (master.rolled_back())
-      reasons.push_back(DescribeRollback(master));
+      add(problems::kMasterRefused, DescribeRollback(master));
     else if (IsDown(master))
-      reasons.push_back(StrCat(Describe(master),
-                               " is down: restart it; if it is permanently lost, ",
-                               "start another master with --join, then run 'appendfs ",
-                               "admin masters remove ", master.member().address(), "'"));
+      add(problems::kMasterDown,
+          StrCat(Describe(master), " is down: restart it; if it is permanently lost, ",
+                 "start another master with --join, then run 'appendfs ", "admin masters remove ",
+                 master.member().address(), "'"));
   for (const v1::MasterState& master : list.masters())
     if (!IsDown(master) && master.behind() >= kFarBehind)
-      reasons.push_back(StrCat(Describe(master), " is ", master.behind(), " changes behind: it ",
-                               master.member().votes()
-                                   ? "has a slow disk, CPU or network"
-                                   : "is fetching a snapshot of the metadata, so wait for it",
-                               "; see 'appendfs admin masters'"));
+      add(problems::kMasterBehind,
+          StrCat(Describe(master), " is ", master.behind(), " changes behind: it ",
+                 master.member().votes() ? "has a slow disk, CPU or network"
+                                         : "is fetching a snapshot of the metadata, so wait for it",
+                 "; see 'appendfs admin masters'"));
   for (const v1::MasterState& master : list.masters())
     if (!IsDown(master) && !master.leads() && master.disk_full())
-      reasons.push_back(
+      add(problems::kFollowerDiskFull,
           StrCat("the disk of ", Describe(master), " is full: free some space; until then it ",
                  "cannot become the leader, and it exits if its log cannot be written"));
   if (list.masters_size() == 2)
-    reasons.push_back(
+    add(problems::kEvenMasters,
         "two masters are no safer than one: start a third with 'appendfs-master --join HOST:PORT'");
   else if (list.masters_size() > 0 && list.masters_size() % 2 == 0)
-    reasons.push_back(StrCat(list.masters_size(), " masters tolerate only as many failures as ",
-                             list.masters_size() - 1, ": start one more, or remove one with ",
-                             "'appendfs admin masters remove'"));
-  return reasons;
+    add(problems::kEvenMasters,
+        StrCat(list.masters_size(), " masters tolerate only as many failures as ",
+               list.masters_size() - 1, ": start one more, or remove one with ",
+               "'appendfs admin masters remove'"));
+  return found;
 }
 
 }  // namespace appendfs

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "proto/admin.pb.h"
 #include "proto/masters.pb.h"
 
 namespace appendfs {
@@ -17,8 +18,7 @@ bool IsDown(const v1::MasterState& master);
 // Explains why a rolled-back master is refused, and the remedy.
 std::string DescribeRollback(const v1::MasterState& master);
 
-// Returns one line for each problem with the masters, with its remedy, most severe first. `list`
-// must come from the leader.
-std::vector<std::string> FindMasterProblems(const v1::ListMastersResponse& list);
+// Returns the problems of the masters, most severe first. `list` must come from the leader.
+std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list);
 
 }  // namespace appendfs

@@ -6,6 +6,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "master/base/problems.h"
 #include "master/chunks/cluster/placement.h"
 
 namespace appendfs {
@@ -27,53 +28,67 @@ bool HasDisk(const ServerState& server) {
 
 void AddDownServer(const ServerState& server, Duration now, v1::GetStatusResponse& status) {
   if (server.starting && now - server.starting->reported_at < kReportStartingFor)
-    status.add_reasons(StrCat(Describe(server), " is starting, ", server.starting->chunks_read,
-                              " of ", server.starting->chunks, " chunks read: wait for it"));
+    problems::Add(status, problems::kServerStarting,
+                  StrCat(Describe(server), " is starting, ", server.starting->chunks_read, " of ",
+                         server.starting->chunks, " chunks read: wait for it"),
+                  server.id);
   else if (server.InMaintenance(now))
-    status.add_reasons(StrCat(Describe(server), " is down for maintenance: run 'appendfs admin ",
-                              "maintenance ", server.id, " --end' when it is finished"));
+    problems::Add(status, problems::kServerInMaintenance,
+                  StrCat(Describe(server), " is down for maintenance: run 'appendfs admin ",
+                         "maintenance ", server.id, " --end' when it is finished"),
+                  server.id);
   else
-    status.add_reasons(StrCat(Describe(server), " is down: start it again on its machine; if it ",
-                              "will not come back, run 'appendfs admin forget ", server.id, "'"));
+    problems::Add(status, problems::kServerDown,
+                  StrCat(Describe(server), " is down: start it again on its machine; if it ",
+                         "will not come back, run 'appendfs admin forget ", server.id, "'"),
+                  server.id);
 }
 
 void AddLiveServerProblems(const ServerState& server, uint64_t chunk_bytes,
                            v1::GetStatusResponse& status) {
   for (const v1::DiskInfo& disk : server.disks)
     if (!disk.failure().empty())
-      status.add_reasons(StrCat("disk ", disk.directory(), " of ", Describe(server),
-                                " is not used: ", disk.failure(),
-                                ": replace it, see 'appendfs admin disks'"));
+      problems::Add(status, problems::kDiskFailed,
+                    StrCat("disk ", disk.directory(), " of ", Describe(server), " is not used: ",
+                           disk.failure(), ": replace it, see 'appendfs admin disks'"),
+                    server.id);
   if (!server.reachability.error.empty())
-    status.add_reasons(
+    problems::Add(
+        status, problems::kServerUnreachable,
         StrCat(Describe(server), " is unreachable from the master, although its ",
                "heartbeats arrive (", server.reachability.error,
                "): check that its name resolves on the master's machine and its port is open; see ",
-               "appendfs-chunkserver --advertise"));
+               "appendfs-chunkserver --advertise"),
+        server.id);
   if (!server.slow.empty()) {
     v1::ServerAddress& slow = *status.add_slow_servers();
     slow.set_server_id(server.id.value());
     slow.set_address(server.address);
-    status.add_reasons(StrCat(Describe(server), " is slow, and is not used as a primary (",
-                              server.slow,
-                              "): check its machine for swapping, CPU limits and packet loss"));
+    problems::Add(status, problems::kServerSlow,
+                  StrCat(Describe(server), " is slow, and is not used as a primary (", server.slow,
+                         "): check its machine for swapping, CPU limits and packet loss"),
+                  server.id);
   }
   if (server.available_bytes <= chunk_bytes && HasDisk(server))
-    status.add_reasons(StrCat(Describe(server), " has no free space for another chunk: ",
-                              Mebibytes(server.available_bytes), " of ",
-                              Mebibytes(server.capacity_bytes), " are free, more than ",
-                              Mebibytes(chunk_bytes), " are needed: remove files, or add a disk ",
-                              "or a chunkserver; see 'appendfs admin disks'"));
+    problems::Add(status, problems::kServerFull,
+                  StrCat(Describe(server), " has no free space for another chunk: ",
+                         Mebibytes(server.available_bytes), " of ",
+                         Mebibytes(server.capacity_bytes), " are free, more than ",
+                         Mebibytes(chunk_bytes), " are needed: remove files, or add a disk ",
+                         "or a chunkserver; see 'appendfs admin disks'"),
+                  server.id);
 }
 
 void AddDuplicate(const ServerState& server, Duration now, v1::GetStatusResponse& status) {
   if (!server.duplicate || !server.duplicate->refused ||
       now - *server.duplicate->refused > kReportDuplicateFor)
     return;
-  status.add_reasons(StrCat("a copy of ", Describe(server), " was started at ",
-                            server.duplicate->address,
-                            ", and was refused: start the copy with an empty ",
-                            "--data-dir; see 'appendfs admin events --kind server-cloned'"));
+  problems::Add(
+      status, problems::kServerCloned,
+      StrCat("a copy of ", Describe(server), " was started at ", server.duplicate->address,
+             ", and was refused: start the copy with an empty ",
+             "--data-dir; see 'appendfs admin events --kind server-cloned'"),
+      server.id);
 }
 
 // Returns why no new chunk can be placed, or an empty string if one can.
@@ -88,18 +103,20 @@ std::string NewChunkError(const ServerTable& servers, uint64_t chunk_bytes, Dura
 
 }  // namespace
 
-void EvaluateHealth(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
-                    uint64_t chunk_bytes, bool safe_mode, Duration now,
-                    v1::GetStatusResponse& status) {
-  const auto add = [&status](uint64_t count, std::string_view one, std::string_view many,
-                             std::string_view next) {
-    if (count != 0) status.add_reasons(StrCat(Counted(count, one, many), ": ", next));
+void AddChunkProblems(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
+                      uint64_t chunk_bytes, bool safe_mode, Duration now,
+                      v1::GetStatusResponse& status) {
+  const auto add = [&status](const problems::Kind& kind, uint64_t count, std::string_view one,
+                             std::string_view many, std::string_view next) {
+    if (count != 0) problems::Add(status, kind, StrCat(Counted(count, one, many), ": ", next));
   };
   const std::string new_chunk_error = NewChunkError(servers, chunk_bytes, now);
   if (!new_chunk_error.empty())
-    status.add_reasons(StrCat(
-        "new files cannot be written, and open files will fail when their chunk is full (",
-        new_chunk_error, "): 'appendfs admin servers' shows which chunkservers are down or full"));
+    problems::Add(
+        status, problems::kNoNewChunks,
+        StrCat("new files cannot be written, and open files will fail when their chunk is full (",
+               new_chunk_error,
+               "): 'appendfs admin servers' shows which chunkservers are down or full"));
   for (const ServerState& server : servers.all()) {
     if (server.alive)
       AddLiveServerProblems(server, chunk_bytes, status);
@@ -108,37 +125,42 @@ void EvaluateHealth(const ServerTable& servers, const UnhealthyChunkCounts& chun
     AddDuplicate(server, now, status);
   }
   if (safe_mode)
-    status.add_reasons(
+    problems::Add(
+        status, problems::kSafeMode,
         "safe mode: the master has just started and is waiting for chunk reports: 'appendfs admin "
         "safe-mode' lists the missing chunkservers");
   if (servers.alive_count() < kReplicationFactor)
-    status.add_reasons(
+    problems::Add(
+        status, problems::kTooFewServers,
         StrCat(Counted(servers.alive_count(), "chunkserver is", "chunkservers are"), " alive, ",
                kReplicationFactor,
                " are needed for full replication: start those that are down, or add one"));
-  add(chunks.unavailable, "chunk is unavailable (no live replica)",
+  // In safe mode, most such chunks have just not been reported yet.
+  problems::Kind unavailable = problems::kChunksUnavailable;
+  if (safe_mode) unavailable.severity = problems::kDegraded;
+  add(unavailable, chunks.unavailable, "chunk is unavailable (no live replica)",
       "chunks are unavailable (no live replica)",
       "bring back their chunkservers, or remove the files if those are permanently lost; 'appendfs "
       "admin fsck' lists both");
-  add(chunks.single_replica, "chunk has one good replica left", "chunks have one good replica left",
+  add(problems::kChunksAtRisk, chunks.single_replica, "chunk has one good replica left",
+      "chunks have one good replica left",
       "bring back the chunkservers that are down, and restart no others; 'appendfs admin repair' "
       "shows the progress");
-  add(chunks.under_replicated, "chunk is under-replicated (fewer than 3 good replicas)",
+  add(problems::kChunksUnderReplicated, chunks.under_replicated,
+      "chunk is under-replicated (fewer than 3 good replicas)",
       "chunks are under-replicated (fewer than 3 good replicas)",
       "repair is automatic if three chunkservers have free space; see 'appendfs admin repair'");
-  add(chunks.recovering, "chunk is being recovered", "chunks are being recovered",
-      "wait; if it persists, 'appendfs admin events' shows why");
-  add(chunks.stuck, "recovery is stuck, waiting for unreachable chunkservers",
+  add(problems::kChunksRecovering, chunks.recovering, "chunk is being recovered",
+      "chunks are being recovered", "wait; if it persists, 'appendfs admin events' shows why");
+  add(problems::kRecoveriesStuck, chunks.stuck,
+      "recovery is stuck, waiting for unreachable chunkservers",
       "recoveries are stuck, waiting for unreachable chunkservers",
       "bring those back; 'appendfs admin events --kind recovery-stuck' lists the files");
-  add(chunks.misplaced, "chunk could span more failure domains",
+  add(problems::kChunksMisplaced, chunks.misplaced, "chunk could span more failure domains",
       "chunks could span more failure domains",
       "replicas are moved automatically; 'appendfs admin repair' shows the queue");
-  add(chunks.damaged, "replica is damaged", "replicas are damaged",
+  add(problems::kReplicasDamaged, chunks.damaged, "replica is damaged", "replicas are damaged",
       "damaged replicas are replaced automatically; 'appendfs admin scrub' shows their disks");
-  const bool critical =
-      !new_chunk_error.empty() || chunks.stuck != 0 || (chunks.unavailable != 0 && !safe_mode);
-  status.set_health(critical ? "critical" : status.reasons().empty() ? "ok" : "degraded");
 }
 
 }  // namespace appendfs

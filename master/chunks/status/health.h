@@ -17,11 +17,9 @@ struct UnhealthyChunkCounts {
   uint64_t misplaced = 0;
 };
 
-// Sets the health in `status`, and adds one reason per problem in the form "cause: remedy".
-// docs/operations/troubleshooting.md explains the reasons, and cli/admin/next_command.cc matches
-// phrases in them.
-void EvaluateHealth(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
-                    uint64_t chunk_bytes, bool safe_mode, Duration now,
-                    v1::GetStatusResponse& status);
+// Adds the problems of the chunkservers and the chunks to `status`.
+void AddChunkProblems(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
+                      uint64_t chunk_bytes, bool safe_mode, Duration now,
+                      v1::GetStatusResponse& status);
 
 }  // namespace appendfs

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/str_cat.h"
+#include "master/base/problems.h"
 #include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/placement.h"
 #include "master/chunks/repair/replica_counts.h"
@@ -165,16 +166,16 @@ void StatusReporter::Fill(v1::GetStatusResponse& status) const {
   status.set_quarantined_replicas(quarantined.replicas);
   status.set_quarantined_bytes(quarantined.bytes);
   AddServers(status);
-  if (!cluster_.rollback().empty()) {
-    // All other reasons follow from this one, and their advice would be wrong.
+  if (cluster_.rollback().empty()) {
+    AddChunkProblems(cluster_.servers, unhealthy, cluster_.options().chunk_bytes,
+                     cluster_.safe_mode, now, status);
+    AddForeignServers(now, status);
+  } else {
+    // All other problems follow from this one, and their advice would be wrong.
     status.set_rolled_back(true);
-    status.set_health("critical");
-    status.add_reasons(cluster_.rollback());
-    return;
+    problems::Add(status, problems::kMetadataRolledBack, cluster_.rollback());
   }
-  EvaluateHealth(cluster_.servers, unhealthy, cluster_.options().chunk_bytes, cluster_.safe_mode,
-                 now, status);
-  AddForeignServers(now, status);
+  problems::DeriveHealth(status);
 }
 
 void StatusReporter::AddServers(v1::GetStatusResponse& status) const {
@@ -206,11 +207,11 @@ void StatusReporter::AddServers(v1::GetStatusResponse& status) const {
 void StatusReporter::AddForeignServers(Duration now, v1::GetStatusResponse& status) const {
   const std::string foreign = registry_.foreign_servers().Describe(now);
   if (foreign.empty() || status.chunks() != 0) return;
-  status.add_reasons(StrCat("this cluster is new and empty, but chunkservers of ", foreign,
-                            " are trying to register: is the disk with the master's metadata "
-                            "mounted? Stop the master, mount "
-                            "it, and start it again"));
-  status.set_health("critical");
+  problems::Add(status, problems::kMetadataMissing,
+                StrCat("this cluster is new and empty, but chunkservers of ", foreign,
+                       " are trying to register: is the disk with the master's metadata "
+                       "mounted? Stop the master, mount "
+                       "it, and start it again"));
 }
 
 }  // namespace appendfs

@@ -33,18 +33,24 @@ void MakeUnreachable(v1::MasterState& master) {
   master.set_silent_ms(60'000);
 }
 
+std::vector<std::string> ProblemTexts(const v1::ListMastersResponse& list) {
+  std::vector<std::string> texts;
+  for (const v1::Problem& problem : FindMasterProblems(list)) texts.push_back(problem.text());
+  return texts;
+}
+
 TEST(JudgeMastersTest, StandaloneOrHealthyGroup_HasNoProblems) {
-  EXPECT_THAT(FindMasterProblems({}), IsEmpty());
-  EXPECT_THAT(FindMasterProblems(Masters(3)), IsEmpty());
-  EXPECT_THAT(FindMasterProblems(Masters(5)), IsEmpty());
+  EXPECT_THAT(ProblemTexts({}), IsEmpty());
+  EXPECT_THAT(ProblemTexts(Masters(3)), IsEmpty());
+  EXPECT_THAT(ProblemTexts(Masters(5)), IsEmpty());
 }
 
 TEST(JudgeMastersTest, OneOfThreeDown_WarnsAboutQuorum) {
   v1::ListMastersResponse list = Masters(3);
   MakeUnreachable(*list.mutable_masters(2));
-  EXPECT_THAT(FindMasterProblems(list), ElementsAre(HasSubstr("2 of 3 masters are left"),
-                                                    AllOf(HasSubstr("m3:9400 is down"),
-                                                          HasSubstr("masters remove m3:9400"))));
+  EXPECT_THAT(ProblemTexts(list), ElementsAre(HasSubstr("2 of 3 masters are left"),
+                                              AllOf(HasSubstr("m3:9400 is down"),
+                                                    HasSubstr("masters remove m3:9400"))));
 }
 
 TEST(JudgeMastersTest, RolledBack_DoesNotCountAndNamesTheRemedy) {
@@ -52,7 +58,7 @@ TEST(JudgeMastersTest, RolledBack_DoesNotCountAndNamesTheRemedy) {
   list.mutable_masters(2)->set_reachable(false);
   list.mutable_masters(2)->set_silent_ms(10);
   list.mutable_masters(2)->set_rolled_back(true);
-  EXPECT_THAT(FindMasterProblems(list),
+  EXPECT_THAT(ProblemTexts(list),
               ElementsAre(HasSubstr("2 of 3 masters are left"),
                           AllOf(HasSubstr("m3:9400 is refused"), HasSubstr("--join"))));
   EXPECT_THAT(RenderMasters(list, 1).text(), HasSubstr(">refused<"));
@@ -61,18 +67,18 @@ TEST(JudgeMastersTest, RolledBack_DoesNotCountAndNamesTheRemedy) {
 TEST(JudgeMastersTest, OneOfFiveDown_DoesNotWarnAboutQuorum) {
   v1::ListMastersResponse list = Masters(5);
   MakeUnreachable(*list.mutable_masters(2));
-  EXPECT_THAT(FindMasterProblems(list), ElementsAre(HasSubstr("m3:9400 is down")));
+  EXPECT_THAT(ProblemTexts(list), ElementsAre(HasSubstr("m3:9400 is down")));
 }
 
 TEST(JudgeMastersTest, EvenNumber_SuggestsAnOddOne) {
-  EXPECT_THAT(FindMasterProblems(Masters(2)), ElementsAre(HasSubstr("start a third")));
-  EXPECT_THAT(FindMasterProblems(Masters(4)), ElementsAre(HasSubstr("as many failures as 3")));
+  EXPECT_THAT(ProblemTexts(Masters(2)), ElementsAre(HasSubstr("start a third")));
+  EXPECT_THAT(ProblemTexts(Masters(4)), ElementsAre(HasSubstr("as many failures as 3")));
 }
 
 TEST(JudgeMastersTest, FarBehind_SaysWhy) {
   v1::ListMastersResponse list = Masters(3);
   list.mutable_masters(1)->set_behind(kFarBehind);
-  EXPECT_THAT(FindMasterProblems(list), ElementsAre(HasSubstr("m2:9400 is 10000 changes behind")));
+  EXPECT_THAT(ProblemTexts(list), ElementsAre(HasSubstr("m2:9400 is 10000 changes behind")));
 }
 
 // The leader's full disk is reported separately, with its directory, by the cluster status.
@@ -80,7 +86,7 @@ TEST(JudgeMastersTest, FullDiskOfAStandby_IsNamed) {
   v1::ListMastersResponse list = Masters(3);
   list.mutable_masters(0)->set_disk_full(true);
   list.mutable_masters(1)->set_disk_full(true);
-  EXPECT_THAT(FindMasterProblems(list), ElementsAre(HasSubstr("disk of master m2:9400 is full")));
+  EXPECT_THAT(ProblemTexts(list), ElementsAre(HasSubstr("disk of master m2:9400 is full")));
 }
 
 // Without a leader, the operator needs to know which master to restart.

@@ -54,7 +54,7 @@ def test_a_cluster_in_the_middle_of_an_upgrade(make_cluster, versions, closed):
 
 def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
-    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="12-13")
+    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="13-14")
     server = run(
         STAGE / "sbin" / "appendfs-chunkserver", "--data-dir", tmp_path / "d", "--listen",
         f"127.0.0.1:{free_port()}", "--http", "none", check=False, env=far,
@@ -62,7 +62,7 @@ def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     command = run(APPENDFS, "ls", "/", check=False, env=far)
     for said in (server, command):
         assert said.returncode != 0
-        assert "protocol 12-13" in said.stderr and "1-11" in said.stderr, said.stderr
+        assert "protocol 13-14" in said.stderr and "1-12" in said.stderr, said.stderr
 
 
 def test_release_is_the_same_everywhere() -> None:
