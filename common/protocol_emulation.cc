@@ -126,8 +126,9 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.ConformRequest.Item.rescue_handle", 12},
     {"appendfs.v1.ConformRequest.Item.rescues", 12},
     {"appendfs.v1.ConformRequest.Item.salvage", 12},
-    {"appendfs.v1.ConformResponse.Item.excess_bytes", 12},
     {"appendfs.v1.DiskInfo.position", 12},
+    {"appendfs.v1.Error.detail", 12},
+    {"appendfs.v1.Error.paths", 12},
     {"appendfs.v1.FetchRequest.salvage", 12},
     {"appendfs.v1.GetStatusResponse.problems", 12},
     {"appendfs.v1.HeartbeatRequest.clock_offset_ns", 12},
@@ -135,14 +136,16 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.HeartbeatResponse.probe", 12},
     {"appendfs.v1.HeartbeatResponse.time", 12},
     {"appendfs.v1.LeaderAnswer.broken_links", 12},
+    {"appendfs.v1.LeaderAnswer.responding", 12},
     {"appendfs.v1.LeaderCall.broken_links", 12},
     {"appendfs.v1.LeaderCall.wants_broken_links", 12},
+    {"appendfs.v1.MasterState.running", 12},
     {"appendfs.v1.OpenTailRequest.has_in_doubt", 12},
     {"appendfs.v1.OpenTailResponse.refusal", 12},
     {"appendfs.v1.RegisterRequest.disks", 12},
     {"appendfs.v1.RegisterResponse.skip_to", 12},
     {"appendfs.v1.RegisterResponse.time", 12},
-    {"appendfs.v1.TimeIndexRequest.salvage", 12},
+    {"appendfs.v1.SecurityState.ended_ranges", 12},
 };
 constexpr int kUnknownField = 15'000;
 

@@ -15,6 +15,8 @@ namespace {
 
 constexpr std::string_view kPayloadUrl = "appendfs/reason";
 constexpr std::string_view kErrnoUrl = "appendfs/errno-of";
+// An Error message that has only the detail and the paths.
+constexpr std::string_view kDetailsUrl = "appendfs/details";
 
 struct Row {
   Reason reason;
@@ -125,6 +127,18 @@ std::optional<Reason> FindReason(std::string_view url, const absl::Status& statu
   return reason;
 }
 
+v1::Error GetDetails(const absl::Status& status) {
+  v1::Error details;
+  if (const auto payload = status.GetPayload(ToAbsl(kDetailsUrl)))
+    details.ParseFromString(std::string(*payload));
+  return details;
+}
+
+absl::Status WithDetails(const v1::Error& details, absl::Status status) {
+  status.SetPayload(ToAbsl(kDetailsUrl), absl::Cord(details.SerializeAsString()));
+  return status;
+}
+
 }  // namespace
 
 absl::Status MakeError(Reason reason, std::string_view message) {
@@ -134,6 +148,20 @@ absl::Status MakeError(Reason reason, std::string_view message) {
 Reason ReasonOf(const absl::Status& status) {
   if (status.ok()) return v1::REASON_UNSPECIFIED;
   return FindReason(kPayloadUrl, status).value_or(ReasonOfCode(status.code()));
+}
+
+absl::Status WithDetail(v1::Error::Detail detail, absl::Status status) {
+  v1::Error details = GetDetails(status);
+  details.set_detail(detail);
+  return WithDetails(details, std::move(status));
+}
+
+v1::Error::Detail DetailOf(const absl::Status& status) { return GetDetails(status).detail(); }
+
+absl::Status WithPath(std::string_view path, absl::Status status) {
+  v1::Error details = GetDetails(status);
+  details.add_paths(ToValidUtf8(path));  // as ToProto converts the message
+  return WithDetails(details, std::move(status));
 }
 
 absl::Status WithErrnoOf(Reason cause, absl::Status status) {
@@ -161,7 +189,7 @@ bool IsTransient(const absl::Status& status) {
 }
 
 v1::Error ToProto(const absl::Status& status) {
-  v1::Error error;
+  v1::Error error = GetDetails(status);
   error.set_reason(ReasonOf(status));
   error.set_message(ToValidUtf8(FromAbsl(status.message())));
   return error;
@@ -170,7 +198,12 @@ v1::Error ToProto(const absl::Status& status) {
 absl::Status FromProto(const v1::Error& error) {
   Reason reason = error.reason();
   if (reason == v1::REASON_UNSPECIFIED) reason = v1::INPUT_OUTPUT;
-  return MakeError(reason, error.message());
+  absl::Status status = MakeError(reason, error.message());
+  if (error.detail() == v1::Error::DETAIL_UNSPECIFIED && error.paths().empty()) return status;
+  v1::Error details;
+  details.set_detail(error.detail());
+  *details.mutable_paths() = error.paths();
+  return WithDetails(details, std::move(status));
 }
 
 absl::Status ErrnoError(std::string_view call, std::string_view thing, int error_number) {

@@ -22,6 +22,13 @@ inline bool HasReason(const absl::Status& status, Reason reason) {
   return !status.ok() && ReasonOf(status) == reason;
 }
 
+// A detail distinguishes errors that share a Reason (proto/types.proto).
+absl::Status WithDetail(v1::Error::Detail detail, absl::Status status);
+v1::Error::Detail DetailOf(const absl::Status& status);
+// Records that the message names this path of the cluster, in single quotes. A guest is shown only
+// messages whose paths are all recorded (master/calls/guest_redaction.h).
+absl::Status WithPath(std::string_view path, absl::Status status);
+
 // One table maps each Reason to an errno, to an absl status code (which equals the gRPC code), and
 // to a readable name.
 int ToErrno(Reason reason);

@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_replace.h"
 #include "common/open_file_refusal.h"
 #include "common/str_cat.h"
+#include "common/utf8.h"
 #include "master/state/paths.h"
 #include "master/state/quota_left.h"
 #include "master/state/quotas.h"
@@ -16,50 +17,45 @@
 namespace appendfs {
 namespace {
 
-// Messages quote the paths that they name, and a file name cannot contain a slash.
-constexpr std::string_view kPathStart = "'/";
-
-// Returns the length of the quoted ancestor of `root` at the start of `text`, or 0 if there is
-// none.
-size_t QuotedAncestorSize(std::string_view text, std::string_view root) {
-  if (text.starts_with("'/'")) return 3;
-  for (size_t end = root.rfind('/'); end > 0; end = root.rfind('/', end - 1))
-    if (text.starts_with(StrCat("'", root.substr(0, end), "'"))) return end + 2;
-  return 0;
+// Returns `path` as a guest with this root sees it, or nullopt if it is outside the root.
+std::optional<std::string> GuestPath(const std::string& path, const std::string& root) {
+  if (!path.starts_with('/')) return path;  // relative to a directory that the guest has named
+  if (path == root) return "/";
+  if (!path.starts_with(root + "/")) return std::nullopt;
+  return path.substr(root.size());
 }
 
-// Returns `message` with its paths relative to `root`, or nullopt if it contains a path that the
+// Returns `error` with its paths relative to `root`, or nullopt if it contains a path that the
 // guest must not see.
-std::optional<std::string> WithGuestPaths(std::string_view message, std::string_view root,
-                                          bool may_mention_ancestors) {
-  // An unquoted path is part of a command for operators.
-  if (message.find(" /") != std::string_view::npos) return std::nullopt;
-  std::string shown;
-  for (size_t at = 0; (at = message.find(kPathStart)) != std::string_view::npos;) {
-    shown += message.substr(0, at);
-    message.remove_prefix(at);
-    if (message.starts_with(StrCat("'", root, "/"))) {
-      shown += kPathStart;
-      message.remove_prefix(root.size() + 2);
-    } else if (message.starts_with(StrCat("'", root, "'"))) {
-      shown += kPathStart;
-      message.remove_prefix(root.size() + 1);
-    } else if (const size_t size = QuotedAncestorSize(message, root);
-               size != 0 && may_mention_ancestors) {
-      shown += "a directory above the guest's root";
-      message.remove_prefix(size);
+std::optional<v1::Error> WithGuestPaths(const v1::Error& error, const std::string& root,
+                                        bool may_mention_ancestors) {
+  v1::Error shown = error;
+  shown.clear_paths();
+  std::vector<std::pair<std::string, std::string>> replacements, removals;
+  for (const std::string& path : error.paths()) {
+    const std::string quoted = StrCat("'", path, "'");
+    removals.emplace_back(quoted, "");
+    if (const std::optional<std::string> inside = GuestPath(path, root)) {
+      replacements.emplace_back(quoted, StrCat("'", *inside, "'"));
+      shown.add_paths(*inside);
+    } else if (may_mention_ancestors && (path == "/" || root.starts_with(path + "/"))) {
+      replacements.emplace_back(quoted, "a directory above the guest's root");
     } else {
       return std::nullopt;
     }
   }
-  return shown += message;
+  // A file name has no slash, so any other slash belongs to a path that the error does not list.
+  if (absl::StrReplaceAll(error.message(), removals).find('/') != std::string::npos)
+    return std::nullopt;
+  shown.set_message(absl::StrReplaceAll(error.message(), replacements));
+  return shown;
 }
 
 std::string MessageWithoutPaths(const v1::Error& error) {
   if (error.reason() == v1::QUOTA_EXCEEDED)
     return "a quota that includes the guest's directory is used up: remove files, or ask an "
            "operator to raise it";
-  // Clients recognize the refusal for an open file by its text, so keep that phrase.
+  // Older clients recognize the refusal for an open file by its text, so keep that phrase.
   if (IsOpenFileRefusal(FromProto(error)))
     return StrCat("the file ", kOpenFileRefusal, ": retry when it is closed");
   return "retention or the directory of another guest forbids this change: ask an operator";
@@ -82,9 +78,14 @@ void RedactError(const KeyValueReader& tables, InodeId root, v1::Error& error) {
   // that would tell the guest whether it has guessed a path.
   if (root == kRootInode || (!is_quota && error.reason() != v1::NOT_PERMITTED)) return;
   const absl::StatusOr<std::string> path = PathOfDirectory(tables, root);
-  std::optional<std::string> shown;
-  if (path.ok()) shown = WithGuestPaths(error.message(), *path, !is_quota);
-  error.set_message(shown ? *shown : MessageWithoutPaths(error));
+  std::optional<v1::Error> shown;
+  if (path.ok()) shown = WithGuestPaths(error, ToValidUtf8(*path), !is_quota);
+  if (shown) {
+    error = *std::move(shown);
+    return;
+  }
+  error.set_message(MessageWithoutPaths(error));
+  error.clear_paths();
 }
 
 absl::StatusOr<v1::QuotaInfo> QuotaForGuest(const KeyValueReader& tables, InodeId root,

@@ -11,7 +11,8 @@ namespace appendfs {
 // paths and what other tenants use must not be shown to it.
 
 // Rewrites a refusal for the guest: paths become relative to `root`, and paths and quota figures
-// outside it are left out. The reason stays.
+// outside it are left out. The reason and the detail stay. A message with a path that is not in
+// `error.paths` is replaced as a whole.
 void RedactError(const KeyValueReader& tables, InodeId root, v1::Error& error);
 
 // Like TightestLimits, but for a guest. A quota above `root` is shown as the guest's own usage plus

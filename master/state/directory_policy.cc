@@ -154,10 +154,11 @@ absl::Status CheckSameGuests(const KeyValueReader& tables, uint64_t from_quota, 
   if (!root) root = FindUnsharedGuestRoot(to, from);
   if (!root) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfRoot(tables, *root));
-  return MakeError(v1::NOT_PERMITTED,
-                   StrCat("'", path,
-                          "' is the root directory of a guest, so files cannot be renamed or "
-                          "linked into or out of it: copy the file instead"));
+  return WithPath(
+      path, MakeError(v1::NOT_PERMITTED,
+                      StrCat("'", path,
+                             "' is the root directory of a guest, so files cannot be renamed or "
+                             "linked into or out of it: copy the file instead")));
 }
 
 absl::Status CheckRestoredWithin(const KeyValueReader& tables, std::string_view removed_as,
@@ -169,18 +170,21 @@ absl::Status CheckRestoredWithin(const KeyValueReader& tables, std::string_view 
   if (const Quota* entered = FindUnsharedGuestRoot(to, from)) {
     APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfRoot(tables, *entered));
     if (!removed_as.starts_with(StrCat(path, "/")))
-      return MakeError(v1::NOT_PERMITTED,
-                       StrCat("'", path,
-                              "' is the root directory of a guest, and the file was removed "
-                              "outside it: restore it elsewhere with --to, and copy it"));
+      return WithPath(
+          path, MakeError(v1::NOT_PERMITTED,
+                          StrCat("'", path,
+                                 "' is the root directory of a guest, and the file was removed "
+                                 "outside it: restore it elsewhere with --to, and copy it")));
   }
   const Quota* root = FindUnsharedGuestRoot(from, to);
   if (!root) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfRoot(tables, *root));
-  return MakeError(v1::NOT_PERMITTED,
-                   StrCat("'", path,
-                          "' is the root directory of a guest, and the file was removed inside it: "
-                          "restore it there with --to, and copy it"));
+  return WithPath(
+      path,
+      MakeError(v1::NOT_PERMITTED,
+                StrCat("'", path,
+                       "' is the root directory of a guest, and the file was removed inside it: "
+                       "restore it there with --to, and copy it")));
 }
 
 }  // namespace appendfs

@@ -75,11 +75,13 @@ absl::Status CheckNoGuests(const KeyValueReader& tables, const v1::InodeRecord& 
   APPENDFS_ASSIGN_OR_RETURN(const std::set<InodeId> roots, RootsOfGuests(tables));
   if (!roots.contains(inode)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(tables, inode));
-  return MakeError(
-      v1::NOT_PERMITTED,
-      StrCat("'", path,
-             "' is the root directory of a guest: first revoke its guests with 'appendfs admin "
-             "identities rm' and their join tokens with 'appendfs admin invites rm'"));
+  return WithPath(
+      path,
+      MakeError(
+          v1::NOT_PERMITTED,
+          StrCat("'", path,
+                 "' is the root directory of a guest: first revoke its guests with 'appendfs admin "
+                 "identities rm' and their join tokens with 'appendfs admin invites rm'")));
 }
 
 }  // namespace appendfs

@@ -37,8 +37,10 @@ absl::Status QuotaExceededError(const KeyValueReader& tables, const v1::QuotaRec
     remedy =
         "the directory is empty, but removed files count until the trash is purged, and files with "
         "a hard link elsewhere count until that link is renamed";
-  return MakeError(v1::QUOTA_EXCEEDED, StrCat("the quota of '", path.empty() ? "/" : path.c_str(),
-                                              "' is used up: ", usage, "; ", remedy));
+  if (path.empty()) path = "/";
+  return WithPath(path,
+                  MakeError(v1::QUOTA_EXCEEDED,
+                            StrCat("the quota of '", path, "' is used up: ", usage, "; ", remedy)));
 }
 
 absl::Status CheckLimits(const KeyValueReader& tables, const v1::QuotaRecord& record,

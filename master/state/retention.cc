@@ -37,12 +37,16 @@ absl::StatusOr<std::string> DirectoryPath(const KeyValueReader& tables, InodeId 
   return path.empty() ? "/" : path;
 }
 
-// Returns a text such as "'/audit' retains files for 365 days after their last append".
-absl::StatusOr<std::string> DescribeRetention(const KeyValueReader& tables,
-                                              const Retention& retention) {
+// Returns NOT_PERMITTED. Between `before` and `after`, the message has a text such as "'/audit'
+// retains files for 365 days after their last append".
+absl::Status RetentionError(const KeyValueReader& tables, const Retention& retention,
+                            std::string_view before, std::string_view after,
+                            v1::Error::Detail detail = v1::Error::RETAINED) {
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, DirectoryPath(tables, retention.retained_by));
-  return StrCat("'", path, "' retains files for ", DescribePeriod(retention.keep_seconds),
-                " after their last append");
+  const std::string message =
+      StrCat(before, "'", path, "' retains files for ", DescribePeriod(retention.keep_seconds),
+             " after their last append", after);
+  return WithDetail(detail, WithPath(path, MakeError(v1::NOT_PERMITTED, message)));
 }
 
 // Returns the directories on which retention is set, without those that only inherit it.
@@ -193,15 +197,15 @@ absl::Status CheckMayRemove(const KeyValueReader& tables, InodeId inode, std::st
   const bool is_expired = !file_status.open() && file_status.left_seconds() == 0;
   const bool awaits_first_append = is_open && BytesCharged(file) == 0 && !file.sealed();
   if (is_expired && !awaits_first_append) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const std::string policy, DescribeRetention(tables, retention));
   if (is_expired)
-    return MakeError(v1::NOT_PERMITTED, StrCat("'", name, "' ", kOpenFileRefusal, ", and ", policy,
-                                               ": retry when the file is closed"));
-  return MakeError(v1::NOT_PERMITTED,
-                   file_status.open()
-                       ? StrCat("'", name, "' is still open for appends, and ", policy)
-                       : StrCat("'", name, "' is retained for another ",
-                                DescribePeriod(file_status.left_seconds()), ": ", policy));
+    return RetentionError(tables, retention, StrCat("'", name, "' ", kOpenFileRefusal, ", and "),
+                          ": retry when the file is closed", v1::Error::OPEN_FILE);
+  return RetentionError(tables, retention,
+                        file_status.open()
+                            ? StrCat("'", name, "' is still open for appends, and ")
+                            : StrCat("'", name, "' is retained for another ",
+                                     DescribePeriod(file_status.left_seconds()), ": "),
+                        "");
 }
 
 absl::Status CheckMayLeave(const KeyValueReader& tables, InodeId inode, std::string_view name,
@@ -215,10 +219,8 @@ absl::Status CheckMayLeave(const KeyValueReader& tables, InodeId inode, std::str
   if (record.attributes().type() != v1::DIRECTORY)
     return CheckMayRemove(tables, inode, name, from_quota, is_open);
   if (record.attributes().sealed_bytes() == 0) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const std::string policy, DescribeRetention(tables, from));
-  return MakeError(v1::NOT_PERMITTED,
-                   StrCat("'", name, "' is a directory that is not empty, and ", policy,
-                          ": move the files that are no longer retained one by one"));
+  return RetentionError(tables, from, StrCat("'", name, "' is a directory that is not empty, and "),
+                        ": move the files that are no longer retained one by one");
 }
 
 absl::Status ChargeByName(KeyValueTransaction& tables, v1::InodeRecord& record, uint64_t quota) {
@@ -254,12 +256,9 @@ absl::Status CheckMayLink(const KeyValueReader& tables, uint64_t from_quota, uin
   if (from.keep_seconds == 0 && to.keep_seconds == 0) return absl::OkStatus();
   if (to.retained_by == from.retained_by && to.seal_after_seconds == from.seal_after_seconds)
     return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const std::string policy,
-                            DescribeRetention(tables, from.keep_seconds != 0 ? from : to));
-  return MakeError(
-      v1::NOT_PERMITTED,
-      StrCat(policy,
-             ": a file cannot have hard links both inside and outside it; copy the file instead"));
+  return RetentionError(
+      tables, from.keep_seconds != 0 ? from : to, "",
+      ": a file cannot have hard links both inside and outside it; copy the file instead");
 }
 
 absl::Status CheckMayGrow(const KeyValueReader& tables, const v1::InodeRecord& file) {

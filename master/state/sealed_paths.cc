@@ -21,9 +21,14 @@ absl::Status CheckNotSealedAndRetained(const KeyValueReader& tables, const v1::I
   APPENDFS_ASSIGN_OR_RETURN(const v1::FileRetention file_status,
                             RetentionStatusOf(tables, file, retention));
   if (!file_status.sealed() || file_status.left_seconds() == 0) return absl::OkStatus();
-  return MakeError(v1::NOT_PERMITTED,
-                   StrCat("'", shown, "' is sealed and retained, so it keeps its path for another ",
-                          DescribePeriod(file_status.left_seconds()), ": link or copy it instead"));
+  return WithDetail(
+      v1::Error::RETAINED,
+      WithPath(
+          shown,
+          MakeError(
+              v1::NOT_PERMITTED,
+              StrCat("'", shown, "' is sealed and retained, so it keeps its path for another ",
+                     DescribePeriod(file_status.left_seconds()), ": link or copy it instead"))));
 }
 
 absl::Status CheckNoSealedFileBelow(const KeyValueReader& tables, InodeId directory,
@@ -31,11 +36,13 @@ absl::Status CheckNoSealedFileBelow(const KeyValueReader& tables, InodeId direct
   int searched = 0;
   const auto check = [&](const TreeEntry& entry) -> absl::Status {
     if (++searched > kMaxNamesSearchedForSeals)
-      return MakeError(
-          v1::NOT_PERMITTED,
-          StrCat("'", name, "' is under retention and has more than ", kMaxNamesSearchedForSeals,
-                 " names below it, too many to check for sealed files: move its "
-                 "entries one by one"));
+      return WithDetail(
+          v1::Error::RETAINED,
+          MakeError(v1::NOT_PERMITTED,
+                    StrCat("'", name, "' is under retention and has more than ",
+                           kMaxNamesSearchedForSeals,
+                           " names below it, too many to check for sealed files: move its "
+                           "entries one by one")));
     if (entry.type != v1::REGULAR) return absl::OkStatus();
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(tables, entry.inode));
     return CheckNotSealedAndRetained(tables, file, entry.names.back(),

@@ -53,11 +53,13 @@ class GuestLimitsTest : public GuestFixture {
     op.mutable_make_node()->set_unfinished(true);
     return Propose(op).make_node().entry().attributes().inode();
   }
-  std::string Shown(Reason reason, const std::string& message) {
+  std::string Shown(Reason reason, const std::string& message, const std::string& path = "") {
     v1::MasterAnswer answer;
-    *answer.mutable_error() = ToProto(MakeError(reason, message));
+    const absl::Status error = MakeError(reason, message);
+    *answer.mutable_error() = ToProto(path.empty() ? error : WithPath(path, error));
     authorizer_->FilterResponse({.guest = guest_.identity, .client = client_}, answer);
     EXPECT_EQ(answer.error().reason(), reason);
+    for (const std::string& shown : answer.error().paths()) EXPECT_FALSE(shown.starts_with("/web"));
     return answer.error().message();
   }
   void LimitFiles(InodeId directory, uint64_t files) {
@@ -111,20 +113,28 @@ TEST_F(GuestLimitsTest, Refusal_NamesOnlyPathsBelowTheGuestsRoot) {
   using ::testing::HasSubstr;
   using ::testing::Not;
   Mount(v1::RIGHTS_WRITE);
-  EXPECT_EQ(Shown(v1::QUOTA_EXCEEDED, "the quota of '/web/eu/web7': 3 of 3"),
+  EXPECT_EQ(Shown(v1::QUOTA_EXCEEDED, "the quota of '/web/eu/web7': 3 of 3", "/web/eu/web7"),
             "the quota of '/': 3 of 3");
-  EXPECT_EQ(Shown(v1::NOT_PERMITTED, "'a' is kept: '/web/eu/web7/sub' keeps files"),
-            "'a' is kept: '/sub' keeps files");
+  EXPECT_EQ(
+      Shown(v1::NOT_PERMITTED, "'a' is kept: '/web/eu/web7/sub' keeps files", "/web/eu/web7/sub"),
+      "'a' is kept: '/sub' keeps files");
   for (const char* above : {"/", "/web", "/web/eu"})
-    EXPECT_EQ(Shown(v1::NOT_PERMITTED, StrCat("'a' is kept: '", above, "' keeps files")),
+    EXPECT_EQ(Shown(v1::NOT_PERMITTED, StrCat("'a' is kept: '", above, "' keeps files"), above),
               "'a' is kept: a directory above the guest's root keeps files");
   for (const char* outside : {"/", "/web", "/web/eu/web77", "/other"})
-    EXPECT_THAT(Shown(v1::QUOTA_EXCEEDED, StrCat("the quota of '", outside, "': 41 of 41")),
-                AllOf(HasSubstr("quota"), Not(HasSubstr("/")), Not(HasSubstr("41"))));
-  EXPECT_THAT(Shown(v1::NOT_PERMITTED, "'/web/eu/web7/a' stays: 'retain /web/eu/web7/a off'"),
+    EXPECT_THAT(
+        Shown(v1::QUOTA_EXCEEDED, StrCat("the quota of '", outside, "': 41 of 41"), outside),
+        AllOf(HasSubstr("quota"), Not(HasSubstr("/")), Not(HasSubstr("41"))));
+  EXPECT_THAT(Shown(v1::NOT_PERMITTED, "'/web/eu/web7/a' stays: 'retain /web/eu/web7/a off'",
+                    "/web/eu/web7/a"),
               Not(HasSubstr("web")));
   EXPECT_THAT(Shown(v1::NOT_PERMITTED, StrCat("'a' ", kOpenFileRefusal, ", and '/other' keeps")),
               AllOf(HasSubstr(std::string(kOpenFileRefusal)), Not(HasSubstr("other"))));
+  EXPECT_THAT(Shown(v1::NOT_PERMITTED, "'/web/eu/web7'/x' keeps", "/web/eu/web7'/x"),
+              Not(HasSubstr("/")))
+      << "a sibling whose name ends in a quote";
+  EXPECT_THAT(Shown(v1::NOT_PERMITTED, "see (/other)"), Not(HasSubstr("other)"))) << "not listed";
+  EXPECT_EQ(Shown(v1::NOT_PERMITTED, "'a/b' is sealed", "a/b"), "'a/b' is sealed");
   EXPECT_EQ(Shown(v1::INVALID, "'/web' is no name"), "'/web' is no name") << "its own text";
 }
 
