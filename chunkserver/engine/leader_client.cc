@@ -12,6 +12,12 @@ constexpr Duration kHeartbeatTimeout = std::chrono::seconds(2);
 // others is cheap. If none has, the next heartbeat to the same master continues the registration.
 constexpr Duration kReplicatedHeartbeatTimeout = std::chrono::milliseconds(700);
 
+const absl::Status& StatusOf(const absl::Status& status) { return status; }
+template <class Response>
+const absl::Status& StatusOf(const absl::StatusOr<Response>& result) {
+  return result.status();
+}
+
 }  // namespace
 
 LeaderClient::LeaderClient(std::vector<std::string> addresses, Connect connect)
@@ -30,7 +36,7 @@ absl::StatusOr<std::shared_ptr<RegistryClient>> LeaderClient::CurrentClient() {
     switches_at_last_call_ = switches = switches_;
     if (client_) return client_;
     address = current_;
-    timeout = masters_.size() > 1 ? kReplicatedHeartbeatTimeout : kHeartbeatTimeout;
+    timeout = CurrentTimeout();
   }
   std::shared_ptr<RegistryClient> client = connect_(address, timeout);
   absl::MutexLock lock(&mutex_);
@@ -39,21 +45,67 @@ absl::StatusOr<std::shared_ptr<RegistryClient>> LeaderClient::CurrentClient() {
   return client_ = std::move(client);
 }
 
-absl::StatusOr<v1::RegisterResponse> LeaderClient::Register(const v1::RegisterRequest& request) {
+Duration LeaderClient::InitialTimeout() const {
+  return masters_.size() > 1 ? kReplicatedHeartbeatTimeout : kHeartbeatTimeout;
+}
+
+Duration LeaderClient::CurrentTimeout() const {
+  const auto slow = slow_masters_.find(current_);
+  return slow == slow_masters_.end() ? InitialTimeout() : slow->second.Get();
+}
+
+template <class Call>
+auto LeaderClient::CallCurrent(Call call) -> decltype(call(std::declval<RegistryClient&>())) {
   APPENDFS_ASSIGN_OR_RETURN(const auto client, CurrentClient());
-  APPENDFS_ASSIGN_OR_RETURN(v1::RegisterResponse response, client->Register(request));
+  const SystemClock clock;
+  const Duration began = clock.Monotonic();
+  auto result = call(*client);
+  AdaptTimeout(*client, StatusOf(result), clock.Monotonic() - began);
+  return result;
+}
+
+void LeaderClient::AdaptTimeout(const RegistryClient& client, const absl::Status& result,
+                                Duration took) {
+  absl::MutexLock lock(&mutex_);
+  if (client_.get() != &client) return;  // another master has announced itself meanwhile
+  const auto slow = slow_masters_.find(current_);
+  if (HasReason(result, v1::TIMED_OUT) || DetailOf(result) == v1::Error::HANDSHAKE_TIMEOUT) {
+    slow_masters_.try_emplace(current_, InitialTimeout()).first->second.OnTimeout();
+    // A connection has its timeout from the start, so the next call needs a new one. The caller
+    // still holds the client, which is thus closed without the lock.
+    if (!HasReason(result, v1::TIMED_OUT))
+      client_ = nullptr;
+    else
+      client_->SetHeartbeatTimeout(CurrentTimeout());
+  } else if (HasReason(result, v1::UNREACHABLE)) {
+    // The master is not slow but gone, and a long timeout would only delay the next attempts.
+    if (slow_masters_.erase(current_) > 0) client_ = nullptr;
+  } else if (slow != slow_masters_.end()) {
+    slow->second.OnSuccess(took);
+    client_->SetHeartbeatTimeout(slow->second.Get());
+  }
+  // Once the leader responds, the next failover must not wait long for a master that hangs.
+  if (result.ok() && !slow_masters_.empty())
+    std::erase_if(slow_masters_,
+                  [current = current_](const auto& one) { return one.first != current; });
+}
+
+absl::StatusOr<v1::RegisterResponse> LeaderClient::Register(const v1::RegisterRequest& request) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::RegisterResponse response, CallCurrent([&](RegistryClient& client) {
+                              return client.Register(request);
+                            }));
   OnAnswer({response.masters().begin(), response.masters().end()});
   return response;
 }
 
 absl::Status LeaderClient::ReportChunks(const v1::ReportChunksRequest& request) {
-  APPENDFS_ASSIGN_OR_RETURN(const auto client, CurrentClient());
-  return client->ReportChunks(request);
+  return CallCurrent([&](RegistryClient& client) { return client.ReportChunks(request); });
 }
 
 absl::StatusOr<v1::HeartbeatResponse> LeaderClient::Heartbeat(const v1::HeartbeatRequest& request) {
-  APPENDFS_ASSIGN_OR_RETURN(const auto client, CurrentClient());
-  APPENDFS_ASSIGN_OR_RETURN(v1::HeartbeatResponse response, client->Heartbeat(request));
+  APPENDFS_ASSIGN_OR_RETURN(
+      v1::HeartbeatResponse response,
+      CallCurrent([&](RegistryClient& client) { return client.Heartbeat(request); }));
   OnAnswer({response.masters().begin(), response.masters().end()});
   return response;
 }

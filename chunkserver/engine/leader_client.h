@@ -2,21 +2,25 @@
 
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "chunkserver/engine/registry_client.h"
 #include "common/clock.h"
+#include "common/util/adaptive_timeout.h"
 
 namespace appendfs {
 
 // A RegistryClient that follows the leader among several masters. Calls go to the master that
 // responded last, until the caller calls TryNextMaster or another master announces that it is the
 // leader. Once a master has sent the list of masters, those addresses are tried first for the life
-// of the process. Only one RPC may run at a time; the other methods are thread-safe.
+// of the process. The timeouts for a master that is too slow grow until it responds. Only one RPC
+// may run at a time; the other methods are thread-safe.
 class LeaderClient final : public RegistryClient {
  public:
   // Creates the client for one master. Its heartbeats time out after `timeout`.
@@ -40,6 +44,12 @@ class LeaderClient final : public RegistryClient {
  private:
   // Returns the client for the current master, and creates it if necessary.
   absl::StatusOr<std::shared_ptr<RegistryClient>> CurrentClient();
+  // Makes a call to the current master, and adapts that master's timeout to the result.
+  template <class Call>
+  auto CallCurrent(Call call) -> decltype(call(std::declval<RegistryClient&>()));
+  void AdaptTimeout(const RegistryClient& client, const absl::Status& result, Duration took);
+  Duration InitialTimeout() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  Duration CurrentTimeout() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   void OnAnswer(const std::vector<std::string>& masters);
   void SetMasters(const std::vector<std::string>& masters) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
@@ -55,6 +65,8 @@ class LeaderClient final : public RegistryClient {
   uint64_t switches_at_last_call_ ABSL_GUARDED_BY(mutex_) =
       0;                                                // `switches_` at the time of the last call
   size_t failed_attempts_ ABSL_GUARDED_BY(mutex_) = 0;  // masters tried since the last response
+  // The heartbeat timeouts of the masters that were too slow for the initial one.
+  std::map<std::string, AdaptiveTimeout> slow_masters_ ABSL_GUARDED_BY(mutex_);
   bool cancelled_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

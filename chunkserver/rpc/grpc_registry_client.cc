@@ -1,5 +1,6 @@
 #include "chunkserver/rpc/grpc_registry_client.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
@@ -21,22 +22,24 @@ class GrpcRegistryClient final : public RegistryClient {
                      std::shared_ptr<Credentials> credentials)
       : address_(address),
         peer_(StrCat("master ", address)),
-        heartbeat_timeout_(timeout),
-        credentials_(std::move(credentials)) {}
+        connect_timeout_(std::max(kChannelConnectTimeout, timeout / 2)),
+        credentials_(std::move(credentials)),
+        heartbeat_timeout_(timeout) {}
 
   absl::StatusOr<v1::RegisterResponse> Register(const v1::RegisterRequest& request) override {
     return Call<v1::RegisterResponse>(&v1::ServerRegistry::Stub::Register, request,
-                                      kRegisterDeadline);
+                                      std::max(kRegisterDeadline, heartbeat_timeout_));
   }
   absl::Status ReportChunks(const v1::ReportChunksRequest& request) override {
     return Call<v1::ReportChunksResponse>(&v1::ServerRegistry::Stub::ReportChunks, request,
-                                          kReportDeadline)
+                                          std::max(kReportDeadline, heartbeat_timeout_))
         .status();
   }
   absl::StatusOr<v1::HeartbeatResponse> Heartbeat(const v1::HeartbeatRequest& request) override {
     return Call<v1::HeartbeatResponse>(&v1::ServerRegistry::Stub::Heartbeat, request,
                                        heartbeat_timeout_);
   }
+  void SetHeartbeatTimeout(Duration timeout) override { heartbeat_timeout_ = timeout; }
   void Cancel() override {
     absl::MutexLock lock(&mutex_);
     cancelled_ = true;
@@ -55,7 +58,8 @@ class GrpcRegistryClient final : public RegistryClient {
         identity != identity_ && (identity == nullptr || identity_ == nullptr ||
                                   identity->certificate() != identity_->certificate());
     if (stub_ == nullptr || is_plaintext != is_plaintext_ || certificate_changed) {
-      stub_ = v1::ServerRegistry::NewStub(MakeChannel(address_, credentials_));
+      stub_ = v1::ServerRegistry::NewStub(
+          MakeChannel(address_, credentials_, v1::ROLE_MASTER, connect_timeout_));
       identity_ = identity;
     }
     is_plaintext_ = is_plaintext;
@@ -86,11 +90,13 @@ class GrpcRegistryClient final : public RegistryClient {
   }
 
   const std::string address_, peer_;
-  const Duration heartbeat_timeout_;
+  // Shorter than a registration's timeout, so that a lost host is not mistaken for a slow master.
+  const Duration connect_timeout_;
   const std::shared_ptr<Credentials> credentials_;
-  // The stub and the next two members are not guarded by the mutex, because only one call runs at a
-  // time.
+  // The stub and the next three members are not guarded by the mutex, because only one call runs at
+  // a time.
   std::unique_ptr<v1::ServerRegistry::Stub> stub_;
+  Duration heartbeat_timeout_;
   bool is_plaintext_ = true;                  // whether the channel uses plaintext
   std::shared_ptr<const Identity> identity_;  // the identity that the channel was created with
   absl::Mutex mutex_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -110,10 +111,30 @@ class MasterAdminClient::Connection {
                       name, IsLocal(name) ? nullptr : options_.credentials, v1::ROLE_MASTER)};
   }
 
-  // Tries each master in turn. If the only ones that respond are followers, discovers the leader
-  // and tries that.
+  // Calls the leader. While it is not found and some master's handshake times out, tries again with
+  // a longer timeout for that master, until the command's own timeout.
   absl::Status CallLeader(absl::FunctionRef<absl::Status(const Address&)> call) const {
     options_.MaybeReloadIdentity();
+    const SystemClock clock;
+    const Duration end = clock.Monotonic() + options_.timeout;
+    std::vector<Address> discovered;
+    while (true) {
+      std::set<std::shared_ptr<const ReconnectingChannel>> slow;
+      const absl::Status status = TryEachMaster(discovered, [&](const Address& master) {
+        absl::Status result = call(master);
+        if (DetailOf(result) == v1::Error::HANDSHAKE_TIMEOUT) slow.insert(master.channel);
+        return result;
+      });
+      const Duration left = end - clock.Monotonic();
+      const bool found = !HasReason(status, v1::UNREACHABLE) && !HasReason(status, v1::NOT_LEADER);
+      if (found || slow.empty() || left < kChannelConnectTimeout) return status;
+      for (const auto& channel : slow) channel->ExtendConnectTimeout(left / std::ssize(slow));
+    }
+  }
+  // Tries each master in turn. If the only ones that respond are followers, discovers the leader
+  // and tries that. `discovered` keeps the channels to such leaders.
+  absl::Status TryEachMaster(std::vector<Address>& discovered,
+                             absl::FunctionRef<absl::Status(const Address&)> call) const {
     absl::Status last = NoMaster();
     bool reached_follower = false;
     for (const Address& master : masters_) {
@@ -123,9 +144,10 @@ class MasterAdminClient::Connection {
       // The error names the leader instead.
       reached_follower |= HasReason(last, v1::NOT_LEADER) && !IsLocal(master.name);
     }
-    return reached_follower ? SearchLeader(call) : last;
+    return reached_follower ? SearchLeader(discovered, call) : last;
   }
-  absl::Status SearchLeader(absl::FunctionRef<absl::Status(const Address&)> call) const {
+  absl::Status SearchLeader(std::vector<Address>& discovered,
+                            absl::FunctionRef<absl::Status(const Address&)> call) const {
     std::vector<std::string> names;
     for (const Address& master : masters_)
       if (!IsLocal(master.name)) names.push_back(master.name);
@@ -141,7 +163,8 @@ class MasterAdminClient::Connection {
       // A newly elected leader may not be serving yet.
       const std::string name = search.Next(leader ? kLeaderRetryInterval : end - now);
       if (name.empty()) break;
-      if (!leader || leader->name != name) leader = To(name);
+      const auto known = std::ranges::find(discovered, name, &Address::name);
+      leader = known != discovered.end() ? *known : discovered.emplace_back(To(name));
       absl::Status status = call(*leader);
       if (!IsTransient(status)) return status;
       if (!HasReason(status, v1::NOT_LEADER)) last = std::move(status);
@@ -164,7 +187,8 @@ class MasterAdminClient::Connection {
           v1::UNREACHABLE,
           StrCat(address, " cannot be reached: run the command as root on the leader's machine ",
                  "(see 'appendfs admin masters')"));
-    const bool is_explained = !refused.error_details().empty();
+    const bool is_explained =
+        !refused.error_details().empty() || DetailOf(status) == v1::Error::HANDSHAKE_TIMEOUT;
     if (HasReason(status, v1::UNREACHABLE) && !is_explained)
       return MakeError(v1::UNREACHABLE,
                        StrCat("master ", address, " cannot be reached; is it running? ",

@@ -40,6 +40,7 @@ class BasicCallLink<Calls>::Stream final : public FrameLink::Owner,
     }
   }
   void Close() { link_->Close(); }
+  bool is_connecting() const { return link_->is_connecting(); }
 
   absl::Status OnFrame(const FrameParser::Frame& frame) override {
     APPENDFS_ASSIGN_OR_RETURN(auto header, ParseHeader<typename Calls::Answer>(frame));
@@ -191,7 +192,13 @@ void BasicCallLink<Calls>::CloseIfIdleSince(Duration since) {
     absl::MutexLock lock(&mutex_);
     if (last_received() <= since) stream = stream_;
   }
-  if (stream != nullptr) stream->Close();
+  if (stream != nullptr && !stream->is_connecting()) stream->Close();
+}
+
+template <class Calls>
+bool BasicCallLink<Calls>::is_connecting() {
+  absl::MutexLock lock(&mutex_);
+  return stream_ != nullptr && stream_->is_connecting();
 }
 
 template <class Calls>

@@ -112,9 +112,10 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
   uint64_t incarnation() const { return incarnation_.load(); }
   // Returns true if the server on the current connection has authenticated itself.
   bool is_authenticated() const { return is_authenticated_.load(); }
-  // Closes the connection if nothing has been received after `since`, because its host may be down.
-  // Pending calls fail with UNREACHABLE, and responses that the server had yet to send are lost.
-  // The next call reconnects.
+  bool is_connecting();  // see FrameLink::is_connecting
+  // Closes an established connection if nothing has been received after `since`, because its host
+  // may be down. Pending calls fail with UNREACHABLE, and responses that the server had yet to send
+  // are lost. The next call reconnects.
   void CloseIfIdleSince(Duration since);
   // Fails pending and later calls with UNREACHABLE. The callbacks of pending calls run on this
   // thread before Stop returns, so the caller must not hold a mutex that they take.

@@ -56,10 +56,12 @@ class FrameLink {
   // the peer has not authenticated, as on a plaintext link.
   virtual std::shared_ptr<const Subject> peer() const { return nullptr; }
   virtual std::string address() const { return ""; }  // the peer's address
+  // Returns true until the connection and its handshake have completed or failed. Such a link has
+  // its own timeouts, which adapt to a slow peer, so callers should not replace it as idle.
+  virtual bool is_connecting() const { return false; }
 
-  // Returns a link to host:port. After Begin, the connect timeout is 1 second and the TLS handshake
-  // timeout is 5 seconds. The link uses TLS if this process has an identity, unless the server is
-  // known to have none.
+  // Returns a link to host:port. After Begin, the timeouts of connect_timeouts.h apply. The link
+  // uses TLS if this process has an identity, unless the server is known to have none.
   static std::shared_ptr<FrameLink> To(IoThreads& threads, const std::string& address,
                                        LinkKind kind);
 };

@@ -29,8 +29,12 @@ absl::Status RejectHttpResponse(std::string_view received) {
 class Handshake final : public std::enable_shared_from_this<Handshake> {
  public:
   Handshake(asio::ip::tcp::socket& socket, asio::io_context& workers, TlsSession& session,
-            HandshakeCallback done)
-      : socket_(socket), workers_(workers), session_(session), done_(std::move(done)) {}
+            Duration timeout, HandshakeCallback done)
+      : socket_(socket),
+        workers_(workers),
+        session_(session),
+        done_(std::move(done)),
+        deadline_(std::chrono::steady_clock::now() + timeout) {}
 
   void Step() {
     auto step = [self = shared_from_this()](bool in_time) {
@@ -78,8 +82,7 @@ class Handshake final : public std::enable_shared_from_this<Handshake> {
   TlsSession& session_;
   HandshakeCallback done_;
   absl::StatusOr<bool> result_ = false;
-  const std::chrono::steady_clock::time_point deadline_ =
-      std::chrono::steady_clock::now() + kHandshakeTimeout;
+  const std::chrono::steady_clock::time_point deadline_;
   bool has_received_ = false;  // the peer has sent handshake data
   bool has_sent_ = false;      // this side has sent handshake data
 };
@@ -96,8 +99,8 @@ std::shared_ptr<TlsSession> MakeTlsSession(std::shared_ptr<const TlsContext> con
 }
 
 void StartTlsHandshake(asio::ip::tcp::socket& socket, asio::io_context& workers,
-                       TlsSession& session, HandshakeCallback done) {
-  std::make_shared<Handshake>(socket, workers, session, std::move(done))->Step();
+                       TlsSession& session, Duration timeout, HandshakeCallback done) {
+  std::make_shared<Handshake>(socket, workers, session, timeout, std::move(done))->Step();
 }
 
 absl::Status CheckServer(LinkKind kind, const Subject& server) {

@@ -2,19 +2,15 @@
 
 #include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
-#include <chrono>
 #include <memory>
 
 #include "absl/functional/any_invocable.h"
+#include "common/clock.h"
 #include "common/link/frame.h"
 #include "common/security/tls_session.h"
 #include "common/status.h"
 
 namespace appendfs {
-
-// The timeout of a TLS handshake, on both sides. It allows for a failover, after which all clients
-// connect to the new leader at the same time.
-inline constexpr std::chrono::seconds kHandshakeTimeout{5};
 
 // Creates the TLS session for one end of a link. `accepts` is true on the server.
 std::shared_ptr<TlsSession> MakeTlsSession(std::shared_ptr<const TlsContext> context, LinkKind kind,
@@ -23,11 +19,11 @@ std::shared_ptr<TlsSession> MakeTlsSession(std::shared_ptr<const TlsContext> con
 // StartTlsHandshake performs a TLS handshake on a connected, non-blocking socket. The socket's
 // thread only reads and writes; the key exchange, which takes about a millisecond, runs on
 // `workers`. `done` runs once, on the socket's thread, and must keep the socket and the session
-// alive. It gets the errors of TlsSession::Handshake, or UNREACHABLE. The caller enforces the
-// timeout by closing the socket.
+// alive. It gets the errors of TlsSession::Handshake, or UNREACHABLE. The caller enforces
+// `timeout` by closing the socket; after it, no more CPU time is spent on the handshake.
 using HandshakeCallback = absl::AnyInvocable<void(const absl::Status&) &&>;
 void StartTlsHandshake(asio::ip::tcp::socket& socket, asio::io_context& workers,
-                       TlsSession& session, HandshakeCallback done);
+                       TlsSession& session, Duration timeout, HandshakeCallback done);
 
 // Returns ACCESS_DENIED unless the role of `server` is the one that serves this kind of link.
 absl::Status CheckServer(LinkKind kind, const Subject& server);

@@ -7,6 +7,7 @@
 #include <asio/steady_timer.hpp>
 #include <thread>
 
+#include "common/link/connect_timeouts.h"
 #include "common/security/credentials.h"
 
 namespace appendfs {
@@ -78,8 +79,12 @@ class IoThreads::Users {
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-IoThreads::IoThreads(const std::string& name, int threads, std::shared_ptr<Credentials> credentials)
-    : name_(name), credentials_(std::move(credentials)), users_(std::make_shared<Users>()) {
+IoThreads::IoThreads(const std::string& name, int threads, std::shared_ptr<Credentials> credentials,
+                     std::shared_ptr<ConnectTimeouts> timeouts)
+    : name_(name),
+      credentials_(std::move(credentials)),
+      timeouts_(timeouts ? std::move(timeouts) : std::make_shared<ConnectTimeouts>()),
+      users_(std::make_shared<Users>()) {
   for (int i = 0; i < threads; ++i)
     loops_.push_back(std::make_unique<Loop>(name, 1, /*has_sockets=*/true));
   if (credentials_ == nullptr) return;

@@ -15,6 +15,7 @@ class io_context;
 
 namespace appendfs {
 
+class ConnectTimeouts;
 class Credentials;
 
 // The event loop threads on which links run. Each thread polls its sockets and runs the callbacks
@@ -32,13 +33,16 @@ class IoThreads {
   };
 
   // `credentials` are the process's, and apply to all connections. If null, the process has no
-  // identity and accepts every peer.
+  // identity and accepts every peer. `timeouts` may be shared with other objects; null creates new
+  // ones.
   explicit IoThreads(const std::string& name, int threads = 1,
-                     std::shared_ptr<Credentials> credentials = nullptr);
+                     std::shared_ptr<Credentials> credentials = nullptr,
+                     std::shared_ptr<ConnectTimeouts> timeouts = nullptr);
   ~IoThreads();
   IoThreads(const IoThreads&) = delete;
 
   const std::shared_ptr<Credentials>& credentials() const { return credentials_; }
+  const std::shared_ptr<ConnectTimeouts>& timeouts() const { return timeouts_; }
 
   // Returns one thread's context, round robin. A link and all its callbacks stay on one thread.
   asio::io_context& Pick();
@@ -56,6 +60,7 @@ class IoThreads {
   class Users;
   const std::string name_;
   const std::shared_ptr<Credentials> credentials_;
+  const std::shared_ptr<ConnectTimeouts> timeouts_;
   // The registered users. Shared with a callback in `credentials_`, which may outlive this object.
   const std::shared_ptr<Users> users_;
   std::vector<std::unique_ptr<Loop>> loops_;

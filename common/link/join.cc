@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "common/link/connect_timeouts.h"
 #include "common/link/frame_link.h"
 #include "common/link/handshake.h"
 #include "common/link/tcp_link.h"
@@ -26,7 +27,8 @@ namespace {
 
 constexpr Duration kRetryDelay =
     std::chrono::milliseconds(200);  // the delay between two passes over the masters
-// The timeout of a join request to one master. It allows for the Raft commit before the reply.
+// The initial timeout of a join request to one master. It allows for the Raft commit before the
+// reply.
 constexpr Duration kAttemptTimeout = std::chrono::seconds(10);
 constexpr Duration kHandshakePoll = std::chrono::milliseconds(2);
 
@@ -143,9 +145,10 @@ absl::Status JoinError(const JoinToken& token, const absl::Status& why) {
                                          FromAbsl(why.message())));
 }
 
+// Sets `was_too_slow` if a master accepted the connection, but did not respond in time.
 absl::StatusOr<StoredIdentity> JoinWithKey(const JoinToken& token, const std::string& name,
                                            const NewKey& key, const std::string& cluster_uuid,
-                                           Duration timeout) {
+                                           Duration timeout, bool& was_too_slow) {
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<const TlsContext> context,
                             TlsContext::ForJoining(token.authority));
   v1::JoinCall call;
@@ -157,6 +160,7 @@ absl::StatusOr<StoredIdentity> JoinWithKey(const JoinToken& token, const std::st
   IoThreads threads("join");
   const SystemClock clock;
   const Duration until = clock.Monotonic() + timeout;
+  AdaptiveTimeout attempt_timeout(kAttemptTimeout);
   absl::Status last = MakeError(v1::TIMED_OUT, "timed out before any master was contacted");
   for (bool should_retry = true; should_retry; absl::SleepFor(absl::FromChrono(kRetryDelay))) {
     should_retry = false;
@@ -167,11 +171,17 @@ absl::StatusOr<StoredIdentity> JoinWithKey(const JoinToken& token, const std::st
       if (left <= Duration::zero()) return JoinError(token, last);
       if (!tried.insert(masters.front()).second) continue;
       const auto answer = SendJoinRequest(threads, masters.front(), context, call, cluster_uuid,
-                                          std::min(left, kAttemptTimeout));
+                                          std::min(left, attempt_timeout.Get()));
       if (answer.ok() && !answer->has_refusal()) return MakeStoredIdentity(token, key, *answer);
       last = answer.ok() ? FromProto(answer->refusal()) : answer.status();
       if (!answer.ok() && HasReason(last, v1::ACCESS_DENIED)) last = WrongCaError(last);
       should_retry |= IsTransient(last);
+      // With less time left, the request times out before a connection to a lost host does.
+      if ((HasReason(last, v1::TIMED_OUT) && left > ConnectTimeouts::kConnect) ||
+          DetailOf(last) == v1::Error::HANDSHAKE_TIMEOUT) {
+        was_too_slow = true;
+        attempt_timeout.OnTimeout();
+      }
       if (answer.ok() ? !IsTransient(last) : HasReason(last, v1::WRONG_CLUSTER))
         return JoinError(token, last);
       // A follower's refusal names the leader, so try that address next.
@@ -197,14 +207,25 @@ absl::StatusOr<StoredIdentity> ClusterJoiner::Join(const JoinToken& token, const
                                                    Duration timeout) {
   APPENDFS_RETURN_IF_ERROR(CheckInvitedRole(InvitedRole(token), required.role));
   APPENDFS_ASSIGN_OR_RETURN(const NewKey key, PendingKey());
-  APPENDFS_ASSIGN_OR_RETURN(StoredIdentity joined,
-                            JoinWithKey(token, name, key, required.cluster_uuid, timeout));
   {
     absl::MutexLock lock(&mutex_);
+    if (!timeout_) timeout_.emplace(timeout);
+    timeout = std::max(timeout, timeout_->Get());
+  }
+  bool was_too_slow = false;
+  absl::StatusOr<StoredIdentity> joined =
+      JoinWithKey(token, name, key, required.cluster_uuid, timeout, was_too_slow);
+  {
+    absl::MutexLock lock(&mutex_);
+    if (!joined.ok()) {
+      if (was_too_slow && timeout_) timeout_->OnTimeout(timeout);
+      return joined;
+    }
     key_.reset();
+    timeout_.reset();
   }
   // Tokens from older masters do not contain the role, so check it again in the certificate.
-  APPENDFS_RETURN_IF_ERROR(CheckInvitedRole(joined.identity->subject().role, required.role));
+  APPENDFS_RETURN_IF_ERROR(CheckInvitedRole(joined->identity->subject().role, required.role));
   return joined;
 }
 

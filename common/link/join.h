@@ -9,6 +9,7 @@
 #include "common/security/identity_file.h"
 #include "common/security/join_token.h"
 #include "common/status.h"
+#include "common/util/adaptive_timeout.h"
 
 namespace appendfs {
 
@@ -25,7 +26,8 @@ struct JoinRequirements {
 class ClusterJoiner {
  public:
   // Like the free function Join. Also returns INVALID if the token is for another role, and
-  // WRONG_CLUSTER if it is for another cluster.
+  // WRONG_CLUSTER if it is for another cluster. After a call in which a master was too slow to
+  // respond, the next one may take twice as long, up to kMaxAdaptiveTimeout.
   absl::StatusOr<StoredIdentity> Join(const JoinToken& token, const std::string& name,
                                       const JoinRequirements& required, Duration timeout);
 
@@ -33,6 +35,7 @@ class ClusterJoiner {
   absl::StatusOr<NewKey> PendingKey();
 
   absl::Mutex mutex_;
+  std::optional<AdaptiveTimeout> timeout_ ABSL_GUARDED_BY(mutex_);  // set by the first call
   std::optional<NewKey> key_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "common/link/connect_timeouts.h"
 #include "common/link/frame.h"
 #include "proto/security.pb.h"
 
@@ -19,11 +20,18 @@ PendingConnection::PendingConnection(asio::io_context& io_context, asio::ip::tcp
       timer(io_context),
       deadline_timer_(io_context) {}
 
-void PendingConnection::SetDeadline(std::chrono::seconds timeout) {
+Duration PendingConnection::SetDeadline(const std::shared_ptr<ConnectTimeouts>& timeouts) {
+  asio::error_code unknown;
+  const std::string host = socket.remote_endpoint(unknown).address().to_string();
+  const Duration timeout = timeouts->Handshake(host);
   deadline_timer_.expires_after(timeout);  // rearming the timer cancels the previous timeout
-  deadline_timer_.async_wait([self = shared_from_this()](const asio::error_code& cancelled) {
-    if (!cancelled) self->Close();
-  });
+  deadline_timer_.async_wait(
+      [self = shared_from_this(), timeouts, host, timeout](const asio::error_code& cancelled) {
+        if (cancelled || !self->socket.is_open()) return;
+        timeouts->OnHandshakeTimeout(host, timeout);
+        self->Close();
+      });
+  return timeout;
 }
 
 void PendingConnection::Close() {

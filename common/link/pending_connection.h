@@ -3,10 +3,10 @@
 #include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
 #include <asio/steady_timer.hpp>
-#include <chrono>
 #include <memory>
 #include <string_view>
 
+#include "common/clock.h"
 #include "common/link/io_threads.h"
 #include "common/security/tls_session.h"
 #include "common/status.h"
@@ -21,8 +21,9 @@ class PendingConnection final : public IoThreads::User,
   // `accepted` must be a non-blocking socket that belongs to `io_context`.
   PendingConnection(asio::io_context& io_context, asio::ip::tcp::socket accepted);
 
-  // Closes the connection after `timeout`. Calling it again replaces the previous timeout.
-  void SetDeadline(std::chrono::seconds timeout);
+  // Closes the connection after the handshake timeout for the peer's host, and raises that timeout
+  // if it expires. Calling it again replaces the previous deadline. Returns the timeout.
+  Duration SetDeadline(const std::shared_ptr<ConnectTimeouts>& timeouts);
   void Close();
   // Cancels the timers, so that the caller can take over the socket.
   void CancelTimers();

@@ -30,7 +30,6 @@ namespace {
 
 using asio::ip::tcp;
 
-constexpr auto kPreambleTimeout = std::chrono::seconds(5);
 // The upper limit on pending connections. It is large because after a failover all clients connect
 // together, and each is pending until its handshake completes.
 constexpr rlim_t kMaxPendingConnections = 4000;
@@ -144,7 +143,7 @@ class TcpSharedPort final : public SharedPort,
     slot = connection;
     asio::post(context, [self = shared_from_this(), connection] {
       if (!connection->socket.is_open()) return;  // the connection was closed before this task ran
-      connection->SetDeadline(kPreambleTimeout);
+      connection->SetDeadline(self->threads_.timeouts());
       self->AwaitFirstBytes(connection);
     });
   }
@@ -191,7 +190,7 @@ class TcpSharedPort final : public SharedPort,
 
   // Peeks until the ClientHello is complete; `checked` bytes were not enough last time. Unread
   // bytes keep the socket readable, so this polls. The pauses grow, to limit what a slow client
-  // costs before kPreambleTimeout closes its connection.
+  // costs before the deadline closes its connection.
   void RequireTls13(const std::shared_ptr<PendingConnection>& connection, size_t checked,
                     std::chrono::milliseconds pause) {
     if (!connection->socket.is_open()) return;
@@ -241,10 +240,10 @@ class TcpSharedPort final : public SharedPort,
     const std::shared_ptr<const TlsContext> context = TlsFor(kind);
     // This server has no certificate. The client's own error message explains that case.
     if (!context) return connection->Close();
-    connection->SetDeadline(kHandshakeTimeout);
+    const Duration timeout = connection->SetDeadline(threads_.timeouts());
     const auto tls = MakeTlsSession(context, kind, /*accepts=*/true);
     StartTlsHandshake(
-        connection->socket, threads_.ForHandshakes(), *tls,
+        connection->socket, threads_.ForHandshakes(), *tls, timeout,
         [self = shared_from_this(), kind, connection, tls](const absl::Status& status) {
           if (!connection->socket.is_open()) return;
           const absl::Status denied =
@@ -283,11 +282,12 @@ class TcpSharedPort final : public SharedPort,
       return denied;
     const v1::SecurityState state = credentials.state();
     if (std::ranges::count(state.ended(), caller.number) == 0) return denied;
-    return MakeError(v1::WRONG_SERVER,
-                     StrCat("master ", caller.name,
-                            " was removed from its cluster, and its identity has been revoked: to "
-                            "add it again, start it with an empty data directory and a join token "
-                            "from 'appendfs admin invite master'"));
+    return MakeError(
+        v1::WRONG_SERVER,
+        StrCat("master ", caller.name,
+               " was removed from its cluster, and its identity has been revoked: to "
+               "add it again, move its data directory aside and start it with a join token "
+               "from 'appendfs admin invite master'"));
   }
 
   absl::Status Authorize(LinkKind kind, const Subject* caller) const {

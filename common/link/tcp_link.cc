@@ -10,11 +10,13 @@
 #include <chrono>
 #include <utility>
 
+#include "common/link/connect_timeouts.h"
 #include "common/link/handshake.h"
 #include "common/link/no_inline_callbacks.h"
 #include "common/link/resolver.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
+#include "common/util/units.h"
 
 namespace appendfs {
 namespace {
@@ -22,7 +24,6 @@ namespace {
 using asio::ip::tcp;
 
 constexpr auto kResolveTimeout = std::chrono::seconds(1);
-constexpr auto kConnectTimeout = std::chrono::seconds(1);
 // For payload parts below this size, a separate iovec costs more than a copy. Larger parts are not
 // copied and bypass protobuf, because its copies cause most of the gap between 1.8 GB/s and raw
 // TCP's 5.3 GB/s.
@@ -31,6 +32,10 @@ constexpr int kVectors = 64;
 // TCP keepalive detects a dead host. A hung process is detected by the timeouts of its callers.
 constexpr int kIdleSeconds = 5, kProbeSeconds = 2, kProbes = 3;
 constexpr unsigned kUnacknowledgedMs = 10'000;
+
+std::string DescribeTimeout(Duration timeout) {
+  return DurationToString(static_cast<uint64_t>(timeout / std::chrono::milliseconds(1)));
+}
 
 void SetSocketOptions(int socket) {
   const int on = 1;
@@ -84,7 +89,8 @@ TcpLink::TcpLink(IoThreads& threads, std::string address, LinkKind kind, Securit
       kind_(kind),
       security_(std::move(security)),
       tls_(security_.tls.get()),
-      workers_(tls_ != nullptr ? &threads.ForHandshakes() : nullptr) {}
+      workers_(tls_ != nullptr ? &threads.ForHandshakes() : nullptr),
+      timeouts_(threads.timeouts()) {}
 
 TcpLink::TcpLink(asio::io_context& context, tcp::socket socket, Security security)
     : context_(context),
@@ -117,7 +123,7 @@ void TcpLink::Connect() {
     const auto number = static_cast<uint16_t>(std::strtoul(port.c_str(), nullptr, 10));
     return ConnectTo({{numeric, number}});
   }
-  SetConnectTimeout(kResolveTimeout, "the host name lookup timed out");
+  BeginStep(kResolveTimeout, [this] { Finish(Unreachable("the host name lookup timed out")); });
   asio::use_service<Resolver>(context_).Resolve(
       address_,
       [self = shared_from_this()](const std::string& unknown, const Resolver::Endpoints& found) {
@@ -128,40 +134,68 @@ void TcpLink::Connect() {
 }
 
 void TcpLink::ConnectTo(const std::vector<tcp::endpoint>& endpoints) {
-  SetConnectTimeout(kConnectTimeout, "no connection within a second");
   dialer_ =
-      Dialer::Dial(context_, endpoints, kConnectTimeout,
+      Dialer::Dial(context_, endpoints,
+                   std::chrono::duration_cast<std::chrono::milliseconds>(ConnectTimeouts::kConnect),
                    [self = shared_from_this()](const asio::error_code& error, tcp::socket socket) {
                      if (error) return self->Finish(self->Unreachable(error.message()));
                      self->dialer_.reset();
                      self->socket_ = std::move(socket);
                      self->OnConnected();
                    });
+  // The timer starts after the connection attempt, in case this thread waits for a CPU in between.
+  BeginStep(timeouts_->Connect(address_), [this] {
+    timeouts_->OnConnectTimeout(address_);
+    Finish(Unreachable(StrCat("no connection within ", DescribeTimeout(step_timeout_))));
+  });
 }
 
-void TcpLink::SetConnectTimeout(std::chrono::milliseconds timeout, std::string why) {
+void TcpLink::BeginStep(Duration timeout, std::function<void()> on_timeout) {
+  step_began_ = std::chrono::steady_clock::now();
+  step_timeout_ = timeout;
   timer_.expires_after(timeout);  // rearming the timer cancels the previous timeout
-  timer_.async_wait([self = shared_from_this(), why](const asio::error_code& cancelled) {
-    if (!cancelled && !self->opened_) self->Finish(self->Unreachable(why));
+  timer_.async_wait([self = shared_from_this(), began = step_began_,
+                     on_timeout = std::move(on_timeout)](const asio::error_code& cancelled) {
+    // A timer that has already expired cannot be cancelled. That happens if this thread was stalled
+    // while the step completed.
+    if (!cancelled && began == self->step_began_ && !self->opened_ && self->owner_ != nullptr)
+      on_timeout();
   });
+}
+
+Duration TcpLink::TimeInStep() const { return std::chrono::steady_clock::now() - step_began_; }
+
+void TcpLink::OnHandshakeTimeout() {
+  timeouts_->OnHandshakeTimeout(address_, step_timeout_);
+  Finish(
+      WithDetail(v1::Error::HANDSHAKE_TIMEOUT,
+                 Unreachable(StrCat("the TLS handshake timed out after ",
+                                    DescribeTimeout(std::min(TimeInStep(), step_timeout_)),
+                                    ": the server hangs, or one of the two hosts is overloaded"))));
 }
 
 void TcpLink::OnConnected() {
   connected_ = true;
+  timeouts_->OnConnected(address_, TimeInStep());
   const std::string preamble = EncodePreamble({*kind_, tls_ == nullptr});
   const ssize_t sent = ::send(socket_.native_handle(), preamble.data(), preamble.size(),
                               MSG_NOSIGNAL | MSG_DONTWAIT | MSG_MORE);
   if (sent != static_cast<ssize_t>(preamble.size()))
     return Finish(Unreachable("the connection broke immediately"));
   if (tls_ == nullptr) return Opened();
-  SetConnectTimeout(kHandshakeTimeout, "the TLS handshake timed out after 5s");
+  BeginStep(timeouts_->Handshake(address_), [this] { OnHandshakeTimeout(); });
   StartTlsHandshake(
-      socket_, *workers_, *tls_,
+      socket_, *workers_, *tls_, step_timeout_,
       [self = shared_from_this()](const absl::Status& status) { self->OnHandshakeDone(status); });
 }
 
 void TcpLink::OnHandshakeDone(absl::Status status) {
+  if (owner_ == nullptr) return;  // the link has closed meanwhile
+  // The server's own timeout looks like a connection that broke.
+  if (HasReason(status, v1::UNREACHABLE) && TimeInStep() >= ConnectTimeouts::kHandshake * 9 / 10)
+    return OnHandshakeTimeout();
   if (!status.ok()) return Finish(WithAddress(status));
+  timeouts_->OnHandshakeDone(address_, TimeInStep());
   status = CheckServer(*kind_, *tls_->peer());
   if (status.ok() && security_.credentials != nullptr)
     status = security_.credentials->Check(*tls_->peer());
@@ -424,6 +458,11 @@ void TcpLink::Finish(const absl::Status& why) {
   }
   std::shared_ptr<Owner> owner = std::exchange(owner_, nullptr);
   owner->OnClosed(why);
+}
+
+bool TcpLink::is_connecting() const {
+  absl::MutexLock lock(&mutex_);
+  return state_ == State::kConnecting;
 }
 
 bool TcpLink::IsClosed() {

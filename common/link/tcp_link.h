@@ -6,6 +6,7 @@
 #include <asio/steady_timer.hpp>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -13,6 +14,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "common/clock.h"
 #include "common/link/dialer.h"
 #include "common/link/frame_link.h"
 #include "common/security/credentials.h"
@@ -48,6 +50,7 @@ class TcpLink final : public FrameLink,
   void Close() override;
   std::shared_ptr<const Subject> peer() const override;
   std::string address() const override { return address_; }
+  bool is_connecting() const override;
   void Stop() override { Close(); }
   void Recheck() override;
 
@@ -63,7 +66,11 @@ class TcpLink final : public FrameLink,
 
   void Connect();
   void ConnectTo(const std::vector<asio::ip::tcp::endpoint>& endpoints);
-  void SetConnectTimeout(std::chrono::milliseconds timeout, std::string why);
+  // Starts a step of the connection's setup. Calls `on_timeout` unless the next step starts, or the
+  // link opens or closes, within `timeout`.
+  void BeginStep(Duration timeout, std::function<void()> on_timeout);
+  Duration TimeInStep() const;
+  void OnHandshakeTimeout();
   void OnConnected();
   void OnHandshakeDone(absl::Status status);
   void Opened();
@@ -92,10 +99,13 @@ class TcpLink final : public FrameLink,
   const Security security_;
   TlsSession* const tls_;            // shorthand for `security_.tls`; null for a plaintext link
   asio::io_context* const workers_;  // runs the TLS handshake; null if none is needed
+  const std::shared_ptr<ConnectTimeouts> timeouts_;  // null for an accepted link
   // The following members, up to `parser_`, are used only on the link's thread.
   std::shared_ptr<Owner> owner_;    // receives the callbacks; null before Begin and after OnClosed
   std::shared_ptr<Dialer> dialer_;  // the TCP connection attempt in progress, or null
   bool connected_ = false, opened_ = false;
+  std::chrono::steady_clock::time_point step_began_;
+  Duration step_timeout_{};
   // The write in flight is blocked until the rest of a TLS message is read
   // (TlsSession::HasPartialMessage).
   bool write_awaits_read_ = false;

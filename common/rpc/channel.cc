@@ -61,6 +61,7 @@ struct Server {
   const std::string& address;
   const std::shared_ptr<Credentials>& credentials;
   v1::Role role;
+  Duration connect_timeout;
 
   std::shared_ptr<const Identity> ClientIdentity() const {
     if (!credentials || address.starts_with("unix:") || credentials->UsesPlaintext(address))
@@ -76,7 +77,8 @@ std::shared_ptr<grpc::Channel> Make(const std::string& target, const Server& ser
   arguments.SetMaxSendMessageSize(kMaxMessageBytes);
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 20);
   // Despite its name, gRPC uses the minimum backoff as the timeout of one connection attempt.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 1000);
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
+                   static_cast<int>(server.connect_timeout / std::chrono::milliseconds(1)));
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
@@ -90,8 +92,8 @@ std::shared_ptr<grpc::Channel> Make(const std::string& target, const Server& ser
   auto interceptors = ClientInterceptors();
   std::shared_ptr<grpc::ChannelCredentials> credentials;
   if (const auto identity = server.ClientIdentity()) {
-    const auto check =
-        std::make_shared<ServerCertVerifier>(server.address, server.credentials, server.role);
+    const auto check = std::make_shared<ServerCertVerifier>(server.address, server.credentials,
+                                                            server.role, server.connect_timeout);
     credentials = WithTls(*identity, check);
     interceptors.push_back(ExplainerOf(check));
   } else {
@@ -105,17 +107,17 @@ std::shared_ptr<grpc::Channel> Make(const std::string& target, const Server& ser
 
 std::shared_ptr<grpc::Channel> MakeChannel(const std::string& address,
                                            const std::shared_ptr<Credentials>& credentials,
-                                           v1::Role role) {
-  return Make(address, {address, credentials, role}, {});
+                                           v1::Role role, Duration connect_timeout) {
+  return Make(address, {address, credentials, role, connect_timeout}, {});
 }
 
 std::shared_ptr<grpc::Channel> MakeChannel(const std::string& address,
                                            const std::vector<std::string>& found,
                                            const std::shared_ptr<Credentials>& credentials,
-                                           v1::Role role) {
+                                           v1::Role role, Duration connect_timeout) {
   grpc::ChannelArguments arguments;
   arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, address);
-  return Make(Target(found), {address, credentials, role}, arguments);
+  return Make(Target(found), {address, credentials, role, connect_timeout}, arguments);
 }
 
 std::shared_ptr<void> RetainCallbackThreads() {

@@ -1,8 +1,7 @@
 #include "common/rpc/reconnecting_channel.h"
 
+#include <algorithm>
 #include <utility>
-
-#include "common/rpc/channel.h"
 
 namespace appendfs {
 namespace {
@@ -25,10 +24,16 @@ std::shared_ptr<grpc::Channel> ReconnectingChannel::Get() const {
   // Reconnect only if the certificate has changed, not for a change in the trusted CAs. During a CA
   // rotation, a new connection with a certificate from the old CA may be refused.
   if (!channel_ || !HaveSameCertificate(channel_identity_.get(), identity.get())) {
-    channel_ = MakeChannel(address_, credentials_, role_);
+    channel_ = MakeChannel(address_, credentials_, role_, connect_timeout_);
     channel_identity_ = identity;
   }
   return channel_;
+}
+
+void ReconnectingChannel::ExtendConnectTimeout(Duration limit) const {
+  absl::MutexLock lock(&mutex_);
+  connect_timeout_ = std::max(kChannelConnectTimeout, std::min(2 * connect_timeout_, limit));
+  channel_ = nullptr;
 }
 
 }  // namespace appendfs

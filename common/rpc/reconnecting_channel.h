@@ -7,6 +7,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "common/rpc/channel.h"
 #include "common/security/credentials.h"
 
 namespace appendfs {
@@ -21,12 +22,16 @@ class ReconnectingChannel {
 
   // Returns the channel to use for the next call.
   std::shared_ptr<grpc::Channel> Get() const;
+  // Replaces the channel with one that allows twice as long for connecting, but at most `limit`.
+  // Call it after an error with the detail HANDSHAKE_TIMEOUT.
+  void ExtendConnectTimeout(Duration limit) const;
 
  private:
   const std::string address_;
   const std::shared_ptr<Credentials> credentials_;
   const v1::Role role_;
   mutable absl::Mutex mutex_;
+  mutable Duration connect_timeout_ ABSL_GUARDED_BY(mutex_) = kChannelConnectTimeout;
   mutable std::shared_ptr<const Identity> channel_identity_ ABSL_GUARDED_BY(mutex_);
   mutable std::shared_ptr<grpc::Channel> channel_ ABSL_GUARDED_BY(mutex_);
 };

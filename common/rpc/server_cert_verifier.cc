@@ -19,6 +19,10 @@ bool IsAboutTls(const std::string& message) {
   return false;
 }
 
+bool IsHandshakeError(const std::string& message) {
+  return message.find("Handshake") != std::string::npos;
+}
+
 class Verifier final : public grpc::experimental::ExternalCertificateVerifier {
  public:
   explicit Verifier(std::shared_ptr<ServerCertVerifier> check) : check_(std::move(check)) {}
@@ -43,11 +47,14 @@ class Explainer final : public grpc::experimental::Interceptor {
   void Intercept(grpc::experimental::InterceptorBatchMethods* methods) override {
     if (methods->QueryInterceptionHookPoint(
             grpc::experimental::InterceptionHookPoints::POST_RECV_STATUS))
-      if (grpc::Status* status = methods->GetRecvStatus()) *status = check_->Explain(*status);
+      if (grpc::Status* status = methods->GetRecvStatus())
+        *status = check_->Explain(*status, clock_.Monotonic() - began_);
     methods->Proceed();
   }
 
  private:
+  const SystemClock clock_{};
+  const Duration began_ = clock_.Monotonic();
   const std::shared_ptr<ServerCertVerifier> check_;
 };
 
@@ -70,6 +77,7 @@ absl::Status ServerCertVerifier::Check(std::string_view certificate, std::string
   if (status.ok()) status = CheckSubject(certificate);
   absl::MutexLock lock(&mutex_);
   last_ = status;
+  timeout_error_.clear();
   return status;
 }
 
@@ -100,7 +108,7 @@ absl::Status ServerCertVerifier::CheckSubject(std::string_view certificate) cons
   return allowed.ok() ? allowed : MakeError(v1::NOT_BELIEVED, FromAbsl(allowed.message()));
 }
 
-grpc::Status ServerCertVerifier::Explain(const grpc::Status& failed) const {
+grpc::Status ServerCertVerifier::Explain(const grpc::Status& failed, Duration took) {
   if (failed.error_code() != grpc::StatusCode::UNAVAILABLE || !failed.error_details().empty())
     return failed;
   if (const auto identity = credentials_->identity()) {
@@ -111,6 +119,12 @@ grpc::Status ServerCertVerifier::Explain(const grpc::Status& failed) const {
   }
   const bool is_about_tls = IsAboutTls(failed.error_message());
   absl::MutexLock lock(&mutex_);
+  // gRPC reports a handshake that it has aborted like one that the server has aborted.
+  const bool is_unfinished = !last_ || (last_->ok() && IsHandshakeError(failed.error_message()));
+  if (is_about_tls && is_unfinished && took >= connect_timeout_ * 9 / 10)
+    timeout_error_ = failed.error_message();
+  if (is_about_tls && failed.error_message() == timeout_error_)
+    return ToGrpc(HandshakeTimeoutError(address_));
   if (!last_) return is_about_tls ? ToGrpc(UnknownServer()) : failed;
   // A server whose chain was rejected earlier may simply be down now.
   if (last_->ok() || (HasReason(*last_, v1::UNREACHABLE) && !is_about_tls)) return failed;

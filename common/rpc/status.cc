@@ -13,6 +13,8 @@ constexpr size_t kMaxTextBytes = 1500;
 // path.
 constexpr size_t kTailBytes = 500;
 constexpr std::string_view kEllipsis = " [...] ";
+// gRPC has no status code for this error.
+constexpr std::string_view kHttp2HandshakeTimeout = "timed out before receiving SETTINGS";
 
 bool IsInsideCharacter(std::string_view text, size_t at) {
   return at < text.size() && (static_cast<unsigned char>(text[at]) & 0xC0) == 0x80;
@@ -33,8 +35,17 @@ grpc::Status ToGrpc(const absl::Status& status) {
   if (status.ok()) return grpc::Status::OK;
   v1::Error error = ToProto(status);
   error.set_message(Shorten(error.message()));
+  error.clear_paths();  // they could exceed the limit, and matter only on the links of guests
   return grpc::Status(static_cast<grpc::StatusCode>(status.code()), error.message(),
                       error.SerializeAsString());
+}
+
+absl::Status HandshakeTimeoutError(std::string_view peer) {
+  return WithDetail(
+      v1::Error::HANDSHAKE_TIMEOUT,
+      MakeError(v1::UNREACHABLE, StrCat(peer,
+                                        " cannot be reached, because the handshake timed out: the "
+                                        "server hangs, or one of the two hosts is overloaded")));
 }
 
 absl::Status FromGrpc(const grpc::Status& status, std::string_view peer) {
@@ -46,6 +57,9 @@ absl::Status FromGrpc(const grpc::Status& status, std::string_view peer) {
   // The call was refused before it reached a service (common/rpc/rpc_authorizer.h).
   if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED)
     return MakeError(v1::ACCESS_DENIED, status.error_message());
+  if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
+      status.error_message().find(kHttp2HandshakeTimeout) != std::string::npos)
+    return HandshakeTimeoutError(peer);
   absl::Status plain(static_cast<absl::StatusCode>(status.error_code()), status.error_message());
   return MakeError(ReasonOf(plain), StrCat(peer, ": ", status.error_message()));
 }

@@ -13,4 +13,7 @@ grpc::Status ToGrpc(const absl::Status& status);
 // UNAVAILABLE becomes UNREACHABLE, and its message is prefixed with `peer`.
 absl::Status FromGrpc(const grpc::Status& status, std::string_view peer);
 
+// Returns the error for a server that accepted a connection, but whose handshake took too long.
+absl::Status HandshakeTimeoutError(std::string_view peer);
+
 }  // namespace appendfs

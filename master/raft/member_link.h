@@ -30,6 +30,7 @@ class MemberLink final : public FrameLink::Owner, public std::enable_shared_from
   void Send(v1::ConsensusMessage message, Buffer raft);
   void Close() { link_->Close(); }
   bool closed() const { return closed_.load(); }
+  bool is_connecting() const { return link_->is_connecting(); }
   Duration created_at() const { return created_at_; }
   bool plaintext() const { return plaintext_; }
 

@@ -90,8 +90,10 @@ std::shared_ptr<MemberLink> MemberLinks::LinkFor(const ConsensusCore::Message& m
     const Duration now = clock_.Monotonic();
     if (link != nullptr) {
       const Duration age = now - link->created_at();
+      // A handshake has its own timeout, which adapts to a slow peer.
       const bool is_stale = age > kStaleConnectionTimeout &&
-                            peer.peer_status.last_message < now - kStaleConnectionTimeout;
+                            peer.peer_status.last_message < now - kStaleConnectionTimeout &&
+                            !link->is_connecting();
       const bool works = !link->closed() && !is_stale;
       // While the cluster migrates to mutual TLS, plaintext connections are replaced one by one.
       if (works && !(link->plaintext() && PollPeerUsesTls(peer, now))) return link;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "absl/time/clock.h"
 #include "common/os/listen_sockets.h"
 #include "common/str_cat.h"
+#include "common/util/adaptive_timeout.h"
 #include "master/auth/identities.h"
 #include "master/base/loopback_address.h"
 #include "master/calls/client_stream.h"
@@ -29,6 +31,8 @@ namespace {
 
 constexpr Duration kFirstElectionTimeout = std::chrono::seconds(10);
 constexpr absl::Duration kJoinRetryInterval = absl::Milliseconds(200);
+// The initial timeout of a request to another master while joining.
+constexpr Duration kJoinTimeout = std::chrono::seconds(2);
 constexpr int kLogEveryAttempts = 50;  // log once per this many join attempts
 // How long the other masters may still consider a killed master to be running.
 constexpr Duration kStaleMemberWindow = std::chrono::seconds(3);
@@ -189,6 +193,7 @@ absl::Status RoleManager::JoinOthers() {
   const Duration begun = context_->clock.Monotonic();
   absl::StatusOr<v1::JoinMastersResponse> joined =
       MakeError(v1::NOT_READY, "no other master was contacted");
+  std::map<std::string, AdaptiveTimeout> timeouts;
   for (int round = 0; !joined.ok(); ++round) {
     if (round % kLogEveryAttempts == 1)
       LOG(INFO) << "waiting for a master to join (" << options.join
@@ -197,10 +202,15 @@ absl::Status RoleManager::JoinOthers() {
     for (size_t i = 0; i < others.size() && !joined.ok(); ++i) {
       const std::string other = others[i];
       if (other == address_) continue;
-      joined = RequestJoin(other, request, context_->credentials);
+      AdaptiveTimeout& timeout = timeouts.try_emplace(other, kJoinTimeout).first->second;
+      joined = RequestJoin(other, request, context_->credentials, timeout.Get());
+      if (HasReason(joined.status(), v1::TIMED_OUT) ||
+          DetailOf(joined.status()) == v1::Error::HANDSHAKE_TIMEOUT)
+        timeout.OnTimeout();
       // The current leader may be a master that is not in the --join list.
       if (HasReason(joined.status(), v1::NOT_LEADER))
-        for (const std::string& known : FetchMasterAddresses(other, context_->credentials))
+        for (const std::string& known :
+             FetchMasterAddresses(other, context_->credentials, timeout.Get()))
           if (std::ranges::find(others, known) == others.end()) others.push_back(known);
       // INTERRUPTED is retried below: a standalone master restarts its gRPC server when it becomes
       // replicated for this request.
@@ -322,6 +332,7 @@ v1::ListMastersResponse RoleManager::List() const {
     list = member->member().List();
   else
     list.set_generation(generation_);
+  context_->link_table.FillList(list);
   list.set_incarnation(context_->tracker.leader().incarnation);
   return list;
 }

@@ -2,6 +2,7 @@
 
 #include <grpcpp/client_context.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/status.h"
 #include "common/str_cat.h"
+#include "common/util/adaptive_timeout.h"
 #include "common/util/crc32c.h"
 #include "master/services/stream_watchdog.h"
 #include "proto/masters.grpc.pb.h"
@@ -19,9 +21,8 @@
 namespace appendfs {
 namespace {
 
-// Timeout for the Join RPC. A standalone master may first have to switch to replicated mode.
-constexpr Duration kJoinTimeout = std::chrono::seconds(10);
-constexpr Duration kListTimeout = std::chrono::seconds(2);
+// The minimum timeout of the Join RPC. A standalone master may first have to become replicated.
+constexpr Duration kMinJoinTimeout = std::chrono::seconds(10);
 constexpr absl::Duration kStreamTimeout = absl::Seconds(60);
 
 // Returns credentials that always use TLS if this master has an identity, even towards a master
@@ -44,7 +45,8 @@ class TablesDownload final : public SnapshotSource {
 
   absl::Status CopyTo(MemberTables& tables, const std::string& address, uint64_t min_index,
                       std::unique_ptr<ReceivedSnapshot>& copy) override {
-    const auto stub = v1::Masters::NewStub(MakeChannel(address, TlsOnlyCredentials(credentials_)));
+    const auto stub = v1::Masters::NewStub(MakeChannel(address, TlsOnlyCredentials(credentials_),
+                                                       v1::ROLE_MASTER, connect_timeout_.Get()));
     v1::CopyTablesRequest request;
     *request.mutable_version() = OurProtocol();
     request.set_cluster_uuid(cluster_uuid_);
@@ -63,7 +65,9 @@ class TablesDownload final : public SnapshotSource {
     const grpc::Status ended = pieces->Finish();
     Begin(nullptr);
     APPENDFS_RETURN_IF_ERROR(whole.status());
-    if (!ended.ok()) return FromGrpc(ended, StrCat("master ", address));
+    const absl::Status status = FromGrpc(ended, StrCat("master ", address));
+    if (DetailOf(status) == v1::Error::HANDSHAKE_TIMEOUT) connect_timeout_.OnTimeout();
+    APPENDFS_RETURN_IF_ERROR(status);
     return *whole ? absl::OkStatus()
                   : MakeError(v1::INPUT_OUTPUT,
                               StrCat("master ", address, " sent an incomplete snapshot"));
@@ -126,6 +130,7 @@ class TablesDownload final : public SnapshotSource {
   const std::string cluster_uuid_;
   const std::shared_ptr<Credentials> credentials_;
   const SystemClock clock_{};
+  AdaptiveTimeout connect_timeout_{kChannelConnectTimeout};  // used only by CopyTo()
   absl::Mutex mutex_;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   grpc::ClientContext* in_flight_ ABSL_GUARDED_BY(mutex_) = nullptr;
@@ -135,12 +140,14 @@ class TablesDownload final : public SnapshotSource {
 
 }  // namespace
 
-absl::StatusOr<v1::JoinMastersResponse> RequestJoin(
-    const std::string& master, v1::JoinMastersRequest request,
-    const std::shared_ptr<Credentials>& credentials) {
-  const auto stub = v1::Masters::NewStub(MakeChannel(master, TlsOnlyCredentials(credentials)));
+absl::StatusOr<v1::JoinMastersResponse> RequestJoin(const std::string& master,
+                                                    v1::JoinMastersRequest request,
+                                                    const std::shared_ptr<Credentials>& credentials,
+                                                    Duration timeout) {
+  const auto stub = v1::Masters::NewStub(
+      MakeChannel(master, TlsOnlyCredentials(credentials), v1::ROLE_MASTER, timeout / 2));
   grpc::ClientContext context;
-  SetDeadline(context, kJoinTimeout);
+  SetDeadline(context, std::max(timeout, kMinJoinTimeout));
   *request.mutable_version() = OurProtocol();
   v1::JoinMastersResponse response;
   const grpc::Status rpc_status = stub->Join(&context, request, &response);
@@ -149,10 +156,12 @@ absl::StatusOr<v1::JoinMastersResponse> RequestJoin(
 }
 
 std::vector<std::string> FetchMasterAddresses(const std::string& master,
-                                              const std::shared_ptr<Credentials>& credentials) {
-  const auto stub = v1::Masters::NewStub(MakeChannel(master, TlsOnlyCredentials(credentials)));
+                                              const std::shared_ptr<Credentials>& credentials,
+                                              Duration timeout) {
+  const auto stub = v1::Masters::NewStub(
+      MakeChannel(master, TlsOnlyCredentials(credentials), v1::ROLE_MASTER, timeout / 2));
   grpc::ClientContext context;
-  SetDeadline(context, kListTimeout);
+  SetDeadline(context, timeout);
   v1::ListMastersRequest request;
   *request.mutable_version() = OurProtocol();
   v1::ListMastersResponse response;

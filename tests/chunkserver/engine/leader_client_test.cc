@@ -307,5 +307,35 @@ TEST_F(LeaderClientTest, Report_OfManyChunks_DoesNotDelayHeartbeats) {
   EXPECT_GE(beats_before_the_end, 3);
 }
 
+TEST(LeaderClientTimeoutsTest, SlowMaster_GetsLongerTimeouts_AndALostOneDoesNot) {
+  // Fails with `error` if that is set, and otherwise completes its handshake in five seconds.
+  struct SlowClient final : RegistryClient {
+    absl::StatusOr<v1::RegisterResponse> Register(const v1::RegisterRequest&) override {
+      APPENDFS_RETURN_IF_ERROR(error);
+      if (timeout >= std::chrono::seconds(5)) return v1::RegisterResponse();
+      return WithDetail(v1::Error::HANDSHAKE_TIMEOUT, MakeError(v1::UNREACHABLE, "slow"));
+    }
+    absl::Status ReportChunks(const v1::ReportChunksRequest&) override { return error; }
+    absl::StatusOr<v1::HeartbeatResponse> Heartbeat(const v1::HeartbeatRequest&) override {
+      return v1::HeartbeatResponse();
+    }
+    void Cancel() override {}
+    Duration timeout{};
+    absl::Status error;
+  };
+  std::map<std::string, std::vector<int64_t>> timeouts_ms;
+  LeaderClient client({"lost", "slow"}, [&](const std::string& address, Duration timeout) {
+    timeouts_ms[address].push_back(timeout / std::chrono::milliseconds(1));
+    auto made = std::make_unique<SlowClient>();
+    made->timeout = timeout;
+    if (address == "lost") made->error = MakeError(v1::UNREACHABLE, "no connection");
+    return made;
+  });
+  for (int attempt = 0; attempt < 20 && !client.Register({}).ok(); ++attempt)
+    client.TryNextMaster();
+  EXPECT_EQ(timeouts_ms["slow"], (std::vector<int64_t>{700, 1400, 2800, 5600}));
+  EXPECT_EQ(timeouts_ms["lost"], (std::vector<int64_t>{700, 700, 700, 700}));
+}
+
 }  // namespace
 }  // namespace appendfs
