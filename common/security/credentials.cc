@@ -14,6 +14,13 @@ namespace {
 // processes.
 constexpr size_t kMaxRecorded = 1000;
 
+bool IsRevoked(const v1::SecurityState& state, uint64_t number) {
+  return std::ranges::count(state.ended(), number) > 0 ||
+         std::ranges::any_of(state.ended_ranges(), [number](const v1::IdentityRange& range) {
+           return range.first() <= number && number <= range.last();
+         });
+}
+
 void RecordOnce(const Subject& subject, std::vector<Subject>& recorded) {
   if (recorded.size() < kMaxRecorded && std::ranges::count(recorded, subject) == 0)
     recorded.push_back(subject);
@@ -114,7 +121,7 @@ absl::Status Credentials::CheckLocked(const Subject& other) const {
   if (identity_ != nullptr && other.cluster_uuid != identity_->subject().cluster_uuid)
     return refuse(StrCat("belongs to cluster ", other.cluster_uuid, ", but this is cluster ",
                          identity_->subject().cluster_uuid, ": check the address"));
-  if (std::ranges::count(state_.ended(), other.number) > 0)
+  if (IsRevoked(state_, other.number))
     return refuse(
         StrCat("has no valid identity any more: identity ", other.number,
                " has been revoked; join again with a join token from 'appendfs admin invite ",

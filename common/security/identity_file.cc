@@ -29,10 +29,12 @@ constexpr std::string_view kRemedy =
 std::string StateLine(const v1::SecurityState& state) {
   std::string line = StrCat(state.number());
   if (state.refuses_open()) line += StrCat(" ", kRefusesOpen);
-  if (state.ended().empty()) return line;
-  line += StrCat(" ", kEnded, " ");
-  for (int i = 0; i < state.ended_size(); ++i) line += StrCat(i == 0 ? "" : ",", state.ended(i));
-  return line;
+  std::vector<std::string> ended;
+  for (const uint64_t number : state.ended()) ended.push_back(StrCat(number));
+  // A release that does not know ranges refuses the file, instead of accepting those identities.
+  for (const v1::IdentityRange& range : state.ended_ranges())
+    ended.push_back(StrCat(range.first(), "-", range.last()));
+  return ended.empty() ? line : StrCat(line, " ", kEnded, " ", absl::StrJoin(ended, ","));
 }
 
 std::optional<uint64_t> Number(std::string_view digits) {
@@ -41,6 +43,23 @@ std::optional<uint64_t> Number(std::string_view digits) {
   const auto [last, error] = std::from_chars(digits.data(), end, number);
   if (error != std::errc() || last != end) return std::nullopt;
   return number;
+}
+
+// Adds a revoked identity ("7") or a range of them ("9-12"). Returns false if `text` is neither.
+bool AddEnded(std::string_view text, v1::SecurityState& state) {
+  const size_t hyphen = text.find('-');
+  const std::optional<uint64_t> first = Number(text.substr(0, hyphen));
+  if (!first) return false;
+  if (hyphen == text.npos) {
+    state.add_ended(*first);
+    return true;
+  }
+  const std::optional<uint64_t> last = Number(text.substr(hyphen + 1));
+  if (!last || *last < *first) return false;
+  v1::IdentityRange& range = *state.add_ended_ranges();
+  range.set_first(*first);
+  range.set_last(*last);
+  return true;
 }
 
 std::optional<v1::SecurityState> ParseState(std::string_view value) {
@@ -54,11 +73,8 @@ std::optional<v1::SecurityState> ParseState(std::string_view value) {
     if (words[i] == kRefusesOpen) {
       state.set_refuses_open(true);
     } else if (words[i] == kEnded && i + 1 < words.size()) {
-      for (const auto one : absl::StrSplit(words[++i], ',')) {
-        const std::optional<uint64_t> ended = Number(FromAbsl(one));
-        if (!ended) return std::nullopt;
-        state.add_ended(*ended);
-      }
+      for (const auto one : absl::StrSplit(words[++i], ','))
+        if (!AddEnded(FromAbsl(one), state)) return std::nullopt;
     } else {
       return std::nullopt;
     }

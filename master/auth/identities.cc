@@ -22,6 +22,8 @@ constexpr Duration kAckPollInterval = std::chrono::milliseconds(100);
 // How long to wait for chunkservers to acknowledge a change. They do so in their heartbeats, at
 // least once a second.
 constexpr Duration kAckTimeout = std::chrono::seconds(3);
+// The number of revoked clients that stay listed by name.
+constexpr uint32_t kKeepRevoked = 1000;
 
 bool IsLastOperator(const IdentityRecords& identities, uint64_t number) {
   return std::ranges::none_of(identities, [&](const auto& identity) {
@@ -237,6 +239,8 @@ void Identities::RevokeNow(const v1::EndIdentityRequest& request, const Requeste
 
   v1::MetaOp op;
   op.mutable_end_identity()->set_number(*target);
+  if (CheckAllSupport(context_.masters, kProtocolWithEndedRanges, "forgotten identities").ok())
+    op.mutable_end_identity()->set_keep_revoked(kKeepRevoked);
   log_.Propose(std::move(op), [this, by = requester.name, rejoin_hint,
                                response = std::move(response), done = std::move(done)](
                                   const absl::StatusOr<v1::MetaResult>& ended) mutable {

@@ -26,6 +26,7 @@ v1::SecurityState WithoutClients(v1::SecurityState state, const IdentityRecords&
   };
   auto& keys = *state.mutable_keys();
   keys.erase(std::remove_if(keys.begin(), keys.end(), is_client), keys.end());
+  state.clear_ended_ranges();
   return state;
 }
 

@@ -14,6 +14,7 @@
 #include "master/jobs/settings.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
+#include "master/state/identity_table.h"
 #include "master/state/root_only.h"
 #include "master/tables/records.h"
 #include "proto/registry.grpc.pb.h"
@@ -48,6 +49,11 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
         return reactor;
       }
     }
+    if (request->version().current() < kProtocolWithEndedRanges)
+      reply = [reply = std::move(reply)](absl::StatusOr<v1::RegisterResponse> result) mutable {
+        if (result.ok() && result->has_security()) ExpandEndedRanges(*result->mutable_security());
+        std::move(reply)(std::move(result));
+      };
     v1::RegisterRequest registration = *request;
     if (!registration.server_id()) {
       // The server may already have an ID, if the leader that added it failed before replying.
@@ -122,6 +128,10 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
     if (context_.identities)
       FillSecurityState(*context_.identities, v1::ROLE_SERVER, caller, request->security_number(),
                         request->next_key(), heartbeat_response);
+    if (!heartbeat_response.security().ended_ranges().empty() &&
+        (heartbeat_response.register_again() ||
+         !context_.chunks.ServersBelowProtocol(kProtocolWithEndedRanges).empty()))
+      ExpandEndedRanges(*heartbeat_response.mutable_security());
     if (subject && context_.identities &&
         context_.identities->guests().newest_key() != request->grant_key())
       *heartbeat_response.mutable_grant_keys() = context_.identities->guests().keys();

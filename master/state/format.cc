@@ -42,11 +42,13 @@ v1::InodeRecord MakeRoot(uint64_t now_ns) {
 
 // Sets the format version to `version`, or higher if the tables use a feature that requires it.
 absl::Status PutFormat(KeyValueTransaction& tables, uint64_t version) {
-  for (const auto& [key, with] : {std::pair(layout::kAuthorityKey, layout::kFormatWithAuthority),
-                                  std::pair(layout::kRetainedTimeKey, layout::kFormatWithRetention),
-                                  std::pair(layout::kDigestsKey, layout::kFormatWithDigests),
-                                  std::pair(layout::kExpiryKey, layout::kFormatWithExpiry),
-                                  std::pair(layout::kArchiveDataKey, layout::kFormatWithArchive)}) {
+  for (const auto& [key, with] :
+       {std::pair(layout::kAuthorityKey, layout::kFormatWithAuthority),
+        std::pair(layout::kRetainedTimeKey, layout::kFormatWithRetention),
+        std::pair(layout::kDigestsKey, layout::kFormatWithDigests),
+        std::pair(layout::kExpiryKey, layout::kFormatWithExpiry),
+        std::pair(layout::kArchiveDataKey, layout::kFormatWithArchive),
+        std::pair(layout::kForgottenIdentitiesKey, layout::kFormatWithForgottenIdentities)}) {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> there,
                               tables.Get(Table::kMeta, key));
     if (there) version = with;
@@ -71,7 +73,7 @@ absl::StatusOr<bool> FormatIfEmpty(KeyValueTransaction& tables, uint64_t now_ns)
   if (backup)
     return MakeError(v1::INPUT_OUTPUT,
                      StrCat("the metadata is incomplete: the restore of ", *backup,
-                            " was interrupted; empty the data directory and restore it again"));
+                            " was interrupted; restore it again into an empty directory"));
   PutNumber(tables, layout::kFormatVersionKey, layout::kFormatStandalone);
   tables.Put(Table::kMeta, layout::kClusterUuidKey, MakeUuid());
   PutNumber(tables, layout::kAppliedIndexKey, 0);
@@ -142,6 +144,10 @@ void FormatForDigests(KeyValueTransaction& tables) {
   RaiseFormat(tables, layout::kFormatWithDigests);
 }
 
+void FormatForForgottenIdentities(KeyValueTransaction& tables) {
+  RaiseFormat(tables, layout::kFormatWithForgottenIdentities);
+}
+
 void FormatForArchive(KeyValueTransaction& tables) {
   RaiseFormat(tables, layout::kFormatWithArchive);
 }
@@ -163,7 +169,8 @@ absl::Status RemoveAuthority(KeyValueTransaction& tables) {
   if (!authority) return absl::OkStatus();
   if (authority->refuses_open()) tables.Put(Table::kMeta, layout::kMustCloseKey, "");
   std::vector<std::string> keys{std::string(layout::kAuthorityKey),
-                                std::string(layout::kGrantKeysKey)};
+                                std::string(layout::kGrantKeysKey),
+                                std::string(layout::kForgottenIdentitiesKey)};
   for (std::string_view prefix : {layout::kIdentityPrefix, layout::kInvitationPrefix})
     APPENDFS_RETURN_IF_ERROR(
         tables.Scan(Table::kMeta, prefix, "", [&](std::string_view key, std::string_view) {

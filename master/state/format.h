@@ -28,11 +28,12 @@ absl::StatusOr<LogPosition> GetLogPosition(const KeyValueReader& tables);
 absl::Status FormatForReplicated(KeyValueTransaction& tables);
 absl::Status FormatForStandalone(KeyValueTransaction& tables);
 
-// Raise the format version when the tables first contain a CA, retained files or chunk digests, so
-// that older releases refuse to open them.
+// Raise the format version when the tables first contain a CA, retained files, chunk digests or
+// forgotten identities, so that older releases refuse to open them.
 void FormatForAuthority(KeyValueTransaction& tables);
 void FormatForRetention(KeyValueTransaction& tables);
 void FormatForDigests(KeyValueTransaction& tables);
+void FormatForForgottenIdentities(KeyValueTransaction& tables);
 // Raises the format version while there are expiry rules, and lowers it when the last one is gone.
 absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules);
 // Raises the format when the first archive rule is set.

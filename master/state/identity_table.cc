@@ -41,14 +41,51 @@ absl::StatusOr<std::map<uint64_t, Record>> ReadNumbered(
 // Marks as revoked the identity numbers that only the lost masters may have issued before a
 // restore. Their status is unknown.
 absl::Status RevokeLostIdentities(const KeyValueReader& tables, const IdentityRecords& identities,
-                                  v1::SecurityState& state) {
+                                  uint64_t forgotten_below, v1::SecurityState& state) {
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::RestoreRecord> restored,
                             GetRecord<v1::RestoreRecord>(tables, Table::kMeta, kRestoredKey));
   if (!restored) return absl::OkStatus();
-  for (uint64_t number = restored->identities_from(); number < restored->identities_below();
-       ++number)
+  for (uint64_t number = std::max(restored->identities_from(), forgotten_below);
+       number < restored->identities_below(); ++number)
     if (!identities.contains(number)) state.add_ended(number);
   return absl::OkStatus();
+}
+
+absl::StatusOr<uint64_t> ForgottenBelow(const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto stored,
+                            tables.Get(Table::kMeta, layout::kForgottenIdentitiesKey));
+  if (!stored) return 0;
+  return GetNumber(tables, layout::kForgottenIdentitiesKey);
+}
+
+// Adds the gaps between the records below `forgotten_below`. Numbers are never reused, so each
+// number in a gap belonged to a revoked identity or to an invitation.
+void AddEndedRanges(const IdentityRecords& identities, uint64_t forgotten_below,
+                    v1::SecurityState& state) {
+  uint64_t first = 1;
+  const auto add_gap_before = [&](uint64_t number) {
+    if (first < number) {
+      v1::IdentityRange& range = *state.add_ended_ranges();
+      range.set_first(first);
+      range.set_last(number - 1);
+    }
+    first = number + 1;
+  };
+  for (const auto& [number, identity] : identities)
+    if (number < forgotten_below) add_gap_before(number);
+  add_gap_before(forgotten_below);
+}
+
+absl::StatusOr<std::set<uint64_t>> IdentitiesWithSessions(const KeyValueReader& tables) {
+  std::set<uint64_t> owners;
+  APPENDFS_RETURN_IF_ERROR(
+      tables.Scan(Table::kSessions, "", "", [&](std::string_view, std::string_view value) {
+        v1::SessionRecord session;
+        if (session.ParseFromArray(value.data(), static_cast<int>(value.size())))
+          owners.insert(session.identity());
+        return true;
+      }));
+  return owners;
 }
 
 // Adds the addresses of the chunkservers and masters that have not presented an identity yet.
@@ -184,7 +221,9 @@ absl::StatusOr<v1::SecurityState> ReadSecurityState(const KeyValueReader& tables
       floor.set_key(identity.key_floor());
     }
   }
-  APPENDFS_RETURN_IF_ERROR(RevokeLostIdentities(tables, identities, state));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t forgotten_below, ForgottenBelow(tables));
+  AddEndedRanges(identities, forgotten_below, state);
+  APPENDFS_RETURN_IF_ERROR(RevokeLostIdentities(tables, identities, forgotten_below, state));
   for (std::string& one : TrustedCas(*authority)) state.add_authorities(std::move(one));
   *state.mutable_distrusted() = authority->distrusted();
   if (!authority->refuses_open())
@@ -198,6 +237,37 @@ absl::Status RaiseStateNumber(KeyValueTransaction& tables) {
   authority->set_state_number(authority->state_number() + 1);
   PutRecord(tables, Table::kMeta, layout::kAuthorityKey, *authority);
   return absl::OkStatus();
+}
+
+absl::Status ForgetRevokedIdentities(KeyValueTransaction& tables, size_t keep, uint64_t spared) {
+  constexpr size_t kMaxPerOperation = 1000;  // bounds the size of the log entry
+  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(tables));
+  std::vector<uint64_t> revoked;
+  // Clients of any release must keep refusing revoked servers, so those stay listed.
+  for (const auto& [number, identity] : identities)
+    if (identity.ended() && !StoresClusterData(identity.role()) && !IsExternalIdentity(number))
+      revoked.push_back(number);
+  if (revoked.size() <= keep) return absl::OkStatus();
+  size_t excess = std::min(revoked.size() - keep, kMaxPerOperation);
+  // The record names the identity that may take over a spool's session.
+  APPENDFS_ASSIGN_OR_RETURN(const std::set<uint64_t> owners, IdentitiesWithSessions(tables));
+  APPENDFS_ASSIGN_OR_RETURN(uint64_t forgotten_below, ForgottenBelow(tables));
+  for (const uint64_t number : revoked) {
+    if (number == spared || owners.contains(number)) continue;
+    tables.Delete(Table::kMeta, StrCat(layout::kIdentityPrefix, number));
+    forgotten_below = std::max(forgotten_below, number + 1);
+    if (--excess == 0) break;
+  }
+  if (forgotten_below == 0) return absl::OkStatus();
+  PutNumber(tables, layout::kForgottenIdentitiesKey, forgotten_below);
+  FormatForForgottenIdentities(tables);
+  return absl::OkStatus();
+}
+
+void ExpandEndedRanges(v1::SecurityState& state) {
+  for (const v1::IdentityRange& range : state.ended_ranges())
+    for (uint64_t number = range.first(); number <= range.last(); ++number) state.add_ended(number);
+  state.clear_ended_ranges();
 }
 
 absl::Status RevokeIdentityOf(ServerId server, KeyValueTransaction& tables) {

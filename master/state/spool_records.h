@@ -12,10 +12,16 @@
 //   delivered_spool.N   SessionRecord of client N, with only its identity
 //
 // The claims on paths that were opened during an outage (docs/design/offline.md) are there too.
-// Like tombstones they are never deleted, because a disk image may be started at any later time.
+// Only the newest ones keep their records. A disk image may be started at any later time, so the
+// ids of older paths are added to a Bloom filter of fixed size.
 //
-//   path_claim.N        PathClaimRecord of the path with id N
+//   path_claim.N          PathClaimRecord of the path with id N
+//   path_claim_count      number: how many paths have been claimed; absent: 0
+//   path_claim_slot.S     number: the id of the newest path whose count modulo the limit is S
+//   path_claim_filter.B   block B of the Bloom filter; absent: all zeros
 namespace appendfs {
+
+inline constexpr uint64_t kMaxPathClaims = 100'000;
 
 // Hands the spool session that `request` names to its new owner, as a compare-and-swap on the
 // recorded owner. Returns false if there is no such session or another process has taken it over.
@@ -28,9 +34,11 @@ absl::StatusOr<std::optional<v1::SessionRecord>> FindSpoolTombstone(const KeyVal
                                                                     ClientId client);
 
 // Grants `client` the batches of `claim` that no other session has, and returns
-// PathClaimResult.taken_through.
+// PathClaimResult.taken_through. Keeps the records of `max_paths` paths. All batches of an older
+// path count as taken.
 absl::StatusOr<uint64_t> PutPathClaim(KeyValueTransaction& tables, ClientId client,
-                                      const v1::PathClaim& claim);
+                                      const v1::PathClaim& claim,
+                                      uint64_t max_paths = kMaxPathClaims);
 // Returns what PutPathClaim would, without recording the claim.
 absl::StatusOr<uint64_t> PeekPathClaim(const KeyValueReader& tables, ClientId client,
                                        const v1::PathClaim& claim);

@@ -30,7 +30,8 @@
 //                    kFormatWithRetention in all cases, once retention has been used, and
 //                    kFormatWithDigests once SHA-256 digests are stored;
 //                    kFormatWithExpiry while there is an expiry rule;
-//                    kFormatWithArchive once there has been an archive rule
+//                    kFormatWithArchive once there has been an archive rule;
+//                    kFormatWithForgottenIdentities while there is `forgotten_identities`
 //   cluster_uuid     text, 36 characters, generated at the first start
 //   applied_index    number: index of the last operation applied
 //   incarnation      number: increases each time a master becomes the leader
@@ -46,6 +47,7 @@
 //   trash_time       number: the trash clock (master/jobs/trash_clock.h) in ns since the epoch,
 //                    saved for the next leader; absent: never saved
 //   fleet_settings   FleetSettings; absent: all defaults
+//   lost_writes      number: how often a chunkserver was found to have lost writes; absent: 0
 //   setting.NAME     number: a value set by an operator or at cluster creation; absent: not set
 //   first_setting.NAME
 //                    number: the value of setting.NAME that the cluster was created with, which
@@ -59,6 +61,9 @@
 //                    from a backup; the CA is created before any request is served
 //   next_identity    number: the next id for an identity or an invitation; absent: 1
 //   identity.N       IdentityRecord, including revoked identities
+//   forgotten_identities
+//                    number: every lower number without an identity.N is revoked; absent: no
+//                    record of a revoked identity has been deleted
 //   invitation.N     InvitationRecord
 //   grant_keys       GrantKeys; absent: there has never been a guest
 //   retained_time    number: the milliseconds for which the cluster has had a leader since a
@@ -86,7 +91,7 @@ namespace appendfs::layout {
 
 // The newest format that this master can read. It is raised when an older master could misread the
 // tables; a master refuses tables with a newer format.
-inline constexpr uint64_t kFormatVersion = 7;
+inline constexpr uint64_t kFormatVersion = 8;
 // The tables of a replicated master are complete only together with its Raft log, so they have
 // their own format.
 inline constexpr uint64_t kFormatStandalone = 1, kFormatReplicated = 2;
@@ -100,6 +105,8 @@ inline constexpr uint64_t kFormatWithDigests = 5;
 inline constexpr uint64_t kFormatWithExpiry = 6;
 // A release that does not know archived data would report cold chunks as lost.
 inline constexpr uint64_t kFormatWithArchive = 7;
+// A release that knows revoked identities only by their records would accept forgotten ones.
+inline constexpr uint64_t kFormatWithForgottenIdentities = 8;
 
 inline constexpr std::string_view kFormatVersionKey = "format_version";
 inline constexpr std::string_view kClusterUuidKey = "cluster_uuid";
@@ -126,6 +133,7 @@ inline constexpr std::string_view kAuthorityKey = "authority";
 inline constexpr std::string_view kMustCloseKey = "must_close";
 inline constexpr std::string_view kNextIdentityKey = "next_identity";
 inline constexpr std::string_view kIdentityPrefix = "identity.";
+inline constexpr std::string_view kForgottenIdentitiesKey = "forgotten_identities";
 inline constexpr std::string_view kInvitationPrefix = "invitation.";
 inline constexpr std::string_view kGrantKeysKey = "grant_keys";
 inline constexpr std::string_view kRetainedTimeKey = "retained_time";

@@ -265,6 +265,9 @@ absl::Status ApplyEndIdentity(const v1::EndIdentityOp& request, Operation& opera
   }
   SetResult(request.number(), identity, operation.result);
   APPENDFS_RETURN_IF_ERROR(ReleaseExport(tables, identity.export_()));
+  if (request.has_keep_revoked())
+    APPENDFS_RETURN_IF_ERROR(
+        ForgetRevokedIdentities(tables, request.keep_revoked(), request.number()));
   // Revoking a guest must also invalidate its grants.
   if (identity.role() == v1::ROLE_GUEST)
     return AddGrantKey(tables, operation.now_ns(), PreviousGrantKey::kRevoke);
@@ -274,6 +277,8 @@ absl::Status ApplyEndIdentity(const v1::EndIdentityOp& request, Operation& opera
 absl::Status ApplyRefuseOpen(const v1::RefuseOpenOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
   APPENDFS_ASSIGN_OR_RETURN(v1::AuthorityRecord authority, GetAuthority(tables));
+  // The first step of one `admin close` may be logged after the last step of another.
+  if (authority.refuses_open() && !request.refuse()) return absl::OkStatus();
   if (authority.refuses_open() == request.refuse() && authority.inviting() == request.inviting())
     return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(tables));

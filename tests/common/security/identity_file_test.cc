@@ -65,6 +65,9 @@ TEST_F(IdentityFileTest, Written_ReadAgain_IsTheSame) {
     stored.state.set_number(7 + round);
     stored.state.set_refuses_open(round == 0);
     stored.state.add_ended(3);
+    v1::IdentityRange& forgotten = *stored.state.add_ended_ranges();
+    forgotten.set_first(10 + 10 * round);
+    forgotten.set_last(10 + 11 * round);
     stored.masters = round == 0 ? "" : "m3:9400";
   }
   EXPECT_THAT(files_->List(dir_.path()).value(), testing::ElementsAre("identity.pem"));
