@@ -34,8 +34,8 @@ absl::StatusOr<v1::SetArchiveRuleOp> PlanArchiveRule(const KeyValueReader& table
     rule.set_exempt(true);
   else if (request.has_cold_after_seconds())
     rule.set_cold_after_seconds(request.cold_after_seconds());
-  else if (before != policies.end())
-    rule.set_cold_after_seconds(before->archive().cold_after_seconds());
+  else
+    op.set_keep_cold_after(true);
   return op;
 }
 

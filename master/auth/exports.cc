@@ -162,10 +162,11 @@ void Exports::Change(const v1::ChangeExportRequest& request, const Requester& re
   v1::MetaOp op;
   op.mutable_change_export()->set_number(*number);
   v1::Export& guest_export = *op.mutable_change_export()->mutable_export_();
-  guest_export = identities->at(*number).export_();
-  if (request.rights() != v1::RIGHTS_UNSPECIFIED) guest_export.set_rights(request.rights());
-  if (request.has_owner()) *guest_export.mutable_owner() = request.owner();
-  if (request.no_owner()) guest_export.clear_owner();
+  guest_export.set_rights(request.rights());
+  if (request.has_owner() && !request.no_owner()) *guest_export.mutable_owner() = request.owner();
+  // The other fields are read when the operation is applied, after any concurrent change.
+  op.mutable_change_export()->set_keep_rights(request.rights() == v1::RIGHTS_UNSPECIFIED);
+  op.mutable_change_export()->set_keep_owner(!request.has_owner() && !request.no_owner());
   log_.Propose(std::move(op), [this, by = requester.name, done = std::move(done)](
                                   const absl::StatusOr<v1::MetaResult>& changed) mutable {
     if (!changed.ok()) return std::move(done)(changed.status());

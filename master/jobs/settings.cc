@@ -178,7 +178,11 @@ void Settings::Log(const SettingSpec& spec, std::optional<uint64_t> value, std::
   op.set_now_ns(clock_.WallNanos());
   op.mutable_change_setting()->set_name(std::string(spec.name));
   if (value) op.mutable_change_setting()->set_value(*value);
-  log_.Propose(std::move(op), then());
+  log_.Propose(std::move(op),
+               [done = std::move(done)](const absl::StatusOr<v1::MetaResult>& result) mutable {
+                 std::move(done)(result.ok() && result->has_error() ? FromProto(result->error())
+                                                                    : result.status());
+               });
 }
 
 void Settings::Change(const v1::ChangeSettingRequest& request, std::string host, Done done) {

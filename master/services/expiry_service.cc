@@ -3,6 +3,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
+#include "absl/synchronization/notification.h"
 #include "common/executor.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
@@ -78,15 +80,22 @@ class ExpiryService final : public v1::Expiry::CallbackService {
     v1::MetaOp op;
     op.set_now_ns(context_.clock.WallNanos());
     *op.mutable_set_expiry() = change->op;
+    // The new rule keeps limits of the one that was read above, so the next request must not read
+    // the rule before this one is applied.
+    absl::Notification finished;
+    absl::Cleanup finish = [&finished] {
+      finished.Notify();
+    };  // also if the log drops the callback
     ChangeRule<v1::SetExpiryResponse>(
         context_, std::move(op),
         {"expiry-changed", ClusterEvent::Level::kInfo,
          StrCat("expiry of ", request.path(), " ", Describe(change->op), " by ", CallerOf(call))},
-        [reply = std::move(reply), response = std::move(change->response)](
-            const absl::StatusOr<v1::SetExpiryResponse>& logged) mutable {
+        [reply = std::move(reply), response = std::move(change->response),
+         finish = std::move(finish)](const absl::StatusOr<v1::SetExpiryResponse>& logged) mutable {
           if (!logged.ok()) return std::move(reply)(logged.status());
           std::move(reply)(std::move(response));
         });
+    finished.WaitForNotification();
   }
 
   const LeaderContext context_;

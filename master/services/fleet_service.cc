@@ -27,7 +27,8 @@ bool IsReadOnly(const v1::DrainRequest& request) {
   return request.action() == v1::DrainRequest::LOOK;
 }
 bool IsReadOnly(const v1::BalanceRequest& request) {
-  return request.balancing() == v1::BalanceRequest::AS_IT_IS && request.threshold_percent() == 0;
+  return request.balancing() == v1::BalanceRequest::AS_IT_IS && request.threshold_percent() == 0 &&
+         request.scatter_width() == 0;
 }
 bool IsReadOnly(const v1::RepairRequest& request) { return request.bytes_per_second() == 0; }
 bool IsReadOnly(const v1::SafeModeRequest& request) { return !request.leave(); }

@@ -58,7 +58,7 @@ void Fleet::ApplySettings(const v1::FleetSettings& settings) {
 
 void Fleet::Change(v1::FleetSettings settings, const std::string& host,
                    absl::AnyInvocable<void(const absl::Status&) &&> then) {
-  if (settings.SerializeAsString() == settings_.SerializeAsString())
+  if (stores_in_flight_ == 0 && settings.SerializeAsString() == settings_.SerializeAsString())
     return std::move(then)(absl::OkStatus());
   LOG(WARNING) << "audit: fleet settings: " << settings.ShortDebugString() << " by=" << host;
   Store(std::move(settings), std::move(then));
@@ -69,6 +69,7 @@ void Fleet::Store(v1::FleetSettings settings,
   v1::MetaOp op;
   *op.mutable_set_fleet()->mutable_settings() = settings;
   components_.copyset_driver.Save(*op.mutable_set_fleet()->mutable_settings());
+  proposed_ = settings;
   ++stores_in_flight_;
   cluster_.Propose(std::move(op),
                    [this, settings = std::move(settings), then = std::move(then)](
@@ -102,7 +103,12 @@ void Fleet::Balance(const v1::BalanceRequest& request, std::string host,
         MakeError(v1::INVALID, StrCat("the scatter width must be between ", kMinScatterWidth,
                                       " and ", kMaxScatterWidth)));
   absl::MutexLock lock(&cluster_.mutex);
-  v1::FleetSettings settings = settings_;
+  if (request.balancing() == v1::BalanceRequest::AS_IT_IS && !request.threshold_percent() &&
+      !request.scatter_width()) {
+    components_.balancer_driver.Expedite();
+    return cluster_.Answer(std::move(done), BalanceStatus());
+  }
+  v1::FleetSettings settings = LatestSettings();
   if (request.balancing() != v1::BalanceRequest::AS_IT_IS)
     settings.set_balancing_off(request.balancing() == v1::BalanceRequest::OFF);
   if (request.threshold_percent()) settings.set_threshold_percent(request.threshold_percent());
@@ -135,8 +141,9 @@ void Fleet::Repair(const v1::RepairRequest& request, std::string host,
         std::move(done),
         MakeError(v1::INVALID, "the repair rate must be at least 1 MiB per second"));
   absl::MutexLock lock(&cluster_.mutex);
-  v1::FleetSettings settings = settings_;
-  if (request.bytes_per_second()) settings.set_copy_bytes_per_second(request.bytes_per_second());
+  if (!request.bytes_per_second()) return cluster_.Answer(std::move(done), RepairStatus());
+  v1::FleetSettings settings = LatestSettings();
+  settings.set_copy_bytes_per_second(request.bytes_per_second());
   Change(std::move(settings), host,
          [this, done = std::move(done)](const absl::Status& status) CLUSTER_LOCKED mutable {
            if (!status.ok()) return cluster_.Answer(std::move(done), status);

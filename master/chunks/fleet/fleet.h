@@ -56,7 +56,12 @@ class Fleet final : public FleetControl {
 
  private:
   void ApplySettings(const v1::FleetSettings& settings) CLUSTER_LOCKED;
-  // Logs the settings if they have changed, and then calls `then` with the mutex held.
+  // Returns the settings as they will be once all changes in flight are logged. A new change must
+  // start from these, or it would undo the others.
+  const v1::FleetSettings& LatestSettings() const CLUSTER_LOCKED {
+    return stores_in_flight_ > 0 ? proposed_ : settings_;
+  }
+  // Logs the settings unless they are in effect already, and then calls `then` with the mutex held.
   void Change(v1::FleetSettings settings, const std::string& host,
               absl::AnyInvocable<void(const absl::Status&) &&> then) CLUSTER_LOCKED;
   // Logs the settings together with the current copysets.
@@ -68,6 +73,7 @@ class Fleet final : public FleetControl {
   ClusterState& cluster_;
   const Components components_;
   v1::FleetSettings settings_ ABSL_GUARDED_BY(cluster_.mutex);  // without the copysets
+  v1::FleetSettings proposed_ ABSL_GUARDED_BY(cluster_.mutex);  // those of the newest store
   int stores_in_flight_ ABSL_GUARDED_BY(cluster_.mutex) = 0;
   // When to store the copysets; nullopt if the metadata has the current ones.
   std::optional<Duration> store_copysets_at_ ABSL_GUARDED_BY(cluster_.mutex);

@@ -76,8 +76,11 @@ absl::Status ApplySetArchiveRule(const v1::SetArchiveRuleOp& request, Operation&
   APPENDFS_RETURN_IF_ERROR(
       ChangePolicy(operation.tables, InodeId(request.inode()), [&](v1::QuotaRecord& policy) {
         widens = (!policy.has_archive() || policy.archive().exempt()) && !request.rule().exempt();
+        v1::ArchiveRule rule = request.rule();
+        if (request.keep_cold_after())
+          rule.set_cold_after_seconds(policy.archive().cold_after_seconds());
         if (request.has_rule())
-          *policy.mutable_archive() = request.rule();
+          *policy.mutable_archive() = rule;
         else
           policy.clear_archive();
       }));

@@ -82,15 +82,16 @@ absl::Status ApplyChangeExport(const v1::ChangeExportOp& request, Operation& ope
     return MakeError(v1::INVALID,
                      StrCat(identity->name(), " is not a guest: the role ",
                             RoleName(identity->role()), " has no directory or rights"));
-  const v1::Rights before = identity->export_().rights();
-  const uint64_t directory = identity->export_().directory();
-  *identity->mutable_export_() = request.export_();
-  identity->mutable_export_()->set_directory(directory);
+  const v1::Export before = identity->export_();
+  v1::Export& after = *identity->mutable_export_() = request.export_();
+  after.set_directory(before.directory());
+  if (request.keep_rights()) after.set_rights(before.rights());
+  if (request.keep_owner() && before.has_owner()) *after.mutable_owner() = before.owner();
   PutIdentity(tables, request.number(), *identity);
   *operation.result.mutable_identity() = *identity;
   operation.result.set_identity_number(request.number());
   // Existing grants stay valid as long as their key does, so reducing rights must revoke the key.
-  if (request.export_().rights() < before)
+  if (after.rights() < before.rights())
     return AddGrantKey(tables, operation.now_ns(), PreviousGrantKey::kRevoke);
   return RaiseStateNumber(tables);
 }
