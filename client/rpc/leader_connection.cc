@@ -24,6 +24,9 @@ constexpr Duration kTakeover = std::chrono::seconds(1);
 constexpr Duration kTryOthers = std::chrono::seconds(1);
 // A deposed leader closes its links well within this time.
 constexpr Duration kDeposedLeaderEnds = std::chrono::seconds(3);
+// The leader is probed once requests have had no response for this long.
+constexpr Duration kStalledAfter = std::chrono::milliseconds(750);
+constexpr Duration kStallCheckInterval = std::chrono::milliseconds(250);
 
 }  // namespace
 
@@ -67,12 +70,15 @@ LeaderConnection::LeaderConnection(std::vector<std::string> configured, Executor
 void LeaderConnection::Stop() {
   std::shared_ptr<MasterCallLink> link;
   std::vector<std::shared_ptr<Waiting>> waiting;
+  std::shared_ptr<MasterProbe> probe;
   {
     absl::MutexLock lock(&mutex_);
     stopped_ = true;
+    probe.swap(probe_);
     link = current_.link;
     waiting.swap(waiting_);
   }
+  probe.reset();
   leaders_->Stop();
   link->Stop();
   for (const auto& one : waiting) one->Call(false);
@@ -91,7 +97,44 @@ LeaderConnection::LeaderLink LeaderConnection::Current() {
     timers_.PostAfter(kDiscoveryDelay, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->FindLeader();
     });
+  if (is_replicated_ && unanswered_since_.load() == Duration::zero()) {
+    unanswered_since_ = clock_.Monotonic();
+    ScheduleStallCheck();
+  }
   return current_;
+}
+
+void LeaderConnection::ScheduleStallCheck() {
+  if (stopped_ || std::exchange(stall_check_scheduled_, true)) return;
+  timers_.PostAfter(kStallCheckInterval, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->CheckStall();
+  });
+}
+
+void LeaderConnection::CheckStall() {
+  std::shared_ptr<MasterProbe> unused;  // destroyed after the lock is released
+  absl::MutexLock lock(&mutex_);
+  stall_check_scheduled_ = false;
+  const Duration since = unanswered_since_;
+  if (since != Duration::zero()) ScheduleStallCheck();
+  const bool is_stalled = since != Duration::zero() && clock_.Monotonic() - since >= kStalledAfter;
+  if (probe_ && (!is_stalled || probe_->address() != announced_leader_)) unused.swap(probe_);
+  if (!is_stalled || stopped_ || announced_leader_.empty()) return;
+  if (!probe_)
+    probe_ =
+        std::make_shared<MasterProbe>(threads_, timers_, clock_, announced_leader_, cluster_uuid_);
+  // A failure may be reported on the timer thread after Stop(), so that path does not use `this`.
+  probe_->Send({}, [this, leaders = leaders_, &clock = clock_,
+                    leader = announced_leader_](const MasterProbe::Result& result) {
+    if (result.responded) {
+      unanswered_since_ = Duration::zero();  // the leader is only slow
+      return;
+    }
+    v1::BrokenLink link;
+    link.set_to(leader);
+    *link.mutable_failing() = result.period.ToAges(clock.Monotonic());
+    leaders->Report(link);
+  });
 }
 
 void LeaderConnection::FindLeader() {
@@ -139,6 +182,7 @@ void LeaderConnection::OnLeaderUpdate(const LeaderWatch::Leader& leader) {
   {
     absl::MutexLock lock(&mutex_);
     if (leader.incarnation < incarnation_) return;
+    announced_leader_ = leader.address;
     // The client is already connected to this leader; the update just uses another address for it.
     if (leader.incarnation == incarnation_ && current_.link->incarnation() == incarnation_) return;
     incarnation_ = leader.incarnation;
@@ -197,6 +241,7 @@ bool LeaderConnection::AcceptResponse(const MasterCallLink& link, uint64_t numbe
     followed_ = 0;
   }
   if (failing_since_.load() != Duration::zero()) failing_since_ = Duration::zero();
+  unanswered_since_ = Duration::zero();
   if (followed_ != number) NotifyListener();
   return true;
 }
@@ -242,6 +287,8 @@ bool LeaderConnection::OnFailed(const LeaderLink& route, const absl::Status& why
   FindLeader();
   const bool expects_update = is_standby || leaders_->IsListening();
   if (expects_update && now < since + kTryOthers) return true;
+  // A slow handshake has its own timeout, and would start over after a switch.
+  if (route.link->is_connecting() && HasReason(why, v1::TIMED_OUT)) return expects_update;
   const std::vector<std::string> known = Known();
   const auto at = std::ranges::find(known, route.link->address());
   if (known.size() > 1)

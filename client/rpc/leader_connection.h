@@ -17,6 +17,7 @@
 #include "common/link/call_link.h"
 #include "common/link/io_threads.h"
 #include "common/link/leader_watch.h"
+#include "common/link/master_probe.h"
 #include "common/security/credentials.h"
 #include "common/status.h"
 
@@ -86,6 +87,9 @@ class LeaderConnection final : public std::enable_shared_from_this<LeaderConnect
   void FindLeader();
   void OnLeaderUpdate(const LeaderWatch::Leader& leader);
   void NotifyListener();
+  // Probes the leader while requests are stalled, and reports failures to the other masters.
+  void CheckStall();
+  void ScheduleStallCheck() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Returns true if a master with a lower incarnation than the known one has responded for so long
   // that it must be the leader. The known one then came from masters that ran on old copies of
   // their data.
@@ -111,6 +115,8 @@ class LeaderConnection final : public std::enable_shared_from_this<LeaderConnect
   std::atomic<bool> is_replicated_{false};  // with several masters, a deposed leader may respond
   // When calls to the master started to fail; zero while they succeed.
   std::atomic<Duration> failing_since_{Duration::zero()};
+  // When the first request after the last response was sent; zero if there is no such request.
+  std::atomic<Duration> unanswered_since_{Duration::zero()};
 
   mutable absl::Mutex mutex_;
   LeaderLink current_ ABSL_GUARDED_BY(mutex_);
@@ -119,6 +125,9 @@ class LeaderConnection final : public std::enable_shared_from_this<LeaderConnect
   Duration leader_changed_at_ ABSL_GUARDED_BY(mutex_){};  // when the newest leader became known
   bool discovering_ ABSL_GUARDED_BY(mutex_) = false;      // leader discovery is running
   bool discovery_scheduled_ ABSL_GUARDED_BY(mutex_) = false;
+  bool stall_check_scheduled_ ABSL_GUARDED_BY(mutex_) = false;
+  std::string announced_leader_ ABSL_GUARDED_BY(mutex_);  // the address that the masters report
+  std::shared_ptr<MasterProbe> probe_ ABSL_GUARDED_BY(mutex_);  // null unless requests are stalled
   // The outdated incarnation that was last passed to KeepsLeading.
   uint64_t older_leader_ ABSL_GUARDED_BY(mutex_) = 0;
   Duration older_leader_since_ ABSL_GUARDED_BY(mutex_){};

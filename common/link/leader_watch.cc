@@ -66,6 +66,19 @@ std::vector<std::string> LeaderWatch::masters() const {
   return masters_;
 }
 
+void LeaderWatch::Report(const v1::BrokenLink& link) {
+  std::vector<std::shared_ptr<LeaderCallLink>> others;
+  {
+    absl::MutexLock lock(&mutex_);
+    for (const auto& [address, peer] : peers_)
+      if (address != link.to()) others.push_back(peer.link);
+  }
+  v1::LeaderCall call;
+  *call.add_broken_links() = link;
+  for (const auto& other : others)
+    other->Call(call, clock_.Monotonic() + kResponseMargin, [](const auto&) {});
+}
+
 void LeaderWatch::Update() {
   std::vector<std::string> begun;
   std::vector<std::shared_ptr<LeaderCallLink>> ended;

@@ -52,6 +52,8 @@ class LeaderWatch final : public std::enable_shared_from_this<LeaderWatch> {
   // Returns true if at least one master holds a long poll, and so will report a new leader.
   bool IsListening() const;
   std::vector<std::string> masters() const;
+  // Reports to the other masters that the caller cannot reach the master `link.to()`. Best effort.
+  void Report(const v1::BrokenLink& link);
 
  private:
   struct Peer {

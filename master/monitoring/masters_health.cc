@@ -16,7 +16,39 @@ std::string Describe(const v1::MasterState& master) {
   return StrCat("master ", master.member().address());
 }
 
+bool IsCutOffFromLeader(const v1::ListMastersResponse& list, const std::string& address) {
+  const auto leader = std::ranges::find_if(list.masters(), &v1::MasterState::leads);
+  if (leader == list.masters().end()) return false;
+  return std::ranges::any_of(list.broken_links(), [&](const v1::BrokenLink& link) {
+    return link.from_master() &&
+           std::minmax(link.from(), link.to()) == std::minmax(address, leader->member().address());
+  });
+}
+
+// Advises removing a master only if nothing suggests that it is running.
+std::string DescribeDown(const v1::MasterState& master) {
+  if (master.running())
+    return StrCat(Describe(master),
+                  " is running, but does not respond to the leader: check its log, and the network "
+                  "between the two");
+  return StrCat(Describe(master), " is down: restart it; if it is permanently lost, ",
+                "start another master with --join, then run 'appendfs admin masters remove ",
+                master.member().address(), "'");
+}
+
 }  // namespace
+
+std::string DescribeLinkEnds(const v1::BrokenLink& link) {
+  return link.from_master() ? StrCat("masters ", link.from(), " and ", link.to())
+                            : StrCat("the client host ", link.from(), " and master ", link.to());
+}
+
+std::string DescribeBrokenLink(const v1::BrokenLink& link) {
+  return StrCat("the link between ", DescribeLinkEnds(link), " is broken",
+                link.from_master() ? ", although both are running"
+                                   : ", so metadata operations on that host block",
+                ": check the network and the firewalls between them");
+}
 
 bool IsDown(const v1::MasterState& master) {
   if (master.rolled_back()) return true;
@@ -25,7 +57,7 @@ bool IsDown(const v1::MasterState& master) {
 
 std::string DescribeRollback(const v1::MasterState& master) {
   return StrCat(Describe(master), " is refused because its data directory is an old copy: start ",
-                "it with its newest data directory, or with an empty directory and --join");
+                "it with its newest data directory, or move the directory aside and use --join");
 }
 
 std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list) {
@@ -34,24 +66,26 @@ std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list)
     found.push_back(problems::Make(kind, std::move(text)));
   };
   int voters = 0, present = 0;
+  bool any_stopped = false;
   for (const v1::MasterState& master : list.masters()) {
     voters += master.member().votes();
     present += master.member().votes() && !IsDown(master);
+    any_stopped |= IsDown(master) && (!master.running() || master.rolled_back());
   }
   const int majority = voters / 2 + 1;
   if (voters > 2 && present <= majority)
     add(problems::kQuorumAtRisk,
         StrCat(present, " of ", voters,
                " masters are left: if one more fails, the quorum is lost and ",
-               "metadata operations block; restart the masters that are down"));
+               "metadata operations block",
+               any_stopped ? "; restart the masters that are down" : ""));
+  for (const v1::BrokenLink& link : list.broken_links())
+    add(problems::kLinkBroken, DescribeBrokenLink(link));
   for (const v1::MasterState& master : list.masters())
     if (master.rolled_back())
       add(problems::kMasterRefused, DescribeRollback(master));
-    else if (IsDown(master))
-      add(problems::kMasterDown,
-          StrCat(Describe(master), " is down: restart it; if it is permanently lost, ",
-                 "start another master with --join, then run 'appendfs ", "admin masters remove ",
-                 master.member().address(), "'"));
+    else if (IsDown(master) && !IsCutOffFromLeader(list, master.member().address()))
+      add(problems::kMasterDown, DescribeDown(master));
   for (const v1::MasterState& master : list.masters())
     if (!IsDown(master) && master.behind() >= kFarBehind)
       add(problems::kMasterBehind,

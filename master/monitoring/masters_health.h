@@ -18,6 +18,11 @@ bool IsDown(const v1::MasterState& master);
 // Explains why a rolled-back master is refused, and the remedy.
 std::string DescribeRollback(const v1::MasterState& master);
 
+// Names both ends of a link, as in "masters m1:9400 and m2:9400".
+std::string DescribeLinkEnds(const v1::BrokenLink& link);
+// Explains a broken link, and the remedy.
+std::string DescribeBrokenLink(const v1::BrokenLink& link);
+
 // Returns the problems of the masters, most severe first. `list` must come from the leader.
 std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list);
 

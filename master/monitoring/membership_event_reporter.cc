@@ -1,5 +1,6 @@
 #include "master/monitoring/membership_event_reporter.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/str_cat.h"
@@ -46,6 +47,29 @@ void MembershipEventReporter::Update(const v1::ListMastersResponse& masters) {
       Emit("master-removed", ClusterEvent::Level::kInfo,
            StrCat("master ", master.address, " was removed"));
   known_ = std::move(now);
+  UpdateLinks(masters);
+}
+
+void MembershipEventReporter::UpdateLinks(const v1::ListMastersResponse& masters) {
+  std::map<std::string, v1::BrokenLink> now;
+  for (const v1::BrokenLink& link : masters.broken_links()) {
+    const std::string ends = DescribeLinkEnds(link);
+    if (!broken_links_.contains(ends))
+      Emit("link-broken", ClusterEvent::Level::kWarning, DescribeBrokenLink(link));
+    now[ends] = link;
+  }
+  const auto is_running = [&](const std::string& address) {
+    return std::ranges::any_of(masters.masters(), [&](const v1::MasterState& master) {
+      return master.member().address() == address && master.running();
+    });
+  };
+  // A link also leaves the list when one of its masters goes down, which restores nothing.
+  for (const auto& [ends, link] : broken_links_)
+    if (!now.contains(ends) && is_running(link.to()) &&
+        (!link.from_master() || is_running(link.from())))
+      Emit("link-restored", ClusterEvent::Level::kInfo,
+           StrCat("the link between ", ends, " is no longer reported as broken"));
+  broken_links_ = std::move(now);
 }
 
 }  // namespace appendfs

@@ -10,8 +10,8 @@
 namespace appendfs {
 
 // Emits an event when a master joins, is removed, goes down, comes back, or has metadata that
-// differs from the majority's. Runs on the leader, for as long as it is the leader. Not
-// thread-safe.
+// differs from the majority's, and when a link to a master breaks or is restored. Runs on the
+// leader, for as long as it is the leader. Not thread-safe.
 class MembershipEventReporter {
  public:
   explicit MembershipEventReporter(ClusterEvents& events)
@@ -27,10 +27,13 @@ class MembershipEventReporter {
     bool down = false, differs = false, rolled_back = false;
   };
   void Emit(const char* kind, ClusterEvent::Level level, const std::string& text);
+  void UpdateLinks(const v1::ListMastersResponse& masters);
 
   ClusterEvents& events_;
   // The last state of each master, keyed by member ID; empty before the first update.
   std::map<uint64_t, Known> known_;
+  // The links that were reported as broken, by the description of their ends.
+  std::map<std::string, v1::BrokenLink> broken_links_;
 };
 
 }  // namespace appendfs

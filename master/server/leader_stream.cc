@@ -27,18 +27,20 @@ absl::Status LeaderStream::OnHello(const FrameParser::Frame& frame) {
 
 absl::Status LeaderStream::OnMessage(const FrameParser::Frame& frame) {
   APPENDFS_ASSIGN_OR_RETURN(const auto call, ParseHeader<v1::LeaderCall>(frame));
+  for (const v1::BrokenLink& link : call.broken_links()) links_.OnClientReport(peer_host_, link);
   waiting_.fetch_add(1);
   const Duration timeout = std::chrono::milliseconds(call.patience_ms());
   tracker_.WaitForLeader(
       call.newer_than(), std::min(timeout, kMaxLongPollTimeout),
-      [self = std::static_pointer_cast<LeaderStream>(shared_from_this()),
-       id = call.id()](const LeaderTracker::Leader& leader) { self->Answer(id, leader); });
+      [self = std::static_pointer_cast<LeaderStream>(shared_from_this()), id = call.id(),
+       with_links = call.wants_broken_links() && may_be_master_](
+          const LeaderTracker::Leader& leader) { self->Answer(id, leader, with_links); });
   return absl::OkStatus();
 }
 
 bool LeaderStream::Admitted() { return waiting_.load() < kMaxPendingRequests; }
 
-void LeaderStream::Answer(uint64_t id, const LeaderTracker::Leader& leader) {
+void LeaderStream::Answer(uint64_t id, const LeaderTracker::Leader& leader, bool with_links) {
   const v1::ListMastersResponse all = masters_.List();
   replies().AddSeparate([&](auto& outgoing) {
     v1::LeaderAnswer& answer = outgoing.header;
@@ -47,6 +49,7 @@ void LeaderStream::Answer(uint64_t id, const LeaderTracker::Leader& leader) {
     answer.set_leader(leader.address);
     for (const v1::MasterState& master : all.masters())
       answer.add_masters(master.member().address());
+    if (with_links) links_.FillAnswer(answer);
   });
   waiting_.fetch_sub(1);
   Pump();

@@ -6,22 +6,28 @@
 #include <utility>
 
 #include "common/link/server_stream.h"
+#include "common/util/address.h"
 #include "master/base/known_masters.h"
 #include "master/server/leader_tracker.h"
+#include "master/server/master_link_table.h"
 #include "proto/masters.pb.h"
 
 namespace appendfs {
 
-// The server side of a connection on which a peer asks for the current leader (LeaderCall).
-// `tracker` and `masters` must outlive it.
+// The server side of a connection on which a peer asks for the current leader (LeaderCall). It
+// also carries probes and reports of broken links. `tracker`, `masters` and `links` must outlive
+// it.
 class LeaderStream final : public ServerStream<v1::LeaderAnswer> {
  public:
   // `cluster_uuid` identifies this master's cluster.
   LeaderStream(std::shared_ptr<FrameLink> link, LeaderTracker& tracker, const KnownMasters& masters,
-               std::string cluster_uuid)
-      : ServerStream(std::move(link)),
+               MasterLinkTable& links, std::string cluster_uuid)
+      : ServerStream(link),
+        peer_host_(SplitAddress(link->address()).first),
+        may_be_master_(!link->peer() || link->peer()->role == v1::ROLE_MASTER),
         tracker_(tracker),
         masters_(masters),
+        links_(links),
         cluster_uuid_(std::move(cluster_uuid)) {}
 
  private:
@@ -30,10 +36,13 @@ class LeaderStream final : public ServerStream<v1::LeaderAnswer> {
   bool Admitted() override;
   void OnEnded() override {}
 
-  void Answer(uint64_t id, const LeaderTracker::Leader& leader);
+  void Answer(uint64_t id, const LeaderTracker::Leader& leader, bool with_links);
 
+  const std::string peer_host_;
+  const bool may_be_master_;  // only masters may learn the addresses of clients
   LeaderTracker& tracker_;
   const KnownMasters& masters_;
+  MasterLinkTable& links_;
   const std::string cluster_uuid_;
   std::atomic<int> waiting_{0};
 };

@@ -20,6 +20,7 @@
 #include "master/server/identity_updater.h"
 #include "master/server/leader_state.h"
 #include "master/server/leader_tracker.h"
+#include "master/server/master_link_table.h"
 #include "master/server/master_options.h"
 #include "master/server/master_port.h"
 #include "master/server/waiting_servers.h"
@@ -49,6 +50,7 @@ struct ProcessContext {
   const KnownMasters& masters;
   LeaderTracker& tracker;
   WaitingServers& waiting;
+  MasterLinkTable& link_table;
   Revocable<LeaderState>& leading;
   Revocable<ReplicatedMaster>& member;
   MasterPort& port;

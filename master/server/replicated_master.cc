@@ -24,6 +24,7 @@ namespace {
 
 constexpr int kConsensusThreads = 2;
 constexpr Duration kCheckInterval = std::chrono::seconds(1);
+constexpr Duration kMasterProbeInterval = std::chrono::milliseconds(500);
 constexpr Duration kLogPinRenewal = std::chrono::minutes(1);
 
 }  // namespace
@@ -46,6 +47,7 @@ absl::StatusOr<std::unique_ptr<ReplicatedMaster>> ReplicatedMaster::Start(
   context.member.Publish(*self);
   follow();
   self->watch_->Post([self, &watch = *self->watch_] { self->PeriodicCheck(watch); });
+  self->watch_->Post([self, &watch = *self->watch_] { self->ProbeMasters(watch); });
   return master;
 }
 
@@ -104,11 +106,36 @@ void ReplicatedMaster::PeriodicCheck(Executor& watch) {
     transfer_policy_.Reset();
   } else {
     if (!event_reporter_) event_reporter_.emplace(context_.events);
-    const v1::ListMastersResponse masters = member_->List();
+    v1::ListMastersResponse masters = member_->List();
+    context_.link_table.FillList(masters);
     event_reporter_->Update(masters);
     MaybeTransferLeadership(masters);
   }
   watch.PostAfter(kCheckInterval, [this, &watch] { PeriodicCheck(watch); });
+}
+
+void ReplicatedMaster::ProbeMasters(Executor& watch) {
+  std::vector<std::string> addresses;
+  const v1::MasterList list = member_->masters();
+  for (const v1::MasterMember& master : list.masters())
+    addresses.push_back(MemberId(master.member_id()) == member_->self() ? address_
+                                                                        : master.address());
+  context_.link_table.Update(address_, addresses);
+  std::erase_if(probes_,
+                [&](const auto& one) { return std::ranges::count(addresses, one.first) == 0; });
+  v1::LeaderCall call;
+  call.set_wants_broken_links(true);
+  for (const std::string& address : addresses) {
+    if (address == address_) continue;
+    std::shared_ptr<MasterProbe>& probe = probes_[address];
+    if (!probe)
+      probe = std::make_shared<MasterProbe>(context_.links, context_.timers, context_.clock,
+                                            address, cluster_uuid());
+    probe->Send(call, [&table = context_.link_table, address](const MasterProbe::Result& result) {
+      table.OnProbe(address, result);
+    });
+  }
+  watch.PostAfter(kMasterProbeInterval, [this, &watch] { ProbeMasters(watch); });
 }
 
 // Transfers the leadership if another master is better suited. In particular, new metadata needs a
@@ -150,6 +177,8 @@ LeaderTransferPolicy::ServerReachability ReplicatedMaster::CountReachability(
 
 void ReplicatedMaster::StopRaft() {
   watch_.reset();
+  probes_.clear();
+  context_.link_table.Update(address_, {});
   leader_poller_->SetLeader("");
   StepDown();
   context_.port.RunMembersOn(nullptr);

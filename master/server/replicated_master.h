@@ -3,12 +3,14 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "absl/functional/any_invocable.h"
 #include "common/executor.h"
+#include "common/link/master_probe.h"
 #include "common/status.h"
 #include "master/base/leader_lease.h"
 #include "master/monitoring/membership_event_reporter.h"
@@ -74,6 +76,8 @@ class ReplicatedMaster final : LeaderLease {
   // Publishes this master's status and, on the leader, reports membership events and considers a
   // leadership transfer. Runs once per second on `watch`.
   void PeriodicCheck(Executor& watch);
+  // Probes the other masters, to find broken links. Runs twice per second on `watch`.
+  void ProbeMasters(Executor& watch);
   void MaybeTransferLeadership(const v1::ListMastersResponse& masters);
   LeaderTransferPolicy::ServerReachability CountReachability(
       const v1::ListMastersResponse& masters) const;
@@ -96,7 +100,8 @@ class ReplicatedMaster final : LeaderLease {
 
   // Emits membership events. Set only on the leader, and used only by PeriodicCheck().
   std::optional<MembershipEventReporter> event_reporter_;
-  LeaderTransferPolicy transfer_policy_;  // updated only by PeriodicCheck()
+  LeaderTransferPolicy transfer_policy_;                        // updated only by PeriodicCheck()
+  std::map<std::string, std::shared_ptr<MasterProbe>> probes_;  // used only by ProbeMasters()
   std::unique_ptr<Executor> watch_;
   std::unique_ptr<Executor> thread_;  // declared last because it uses the other members
 };

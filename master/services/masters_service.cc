@@ -30,8 +30,11 @@ class MastersService final : public v1::Masters::CallbackService {
 
   Reactor* List(Context* context, const v1::ListMastersRequest* request,
                 v1::ListMastersResponse* response) override {
-    return AnswerOperator(context, *request, response,
-                          [&](auto reply) { std::move(reply)(masters_.List()); });
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      v1::ListMastersResponse list = masters_.List();
+      list.clear_broken_links();
+      std::move(reply)(std::move(list));
+    });
   }
   Reactor* Begin(Context*, const v1::BeginMastersRequest* request,
                  v1::BeginMastersResponse* response) override {

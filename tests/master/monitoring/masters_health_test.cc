@@ -53,6 +53,22 @@ TEST(JudgeMastersTest, OneOfThreeDown_WarnsAboutQuorum) {
                                                     HasSubstr("masters remove m3:9400"))));
 }
 
+TEST(JudgeMastersTest, CutOffFromTheLeader_NamesTheLinkAndAdvisesNoRemoval) {
+  v1::ListMastersResponse list = Masters(3);
+  MakeUnreachable(*list.mutable_masters(2));
+  list.mutable_masters(2)->set_running(true);
+  EXPECT_THAT(ProblemTexts(list),
+              ElementsAre(Not(HasSubstr("restart")),
+                          AllOf(HasSubstr("m3:9400 is running"), Not(HasSubstr("remove")))));
+  v1::BrokenLink& link = *list.add_broken_links();
+  link.set_from("m1:9400");
+  link.set_to("m3:9400");
+  link.set_from_master(true);
+  EXPECT_THAT(ProblemTexts(list), ElementsAre(HasSubstr("2 of 3 masters are left"),
+                                              HasSubstr("masters m1:9400 and m3:9400 is broken")));
+  EXPECT_EQ(FindMasterProblems(list).back().kind(), "link-broken");
+}
+
 TEST(JudgeMastersTest, RolledBack_DoesNotCountAndNamesTheRemedy) {
   v1::ListMastersResponse list = Masters(3);
   list.mutable_masters(2)->set_reachable(false);

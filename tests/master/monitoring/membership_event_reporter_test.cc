@@ -53,5 +53,24 @@ TEST_F(MembershipEventReporterTest, Update_NewLeader_ReportsUnreachableMaster) {
   EXPECT_EQ(Update({1, 2, 3}, 1), Kinds{"master-away"});
 }
 
+TEST_F(MembershipEventReporterTest, Update_BrokenLink_IsRestoredOnlyIfItsMasterRuns) {
+  const auto update = [this](bool is_broken, bool is_running) {
+    v1::ListMastersResponse list;
+    v1::MasterState& master = *list.add_masters();
+    master.mutable_member()->set_address("m1");
+    master.set_reachable(true);
+    master.set_running(is_running);
+    if (is_broken) list.add_broken_links()->set_to("m1");
+    emitted_.clear();
+    reporter_.Update(list);
+    return emitted_;
+  };
+  EXPECT_EQ(update(true, true), Kinds{"link-broken"});
+  EXPECT_EQ(update(true, true), Kinds());
+  EXPECT_EQ(update(false, true), Kinds{"link-restored"});
+  EXPECT_EQ(update(true, true), Kinds{"link-broken"});
+  EXPECT_EQ(update(false, false), Kinds());
+}
+
 }  // namespace
 }  // namespace appendfs

@@ -172,7 +172,7 @@ class PagesTest : public MasterFixture {
   }
 
   const std::unique_ptr<FileSystem> fs_ = MakePosixFileSystem();
-  const SystemClock wall_;
+  const SystemClock wall_{};
   EventLog events_{*fs_, "/nowhere", wall_};
   RateSampler rates_{[this] { return chunks_.ListServers(); }, wall_};
   TextBytes bytes_;

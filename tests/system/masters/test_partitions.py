@@ -1,6 +1,7 @@
 """Three masters on hosts of their own, with a network that is broken in part."""
 
 import os
+import signal
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 from chaos import network
 from chaos.hosts import Hosts
 from masters.bench import leader_of
+from tools import wait_until
 
 pytestmark = pytest.mark.several_masters
 
@@ -35,3 +37,23 @@ def test_a_leader_that_only_the_other_masters_reach_hands_over(hosts: Hosts) -> 
     assert leader_of(hosts) != leader
     leader_log = (hosts.dir / "log" / f"{leader}.log").read_text()
     assert "0 chunkservers can reach this master" in leader_log
+
+
+@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
+def test_a_leader_that_fails_and_returns_is_no_broken_link(
+    hosts: Hosts, fault: signal.Signals
+) -> None:
+    def problems() -> set[str]:
+        kinds = {one["kind"] for one in hosts.admin_status()["problems"]}
+        if "link-broken" in kinds:
+            pytest.fail(f"a broken link was reported: {hosts.admin_status()['reasons']}")
+        return kinds
+
+    leader = leader_of(hosts)
+    hosts.signal(leader, fault)
+    (Path(hosts.mount_points[0]) / "new.log").touch()
+    wait_until(lambda: "master-down" in problems())
+    hosts.signal(leader, signal.SIGCONT)
+    hosts.start(leader)
+    wait_until(lambda: not problems())
+    assert "link between" not in hosts.cli("admin", "events").stdout
