@@ -53,8 +53,9 @@ absl::StatusOr<std::unique_ptr<const ConsensusLog>> ReadConsensusLog(FileSystem&
 // master that joins.
 absl::Status CreateConsensusLog(FileSystem& files, const std::string& data_dir,
                                 const ConsensusLog::Self& self, LogPosition start);
-// Removes the Raft log, which makes this a standalone master. The tables must have been flushed;
-// reopen them with OpenRocksDbTables(). Returns OK if there is no log.
+// Removes the Raft log, which makes this a standalone master. No other master may be left, and the
+// tables must have been flushed; reopen them with OpenRocksDbTables(). Returns OK if there is no
+// log.
 absl::Status RemoveConsensusLog(FileSystem& files, const std::string& data_dir);
 
 }  // namespace appendfs

@@ -1,4 +1,5 @@
 #include "master/raft/etcd_raft_node.h"
+#include "master/raft/master_list.h"
 
 #include <glog/logging.h>
 
@@ -175,8 +176,7 @@ void EtcdRaftNode::Check() {
   // Continuing would violate the guarantees that this master has given to the others.
   LOG(FATAL) << "the Raft log of master " << self_
              << " is inconsistent with the other masters: " << state_.failure
-             << " (if its data directory is damaged or an old copy, remove this master and join it "
-                "again with an empty data directory)";
+             << "; its data directory may be damaged or an old copy: " << kRejoinAdvice;
 }
 
 }  // namespace appendfs

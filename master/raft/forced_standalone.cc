@@ -58,12 +58,18 @@ absl::StatusOr<std::unique_ptr<ForcedStandalone>> ForcedStandalone::Read(
     FileSystem& files, const std::string& data_dir) {
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<const ConsensusLog> log,
                             ReadConsensusLog(files, data_dir));
-  if (!log)
-    return MakeError(v1::INVALID, StrCat("the master in ", data_dir,
-                                         " is already standalone: start it normally"));
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<KeyValueReader> tables, ReadRocksDbTables(data_dir));
   std::unique_ptr<ForcedStandalone> survivor(
       new ForcedStandalone(files, data_dir, std::move(tables)));
+  if (!log) {
+    APPENDFS_RETURN_IF_ERROR(CheckMayRunStandalone(files, data_dir, survivor->latest_));
+    if (CheckNotSuperseded(files, data_dir).ok())
+      return MakeError(v1::INVALID, StrCat("the master in ", data_dir,
+                                           " is already standalone: start it normally"));
+    APPENDFS_ASSIGN_OR_RETURN(const TablesId id, ReadTablesId(survivor->latest_));
+    survivor->self_.cluster_uuid = id.cluster_uuid;
+    return survivor;
+  }
   survivor->self_ = log->self();
   APPENDFS_ASSIGN_OR_RETURN(survivor->masters_, GetMasters(survivor->latest_));
   APPENDFS_ASSIGN_OR_RETURN(survivor->position_, GetLogPosition(survivor->latest_));
@@ -128,6 +134,7 @@ absl::Status ForcedStandalone::ForceStandalone(uint64_t now_ns) {
   // This is the commit point: tables without a log position belong to a standalone master.
   APPENDFS_RETURN_IF_ERROR(MoveTables(files_, data_dir_, restored->number(), LogPosition()));
   APPENDFS_RETURN_IF_ERROR(RemoveConsensusLog(files_, data_dir_));
+  APPENDFS_RETURN_IF_ERROR(ClearSuperseded(files_, data_dir_));
   return RemoveTables(data_dir_, old.number);
 }
 

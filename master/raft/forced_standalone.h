@@ -18,11 +18,13 @@ namespace appendfs {
 // to disk. Not thread-safe.
 class ForcedStandalone {
  public:
-  // Reads a master's data directory. Returns INVALID if the master is already standalone, or the
+  // Reads a master's data directory. Returns INVALID if the master is already standalone and not
+  // superseded (data_directory.h), or the
   // errors of opening the log, the tables and the Raft node.
   static absl::StatusOr<std::unique_ptr<ForcedStandalone>> Read(FileSystem& files,
                                                                 const std::string& data_dir);
 
+  // The member id is null for a superseded standalone master.
   const ConsensusLog::Self& self() const { return self_; }
   const v1::MasterList& masters() const { return masters_; }
   LogPosition position() const { return position_; }

@@ -32,20 +32,34 @@ void RemoveMember(v1::MasterList& masters, uint64_t member) {
 absl::Status CheckNotRemoved(const v1::MasterList& masters, MemberId master) {
   if (master.value() >= masters.next_member_id() || FindMember(masters, master))
     return absl::OkStatus();
-  return MakeError(v1::WRONG_SERVER, StrCat("master ", master,
-                                            " was removed from its cluster: to add it back, join "
-                                            "it again with an empty data directory"));
+  return MakeError(
+      v1::WRONG_SERVER,
+      StrCat("master ", master, " was removed from its cluster; to add it back: ", kRejoinAdvice));
 }
 
 absl::Status CheckBelongs(const v1::MasterList& masters, const v1::ConsensusHello& hello) {
   const uint64_t ours = masters.generation(), theirs = hello.generation();
   // A master that is joining does not know the generation yet, and sends 0.
   if (theirs != 0 && theirs < ours)
-    return MakeError(v1::STALE_COMMAND,
-                     "this master is obsolete, because the cluster was recovered without it: join "
-                     "it again with an empty data directory");
+    return MakeError(
+        v1::STALE_COMMAND,
+        StrCat("this master is obsolete, because the cluster was recovered without it: ",
+               kRejoinAdvice));
   if (theirs > ours) return absl::OkStatus();
   return CheckNotRemoved(masters, MemberId(hello.from()));
+}
+
+absl::Status CheckNotOutdated(const v1::MasterList& masters, const v1::ConsensusHello& hello) {
+  const uint64_t ours = masters.generation(), theirs = hello.generation();
+  const bool is_unknown = ours != 0 && theirs == ours && hello.from() >= masters.next_member_id();
+  if (theirs <= ours && !is_unknown) return absl::OkStatus();
+  return MakeError(
+      v1::STALE_COMMAND,
+      StrCat("this master must not serve alone, because its data directory is an old copy from "
+             "before master ",
+             hello.address(), " joined the cluster. Start it with its newest data directory, or, ",
+             kRejoinAdvice,
+             ". If all other masters are permanently lost, see appendfs-master --alone"));
 }
 
 }  // namespace appendfs

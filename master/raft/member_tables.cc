@@ -13,6 +13,7 @@
 #include "common/str_cat.h"
 #include "master/state/format.h"
 #include "master/storage/data_directory.h"
+#include "master/storage/rocksdb_tables.h"
 #include "master/tables/layout.h"
 
 namespace appendfs {
@@ -50,8 +51,7 @@ std::optional<std::string> NewSetting(const Overlay& changes, std::string_view k
 
 absl::StatusOr<std::unique_ptr<MemberTables>> MemberTables::Open(
     FileSystem& files, const std::string& data_dir, std::unique_ptr<ChunkMapCache> image) {
-  APPENDFS_ASSIGN_OR_RETURN(const TablesLocation where, FindTables(files, data_dir));
-  APPENDFS_RETURN_IF_ERROR(RemoveStaleTables(data_dir, where.number));
+  APPENDFS_ASSIGN_OR_RETURN(const TablesLocation where, LocateTables(files, data_dir));
   APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<StoredTables> stored,
                             StoredTables::Open(data_dir, where.number, /*keep=*/true));
   DurableTables& tables = stored->tables();
@@ -69,6 +69,14 @@ absl::StatusOr<std::unique_ptr<MemberTables>> MemberTables::Open(
   LogSettings settings;
   APPENDFS_ASSIGN_OR_RETURN(settings.masters, GetMasters(tables));
   APPENDFS_ASSIGN_OR_RETURN(settings.position, GetLogPosition(tables));
+  // The Raft log is discarded up to the snapshot's position, so a wrong one must not be used.
+  if (settings.position.index < where.snapshot_position.index)
+    return MakeError(v1::INPUT_OUTPUT,
+                     StrCat("metadata in ", data_dir, " is damaged: it ends at Raft index ",
+                            settings.position.index, ", but the file ", data_dir,
+                            "/tables records a snapshot at index ", where.snapshot_position.index,
+                            ". ", kDamageRemedy));
+  APPENDFS_RETURN_IF_ERROR(RemoveStaleTables(data_dir, where.number));
   return std::unique_ptr<MemberTables>(new MemberTables(files, data_dir, std::move(image),
                                                         std::move(stored), where.snapshot_position,
                                                         std::move(settings)));

@@ -25,6 +25,9 @@ constexpr Duration kSecond = std::chrono::seconds(1);
 // take minutes.
 constexpr Duration kSnapshotStallTimeout = std::chrono::seconds(1);
 constexpr Duration kRepeatRollbackError = std::chrono::minutes(1);
+// How long a master must have been without a leader before it accepts that it was removed. This
+// is several elections.
+constexpr Duration kAcceptRemovalAfter = std::chrono::seconds(3);
 
 v1::ConsensusHello HelloOf(const ConsensusLog::Self& self, const std::string& address) {
   v1::ConsensusHello hello;
@@ -66,14 +69,7 @@ RaftMember::RaftMember(const Dependencies& dependencies, Options options,
       self_(dependencies.log.self()),
       links_(dependencies.links, clock_, HelloOf(self_, options_.address),
              [this, &links = dependencies.links](const absl::Status& refusal) {
-               if (HasReason(refusal, v1::WRONG_SERVER) || HasReason(refusal, v1::STALE_COMMAND))
-                 return Fail(refusal);
-               LOG_EVERY_N(WARNING, 100)
-                   << "refused by another master: "
-                   << (HasReason(refusal, v1::ACCESS_DENIED) && !HasIdentity(links)
-                           ? "the cluster was closed while this master was down. Start it once "
-                             "with --join and a join token from 'appendfs admin invite master'"
-                           : refusal.message());
+               OnRefused(refusal, HasIdentity(links));
              }),
       core_(std::make_unique<ConsensusCore>(self_.member, std::move(engine), persisted,
                                             dependencies.tables.masters(), clock_.Monotonic()),
@@ -114,6 +110,9 @@ void RaftMember::RunTicker() {
     now = clock_.Monotonic();
     if (now < next) continue;
     core_.Tick(now);
+    const MemberId leader = core_.leader();
+    if (leader == self_.member ? core_.LeadsFor() > Duration::zero() : bool{leader})
+      in_quorum_at_ = now;
     if (now - last_check > kSecond) {
       last_check = now;
       PeriodicCheck();
@@ -145,18 +144,19 @@ void RaftMember::LogRollback() {
   LOG(ERROR) << "this master is refused because its data directory is an old copy: its log ends at "
              << "entry " << last << ", but it has acknowledged entry " << acknowledged
              << ". It does not vote or count for a quorum. Start it with its newest data "
-                "directory, or with an empty directory and --join";
+                "directory, or, "
+             << kRejoinAdvice;
 }
 
-// Sends a heartbeat to all masters if none is reachable. A learner never requests votes, so
-// otherwise it would not find out that it was removed.
+// Sends a heartbeat to all masters unless there is a reachable one and a leader. A learner never
+// requests votes, so otherwise it would not find out that it was removed.
 void RaftMember::PingIfIsolated() {
   std::vector<ConsensusCore::Message> calls;
   const v1::MasterList masters = member_list_.masters();
   for (const v1::MasterMember& master : masters.masters()) {
     const MemberId member(master.member_id());
     if (member == self_.member) continue;
-    if (links_.IsReachable(member)) return;
+    if (links_.IsReachable(member) && core_.leader()) return;
     calls.push_back({.peer = member, .urgent = true});
   }
   links_.Send(std::move(calls));
@@ -189,6 +189,24 @@ absl::Status RaftMember::Commit(uint64_t term, const Overlay& changes) {
   // Return NOT_LEADER even if the local disk has failed, because the other masters may have
   // committed the entry.
   return agreed.ok() ? agreed : MakeError(v1::NOT_LEADER, FromAbsl(agreed.message()));
+}
+
+void RaftMember::OnRefused(const absl::Status& refusal, bool has_identity) {
+  if (HasReason(refusal, v1::STALE_COMMAND)) return Fail(refusal);
+  // After a committed removal no leader talks to this master, and the refusal is repeated. While
+  // there is a leader, a quorum contradicts the refusal, which may come from a master of an older
+  // release that has lost its member file.
+  if (HasReason(refusal, v1::WRONG_SERVER) &&
+      clock_.Monotonic() - in_quorum_at_.load() >= kAcceptRemovalAfter)
+    return Fail(refusal);
+  LOG_EVERY_N(WARNING, 100)
+      << "refused by another master: "
+      << (HasReason(refusal, v1::WRONG_SERVER)
+              ? "it claims that this master was removed, which no quorum has confirmed"
+          : HasReason(refusal, v1::ACCESS_DENIED) && !has_identity
+              ? "the cluster was closed while this master was down. Start it once "
+                "with --join and a join token from 'appendfs admin invite master'"
+              : refusal.message());
 }
 
 void RaftMember::Fail(const absl::Status& why) {
@@ -245,7 +263,7 @@ absl::Status RaftMember::Admit(const v1::ConsensusMessage& first, uint64_t ident
     Fail(MakeError(
         v1::STALE_COMMAND,
         StrCat("this master is obsolete, because the cluster was recovered without it at ",
-               hello.address(), ": join it again with an empty data directory")));
+               hello.address(), ": ", kRejoinAdvice)));
     return MakeError(
         v1::NOT_READY,
         StrCat(options_.address, " is an obsolete master from before the cluster was recovered"));
@@ -260,7 +278,7 @@ absl::Status RaftMember::Admit(const v1::ConsensusMessage& first, uint64_t ident
         << " now, but the other masters know it as " << known->address()
         << ": restart it at that address (--listen, --advertise), or remove it "
            "('appendfs admin masters remove "
-        << known->address() << "') and join it again with an empty data directory";
+        << known->address() << "'), move its data directory aside and start it with --join";
   }
   links_.OnHello(hello, first.program_version(), identity);
   return absl::OkStatus();

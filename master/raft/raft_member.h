@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -129,6 +130,8 @@ class RaftMember final : public LeaderLease, LockedConsensusCore::Listener, Memb
   absl::Status Admit(const v1::ConsensusMessage& first, uint64_t identity) override;
   absl::Status Receive(const v1::ConsensusMessage& header, ConsensusCore::Message message) override;
 
+  // Handles another master's refusal of a connection.
+  void OnRefused(const absl::Status& refusal, bool has_identity);
   void Fail(const absl::Status& why);
   void RunTicker();
   // Runs the ticker thread's once-per-second checks: isolation, disk speed, table consistency,
@@ -142,6 +145,8 @@ class RaftMember final : public LeaderLease, LockedConsensusCore::Listener, Memb
   const Options options_;
   const ConsensusLog::Self self_;
   absl::Notification ending_;
+  // When this master started, or last led or followed a leader.
+  std::atomic<Duration> in_quorum_at_{clock_.Monotonic()};
   MemberList member_list_;
   MemberLinks links_;
   LockedConsensusCore core_;

@@ -7,6 +7,7 @@
 
 #include "common/str_cat.h"
 #include "master/raft/etcd_raft_node.h"
+#include "master/raft/master_list.h"
 
 namespace appendfs {
 namespace {
@@ -105,9 +106,8 @@ absl::StatusOr<std::unique_ptr<RawRaftNode>> RawRaftNode::Open(MemberId self,
   const uint64_t handle = Raft()->raft_open(self.value(), &raft_state_on_disk, &state);
   if (state.failure == nullptr) return std::make_unique<EtcdRaftNode>(*Raft(), self, handle, state);
   const std::unique_ptr<char, decltype(&std::free)> failure(state.failure, std::free);
-  return MakeError(v1::INVALID,
-                   StrCat("the Raft log of master ", self, " is inconsistent: ", failure.get(),
-                          " (remove this master, and join it again with an empty data directory)"));
+  return MakeError(v1::INVALID, StrCat("the Raft log of master ", self,
+                                       " is inconsistent: ", failure.get(), "; ", kRejoinAdvice));
 }
 
 absl::Status RawRaftNode::Check() { return Raft().status(); }

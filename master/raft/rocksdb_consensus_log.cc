@@ -151,10 +151,8 @@ class RocksDbConsensusLog final : public ConsensusLog {
   }
 
   absl::Status Damaged(std::string_view how) const {
-    return MakeError(v1::INPUT_OUTPUT,
-                     StrCat("the Raft log in ", directory_, " is damaged: ", how,
-                            ". Remove this master and join it again with an empty data directory: "
-                            "appendfs admin masters remove, then appendfs-master --join"));
+    return MakeError(v1::INPUT_OUTPUT, StrCat("the Raft log in ", directory_, " is damaged: ", how,
+                                              ". ", kDamageRemedy));
   }
   absl::StatusOr<std::string> Need(const char* key) const {
     std::string value;
@@ -219,6 +217,8 @@ absl::Status CreateConsensusLog(FileSystem& files, const std::string& data_dir,
     return MakeError(v1::INVALID, StrCat(data_dir, " already belongs to a replicated master"));
   APPENDFS_RETURN_IF_ERROR(files.MakeDirectory(data_dir));
   APPENDFS_RETURN_IF_ERROR(RemoveConsensusLog(files, data_dir));
+  APPENDFS_ASSIGN_OR_RETURN(const bool was_member, files.Exists(LastMemberFileOf(data_dir)));
+  if (was_member) APPENDFS_RETURN_IF_ERROR(files.Remove(LastMemberFileOf(data_dir)));
   APPENDFS_ASSIGN_OR_RETURN(const TablesLocation tables, FindTables(files, data_dir));
   // The snapshot position recorded for the tables belongs to an earlier log, or to none, so reset
   // it.
@@ -250,7 +250,7 @@ absl::Status CreateConsensusLog(FileSystem& files, const std::string& data_dir,
 absl::Status RemoveConsensusLog(FileSystem& files, const std::string& data_dir) {
   APPENDFS_ASSIGN_OR_RETURN(const bool there, files.Exists(MemberFileOf(data_dir)));
   if (there) {
-    APPENDFS_RETURN_IF_ERROR(files.Remove(MemberFileOf(data_dir)));
+    APPENDFS_RETURN_IF_ERROR(files.Rename(MemberFileOf(data_dir), LastMemberFileOf(data_dir)));
     APPENDFS_RETURN_IF_ERROR(files.SyncDirectory(data_dir));
   }
   return RemoveAll(ConsensusDirectory(data_dir));

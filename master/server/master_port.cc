@@ -48,14 +48,17 @@ class NotLeaderStream final : public ServerStream<v1::MasterAnswer> {
 };
 
 // Refuses a Raft connection on a standalone master. This informs a master that was removed, or is
-// from an older generation, so that it does not wait for a quorum forever.
+// from an older generation, so that it does not wait for a quorum forever. A connection from
+// a newer master proves instead that this one runs on an old copy of its data directory.
 class NotMemberStream final : public ServerStream<v1::ConsensusReply> {
  public:
   // `masters` is the membership stored in the tables.
-  NotMemberStream(std::shared_ptr<FrameLink> link, std::string cluster_uuid, v1::MasterList masters)
+  NotMemberStream(std::shared_ptr<FrameLink> link, std::string cluster_uuid, v1::MasterList masters,
+                  std::function<void(const absl::Status&)> on_superseded)
       : ServerStream(std::move(link)),
         cluster_uuid_(std::move(cluster_uuid)),
-        masters_(std::move(masters)) {}
+        masters_(std::move(masters)),
+        on_superseded_(std::move(on_superseded)) {}
 
  private:
   absl::Status OnHello(const FrameParser::Frame& frame) override {
@@ -64,6 +67,8 @@ class NotMemberStream final : public ServerStream<v1::ConsensusReply> {
     if (first.hello().cluster_uuid() != cluster_uuid_)
       return MakeError(v1::WRONG_CLUSTER, StrCat("this is a master of cluster ", cluster_uuid_));
     APPENDFS_RETURN_IF_ERROR(CheckBelongs(masters_, first.hello()));
+    if (const absl::Status outdated = CheckNotOutdated(masters_, first.hello()); !outdated.ok())
+      on_superseded_(outdated);
     return MakeError(v1::NOT_READY, "this master is standalone");
   }
   absl::Status OnMessage(const FrameParser::Frame&) override { return absl::OkStatus(); }
@@ -71,6 +76,7 @@ class NotMemberStream final : public ServerStream<v1::ConsensusReply> {
 
   const std::string cluster_uuid_;
   const v1::MasterList masters_;
+  const std::function<void(const absl::Status&)> on_superseded_;
 };
 
 }  // namespace
@@ -185,7 +191,8 @@ std::shared_ptr<FrameLink::Owner> MasterPort::Dispatch(LinkKind kind,
   if (kind != LinkKind::kLeader) return nullptr;
   absl::MutexLock lock(&mutex_);
   if (cluster_uuid_.empty()) return nullptr;
-  return std::make_shared<LeaderStream>(link, context_.tracker, context_.masters, cluster_uuid_);
+  return std::make_shared<LeaderStream>(link, context_.tracker, context_.masters,
+                                        context_.link_table, cluster_uuid_);
 }
 
 std::shared_ptr<FrameLink::Owner> MasterPort::RefuseMaster(const std::shared_ptr<FrameLink>& link) {
@@ -193,8 +200,10 @@ std::shared_ptr<FrameLink::Owner> MasterPort::RefuseMaster(const std::shared_ptr
   if (!standalone) return nullptr;
   const LeaderContext& context = standalone->context();
   const absl::StatusOr<v1::MasterList> masters = GetMasters(*context.log.Snapshot());
-  if (!masters.ok()) return nullptr;
-  return std::make_shared<NotMemberStream>(link, context.cluster_uuid, *masters);
+  // A list with members belongs to a replicated master that is just starting.
+  if (!masters.ok() || !masters->masters().empty()) return nullptr;
+  return std::make_shared<NotMemberStream>(link, context.cluster_uuid, *masters,
+                                           context_.on_superseded);
 }
 
 std::shared_ptr<FrameLink::Owner> MasterPort::Serve(const std::shared_ptr<FrameLink>& link) {

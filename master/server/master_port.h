@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "master/base/revocable.h"
 #include "master/server/leader_state.h"
 #include "master/server/leader_tracker.h"
+#include "master/server/master_link_table.h"
 
 namespace appendfs {
 
@@ -36,6 +38,9 @@ class MasterPort {
     std::shared_ptr<Credentials> credentials;  // TLS credentials; may be null
     Audit* audit = nullptr;
     SharedPort::TlsProvider enrollment_tls;
+    MasterLinkTable& link_table;
+    // Called when a standalone master hears from newer masters of its cluster, and must stop.
+    std::function<void(const absl::Status&)> on_superseded;
   };
   explicit MasterPort(Context context);
   ~MasterPort();

@@ -58,6 +58,7 @@ class RunningMaster final : public MasterProcess {
     // holds it.
     APPENDFS_RETURN_IF_ERROR(files_->MakeDirectory(options_.data_dir));
     APPENDFS_ASSIGN_OR_RETURN(lock_, files_->LockFile(options_.data_dir + "/master.lock"));
+    APPENDFS_RETURN_IF_ERROR(CheckNotSuperseded(*files_, options_.data_dir));
     APPENDFS_RETURN_IF_ERROR(LoadOrJoin(options_, *files_, identity_, *credentials_));
     events_ = std::make_unique<EventLog>(*files_, options_.data_dir, clock_);
     audit_ = std::make_unique<AuditLog>(*files_, options_.data_dir, clock_);
@@ -75,7 +76,9 @@ class RunningMaster final : public MasterProcess {
                             *rpc_metrics_,
                             credentials_,
                             audit_.get(),
-                            [this] { return identity_.EnrollmentTlsContext(); }});
+                            [this] { return identity_.EnrollmentTlsContext(); },
+                            link_table_,
+                            [this](const absl::Status& why) { OnSuperseded(why); }});
     events_->SetPathResolver([this](const absl::flat_hash_set<InodeId>& files) {
       const auto leading = leading_.Acquire();
       if (!leading) return EventLog::Paths();
@@ -118,6 +121,14 @@ class RunningMaster final : public MasterProcess {
                "--cluster; the systemd unit remembers the cluster in "
                "/var/lib/appendfs-cluster/master"));
   }
+  // Stops this master, and keeps it from serving again while the other masters are down.
+  void OnSuperseded(const absl::Status& why) {
+    if (superseded_.exchange(true)) return;
+    const absl::Status marked = MarkSuperseded(*files_, options_.data_dir, FromAbsl(why.message()));
+    LOG_IF(ERROR, !marked.ok()) << "cannot mark the data directory as an old copy: "
+                                << marked.message();
+    if (options_.on_failure) options_.on_failure(why);
+  }
   absl::Status StartRoleManager() {
     const absl::Status started =
         role_manager_.Start({.options = options_,
@@ -138,6 +149,7 @@ class RunningMaster final : public MasterProcess {
                              .masters = role_manager_,
                              .tracker = tracker_,
                              .waiting = waiting_,
+                             .link_table = link_table_,
                              .leading = leading_,
                              .member = member_,
                              .port = *port_});
@@ -254,6 +266,8 @@ class RunningMaster final : public MasterProcess {
   std::unique_ptr<Executor> timers_ = MakeThreadExecutor("timers");
   LeaderTracker tracker_{clock_, *timers_};
   WaitingServers waiting_{clock_};
+  MasterLinkTable link_table_{clock_};
+  std::atomic<bool> superseded_{false};
   // The published LeaderState, which the members below acquire for each call.
   Revocable<LeaderState> leading_;
   Revocable<ReplicatedMaster> member_;

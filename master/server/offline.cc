@@ -94,7 +94,8 @@ absl::StatusOr<bool> CheckDataDirectory(const std::string& data_dir, std::ostrea
                             ReadRocksDbTables(data_dir));
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<const ConsensusLog> log,
                             ReadConsensusLog(*files, data_dir));
-  if (log) APPENDFS_RETURN_IF_ERROR(PrintLogRange(*log, *tables, out));
+  APPENDFS_RETURN_IF_ERROR(log ? PrintLogRange(*log, *tables, out)
+                               : CheckMayRunStandalone(*files, data_dir, *tables));
   APPENDFS_RETURN_IF_ERROR(CheckNotEmpty(*tables, data_dir));
   return Check(*tables, out);
 }
@@ -121,7 +122,9 @@ absl::StatusOr<bool> ForceStandalone(const std::string& data_dir, bool yes_lose_
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<ForcedStandalone> survivor,
                             ForcedStandalone::Read(*files, data_dir));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t newest_ns, survivor->NewestChangeNs());
-  out << "master " << survivor->self().member << ", one of " << survivor->masters().masters_size()
+  out << (survivor->self().member ? StrCat("master ", survivor->self().member, ", one of ",
+                                           survivor->masters().masters_size())
+                                  : "this old copy of a master")
       << " in cluster " << survivor->self().cluster_uuid << ", has metadata as of "
       << absl::FormatTime("%Y-%m-%d %H:%M:%S UTC",
                           absl::FromUnixNanos(static_cast<int64_t>(newest_ns)), absl::UTCTimeZone())

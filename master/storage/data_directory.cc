@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::string_view kMemberFile = "member", kTablesFile = "tables", kClusterFile = "cluster";
 
+std::string SupersededFileOf(const std::string& data_dir) { return data_dir + "/superseded"; }
+
 // Returns true for files that do not prevent bootstrapping a cluster: those of a new file system,
 // leftovers of a first start that was interrupted before it created a table, and those of a master
 // that was about to join, including its identity.
@@ -82,11 +84,8 @@ absl::StatusOr<bool> HoldsTables(FileSystem& files, const std::string& directory
   if (names.empty()) return false;
   const auto remains = std::find_if(names.begin(), names.end(), IsMasterFile);
   if (remains != names.end())
-    return MakeError(
-        v1::INPUT_OUTPUT,
-        StrCat("metadata in ", directory, " is damaged: there is ", *remains,
-               ", but no CURRENT. Put back what is missing, or restore a backup into an empty "
-               "directory with appendfs-master --restore"));
+    return MakeError(v1::INPUT_OUTPUT, StrCat("metadata in ", directory, " is damaged: there is ",
+                                              *remains, ", but no CURRENT. ", kDamageRemedy));
   return MakeError(v1::INVALID, StrCat(directory, " holds something else (", names.front(),
                                        "): a new cluster needs an empty directory (--data-dir)"));
 }
@@ -106,14 +105,13 @@ absl::StatusOr<TablesLocation> FindTables(FileSystem& files, const std::string& 
         v1::INPUT_OUTPUT,
         StrCat(
             path,
-            " is damaged: cannot determine which of the tables-N directories holds the metadata"));
+            " is damaged: cannot determine which of the tables-N directories holds the metadata. ",
+            kDamageRemedy));
   APPENDFS_ASSIGN_OR_RETURN(const bool there, files.Exists(location->directory + "/CURRENT"));
   if (!there)
-    return MakeError(
-        v1::INPUT_OUTPUT,
-        StrCat("metadata in ", data_dir, " is damaged: it should be in ", location->directory,
-               ", but is missing. Put it back, or restore a backup into an empty "
-               "directory with appendfs-master --restore"));
+    return MakeError(v1::INPUT_OUTPUT,
+                     StrCat("metadata in ", data_dir, " is damaged: it should be in ",
+                            location->directory, ", but is missing. ", kDamageRemedy));
   return *std::move(location);
 }
 
@@ -133,6 +131,35 @@ absl::StatusOr<bool> HasConsensusLog(FileSystem& files, const std::string& data_
   if (!there) return false;
   APPENDFS_ASSIGN_OR_RETURN(const TablesLocation tables, FindTables(files, data_dir));
   return tables.number == 0 || tables.snapshot_position != LogPosition();
+}
+
+std::string LastMemberFileOf(const std::string& data_dir) { return data_dir + "/member.last"; }
+
+absl::StatusOr<bool> HasTablesDirectory(FileSystem& files, const std::string& data_dir) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool there, files.Exists(data_dir));
+  if (!there) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> names, files.List(data_dir));
+  return std::ranges::any_of(names,
+                             [](const std::string& name) { return name.starts_with("tables-"); });
+}
+
+absl::Status MarkSuperseded(FileSystem& files, const std::string& data_dir, std::string_view why) {
+  return ReplaceFile(files, SupersededFileOf(data_dir), StrCat(why, "\n"));
+}
+
+absl::Status CheckNotSuperseded(FileSystem& files, const std::string& data_dir) {
+  const std::string path = SupersededFileOf(data_dir);
+  APPENDFS_ASSIGN_OR_RETURN(const bool there, files.Exists(path));
+  if (!there) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const std::string why, ReadWholeFile(files, path));
+  return MakeError(v1::STALE_COMMAND, StrCat(path, ": ", why.substr(0, why.find('\n'))));
+}
+
+absl::Status ClearSuperseded(FileSystem& files, const std::string& data_dir) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool there, files.Exists(SupersededFileOf(data_dir)));
+  if (!there) return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(files.Remove(SupersededFileOf(data_dir)));
+  return files.SyncDirectory(data_dir);
 }
 
 absl::Status WriteClusterFile(FileSystem& files, const std::string& directory,

@@ -2,12 +2,20 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "common/os/file_system.h"
 #include "common/status.h"
 #include "master/tables/log_position.h"
 
 namespace appendfs {
+
+// The remedy for a damaged data directory. A restore comes last, because it loses recent changes
+// and makes intact masters obsolete.
+inline constexpr std::string_view kDamageRemedy =
+    "Put back what is missing. Otherwise, if a majority of the masters is running, move the data "
+    "directory aside and start this master with --join; if not, restore a backup into an empty "
+    "directory with appendfs-master --restore";
 
 // Returns whether a directory holds a cluster's metadata. Returns false if it is empty or missing;
 // only then may a new cluster be bootstrapped in it. Read-only. Errors: INVALID if it holds
@@ -42,6 +50,20 @@ absl::StatusOr<bool> HoldsTables(FileSystem& files, const std::string& directory
 std::string MemberFileOf(const std::string& data_dir);
 // Returns whether the data directory has a Raft log. Does not open the log.
 absl::StatusOr<bool> HasConsensusLog(FileSystem& files, const std::string& data_dir);
+
+// Returns the path of the file that replaces the member file once the removal of all other masters
+// is committed. Only this file allows replicated tables to become standalone ones; it is removed
+// when they have.
+std::string LastMemberFileOf(const std::string& data_dir);
+// Returns true if there is a subdirectory tables-N.
+absl::StatusOr<bool> HasTablesDirectory(FileSystem& files, const std::string& data_dir);
+
+// Durably records that this standalone master has heard from newer masters of its cluster, so that
+// the directory is an old copy. `why` is the message with which it refuses to start from now on.
+absl::Status MarkSuperseded(FileSystem& files, const std::string& data_dir, std::string_view why);
+// Returns STALE_COMMAND if MarkSuperseded() was called and ClearSuperseded() was not.
+absl::Status CheckNotSuperseded(FileSystem& files, const std::string& data_dir);
+absl::Status ClearSuperseded(FileSystem& files, const std::string& data_dir);
 
 // Writes the cluster's UUID to the file `cluster`, for operators and launch scripts.
 absl::Status WriteClusterFile(FileSystem& files, const std::string& directory,

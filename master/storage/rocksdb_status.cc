@@ -1,6 +1,7 @@
 #include "master/storage/rocksdb_status.h"
 
 #include "common/str_cat.h"
+#include "master/storage/data_directory.h"
 
 namespace appendfs {
 
@@ -16,11 +17,9 @@ absl::Status FromRocksDb(const rocksdb::Status& status, std::string_view directo
 // RocksDB refers to older WALs only by number, so the message explains the file name.
 absl::Status FromOpeningRocksDb(const rocksdb::Status& status, const std::string& directory) {
   if (!status.IsCorruption()) return FromRocksDb(status, directory);
-  return MakeError(
-      v1::INPUT_OUTPUT,
-      StrCat("metadata in ", directory, " is damaged: ", status.ToString(),
-             " (log number N is the file N.log). Put back what is missing, or restore a "
-             "backup into an empty directory with appendfs-master --restore"));
+  return MakeError(v1::INPUT_OUTPUT,
+                   StrCat("metadata in ", directory, " is damaged: ", status.ToString(),
+                          " (log number N is the file N.log). ", kDamageRemedy));
 }
 
 }  // namespace appendfs

@@ -69,6 +69,38 @@ absl::StatusOr<std::unique_ptr<RocksDbTables>> Open(const std::string& directory
 
 }  // namespace
 
+absl::StatusOr<TablesLocation> LocateTables(FileSystem& files, const std::string& data_dir) {
+  APPENDFS_ASSIGN_OR_RETURN(TablesLocation location, FindTables(files, data_dir));
+  if (location.number != 0) return location;
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_directory, HasTablesDirectory(files, data_dir));
+  if (!has_directory) return location;
+  // An interrupted transfer also leaves a subdirectory, but then the old tables were not dropped.
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_tables, RocksDbDatabase::HasTables(data_dir));
+  if (has_tables) return location;
+  return MakeError(v1::INPUT_OUTPUT,
+                   StrCat("metadata in ", data_dir,
+                          " is damaged: it has moved to a tables-N directory, but the file ",
+                          data_dir, "/tables is missing. ", kDamageRemedy));
+}
+
+absl::Status CheckMayRunStandalone(FileSystem& files, const std::string& data_dir,
+                                   const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(const LogPosition position, GetLogPosition(tables));
+  if (position == LogPosition()) return absl::OkStatus();
+  // The list of masters in the tables is no evidence, because after a crash it is behind the log.
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_last, files.Exists(LastMemberFileOf(data_dir)));
+  if (is_last) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_log, files.Exists(data_dir + "/consensus"));
+  const std::string member = MemberFileOf(data_dir);
+  return MakeError(
+      v1::INPUT_OUTPUT,
+      StrCat(member,
+             " is missing, but the metadata belongs to a replicated master, which must not serve "
+             "alone. ",
+             has_log ? StrCat("Put the file back; an empty one is enough: touch ", member)
+                     : StrCat("Its Raft log (consensus/) is missing too. ", kDamageRemedy)));
+}
+
 absl::StatusOr<std::unique_ptr<DurableTables>> OpenRocksDbTables(const std::string& data_dir) {
   const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
   APPENDFS_ASSIGN_OR_RETURN(const bool shared, HasConsensusLog(*files, data_dir));
@@ -79,18 +111,21 @@ absl::StatusOr<std::unique_ptr<DurableTables>> OpenRocksDbTables(const std::stri
                " belongs to a replicated master, so its metadata cannot be changed offline: first "
                "make the master standalone (appendfs admin masters remove, or "
                "appendfs-master --alone)"));
-  APPENDFS_ASSIGN_OR_RETURN(const TablesLocation location, FindTables(*files, data_dir));
+  APPENDFS_ASSIGN_OR_RETURN(const TablesLocation location, LocateTables(*files, data_dir));
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<DurableTables> tables,
                             Open(location.directory, RocksDbDatabase::Use::kLogged));
+  APPENDFS_RETURN_IF_ERROR(CheckMayRunStandalone(*files, data_dir, *tables));
   Overlay changes(tables.get());
   APPENDFS_RETURN_IF_ERROR(FormatForStandalone(changes));
   if (!changes.empty()) APPENDFS_RETURN_IF_ERROR(tables->Commit(changes));
+  APPENDFS_ASSIGN_OR_RETURN(const bool was_member, files->Exists(LastMemberFileOf(data_dir)));
+  if (was_member) APPENDFS_RETURN_IF_ERROR(files->Remove(LastMemberFileOf(data_dir)));
   return tables;
 }
 
 absl::StatusOr<std::unique_ptr<KeyValueReader>> ReadRocksDbTables(const std::string& data_dir) {
   const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
-  APPENDFS_ASSIGN_OR_RETURN(const TablesLocation location, FindTables(*files, data_dir));
+  APPENDFS_ASSIGN_OR_RETURN(const TablesLocation location, LocateTables(*files, data_dir));
   return Open(location.directory, RocksDbDatabase::Use::kRead);
 }
 

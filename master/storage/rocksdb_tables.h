@@ -4,14 +4,24 @@
 #include <string>
 
 #include "common/status.h"
+#include "master/storage/data_directory.h"
 #include "master/tables/durable_tables.h"
 #include "master/tables/kv.h"
 
 namespace appendfs {
 
+// Like FindTables(), but also returns INPUT_OUTPUT if the file `tables` is missing, although the
+// tables have moved to a subdirectory.
+absl::StatusOr<TablesLocation> LocateTables(FileSystem& files, const std::string& data_dir);
+
+// Checks tables whose data directory has no Raft log. Returns INPUT_OUTPUT if they belong to a
+// replicated master, which has then lost its member file.
+absl::Status CheckMayRunStandalone(FileSystem& files, const std::string& data_dir,
+                                   const KeyValueReader& tables);
+
 // Opens the tables of a standalone master (master/tables/layout.h), or creates them if the data
-// directory is empty or missing. Converts the tables of a formerly replicated master to the
-// standalone format. Only one process at a time can have them open.
+// directory is empty or missing. Converts the tables of the last remaining replicated master to
+// the standalone format. Only one process at a time can have them open.
 //
 // Errors, all of which name the directory: INPUT_OUTPUT, also if files are missing;
 // VERSION_MISMATCH if there are tables that this program does not know; INVALID if the directory

@@ -13,14 +13,13 @@
 
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
+#include "master/storage/data_directory.h"
 
 namespace appendfs {
 namespace {
 
 constexpr std::string_view kSuffix = ".log";
-constexpr char kRemedy[] =
-    ": acknowledged metadata changes would be lost. Put the file back, or restore a backup "
-    "into an empty directory with appendfs-master --restore";
+constexpr char kWouldBeLost[] = ": acknowledged metadata changes would be lost. ";
 
 // Returns 12 for "000012.log", or nullopt if `name` is not a WAL.
 std::optional<uint64_t> NumberOf(std::string_view name) {
@@ -73,8 +72,8 @@ absl::StatusOr<std::optional<Mark>> ReadMark(FileSystem& files, const std::strin
 }
 
 absl::Status DamagedMarker(const std::string& path, std::string_view how) {
-  return MakeError(v1::INPUT_OUTPUT,
-                   StrCat(path, ", the newest log of the metadata, ", how, kRemedy));
+  return MakeError(v1::INPUT_OUTPUT, StrCat(path, ", the newest log of the metadata, ", how,
+                                            kWouldBeLost, kDamageRemedy));
 }
 
 }  // namespace
@@ -111,7 +110,8 @@ absl::Status WalMarker::Check(FileSystem& files, const std::string& directory) {
   }
   if (!newest && opened_before && !mark)
     return MakeError(v1::INPUT_OUTPUT,
-                     StrCat("metadata in ", directory, ": there is no log (*.log)", kRemedy));
+                     StrCat("metadata in ", directory, ": there is no log (*.log)", kWouldBeLost,
+                            kDamageRemedy));
   if (!mark || newest > mark->number) return absl::OkStatus();
   const std::string path = StrCat(directory, "/", mark->name);
   if (newest != mark->number) return DamagedMarker(path, "is missing");

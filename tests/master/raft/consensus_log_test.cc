@@ -194,7 +194,7 @@ TEST_F(ConsensusLogTest, HasConsensusLog_TrueUntilRemoved) {
   ASSERT_TRUE(RemoveConsensusLog(*files_, dir_ / "data").ok());
   EXPECT_FALSE(*HasConsensusLog(*files_, dir_ / "data"));
   EXPECT_EQ(Open(dir_ / "data"), nullptr);
-  EXPECT_TRUE(std::filesystem::is_empty(dir_ / "data"));
+  EXPECT_THAT(*files_->List(dir_ / "data"), ::testing::ElementsAre("member.last"));
 }
 
 }  // namespace

@@ -268,9 +268,26 @@ TEST_F(CopiedTablesTest, DataDirectory_KeepsFormatVersionForOlderMasters) {
   second_.reset();
   EXPECT_EQ(FindTables(*files_, dir_ / "second")->directory, dir_ / "second/tables-1");
   std::filesystem::remove(dir_ / "second/tables");
+  std::filesystem::remove_all(dir_ / "second/tables-1");
   auto old = ReadRocksDbTables(dir_ / "second");
   ASSERT_TRUE(old.ok()) << old.status();
   EXPECT_EQ(GetNumber(**old, layout::kFormatVersionKey).value(), 2u);
+}
+
+TEST_F(CopiedTablesTest, TablesFileMissingOrWrong_IsRefusedAndDeletesNothing) {
+  ASSERT_TRUE(second_
+                  ->Install(CopyFrom(*second_, Backup(*first_, BackupUse::kSnapshot)),
+                            MemberTables::LogStart::kAtSnapshot)
+                  .ok());
+  second_.reset();
+  const auto error = [this] {
+    return std::string(MemberTables::Open(*files_, dir_ / "second").status().message());
+  };
+  ASSERT_TRUE(MoveTables(*files_, dir_ / "second", 1, {1'000'000, 1}).ok());
+  EXPECT_THAT(error(), ::testing::HasSubstr("records a snapshot at index 1000000"));
+  std::filesystem::remove(dir_ / "second/tables");
+  EXPECT_THAT(error(), ::testing::HasSubstr("/tables is missing"));
+  EXPECT_TRUE(std::filesystem::exists(dir_ / "second/tables-1/CURRENT"));
 }
 
 TEST_F(CopiedTablesTest, TablesDirectoryMissing_IsCorruption) {

@@ -1,7 +1,11 @@
 // Tests of replicated masters.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <filesystem>
+#include <fstream>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -9,6 +13,7 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/status.h"
 #include "common/str_cat.h"
+#include "master/server/offline.h"
 #include "proto/admin.grpc.pb.h"
 #include "proto/backup.grpc.pb.h"
 #include "tests/master/server/master_processes.h"
@@ -266,6 +271,71 @@ TEST_F(ReplicatedMastersTest, Remove_UntilOneIsLeft_RemovedMastersAreNotified) {
     }
     for (const auto& master : masters_) master->process.reset();
   }
+}
+
+TEST_F(ReplicatedMastersTest, MemberFileMissing_RefusesToStartUntilItIsBack) {
+  AddThree();
+  Master& first = *masters_[0];
+  first.process.reset();
+  const std::string member = first.directory / "member";
+  std::filesystem::remove(member);
+  for (int attempt = 0; attempt < 2; ++attempt)
+    EXPECT_THAT(std::string(Begin(first, {}).message()),
+                ::testing::HasSubstr(member + " is missing"));
+  std::ofstream(member).close();
+  Start(first);
+  EXPECT_EQ(CountVoters(first), 3);
+}
+
+TEST_F(ReplicatedMastersTest, OldCopyFromStandaloneDays_StopsAndStaysStoppedUntilForced) {
+  Master& first = Add();
+  first.process.reset();
+  const TempDir old;
+  const auto replace = [](const std::string& from, const std::string& to) {
+    std::filesystem::remove_all(to);
+    std::filesystem::copy(from, to, std::filesystem::copy_options::recursive);
+  };
+  replace(first.directory.path(), old.path());
+  Start(first);
+  Add(first.address);
+  Add(first.address);
+  ASSERT_TRUE(WaitUntil([&] { return CountVoters(first) == 3; }));
+  first.process.reset();
+  replace(old.path(), first.directory.path());
+
+  absl::Notification stopped;
+  MasterOptions options;
+  options.on_failure = [&](const absl::Status& why) {
+    EXPECT_THAT(std::string(why.message()), ::testing::HasSubstr("is an old copy"));
+    stopped.Notify();
+  };
+  ASSERT_TRUE(Begin(first, std::move(options)).ok());
+  EXPECT_TRUE(stopped.WaitForNotificationWithTimeout(absl::Seconds(20)));
+  for (const auto& master : masters_) master->process.reset();
+  EXPECT_TRUE(HasReason(Begin(first, {}), v1::STALE_COMMAND));
+
+  std::ostringstream out;
+  EXPECT_TRUE(ForceStandalone(first.directory.path(), /*yes_lose_names=*/true, out).value());
+  Start(first);
+  EXPECT_NE(OpenSession(first), 0u);
+}
+
+// An older release does this to its tables when it starts without its member file.
+TEST_F(ReplicatedMastersTest, OneMasterClaimsThatAllOthersWereRemoved_TheyKeepServing) {
+  AddThree();
+  Master& first = *masters_[0];
+  const uint64_t before = first.process->incarnation();
+  first.process.reset();
+  const v1::LeaderAnswer next = AwaitLeader(*masters_[1], before);
+  const Master& leader = *masters_[next.leader() == masters_[1]->address ? 1 : 2];
+  std::filesystem::rename(first.directory / "member", first.directory / "member.last");
+  Start(first);
+  // The leader is refused many times before it has probed that master for long enough.
+  ASSERT_TRUE(WaitUntil([&] {
+    const v1::MasterState claimant = List(leader).masters(0);
+    return claimant.running() && claimant.silent_ms() > 4000;
+  }));
+  EXPECT_TRUE(MakeFile(leader, OpenSession(leader), 1, "a").ok());
 }
 
 }  // namespace
