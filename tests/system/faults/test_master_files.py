@@ -43,6 +43,8 @@ SAMPLE = [
     ("standalone", "N.log", "zeroed"),
     ("standalone", "MANIFEST-N", "flipped"),
 ]
+# Damage to these can shorten the Raft log in a way that the master cannot notice by itself.
+RAFT_LOG = ("consensus/N.log", "consensus", ".")
 OLD_NAMES = [f"old{number}" for number in range(3)]
 NEW_NAMES = [f"new{number}" for number in range(3)]
 
@@ -202,7 +204,7 @@ def check_standalone(cluster: CrashedCluster) -> None:
     )
 
 
-def check_replicated(cluster: CrashedCluster) -> None:
+def check_replicated(cluster: CrashedCluster, kind: str) -> None:
     hosts, victim = cluster.hosts, cluster.victim
     if cluster.setup == "lagging":
         # The worst order: the damaged master and the lagging one are a quorum by themselves.
@@ -220,9 +222,16 @@ def check_replicated(cluster: CrashedCluster) -> None:
         # Only a leader shows its own metadata.
         return cluster.make_victim_lead()
 
+    def is_halted() -> bool:
+        # The lagging master cannot know what the damaged one had acknowledged, so the two may elect
+        # a leader that lacks changes (docs/design/masters.md#rollback-detection).
+        may_lose = cluster.setup == "lagging" and kind in RAFT_LOG
+        return may_lose and cluster.has_problem("metadata-rolled-back")
+
     wait_until(victim_is_accounted_for, 30, "the damaged master leads, or is out with a cause")
-    wait_until(cluster.is_whole, 30, "the metadata is whole")
-    hosts.cli("mkdir", "/later")
+    wait_until(lambda: is_halted() or cluster.is_whole(), 30, "the metadata is whole")
+    if not is_halted():
+        hosts.cli("mkdir", "/later")
     assert [name for name in cluster.intact if not hosts.hosts[name].alive()] == []
 
 
@@ -242,4 +251,4 @@ def test_damaged_file_leaves_the_metadata_whole_or_unavailable_with_a_cause(
     if setup == "standalone":
         check_standalone(cluster)
     else:
-        check_replicated(cluster)
+        check_replicated(cluster, kind)
