@@ -272,8 +272,8 @@ class TcpSharedPort final : public SharedPort,
   }
 
   // Returns the error to send to a refused peer. A master's identity is revoked when the master is
-  // removed, so its consensus links are refused before it can learn of the removal. WRONG_SERVER
-  // makes it exit instead of retrying forever.
+  // removed, so its consensus links are refused before it can learn of the removal. STALE_COMMAND
+  // makes it exit at once, even if it has a quorum with other masters that were declared lost.
   absl::Status RefusalFor(LinkKind kind, const Subject& caller, const absl::Status& denied) const {
     const Credentials& credentials = *threads_.credentials();
     const std::shared_ptr<const Identity> identity = credentials.identity();
@@ -283,7 +283,7 @@ class TcpSharedPort final : public SharedPort,
     const v1::SecurityState state = credentials.state();
     if (std::ranges::count(state.ended(), caller.number) == 0) return denied;
     return MakeError(
-        v1::WRONG_SERVER,
+        v1::STALE_COMMAND,
         StrCat("master ", caller.name,
                " was removed from its cluster, and its identity has been revoked: to "
                "add it again, move its data directory aside and start it with a join token "

@@ -44,7 +44,8 @@ class RaftMember final : public LeaderLease, LockedConsensusCore::Listener, Memb
     // Called when this master may have gained or lost the leadership; see leads(). Must not block.
     std::function<void()> on_change;
     // Called once if the process must exit: the disk or the tables have failed, this master was
-    // removed (WRONG_SERVER), or it belongs to an older generation (STALE_COMMAND).
+    // removed (WRONG_SERVER), or it belongs to an older generation or has a revoked identity
+    // (STALE_COMMAND).
     std::function<void(const absl::Status&)> on_failure;
     // The interval between consistency checks of the masters' tables.
     Duration consistency_check_interval = std::chrono::hours(1);

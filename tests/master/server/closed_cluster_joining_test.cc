@@ -122,7 +122,7 @@ TEST_F(ClosedClusterTest, MasterRemovedWhileDown_IsRevokedAndNotifiedOnReturn) {
   const auto reason = std::make_shared<std::atomic<Reason>>(v1::REASON_UNSPECIFIED);
   options.on_failure = [reason](const absl::Status& why) { *reason = ReasonOf(why); };
   ASSERT_TRUE(Begin(second, options).ok());
-  EXPECT_TRUE(WaitUntil([&] { return *reason == v1::WRONG_SERVER; }));
+  EXPECT_TRUE(WaitUntil([&] { return *reason == v1::STALE_COMMAND; }));
 }
 
 // The join token stays in the master's configuration, so it is passed at every start.
