@@ -48,6 +48,7 @@
 #include "common/http/rpc_metrics.h"
 #include "common/link/io_threads.h"
 #include "common/link/join.h"
+#include "common/link/link_prober.h"
 #include "common/link/shared_port.h"
 #include "common/os/listen_sockets.h"
 #include "common/os/server_file_system.h"
@@ -121,6 +122,7 @@ struct ChunkserverProcess::Components {
   std::unique_ptr<LineSearcher> searcher;
   std::unique_ptr<Compressor> compressor;
   std::unique_ptr<FetchClient> fetcher;
+  std::unique_ptr<LinkProber> prober;
   std::unique_ptr<RecallFetcher> recall_fetcher;
   std::unique_ptr<ReplicaReconciler> reconciler;
   std::unique_ptr<CommandHandler> command_handler;
@@ -244,6 +246,10 @@ absl::Status ChunkserverProcess::Components::Start(
                                           address, std::move(on_fatal));
   load_meter = std::make_unique<LoadMeter>(clock, metrics->counters(), options.data_dirs);
   heartbeat->SetLoadCallback([this] { return load_meter->Measure(); });
+  prober = std::make_unique<LinkProber>(*links, *timers, clock);
+  heartbeat->SetProbe([this](const std::string& peer, Duration timeout, auto done) {
+    prober->Probe(peer, membership->self().cluster_uuid, timeout, std::move(done));
+  });
   heartbeat->SetDomain(options.domain);
   heartbeat->SetIdentity(*identity);
   heartbeat->SetSettings(MakeRuntimeSettings(options));
@@ -375,6 +381,7 @@ void ChunkserverProcess::Components::Stop() {
   http.reset();
   if (metrics) metrics->SetStore(nullptr);
   if (heartbeat) heartbeat->Stop();
+  if (prober) prober->Stop();
   compressor.reset();
   identity.reset();  // stops the identity manager's background work
   if (engine) engine->StopAppends();

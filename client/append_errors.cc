@@ -31,15 +31,19 @@ bool MayRetryTailRequest(const absl::Status& status) {
          HasReason(status, v1::SESSION_EXPIRED);
 }
 
-absl::Status SealedError(const v1::ClientMemory& accepted) {
-  absl::Status sealed =
-      MakeError(v1::NOT_PERMITTED, "the file is sealed, and was sealed before this append");
-  sealed.SetPayload(kAccepted, absl::Cord(accepted.SerializeAsString()));
-  return sealed;
+absl::Status WithAcceptedBatches(absl::Status refusal, const v1::ClientMemory& accepted) {
+  refusal.SetPayload(kAccepted, absl::Cord(accepted.SerializeAsString()));
+  return refusal;
 }
 
-std::optional<v1::ClientMemory> AcceptedBeforeSeal(const absl::Status& sealed) {
-  const auto payload = sealed.GetPayload(kAccepted);
+absl::Status SealedError(const v1::ClientMemory& accepted) {
+  return WithAcceptedBatches(
+      MakeError(v1::NOT_PERMITTED, "the file is sealed, and was sealed before this append"),
+      accepted);
+}
+
+std::optional<v1::ClientMemory> AcceptedBeforeRefusal(const absl::Status& refusal) {
+  const auto payload = refusal.GetPayload(kAccepted);
   v1::ClientMemory accepted;
   if (!payload || !accepted.ParseFromString(std::string(*payload))) return std::nullopt;
   return accepted;
@@ -48,12 +52,9 @@ std::optional<v1::ClientMemory> AcceptedBeforeSeal(const absl::Status& sealed) {
 absl::Status InDoubtError(std::string_view what, const absl::Status& last) {
   std::string message = StrCat(what, "; it may be in the file, once");
   if (!last.ok()) message += StrCat(" (last: ", last.message(), ")");
-  absl::Status in_doubt = MakeError(v1::IN_DOUBT, message);
-  // Keep the errno of a full disk or a denied permission, which applications know how to handle.
-  for (Reason known :
-       {v1::NO_SPACE, v1::QUOTA_EXCEEDED, v1::ACCESS_DENIED, v1::NOT_PERMITTED, v1::READ_ONLY})
-    if (HasReason(last, known)) return WithErrnoOf(known, in_doubt);
-  return in_doubt;
+  // The errno is always EIO. After ENOSPC, EDQUOT or EACCES a program would assume that the record
+  // is not in the file, and write it again.
+  return MakeError(v1::IN_DOUBT, message);
 }
 
 absl::Status NotSentError(const absl::Status& last) {

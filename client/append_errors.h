@@ -23,11 +23,13 @@ bool IsGrantError(Reason reason);
 // Returns true if retrying the request to the master may succeed.
 bool MayRetryTailRequest(const absl::Status& status);
 
-// Returns the NOT_PERMITTED error for a sealed file. `accepted` lists those of the client's last
-// batches that are in the file, and travels as the error's payload.
+// Returns `refusal` with a payload: those of the client's last batches that are in the file. The
+// master sends them if the file cannot grow, because it is sealed or gets no new chunk.
+absl::Status WithAcceptedBatches(absl::Status refusal, const v1::ClientMemory& accepted);
+// Returns the NOT_PERMITTED error for a sealed file, with that payload.
 absl::Status SealedError(const v1::ClientMemory& accepted);
-// Returns the batches listed in an error from SealedError, or nullopt for any other error.
-std::optional<v1::ClientMemory> AcceptedBeforeSeal(const absl::Status& sealed);
+// Returns the payload of an error from the two functions above, or nullopt for any other error.
+std::optional<v1::ClientMemory> AcceptedBeforeRefusal(const absl::Status& refusal);
 
 // Returns an IN_DOUBT error: the append may be in the file, at most once. `what` describes the
 // event, and `last` is the last failure before it (OK if none is known).

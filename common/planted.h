@@ -19,7 +19,7 @@
   X(kAgreeOnShortest, 0, "agree on the shortest length") \
   X(kTruncateInMiddle, 0, "truncate the journal at a damaged group in its middle") \
   X(kTrustLostWrites, 0, "count the answer of a replica whose disk has lost writes") \
-  X(kBelieveAccuser, 0, "blame the replicas for the broken links of their primary") \
+  X(kTrustLagReports, 0, "blame the replicas for the broken links of their primary") \
   X(kIgnoreClientLinks, 0, "keep a primary that a client cannot reach") \
   X(kReviveDeleted, 0, "let a late create revive a deleted chunk") \
   X(kOldConfirm, 0, "confirm a length with a stale round") \

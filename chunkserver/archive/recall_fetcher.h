@@ -25,6 +25,10 @@ class RecallFetcher final : public ChunkFetcher {
 
   absl::StatusOr<FetchedBytes> Fetch(const std::string& address, ChunkHandle handle, Epoch epoch,
                                      uint64_t offset, uint32_t length) override;
+  absl::StatusOr<FetchedBytes> Salvage(const std::string& address, ChunkHandle handle,
+                                       uint64_t offset, uint32_t length) override {
+    return servers_.Salvage(address, handle, offset, length);
+  }
   absl::StatusOr<v1::TimeIndexResponse> FetchTimes(const std::string& address,
                                                    const v1::TimeIndexRequest& request) override;
 

@@ -371,11 +371,18 @@ void Sequencer::FailQueries(const std::vector<ReadIndexTracker::Query>& queries,
 void Sequencer::Tick(Duration now) {
   if (!degraded() && !full_) last_report_ = now;
   if (!stopped()) {
-    FailQueries(read_index_.TakeTimedOut(now, options_.confirm_timeout),
+    const std::vector<ReadIndexTracker::Query> timed_out =
+        read_index_.TakeTimedOut(now, options_.confirm_timeout);
+    FailQueries(timed_out,
                 MakeError(v1::QUORUM_LOST,
                           StrCat("chunk=", handle_, " epoch=", epoch_,
                                  ": timed out waiting for another replica to confirm the epoch")));
-    SendRound(read_index_.NextRound());
+    // Without appends, nothing else would show the master that readers need another primary.
+    const bool is_unconfirmed = std::ranges::any_of(
+        timed_out, [](const ReadIndexTracker::Query& query) { return !query.confirmed; });
+    for (Member& member : members_)
+      if (is_unconfirmed && !stopped() && member.id != self_) MarkLagging(member);
+    SendRound(stopped() ? 0 : read_index_.NextRound());
     UpdateChain(now);
     for (Member& member : members_)
       if (!stopped() && member.behind && now - member.behind_since > options_.lag_timeout)

@@ -50,6 +50,15 @@ void Chunk::OnVote(ServerId from, const Vote& vote, Duration now) {
   sequencer_->OnVote(from, vote, now);
 }
 
+ConfirmAnswer Chunk::OnConfirm(const Confirm& confirm) const {
+  // A server that has restarted since the chunk was opened may have lost a later promise.
+  if (confirm.epoch == epoch() && !opened())
+    return {confirm.handle, confirm.round, Epoch(),
+            MakeError(v1::NOT_READY, StrCat("chunk=", confirm.handle, " epoch=", confirm.epoch,
+                                            " has not been opened here"))};
+  return replica_.OnConfirm(confirm);
+}
+
 void Chunk::OnConfirm(ServerId from, const ConfirmAnswer& answer) {
   if (sequencer_) sequencer_->OnConfirm(from, answer);
 }

@@ -83,7 +83,7 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   void OnPrimaryGone(const std::shared_ptr<VoteSink>& stream) {
     if (vote_to_ == stream) vote_to_ = nullptr;
   }
-  ConfirmAnswer OnConfirm(const Confirm& confirm) const { return replica_.OnConfirm(confirm); }
+  ConfirmAnswer OnConfirm(const Confirm& confirm) const;
   void OnStored(uint64_t durable_length, const absl::Status& status, Duration now);
   // Called when the replica's disk is lost. Fails everything that waits for this replica.
   void OnDiskLost(const absl::Status& why);

@@ -28,6 +28,11 @@ class ChunkFetcher {
   virtual ~ChunkFetcher() = default;
   virtual absl::StatusOr<FetchedBytes> Fetch(const std::string& address, ChunkHandle handle,
                                              Epoch epoch, uint64_t offset, uint32_t length) = 0;
+  // Like Fetch, from a replica that may be damaged; see ChunkStore::Salvage.
+  virtual absl::StatusOr<FetchedBytes> Salvage(const std::string& /*address*/, ChunkHandle,
+                                               uint64_t /*offset*/, uint32_t /*length*/) {
+    return MakeError(v1::NOT_SUPPORTED, "this fetcher cannot read damaged replicas");
+  }
   virtual absl::StatusOr<v1::TimeIndexResponse> FetchTimes(const std::string& /*address*/,
                                                            const v1::TimeIndexRequest&) {
     return MakeError(v1::NOT_SUPPORTED, "this fetcher does not support time indexes");

@@ -76,6 +76,7 @@ absl::StatusOr<ReadResult> ChunkReader::Fetch(const v1::FetchRequest& request) {
   if (request.length() > kMaxBytes)
     return MakeError(v1::INVALID,
                      StrCat("a fetch of ", request.length(), " bytes; at most ", kMaxBytes));
+  if (request.salvage()) return store_.Salvage(handle, request.offset(), request.length());
   Epoch promised = engine_.PromisedEpoch(handle);
   if (!promised) {
     APPENDFS_ASSIGN_OR_RETURN(ReplicaState state, store_.State(handle));

@@ -114,6 +114,9 @@ ConformCommand ToCommand(const v1::ConformRequest::Item& item, ServerId self) {
   command.check_crc = item.check_crc();
   command.crc32c = item.crc32c();
   command.sha256 = item.sha256();
+  command.rescues = item.rescues();
+  command.rescue_handle = ChunkHandle(item.rescue_handle());
+  command.salvage = item.salvage();
   return command;
 }
 
@@ -333,6 +336,8 @@ absl::Status CommandHandler::Inspect(const v1::InspectRequest& request,
     item.set_damaged(summary->state.damaged);
     item.set_primary(summary->primary);
     item.set_stored_bytes(summary->state.stored_bytes);
+    item.set_inode(summary->state.identity.inode.value());
+    item.set_base_offset(summary->state.identity.base_offset);
   }
   return absl::OkStatus();
 }

@@ -15,6 +15,7 @@ v1::DiskInfo ToProto(const DiskState& disk) {
   to.set_plain_bytes(disk.plain_bytes);
   to.set_failure(ToValidUtf8(disk.failure));
   to.set_draining(disk.draining);
+  to.set_position(disk.position);
   to.set_obstacle(ToValidUtf8(disk.drain_blocker));
   v1::ScrubInfo& scrub = *to.mutable_scrub();
   scrub.set_checked_ns(disk.scrub.checked_ns);

@@ -15,6 +15,7 @@
 #include "absl/synchronization/mutex.h"
 #include "chunkserver/engine/append_trace.h"
 #include "chunkserver/engine/chunk.h"
+#include "chunkserver/engine/cluster_clock.h"
 #include "chunkserver/engine/links.h"
 #include "chunkserver/engine/open_replicas.h"
 #include "chunkserver/engine/replica_commands.h"
@@ -91,6 +92,8 @@ class Engine final : public StoreListener, private ChunkHost {
   // not open on this server.
   Epoch PromisedEpoch(ChunkHandle handle) const;
 
+  ClusterClock& cluster_clock() { return cluster_clock_; }
+
   // Returns the object that executes the master's commands on replicas.
   ReplicaCommands& commands() { return commands_; }
 
@@ -140,6 +143,7 @@ class Engine final : public StoreListener, private ChunkHost {
   ChunkStore& store_;
   const Clock& clock_;
   const EngineOptions options_;
+  ClusterClock cluster_clock_{clock_};
   std::atomic<bool> admits_clients_{true};
   std::atomic<bool> admits_peers_{true};
   std::atomic<bool> store_failed_{false};

@@ -149,6 +149,13 @@ absl::Status Heartbeat::Register() {
   *request.mutable_position() = membership_.position();
   request.set_capacity_bytes(usage.total_bytes);
   request.set_available_bytes(engine_.store_failed() ? 0 : usage.available_bytes);
+  for (const DiskState& disk : store_.disks()) {
+    if (disk.id == 0) continue;
+    v1::DiskPosition& position = *request.add_disks();
+    position.set_disk_id(disk.id);
+    position.set_position(disk.position);
+  }
+  const Duration sent = clock_.Monotonic();
   APPENDFS_ASSIGN_OR_RETURN(v1::RegisterResponse response, master_.Register(request));
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(response.version(), "the master"));
   if (response.cluster_uuid().empty() || response.server_id() == 0)
@@ -159,6 +166,11 @@ absl::Status Heartbeat::Register() {
         v1::WRONG_CLUSTER,
         StrCat("the data directory belongs to cluster ", self.cluster_uuid, ", the master to ",
                response.cluster_uuid(), "; use the right master, or an empty directory"));
+  engine_.cluster_clock().OnResponse(response.time(), sent);
+  for (const v1::DiskPosition& skip : response.skip_to()) {
+    LOG(ERROR) << "disk=" << skip.disk_id() << " has lost writes that it had reported as durable";
+    store_.SkipTo(skip.disk_id(), skip.position());
+  }
   const ServerId server(response.server_id());
   UpdateSecurityState(response);
   const absl::Status persisted =
@@ -303,7 +315,12 @@ absl::Status Heartbeat::SendHeartbeat(const std::vector<ChunkEvent>& events) {
   const std::vector<ChunkHandle> candidates =
       candidates_ ? candidates_() : std::vector<ChunkHandle>();
   for (ChunkHandle handle : candidates) request.add_at_rest(handle.value());
+  if (probes_) probes_->TakeResults(request);
+  if (const std::optional<Duration> offset = engine_.cluster_clock().offset())
+    request.set_clock_offset_ns(offset->count());
+  const Duration sent = clock_.Monotonic();
   APPENDFS_ASSIGN_OR_RETURN(v1::HeartbeatResponse response, master_.Heartbeat(request));
+  engine_.cluster_clock().OnResponse(response.time(), sent);
   last_beat_ = clock_.Monotonic();
   UpdateSecurityState(response);
   if (identity_ != nullptr) {
@@ -315,6 +332,7 @@ absl::Status Heartbeat::SendHeartbeat(const std::vector<ChunkEvent>& events) {
   } else {
     events_.Acknowledge(static_cast<size_t>(request.events_size()));
     settings_.OnHeartbeat(response);
+    if (probes_) probes_->Start(response);
     if (on_archive_) on_archive_(response.archives_data());
     membership_.UpdatePosition(response.position());
     const auto& drained = response.drained_disks();

@@ -16,6 +16,7 @@
 #include "chunkserver/engine/event_queue.h"
 #include "chunkserver/engine/identity_manager.h"
 #include "chunkserver/engine/membership.h"
+#include "chunkserver/engine/peer_probes.h"
 #include "chunkserver/engine/registry_client.h"
 #include "chunkserver/engine/server_settings.h"
 #include "chunkserver/store/chunk_store.h"
@@ -60,6 +61,8 @@ class Heartbeat {
   void SetArchiveCallback(std::function<void(bool)> on_archive) {
     on_archive_ = std::move(on_archive);
   }
+  // Sets the function that probes another chunkserver for the master. Call before Start.
+  void SetProbe(PeerProbes::Probe probe) { probes_.emplace(std::move(probe)); }
   void Start();
   void Stop();
   // Makes the server register again, so that the master learns its new identity. Thread-safe.
@@ -111,6 +114,7 @@ class Heartbeat {
 
   // The remaining members, except `thread_`, are used only by the heartbeat thread.
   ServerSettings settings_;
+  std::optional<PeerProbes> probes_;
   bool registered_ = false;
   // The incarnation of the last master that registered this server although a higher incarnation
   // was known, and the time when it first did so.

@@ -126,6 +126,9 @@ absl::Status Membership::CheckNewest(const v1::CommandOrigin& origin) {
                      StrCat("a command of incarnation ", origin.incarnation(), " registration ",
                             origin.registration(), " is older than incarnation ",
                             newest_.master.incarnation, " registration ", newest_.registration));
+  // The master has not yet checked whether this process has lost writes.
+  if (origin.start_id() != 0 && origin.start_id() != start_id_)
+    return MakeError(v1::NOT_READY, "the chunkserver has restarted, and has not registered yet");
   newest_ = theirs;
   RaisePosition(origin.position());
   return absl::OkStatus();

@@ -66,8 +66,8 @@ class Membership {
   absl::Status CheckHello(const v1::DataHello& hello) const;
   absl::Status CheckHello(const v1::PeerHello& hello) const;  // can also fail with WRONG_SERVER
   // Checks the origin of a command, and records it if it is the newest so far. Fails with
-  // NOT_READY, WRONG_CLUSTER or WRONG_SERVER like CheckHello, and with STALE_COMMAND if a newer
-  // origin has been seen.
+  // NOT_READY, WRONG_CLUSTER or WRONG_SERVER like CheckHello, with NOT_READY if the command is for
+  // another process, and with STALE_COMMAND if a newer origin has been seen.
   absl::Status CheckCommand(const v1::CommandOrigin& origin);
   // Like CheckCommand, for commands that must not run both before and after a restart. Fails with
   // NOT_READY until this process has registered with the sending master; after that, commands of

@@ -67,7 +67,7 @@ absl::StatusOr<uint32_t> ReplicaReconciler::ConformLocked(const ConformCommand& 
   if (!state.ok() || state->damaged) {
     if (state.ok() && !command.seal)
       return MakeError(v1::REPLICA_DAMAGED, StrCat("chunk=", handle, ": ", state->damage));
-    return Rebuild(command);
+    return command.salvage ? Salvage(command) : Rebuild(command);
   }
   if (command.epoch < state->epoch)
     return MakeError(v1::STALE_EPOCH, StrCat("chunk=", handle, " has promised epoch=", state->epoch,
@@ -127,6 +127,7 @@ absl::StatusOr<uint32_t> ReplicaReconciler::ConformPresent(const ConformCommand&
                  << " bytes that do not match the other replicas; replacing it with a new copy";
     return Replace(command);
   }
+  APPENDFS_RETURN_IF_ERROR(Rescue(command, command.length));
   const uint64_t end = PLANTED(kGrowPastSealed) ? std::max(held, command.length) : command.length;
   absl::Status status = ApplyAndWait({ConformReplica{handle, command.epoch, end, command.seal,
                                                      command.mtime_ns, command.dedup_table}});
@@ -182,6 +183,11 @@ absl::Status ReplicaReconciler::AppendSpans(const ConformCommand& command, const
 
 absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source, uint64_t from,
                                                         size_t& first) {
+  if (source.salvage) {
+    TimeIndex own = store_.SalvageTimeIndex(source.handle);
+    own.TruncateTo(source.length);
+    return own;
+  }
   absl::Status error;
   bool has_old_source = false;
   for (size_t i = 0; i < source.addresses.size(); ++i) {
@@ -207,8 +213,12 @@ absl::StatusOr<uint32_t> ReplicaReconciler::Replace(const ConformCommand& comman
   const ChunkHandle handle = command.identity.handle;
   absl::StatusOr<ReplicaState> state = store_.State(handle);
   const bool has_source = !command.sources.empty() || !command.parts.empty();
+  if (command.salvage && state.ok() && !state->damaged)
+    return MakeError(v1::REPLICA_DAMAGED,
+                     StrCat("chunk=", handle, " has other bytes, and no good replica is left"));
   if (has_source && state.ok() && !state->damaged) {
     if (!command.sha256.empty()) APPENDFS_RETURN_IF_ERROR(FindSha256(command.Source()));
+    APPENDFS_RETURN_IF_ERROR(Rescue(command, 0));
     Latch deleted;
     absl::Status status;
     engine_.commands().Delete(handle, [&](absl::Status outcome) {
@@ -220,7 +230,51 @@ absl::StatusOr<uint32_t> ReplicaReconciler::Replace(const ConformCommand& comman
   }
   if (!command.seal)
     return MakeError(v1::REPLICA_DAMAGED, StrCat("chunk=", handle, " can only be rebuilt sealed"));
-  return Rebuild(command);
+  return command.salvage ? Salvage(command) : Rebuild(command);
+}
+
+// The bytes were normally never acknowledged. But if the recovery relied on a server that had lost
+// writes unnoticed, they are the last copy.
+absl::Status ReplicaReconciler::Rescue(const ConformCommand& command, uint64_t from) {
+  if (!command.rescues) return absl::OkStatus();
+  const ChunkHandle handle = command.identity.handle;
+  APPENDFS_ASSIGN_OR_RETURN(const ReplicaState state, store_.State(handle));
+  if (state.sealed || state.damaged || state.durable_length <= from) return absl::OkStatus();
+  const uint64_t length = state.durable_length - from;
+  if (!command.rescue_handle)
+    return MakeError(v1::NOT_PERMITTED,
+                     StrCat("chunk=", handle, " has ", length, " bytes that must be saved first"));
+  const ReplicaIdentity saved{command.rescue_handle, state.identity.inode,
+                              state.identity.base_offset + from, length};
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<ChunkStore::Import> import,
+                            store_.BeginImport(saved, Epoch(1)));
+  uint32_t crc = 0;
+  for (uint64_t at = from; at < state.durable_length;) {
+    APPENDFS_ASSIGN_OR_RETURN(const ReadResult read,
+                              store_.Fetch(handle, at, ChunkFetcher::kMaxBytes));
+    if (read.payload.empty())
+      return MakeError(v1::NOT_READY, StrCat("chunk=", handle, " changed while it was saved"));
+    APPENDFS_RETURN_IF_ERROR(import->Write(read.payload.view()));
+    crc = CombineCrc32c(crc, read.crc32c, read.payload.size());
+    at += read.payload.size();
+  }
+  APPENDFS_RETURN_IF_ERROR(import->Finish(length, crc, state.mtime_ns, {}, /*seal=*/true));
+  LOG(INFO) << "chunk=" << handle << " inode=" << saved.inode << ": saved " << length
+            << " bytes from file offset " << saved.base_offset << " as chunk=" << saved.handle;
+  return absl::OkStatus();
+}
+
+// The damaged replica stays until a copy with the chunk's checksum is complete.
+absl::StatusOr<uint32_t> ReplicaReconciler::Salvage(ConformCommand command) {
+  const ChunkHandle handle = command.identity.handle;
+  if (!command.check_crc || !command.seal)
+    return MakeError(v1::INVALID, StrCat("chunk=", handle, ": only a sealed chunk is salvaged"));
+  command.sources.insert(command.sources.begin(), "");
+  const absl::StatusOr<uint32_t> crc = Rebuild(command);
+  if (crc.ok() || IsTransient(crc.status())) return crc;
+  return MakeError(
+      v1::REPLICA_DAMAGED,
+      StrCat("chunk=", handle, " cannot be salvaged: ", FromAbsl(crc.status().message())));
 }
 
 // The other replicas may have been tampered with too. In that case the local replica must not be
@@ -305,8 +359,7 @@ absl::Status ReplicaReconciler::FetchAll(const CopySource& source, uint64_t from
     const std::string& address = source.addresses[next];
     const auto wanted =
         static_cast<uint32_t>(std::min<uint64_t>(source.length - from, ChunkFetcher::kMaxBytes));
-    absl::StatusOr<FetchedBytes> bytes =
-        fetcher_.Fetch(address, source.handle, source.epoch, from, wanted);
+    absl::StatusOr<FetchedBytes> bytes = FetchOnce(source, address, from, wanted);
     if (bytes.ok() && (bytes->payload.empty() || bytes->payload.size() > wanted))
       bytes = MakeError(v1::INVALID, StrCat(address, " returned ", bytes->payload.size(),
                                             " bytes at ", from, " of chunk=", source.handle));
@@ -326,6 +379,15 @@ absl::Status ReplicaReconciler::FetchAll(const CopySource& source, uint64_t from
     failures = 0;
   }
   return absl::OkStatus();
+}
+
+absl::StatusOr<FetchedBytes> ReplicaReconciler::FetchOnce(const CopySource& source,
+                                                          const std::string& address,
+                                                          uint64_t offset, uint32_t length) {
+  if (!source.salvage) return fetcher_.Fetch(address, source.handle, source.epoch, offset, length);
+  if (!address.empty()) return fetcher_.Salvage(address, source.handle, offset, length);
+  APPENDFS_ASSIGN_OR_RETURN(ReadResult own, store_.Salvage(source.handle, offset, length));
+  return FetchedBytes{std::move(own.payload), own.crc32c, own.durable_length};
 }
 
 absl::Status ReplicaReconciler::ApplyAndWait(std::vector<StoreChange> changes) {

@@ -21,6 +21,8 @@ struct CopySource {
   uint64_t length = 0;
   std::vector<std::string> addresses;
   std::string sha256;  // SHA-256 of the first `length` bytes; empty if unknown
+  // The replicas may be damaged. An empty address then stands for this server's own.
+  bool salvage = false;
 };
 
 // The desired state of a replica.
@@ -36,8 +38,12 @@ struct ConformCommand {
   uint32_t crc32c = 0;
   std::string sha256;             // SHA-256 of the whole replica; empty if unknown
   std::vector<CopySource> parts;  // for a merge, the source chunks; otherwise empty
+  // The next three fields are as in ConformRequest.Item.
+  bool rescues = false;
+  ChunkHandle rescue_handle;
+  bool salvage = false;
 
-  CopySource Source() const { return {identity.handle, epoch, length, sources, sha256}; }
+  CopySource Source() const { return {identity.handle, epoch, length, sources, sha256, salvage}; }
 };
 
 // Makes a replica hold exactly the bytes that recovery has agreed on. It truncates the replica,
@@ -60,6 +66,9 @@ class ReplicaReconciler {
   absl::StatusOr<uint32_t> ConformPresent(const ConformCommand& command, uint64_t held);
   absl::StatusOr<uint32_t> Replace(const ConformCommand& command);
   absl::StatusOr<uint32_t> Rebuild(const ConformCommand& command);
+  absl::StatusOr<uint32_t> Salvage(ConformCommand command);
+  // Saves the bytes of an unsealed replica from `from` on, if the command requires that.
+  absl::Status Rescue(const ConformCommand& command, uint64_t from);
   // Copies the whole replica. Starts with the address at index `first` of each source.
   absl::StatusOr<uint32_t> Import(const ConformCommand& command, size_t first);
   // Returns OK if one of the source's addresses has bytes with the expected SHA-256.
@@ -81,6 +90,8 @@ class ReplicaReconciler {
   using Consumer = std::function<absl::Status(uint64_t offset, const FetchedBytes& bytes)>;
   absl::Status FetchAll(const CopySource& source, uint64_t from, size_t first,
                         const Consumer& consume);
+  absl::StatusOr<FetchedBytes> FetchOnce(const CopySource& source, const std::string& address,
+                                         uint64_t offset, uint32_t length);
   // Applies the changes in order, and returns the first error.
   absl::Status ApplyAndWait(std::vector<StoreChange> changes);
 

@@ -10,16 +10,34 @@ namespace {
 
 constexpr Duration kFetchDeadline = std::chrono::seconds(5);
 
+v1::FetchRequest RequestFor(ChunkHandle handle, uint64_t offset, uint32_t length) {
+  v1::FetchRequest request;
+  request.set_handle(handle.value());
+  request.set_offset(offset);
+  request.set_length(length);
+  return request;
+}
+
 }  // namespace
 
 absl::StatusOr<FetchedBytes> FetchClient::Fetch(const std::string& address, ChunkHandle handle,
                                                 Epoch epoch, uint64_t offset, uint32_t length) {
-  v1::DataCall call;
-  v1::FetchRequest& request = *call.mutable_fetch();
-  request.set_handle(handle.value());
+  v1::FetchRequest request = RequestFor(handle, offset, length);
   request.set_epoch(epoch.value());
-  request.set_offset(offset);
-  request.set_length(length);
+  return Send(address, request);
+}
+
+absl::StatusOr<FetchedBytes> FetchClient::Salvage(const std::string& address, ChunkHandle handle,
+                                                  uint64_t offset, uint32_t length) {
+  v1::FetchRequest request = RequestFor(handle, offset, length);
+  request.set_salvage(true);
+  return Send(address, request);
+}
+
+absl::StatusOr<FetchedBytes> FetchClient::Send(const std::string& address,
+                                               const v1::FetchRequest& request) {
+  v1::DataCall call;
+  *call.mutable_fetch() = request;
   APPENDFS_ASSIGN_OR_RETURN(CallLink::Answer answer, Call(address, std::move(call)));
   const v1::FetchResponse& response = answer.header.fetch();
   return FetchedBytes{std::move(answer.payload), response.crc32c(), response.durable_length()};

@@ -18,12 +18,15 @@ class FetchClient final : public ChunkFetcher {
 
   absl::StatusOr<FetchedBytes> Fetch(const std::string& address, ChunkHandle handle, Epoch epoch,
                                      uint64_t offset, uint32_t length) override;
+  absl::StatusOr<FetchedBytes> Salvage(const std::string& address, ChunkHandle handle,
+                                       uint64_t offset, uint32_t length) override;
   absl::StatusOr<v1::TimeIndexResponse> FetchTimes(const std::string& address,
                                                    const v1::TimeIndexRequest& request) override;
   // Cancels the calls in flight. Later calls fail.
   void Stop() { links_.Stop(); }
 
  private:
+  absl::StatusOr<FetchedBytes> Send(const std::string& address, const v1::FetchRequest& request);
   absl::StatusOr<CallLink::Answer> Call(const std::string& address, v1::DataCall call);
 
   const Membership& membership_;

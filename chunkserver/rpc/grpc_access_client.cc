@@ -34,7 +34,8 @@ class GrpcAccessClient final : public ArchiveAccessClient {
     std::shared_ptr<const Identity> identity = credentials_->identity();
     absl::MutexLock lock(&mutex_);
     if (!stub_ || address != address_ || identity != identity_) {
-      stub_ = v1::ArchiveAccess::NewStub(MakeChannel(address, credentials_));
+      stub_ = v1::ArchiveAccess::NewStub(
+          MakeChannel(address, credentials_, v1::ROLE_MASTER, kLongChannelConnectTimeout));
       address_ = address;
       identity_ = std::move(identity);
     }

@@ -198,6 +198,7 @@ struct DiskState {
   bool draining = false;
   std::string drain_blocker;  // what blocks the drain, if anything
   ScrubProgress scrub;
+  uint64_t position = 0;  // sequence of the newest durable journal group
 };
 
 // A part of a compressed replica that can be decompressed independently.
@@ -286,6 +287,14 @@ class ChunkStore {
   virtual absl::StatusOr<ReadResult> Fetch(ChunkHandle handle, uint64_t offset,
                                            uint32_t length) = 0;
 
+  // Like Fetch, for a replica that may be damaged. Returns the bytes before the first block that is
+  // corrupt or missing, or REPLICA_DAMAGED if there are none. Never marks the replica as damaged.
+  virtual absl::StatusOr<ReadResult> Salvage(ChunkHandle handle, uint64_t offset, uint32_t length) {
+    return Fetch(handle, offset, length);
+  }
+  // Returns what is left of the time index of a replica that may be damaged. Blocking.
+  virtual TimeIndex SalvageTimeIndex(ChunkHandle /*handle*/) { return {}; }
+
   virtual absl::StatusOr<ReplicaState> State(ChunkHandle handle) const = 0;
   // Returns the states of up to `limit` replicas with handles above `after`, in ascending order and
   // without their dedup tables.
@@ -355,6 +364,9 @@ class ChunkStore {
   virtual uint64_t DiskOf(ChunkHandle /*handle*/) const { return 0; }
   // Returns the state of every directory that the store was opened with, in that order.
   virtual std::vector<DiskState> disks() const { return {}; }
+
+  // Makes the journal of the directory with this DiskState::id continue at `position` or later.
+  virtual void SkipTo(uint64_t /*disk_id*/, uint64_t /*position*/) {}
 
   // Sets the directories to drain, by DiskState::id. Their replicas move to the other directories
   // in the background, and they get no new replicas. All directories that are not listed return to

@@ -20,7 +20,7 @@ constexpr std::string_view kNoCluster = "-";
 absl::Status Unreadable(const std::string& path, std::string_view why) {
   return MakeError(v1::INPUT_OUTPUT, StrCat(path, ": ", why,
                                             "; restore it or start this server on "
-                                            "an empty directory"));
+                                            "an empty directory, and keep this one"));
 }
 
 absl::Status NewerFormat(const std::string& path, uint64_t format, uint32_t known) {

@@ -21,6 +21,7 @@ namespace appendfs::layout {
 //     checkpoint                   where journal replay starts, and the deleted handles
 //     scrub                        progress of the scrubber; may be missing
 //     position                     last known position of the master's log; may be missing
+//     manifest                     how new the sidecars of unsealed replicas are; may be missing
 //     journal/0001.seg ...         segments: preallocated, zero-filled, reused
 //     chunks/00 ... chunks/ff/     by the lowest byte of the handle
 //       00000000000002a7.data      the chunk's bytes, raw, or
@@ -127,6 +128,11 @@ namespace appendfs::layout {
 //
 //   (see scrub_progress.h for the fields; times are nanoseconds since the Unix epoch)
 //
+// manifest
+//
+//   "AFSMNFT1" | u64 journal id | u32 count | count × (u64 handle, u64 sequence of its sidecar) |
+//   u32 crc32c of everything before
+//
 // position: overwritten in place, which a disk does atomically for so few bytes
 //
 //   "AFSPOSN1" | u64 journal id | generation, incarnation, started, index: u64 each |
@@ -150,6 +156,7 @@ inline std::string LockPath(const std::string& dir) { return dir + "/lock"; }
 inline std::string CheckpointPath(const std::string& dir) { return dir + "/checkpoint"; }
 inline std::string ScrubPath(const std::string& dir) { return dir + "/scrub"; }
 inline std::string PositionPath(const std::string& dir) { return dir + "/position"; }
+inline std::string ManifestPath(const std::string& dir) { return dir + "/manifest"; }
 inline std::string JournalDirectory(const std::string& dir) { return dir + "/journal"; }
 inline std::string ChunksDirectory(const std::string& dir) { return dir + "/chunks"; }
 

@@ -38,6 +38,7 @@ chunk_store_sources = files(
   'journal/stored_replica.cc',
   'journal/unapplied_tail.cc',
   'layout.cc',
+  'manifest.cc',
   'position_file.cc',
   'scrub/check_directory.cc',
   'scrub/explain_directory.cc',

@@ -1,14 +1,18 @@
 #include "cli/admin/chunk_rescue.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "absl/synchronization/notification.h"
 #include "cli/support/chunkserver_admin_client.h"
+#include "cli/support/format.h"
+#include "cli/support/local_io.h"
 #include "client/rpc/chunk_client.h"
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/link/io_threads.h"
+#include "common/os/trusted_directory.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
 
@@ -112,6 +116,19 @@ absl::StatusOr<ChunkRescue::Rescued> ChunkRescue::Read(const v1::UnknownChunk& c
   }
   if (rescued.bytes == rescued.length) rescued.error = absl::OkStatus();
   return rescued;
+}
+
+absl::Status MakeNewDirectory(const std::string& path) {
+  std::error_code error;
+  std::filesystem::create_directories(path, error);
+  const bool is_empty = !error && std::filesystem::is_empty(path, error);
+  if (error) return ErrnoError("create", path, error.value());
+  if (!is_empty)
+    return MakeError(v1::ENTRY_EXISTS,
+                     StrCat(PrintableName(path), ": is not empty: choose a new directory"));
+  std::filesystem::permissions(path, std::filesystem::perms::owner_all, error);
+  // The directory will contain the files of all users, so no other user may control it.
+  return OpenTrustedDirectory(path, InvokingUser()).status();
 }
 
 }  // namespace appendfs::cli

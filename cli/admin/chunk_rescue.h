@@ -35,4 +35,7 @@ class ChunkRescue {
   const std::unique_ptr<Links> links_;
 };
 
+// Creates a private local directory for saved data. It may already exist if it is empty.
+absl::Status MakeNewDirectory(const std::string& path);
+
 }  // namespace appendfs::cli

@@ -24,6 +24,7 @@ cli_admin_sources = files(
   'pressure_verbs.cc',
   'replica_reader.cc',
   'rescue.cc',
+  'quarantine_verb.cc',
   'restored_verb.cc',
   'scrub_verbs.cc',
   'server_verbs.cc',

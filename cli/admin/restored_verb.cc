@@ -1,7 +1,6 @@
 // `appendfs admin restored`: lists and recovers data that is newer than the restored backup.
 #include <CLI/CLI.hpp>
 #include <cerrno>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -13,7 +12,6 @@
 #include "cli/support/local_io.h"
 #include "cli/support/progress.h"
 #include "cli/support/run_command.h"
-#include "common/os/trusted_directory.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 
@@ -75,19 +73,6 @@ void PrintUnknown(const v1::ListUnknownResponse& unknown, Output& output) {
 }
 
 namespace {
-
-absl::Status MakeNewDirectory(const std::string& path) {
-  std::error_code error;
-  std::filesystem::create_directories(path, error);
-  const bool is_empty = !error && std::filesystem::is_empty(path, error);
-  if (error) return ErrnoError("create", path, error.value());
-  if (!is_empty)
-    return MakeError(v1::ENTRY_EXISTS,
-                     StrCat(PrintableName(path), ": is not empty: choose a new directory"));
-  std::filesystem::permissions(path, std::filesystem::perms::owner_all, error);
-  // The directory will contain the files of all users, so no other user may control it.
-  return OpenTrustedDirectory(path, InvokingUser()).status();
-}
 
 absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string& directory,
                                        const MasterAdminClient& master, Output& output) {

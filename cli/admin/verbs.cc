@@ -26,6 +26,7 @@ void AddAdminVerbs(CLI::App& app, Context& context) {
   AddPlacementVerbs(*admin, context);
   AddBackupVerbs(*admin, context);
   AddRestoredVerb(*admin, context);
+  AddQuarantineVerb(*admin, context);
   AddSettingVerbs(*admin, context);
   AddSessionVerbs(*admin, context);
   AddTraceVerbs(*admin, context);

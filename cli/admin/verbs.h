@@ -44,6 +44,7 @@ void AddTraceVerbs(CLI::App& admin, Context& context);
 void AddFsckVerbs(CLI::App& admin, Context& context);
 void AddBackupVerbs(CLI::App& admin, Context& context);
 void AddRestoredVerb(CLI::App& admin, Context& context);
+void AddQuarantineVerb(CLI::App& admin, Context& context);
 
 void PrintInvitations(const v1::ListInvitationsResponse& invitations, Output& output);
 void PrintIdentities(const v1::ListIdentitiesResponse& identities, bool open_only, Output& output);

@@ -19,7 +19,7 @@ class ChunkserverAdminClient::Connection {
       : id_(id),
         name_(StrCat("chunkserver ", id, " (", address, ")")),
         options_(options),
-        channel_(address, options.credentials, v1::ROLE_SERVER) {}
+        channel_(address, options.credentials, v1::ROLE_SERVER, options.timeout) {}
 
   template <class Service, class Request, class Response>
   absl::StatusOr<Response> Invoke(grpc::Status (Service::Stub::*method)(grpc::ClientContext*,

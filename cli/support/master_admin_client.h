@@ -32,6 +32,7 @@
   X(Admin, GetStatus, GetStatusRequest, GetStatusResponse)                               \
   X(Admin, GetFile, GetFileRequest, GetFileResponse)                                     \
   X(Admin, ForceSeal, ForceSealRequest, ForceSealResponse)                               \
+  X(Admin, ListQuarantine, ListQuarantineRequest, ListQuarantineResponse)                \
   X(Fleet, Drain, DrainRequest, DrainResponse)                                           \
   X(Fleet, ForgetServer, ForgetServerRequest, ForgetServerResponse)                      \
   X(Fleet, Maintain, MaintainRequest, MaintainResponse)                                  \

@@ -353,6 +353,9 @@ void Appender::RequestTail(const OpenTailParams& params) {
   request.set_failed_epoch(params.failed_epoch.value());
   request.set_failed_reason(params.failed_reason);
   request.set_asks_accepted(true);
+  request.set_has_in_doubt(core_.in_doubt());
+  if (params.failed_reason == v1::TIMED_OUT && core_.tail() && shared_.on_silent_server)
+    shared_.on_silent_server(core_.tail()->address);
   Duration now = shared_.clock.Monotonic();
   Duration deadline = std::min(core_.TailRequestDeadline(now),
                                now + (core_.tail() ? kTailCheckTimeout : kOpenTailTimeout));

@@ -58,6 +58,8 @@ class Appender final : public AppendSink,
     std::function<void()> spill_all;
     // Called when the master does not know the spool's session.
     std::function<void()> on_spool_expired;
+    // Called with the address of a primary that does not respond. It must not block or call back.
+    std::function<void(const std::string&)> on_silent_server;
     // When any file last got a new tail after its primary had become unreachable.
     std::atomic<Duration> last_recovery{Duration::min()};
     // Decides whether an acknowledged batch may be deleted from the spool. If null, the primary's

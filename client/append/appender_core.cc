@@ -236,9 +236,11 @@ void AppenderCore::OnTail(ClientId requested_as, const AppendTail& tail, Duratio
 
 void AppenderCore::OnTailError(const absl::Status& status, Duration now) {
   requesting_tail_ = false;
-  if (const std::optional<v1::ClientMemory> accepted = AcceptedBeforeSeal(status);
-      accepted && ClientId(accepted->client_id()) == client_)
-    return OnSealed(*accepted, status);
+  if (const std::optional<v1::ClientMemory> accepted = AcceptedBeforeRefusal(status);
+      accepted && ClientId(accepted->client_id()) == client_) {
+    if (HasReason(status, v1::NOT_PERMITTED)) return OnSealed(*accepted, status);
+    if (!tail_) ResolveDoubts(*accepted, status);
+  }
   if (tail_ && !needs_grant_) {  // the request only checked whether the tail is current
     next_request_at_ = now + options_.check_tail_after / 2;
     return;
@@ -255,6 +257,18 @@ void AppenderCore::OnSealed(const v1::ClientMemory& accepted, const absl::Status
   for (Batch& batch : queue_)
     if (!batch.outcome && SenderOf(batch) == client_)
       Complete(batch, OutcomeInSealedFile(batch, accepted, why));
+}
+
+// The file's last chunk is sealed, so a batch that the master does not list is not in the file, and
+// no copy of it that is still in flight can be appended.
+void AppenderCore::ResolveDoubts(const v1::ClientMemory& accepted, const absl::Status& refusal) {
+  for (Batch& batch : queue_) {
+    if (batch.outcome || !batch.in_doubt() || SenderOf(batch) != client_) continue;
+    const absl::StatusOr<FileOffset> outcome = OutcomeInSealedFile(batch, accepted, refusal);
+    if (outcome.ok()) queue_.OnAccepted(batch.sequence);
+    // With a spool, a refused batch waits there for free space.
+    if (outcome.ok() || (!batch.spooled && !spill_policy_.possible())) Complete(batch, outcome);
+  }
 }
 
 void AppenderCore::Fail(const absl::Status& status) {

@@ -202,6 +202,7 @@ class AppenderCore {
   void FailOne(size_t index, const absl::Status& status);
   void OnRefusal(const absl::Status& status, Duration now);
   void OnSealed(const v1::ClientMemory& accepted, const absl::Status& why);
+  void ResolveDoubts(const v1::ClientMemory& accepted, const absl::Status& refusal);
   void OnGrantRefused(size_t index, const absl::Status& why, Duration now);
   void LoseTail(Reason reason, const absl::Status& why, Duration now);
   void AbandonSent(const char* why);

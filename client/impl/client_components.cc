@@ -142,8 +142,22 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
                                          journal_ == nullptr ? nullptr : &journal_->locks);
   links_ = std::make_unique<IoThreads>("links", /*threads=*/1, identity_->credentials());
   const uint64_t origin = ProcessIdentifier(*session_);
+  prober_ = std::make_unique<LinkProber>(*links_, *timers_, clock_);
+  unreachable_ = std::make_unique<UnreachableServers>(
+      *timers_, clock_,
+      [this](const std::string& address, Duration timeout, UnreachableServers::Done done) {
+        prober_->Probe(address, session_->cluster_uuid(), timeout, std::move(done));
+      },
+      [this](const std::string& address, bool responds, UnreachableServers::Done done) {
+        v1::ReportLinkRequest report;
+        report.set_client_id(session_->id().value());
+        report.set_address(address);
+        report.set_responds(responds);
+        master_->ReportLink(report, std::move(done));
+      });
+  const auto on_silent = [this](const std::string& address) { unreachable_->Suspect(address); };
   chunks_ = ChunkClient::Create(session_->cluster_uuid(), *links_, *timers_, clock_,
-                                /*watch=*/meta_cache_ != nullptr, origin);
+                                /*watch=*/meta_cache_ != nullptr, origin, on_silent);
   streams_ = AppendStreams::Create(session_->cluster_uuid(), *links_, *timers_, clock_, origin,
                                    [this](const std::string& address, const LengthChange& change) {
                                      chunks_->OnAppended(address, change);
@@ -173,6 +187,7 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
   if (has_spool()) appending.spool_after = std::min<Duration>(kSpoolAfter, appending.timeout / 2);
   appenders_.reset(new Appender::Shared{clock_, *timers_, *master_, *streams_, *session_,
                                         sequences_, queue_budget_, appending, nullptr});
+  appenders_->on_silent_server = on_silent;
   // Invalidations are forwarded in order, so this empty one completes after the master's
   // invalidation of the file's old size.
   if (meta_cache_)
@@ -217,6 +232,7 @@ ClientComponents::~ClientComponents() {
   master_->Stop();
   replicas_->OnClosing();
   chunks_->Stop();
+  prober_->Stop();
   links_->Stop();
   locks_->Stop();
   timers_.reset();

@@ -27,10 +27,12 @@
 #include "client/rpc/client_identity.h"
 #include "client/rpc/master_client.h"
 #include "client/rpc/session.h"
+#include "client/rpc/unreachable_servers.h"
 #include "client/spool/client_spool.h"
 #include "client/spool/path_cache.h"
 #include "common/clock.h"
 #include "common/executor.h"
+#include "common/link/link_prober.h"
 
 namespace appendfs {
 
@@ -156,6 +158,8 @@ class ClientComponents final : Session::Listener, PlanSource {
   std::unique_ptr<Session> session_;
   std::unique_ptr<MasterLocks> locks_;
   std::unique_ptr<IoThreads> links_;  // I/O threads for chunkserver connections
+  std::unique_ptr<LinkProber> prober_;
+  std::unique_ptr<UnreachableServers> unreachable_;
   std::unique_ptr<ChunkClient> chunks_;
   std::unique_ptr<AppendStreams> streams_;
   std::unique_ptr<ReplicaReader> replicas_;

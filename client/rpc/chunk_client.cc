@@ -18,9 +18,10 @@ constexpr uint64_t kShortBytes = 128ull << 10;
 class LinkChunkClient final : public ChunkClient {
  public:
   LinkChunkClient(std::string cluster_uuid, IoThreads& threads, Executor& timers,
-                  const Clock& clock, bool watch, uint64_t origin)
+                  const Clock& clock, bool watch, uint64_t origin, OnSilent on_silent)
       : cluster_uuid_(std::move(cluster_uuid)),
         watch_(watch),
+        on_silent_(std::move(on_silent)),
         links_(threads, timers, clock, origin),
         long_links_(threads, timers, clock, origin) {}
   ~LinkChunkClient() override { Stop(); }  // stop callbacks before peers_ is destroyed
@@ -33,8 +34,9 @@ class LinkChunkClient final : public ChunkClient {
     const bool is_long = request.length() > kShortBytes && !request.fresh();
     (is_long ? peer.long_link : peer.link)
         ->Call(std::move(call), deadline,
-               [&peer, handle = ChunkHandle(request.fresh() && watch_ ? request.handle() : 0),
+               [this, &peer, handle = ChunkHandle(request.fresh() && watch_ ? request.handle() : 0),
                 done = std::move(done)](absl::StatusOr<CallLink::Answer> answer) mutable {
+                 NoteIfSilent(peer, answer.status());
                  if (!answer.ok()) return std::move(done)(answer.status());
                  const v1::ReadResponse& read = answer->header.read();
                  if (handle) peer.lengths.OnSeen(handle, read.committed_length());
@@ -80,10 +82,12 @@ class LinkChunkClient final : public ChunkClient {
   void RequestLength(const std::string& address, LengthRequest request) override {
     std::vector<LengthRequest> one;
     one.push_back(std::move(request));
-    To(address).lengths.Fetch(std::move(one));
+    Peer& peer = To(address);
+    peer.lengths.Fetch(WatchForSilence(peer, std::move(one)));
   }
   void RequestLengths(const std::string& address, std::vector<LengthRequest> requests) override {
-    To(address).lengths.FetchIfNotCached(std::move(requests));
+    Peer& peer = To(address);
+    peer.lengths.FetchIfNotCached(WatchForSilence(peer, std::move(requests)));
   }
   TailLengthCache::Found FindLength(const std::string& address, const Tail& tail) const override {
     const Peer* peer = Known(address);
@@ -110,6 +114,26 @@ class LinkChunkClient final : public ChunkClient {
     LengthRequestBatcher lengths;
   };
 
+  void NoteIfSilent(const Peer& peer, const absl::Status& status) const {
+    if (!status.ok() && on_silent_ &&
+        (HasReason(status, v1::TIMED_OUT) || HasReason(status, v1::UNREACHABLE)))
+      on_silent_(peer.link->address());
+  }
+
+  // The requests fail together, so it is enough to watch the first one that has a caller.
+  std::vector<LengthRequest> WatchForSilence(const Peer& peer,
+                                             std::vector<LengthRequest> requests) const {
+    const auto first = std::ranges::find_if(
+        requests, [](const LengthRequest& request) { return request.done != nullptr; });
+    if (first != requests.end())
+      first->done = [this, &peer,
+                     done = std::move(first->done)](absl::StatusOr<TailLength> length) mutable {
+        NoteIfSilent(peer, length.status());
+        std::move(done)(std::move(length));
+      };
+    return requests;
+  }
+
   Peer& To(const std::string& address) {
     absl::MutexLock lock(&mutex_);
     std::unique_ptr<Peer>& peer = peers_[address];
@@ -129,6 +153,7 @@ class LinkChunkClient final : public ChunkClient {
   const std::string cluster_uuid_;
   const BootClock length_clock_{};
   const bool watch_;
+  const OnSilent on_silent_;
   CallLinks links_, long_links_;
   mutable absl::Mutex mutex_;
   // Peers by address. Entries are never removed, because callbacks hold references to them.
@@ -139,9 +164,9 @@ class LinkChunkClient final : public ChunkClient {
 
 std::unique_ptr<ChunkClient> ChunkClient::Create(std::string cluster_uuid, IoThreads& threads,
                                                  Executor& timers, const Clock& clock, bool watch,
-                                                 uint64_t origin) {
+                                                 uint64_t origin, OnSilent on_silent) {
   return std::make_unique<LinkChunkClient>(std::move(cluster_uuid), threads, timers, clock, watch,
-                                           origin);
+                                           origin, std::move(on_silent));
 }
 
 }  // namespace appendfs

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -36,10 +37,12 @@ struct SearchReply {
 class ChunkClient {
  public:
   // With `watch`, tail lengths are cached under leases from their primaries. `origin` identifies
-  // this process to the primaries, and is the same as for AppendStreams.
+  // this process to the primaries, and is the same as for AppendStreams. `on_silent` is called with
+  // the address of a server that has not responded to a read or to a request for lengths.
+  using OnSilent = std::function<void(const std::string&)>;
   static std::unique_ptr<ChunkClient> Create(std::string cluster_uuid, IoThreads& threads,
                                              Executor& timers, const Clock& clock, bool watch,
-                                             uint64_t origin);
+                                             uint64_t origin, OnSilent on_silent = nullptr);
   virtual ~ChunkClient() = default;
   // Fails all pending and future calls.
   virtual void Stop() {}

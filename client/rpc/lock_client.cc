@@ -78,7 +78,8 @@ class GrpcLockClient final : public LockClient {
   std::shared_ptr<const Peer> MakePeer(const std::string& address) const {
     return std::make_shared<Peer>(
         Peer{address, CurrentIdentity(), UsesPlaintext(address),
-             v1::FileLocks::NewStub(MakeChannel(address, credentials_, v1::ROLE_MASTER))});
+             v1::FileLocks::NewStub(
+                 MakeChannel(address, credentials_, v1::ROLE_MASTER, kLongChannelConnectTimeout))});
   }
 
   template <class Request, class Response>

@@ -71,6 +71,9 @@ class LinkMasterClient final : public MasterClient {
     deadline = std::max(deadline, clock_.Monotonic() + kMinAttempt);
     Send(route, std::move(call), deadline,
          [this, route, request, deadline, done = std::move(done)](Result<Answer> answer) mutable {
+           if (answer.ok() && answer->open_tail().has_refusal())
+             return std::move(done)(WithAcceptedBatches(FromProto(answer->open_tail().refusal()),
+                                                        answer->open_tail().accepted()));
            if (answer.ok() && answer->open_tail().has_accepted())
              return std::move(done)(SealedError(answer->open_tail().accepted()));
            if (answer.ok())
@@ -93,6 +96,16 @@ class LinkMasterClient final : public MasterClient {
     *call.mutable_report_replica() = request;
     Send(connection_->Current(), std::move(call), clock_.Monotonic() + kAttempt,
          [](const auto&) {});
+  }
+
+  void ReportLink(const v1::ReportLinkRequest& request,
+                  absl::AnyInvocable<void(bool) &&> done) override {
+    CallMessage call;
+    *call.mutable_report_link() = request;
+    Send(connection_->Current(), std::move(call), clock_.Monotonic() + kAttempt,
+         [done = std::move(done)](const Result<Answer>& answer) mutable {
+           std::move(done)(answer.ok() && answer->report_link().keep_probing());
+         });
   }
 
   void Watch(Watcher& watcher) override {

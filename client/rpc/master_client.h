@@ -85,6 +85,11 @@ class MasterClient {
                         absl::AnyInvocable<void(Result<v1::Chunk>) &&> done) = 0;
   // Reports a bad replica to the master. Makes one attempt, and does not wait for the response.
   virtual void ReportReplica(const v1::ReportReplicaRequest& request) = 0;
+  // Reports whether a chunkserver responds to this client, in one attempt. `done` gets
+  // ReportLinkResponse.keep_probing, or false after an error.
+  virtual void ReportLink(const v1::ReportLinkRequest&, absl::AnyInvocable<void(bool) &&> done) {
+    std::move(done)(false);
+  }
 };
 
 }  // namespace appendfs

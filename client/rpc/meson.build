@@ -10,4 +10,5 @@ client_rpc_sources = files(
   'load_credentials.cc',
   'retry_error_selector.cc',
   'session.cc',
+  'unreachable_servers.cc',
   'mutation_ids.cc')

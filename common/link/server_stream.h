@@ -70,6 +70,7 @@ class ServerStream : public FrameLink::Owner,
     link_->Resume();
   }
   SendQueue<Reply>& replies() { return replies_; }
+  std::string peer_address() const { return link_->address(); }
 
  private:
   void WriteNext() {

@@ -17,6 +17,8 @@ namespace appendfs {
 // callers wait for it before they try another server. A caller that retries must lengthen it after
 // an error with the detail HANDSHAKE_TIMEOUT, or it never reaches a slow server.
 inline constexpr Duration kChannelConnectTimeout = std::chrono::seconds(1);
+// For a caller that has no other server to try. The deadlines of its calls still apply.
+inline constexpr Duration kLongChannelConnectTimeout = std::chrono::seconds(20);
 
 // Creates a gRPC channel to host:port with the project's settings: 64 MiB messages, a short
 // reconnect backoff (20 ms to 1 s), a TCP user timeout, and a connection that is not shared with

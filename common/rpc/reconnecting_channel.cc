@@ -14,8 +14,12 @@ bool HaveSameCertificate(const Identity* one, const Identity* other) {
 }  // namespace
 
 ReconnectingChannel::ReconnectingChannel(std::string address,
-                                         std::shared_ptr<Credentials> credentials, v1::Role role)
-    : address_(std::move(address)), credentials_(std::move(credentials)), role_(role) {}
+                                         std::shared_ptr<Credentials> credentials, v1::Role role,
+                                         Duration connect_timeout)
+    : address_(std::move(address)),
+      credentials_(std::move(credentials)),
+      role_(role),
+      connect_timeout_(connect_timeout) {}
 
 std::shared_ptr<grpc::Channel> ReconnectingChannel::Get() const {
   const std::shared_ptr<const Identity> identity =

@@ -18,7 +18,8 @@ namespace appendfs {
 class ReconnectingChannel {
  public:
   // The constructor takes the same arguments as MakeChannel.
-  ReconnectingChannel(std::string address, std::shared_ptr<Credentials> credentials, v1::Role role);
+  ReconnectingChannel(std::string address, std::shared_ptr<Credentials> credentials, v1::Role role,
+                      Duration connect_timeout = kChannelConnectTimeout);
 
   // Returns the channel to use for the next call.
   std::shared_ptr<grpc::Channel> Get() const;
@@ -31,7 +32,7 @@ class ReconnectingChannel {
   const std::shared_ptr<Credentials> credentials_;
   const v1::Role role_;
   mutable absl::Mutex mutex_;
-  mutable Duration connect_timeout_ ABSL_GUARDED_BY(mutex_) = kChannelConnectTimeout;
+  mutable Duration connect_timeout_ ABSL_GUARDED_BY(mutex_);
   mutable std::shared_ptr<const Identity> channel_identity_ ABSL_GUARDED_BY(mutex_);
   mutable std::shared_ptr<grpc::Channel> channel_ ABSL_GUARDED_BY(mutex_);
 };

@@ -46,6 +46,7 @@ constexpr Method kMethods[] = {
     {"Admin/ForceSeal", kAuditedOperator},
     {"Admin/GetFile", kInspector},
     {"Admin/GetStatus", kInspector},
+    {"Admin/ListQuarantine", kInspector},
     {"Admin/ListServers", kInspector},
     {"Archive/CheckArchive", kAuditedOperator},
     {"Archive/ForgetArchive", kAuditedOperator},

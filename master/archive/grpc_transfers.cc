@@ -30,8 +30,8 @@ class TransferBatch {
     for (size_t i = 0; i < transfers_.size(); ++i)
       servers_[transfers_[i].target.address].waiting.push_back(i);
     for (auto& [address, server] : servers_) {
-      server.stub =
-          v1::ArchiveTransfer::NewStub(MakeChannel(address, credentials, v1::ROLE_SERVER));
+      server.stub = v1::ArchiveTransfer::NewStub(
+          MakeChannel(address, credentials, v1::ROLE_SERVER, kLongChannelConnectTimeout));
       for (int i = 0; i < kTransfersPerServer; ++i) StartNext(server);
     }
     void* tag = nullptr;

@@ -329,7 +329,7 @@ void ClientStream::Serve(CallContext call_context, const v1::ReportReplicaReques
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::ReportLinkRequest& request) {
-  AnswerTo(call_context, request)(calls_.ReportLink(request, link_->address()));
+  AnswerTo(call_context, request)(calls_.ReportLink(request, peer_address()));
 }
 
 // Once the tail is open, the file can grow without the master, so every cached size must be

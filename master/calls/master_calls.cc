@@ -344,6 +344,14 @@ void MasterCalls::OpenTail(const v1::OpenTailRequest& request, Duration timeout,
       [this, request, reply = std::move(reply)](absl::StatusOr<v1::Chunk> chunk) mutable {
         if (request.asks_accepted() && HasReason(chunk.status(), v1::NOT_PERMITTED))
           return std::move(reply)(CheckLeaderLease(context_, GetAcceptedBatches(request)));
+        if (request.has_in_doubt() && (HasReason(chunk.status(), v1::QUOTA_EXCEEDED) ||
+                                       HasReason(chunk.status(), v1::NO_SPACE))) {
+          absl::StatusOr<v1::OpenTailResponse> accepted = GetAcceptedBatches(request);
+          if (accepted.ok()) {
+            *accepted->mutable_refusal() = ToProto(chunk.status());
+            return std::move(reply)(CheckLeaderLease(context_, std::move(accepted)));
+          }
+        }
         chunk = CheckLeaderLease(context_, std::move(chunk));
         if (!chunk.ok()) return std::move(reply)(chunk.status());
         v1::OpenTailResponse response;
@@ -353,8 +361,8 @@ void MasterCalls::OpenTail(const v1::OpenTailRequest& request, Duration timeout,
       });
 }
 
-// Returns the client's last batches in a file that has been sealed. The client may not know which
-// of its appends succeeded.
+// Returns the client's last batches in a file that cannot grow, because it is sealed or gets no new
+// chunk. The client may not know which of its appends succeeded.
 absl::StatusOr<v1::OpenTailResponse> MasterCalls::GetAcceptedBatches(
     const v1::OpenTailRequest& request) const {
   v1::OpenTailResponse response;

@@ -32,6 +32,13 @@ class AdminService final : public v1::Admin::CallbackService {
           CheckLeaderLease<v1::ListServersResponse>(context_, context_.chunks.ListServers()));
     });
   }
+  Reactor* ListQuarantine(Context* context, const v1::ListQuarantineRequest* request,
+                          v1::ListQuarantineResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      std::move(reply)(CheckLeaderLease<v1::ListQuarantineResponse>(
+          context_, context_.chunks.ListQuarantine(ChunkHandle(request->after()))));
+    });
+  }
   Reactor* GetStatus(Context* context, const v1::GetStatusRequest* request,
                      v1::GetStatusResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {

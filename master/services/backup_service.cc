@@ -36,8 +36,8 @@ absl::Status FindUnknown(const Context& caller, const v1::ServerInfo& server,
                          const std::shared_ptr<Credentials>& credentials,
                          const v1::RestoreRecord& restore, const KeyValueReader& tables,
                          std::map<uint64_t, v1::UnknownChunk>& unknown) {
-  const auto stub =
-      v1::ReplicaOwners::NewStub(MakeChannel(server.address(), credentials, v1::ROLE_SERVER));
+  const auto stub = v1::ReplicaOwners::NewStub(
+      MakeChannel(server.address(), credentials, v1::ROLE_SERVER, kLongChannelConnectTimeout));
   v1::ListOwnersRequest request;
   request.set_after(restore.unknown_from() - std::min<uint64_t>(restore.unknown_from(), 1));
   while (true) {

@@ -17,6 +17,7 @@ master_state_sources = files(
   'ops/compression_operations.cc',
   'ops/digest_operations.cc',
   'ops/directories.cc',
+  'ops/disk_operations.cc',
   'ops/export_operations.cc',
   'ops/identity_operations.cc',
   'ops/key_operations.cc',

@@ -6,6 +6,7 @@
 #include "chunkserver/store/directory_files.h"
 #include "chunkserver/store/journal/read_plan.h"
 #include "chunkserver/store/layout.h"
+#include "chunkserver/store/manifest.h"
 #include "chunkserver/store/position_file.h"
 #include "chunkserver/store/sidecar.h"
 #include "tests/fuzz/fake_file_system.h"
@@ -131,6 +132,16 @@ std::vector<std::string> PositionSeeds() {
   return {PositionFileOf(position)};
 }
 
+bool FuzzManifest(std::string_view bytes) {
+  const absl::StatusOr<Manifest> manifest = DecodeManifest(bytes, kSeedDiskId, "manifest");
+  if (manifest.ok()) CHECK(EncodeManifest(kSeedDiskId, *manifest) == bytes);
+  return manifest.ok();
+}
+
+std::vector<std::string> ManifestSeeds() {
+  return {EncodeManifest(kSeedDiskId, {{kSidecarChunk, 12}, {ChunkHandle(900), 7}})};
+}
+
 bool FuzzFileName(std::string_view name) {
   const std::optional<layout::ChunkFileName> chunk = layout::ParseChunkFileName(name);
   const std::optional<uint32_t> segment = layout::ParseSegmentName(name);
@@ -153,7 +164,8 @@ FuzzTarget SidecarTarget() {
            {"checkpoint", CheckpointSeeds, FuzzCheckpoint, RepairTrailingCrc},
            {"scrub", ScrubSeeds, FuzzScrub, RepairTrailingCrc},
            {"position", PositionSeeds, FuzzPosition, RepairTrailingCrc},
-           {"file-name", FileNameSeeds, FuzzFileName}}};
+           {"file-name", FileNameSeeds, FuzzFileName},
+           {"manifest", ManifestSeeds, FuzzManifest, RepairTrailingCrc}}};
 }
 
 }  // namespace appendfs

@@ -132,6 +132,28 @@ absl::Status Checkpointer::CheckpointAll() {
     store_.checkpointed = upto;
   }
   store_.journal->Trim(upto + 1);
+  return WriteManifest();
+}
+
+absl::Status Checkpointer::WriteManifest() {
+  Manifest manifest;
+  {
+    absl::MutexLock lock(&store_.mutex);
+    if (!std::exchange(store_.manifest_changed, false)) return absl::OkStatus();
+    absl::erase_if(store_.manifest, [this](const auto& entry) {
+      store_.mutex.AssertHeld();
+      return !store_.replicas.contains(entry.first);
+    });
+    TrimManifest(store_.manifest);
+    manifest = store_.manifest;
+  }
+  const absl::Status status =
+      store_.FailUnlessFull(ReplaceFile(store_.fs, layout::ManifestPath(store_.directory),
+                                        EncodeManifest(store_.journal->id(), manifest)));
+  if (!HasReason(status, v1::NO_SPACE)) return status;
+  // The previous manifest is still true, so a full disk does not fail the checkpoint.
+  absl::MutexLock lock(&store_.mutex);
+  store_.manifest_changed = true;
   return absl::OkStatus();
 }
 
@@ -167,6 +189,12 @@ absl::StatusOr<size_t> Checkpointer::CheckpointReplicas(std::span<const ChunkHan
     if (!replica) continue;
     grown += replica->has_sidecar() && !replica->sealed();
     replica->SetCheckpointed(sidecar);
+    if (sidecar.sealed || sidecar.damaged) {
+      store_.manifest.erase(sidecar.identity.handle);
+    } else {
+      store_.manifest[sidecar.identity.handle] = sidecar.sequence;
+      store_.manifest_changed = true;
+    }
   }
   for (ChunkHandle handle : handles)
     if (auto replica = store_.Find(handle); !replica || !replica->dirty())

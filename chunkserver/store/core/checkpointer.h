@@ -48,6 +48,7 @@ class Checkpointer {
   absl::StatusOr<std::vector<Sidecar>> WriteAllData(std::span<const ChunkHandle> handles);
   absl::Status WriteData(ChunkHandle handle, Written& written);
   absl::Status WriteSidecars(const std::vector<Sidecar>& sidecars);
+  absl::Status WriteManifest();
 
   StoreState& store_;
   FileSyncer& syncer_;

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "chunkserver/store/compressed/compressed_file.h"
 #include "chunkserver/store/compressed/frame_reader.h"
@@ -128,6 +130,57 @@ absl::StatusOr<uint32_t> ReplicaFileReader::PrefixCrc32c(ChunkHandle handle, uin
   if (read.payload.size() != cut)
     return MakeError(v1::INVALID, StrCat("chunk=", handle, " was truncated during the read"));
   return CombineCrc32c(whole, read.crc32c, cut);
+}
+
+// --- Damaged replicas --------------------------------------------------------------------
+
+absl::StatusOr<ReadResult> ReplicaFileReader::Salvage(ChunkHandle handle, uint64_t offset,
+                                                      uint32_t length) {
+  std::vector<ReadPlan> blocks;
+  ReadResult result;
+  {
+    absl::MutexLock lock(&store_.mutex);
+    const std::shared_ptr<StoredReplica> replica = store_.Find(handle);
+    if (!replica) return UnknownReplica(handle);
+    result.durable_length = replica->length();
+    // A damaged replica has dropped the bytes that were only in memory.
+    const bool has_tail = !replica->damaged() || replica->applied() == replica->length();
+    const uint64_t readable = has_tail
+                                  ? replica->length()
+                                  : replica->applied() - replica->applied() % layout::kBlockBytes;
+    const uint64_t end = offset < readable ? std::min(readable, offset + length) : offset;
+    for (uint64_t at = offset; at < end;) {
+      const uint64_t next = std::min(end, (at / layout::kBlockBytes + 1) * layout::kBlockBytes);
+      blocks.emplace_back(*replica, at, next - at);
+      at = next;
+    }
+  }
+  absl::StatusOr<ChunkFileCache::Opened> file = ChunkFileCache::Opened();
+  if (!blocks.empty() && blocks.front().needs_file())
+    file = blocks.front().compressed() ? store_.files.OpenCompressed(handle)
+                                       : store_.files.Open(handle, false);
+  std::string bytes;
+  for (size_t i = 0; file.ok() && i < blocks.size(); ++i) {
+    const absl::StatusOr<ReadPlan::Result> block = blocks[i].Run(file->file.get());
+    if (!block.ok()) break;
+    result.crc32c = CombineCrc32c(result.crc32c, block->crc32c, block->payload.size());
+    bytes += block->payload.view();
+  }
+  if (bytes.empty())
+    return MakeError(v1::REPLICA_DAMAGED,
+                     StrCat("chunk=", handle, " has no intact block at ", offset));
+  result.payload = Buffer::From(std::move(bytes));
+  return result;
+}
+
+TimeIndex ReplicaFileReader::SalvageTimeIndex(ChunkHandle handle) {
+  {
+    absl::MutexLock lock(&store_.mutex);
+    const std::shared_ptr<StoredReplica> replica = store_.Find(handle);
+    if (!replica) return {};
+    if (const TimeIndex* index = replica->time_index()) return *index;
+  }
+  return ReadSidecarTimeIndex(store_.fs, store_.directory, handle).value_or(TimeIndex());
 }
 
 // --- Scrubbing ---------------------------------------------------------------------------

@@ -20,6 +20,8 @@ class ReplicaFileReader {
   bool IsInMemory(ChunkHandle handle, uint64_t offset, uint32_t length) const;
   absl::StatusOr<uint32_t> PrefixCrc32c(ChunkHandle handle, uint64_t length);
   absl::StatusOr<TimeIndex> ReadTimeIndex(ChunkHandle handle);
+  absl::StatusOr<ReadResult> Salvage(ChunkHandle handle, uint64_t offset, uint32_t length);
+  TimeIndex SalvageTimeIndex(ChunkHandle handle);
 
   std::unique_ptr<StoredFrames> OpenFrames(ChunkHandle handle) const;
 

@@ -38,6 +38,8 @@ class StoreCore {
   StoreIdentity identity() const;
   // Returns the random id that was chosen when the directory was created.
   uint64_t disk_id() const;
+  uint64_t position() const { return store_.journal->durable(); }
+  void SkipTo(uint64_t position) { store_.journal->SkipTo(position); }
   absl::Status SetIdentity(const StoreIdentity& identity) { return identity_writer_.Set(identity); }
 
   // --- Committing changes: Submit, then PrepareGroup, CommitGroup and CompleteGroup.
@@ -89,6 +91,10 @@ class StoreCore {
                                   bool committed_only) {
     return reader_.Read(handle, offset, length, committed_only);
   }
+  absl::StatusOr<ReadResult> Salvage(ChunkHandle handle, uint64_t offset, uint32_t length) {
+    return reader_.Salvage(handle, offset, length);
+  }
+  TimeIndex SalvageTimeIndex(ChunkHandle handle) { return reader_.SalvageTimeIndex(handle); }
   absl::StatusOr<ReplicaState> State(ChunkHandle handle) const;
   std::optional<ReplicaState> StateWithoutDedupTable(ChunkHandle handle) const;
   bool Holds(ChunkHandle handle) const;

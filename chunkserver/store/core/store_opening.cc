@@ -61,7 +61,7 @@ absl::Status MakeStoreDirectory(StoreState& store, const Clock& clock) {
     return MakeError(v1::INPUT_OUTPUT,
                      StrCat(layout::IdentityPath(store.directory),
                             " is missing, but the directory holds chunks; restore it or start "
-                            "this server on an empty directory"));
+                            "this server on an empty directory, and keep this one"));
   APPENDFS_RETURN_IF_ERROR(store.fs.MakeDirectory(layout::JournalDirectory(store.directory)));
   APPENDFS_RETURN_IF_ERROR(store.fs.MakeDirectory(layout::ChunksDirectory(store.directory)));
   for (uint32_t i = 0; i < layout::kFanOut; ++i)
@@ -128,6 +128,8 @@ absl::StatusOr<bool> OpenStore(StoreState& store, const Clock& clock) {
       store.CountCompressed(*replica);
       if (replica->unapplied() > 0 || replica->file_too_long()) store.to_apply.insert(handle);
       if (replica->dirty()) store.dirty.insert(handle);
+      if (replica->has_sidecar() && !replica->sealed() && !replica->damaged())
+        store.manifest[handle] = replica->checkpointed();
     }
   }
   return !found.problems.empty();

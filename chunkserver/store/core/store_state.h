@@ -17,6 +17,7 @@
 #include "chunkserver/store/journal/record.h"
 #include "chunkserver/store/journal/recovery.h"
 #include "chunkserver/store/journal/stored_replica.h"
+#include "chunkserver/store/manifest.h"
 #include "common/os/file_system.h"
 #include "common/util/fair_queue.h"
 
@@ -142,6 +143,8 @@ class StoreState {
   absl::flat_hash_set<ChunkHandle> to_apply ABSL_GUARDED_BY(mutex);
   // Replicas that may have changed since their sidecars were written.
   absl::flat_hash_set<ChunkHandle> dirty ABSL_GUARDED_BY(mutex);
+  Manifest manifest ABSL_GUARDED_BY(mutex);
+  bool manifest_changed ABSL_GUARDED_BY(mutex) = false;  // since the file was written
   std::vector<ChunkHandle> removals ABSL_GUARDED_BY(mutex);
   struct DamageFound {
     ChunkHandle handle;

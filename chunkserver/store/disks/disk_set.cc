@@ -153,6 +153,18 @@ absl::StatusOr<ReadResult> DiskSet::Fetch(ChunkHandle handle, uint64_t offset, u
                               [&](auto& store) { return store.Fetch(handle, offset, length); });
 }
 
+absl::StatusOr<ReadResult> DiskSet::Salvage(ChunkHandle handle, uint64_t offset, uint32_t length) {
+  return selector_.CallHolder(handle,
+                              [&](auto& store) { return store.Salvage(handle, offset, length); });
+}
+
+TimeIndex DiskSet::SalvageTimeIndex(ChunkHandle handle) {
+  const auto read = [&](auto& store) -> absl::StatusOr<TimeIndex> {
+    return store.SalvageTimeIndex(handle);
+  };
+  return selector_.CallHolder(handle, read).value_or(TimeIndex());
+}
+
 absl::StatusOr<ReplicaState> DiskSet::State(ChunkHandle handle) const {
   return selector_.CallHolder(handle, [&](auto& store) { return store.State(handle); });
 }
@@ -261,6 +273,11 @@ uint64_t DiskSet::DiskOf(ChunkHandle handle) const {
 
 void DiskSet::DrainDisks(std::span<const uint64_t> ids) { drain_.SetDrained(ids); }
 
+void DiskSet::SkipTo(uint64_t disk_id, uint64_t position) {
+  for (const auto& disk : selector_.disks())
+    if (disk->store) disk->store->SkipTo(disk_id, position);
+}
+
 void DiskSet::ScrubNow() {
   for (const auto& disk : selector_.disks())
     if (disk->store) disk->store->ScrubNow();
@@ -294,6 +311,7 @@ std::vector<DiskState> DiskSet::disks() const {
       state.compressed_bytes = usage.compressed_bytes;
       state.plain_bytes = usage.plain_bytes;
       state.scrub = disk->store->scrub();
+      state.position = disk->store->position();
     }
     states.push_back(std::move(state));
   }

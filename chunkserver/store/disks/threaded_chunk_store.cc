@@ -131,7 +131,8 @@ std::vector<DiskState> ThreadedChunkStore::disks() const {
            .compressed_bytes = usage.compressed_bytes,
            .plain_bytes = usage.plain_bytes,
            .failure = std::string(core_->failure().message()),
-           .scrub = scrub()}};
+           .scrub = scrub(),
+           .position = position()}};
 }
 
 void ThreadedChunkStore::ScrubNow() {

@@ -51,6 +51,17 @@ class ThreadedChunkStore final : public ChunkStore {
     return core_->IsInMemory(handle, offset, length);
   }
   absl::StatusOr<ReadResult> Fetch(ChunkHandle handle, uint64_t offset, uint32_t length) override;
+  absl::StatusOr<ReadResult> Salvage(ChunkHandle handle, uint64_t offset,
+                                     uint32_t length) override {
+    return core_->Salvage(handle, offset, length);
+  }
+  TimeIndex SalvageTimeIndex(ChunkHandle handle) override {
+    return core_->SalvageTimeIndex(handle);
+  }
+  void SkipTo(uint64_t disk_id, uint64_t position) override {
+    if (disk_id == core_->disk_id()) core_->SkipTo(position);
+  }
+  uint64_t position() const { return core_->position(); }
   absl::StatusOr<ReplicaState> State(ChunkHandle handle) const override {
     return core_->State(handle);
   }

@@ -213,6 +213,11 @@ void Journal::StartAt(uint64_t next, uint64_t previous) {
   written_ = durable_ = previous;
 }
 
+void Journal::SkipTo(uint64_t next) {
+  absl::MutexLock lock(&mutex_);
+  next_ = std::max(next_, next);
+}
+
 uint64_t Journal::LargestFree() const {
   uint64_t largest = 0;
   for (const auto& segment : segments_)

@@ -65,8 +65,12 @@ class Journal {
   // Durably rewrites the group passed to ScheduleRewrite, if any. No change may be acknowledged
   // until this has returned OK. After NO_SPACE, the caller can retry later.
   absl::Status FlushRewrite();
+  uint64_t id() const { return journal_id_; }
   // Completes startup: the next group gets the sequence `next` and follows `previous`.
   void StartAt(uint64_t next, uint64_t previous);
+  // Gives the next group at least the sequence `next`. Groups name their predecessor, so the gap is
+  // harmless.
+  void SkipTo(uint64_t next);
 
   // Returns the aligned size of the largest group that can be written now.
   uint64_t AvailableBytes() const;

@@ -8,6 +8,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "chunkserver/store/journal/apply_plan.h"
 #include "chunkserver/store/layout.h"
+#include "chunkserver/store/manifest.h"
 #include "chunkserver/store/parallel.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
@@ -36,6 +37,7 @@ class Recovery {
     APPENDFS_ASSIGN_OR_RETURN(const bool known, ReadCheckpoint());
     out_.checkpoint_known = known;
     APPENDFS_RETURN_IF_ERROR(LoadSidecars());
+    APPENDFS_RETURN_IF_ERROR(DamageOutdatedSidecars());
     uint64_t durable = out_.checkpoint.first_live_group - 1;
     for (const auto& [handle, replica] : out_.replicas)
       durable = std::max(durable, replica->checkpointed());
@@ -60,6 +62,7 @@ class Recovery {
   // Returns false if the checkpoint file is unreadable.
   absl::StatusOr<bool> ReadCheckpoint();
   absl::Status LoadSidecars();
+  absl::Status DamageOutdatedSidecars();
   // Lists the chunk files and sidecars in a fan-out directory, and removes unfinished files.
   absl::StatusOr<std::vector<layout::ChunkFileName>> ScanFanOut(const std::string& path);
   absl::StatusOr<std::shared_ptr<StoredReplica>> LoadSidecar(ChunkHandle handle) const;
@@ -155,6 +158,21 @@ absl::Status Recovery::LoadSidecars() {
   if (!out_.replicas.empty())
     out_.checkpoint.highest_handle =
         std::max(out_.checkpoint.highest_handle, out_.replicas.rbegin()->first.value());
+  return absl::OkStatus();
+}
+
+absl::Status Recovery::DamageOutdatedSidecars() {
+  const std::string path = layout::ManifestPath(directory_);
+  const absl::StatusOr<std::string> content = ReadWholeFile(fs_, path);
+  if (IsOutOfDescriptors(content.status())) return content.status();
+  if (!content.ok()) return absl::OkStatus();
+  for (const auto& [handle, sequence] :
+       DecodeManifest(*content, journal_.id(), path).value_or(Manifest())) {
+    StoredReplica* replica = Find(handle);
+    if (replica != nullptr && !replica->sealed() && replica->checkpointed() < sequence)
+      replica->Damage(
+          StrCat(layout::SidecarPath(directory_, handle), ": older than what was written last"));
+  }
   return absl::OkStatus();
 }
 

@@ -185,7 +185,7 @@ Sidecar StoredReplica::ToSidecar(const std::string& cluster_uuid) const {
   sidecar.dedup_table = dedup_table_.ToProto();
   sidecar.stored_bytes = stored_bytes_;
   sidecar.time_index = time_index_;
-  sidecar.keeps_time_index = time_index_is_on_disk_ && !damaged_;
+  sidecar.keeps_time_index = time_index_is_on_disk_;
   return sidecar;
 }
 

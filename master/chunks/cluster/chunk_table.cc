@@ -71,6 +71,7 @@ bool OpenChunk::IsLagging(ServerId server) const {
 
 ReplicaHealth ClassifyReport(const SealedChunk& chunk, const v1::ReplicaReport& report) {
   if (report.damaged()) return ReplicaHealth::kDamaged;
+  if (!report.sealed() && report.length() > chunk.length()) return ReplicaHealth::kOverlong;
   if (chunk.parked()) {
     bool still = !report.sealed() && report.length() == chunk.length() &&
                  Epoch(report.epoch()) == chunk.epoch();

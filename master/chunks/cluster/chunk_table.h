@@ -28,6 +28,8 @@ enum class ReplicaHealth : uint8_t {
   kHolder,   // the replica has exactly the chunk's bytes, but has not confirmed the seal
   kStray,    // the replica is unsealed, too short or too long, and must be conformed
   kDamaged,  // the replica is unusable and must be rebuilt
+  // Like kStray, for a replica that is too long. Its excess bytes are saved before it is deleted.
+  kOverlong,
 };
 
 // The replica locations of a sealed or parked chunk. A parked chunk is treated like a sealed one
@@ -114,8 +116,9 @@ struct OpenChunk {
 
   v1::Chunk record;  // the chunk's record in the metadata log
   std::vector<Member> members;
-  Duration since{};  // when this master loaded, created or reopened the chunk
-  ClientId writer;   // the last client that requested the chunk from this master, if any
+  v1::ChunkHistory history;  // valid once the current recovery has logged its epoch
+  Duration since{};          // when this master loaded, created or reopened the chunk
+  ClientId writer;           // the last client that requested the chunk from this master, if any
 
   ChunkHandle handle() const { return ChunkHandle(record.handle()); }
   InodeId inode() const { return InodeId(record.inode()); }

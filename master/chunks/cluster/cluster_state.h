@@ -66,6 +66,7 @@ class ClusterState {
     if (auto position = SharedPosition()) *message.mutable_position() = *std::move(position);
   }
   void SharePosition() { shares_position_ = true; }
+  bool shares_position() const { return shares_position_; }
   // Called when the metadata turns out to be an old copy. For the rest of this leadership the
   // master stays in safe mode and sends no commands. `why` is shown to operators.
   void HaltForRollback(std::string why) CLUSTER_LOCKED;
@@ -96,8 +97,8 @@ class ClusterState {
   template <class Item, class Done>
   void Send(ServerId server, Item item, Done done) CLUSTER_LOCKED {
     const ServerState& to = *servers.Find(server);
-    Post([this, target = CommandTarget{to.id, to.address, to.registration}, item = std::move(item),
-          done = std::move(done)]() mutable {
+    Post([this, target = CommandTarget{to.id, to.address, to.registration, to.start_id},
+          item = std::move(item), done = std::move(done)]() mutable {
       sender_.Send(target, std::move(item), [this, done = std::move(done)](auto answer) mutable {
         absl::MutexLock lock(&mutex);
         std::move(done)(std::move(answer));

@@ -105,6 +105,7 @@ class CommandSender::Lane {
       v1::CommandOrigin& origin = *request.mutable_origin();
       origin.set_server_id(server.value());
       origin.set_registration(queue.target.registration);
+      origin.set_start_id(queue.target.start_id);
       address = queue.target.address;
       MessageBudget budget;
       while (!queue.waiting.empty() && call->dones.size() < options_.items_per_call &&

@@ -21,6 +21,7 @@ struct CommandTarget {
   ServerId server;
   std::string address;
   uint64_t registration = 0;
+  uint64_t start_id = 0;  // the process that has registered; 0 if none has
 };
 
 struct DeleteChunk {

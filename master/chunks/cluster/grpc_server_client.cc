@@ -203,7 +203,9 @@ class GrpcServerClient final : public ServerClient {
     absl::MutexLock lock(&mutex_);
     std::shared_ptr<Stub>& stub = stubs_[address];
     if (!stub || !IsCurrent(*stub, plaintext))
-      stub = MakeStub(MakeChannel(address, found, credentials_, v1::ROLE_SERVER), plaintext);
+      stub = MakeStub(
+          MakeChannel(address, found, credentials_, v1::ROLE_SERVER, kLongChannelConnectTimeout),
+          plaintext);
     return stub;
   }
 

@@ -20,7 +20,9 @@ struct PlacementCandidate {
   bool suspect = false;      // the server recently failed a command, and is a last resort
   Domain domain{};
   bool busy = false;  // the server has a high append load as a primary
-  bool slow = false;  // the server may hold a replica, but is the last choice for a primary
+  // The server may hold a replica, but is the last choice for a primary: it is slow, or some
+  // clients cannot reach it.
+  bool slow = false;
 };
 
 // Preferences for the choice of a chunk's primary.

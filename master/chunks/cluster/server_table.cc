@@ -17,6 +17,7 @@ constexpr Duration kMaxTickGap = std::chrono::milliseconds(500);
 constexpr Duration kSameLagWindow = std::chrono::seconds(1);
 constexpr Duration kLagResetAfter = std::chrono::seconds(30);
 constexpr Duration kRecentStart = std::chrono::seconds(10);
+constexpr Duration kSteadyAfter = std::chrono::seconds(2);
 
 // The interval between reachability probes, after a success and after a failure.
 constexpr Duration kProbeInterval = std::chrono::seconds(5);
@@ -50,11 +51,11 @@ PlacementCandidate CandidateOf(const ServerState& server, Duration now) {
           .primaries = server.primaries,
           // A server that is about to go down is treated like a suspect.
           .suspect = now < server.suspect_until || server.InMaintenance(now) || server.draining ||
-                     !server.reachability.error.empty(),
+                     !server.reachability.error.empty() || server.links.is_isolated(),
           .domain = server.domain_ids,
           .busy = server.pressure && (server.pressure->append_byte_rate() >= kBusyBytesPerSecond ||
                                       server.pressure->append_rate() >= kBusyBatchesPerSecond),
-          .slow = !server.slow.empty()};
+          .slow = server.IsPoorPrimary()};
 }
 
 }  // namespace
@@ -93,6 +94,9 @@ void ServerTable::Load(ServerId id, const v1::ServerRecord& record,
   server.draining = record.draining();
   SetDrainedDisks(id, record.drained_disks());
   server.maintenance = maintenance;
+  server.disk_positions = record.disks();
+  server.disks_start_id = record.disks_start_id();
+  server.last_loss = record.last_loss();
   server.address = record.address();
   SetDomain(server, record.domain());
 }
@@ -142,7 +146,7 @@ ServerTable::Registration ServerTable::Register(ServerId id, const v1::RegisterR
   server.alive = true;
   server.reported = server.report_checked = false;
   server.declared_dead = false;
-  server.last_contact = now;
+  server.last_contact = server.steady_since = now;
   server.suspect_until = {};
   server.last_failed_create = Duration::min();
   server.capacity_bytes = request.capacity_bytes();
@@ -206,6 +210,7 @@ bool ServerTable::Heartbeat(const v1::HeartbeatRequest& request, Duration now) {
   ServerId id(request.server_id());
   if (!IsCurrent(id, request.registration())) return false;
   ServerState& server = Ensure(id);
+  if (!HasRecentHeartbeat(id, now)) server.steady_since = now;
   server.last_contact = now;
   server.capacity_bytes = request.capacity_bytes();
   server.available_bytes = request.available_bytes();
@@ -239,6 +244,23 @@ void ServerTable::Suspect(ServerId id, Duration now, bool create_failed) {
   ServerState& server = Ensure(id);
   server.suspect_until = now + options_.suspect_for;
   if (create_failed) server.last_failed_create = now;
+}
+
+void ServerTable::SetSlow(ServerId id, const std::string& why, bool is_disk) {
+  Ensure(id).slow = why;
+  Ensure(id).has_slow_disk = is_disk;
+}
+
+bool ServerTable::RaiseDiskPosition(ServerId id, uint64_t disk_id, uint64_t position) {
+  ServerState& server = Ensure(id);
+  if (!RaisePosition(server.disk_positions, disk_id, position)) return false;
+  server.disks_start_id = server.start_id;
+  return true;
+}
+
+void ServerTable::SetLostWrites(ServerId id, uint64_t start_id, uint64_t loss) {
+  Ensure(id).disks_start_id = start_id;
+  Ensure(id).last_loss = loss;
 }
 
 void ServerTable::SetDraining(ServerId id, bool draining) {
@@ -275,8 +297,10 @@ ServerId ServerTable::ChoosePrimary(std::span<const ServerId> members, Duration 
     const ServerState* server = Find(id);
     const bool fresh = server && server->started && now - *server->started < kRecentStart;
     const bool down = !server || !server->alive;
-    return std::tuple(down, down || !server->slow.empty(), down || now < server->suspect_until,
-                      fresh);
+    const auto unreachable_members = std::ranges::count_if(
+        members, [&](ServerId other) { return !down && server->links.IsCutFrom(other); });
+    return std::tuple(down, unreachable_members, down || server->IsPoorPrimary(),
+                      down || now < server->suspect_until, fresh);
   };
   const auto min_penalty = penalty(*std::ranges::min_element(members, {}, penalty));
   std::vector<PlacementCandidate> fit;
@@ -324,6 +348,20 @@ bool ServerTable::IsAlive(ServerId id) const {
 bool ServerTable::HasRecentHeartbeat(ServerId id, Duration now) const {
   const ServerState* server = Find(id);
   return server && server->alive && now - server->last_contact < options_.responsive_within;
+}
+
+bool ServerTable::HasSteadyHeartbeats(ServerId id, Duration now) const {
+  return HasRecentHeartbeat(id, now) && now - Find(id)->steady_since >= kSteadyAfter;
+}
+
+std::vector<v1::ServerAddress> ServerTable::SourcesFor(ServerId target,
+                                                       std::vector<ServerId> sources) const {
+  if (const ServerState* server = Find(target))
+    std::stable_partition(sources.begin(), sources.end(),
+                          [server](ServerId source) { return !server->links.IsCutFrom(source); });
+  std::vector<v1::ServerAddress> addresses;
+  for (ServerId source : sources) addresses.push_back(AddressOf(source));
+  return addresses;
 }
 
 absl::StatusOr<const ServerState*> ServerTable::FindNamed(const std::string& name) const {

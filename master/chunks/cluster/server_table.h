@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -16,6 +17,7 @@
 #include "master/chunks/cluster/copyset_table.h"
 #include "master/chunks/cluster/domains.h"
 #include "master/chunks/cluster/placement.h"
+#include "master/state/disk_positions.h"
 #include "proto/meta_log.pb.h"
 #include "proto/registry.pb.h"
 
@@ -76,8 +78,29 @@ struct ServerState {
     std::string error;
   };
   Reachability reachability;
-  // Why the server is too slow to be a primary (SlowServerDetector); empty if it is not.
+  // Why the server is too slow to be a primary (SlowServerDriver); empty if it is not.
   std::string slow;
+  bool has_slow_disk = false;  // `slow` is about its syncs
+  Duration steady_since{};     // since when its heartbeats have arrived without a long gap
+
+  // What LinkMonitor knows about the server's links.
+  struct Links {
+    // The running servers with which it cannot communicate, in one or both directions.
+    std::vector<ServerId> cut_from;
+    bool clients_cut_off = false;  // a client that reaches the other servers cannot reach this one
+    bool responds_to_peers = false;  // the server sends no heartbeats, but is running
+
+    bool IsCutFrom(ServerId other) const { return std::ranges::count(cut_from, other) > 0; }
+    // One broken link says nothing about which end is at fault, but a second one does.
+    bool is_isolated() const { return cut_from.size() >= 2; }
+    bool operator==(const Links&) const = default;
+  };
+  Links links;
+
+  // The highest positions that the server's disks have reported, and the process that did so last.
+  DiskPositions disk_positions;
+  uint64_t disks_start_id = 0;
+  uint64_t last_loss = 0;  // as in ServerRecord
 
   // Another process that claims this server's id, most likely from a copy of its data directory.
   struct DuplicateServer {
@@ -99,6 +122,7 @@ struct ServerState {
   std::optional<Starting> starting;
   std::vector<uint64_t> earlier_starts;  // start ids of this server's previous processes
 
+  bool IsPoorPrimary() const { return !slow.empty() || links.clients_cut_off; }
   bool InMaintenance(Duration now) const { return maintenance && now < *maintenance; }
   // Returns until when a server that is down is expected back, because it is starting or in
   // maintenance. Returns nullopt if it is not expected.
@@ -207,16 +231,23 @@ class ServerTable {
   void SetReportChecked(ServerId id) { Ensure(id).report_checked = true; }
   void SetDraining(ServerId id, bool draining);
   void SetDrainReported(ServerId id);
-  void SetSlow(ServerId id, const std::string& why) { Ensure(id).slow = why; }
+  void SetSlow(ServerId id, const std::string& why, bool is_disk = false);
+  void SetLinks(ServerId id, ServerState::Links links) { Ensure(id).links = std::move(links); }
+  // Records the position of a disk. Returns false if that changes nothing.
+  bool RaiseDiskPosition(ServerId id, uint64_t disk_id, uint64_t position);
+  // Records that the process `start_id` was found to have lost writes; see ServerRecord.last_loss.
+  void SetLostWrites(ServerId id, uint64_t start_id, uint64_t loss);
   void SetDrainedDisks(ServerId id, const v1::DiskIds& disks);
   // Sets the end of the maintenance, in monotonic time. nullopt ends it now.
   void SetMaintenance(ServerId id, std::optional<Duration> until);
   // Marks the server as suspect after a failed command, so that others are preferred for a while.
   void Suspect(ServerId id, Duration now, bool create_failed);
+  void ClearSuspicion(ServerId id) { Ensure(id).suspect_until = {}; }
   // Records that the server lagged as a replica. Returns true if it has lagged repeatedly.
   bool RecordLag(ServerId id, Duration now);
-  // Chooses a primary among `members`. Avoids servers that recently failed a command or have just
-  // started, if possible, and leaves the rest of the choice to placement.
+  // Chooses a primary among `members`. Avoids servers that cannot reach another member, recently
+  // failed a command or have just started, if possible, and leaves the rest of the choice to
+  // placement.
   ServerId ChoosePrimary(std::span<const ServerId> members, Duration now,
                          ClientId writer = {}) const;
   // Returns the servers that have just timed out, each only once. Time during which this process
@@ -232,11 +263,17 @@ class ServerTable {
   // Returns the server's id and address. The address is empty for an unknown server.
   v1::ServerAddress AddressOf(ServerId id) const;
   const ServerState& AtSlot(ServerSlot slot) const { return servers_[slot]; }
+  size_t slot_count() const { return servers_.size(); }
   // Returns the server's slot, and assigns one if the server has none yet.
   ServerSlot SlotOf(ServerId id);
   bool IsAlive(ServerId id) const;
   // Returns true if the server is alive and its heartbeats arrive on time.
   bool HasRecentHeartbeat(ServerId id, Duration now) const;
+  // Returns true if that has been so for a few seconds. A request to the server that has just
+  // failed then did not fail because the server was paused or restarting.
+  bool HasSteadyHeartbeats(ServerId id, Duration now) const;
+  // Returns the addresses of `sources`, starting with those that `target` can reach.
+  std::vector<v1::ServerAddress> SourcesFor(ServerId target, std::vector<ServerId> sources) const;
   // Returns all servers that are members of the cluster.
   KnownServers all() const { return KnownServers(servers_); }
   // Returns the live servers for placement. With `leaving`, draining servers are included as

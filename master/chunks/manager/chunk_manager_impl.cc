@@ -26,7 +26,7 @@ ChunkManagerImpl::ChunkManagerImpl(const ChunkManagerOptions& options, MetaLog& 
       misplaced_chunks_(cluster_, recovery_driver_),
       gc_driver_(cluster_, recovery_driver_),
       quarantine_(cluster_, handle_allocator_, gc_driver_),
-      repair_driver_(cluster_, gc_driver_,
+      repair_driver_(cluster_, handle_allocator_, gc_driver_, quarantine_,
                      [this](InodeId file) CLUSTER_LOCKED { digest_driver_.OnSealed(file); }),
       tier_driver_(cluster_, repair_driver_.planner(), gc_driver_),
       digest_driver_(cluster_, repair_driver_.planner()),
@@ -36,12 +36,13 @@ ChunkManagerImpl::ChunkManagerImpl(const ChunkManagerOptions& options, MetaLog& 
       tail_driver_(cluster_, handle_allocator_, recovery_driver_, gc_driver_),
       leader_announcer_(cluster_),
       rollback_(cluster_),
+      monitors_(cluster_, recovery_driver_),
       registry_(cluster_, handle_allocator_, recovery_driver_, repair_driver_.planner(), rollback_,
-                quarantine_),
+                quarantine_, monitors_),
       report_processor_(cluster_, recovery_driver_, repair_driver_.planner(), quarantine_,
-                        tail_driver_),
+                        tail_driver_, monitors_.links),
       heartbeat_monitor_(cluster_, recovery_driver_, misplaced_chunks_, repair_driver_.planner(),
-                         report_processor_, rollback_),
+                         report_processor_, rollback_, monitors_),
       safe_mode_monitor_(
           cluster_,
           [this]() CLUSTER_LOCKED { repair_driver_.planner().RecheckAll(cluster_.Now()); }),
@@ -53,7 +54,7 @@ ChunkManagerImpl::ChunkManagerImpl(const ChunkManagerOptions& options, MetaLog& 
              {decommissioner_, disk_drain_driver_, safe_mode_monitor_, repair_driver_.planner(),
               balancer_driver_, merge_driver_, quarantine_, copyset_driver_}),
       status_reporter_(cluster_, recovery_driver_, repair_driver_, registry_, quarantine_,
-                       copyset_driver_),
+                       copyset_driver_, monitors_),
       replica_inspector_(cluster_, digest_driver_) {}
 
 ChunkManagerImpl::~ChunkManagerImpl() { cluster_.Stop(); }
@@ -121,6 +122,7 @@ void ChunkManagerImpl::Tick() {
 void ChunkManagerImpl::OnSettled(const RecoveryResult& chunk) {
   force_seal_driver_.OnSettled(chunk);
   gc_driver_.OnSettled(chunk);
+  quarantine_.OnSettled(chunk);
   merge_driver_.OnSettled(chunk);
   tail_driver_.OnSettled(chunk);
   repair_driver_.OnSettled(chunk);
@@ -165,6 +167,17 @@ void ChunkManagerImpl::SealParked(ChunkHandle handle) {
 void ChunkManagerImpl::ReportReplica(const v1::ReportReplicaRequest& report) {
   absl::MutexLock lock(&cluster_.mutex);
   report_processor_.OnClientReport(report);
+}
+
+v1::ReportLinkResponse ChunkManagerImpl::ReportLink(const v1::ReportLinkRequest& report,
+                                                    const std::string& host) {
+  absl::MutexLock lock(&cluster_.mutex);
+  return monitors_.links.OnClientReport(report, host);
+}
+
+v1::ListQuarantineResponse ChunkManagerImpl::ListQuarantine(ChunkHandle after) const {
+  absl::MutexLock lock(&cluster_.mutex);
+  return quarantine_.List(after);
 }
 
 void ChunkManagerImpl::OnRestored(InodeId inode) {

@@ -18,6 +18,7 @@
 #include "master/chunks/recovery/misplaced_chunks.h"
 #include "master/chunks/recovery/recovery_driver.h"
 #include "master/chunks/registry/chunk_report_processor.h"
+#include "master/chunks/registry/fault_monitors.h"
 #include "master/chunks/registry/heartbeat_monitor.h"
 #include "master/chunks/registry/leader_announcer.h"
 #include "master/chunks/registry/registry.h"
@@ -54,6 +55,9 @@ class ChunkManagerImpl final : public ChunkManager {
   void EndFile(const v1::Chunk& tail) override;
   void SealParked(ChunkHandle handle) override;
   void ReportReplica(const v1::ReportReplicaRequest& report) override;
+  v1::ReportLinkResponse ReportLink(const v1::ReportLinkRequest& report,
+                                    const std::string& host) override;
+  v1::ListQuarantineResponse ListQuarantine(ChunkHandle after) const override;
   void OnRestored(InodeId inode) override;
   void AddGarbage(std::vector<ChunkHandle> handles) override;
   Space space() const override;
@@ -93,6 +97,7 @@ class ChunkManagerImpl final : public ChunkManager {
   TailDriver tail_driver_;
   LeaderAnnouncer leader_announcer_;
   RollbackGuard rollback_;
+  FaultMonitors monitors_;
   Registry registry_;
   ChunkReportProcessor report_processor_;
   HeartbeatMonitor heartbeat_monitor_;

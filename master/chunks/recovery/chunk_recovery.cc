@@ -33,12 +33,32 @@ ChunkRecovery::ChunkRecovery(const Setup& setup, const RecoveryOptions& options)
     replica.server = member.server;
     replica.up = member.up;
     replica.responsive = member.responsive;
+    replica.cut_from = member.cut_from;
     replicas_.Add(std::move(replica));
   }
 }
 
 size_t ChunkRecovery::NeededAnswers() const {
   return PLANTED(kTooFewAnswers) ? 1 : replicas_.Members() - kWriteQuorum + 1;
+}
+
+// Nothing was appended to a chunk that has stayed parked, so one replica with those bytes is
+// enough. The other members are still awaited, because the chunk can be reopened only with all of
+// them.
+size_t ChunkRecovery::NeededToAgree() const {
+  const bool is_known = std::any_of(replicas_.begin(), replicas_.end(), [this](const Replica& r) {
+    return r.answer && IsAsParked(*r.answer);
+  });
+  return is_known && !replicas_.HasFenceInFlight() ? 1 : NeededAnswers();
+}
+
+bool ChunkRecovery::IsAsParked(const FenceAnswer& answer) const {
+  return answer.durable_length == logged_.at_least && answer.crc32c == logged_.final_crc32c;
+}
+
+bool ChunkRecovery::lacks_data() const {
+  return state_ == State::kFencing && !replicas_.HasFenceInFlight() &&
+         replicas_.LacksData(logged_.final_crc32c ? 1 : NeededAnswers());
 }
 
 // Returns whether the chunk may be reopened or parked, instead of sealed.
@@ -116,9 +136,11 @@ void ChunkRecovery::StartOver(Duration now) {
   Step(now);
 }
 
-void ChunkRecovery::OnBeginLogged(const absl::Status& status, Duration now) {
+void ChunkRecovery::OnBeginLogged(const absl::Status& status, const LoggedLength& logged,
+                                  Duration now) {
   if (state_ != State::kBeginning) return;
   if (!status.ok()) return End(status, Abandoned{});
+  logged_ = logged;
   if (const std::optional<Ended> ended = std::exchange(ended_, std::nullopt)) {
     agreed_ = ended->answer;
     for (Replica& replica : replicas_)
@@ -159,6 +181,9 @@ bool ChunkRecovery::OnFenceAnswer(ServerId server, Epoch epoch, absl::StatusOr<F
   if (answer.ok()) {
     replica->failures = 0;
     replica->fence = Fence::kAnswered;
+    // A sealed replica has its final length, whatever its disk has lost since.
+    answer->in_doubt = !answer->sealed && !IsAsParked(*answer) && !PLANTED(kTrustLostWrites) &&
+                       (answer->in_doubt || answer->durable_length < logged_.at_least);
     replica->answer = *std::move(answer);
     if (state_ == State::kCopying || state_ == State::kSealing) replicas_.MarkHolders(agreed_);
   } else if (IsUnusable(answer.status())) {
@@ -172,12 +197,13 @@ bool ChunkRecovery::OnFenceAnswer(ServerId server, Epoch epoch, absl::StatusOr<F
 }
 
 std::vector<const ChunkRecovery::Replica*> ChunkRecovery::LongestAnswers() const {
-  return replicas_.LongestAnswers(forced_ ? 1 : NeededAnswers());
+  if (!forced_) return replicas_.LongestAnswers(NeededToAgree());
+  return replicas_.LongestAnswers(1, /*with_doubtful=*/replicas_.Trusted() < NeededToAgree());
 }
 
 bool ChunkRecovery::Agree(Duration now) {
   const size_t answers = replicas_.Answered();
-  if (answers < NeededAnswers()) {
+  if (replicas_.Trusted() < NeededToAgree()) {
     enough_since_.reset();
     return forced_ && AgreeByForce(now);
   }
@@ -196,6 +222,10 @@ bool ChunkRecovery::Agree(Duration now) {
   bool more_may_come = std::any_of(replicas_.begin(), replicas_.end(), [&](const Replica& r) {
     return r.member && r.up && r.fence == Fence::kSent && (r.responsive || !has_waiter_);
   });
+  // With the remaining answer, the bytes of an unreachable replica may not be needed.
+  if (!quorum && more_may_come && replicas_.IsUnreachable(*best) &&
+      now < *enough_since_ + options_.open_timeout)
+    return false;
   if ((keep || (!quorum && more_may_come)) && answers < replicas_.Members() &&
       now < *enough_since_ + Grace())
     return false;
@@ -208,10 +238,7 @@ bool ChunkRecovery::Agree(Duration now) {
 
 // Agrees on the best available response, after a last short wait for fences in flight.
 bool ChunkRecovery::AgreeByForce(Duration now) {
-  bool fence_in_flight = std::any_of(replicas_.begin(), replicas_.end(), [](const Replica& r) {
-    return r.member && r.up && r.fence == Fence::kSent;
-  });
-  if (fence_in_flight && now < fencing_since_ + options_.open_timeout) return false;
+  if (replicas_.HasFenceInFlight() && now < fencing_since_ + options_.open_timeout) return false;
   std::vector<const Replica*> source = LongestAnswers();
   agreed_ = source.empty() ? FenceAnswer{} : *source.front()->answer;
   replicas_.MarkHolders(agreed_);
@@ -253,6 +280,8 @@ bool ChunkRecovery::AllHold() const {
 bool ChunkRecovery::AllMayHold() const {
   return AllMayAnswer() && std::all_of(replicas_.begin(), replicas_.end(), [&](const Replica& r) {
            if (!r.member || r.holds || r.fence != Fence::kAnswered) return true;
+           // Excess bytes are saved first, which only the repair of a sealed chunk does.
+           if (r.answer->durable_length > agreed_.durable_length) return false;
            bool far_behind =
                r.answer->durable_length + options_.quick_copy_bytes < agreed_.durable_length;
            return !has_waiter_ || (r.failures == 0 && !far_behind);
@@ -364,6 +393,8 @@ void ChunkRecovery::ProposeSeal() {
   for (const Replica& replica : replicas_)
     if (replica.member)
       (replica.fence == Fence::kAnswered ? seal.answered : seal.missing).push_back(replica.server);
+  for (const Replica& replica : replicas_)
+    if (replica.member && !replica.holds) seal.unconfirmed.push_back(replica.server);
   actions_.push_back(std::move(seal));
 }
 
@@ -449,6 +480,19 @@ void ChunkRecovery::OnServerDown(ServerId server, Duration now) {
   Step(now);
 }
 
+void ChunkRecovery::OnLinksChanged(ServerId server, const std::vector<ServerId>& cut_from,
+                                   Duration now) {
+  Replica* replica = replicas_.Find(server);
+  if (!replica) return;
+  const bool was_unreachable = replicas_.IsUnreachable(*replica);
+  replica->cut_from = cut_from;
+  // The copies from the only holder would have to time out. A new epoch can do without its bytes.
+  if (state_ == State::kCopying && replica->holds && replicas_.LiveHolders() == 1 &&
+      agreed_.durable_length > 0 && !was_unreachable && replicas_.IsUnreachable(*replica))
+    return StartOver(now);
+  Step(now);
+}
+
 void ChunkRecovery::OnSealedElsewhere(ServerId server, Duration now) {
   if (replicas_.Find(server)) return;
   Replica replica;
@@ -478,7 +522,11 @@ std::string ChunkRecovery::Describe() const {
       return StrCat("waiting for its servers: ", replicas_.UpMembers(), " of ", replicas_.Members(),
                     " are alive, ", NeededAnswers(), " are needed");
     case State::kBeginning:
-    case State::kFencing: return StrCat("fencing: ", replicas_.DescribeAnswers(NeededAnswers()));
+    case State::kFencing:
+      return StrCat("fencing: ", replicas_.DescribeAnswers(NeededAnswers()),
+                    logged_.at_least > 0
+                        ? StrCat(" (the chunk has at least ", logged_.at_least, " bytes)")
+                        : "");
     case State::kCopying:
       return StrCat("copying ", agreed_.durable_length, " bytes: ", replicas_.LiveHolders(),
                     " live servers hold them, 2 are needed");

@@ -47,7 +47,8 @@ struct RecoveryOptions {
 // - The agreed length covers every byte acknowledged in an older epoch, as long as at most N-W
 //   members are lost.
 // - The length is logged only when W live servers have those bytes, or if it is 0.
-// - Damaged and unknown replicas never count.
+// - Damaged and unknown replicas never count, nor do those that may have lost writes.
+// - The length is never below one that was logged before.
 // - Within one epoch the length never changes, and the chunk is opened at most once.
 // Only a forced seal (Force) weakens these.
 class ChunkRecovery {
@@ -86,6 +87,7 @@ class ChunkRecovery {
     bool forced = false;
     // The members that did and did not respond to the fence. Recorded for a forced seal.
     std::vector<ServerId> answered, missing;
+    std::vector<ServerId> unconfirmed{};  // the members that may have other bytes
   };
   // Choose a primary and log ReopenChunkOp, then call OnReopenLogged.
   struct LogReopen {
@@ -130,6 +132,7 @@ class ChunkRecovery {
     bool up = false;
     // The server's heartbeats are on time, so it is worth keeping a client waiting for that server.
     bool responsive = true;
+    std::vector<ServerId> cut_from;  // as in ServerState::Links
   };
   // The final state of a full chunk, as reported by its primary.
   struct Ended {
@@ -158,7 +161,14 @@ class ChunkRecovery {
   // Seals the chunk on an operator's request, giving up data that only the missing members have.
   void Force(Duration now);
 
-  void OnBeginLogged(const absl::Status& status, Duration now);
+  // What the log says about the chunk's length.
+  struct LoggedLength {
+    uint64_t at_least = 0;
+    // Set if the chunk has had no primary since that length was logged, with its checksum.
+    std::optional<uint32_t> final_crc32c;
+  };
+  void OnBeginLogged(const absl::Status& status, Duration now) { OnBeginLogged(status, {}, now); }
+  void OnBeginLogged(const absl::Status& status, const LoggedLength& logged, Duration now);
   // Both return true if the response is worth logging: false if it is stale, or if the server's
   // previous command failed too.
   bool OnFenceAnswer(ServerId server, Epoch epoch, absl::StatusOr<FenceAnswer> answer,
@@ -174,6 +184,8 @@ class ChunkRecovery {
   // process, in which the chunk is no longer open.
   void OnServerUp(ServerId server, bool restarted, Duration now);
   void OnServerDown(ServerId server, Duration now);
+  // Called when the set of servers with which `server` cannot communicate has changed.
+  void OnLinksChanged(ServerId server, const std::vector<ServerId>& cut_from, Duration now);
   // Called when a server that is not a member reports the chunk as sealed, which is authoritative.
   // This happens after a restore, if the chunk has moved since the backup.
   void OnSealedElsewhere(ServerId server, Duration now);
@@ -187,6 +199,8 @@ class ChunkRecovery {
   // Returns true while waiting for servers that do not respond. An operator may then force a seal.
   bool stuck() const { return state_ == State::kWaiting || state_ == State::kFencing; }
   bool forced() const { return forced_; }
+  // Returns true if waiting for the members cannot help, because too many have lost their data.
+  bool lacks_data() const;
   Epoch epoch() const { return epoch_; }
   // Describes what the recovery is waiting for, for operators and for QUORUM_LOST errors.
   std::string Describe() const;
@@ -207,6 +221,10 @@ class ChunkRecovery {
   using Fence = RecoveryReplicas::Fence;
 
   size_t NeededAnswers() const;
+  // Returns how many trusted answers determine the length.
+  size_t NeededToAgree() const;
+  // Returns true if the answer has exactly the bytes with which the chunk was parked.
+  bool IsAsParked(const FenceAnswer& answer) const;
   Duration Retry(Replica& replica, Duration now);
   Duration Grace() const { return has_waiter_ ? options_.grace : options_.idle_grace; }
   bool CanReopen() const;
@@ -250,6 +268,7 @@ class ChunkRecovery {
   // The time since which enough members have been up, or have responded to the fence.
   std::optional<Duration> enough_since_;
   FenceAnswer agreed_;
+  LoggedLength logged_;
   std::optional<Ended> ended_;  // Setup::ended; used only by the first attempt
   Duration copying_since_{};
   Duration opening_since_{};

@@ -46,6 +46,10 @@ absl::StatusOr<v1::ForceSealResponse> ForceSealDriver::DescribeLoss(ChunkHandle 
   if (response.answering().empty())
     warning += StrCat("No member is alive: ALL bytes of the chunk are lost, even if the servers ",
                       Names(response.missing()), " return.");
+  else if (response.missing().empty())
+    warning +=
+        "If it is sealed now, it ends with the longest undamaged replica. Acknowledged data "
+        "beyond that is LOST.";
   else
     warning += StrCat("If it is sealed now, it ends with the data on server ",
                       Names(response.answering()), ". Acknowledged data that is only on server ",

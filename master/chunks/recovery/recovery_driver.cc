@@ -46,7 +46,7 @@ RecoveryDriver::RecoveryDriver(ClusterState& cluster,
                           CLUSTER_LOCKED { WithRecovery(handle, action); }) {}
 
 bool RecoveryDriver::Running::IsStuck(Duration now) const {
-  return recovery.stuck() && now - since >= kStuckAfter;
+  return recovery.lacks_data() || (recovery.stuck() && now - since >= kStuckAfter);
 }
 
 const ChunkRecovery* RecoveryDriver::Find(ChunkHandle handle) const {
@@ -85,8 +85,9 @@ ChunkRecovery::Setup RecoveryDriver::SetupOf(const OpenChunk& chunk, ChunkUse us
   for (const OpenChunk::Member& member : chunk.members) {
     const ServerState* server = cluster_.servers.Find(member.server);
     const bool up = server && server->alive;
-    setup.members.push_back(
-        {member.server, up, cluster_.servers.HasRecentHeartbeat(member.server, now)});
+    setup.members.push_back({member.server, up,
+                             cluster_.servers.HasRecentHeartbeat(member.server, now),
+                             server ? server->links.cut_from : std::vector<ServerId>()});
     if (up && server->available_bytes <= capacity) has_space = false;
   }
   if (use != ChunkUse::kFinished && has_space)
@@ -284,6 +285,11 @@ void RecoveryDriver::OnServerDown(ServerId server) {
       [&, now = cluster_.Now()](ChunkRecovery& recovery) { recovery.OnServerDown(server, now); });
 }
 
+void RecoveryDriver::OnLinksChanged(const ServerState& server) {
+  ForEachRecovery([id = server.id, cut_from = server.links.cut_from, now = cluster_.Now()](
+                      ChunkRecovery& recovery) { recovery.OnLinksChanged(id, cut_from, now); });
+}
+
 void RecoveryDriver::OnTick(Duration now) {
   ForEachRecovery([now](ChunkRecovery& recovery) { recovery.OnTick(now); });
   for (auto& [handle, running] : running_)
@@ -373,7 +379,7 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Sealed& end) {
             << " inode=" << chunk.inode() << " length=" << chunk.record.length();
   if (chunk.record.length() == 0) {
     settled.servers = end.holders;
-    settled.servers.insert(settled.servers.end(), end.strays.begin(), end.strays.end());
+    settled.unconfirmed = end.strays;
   } else {
     SealedChunk& sealed = cluster_.chunks.AddSealed(chunk.record);
     // A seal takes the bytes of the archive if the replicas have fewer.

@@ -73,6 +73,7 @@ class RecoveryDriver {
   void OnSealedElsewhere(ChunkHandle handle, ServerId server) CLUSTER_LOCKED;
   // Called when a server is declared dead or removed from the cluster.
   void OnServerDown(ServerId server) CLUSTER_LOCKED;
+  void OnLinksChanged(const ServerState& server) CLUSTER_LOCKED;
   // Recovers the open chunks that cannot accept appends without `server`.
   void RecoverAllWithout(ServerId server, std::string_view why) CLUSTER_LOCKED;
   void OnTick(Duration now) CLUSTER_LOCKED;

@@ -35,16 +35,46 @@ size_t RecoveryReplicas::Answered() const {
   }));
 }
 
+size_t RecoveryReplicas::Trusted() const {
+  return static_cast<size_t>(std::ranges::count_if(replicas_, [](const Replica& r) {
+    return r.fence == Fence::kAnswered && !r.answer->in_doubt;
+  }));
+}
+
+bool RecoveryReplicas::HasFenceInFlight() const {
+  return std::ranges::any_of(
+      replicas_, [](const Replica& r) { return r.member && r.up && r.fence == Fence::kSent; });
+}
+
+bool RecoveryReplicas::LacksData(size_t needed) const {
+  const auto may_help = std::ranges::count_if(replicas_, [](const Replica& r) {
+    return (r.member || r.sealed_elsewhere) && r.fence != Fence::kUnusable &&
+           !(r.answer && r.answer->in_doubt);
+  });
+  return static_cast<size_t>(may_help) < needed;
+}
+
+bool RecoveryReplicas::IsUnreachable(const Replica& source) const {
+  return !source.cut_from.empty() && std::ranges::all_of(replicas_, [&](const Replica& other) {
+    return &other == &source || !other.member || !other.up ||
+           std::ranges::count(source.cut_from, other.server) > 0;
+  });
+}
+
 std::string RecoveryReplicas::DescribeAnswers(size_t needed) const {
   std::string text =
-      StrCat(Answered(), " of ", Members(), " replicas have answered, ", needed, " are needed");
-  const auto unusable = static_cast<size_t>(std::ranges::count_if(
-      replicas_, [](const Replica& r) { return r.member && r.fence == Fence::kUnusable; }));
-  if (Members() - unusable < needed)
-    text += StrCat("; ", unusable,
-                   " are missing or damaged, so bring their disks back, or see "
-                   "'appendfs admin force-seal'");
-  return text;
+      StrCat(Trusted(), " of ", Members(), " replicas have answered, ", needed, " are needed");
+  for (const Replica& replica : replicas_)
+    if (replica.answer && replica.answer->in_doubt)
+      text += StrCat("; server ", replica.server, " has ", replica.answer->durable_length,
+                     " bytes, but its disk has lost writes");
+  if (!LacksData(needed)) return text;
+  const auto unusable = std::ranges::count_if(
+      replicas_, [](const Replica& r) { return r.member && r.fence == Fence::kUnusable; });
+  text += unusable > 0
+              ? StrCat("; ", unusable, " are missing or damaged, so bring their disks back")
+              : "; start the servers on their current disks";
+  return text + ", or see 'appendfs admin force-seal'";
 }
 
 size_t RecoveryReplicas::LiveHolders() const {
@@ -58,10 +88,11 @@ size_t RecoveryReplicas::CopiesInFlight() const {
 }
 
 std::vector<const RecoveryReplicas::Replica*> RecoveryReplicas::LongestAnswers(
-    size_t needed) const {
+    size_t needed, bool with_doubtful) const {
   std::vector<const Replica*> answered, source;
   for (const Replica& replica : replicas_)
-    if (replica.fence == Fence::kAnswered) answered.push_back(&replica);
+    if (replica.fence == Fence::kAnswered && (with_doubtful || !replica.answer->in_doubt))
+      answered.push_back(&replica);
   auto sealed = std::find_if(answered.begin(), answered.end(),
                              [](const Replica* r) { return r->answer->sealed; });
   while (source.empty() && answered.size() >= needed) {
@@ -73,6 +104,13 @@ std::vector<const RecoveryReplicas::Replica*> RecoveryReplicas::LongestAnswers(
     if (sealed != answered.end()) length = (*sealed)->answer->durable_length;
     for (const Replica* replica : answered)
       if (replica->answer->durable_length == length && replica->up) source.push_back(replica);
+    // The others have all acknowledged bytes too, and could not copy the rest.
+    if (source.size() == 1 && sealed == answered.end() && !with_doubtful &&
+        IsUnreachable(*source.front()) &&
+        static_cast<size_t>(std::ranges::count_if(answered, [&](const Replica* r) {
+          return r->up && r->answer->durable_length < length;
+        })) >= needed)
+      source.clear();
     if (!source.empty() || sealed != answered.end()) break;
     std::erase_if(answered, [&](const Replica* r) { return r->answer->durable_length == length; });
     sealed = answered.end();

@@ -20,6 +20,8 @@ struct FenceAnswer {
   uint64_t mtime_ns = 0;
   bool sealed = false;
   v1::DedupMemory memory;
+  // The replica may have lost acknowledged bytes, so its length says nothing about the chunk's.
+  bool in_doubt = false;
 };
 
 // What a recovery knows about a chunk's replicas, and queries over their fence responses.
@@ -36,6 +38,7 @@ class RecoveryReplicas {
     bool sealed_elsewhere = false;  // the server is not a member, but reported the chunk as sealed
     bool up = false;
     bool responsive = true;
+    std::vector<ServerId> cut_from;  // the servers with which this one cannot communicate
     Fence fence = Fence::kNone;
     int failures = 0;  // consecutive failed commands
     Duration fence_retry{};
@@ -57,15 +60,23 @@ class RecoveryReplicas {
   size_t UpMembers() const;
   size_t UpSealedElsewhere() const;
   size_t Answered() const;
+  size_t Trusted() const;  // the answers that are not in doubt
+  // Returns true if a running member has yet to respond to its fence.
+  bool HasFenceInFlight() const;
+  // Returns true if so many members are damaged, missing or in doubt that fewer than `needed` can
+  // give a trusted answer.
+  bool LacksData(size_t needed) const;
+  // Returns true if no other running member can fetch bytes from this replica.
+  bool IsUnreachable(const Replica& source) const;
   size_t LiveHolders() const;
   size_t CopiesInFlight() const;
   // Describes the fence responses, with the remedy if `needed` of them can no longer arrive.
   std::string DescribeAnswers(size_t needed) const;
 
   // Returns the live replicas with the greatest reported length, or with the sealed length if there
-  // is one. Longer replicas on servers that are down are ignored, as long as `needed` responses
-  // remain.
-  std::vector<const Replica*> LongestAnswers(size_t needed) const;
+  // is one. Longer replicas that are down or unreachable are ignored, as long as `needed` responses
+  // remain. Answers in doubt count only with `with_doubtful`.
+  std::vector<const Replica*> LongestAnswers(size_t needed, bool with_doubtful = false) const;
   // Returns the replica in `longest` that has the most trustworthy bytes.
   static const Replica& BestSource(const std::vector<const Replica*>& longest, ServerId primary);
   static bool SameBytes(const FenceAnswer& a, const FenceAnswer& b);

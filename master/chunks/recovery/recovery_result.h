@@ -21,8 +21,10 @@ struct RecoveryResult {
 
   v1::Chunk record;  // the chunk's latest record in the metadata log
   Outcome outcome = Outcome::kReopened;
-  std::vector<ServerId> servers;  // for an empty chunk, the servers that may still have it
+  std::vector<ServerId> servers;  // for an empty chunk, the servers that have an empty replica
   absl::Status why;               // the cause of kRemoved or kDisputed
+  // For an empty chunk, the servers that took no part in the recovery, and may have bytes.
+  std::vector<ServerId> unconfirmed{};
 
   ChunkHandle handle() const { return ChunkHandle(record.handle()); }
   InodeId inode() const { return InodeId(record.inode()); }

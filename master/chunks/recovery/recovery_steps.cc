@@ -33,7 +33,20 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogBegin& step) {
   v1::MetaOp op;
   op.mutable_begin_recovery()->set_handle(chunk.handle().value());
   op.mutable_begin_recovery()->set_epoch(step.epoch.value());
-  Log(chunk, std::move(op), &ChunkRecovery::OnBeginLogged);
+  cluster_.Propose(
+      std::move(op), [this, handle = chunk.handle()](const absl::StatusOr<v1::MetaResult>& result) {
+        with_recovery_(handle, [&](OpenChunk& chunk, ChunkRecovery& recovery) CLUSTER_LOCKED {
+          ChunkRecovery::LoggedLength logged;
+          if (result.ok()) {
+            cluster_.UpdateOpen(chunk, result->chunk().chunk());
+            chunk.history = result->chunk().history();
+            logged.at_least = chunk.history.min_length();
+            if (chunk.history.parked_through_epoch() == chunk.record.epoch())
+              logged.final_crc32c = chunk.history.parked_crc32c();
+          }
+          recovery.OnBeginLogged(result.status(), logged, cluster_.Now());
+        });
+      });
 }
 
 void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogSeal& step,
@@ -48,6 +61,8 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogSeal& step,
     *seal.mutable_memory() = LiveDedupTable(cluster_.sessions(), std::move(step.memory));
   if (PLANTED(kForgetOlder)) ForgetBefore(chunk.record.base_offset(), *seal.mutable_memory());
   seal.set_mtime_ns(step.mtime_ns);
+  if (step.length == 0)
+    for (ServerId server : step.unconfirmed) seal.add_unconfirmed(server.value());
   if (step.forced) {
     v1::ForcedSeal& forced = *seal.mutable_forced();
     forced.set_operator_host(forced_by);
@@ -96,25 +111,28 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::SendFence& step) {
   v1::FenceRequest::Item item;
   item.set_handle(chunk.handle().value());
   item.set_epoch(step.epoch.value());
-  cluster_.Send(step.server, std::move(item),
-                [this, handle = chunk.handle(), server = step.server, epoch = step.epoch](
-                    absl::StatusOr<v1::FenceResponse::Item> result) CLUSTER_LOCKED {
-                  const absl::Status status = result.status();
-                  absl::StatusOr<FenceAnswer> answer = FenceAnswer{};
-                  if (result.ok())
-                    answer =
-                        FenceAnswer{result->durable_length(), result->crc32c(), result->mtime_ns(),
-                                    result->sealed(), std::move(*result->mutable_memory())};
-                  else
-                    answer = status;
-                  with_recovery_(handle, [&](OpenChunk&, ChunkRecovery& recovery) {
-                    const bool first_failure =
-                        recovery.OnFenceAnswer(server, epoch, std::move(answer), cluster_.Now());
-                    if (!status.ok() && first_failure)
-                      LOG(WARNING) << "fence failed: chunk=" << handle << " epoch=" << epoch
-                                   << " server=" << server << ": " << status.message();
-                  });
-                });
+  cluster_.Send(
+      step.server, std::move(item),
+      [this, handle = chunk.handle(), server = step.server,
+       epoch = step.epoch](absl::StatusOr<v1::FenceResponse::Item> result) CLUSTER_LOCKED {
+        const absl::Status status = result.status();
+        absl::StatusOr<FenceAnswer> answer = FenceAnswer{};
+        if (result.ok())
+          answer = FenceAnswer{result->durable_length(), result->crc32c(), result->mtime_ns(),
+                               result->sealed(), std::move(*result->mutable_memory())};
+        else
+          answer = status;
+        with_recovery_(handle, [&](OpenChunk& chunk, ChunkRecovery& recovery) CLUSTER_LOCKED {
+          if (answer.ok())
+            answer->in_doubt =
+                cluster_.servers.Find(server)->last_loss > chunk.history.losses_when_opened();
+          const bool first_failure =
+              recovery.OnFenceAnswer(server, epoch, std::move(answer), cluster_.Now());
+          if (!status.ok() && first_failure)
+            LOG(WARNING) << "fence failed: chunk=" << handle << " epoch=" << epoch
+                         << " server=" << server << ": " << status.message();
+        });
+      });
 }
 
 void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::SendConform& step) {
@@ -124,7 +142,9 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::SendConform& step)
   item.set_epoch(step.epoch.value());
   item.set_base_offset(chunk.record.base_offset());
   item.set_length(step.length);
-  for (ServerId source : step.sources) *item.add_sources() = cluster_.servers.AddressOf(source);
+  for (v1::ServerAddress& source : cluster_.servers.SourcesFor(step.server, step.sources))
+    *item.add_sources() = std::move(source);
+  item.set_rescues(true);
   *item.mutable_memory() = std::move(step.memory);
   item.set_mtime_ns(step.mtime_ns);
   item.set_check_crc(true);

@@ -107,17 +107,10 @@ void ChunkReportProcessor::OnComplete(ServerId server) {
 
 void ChunkReportProcessor::OnEvent(ServerId from, const v1::ServerEvent& event, Duration now) {
   const ChunkHandle handle(event.handle());
-  const ServerId about(event.about_server());
   OpenChunk* open = cluster_.chunks.FindOpen(handle);
   const bool present = open && open->epoch() == Epoch(event.epoch());
-  const bool recovered = recovery_driver_.Find(handle);
   switch (event.kind()) {
-    case v1::ServerEvent::REPLICA_LAGGING:
-      if (!present || recovered || open->IsLagging(about)) return;
-      cluster_.servers.Suspect(about, now, false);
-      cluster_.servers.RecordLag(about, now);
-      return recovery_driver_.OnReplicaLost(*open, about, StrCat("server ", about, " is lagging"),
-                                            ChunkUse::kAppended);
+    case v1::ServerEvent::REPLICA_LAGGING: return OnLagging(from, event, now);
     case v1::ServerEvent::CHUNK_IS_FULL:
       if (present) tail_driver_.OnFull(*open, event);
       return;
@@ -136,6 +129,20 @@ void ChunkReportProcessor::OnEvent(ServerId from, const v1::ServerEvent& event, 
       return repair_.Seal(handle, now);
     default: LOG(WARNING) << "server=" << from << ": unknown event " << event.kind();
   }
+}
+
+void ChunkReportProcessor::OnLagging(ServerId primary, const v1::ServerEvent& event, Duration now) {
+  const ChunkHandle handle(event.handle());
+  const ServerId about(event.about_server());
+  const OpenChunk* open = cluster_.chunks.FindOpen(handle);
+  // A client's report may have started the recovery first. It still needs to know about the links.
+  if (open && recovery_driver_.Find(handle)) return links_.OnLagging(primary, about);
+  if (!open || open->epoch() != Epoch(event.epoch()) || open->IsLagging(about)) return;
+  cluster_.servers.Suspect(about, now, false);
+  cluster_.servers.RecordLag(about, now);
+  links_.OnLagging(primary, about);
+  recovery_driver_.OnReplicaLost(*cluster_.chunks.FindOpen(handle), about,
+                                 StrCat("server ", about, " is lagging"), ChunkUse::kAppended);
 }
 
 bool ChunkReportProcessor::HasOtherReadableReplica(const SealedChunk& chunk,

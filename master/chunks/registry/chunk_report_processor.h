@@ -4,6 +4,7 @@
 
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/recovery/recovery_driver.h"
+#include "master/chunks/registry/link_monitor.h"
 #include "master/chunks/registry/missing_replica_scanner.h"
 #include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_planner.h"
@@ -17,12 +18,14 @@ namespace appendfs {
 class ChunkReportProcessor {
  public:
   ChunkReportProcessor(ClusterState& cluster, RecoveryDriver& recovery_driver,
-                       RepairPlanner& repair, Quarantine& quarantine, TailDriver& tail_driver)
+                       RepairPlanner& repair, Quarantine& quarantine, TailDriver& tail_driver,
+                       LinkMonitor& links)
       : cluster_(cluster),
         recovery_driver_(recovery_driver),
         repair_(repair),
         quarantine_(quarantine),
         tail_driver_(tail_driver),
+        links_(links),
         missing_replicas_(cluster.chunks, cluster.servers, repair) {}
 
   // Processes one page of a full chunk report. Takes the mutex itself.
@@ -44,6 +47,7 @@ class ChunkReportProcessor {
                           const v1::ReplicaReport& report) CLUSTER_LOCKED;
   // Finishes a full report. Treats open replicas that the server should have reported as lost.
   void OnComplete(ServerId server) CLUSTER_LOCKED;
+  void OnLagging(ServerId primary, const v1::ServerEvent& event, Duration now) CLUSTER_LOCKED;
   void OnBadReplica(ChunkHandle handle, ServerId server, bool gone, std::string_view why,
                     Duration now) CLUSTER_LOCKED;
 
@@ -52,6 +56,7 @@ class ChunkReportProcessor {
   RepairPlanner& repair_;
   Quarantine& quarantine_;
   TailDriver& tail_driver_;
+  LinkMonitor& links_;
   MissingReplicaScanner missing_replicas_;
 };
 

@@ -35,6 +35,9 @@ v1::HeartbeatResponse HeartbeatMonitor::OnHeartbeat(const v1::HeartbeatRequest& 
   // replica.
   repair_.throttle().SetAppendRate(id, kReplicationFactor * request.pressure().append_byte_rate());
   for (const v1::ServerEvent& event : request.events()) report_processor_.OnEvent(id, event, now);
+  monitors_.lost_writes.OnHeartbeat(request);
+  monitors_.links.OnHeartbeat(request, response);
+  monitors_.clocks.OnHeartbeat(request, response);
   for (uint64_t disk : cluster_.servers.Find(id)->drained_disks) response.add_drained_disks(disk);
   misplaced_chunks_.AddEndingChunks(id, response);
   return response;
@@ -65,6 +68,9 @@ void HeartbeatMonitor::OnTick(Duration now) {
   if (!cluster_.rollback().empty()) return;
   for (ServerId server : cluster_.servers.Tick(now)) DeclareDead(server, now);
   for (ServerId server : cluster_.servers.TakeDueProbes(now)) Probe(server);
+  monitors_.lost_writes.OnTick(now);
+  monitors_.links.OnTick(now);
+  monitors_.clocks.OnTick(now);
   slow_servers_.OnTick(now);
 }
 

@@ -4,6 +4,7 @@
 #include "master/chunks/recovery/misplaced_chunks.h"
 #include "master/chunks/recovery/recovery_driver.h"
 #include "master/chunks/registry/chunk_report_processor.h"
+#include "master/chunks/registry/fault_monitors.h"
 #include "master/chunks/registry/rollback_guard.h"
 #include "master/chunks/registry/slow_server_driver.h"
 #include "master/chunks/repair/repair_planner.h"
@@ -17,13 +18,15 @@ class HeartbeatMonitor {
  public:
   HeartbeatMonitor(ClusterState& cluster, RecoveryDriver& recovery_driver,
                    const MisplacedChunks& misplaced_chunks, RepairPlanner& repair,
-                   ChunkReportProcessor& report_processor, RollbackGuard& rollback)
+                   ChunkReportProcessor& report_processor, RollbackGuard& rollback,
+                   FaultMonitors& monitors)
       : cluster_(cluster),
         recovery_driver_(recovery_driver),
         misplaced_chunks_(misplaced_chunks),
         repair_(repair),
         report_processor_(report_processor),
         rollback_(rollback),
+        monitors_(monitors),
         slow_servers_(cluster, recovery_driver) {}
 
   v1::HeartbeatResponse OnHeartbeat(const v1::HeartbeatRequest& request) CLUSTER_LOCKED;
@@ -42,6 +45,7 @@ class HeartbeatMonitor {
   RepairPlanner& repair_;
   ChunkReportProcessor& report_processor_;
   RollbackGuard& rollback_;
+  FaultMonitors& monitors_;
   SlowServerDriver slow_servers_;
 };
 

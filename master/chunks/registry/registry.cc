@@ -156,6 +156,13 @@ void Registry::Enroll(const v1::RegisterRequest& request, ChunkManager::Register
     LOG_IF(ERROR, HasReason(refused, v1::INVALID)) << "registration refused: " << refused.message();
     return cluster_.Answer(std::move(done), refused);
   }
+  if (monitors_.lost_writes.HasLostWrites(request))
+    return monitors_.lost_writes.LogLostWrites(
+        request,
+        [this, request, done = std::move(done)](const absl::Status& logged) CLUSTER_LOCKED mutable {
+          if (!logged.ok()) return cluster_.Answer(std::move(done), logged);
+          Register(request, std::move(done));
+        });
   const ServerId id(request.server_id());
   if (!id) {
     const auto [new_server, is_first] =
@@ -207,6 +214,7 @@ v1::RegisterResponse Registry::CompleteRegistration(ServerId id,
   else if (registration.restarted)
     cluster_.EmitServerEvent("server-restarted", ClusterEvent::Level::kInfo, id, "has restarted");
   cluster_.Reconnect(id, request.address(), request.version().current(), registration.restarted);
+  monitors_.links.OnRegistered(id);
   Unconfirm(id, registration);
   recovery_driver_.OnServerUp(id, registration.restarted);
   repair_.RecheckAll(now);
@@ -220,6 +228,8 @@ v1::RegisterResponse Registry::CompleteRegistration(ServerId id,
   response.set_registration(registration.number);
   response.set_generation(cluster_.options().generation);
   cluster_.AddPosition(response);
+  monitors_.lost_writes.AddSkips(request, response);
+  monitors_.clocks.OnRegistered(id, response);
   response.set_heartbeat_interval_ms(static_cast<uint32_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(cluster_.options().heartbeat_interval)
           .count()));

@@ -8,6 +8,7 @@
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/cluster/handle_allocator.h"
 #include "master/chunks/recovery/recovery_driver.h"
+#include "master/chunks/registry/fault_monitors.h"
 #include "master/chunks/registry/foreign_servers.h"
 #include "master/chunks/registry/rollback_guard.h"
 #include "master/chunks/repair/quarantine.h"
@@ -23,13 +24,14 @@ class Registry {
  public:
   Registry(ClusterState& cluster, const HandleAllocator& handle_allocator,
            RecoveryDriver& recovery_driver, RepairPlanner& repair, RollbackGuard& rollback,
-           Quarantine& quarantine)
+           Quarantine& quarantine, FaultMonitors& monitors)
       : cluster_(cluster),
         handle_allocator_(handle_allocator),
         recovery_driver_(recovery_driver),
         repair_(repair),
         rollback_(rollback),
-        quarantine_(quarantine) {}
+        quarantine_(quarantine),
+        monitors_(monitors) {}
 
   absl::Status Load(const KeyValueReader& tables) CLUSTER_LOCKED;
 
@@ -51,7 +53,7 @@ class Registry {
                       ChunkManager::RegisterDone done) CLUSTER_LOCKED;
   absl::Status RefuseDuplicate(const v1::RegisterRequest& request) CLUSTER_LOCKED;
   // Continues the registration of an admitted server that has no duplicate: checks its history, and
-  // logs it if it is new or has changed.
+  // logs it if it is new, has changed or has lost writes.
   void Enroll(const v1::RegisterRequest& request, ChunkManager::RegisterDone done) CLUSTER_LOCKED;
   v1::RegisterResponse CompleteRegistration(ServerId id,
                                             const v1::RegisterRequest& request) CLUSTER_LOCKED;
@@ -64,6 +66,7 @@ class Registry {
   RepairPlanner& repair_;
   RollbackGuard& rollback_;
   Quarantine& quarantine_;
+  FaultMonitors& monitors_;
   ForeignServers foreign_servers_ ABSL_GUARDED_BY(cluster_.mutex);
   // All assigned server ids are below this value.
   uint64_t servers_end_ ABSL_GUARDED_BY(cluster_.mutex) = 0;

@@ -26,7 +26,8 @@ absl::Status RollbackGuard::CheckServer(const std::string& address,
       "the master's data directory is older than the cluster (chunkserver ", address, " has seen ",
       *lost,
       "), so it refuses chunkservers and clients and deletes nothing: start the master on its "
-      "newest data directory; if that is lost, run 'appendfs admin backup FILE', then "
+      "newest data directory, and any other masters; if that is lost, run 'appendfs admin backup "
+      "FILE', then "
       "appendfs-master --restore FILE on an empty directory"));
   serves_clients_ = false;
   is_settled_ = true;

@@ -11,7 +11,7 @@
 namespace appendfs {
 
 // Finds the chunkservers that are alive but far slower than the others, as when a machine swaps or
-// a container is throttled (docs/design/recovery.md#slow-servers).
+// a container is throttled (docs/design/faults.md#slow-servers).
 //
 // A server sends a heartbeat a fixed interval after the response to its previous one. Any time
 // beyond that interval is time in which the process did not run or the network did not deliver.

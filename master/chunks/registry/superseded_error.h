@@ -15,8 +15,9 @@ inline absl::Status SupersededError(std::string_view server, uint64_t theirs, ui
                    StrCat("chunkserver ", server,
                           " follows masters that have permanently replaced this one (generation ",
                           theirs, ", here ", ours,
-                          "): this master was declared lost; to use it again, empty its data "
-                          "directory and join it to them"));
+                          "): this master was declared lost; if 'appendfs admin masters' shows a "
+                          "leader, move this master's data "
+                          "directory aside and start it with --join"));
 }
 
 }  // namespace appendfs

@@ -53,7 +53,7 @@ std::vector<Balancer::Move> Balancer::PlanRound(uint32_t threshold_percent, Dura
                         [&](const ServerUsage& usage) { return usage.server == &server; });
   };
   const auto visit = [&](ChunkHandle handle, const SealedChunk& chunk) {
-    if (moves.size() >= kMovesPerRound || chunk.parked() || chunk.length() == 0) return;
+    if (moves.size() >= kMovesPerRound || chunk.length() == 0) return;
     const ReplicaCounts counts(chunk, servers_, {}, now);
     if (!counts.IsComplete() || counts.confirmed != counts.good) return;
     auto from = usages.end();

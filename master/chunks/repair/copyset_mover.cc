@@ -28,8 +28,7 @@ std::vector<ReplicaMove> CopysetMover::Plan(const SealedChunk& chunk) {
   const std::optional<Copyset> holders = HoldersOf(chunk);
   if (!holders || chunk.length() == 0) return {};
   const std::optional<size_t> current = servers_.copysets().Find(*holders);
-  // Moving a parked chunk seals it, which is not worth the few bytes that it would balance.
-  if (current && (is_balanced_ || chunk.parked() || settled_.contains(*current))) return {};
+  if (current && (is_balanced_ || settled_.contains(*current))) return {};
   ++searches_;
   const auto bytes = static_cast<double>(chunk.length());
   const std::optional<size_t> target =

@@ -16,9 +16,6 @@ namespace {
 
 constexpr size_t kMaxHandlesPerForget = 1000;
 
-// Higher than any real epoch, so no master can recover a chunk that was fenced with it.
-constexpr uint64_t kLastEpoch = 1ull << 31;
-
 // Returns whether the chunk may have been created after the backup that the tables were restored
 // from, so that it may have the only copy of some data. A chunk that has belonged to a file since
 // the restore is in the garbage table, and returns false.

@@ -9,6 +9,9 @@
 
 namespace appendfs {
 
+// Higher than any real epoch, so no master can recover a chunk that was fenced with it.
+inline constexpr uint64_t kLastEpoch = 1ull << 31;
+
 // Deletes the replicas of chunks that no file refers to, because the file was removed or the chunk
 // never became part of one. Deletes nothing in safe mode. Guarded by the cluster mutex.
 class GcDriver {

@@ -19,6 +19,7 @@ namespace appendfs {
 namespace {
 
 constexpr size_t kHandlesPerOperation = 1000;
+constexpr int kListedReplicasPerPage = 10'000;
 // A restart of the master extends a quarantine by this much at most.
 constexpr Duration kLogClockEvery = std::chrono::minutes(10);
 // The minimum time between early releases on one server. By then heartbeats show the space that the
@@ -79,6 +80,24 @@ Quarantine::Amount Quarantine::total() const {
   return total;
 }
 
+v1::ListQuarantineResponse Quarantine::List(ChunkHandle after) const {
+  v1::ListQuarantineResponse list;
+  const Duration clock = ClockAt(cluster_.Now());
+  for (auto entry = entries_.upper_bound(after);
+       entry != entries_.end() && list.replicas_size() < kListedReplicasPerPage; ++entry) {
+    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
+        std::max(entry->second.entered + period_ - clock, Duration::zero()));
+    for (const auto& [server, length] : entry->second.lengths) {
+      v1::QuarantinedReplica& replica = *list.add_replicas();
+      replica.set_handle(entry->first.value());
+      *replica.mutable_server() = cluster_.servers.AddressOf(server);
+      replica.set_length(length);
+      replica.set_left_ms(static_cast<uint64_t>(left.count()));
+    }
+  }
+  return list;
+}
+
 void Quarantine::OnTick(Duration now) {
   if (!cluster_.MayDelete()) return;
   AdmitReported(now);
@@ -91,7 +110,8 @@ void Quarantine::OnTick(Duration now) {
 // --- entering ------------------------------------------------------------------------------
 
 bool Quarantine::IsDecided(ChunkHandle handle, ServerId server) const {
-  return gc_driver_.Covers(handle, server) ||
+  // An empty chunk is garbage only on the servers that have confirmed it as empty.
+  return (gc_driver_.Covers(handle, server) && !entries_.contains(handle)) ||
          (handle.value() >= restored_from_ && handle.value() < restored_below_);
 }
 
@@ -105,6 +125,41 @@ void Quarantine::OnUnknown(ServerId server, const v1::ReplicaReport& report) {
   }
   if (IsDecided(handle, server)) return gc_driver_.Discard(handle, {server});
   reported_[server].push_back(report);
+}
+
+void Quarantine::OnSettled(const RecoveryResult& chunk) {
+  if (chunk.unconfirmed.empty()) return;
+  const Duration now = cluster_.Now();
+  entries_.try_emplace(chunk.handle(), Entry{ClockAt(now), {}});
+  next_expiry_ = std::min(next_expiry_, ClockAt(now) + period_);
+  Log({chunk.handle()}, {}, now);
+  for (ServerId server : chunk.unconfirmed)
+    if (cluster_.servers.IsAlive(server)) LookFor(server, chunk.handle(), chunk.inode());
+}
+
+// A fence returns the length, and also stops a primary that does not know of the recovery.
+void Quarantine::LookFor(ServerId server, ChunkHandle handle, InodeId inode) {
+  v1::FenceRequest::Item fence;
+  fence.set_handle(handle.value());
+  fence.set_epoch(kLastEpoch);
+  cluster_.Send(
+      server, std::move(fence),
+      [=, this](const absl::StatusOr<v1::FenceResponse::Item>& fenced) CLUSTER_LOCKED {
+        if (!fenced.ok() && !HasReason(fenced.status(), v1::REPLICA_DAMAGED)) return;
+        if (fenced.ok() && fenced->durable_length() == 0)
+          return gc_driver_.Discard(handle, {server});
+        v1::ReplicaReport& report = reported_[server].emplace_back();
+        report.set_handle(handle.value());
+        if (!fenced.ok()) return;
+        report.set_length(fenced->durable_length());
+        cluster_.events().Emit(
+            {"bytes-cut", ClusterEvent::Level::kInfo,
+             StrCat(Describe(*cluster_.servers.Find(server)), " had ",
+                    Counted(report.length(), "byte"),
+                    " that a recovery has left out, normally of unacknowledged appends; 'appendfs "
+                    "admin quarantine' can save them"),
+             server, handle, inode});
+      });
 }
 
 void Quarantine::AdmitReported(Duration now) {

@@ -6,7 +6,9 @@
 
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/cluster/handle_allocator.h"
+#include "master/chunks/recovery/recovery_result.h"
 #include "master/chunks/repair/gc_driver.h"
+#include "proto/admin.pb.h"
 #include "proto/registry.pb.h"
 
 namespace appendfs {
@@ -14,7 +16,8 @@ namespace appendfs {
 // Delays the deletion of replicas of chunks that the metadata does not know. Such a replica is
 // usually a leftover, but it may be the only trace of data that the metadata has lost, and absence
 // is no evidence for a deletion. The replica stays where it is, unchanged, so a master that knows
-// its chunk simply uses it again.
+// its chunk simply uses it again. Bytes that a repair cuts from a replica are quarantined in the
+// same way, as a replica of a new handle.
 //
 // The period is measured by the quarantine clock, which runs only while a master leads. It survives
 // restarts and failovers, and a wrong wall clock cannot shorten it. Guarded by the cluster mutex.
@@ -36,6 +39,13 @@ class Quarantine {
 
   // Called when a server reports a replica of a chunk that is not in the chunk table.
   void OnUnknown(ServerId server, const v1::ReplicaReport& report) CLUSTER_LOCKED;
+  // Asks a server whether it has a replica of an unknown chunk, and quarantines it unless it is
+  // empty. `inode` is the file that its bytes were meant for. If the server does not respond, its
+  // next chunk report reveals the replica.
+  void LookFor(ServerId server, ChunkHandle handle, InodeId inode) CLUSTER_LOCKED;
+  // Quarantines the replicas that took no part in a recovery which has dropped their chunk as
+  // empty.
+  void OnSettled(const RecoveryResult& chunk) CLUSTER_LOCKED;
   // Called when the replica's disk is being drained and the replica cannot move. Releases it if it
   // is empty.
   void OnMustMove(ServerId server, ChunkHandle handle) CLUSTER_LOCKED;
@@ -44,6 +54,8 @@ class Quarantine {
   void OnTick(Duration now) CLUSTER_LOCKED;
 
   Amount total() const CLUSTER_LOCKED;
+  // Implements ChunkManager::ListQuarantine.
+  v1::ListQuarantineResponse List(ChunkHandle after) const CLUSTER_LOCKED;
 
  private:
   struct Entry {

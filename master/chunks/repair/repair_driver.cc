@@ -48,9 +48,9 @@ void RepairDriver::RunDue(Duration now, bool is_tick) {
 }
 
 void RepairDriver::Run(const RepairTask& task) {
-  if (task.kind != RepairTask::Kind::kConform)
-    LOG(INFO) << "repair: " << Name(task.kind) << " chunk=" << task.handle
-              << " server=" << task.server;
+  if (task.kind != RepairTask::Kind::kConform || task.salvage)
+    LOG(INFO) << "repair: " << (task.salvage ? "salvage" : Name(task.kind))
+              << " chunk=" << task.handle << " server=" << task.server;
   if (task.kind == RepairTask::Kind::kDelete)
     return cluster_.Send(task.server, DeleteChunk{task.handle},
                          [this, task](const absl::StatusOr<v1::DeleteChunksResponse::Item>& deleted)
@@ -94,10 +94,33 @@ void RepairDriver::Conform(const RepairTask& task, Record record) {
   if (!record->has_value() || (*record)->chunk().state() != v1::SEALED)
     return Finish(task, MakeError(v1::NO_ENTRY, StrCat("chunk ", task.handle, " is gone")));
   v1::ConformRequest::Item item = ReplicaCommand(**record);
-  for (ServerId source : task.sources) *item.add_sources() = cluster_.servers.AddressOf(source);
-  cluster_.Send(task.server, std::move(item),
-                [this, task](const absl::StatusOr<v1::ConformResponse::Item>& conformed)
-                    CLUSTER_LOCKED { Finish(task, conformed.status()); });
+  for (v1::ServerAddress& source : cluster_.servers.SourcesFor(task.server, task.sources))
+    *item.add_sources() = std::move(source);
+  item.set_salvage(task.salvage);
+  item.set_rescues(true);
+  SendConform(task, std::move(item));
+}
+
+// Most replicas have nothing to save, so a handle is allocated only when the server asks for one.
+void RepairDriver::SendConform(const RepairTask& task, v1::ConformRequest::Item item) {
+  cluster_.Send(task.server, item,
+                [this, task, item](const absl::StatusOr<v1::ConformResponse::Item>& conformed)
+                    CLUSTER_LOCKED mutable {
+                      if (item.rescue_handle() != 0) {
+                        OnRescued(task, item);
+                      } else if (HasReason(conformed.status(), v1::NOT_PERMITTED)) {
+                        item.set_rescue_handle(handle_allocator_.Take().value());
+                        if (item.rescue_handle() != 0) return SendConform(task, std::move(item));
+                      }
+                      Finish(task, conformed.status());
+                    });
+}
+
+// The bytes may have been saved even if the command has failed or timed out.
+void RepairDriver::OnRescued(const RepairTask& task, const v1::ConformRequest::Item& item) {
+  const ChunkHandle saved(item.rescue_handle());
+  handle_allocator_.Release(saved);
+  quarantine_.LookFor(task.server, saved, InodeId(item.inode()));
 }
 
 void RepairDriver::Finish(const RepairTask& task, const absl::Status& status) {

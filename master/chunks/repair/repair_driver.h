@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "master/chunks/cluster/cluster_state.h"
+#include "master/chunks/cluster/handle_allocator.h"
 #include "master/chunks/recovery/recovery_result.h"
 #include "master/chunks/repair/gc_driver.h"
+#include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/recent_rate.h"
 #include "master/chunks/repair/repair_planner.h"
 
@@ -19,9 +21,12 @@ namespace appendfs {
 class RepairDriver {
  public:
   // `on_sealed` is called with the file after one of its parked chunks was sealed.
-  RepairDriver(ClusterState& cluster, GcDriver& gc_driver, std::function<void(InodeId)> on_sealed)
+  RepairDriver(ClusterState& cluster, HandleAllocator& handle_allocator, GcDriver& gc_driver,
+               Quarantine& quarantine, std::function<void(InodeId)> on_sealed)
       : cluster_(cluster),
+        handle_allocator_(handle_allocator),
         gc_driver_(gc_driver),
+        quarantine_(quarantine),
         on_sealed_(std::move(on_sealed)),
         planner_(cluster.chunks, cluster.servers, cluster.options().repair) {}
 
@@ -41,11 +46,15 @@ class RepairDriver {
   void Run(const RepairTask& task) CLUSTER_LOCKED;
   void Seal(const RepairTask& task, Record record) CLUSTER_LOCKED;
   void Conform(const RepairTask& task, Record record) CLUSTER_LOCKED;
+  void SendConform(const RepairTask& task, v1::ConformRequest::Item item) CLUSTER_LOCKED;
+  void OnRescued(const RepairTask& task, const v1::ConformRequest::Item& item) CLUSTER_LOCKED;
   void Finish(const RepairTask& task, const absl::Status& status) CLUSTER_LOCKED;
   void ReportIfDone() CLUSTER_LOCKED;
 
   ClusterState& cluster_;
+  HandleAllocator& handle_allocator_;
   GcDriver& gc_driver_;
+  Quarantine& quarantine_;
   const std::function<void(InodeId)> on_sealed_;
   RepairPlanner planner_;
   RecentRate rate_ ABSL_GUARDED_BY(cluster_.mutex);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/protocol.h"
 #include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/placement.h"
 
@@ -19,6 +20,20 @@ constexpr Duration kIdleRecheckInterval = std::chrono::seconds(3);
 // How long a copy may take before it is tried on another server. This is more than a slow link
 // needs for a chunk.
 constexpr Duration kMaxCopyTime = std::chrono::minutes(3);
+
+// A salvage that fails has read much of the chunk, so the delay before the next doubles each time.
+constexpr Duration kFirstSalvageDelay = std::chrono::seconds(3);
+constexpr int kMaxSalvageDoublings = 10;
+
+// Returns the damaged replicas that could be rebuilt from the blocks of several bad replicas.
+std::vector<ServerId> SalvageTargets(const ReplicaCounts& counts) {
+  std::vector<ServerId> targets;
+  if (!counts.sources.empty() || counts.live.size() < 2) return targets;
+  for (const ReplicaCounts::Live& at : counts.live)
+    if (at.damaged() && at.server->protocol >= kProtocolWithProbes)
+      targets.push_back(at.server->id);
+  return targets;
+}
 
 // Returns true if the copy may still be running: the call timed out, or a retry was refused.
 bool MayBeInFlight(const absl::Status& status) {
@@ -188,6 +203,7 @@ std::optional<Duration> RepairPlanner::Decide(ChunkHandle handle, SealedChunk& c
   if (FixReplicas(handle, counts, now, safe_mode, tasks)) again = now + options_.retry;
   if (safe_mode) return std::min(again, NextRecheck(waiting.since, now));
 
+  if (!chunk.in_bucket()) Salvage(handle, counts, waiting, now, tasks);
   // A chunk that was sealed for a move keeps the move while its replicas confirm the seal.
   const bool only_unconfirmed = !servers_.copysets().empty() &&
                                 counts.sources.size() == kReplicationFactor &&
@@ -210,6 +226,10 @@ Duration RepairPlanner::DecideCold(ChunkHandle handle, SealedChunk& chunk,
   if (safe_mode) return now + kIdleRecheckInterval;
   for (const ReplicaCounts::Live& at : counts.live) {
     if (at.running) continue;
+    if (at.overlong()) {
+      Launch({RepairTask::Kind::kConform, handle, at.server->id, {}}, tasks);
+      continue;
+    }
     // If the chunk is recalled while the deletion is in flight, the replica must not count as good.
     chunk.Set(*at.server, ReplicaHealth::kStray);
     Launch({RepairTask::Kind::kDelete, handle, at.server->id, {}}, tasks);
@@ -226,14 +246,16 @@ bool RepairPlanner::FixReplicas(ChunkHandle handle, const ReplicaCounts& counts,
   bool any = false;
   for (const ReplicaCounts::Live& at : counts.live) {
     const bool enough = counts.good >= kReplicationFactor;
-    if (at.good() || (enough && !at.stays())) continue;
+    if (at.good() || (enough && !at.stays() && !at.overlong())) continue;
     any = true;
     // A suspect server is unlikely to respond now.
     if (at.running || now < at.server->suspect_until) continue;
     RepairTask task{RepairTask::Kind::kConform, handle, at.server->id, {}};
     for (ServerId source : counts.sources)
       if (source != at.server->id) task.sources.push_back(source);
-    if (enough) {
+    // A replica that is too long is conformed even if it is not needed, which saves its excess
+    // bytes.
+    if (enough && !at.overlong()) {
       if (safe_mode || counts.running > 0) continue;
       task.kind = RepairTask::Kind::kDelete;
     } else if (at.damaged()) {
@@ -242,6 +264,31 @@ bool RepairPlanner::FixReplicas(ChunkHandle handle, const ReplicaCounts& counts,
     Launch(std::move(task), tasks);
   }
   return any;
+}
+
+void RepairPlanner::Salvage(ChunkHandle handle, const ReplicaCounts& counts, Waiting& waiting,
+                            Duration now, std::vector<RepairTask>& tasks) {
+  const std::vector<ServerId> targets = SalvageTargets(counts);
+  if (targets.empty()) return;
+  const auto replicas = static_cast<uint8_t>(counts.live.size());
+  if (replicas > std::exchange(waiting.salvaged_replicas, replicas)) {
+    waiting.salvages = 0;
+    waiting.next_salvage = now;
+  }
+  const bool is_running = std::ranges::any_of(
+      counts.live, [](const ReplicaCounts::Live& at) { return at.damaged() && at.running; });
+  if (is_running || now < waiting.next_salvage) return;
+  RepairTask task{RepairTask::Kind::kConform,
+                  handle,
+                  targets[waiting.salvages % targets.size()],
+                  {},
+                  /*salvage=*/true};
+  for (const ReplicaCounts::Live& at : counts.live)
+    if (at.server->id != task.server) task.sources.push_back(at.server->id);
+  if (!running_.Begin(task)) return;
+  tasks.push_back(std::move(task));
+  waiting.next_salvage =
+      now + kFirstSalvageDelay * (1 << std::min<int>(waiting.salvages++, kMaxSalvageDoublings));
 }
 
 void RepairPlanner::SetReplica(ChunkHandle handle, ServerSlot server, ReplicaHealth health) {
@@ -346,8 +393,9 @@ std::optional<Duration> RepairPlanner::DecideParked(ChunkHandle handle, const Se
       whole || bad > 0 ||
       !CopysetTargets(servers_, counts.holders, counts.taken, chunk.length(), now).empty() ||
       PlaceCopy(servers_.Candidates(now), chunk.length(), counts.taken);
-  // A lost chunk can be recalled from the archive once it is sealed.
-  if (!safe_mode && (counts.sources.empty() ? waiting.must_seal && counts.IsLost() : helps))
+  // A lost chunk can be recalled from the archive, or salvaged, once it is sealed.
+  const bool is_wanted = (waiting.must_seal && counts.IsLost()) || !SalvageTargets(counts).empty();
+  if (!safe_mode && (counts.sources.empty() ? is_wanted : helps))
     Launch({RepairTask::Kind::kSeal, handle, ServerId(), {}}, tasks);
   return now + kIdleRecheckInterval;
 }

@@ -103,6 +103,9 @@ class RepairPlanner {
     Duration next{};   // time of the chunk's next check
     std::optional<Duration> surplus_since;
     bool must_seal = false;
+    // The attempts to salvage the chunk from `salvaged_replicas` replicas.
+    uint8_t salvages = 0, salvaged_replicas = 0;
+    Duration next_salvage{};
   };
   using Due = absl::btree_multimap<Duration, ChunkHandle>;
   // As the time of a chunk's next check: do not check the chunk until an event triggers that.
@@ -123,6 +126,9 @@ class RepairPlanner {
   // Conforms or deletes the live replicas that are not good. Returns true if there are any.
   bool FixReplicas(ChunkHandle handle, const ReplicaCounts& counts, Duration now, bool safe_mode,
                    std::vector<RepairTask>& tasks);
+  // Rebuilds a replica from the intact blocks of all replicas, none of which is good.
+  void Salvage(ChunkHandle handle, const ReplicaCounts& counts, Waiting& waiting, Duration now,
+               std::vector<RepairTask>& tasks);
   // Deletes an excess replica once its delay has passed. Returns the time of the next check, or
   // nullopt if there is no excess.
   std::optional<Duration> DeleteExcessReplica(ChunkHandle handle, const ReplicaCounts& counts,

@@ -18,6 +18,7 @@ struct RepairTask {
   ChunkHandle handle;
   ServerId server;
   std::vector<ServerId> sources;  // live servers that have the chunk's bytes, preferred one first
+  bool salvage = false;  // for kConform: all replicas are bad, so combine their intact blocks
 };
 
 }  // namespace appendfs

@@ -19,6 +19,7 @@ struct ReplicaCounts {
 
     bool good() const { return replica->health == ReplicaHealth::kGood; }
     bool damaged() const { return replica->health == ReplicaHealth::kDamaged; }
+    bool overlong() const { return replica->health == ReplicaHealth::kOverlong; }
     bool stays() const { return !server->draining; }
   };
   // `busy` lists the servers that have a repair task running for the chunk.

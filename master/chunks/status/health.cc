@@ -37,6 +37,12 @@ void AddDownServer(const ServerState& server, Duration now, v1::GetStatusRespons
                   StrCat(Describe(server), " is down for maintenance: run 'appendfs admin ",
                          "maintenance ", server.id, " --end' when it is finished"),
                   server.id);
+  else if (server.links.responds_to_peers)
+    problems::Add(status, problems::kServerCutOff,
+                  StrCat("the link between the master and ", Describe(server),
+                         " is broken: the server responds to other chunkservers, but sends no "
+                         "heartbeats: check the firewalls and routes between them, and its log"),
+                  server.id);
   else
     problems::Add(status, problems::kServerDown,
                   StrCat(Describe(server), " is down: start it again on its machine; if it ",
@@ -64,10 +70,13 @@ void AddLiveServerProblems(const ServerState& server, uint64_t chunk_bytes,
     v1::ServerAddress& slow = *status.add_slow_servers();
     slow.set_server_id(server.id.value());
     slow.set_address(server.address);
-    problems::Add(status, problems::kServerSlow,
-                  StrCat(Describe(server), " is slow, and is not used as a primary (", server.slow,
-                         "): check its machine for swapping, CPU limits and packet loss"),
-                  server.id);
+    problems::Add(
+        status, problems::kServerSlow,
+        StrCat(Describe(server), " is slow, and is not used as a primary (", server.slow,
+               server.has_slow_disk
+                   ? "): check its disks for errors and other load; see 'appendfs admin top'"
+                   : "): check its machine for swapping, CPU limits and packet loss"),
+        server.id);
   }
   if (server.available_bytes <= chunk_bytes && HasDisk(server))
     problems::Add(status, problems::kServerFull,
@@ -103,9 +112,9 @@ std::string NewChunkError(const ServerTable& servers, uint64_t chunk_bytes, Dura
 
 }  // namespace
 
-void AddChunkProblems(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
-                      uint64_t chunk_bytes, bool safe_mode, Duration now,
-                      v1::GetStatusResponse& status) {
+void EvaluateHealth(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
+                    uint64_t chunk_bytes, bool safe_mode, Duration now,
+                    v1::GetStatusResponse& status) {
   const auto add = [&status](const problems::Kind& kind, uint64_t count, std::string_view one,
                              std::string_view many, std::string_view next) {
     if (count != 0) problems::Add(status, kind, StrCat(Counted(count, one, many), ": ", next));
@@ -155,12 +164,14 @@ void AddChunkProblems(const ServerTable& servers, const UnhealthyChunkCounts& ch
   add(problems::kRecoveriesStuck, chunks.stuck,
       "recovery is stuck, waiting for unreachable chunkservers",
       "recoveries are stuck, waiting for unreachable chunkservers",
-      "bring those back; 'appendfs admin events --kind recovery-stuck' lists the files");
+      "bring those back; 'appendfs admin events --kind recovery-stuck' lists the files, and the "
+      "servers that have lost data");
   add(problems::kChunksMisplaced, chunks.misplaced, "chunk could span more failure domains",
       "chunks could span more failure domains",
       "replicas are moved automatically; 'appendfs admin repair' shows the queue");
   add(problems::kReplicasDamaged, chunks.damaged, "replica is damaged", "replicas are damaged",
       "damaged replicas are replaced automatically; 'appendfs admin scrub' shows their disks");
+  problems::DeriveHealth(status);
 }
 
 }  // namespace appendfs

@@ -17,9 +17,9 @@ struct UnhealthyChunkCounts {
   uint64_t misplaced = 0;
 };
 
-// Adds the problems of the chunkservers and the chunks to `status`.
-void AddChunkProblems(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
-                      uint64_t chunk_bytes, bool safe_mode, Duration now,
-                      v1::GetStatusResponse& status);
+// Adds the problems of the chunkservers and the chunks to `status`, and derives its health.
+void EvaluateHealth(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
+                    uint64_t chunk_bytes, bool safe_mode, Duration now,
+                    v1::GetStatusResponse& status);
 
 }  // namespace appendfs

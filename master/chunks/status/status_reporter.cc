@@ -167,9 +167,11 @@ void StatusReporter::Fill(v1::GetStatusResponse& status) const {
   status.set_quarantined_bytes(quarantined.bytes);
   AddServers(status);
   if (cluster_.rollback().empty()) {
-    AddChunkProblems(cluster_.servers, unhealthy, cluster_.options().chunk_bytes,
-                     cluster_.safe_mode, now, status);
+    EvaluateHealth(cluster_.servers, unhealthy, cluster_.options().chunk_bytes, cluster_.safe_mode,
+                   now, status);
     AddForeignServers(now, status);
+    monitors_.links.AddProblems(status);
+    monitors_.clocks.AddProblems(status);
   } else {
     // All other problems follow from this one, and their advice would be wrong.
     status.set_rolled_back(true);

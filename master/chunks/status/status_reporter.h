@@ -5,6 +5,7 @@
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/fleet/copyset_driver.h"
 #include "master/chunks/recovery/recovery_driver.h"
+#include "master/chunks/registry/fault_monitors.h"
 #include "master/chunks/registry/registry.h"
 #include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_driver.h"
@@ -21,13 +22,15 @@ class StatusReporter {
  public:
   StatusReporter(ClusterState& cluster, const RecoveryDriver& recovery_driver,
                  const RepairDriver& repair_driver, const Registry& registry,
-                 const Quarantine& quarantine, const CopysetDriver& copyset_driver)
+                 const Quarantine& quarantine, const CopysetDriver& copyset_driver,
+                 const FaultMonitors& monitors)
       : cluster_(cluster),
         recovery_driver_(recovery_driver),
         repair_driver_(repair_driver),
         registry_(registry),
         quarantine_(quarantine),
-        copyset_driver_(copyset_driver) {}
+        copyset_driver_(copyset_driver),
+        monitors_(monitors) {}
 
   v1::ListServersResponse ListServers() const;
   // Implements ChunkManager::FillStatus.
@@ -58,6 +61,7 @@ class StatusReporter {
   const Registry& registry_;
   const Quarantine& quarantine_;
   const CopysetDriver& copyset_driver_;
+  const FaultMonitors& monitors_;
 };
 
 }  // namespace appendfs

@@ -168,6 +168,8 @@ absl::StatusOr<ChunkPlacement> TailDriver::Place(PrimaryHint hint) {
     if (auto other = PlaceChunk(cluster_.servers.Candidates(now, /*leaving=*/true), bytes);
         other.ok())
       return other;
+  if (placement.ok() && !cluster_.servers.Find(placement->primary)->links.cut_from.empty())
+    placement->primary = cluster_.servers.ChoosePrimary(placement->members, now, hint.writer);
   if (placement.ok() && placement->members.size() < kReplicationFactor && ExpectsMoreServers(now))
     return MakeError(v1::QUORUM_LOST, "new chunk: waiting for more chunkservers to register");
   // NO_SPACE makes a client drop its queued appends, so avoid it while a server may still come

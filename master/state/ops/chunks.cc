@@ -5,6 +5,7 @@
 
 #include "master/state/append_time.h"
 #include "master/state/chunk_objects.h"
+#include "master/state/disk_positions.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
@@ -77,9 +78,42 @@ absl::Status RecordAppends(const v1::Chunk& chunk, const Request& request, v1::C
   return absl::OkStatus();
 }
 
+// Records that the chunk gets a primary, so that its length is no longer known.
+absl::Status RecordOpening(v1::ChunkRecord& record, const Operation& operation) {
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t losses, CountLosses(operation.tables));
+  record.clear_history();
+  if (losses > 0) record.mutable_history()->set_losses_when_opened(losses);
+  return absl::OkStatus();
+}
+
+// Carries what is known about the chunk's length into the recovery of `epoch`.
+absl::Status RecordKnownLength(v1::ChunkRecord& record, uint64_t epoch,
+                               const KeyValueReader& tables) {
+  const v1::Chunk& chunk = record.chunk();
+  v1::ChunkHistory& history = *record.mutable_history();
+  const bool was_parked =
+      chunk.state() == v1::PARKED ||
+      (chunk.state() == v1::RECOVERING && history.parked_through_epoch() == chunk.epoch());
+  history.set_parked_through_epoch(was_parked ? epoch : 0);
+  if (chunk.state() == v1::PARKED) {
+    history.set_min_length(chunk.length());
+    history.set_parked_crc32c(chunk.crc32c());
+  }
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file,
+                            GetInodeOrTrashed(tables, InodeId(chunk.inode())));
+  history.set_min_length(std::max(history.min_length(), file.tail_bytes()));
+  return absl::OkStatus();
+}
+
 // Removes an empty last chunk from its file.
-absl::Status DropTail(v1::InodeRecord& file, const v1::Chunk& chunk, Operation& operation) {
-  DiscardChunk(operation, chunk);
+absl::Status DropTail(v1::InodeRecord& file, const v1::Chunk& chunk, const v1::SealChunkOp& request,
+                      Operation& operation) {
+  v1::Chunk empty = chunk;
+  empty.clear_replicas();
+  for (const v1::ServerAddress& member : chunk.replicas())
+    if (std::ranges::count(request.unconfirmed(), member.server_id()) == 0)
+      *empty.add_replicas() = member;
+  DiscardChunk(operation, empty);
   file.set_chunk_count(chunk.index());
   file.set_tail_handle(0);
   file.set_tail_sealed(false);
@@ -124,6 +158,7 @@ absl::Status ApplyAllocateChunk(const v1::AllocateChunkOp& request, Operation& o
   for (uint64_t member : request.members()) chunk.add_replicas()->set_server_id(member);
   record.mutable_memory()->Swap(file.mutable_memory());
   record.set_mtime_ns(LastAppendNs(file));
+  APPENDFS_RETURN_IF_ERROR(RecordOpening(record, operation));
   PutChunk(tables, record);
 
   v1::HandleRecord location;
@@ -147,6 +182,7 @@ absl::Status ApplyBeginRecovery(const v1::BeginRecoveryOp& request, Operation& o
   if (request.epoch() != chunk.epoch() + 1)
     return MakeError(v1::STALE_EPOCH, StrCat("chunk ", handle, " is in epoch ", chunk.epoch(),
                                              ": epoch ", request.epoch(), " cannot follow"));
+  APPENDFS_RETURN_IF_ERROR(RecordKnownLength(record, request.epoch(), operation.tables));
   chunk.set_epoch(request.epoch());
   chunk.set_state(v1::RECOVERING);
   chunk.clear_length();
@@ -172,6 +208,7 @@ absl::Status ApplyReopenChunk(const v1::ReopenChunkOp& request, Operation& opera
   chunk.set_state(v1::OPEN);
   chunk.set_primary_id(request.primary_id());
   record.clear_memory();
+  APPENDFS_RETURN_IF_ERROR(RecordOpening(record, operation));
   APPENDFS_RETURN_IF_ERROR(RecordAppends(chunk, request, record, operation));
   *operation.result.mutable_chunk() = std::move(record);
   return absl::OkStatus();
@@ -207,6 +244,7 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
   chunk.set_length(request.length());
   chunk.set_crc32c(request.crc32c());
   record.clear_memory();
+  record.clear_history();
   // Objects have only committed bytes, so they win over replicas that were lost or rolled back.
   if (HasWrongObjects(record)) SealAtArchivedLength(record);
   APPENDFS_RETURN_IF_ERROR(RecordGrowth(tables, chunk.length(), file));
@@ -214,7 +252,7 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
   file.set_tail_bytes(0);
   *file.mutable_memory() = request.memory();
   if (chunk.length() == 0) {
-    APPENDFS_RETURN_IF_ERROR(DropTail(file, chunk, operation));
+    APPENDFS_RETURN_IF_ERROR(DropTail(file, chunk, request, operation));
   } else {
     record.set_mtime_ns(chunk.tier() == v1::TIER_LOCAL ? request.mtime_ns() : operation.now_ns());
     PutChunk(tables, record);

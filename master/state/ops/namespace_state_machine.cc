@@ -43,6 +43,7 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kMergeChunks: return ApplyMergeChunks(op.merge_chunks(), operation);
     case v1::MetaOp::kForgetClients: return ApplyForgetClients(op.forget_clients(), operation);
     case v1::MetaOp::kForgetGarbage: return ApplyForgetGarbage(op.forget_garbage(), operation);
+    case v1::MetaOp::kRecordDisks: return ApplyRecordDisks(op.record_disks(), operation);
     case v1::MetaOp::kNoteQuarantine: return ApplyNoteQuarantine(op.note_quarantine(), operation);
     case v1::MetaOp::kSetTrash: return ApplySetTrash(op.set_trash(), operation);
     case v1::MetaOp::kRestoreTrash: return ApplyRestoreTrash(op.restore_trash(), operation);

@@ -59,6 +59,7 @@ absl::Status ApplyAddServer(const v1::AddServerOp& request, Operation& operation
 absl::Status ApplySetServer(const v1::SetServerOp& request, Operation& operation);
 absl::Status ApplyForgetServer(const v1::ForgetServerOp& request, Operation& operation);
 absl::Status ApplySetFleet(const v1::SetFleetOp& request, Operation& operation);
+absl::Status ApplyRecordDisks(const v1::RecordDisksOp& request, Operation& operation);
 absl::Status ApplyChangeSetting(const v1::ChangeSettingOp& request, Operation& operation);
 absl::Status ApplyReserveHandles(const v1::ReserveHandlesOp& request, Operation& operation);
 

@@ -31,6 +31,36 @@ TEST_F(StoreDamageTest, Journal_FlippedBitInAnEarlierPayload_DamagesThatReplicaO
   EXPECT_EQ(Fetch(kB), "payload of b");
 }
 
+TEST_F(StoreDamageTest, OlderSidecarOfAnOpenReplica_IsDamageAndNotAShorterReplica) {
+  Create(kA);
+  Create(kB);
+  Append(kA, "first");
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  const std::string path = layout::SidecarPath(kDirectory, kA);
+  const std::string older = ReadWholeFile(fs_, path).value();
+  Append(kA, "second");
+  Append(kB, "other");
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  ASSERT_TRUE(ReplaceFile(fs_, path, older).ok());
+  Reopen();
+  EXPECT_THAT(State(kA).damage, HasSubstr("older than what was written last"));
+  EXPECT_EQ(Fetch(kB), "other");
+}
+
+TEST_F(StoreDamageTest, OlderOrDamagedManifest_CostsNoReplica) {
+  Create(kA);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  const std::string path = layout::ManifestPath(kDirectory);
+  const std::string older = ReadWholeFile(fs_, path).value();
+  Append(kA, "abc");
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  for (const std::string& content : {older, older.substr(0, 20), std::string(100, '\xff')}) {
+    ASSERT_TRUE(ReplaceFile(fs_, path, content).ok());
+    Reopen();
+    EXPECT_EQ(Fetch(kA), "abc");
+  }
+}
+
 // Queuing a damage record wakes no thread, so the next Submit must still request a wake-up.
 TEST_F(StoreDamageTest, DamageFound_NextChangeStillWakesCommitThread) {
   Create(kA);

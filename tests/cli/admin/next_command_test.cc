@@ -104,6 +104,27 @@ TEST_F(NextCommandTest, EveryReason_HasOneThatParses) {
   ExpectThatItParses(of_unknown);
 }
 
+TEST_F(NextCommandTest, Problems_KeepTheirKindAndGetACompleteCommand) {
+  for (uint64_t id = 1; id <= 3; ++id) Register(id);
+  servers_.Load(ServerId(4), {});
+  v1::GetStatusResponse status;
+  EvaluateHealth(servers_, {.unavailable = 1}, 64 << 20, /*safe_mode=*/false, now_, status);
+  std::set<std::string> kinds;
+  for (const v1::Problem& problem : cli::ProblemsOf(status, " --cluster prod")) {
+    ExpectThatItParses(problem.command());
+    EXPECT_TRUE(problem.command().ends_with(" --cluster prod"));
+    kinds.insert(problem.kind());
+  }
+  for (const char* kind : {"server-down", "server-full", "disk-failed", "chunks-unavailable"})
+    EXPECT_TRUE(kinds.contains(kind)) << kind;
+
+  status.clear_problems();  // as an older master responds
+  const std::vector<v1::Problem> guessed = cli::ProblemsOf(status, "");
+  ASSERT_EQ(std::ssize(guessed), status.reasons_size());
+  EXPECT_EQ(guessed[0].kind(), "unknown");
+  ExpectThatItParses(guessed[0].command());
+}
+
 TEST_F(NextCommandTest, WordingOfAnOlderMaster_GetsTheSameCommand) {
   const std::pair<const char*, const char*> reasons[] = {
       {"chunkserver 3 (cs3:9410) is away: start it again on its machine",

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "client/append_errors.h"
 #include "tests/client/append/appender_core_rig.h"
 
 namespace appendfs {
@@ -29,6 +30,24 @@ TEST_F(AppenderCoreTest, RefusedByAFullChunkAndThenByTheMaster_IsNotInDoubt) {
   EXPECT_TRUE(answers_[0]->ok());
   EXPECT_EQ(ReasonOfAnswer(1), v1::QUOTA_EXCEEDED);
   EXPECT_EQ(ReasonOfAnswer(2), v1::QUOTA_EXCEEDED);
+}
+
+TEST_F(AppenderCoreTest, ReplyLostAndQuotaUsedUp_EachRecordIsInTheFileOrRefused) {
+  Tail(kFirst);
+  Append("a");
+  core_.Flush([] {});
+  Append("b");
+  core_.Flush([] {});
+  Poll();
+  core_.OnBroken(kFirst.handle, kFirst.epoch, MakeError(v1::UNREACHABLE, "gone"), now_);
+  v1::ClientMemory accepted;
+  accepted.set_client_id(core_.client().value());
+  accepted.add_outcomes()->set_sequence(1);
+  accepted.mutable_outcomes(0)->set_offset(3);
+  core_.OnTailError(WithAcceptedBatches(MakeError(v1::QUOTA_EXCEEDED, "used up"), accepted), now_);
+  Poll();
+  EXPECT_EQ(**answers_[0], FileOffset(3));
+  EXPECT_EQ(ReasonOfAnswer(1), v1::QUOTA_EXCEEDED);
 }
 
 TEST_F(AppenderCoreTest, RefusedByAFullChunkThatStopsResponding_OnlyEarlierBatchesAreInDoubt) {

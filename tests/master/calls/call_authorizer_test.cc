@@ -30,7 +30,8 @@ const std::map<std::string, v1::Rights> kNeeded = {
     {"list_xattrs", v1::RIGHTS_READ},    {"set_xattr", v1::RIGHTS_APPEND},
     {"remove_xattr", v1::RIGHTS_WRITE},  {"open", v1::RIGHTS_READ},
     {"release", v1::RIGHTS_READ},        {"get_plan", v1::RIGHTS_READ},
-    {"open_tail", v1::RIGHTS_APPEND},    {"report_replica", v1::RIGHTS_READ}};
+    {"open_tail", v1::RIGHTS_APPEND},    {"report_replica", v1::RIGHTS_READ},
+    {"report_link", v1::RIGHTS_READ}};
 
 // Returns one call of each kind for this client and inode.
 std::map<std::string, v1::MasterCall> AllCalls(ClientId client, InodeId inode,
@@ -107,8 +108,9 @@ TEST_F(CallGateTest, EachCallAboutAnOutsideInode_FindsNothing) {
   // `beside.Next()` is the inode number that the next new file will get.
   for (const InodeId inode : {kRootInode, file, beside, beside.Next(), InodeId(~0ull)})
     for (const auto& [name, call] : AllCalls(client, inode, handle)) {
-      const bool names_none = name == "open_session" || name == "keep_alive" ||
-                              name == "close_session" || name == "stat_fs" || name == "release";
+      const bool names_none = name == "report_link" || name == "open_session" ||
+                              name == "keep_alive" || name == "close_session" ||
+                              name == "stat_fs" || name == "release";
       const absl::Status entered = Enter(guest, call);
       EXPECT_EQ(entered.ok(), names_none) << name << " of inode " << inode;
       EXPECT_TRUE(entered.ok() || HasReason(entered, v1::NO_ENTRY) ||

@@ -27,11 +27,11 @@ class BalancerTest : public testing::Test {
     }
   }
   // Adds a chunk with replicas on the first three servers.
-  void AddChunk(uint64_t handle, uint64_t length) {
+  void AddChunk(uint64_t handle, uint64_t length, v1::ChunkState state = v1::SEALED) {
     v1::Chunk record;
     record.set_handle(handle);
     record.set_epoch(1);
-    record.set_state(v1::SEALED);
+    record.set_state(state);
     record.set_length(length);
     SealedChunk& chunk = chunks_.AddSealed(record);
     for (uint64_t id = 1; id <= 3; ++id)
@@ -58,6 +58,11 @@ TEST_F(BalancerTest, ManyChunks_AreScannedInRounds) {
   const std::vector<Balancer::Move> none = balancer_.PlanRound(10, now_);
   EXPECT_TRUE(none.empty());
   EXPECT_FALSE(balancer_.all_seen());
+}
+
+TEST_F(BalancerTest, ParkedChunk_IsMoved) {
+  AddChunk(1, kMiB, v1::PARKED);
+  EXPECT_EQ(balancer_.PlanRound(10, now_).size(), 1u);
 }
 
 TEST_F(BalancerTest, NothingToDo_IsAllSeen) {

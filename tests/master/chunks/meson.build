@@ -2,6 +2,7 @@ test('master_chunks', executable('master_chunks_test',
     'balancer_test.cc', 'command_sender_test.cc', 'digest_planner_test.cc', 'digest_verdict_test.cc', 'fleet_random_test.cc', 'placement_test.cc', 'recovery_keep_test.cc', 'recovery_random_test.cc', 'recovery_test.cc',
     'repair_copies_test.cc', 'repair_planner_test.cc', 'tables_test.cc',
     'copyset_placement_test.cc', 'copyset_planner_test.cc', 'sealed_chunk_map_test.cc',
+    'fault_detectors_test.cc', 'recovery_lost_writes_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [master_chunks, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')
