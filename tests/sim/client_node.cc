@@ -1,9 +1,11 @@
 #include "tests/sim/client_node.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "chunkserver/core/messages.h"
+#include "client/rpc/unreachable_servers.h"
 #include "client/spool/spool_identity.h"
 #include "common/util/crc32c.h"
 #include "tests/sim/namespace_workload.h"
@@ -146,18 +148,40 @@ class ClientNode::Process final : private Session::Listener {
         executor_(world_.kernel, node.host),
         master_(world_, node.host, clock_),
         lengths_(world_, node.host, clock_, number),
-        streams_(world_, node.host, number, lengths_) {}
+        streams_(world_, node.host, number, lengths_),
+        unreachable_(
+            executor_, clock_,
+            [this](const std::string& address, Duration timeout, UnreachableServers::Done done) {
+              world_.ServerAt(address)->Probe(node_.host, timeout, std::move(done));
+            },
+            [this](const std::string& address, bool responds, UnreachableServers::Done done) {
+              v1::ReportLinkRequest report;
+              report.set_client_id(session_->id().value());
+              report.set_address(address);
+              report.set_responds(responds);
+              master_.ReportLink(report, std::move(done));
+            }) {}
 
   void Run();
-  bool idle() const { return outstanding_ == 0 && (!spool_ || spool_->empty()); }
+  bool idle() const { return outstanding_.empty() && (!spool_ || spool_->empty()); }
+  Duration appends_stalled_since() const {
+    return outstanding_.empty() ? world_.kernel.now() : *outstanding_.begin();
+  }
+  Duration reads_stalled_since() const {
+    Duration since = world_.kernel.now();
+    for (const File& file : files_) since = std::min(since, file.unreadable_since);
+    return since;
+  }
 
  private:
   struct File {
     InodeId inode;
     std::shared_ptr<Appender> appender;
     uint32_t next = 0;
-    uint64_t end = 0;                  // end offset of this client's last record
-    std::optional<v1::FilePlan> plan;  // cached, possibly stale
+    uint64_t end = 0;                             // end offset of this client's last record
+    std::optional<v1::FilePlan> plan;             // cached, possibly stale
+    Duration unreadable_since = Duration::max();  // since when reads of its end have failed
+    uint64_t unreadable_chunk = 0;                // the chunk of the first such read
   };
   std::vector<InodeId> OpenInodes() override {
     std::vector<InodeId> inodes;
@@ -192,6 +216,7 @@ class ClientNode::Process final : private Session::Listener {
   SimMasterClient master_;
   SimLengthClient lengths_;
   SimAppendStreams streams_;
+  UnreachableServers unreachable_;
   std::optional<SequenceSource> sequences_{std::in_place};
   QueueBudget budget_{1ull << 40};
   std::unique_ptr<Session> session_;
@@ -204,7 +229,7 @@ class ClientNode::Process final : private Session::Listener {
   std::vector<File> files_;
   // The chunk lengths that primaries have confirmed, by handle and epoch.
   std::map<std::pair<uint64_t, uint64_t>, uint64_t> confirmed_;
-  int outstanding_ = 0;
+  std::multiset<Duration> outstanding_;  // when each unanswered append began
 };
 
 void ClientNode::Process::Run() {
@@ -255,6 +280,7 @@ bool ClientNode::Process::Begin() {
   }
   shared_.reset(new Appender::Shared{clock_, executor_, master_, streams_, *session_, *sequences_,
                                      budget_, options});
+  shared_->on_silent_server = [this](const std::string& address) { unreachable_.Suspect(address); };
   if (spool_) BeginSpool();
   for (File& file : files_) file.appender = AppenderOf(file.inode);
   return true;
@@ -314,7 +340,7 @@ void ClientNode::Process::Write() {
   const bool is_fast = kernel.now() < world_.fast_writes_until;
   const Duration interval = is_fast ? WorkloadOptions::kMinInterval : node_.workload_.interval;
   kernel.After(kernel.Between(microseconds(100), interval), &node_.host, [this] { Write(); });
-  if (!node_.writing_ || outstanding_ > 60) return;
+  if (!node_.writing_ || outstanding_.size() > 60) return;
   if (!is_fast && kernel.now() < world_.writes_paused_until) return;
   const auto number = static_cast<uint32_t>(kernel.Random(files_.size()));
   File& file = files_[number];
@@ -326,11 +352,11 @@ void ClientNode::Process::Write() {
     if (kernel.Chance(node_.workload_.conditional))
       expected = FileOffset(std::max(file.end, world_.history->acknowledged(number)));
     world_.history->Began(id, bytes);
-    ++outstanding_;
+    const auto began = outstanding_.insert(kernel.now());
     const uint64_t size = bytes.size();
     file.appender->Append(bytes, expected,
-                          [this, id, number, size](absl::StatusOr<FileOffset> outcome) {
-                            --outstanding_;
+                          [this, id, number, size, began](absl::StatusOr<FileOffset> outcome) {
+                            outstanding_.erase(began);
                             if (outcome.ok()) files_[number].end = (*outcome + size).bytes();
                             world_.history->Answered(id, outcome);
                           });
@@ -347,6 +373,7 @@ absl::StatusOr<ReadResult> ClientNode::Process::Read(const std::string& address,
       [server, request](Network::Reply<ReadResult> reply) {
         server->process()->Read(request, [reply](auto answer) { reply(std::move(answer)); });
       });
+  if (HasReason(result.status(), v1::TIMED_OUT)) unreachable_.Suspect(address);
   if (result.ok() && Crc32c(result->payload.view()) != result->crc32c)
     return MakeError(v1::CHECKSUM_MISMATCH, "corrupted in transit");
   return result;
@@ -403,6 +430,11 @@ void ClientNode::Process::ReadSome(uint32_t file) {
   const uint64_t seen = history.seen(file);
   for (const v1::Chunk& chunk : plan->chunks()) {
     const bool last = &chunk == &*plan->chunks().rbegin();
+    Duration& unreadable_since = files_[file].unreadable_since;
+    // The master gives the length of a chunk at rest.
+    if (chunk.handle() == files_[file].unreadable_chunk &&
+        (chunk.state() == v1::SEALED || chunk.state() == v1::PARKED))
+      unreadable_since = Duration::max();
     uint64_t from = seen > chunk.base_offset() ? seen - chunk.base_offset() : 0;
     if (chunk.state() == v1::SEALED && from >= chunk.length()) {
       if (!last && !world_.kernel.Chance(0.05)) continue;
@@ -412,6 +444,11 @@ void ClientNode::Process::ReadSome(uint32_t file) {
     }
     const bool fresh = last && chunk.state() == v1::OPEN && world_.kernel.Chance(0.7);
     auto end = ReadChunk(file, chunk, from, fresh);
+    if (fresh && end.ok()) unreadable_since = Duration::max();
+    if (fresh && !end.ok() && unreadable_since == Duration::max()) {
+      unreadable_since = world_.kernel.now();
+      files_[file].unreadable_chunk = chunk.handle();
+    }
     if (!end.ok() && !IsTransient(end.status())) files_[file].plan.reset();
     if (!end.ok()) return;
     if (last && (fresh || chunk.state() == v1::SEALED)) {
@@ -484,5 +521,13 @@ void ClientNode::Crash(bool power) {
 }
 
 bool ClientNode::idle() const { return process_ == nullptr || process_->idle(); }
+
+Duration ClientNode::appends_stalled_since() const {
+  return process_ ? process_->appends_stalled_since() : world_.kernel.now();
+}
+
+Duration ClientNode::reads_stalled_since() const {
+  return process_ ? process_->reads_stalled_since() : world_.kernel.now();
+}
 
 }  // namespace appendfs::sim

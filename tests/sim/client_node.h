@@ -35,6 +35,10 @@ class ClientNode {
   // Stops writing new records.
   void StopWriting() { writing_ = false; }
   bool idle() const;  // all appends have completed and the spool is empty
+  // Return when the oldest unanswered append began, and since when reads of some file's end have
+  // kept failing. Both are the current time if nothing is stalled.
+  Duration appends_stalled_since() const;
+  Duration reads_stalled_since() const;
 
   Host host;
   SimFileSystem disk;

@@ -20,10 +20,12 @@ Faults::Faults(World& world, FaultTargets::Machines machines, const Scenario& sc
       paused_clients_(targets_),
       failovers_(targets_),
       rollbacks_(targets_),
+      lost_writes_(targets_),
+      links_(targets_),
       scenario_(scenario),
       interval_(milliseconds(100 + kernel_.Random(900))) {
   interval_ = std::chrono::duration_cast<Duration>(interval_ * scenario_.interval_scale);
-  PickFaultRates();
+  if (!scenario_.Is(kBrokenLinks)) PickFaultRates();
   const bool harmful = scenario_.Weight(kBitFlip) + scenario_.Weight(kFailedSync) > 2;
   if (harmful || kernel_.Chance(0.3)) disks_.SetCorruptible(targets_.AnyServer());
   // Parked chunks are repaired only after a delay, and the paused client's session must outlast it.
@@ -146,6 +148,8 @@ void Faults::Inject(FaultKind kind) {
     case kOperator: return scripted_.DrainOrMaintain();
     case kOutage: return CutOffClients();
     case kClientPowerLoss: return LosePowerOfClient();
+    case kLostWrites: return lost_writes_.LoseWrites();
+    case kCutLink: return links_.CutLink();
     case kRolledBackMaster: return rollbacks_.RollBackMaster();
     case kHungMaster: return failovers_.HangMaster();
     case kIsolatedMaster: return failovers_.IsolateMaster();

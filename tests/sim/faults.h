@@ -5,6 +5,8 @@
 #include "tests/sim/disk_faults.h"
 #include "tests/sim/failover_faults.h"
 #include "tests/sim/fault_targets.h"
+#include "tests/sim/link_faults.h"
+#include "tests/sim/lost_write_faults.h"
 #include "tests/sim/paused_client_faults.h"
 #include "tests/sim/rollback_faults.h"
 #include "tests/sim/scenarios.h"
@@ -47,6 +49,8 @@ class Faults {
   PausedClientFaults paused_clients_;
   FailoverFaults failovers_;
   RollbackFaults rollbacks_;
+  LostWriteFaults lost_writes_;
+  LinkFaults links_;
   const Scenario& scenario_;
   Duration interval_;
   bool concluding_ = false;

@@ -130,7 +130,8 @@ void InvariantChecker::UpdateReplica(ServerNode& server, ChunkHandle handle,
   Chunk& chunk = chunks_[handle];
   Replica& replica = chunk.replicas[&server];
   if (!replica.present) {
-    if (replica.deleted && !state.sealed && !state.damaged)
+    // An old copy of a disk brings deleted replicas back.
+    if (replica.deleted && !state.sealed && !state.damaged && !server.has_lost_writes())
       Fail(handle, server.host.name, " had deleted it, and creates it again");
     replica.compared = 0;
     replica.left_behind.reset();

@@ -49,6 +49,7 @@ class MasterNode {
                                      Network::Reply<Response> reply) {
     if (!ClosesLinks()) return reply;
     struct Link {
+      explicit Link(Network::Reply<Response> to) : reply(std::move(to)) {}
       Network::Reply<Response> reply;
       bool answered = false;
       ~Link() {

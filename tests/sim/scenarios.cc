@@ -154,6 +154,8 @@ const std::vector<Scenario>& StandaloneScenarios() {
         {kBrokenStreams, 1},
         {kIdlePeriod, 1},
         {kRolledBackMaster, 6}}},
+      {"lost writes", 0.5, false, {{kLostWrites, 8}, {kKill, 1}, {kBrokenStreams, 1}}},
+      {kBrokenLinks, 0.5, false, {{kCutLink, 1}}},
   };
   return scenarios;
 }
@@ -215,6 +217,7 @@ const std::vector<Scenario>& ReplicatedScenarios() {
         {kIsolatedMaster, 3},
         {kPowerLoss, 1},
         {kOperator, 3}}},
+      {"lost writes and failovers", 0.5, false, {{kLostWrites, 8}, {kKill, 1}}},
   };
   return scenarios;
 }

@@ -37,6 +37,8 @@ enum FaultKind {
   kOperator,
   kOutage,
   kClientPowerLoss,
+  kLostWrites,
+  kCutLink,
   kRolledBackMaster,  // only with a standalone master
   // Only with replicated masters.
   kHungMaster,
@@ -70,6 +72,8 @@ inline bool HasReplicatedMasters(uint64_t seed) { return seed % 4 == 3; }
 const Scenario& ScenarioOf(uint64_t seed);
 // The scenario in which every client has a spool.
 inline constexpr char kSpools[] = "spools";
+// The scenario that checks liveness. It has one fault at a time, on an otherwise perfect network.
+inline constexpr char kBrokenLinks[] = "broken links";
 // The scenario in which all clients are guests of a closed cluster (guests.h).
 inline constexpr char kChangingKeys[] = "changing keys";
 

@@ -105,10 +105,20 @@ class ServerNode::Process::Fetcher final : public ChunkFetcher {
   explicit Fetcher(Process& owner) : owner_(owner) {}
   absl::StatusOr<FetchedBytes> Fetch(const std::string& address, ChunkHandle handle, Epoch epoch,
                                      uint64_t offset, uint32_t length) override {
-    ServerNode& to = *owner_.world_.ServerAt(address);
     v1::FetchRequest request;
-    request.set_handle(handle.value());
     request.set_epoch(epoch.value());
+    return Send(address, handle, offset, length, request);
+  }
+  absl::StatusOr<FetchedBytes> Salvage(const std::string& address, ChunkHandle handle,
+                                       uint64_t offset, uint32_t length) override {
+    v1::FetchRequest request;
+    request.set_salvage(true);
+    return Send(address, handle, offset, length, request);
+  }
+  absl::StatusOr<FetchedBytes> Send(const std::string& address, ChunkHandle handle, uint64_t offset,
+                                    uint32_t length, v1::FetchRequest request) {
+    ServerNode& to = *owner_.world_.ServerAt(address);
+    request.set_handle(handle.value());
     request.set_offset(offset);
     // Force several pieces, as with large chunks.
     request.set_length(std::min<uint32_t>(length, 1500));
@@ -238,6 +248,9 @@ absl::Status ServerNode::Process::Start() {
       [this](const absl::Status& why) {
         world_.kernel.Fail(StrCat(node_.host.name, ": refused by the master: ", why.message()));
       });
+  heartbeat_->SetProbe([this](const std::string& address, Duration timeout, auto done) {
+    world_.ServerAt(address)->Probe(node_.host, timeout, std::move(done));
+  });
   kernel.StartFiber(node_.host, [this] { heartbeat_->Run(); });
   Tick();
   return absl::OkStatus();
@@ -425,6 +438,14 @@ void ServerNode::Corrupt(const std::string& path, uint64_t offset, int bit, bool
   if (!provable)
     groups_before_corruption_ = process_ ? process_->store_->groups() + 1 : ~uint64_t{0} - 3;
   (void)disk.FlipBit(path, offset, bit);
+}
+
+void ServerNode::Probe(Host& from, Duration timeout, absl::AnyInvocable<void(bool) &&> done) {
+  world_.network.Call<bool>(
+      from, host, timeout, [](const Network::Reply<bool>& reply) { reply(true); },
+      [done = std::move(done)](const absl::StatusOr<bool>& answer) mutable {
+        std::move(done)(answer.ok());
+      });
 }
 
 ChunkStore* ServerNode::store() { return process_ ? process_->store_.get() : nullptr; }

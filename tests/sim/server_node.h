@@ -50,6 +50,12 @@ class ServerNode {
   // Flips a bit of the file. `provable` means that the bit is in an older journal group, which
   // later groups prove to have been synced.
   void Corrupt(const std::string& path, uint64_t offset, int bit, bool provable);
+  // Tells the checkers that files of the disk were replaced by older versions.
+  void AllowLostWrites() { disk_corrupted = data_corrupted_ = has_lost_writes_ = true; }
+  bool has_lost_writes() const { return has_lost_writes_; }
+
+  // Sends this server a request from the host `from`. `done` gets true if it responds in time.
+  void Probe(Host& from, Duration timeout, absl::AnyInvocable<void(bool) &&> done);
 
   // The running process, which receives messages from the network. process() is null while the
   // server is down.
@@ -66,6 +72,7 @@ class ServerNode {
   World& world_;
   std::unique_ptr<Process> process_;
   bool data_corrupted_ = false, may_forget_ = false;
+  bool has_lost_writes_ = false;
   uint64_t groups_before_corruption_ = 0;
   ServerId last_id_;
   v1::GrantKeys grant_keys_;  // survive restarts, as in the identity file

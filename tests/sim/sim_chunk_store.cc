@@ -15,7 +15,17 @@ SimChunkStore::~SimChunkStore() = default;
 
 StoreIdentity SimChunkStore::identity() const { return core_->identity(); }
 std::vector<DiskState> SimChunkStore::disks() const {
-  return {{.directory = core_->directory(), .id = core_->disk_id()}};
+  return {{.directory = core_->directory(), .id = core_->disk_id(), .position = core_->position()}};
+}
+absl::StatusOr<ReadResult> SimChunkStore::Salvage(ChunkHandle handle, uint64_t offset,
+                                                  uint32_t length) {
+  return core_->Salvage(handle, offset, length);
+}
+TimeIndex SimChunkStore::SalvageTimeIndex(ChunkHandle handle) {
+  return core_->SalvageTimeIndex(handle);
+}
+void SimChunkStore::SkipTo(uint64_t disk_id, uint64_t position) {
+  if (disk_id == core_->disk_id()) core_->SkipTo(position);
 }
 absl::Status SimChunkStore::SetIdentity(const StoreIdentity& identity) {
   return core_->SetIdentity(identity);

@@ -36,6 +36,9 @@ class SimChunkStore final : public ChunkStore {
   void SetCommitted(ChunkHandle handle, uint64_t length) override;
   absl::StatusOr<ReadResult> Read(ChunkHandle handle, uint64_t offset, uint32_t length) override;
   absl::StatusOr<ReadResult> Fetch(ChunkHandle handle, uint64_t offset, uint32_t length) override;
+  absl::StatusOr<ReadResult> Salvage(ChunkHandle handle, uint64_t offset, uint32_t length) override;
+  TimeIndex SalvageTimeIndex(ChunkHandle handle) override;
+  void SkipTo(uint64_t disk_id, uint64_t position) override;
   absl::StatusOr<ReplicaState> State(ChunkHandle handle) const override;
   std::vector<ReplicaState> List(ChunkHandle after, size_t limit) const override;
   absl::StatusOr<uint32_t> PrefixCrc32c(ChunkHandle handle, uint64_t length) override;

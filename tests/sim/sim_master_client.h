@@ -51,6 +51,9 @@ class SimMasterClient final : public MasterClient {
                 leader_state.calls().OpenTail(
                     request, timeout, [reply](absl::StatusOr<v1::OpenTailResponse> response) {
                       if (!response.ok()) return reply(response.status());
+                      if (response->has_refusal())
+                        return reply(WithAcceptedBatches(FromProto(response->refusal()),
+                                                         response->accepted()));
                       if (response->has_accepted()) return reply(SealedError(response->accepted()));
                       reply(response->tail());
                     });
@@ -64,6 +67,23 @@ class SimMasterClient final : public MasterClient {
                               [this, request, deadline, done = std::move(done)]() mutable {
                                 OpenTail(request, deadline, std::move(done));
                               });
+        });
+  }
+  void ReportLink(const v1::ReportLinkRequest& request,
+                  absl::AnyInvocable<void(bool) &&> done) override {
+    MasterNode& master = connection_.to();
+    world_.network.Call<v1::ReportLinkResponse>(
+        host_, master.host, seconds(1),
+        [&master, request, peer = host_.name](auto reply) {
+          master.Answer<v1::ReportLinkResponse>(
+              false, std::move(reply), [&](SimLeader& leader_state, auto reply) {
+                if (const absl::Status refused = leader_state.AdmitCall(); !refused.ok())
+                  return reply(refused);
+                reply(leader_state.calls().ReportLink(request, peer));
+              });
+        },
+        [done = std::move(done)](const absl::StatusOr<v1::ReportLinkResponse>& response) mutable {
+          std::move(done)(response.ok() && response->keep_probing());
         });
   }
   void ReportReplica(const v1::ReportReplicaRequest& request) override {
