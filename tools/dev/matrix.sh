@@ -1,11 +1,15 @@
-# Sourced by ./dev: the tests on other distributions and processors. They are too slow for CI.
+# Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
-MATRIX_JOBS=(client packages upgrade trixie arm64)
+MATRIX_JOBS=(faults client packages upgrade trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
 UPGRADE_FROM=41b7296
 
 matrix_tests() {
   APPENDFS_MATRIX=1 pytest_system "matrix-$1" "tests/system/matrix/test_$1.py" ''
+}
+
+matrix_faults() {
+  APPENDFS_MATRIX=1 pytest_system matrix-faults tests/system/faults '' -n 3 "${PARALLEL_PYTEST[@]}"
 }
 
 matrix_client() {
