@@ -108,7 +108,7 @@ groups:
           severity: warn
         annotations:
           summary: "chunkservers have quarantined replicas that are not in the metadata"
-          description: "They are deleted after the period of the setting quarantine-keep. Check before then that no file is missing: `appendfs admin events --kind replicas-quarantined`."
+          description: "They are deleted after the period of the setting quarantine-keep. Check before then that no file is missing: `appendfs admin events --kind replicas-quarantined`. A few bytes are normal after a chunkserver has crashed."
 
       - alert: AppendfsArchiveBehind
         expr: appendfs_archive_behind == 1
