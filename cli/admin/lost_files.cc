@@ -35,8 +35,9 @@ std::vector<LostFile> GroupByFile(std::span<const v1::UnknownChunk> chunks) {
   }
   std::vector<LostFile> list;
   for (auto& [inode, file] : files) {
+    // Bytes that a recovery has cut off are on one server, and start where the next chunk does.
     std::ranges::sort(file.chunks, {}, [](const v1::UnknownChunk& chunk) {
-      return std::tuple(chunk.offset(), chunk.handle());
+      return std::tuple(chunk.offset(), chunk.replicas_size() == 1, chunk.handle());
     });
     list.push_back(std::move(file));
   }

@@ -59,6 +59,17 @@ std::optional<SavedFile> Rescue::Save(LostFile file) {
   return saved;
 }
 
+std::optional<SavedFile> Rescue::SaveIfLeftOut(v1::UnknownChunk chunk) {
+  if (chunk.replicas_size() != 1 || chunk.length() == 0 || used_.contains(chunk.handle()))
+    return std::nullopt;
+  SavedFile saved{.local = StrCat(directory_, "/inode-", chunk.inode(), ".offset-", chunk.offset(),
+                                  ".chunk-", chunk.handle()),
+                  .is_left_out = true};
+  chunk.set_offset(0);
+  saved.failure = Write({.inode = chunk.inode(), .chunks = {chunk}}, 0, saved);
+  return saved;
+}
+
 absl::Status Rescue::Write(const LostFile& lost, uint64_t backup_length, SavedFile& saved) {
   // The master has supplied the path, so it must not lead out of the directory.
   const LocalPath local{directory_, saved.local.substr(directory_.size() + 1)};
@@ -89,6 +100,7 @@ absl::Status Rescue::Write(const LostFile& lost, uint64_t backup_length, SavedFi
   }
   for (const v1::UnknownChunk& piece : lost.chunks) {
     if (piece.offset() < at) continue;  // a merged chunk overlaps its parts
+    used_.insert(piece.handle());
     AddGap(saved, at, piece.offset() - at, NoReplicaError());
     APPENDFS_ASSIGN_OR_RETURN(const ChunkRescue::Rescued rescued, chunks_.Read(piece, sink));
     at = piece.offset() + rescued.length;
@@ -107,8 +119,8 @@ void PrintSavedFile(const SavedFile& file, Output& output) {
   }
   output.out << file.bytes << " bytes" << (file.gaps.empty() ? ", complete" : "");
   if (file.path.empty())
-    output.out << ", created after the backup, begins with: "
-               << PrintableName(TextBeforeNewline(file.beginning));
+    output.out << (file.is_left_out ? ", left out of its file" : ", created after the backup")
+               << ", begins with: " << PrintableName(TextBeforeNewline(file.beginning));
   output.out << "\n";
   for (const SavedFile::Gap& gap : file.gaps)
     output.out << "  missing: bytes " << gap.offset << " to " << gap.offset + gap.length - 1

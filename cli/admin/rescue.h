@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,8 +24,9 @@ struct SavedFile {
     uint64_t offset = 0, length = 0;  // the missing byte range in the original file
     std::string why;
   };
-  std::vector<Gap> gaps;  // ranges missing from the saved file
-  absl::Status failure;   // set if the local file could not be written
+  std::vector<Gap> gaps;     // ranges missing from the saved file
+  absl::Status failure;      // set if the local file could not be written
+  bool is_left_out = false;  // not a whole file, but the result of Rescue::SaveIfLeftOut
 };
 
 // Reassembles lost files below a new local directory, under their paths in the cluster. Each
@@ -43,6 +45,9 @@ class Rescue {
 
   // Saves one file. Returns nullopt if the restored file is already complete.
   std::optional<SavedFile> Save(LostFile file);
+  // Saves a chunk as a file of its own, if it has one replica and Save has not used it. Such a
+  // chunk normally holds bytes that a recovery has cut off. Call this after Save for all files.
+  std::optional<SavedFile> SaveIfLeftOut(v1::UnknownChunk chunk);
 
  private:
   absl::StatusOr<uint64_t> LengthInBackup(InodeId inode) const;
@@ -53,6 +58,7 @@ class Rescue {
   const uint64_t kept_below_;
   const std::string directory_;
   const bool show_progress_;
+  std::set<uint64_t> used_;  // the handles of the chunks that were saved
 };
 
 // Prints one file's outcome as soon as it is saved. Prints nothing with --json, where `PrintSaved`

@@ -91,12 +91,13 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
                 Progress::IsTerminal() && !output.json);
   std::vector<SavedFile> files;
   const std::vector<v1::UnknownChunk> lost(unknown.chunks().begin(), unknown.chunks().end());
-  for (LostFile& file : GroupByFile(lost)) {
-    std::optional<SavedFile> saved = rescue.Save(std::move(file));
-    if (!saved) continue;
+  const auto add = [&](std::optional<SavedFile> saved) {
+    if (!saved) return;
     PrintSavedFile(*saved, output);
     files.push_back(*std::move(saved));
-  }
+  };
+  for (LostFile& file : GroupByFile(lost)) add(rescue.Save(std::move(file)));
+  for (const v1::UnknownChunk& chunk : lost) add(rescue.SaveIfLeftOut(chunk));
   PrintSaved(directory, files, output);
   bool all = unknown.silent().empty() && lost.size() == unknown.chunk_count();
   for (const SavedFile& file : files) all = all && file.failure.ok() && file.gaps.empty();

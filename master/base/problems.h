@@ -33,6 +33,7 @@ inline constexpr Kind kServerSlow{"server-slow", kDegraded, "admin events --kind
 inline constexpr Kind kServerFull{"server-full", kDegraded, "admin disks"};
 inline constexpr Kind kServerCloned{"server-cloned", kDegraded,
                                     "admin events --kind server-cloned"};
+inline constexpr Kind kWritesLost{"writes-lost", kDegraded, "admin events --kind recovery-stuck"};
 inline constexpr Kind kDiskFailed{"disk-failed", kDegraded, "admin disks"};
 inline constexpr Kind kTooFewServers{"too-few-servers", kDegraded, "admin servers"};
 inline constexpr Kind kLinkBroken{"link-broken", kDegraded, "admin events --kind link-broken"};

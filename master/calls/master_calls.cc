@@ -225,7 +225,9 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
     if (!first->has_error()) again = take(*first);
     return std::move(reply)(CheckLeaderLease(context_, std::move(again)));
   }
-  op.set_now_ns(context_.clock.WallNanos());
+  // No append to a file is dated before its creation, so a wrong time would misdate all its lines.
+  const Duration skew = op.has_make_node() ? context_.chunks.ClockSkew() : Duration::zero();
+  op.set_now_ns(context_.clock.WallNanos() - static_cast<uint64_t>(skew.count()));
   context_.log.Propose(std::move(op), [this, mutation, take, reply = std::move(reply)](
                                           absl::StatusOr<v1::MetaResult> result) mutable {
     if (!result.ok()) return std::move(reply)(result.status());

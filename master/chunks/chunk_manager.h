@@ -123,6 +123,9 @@ class ChunkManager {
                                             const std::string& /*host*/) {
     return {};
   }
+  // Returns how far this master's wall clock is ahead of the time on which most servers agree, or 0
+  // if it is right or there is no such time. Takes no lock.
+  virtual Duration ClockSkew() const { return {}; }
   // Returns a page of the quarantined replicas, starting above the handle `after`.
   virtual v1::ListQuarantineResponse ListQuarantine(ChunkHandle /*after*/) const { return {}; }
   // Called when a file has been restored from the trash.

@@ -61,6 +61,13 @@ bool ChunkRecovery::lacks_data() const {
          replicas_.LacksData(logged_.final_crc32c ? 1 : NeededAnswers());
 }
 
+std::vector<ServerId> ChunkRecovery::ServersInDoubt() const {
+  std::vector<ServerId> servers;
+  for (const Replica& replica : replicas_)
+    if (replica.answer && replica.answer->in_doubt) servers.push_back(replica.server);
+  return servers;
+}
+
 // Returns whether the chunk may be reopened or parked, instead of sealed.
 bool ChunkRecovery::CanReopen() const {
   return max_reopen_length_ > 0 && !forced_ && failed_opens_ < 2;

@@ -201,6 +201,8 @@ class ChunkRecovery {
   bool forced() const { return forced_; }
   // Returns true if waiting for the members cannot help, because too many have lost their data.
   bool lacks_data() const;
+  // Returns the servers whose answers do not count, because they have lost writes.
+  std::vector<ServerId> ServersInDoubt() const;
   Epoch epoch() const { return epoch_; }
   // Describes what the recovery is waiting for, for operators and for QUORUM_LOST errors.
   std::string Describe() const;

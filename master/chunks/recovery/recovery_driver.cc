@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 #include <variant>
 
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/batch_scope.h"
+#include "master/base/problems.h"
 #include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/placement.h"
 #include "master/state/reads.h"
@@ -295,6 +297,19 @@ void RecoveryDriver::OnTick(Duration now) {
   for (auto& [handle, running] : running_)
     ReportIfStuck(*cluster_.chunks.FindOpen(handle), *running, now);
   StartQueued(now);
+}
+
+void RecoveryDriver::AddProblems(v1::GetStatusResponse& status) const {
+  std::set<ServerId> in_doubt;
+  for (const auto& [handle, running] : running_)
+    if (running->recovery.stuck())
+      for (ServerId server : running->recovery.ServersInDoubt()) in_doubt.insert(server);
+  for (ServerId server : in_doubt)
+    problems::Add(status, problems::kWritesLost,
+                  StrCat(Describe(*cluster_.servers.Find(server)),
+                         " has lost synced writes, so recoveries need the other servers of its "
+                         "chunks: bring those back, and do not remove them"),
+                  server);
 }
 
 void RecoveryDriver::ReportIfStuck(const OpenChunk& chunk, Running& running, Duration now) {

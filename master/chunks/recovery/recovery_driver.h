@@ -16,6 +16,7 @@
 #include "master/chunks/recovery/recovery_queue.h"
 #include "master/chunks/recovery/recovery_result.h"
 #include "master/chunks/recovery/recovery_steps.h"
+#include "proto/admin.pb.h"
 
 namespace appendfs {
 
@@ -85,6 +86,8 @@ class RecoveryDriver {
   size_t count() const CLUSTER_LOCKED { return running_.size() + queue_.unusable(); }
   // Counts the recoveries that have long been waiting for unresponsive servers.
   size_t CountStuck(Duration now) const CLUSTER_LOCKED;
+  // Reports the servers whose lost writes keep a recovery waiting.
+  void AddProblems(v1::GetStatusResponse& status) const CLUSTER_LOCKED;
 
  private:
   struct Running {

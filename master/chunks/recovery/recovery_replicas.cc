@@ -62,8 +62,8 @@ bool RecoveryReplicas::IsUnreachable(const Replica& source) const {
 }
 
 std::string RecoveryReplicas::DescribeAnswers(size_t needed) const {
-  std::string text =
-      StrCat(Trusted(), " of ", Members(), " replicas have answered, ", needed, " are needed");
+  std::string text = StrCat(Trusted(), " of ", Members(), " replicas have answered, ", needed,
+                            needed == 1 ? " is needed" : " are needed");
   for (const Replica& replica : replicas_)
     if (replica.answer && replica.answer->in_doubt)
       text += StrCat("; server ", replica.server, " has ", replica.answer->durable_length,

@@ -13,6 +13,7 @@ namespace {
 constexpr Duration kCompareClocksInterval = std::chrono::milliseconds(100);
 constexpr Duration kClocksAgreeWithin = std::chrono::seconds(1);
 constexpr Duration kReportSkewFrom = std::chrono::seconds(2);
+constexpr Duration kWaitForAllClocks = std::chrono::seconds(5);
 // A century. This keeps sums and differences of offsets from overflowing.
 constexpr Duration kMaxClockOffset = std::chrono::hours(100 * 365 * 24);
 
@@ -59,6 +60,10 @@ void ClockMonitor::OnTick(Duration now) {
   agreed_ = FindAgreedOffset(std::move(all), cluster_.servers.alive_count() + 1);
 
   const Duration right = agreed_.value_or(offsets_[ServerId()]);
+  const Duration own_skew = offsets_[ServerId()] - right;
+  own_skew_ = std::chrono::abs(own_skew) > kClocksAgreeWithin ? own_skew : Duration::zero();
+  // The servers that have yet to register may outvote this master.
+  if (!agreed_ && cluster_.Now() - cluster_.started() < kWaitForAllClocks) return;
   const absl::btree_map<ServerId, Duration> before = std::exchange(skews_, {});
   for (const auto& [server, offset] : offsets_) {
     const Duration skew = offset - right;

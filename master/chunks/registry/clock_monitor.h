@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -31,6 +32,8 @@ class ClockMonitor {
   void OnTick(Duration now) CLUSTER_LOCKED;
 
   void AddProblems(v1::GetStatusResponse& status) const CLUSTER_LOCKED;
+  // As ChunkManager::ClockSkew.
+  Duration own_skew() const { return own_skew_.load(std::memory_order_relaxed); }
 
  private:
   void Fill(v1::ClusterTime& time) const CLUSTER_LOCKED;
@@ -40,6 +43,7 @@ class ClockMonitor {
   // All offsets are relative to this value plus the monotonic clock, so that a jump of the master's
   // wall clock changes only the master's offset.
   const Duration reference_start_;
+  std::atomic<Duration> own_skew_{};
   absl::btree_map<ServerId, Duration> offsets_ ABSL_GUARDED_BY(cluster_.mutex);
   std::optional<Duration> agreed_ ABSL_GUARDED_BY(cluster_.mutex);
   // How far each wrong clock is ahead. The invalid id stands for this master.

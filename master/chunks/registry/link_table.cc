@@ -40,7 +40,9 @@ void LinkTable::OnProbe(ServerId from, ServerId to, bool responded, Duration now
     peer_links_.erase({from, to});
   } else if (servers_.HasSteadyHeartbeats(from, now) && servers_.HasSteadyHeartbeats(to, now)) {
     PeerLink& link = peer_links_[{from, to}];
-    link.failed_probes = std::min(link.failed_probes + 1, kFailedProbesToConfirm);
+    // A server that has just crashed fails its probes too, but sends no heartbeat between them.
+    if (link.failed_probes == 0 || server->last_contact > link.expiry - kPeerEvidenceTtl)
+      link.failed_probes = std::min(link.failed_probes + 1, kFailedProbesToConfirm);
     link.expiry = now + kPeerEvidenceTtl;
   }
 }

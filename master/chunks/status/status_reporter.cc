@@ -170,6 +170,7 @@ void StatusReporter::Fill(v1::GetStatusResponse& status) const {
     EvaluateHealth(cluster_.servers, unhealthy, cluster_.options().chunk_bytes, cluster_.safe_mode,
                    now, status);
     AddForeignServers(now, status);
+    recovery_driver_.AddProblems(status);
     monitors_.links.AddProblems(status);
     monitors_.clocks.AddProblems(status);
   } else {

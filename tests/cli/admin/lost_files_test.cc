@@ -62,6 +62,13 @@ TEST(LostFiles, Chunks_AreSortedByFileAndOffset) {
   EXPECT_THAT(Handles(files[2]), ElementsAre(7));
 }
 
+TEST(LostFiles, CutBytesAtTheOffsetOfTheNextChunk_ComeAfterIt) {
+  std::vector<v1::UnknownChunk> chunks = {Piece(7, 2, 100), Piece(9, 2, 100)};
+  chunks[0].add_replicas();
+  for (int i = 0; i < 3; ++i) chunks[1].add_replicas();
+  EXPECT_THAT(Handles(GroupByFile(chunks).at(0)), ElementsAre(9, 7));
+}
+
 TEST(LostFiles, Replicas_OfOneEpoch_LongestFirst) {
   EXPECT_THAT(LengthsInOrder({{"a", 4, 10}, {"b", 4, 30}, {"c", 4, 20}}), ElementsAre(30, 20, 10));
 }

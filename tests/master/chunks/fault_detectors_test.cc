@@ -60,6 +60,7 @@ TEST_F(LinkTableTest, PrimaryAccusesBothReplicas_ThePrimaryIsIsolated) {
 TEST_F(LinkTableTest, TwoFailedProbes_NameTheLinkOnceUntilAProbeSucceeds) {
   for (int i = 0; i < 2; ++i) {
     EXPECT_TRUE(links_.ListBroken(now_).empty());
+    RunFor(std::chrono::milliseconds(500));
     links_.OnProbe(k2, k1, /*responded=*/false, now_);
     links_.OnProbe(k1, k2, /*responded=*/false, now_);
   }
@@ -75,6 +76,14 @@ TEST_F(LinkTableTest, ProbeOfAPausedServerFails_NoLinkIsBlamed) {
   links_.OnProbe(k1, k2, /*responded=*/false, now_);
   links_.OnClientReport("host", k2, /*responds=*/false, now_);
   EXPECT_TRUE(links_.Summarize(now_).empty());
+}
+
+TEST_F(LinkTableTest, ProbesOfAServerThatHasJustCrashedFail_NoLinkIsNamed) {
+  for (int i = 0; i < 2; ++i) {
+    links_.OnProbe(k1, k2, /*responded=*/false, now_);
+    EXPECT_TRUE(links_.ListBroken(now_).empty());
+    RunFor(std::chrono::milliseconds(250), /*silent=*/k2);
+  }
 }
 
 TEST_F(LinkTableTest, ServerWithoutHeartbeatsRespondsToAProbe_IsKnownToRun) {

@@ -11,7 +11,7 @@ import pytest
 
 from chaos import slow_disks
 from faults.servers import (
-    append_synced, members_of, numbered, problems, running_hosts, start, stop, wait_ok,
+    append_synced, events, members_of, numbered, problems, running_hosts, start, stop, wait_ok,
 )
 from test_clock import WallClock
 from tools import run, wait_until
@@ -66,6 +66,20 @@ def test_wrong_clock_is_reported_and_not_stored(tmp_path: Path, skew: int, word:
         assert began - 2 < (hosts.mount_points[0] / name).stat().st_mtime < time.time() + 2
         found = hosts.cli("cat", "--since", "10m", "--until", "+10m", f"/{name}").stdout
         assert found == "before\nduring\n"
+
+
+def test_wrong_clock_of_the_master_does_not_misdate_new_logs(tmp_path: Path) -> None:
+    clock = WallClock(tmp_path)
+    clock.put(YEAR)
+    with running_hosts() as hosts:
+        stop(hosts, "master", how=signal.SIGTERM)
+        hosts.hosts["master"].variables = clock.settings
+        hosts.start("master")
+        (problem,) = wait_until(lambda: problems(hosts, "clock-skew"), 30, "the skew is reported")
+        assert "the clock of the master" in problem["text"]
+        assert "chunkserver" not in events(hosts, "clock-skew")
+        hosts.cli("append", "/a.log", input="line\n")
+        assert hosts.cli("cat", "--since", "10m", "--until", "+10m", "/a.log").stdout == "line\n"
 
 
 @pytest.mark.slow

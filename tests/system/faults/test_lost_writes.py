@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from chaos.hosts import Hosts
+from cluster import STAGE, environment
 from faults.servers import (
     append_synced, copy_directory, events, members_of, numbered, problems, read_log, running_hosts,
     start, stop, tail_of, wait_ok, wait_reported,
 )
-from tools import wait_until
+from tools import run, wait_until
 
 ALL_LINES = b"".join(numbered(0, 100))
 
@@ -67,6 +68,8 @@ def test_old_copy_of_a_directory_does_not_vote_even_after_restarts(hosts: Hosts)
     start(hosts, faulty, lagging)
     said = hosts.cli("append", "--timeout", "3s", "/a.log", input="early\n", check=False)
     assert said.returncode != 0 and "its disk has lost writes" in said.stderr
+    (problem,) = problems(hosts, "writes-lost")
+    assert hosts.hosts[faulty].address in problem["text"]
     start(hosts, intact)
     assert read_log(hosts, "/a.log", "30s") == ALL_LINES
     wait_ok(hosts)
@@ -99,6 +102,30 @@ def test_lines_lost_unnoticed_are_quarantined(hosts: Hosts, tmp_path: Path) -> N
     start(hosts, intact)
     assert_cut_lines_can_be_saved(hosts, tmp_path / "saved")
     assert "bytes that a recovery has left out" in events(hosts, "bytes-cut")
+
+
+def test_quarantined_lines_are_saved_separately_after_a_restore(
+    hosts: Hosts, tmp_path: Path
+) -> None:
+    hosts.cli("admin", "backup", tmp_path / "backup")
+    faulty, intact, lagging = lose_lines(hosts, unnoticed=True)
+    start(hosts, faulty, lagging)
+    wait_until(lambda: tail_of(hosts, "/a.log")["state"] == "sealed", 30, "the chunk is sealed")
+    start(hosts, intact)
+    wait_until(lambda: hosts.admin_status()["quarantined_bytes"], 30, "the lines are quarantined")
+    hosts.cli("append", "/a.log", input="next\n")
+
+    stop(hosts, "master")
+    place = hosts.hosts["master"].place
+    shutil.rmtree(place)
+    restore = ("--data-dir", place, "--restore", tmp_path / "backup")
+    run(STAGE / "sbin" / "appendfs-master", *restore, env=environment())
+    hosts.start("master")
+    wait_until(lambda: hosts.admin_status()["servers_alive"] == 3, 30, "the servers are back")
+    files = hosts.json("admin", "restored", "--save-to", tmp_path / "saved")["files"]
+    assert [Path(file["local"]).read_bytes() for file in files] == [
+        b"".join(numbered(0, 10)) + b"next\n", b"".join(numbered(10, 100)),
+    ]
 
 
 def assert_cut_lines_can_be_saved(hosts: Hosts, directory: Path) -> None:
