@@ -54,6 +54,26 @@ def fixture_cluster(wall_clock):
     cluster.close()
 
 
+def wait_for_cluster_time(cluster):
+    """Waits until the chunkservers have adopted a step of all clocks.
+
+    Each reports the step in its second heartbeat after it, and learns the new agreed time from the
+    response to its third. The fourth shows that this response has arrived.
+    """
+    def wait_for_heartbeats():
+        began = time.monotonic()
+
+        def all_have_reported():
+            waited_ms = 1000 * (time.monotonic() - began)
+            servers = cluster.json("admin", "servers")
+            return all(one["heartbeat_age_ms"] < waited_ms for one in servers if one["alive"])
+
+        wait_until(all_have_reported, what="each chunkserver has sent a heartbeat")
+
+    for _ in range(4):
+        wait_for_heartbeats()
+
+
 def alive(cluster):
     return sum(server["alive"] for server in cluster.json("admin", "pressure"))
 

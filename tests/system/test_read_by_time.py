@@ -14,7 +14,7 @@ import pytest
 
 from cluster import APPENDFS, Cluster, environment
 from healing.replicas import wait_for_three
-from test_clock import WallClock
+from test_clock import WallClock, wait_for_cluster_time
 from tools import run, wait_until
 
 HOUR = 3600
@@ -31,8 +31,13 @@ class Hours:
         self.set(0)
 
     def set(self, hour: int) -> None:
-        """Appends from now on are half an hour into this hour."""
+        """Steps all clocks to the middle of this hour."""
         self.clock.put(self.start(hour) + HOUR // 2 - int(time.time()))
+
+    def set_in(self, cluster: Cluster, hour: int) -> None:
+        """Like set, but returns only when the servers date their appends in this hour."""
+        self.set(hour)
+        wait_for_cluster_time(cluster)
 
     def start(self, hour: int) -> int:
         return self._first + hour * HOUR
@@ -64,7 +69,7 @@ def make_past(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Cluste
         (cluster.m / "web").mkdir()
         archive = gzip.compress(b"first\nlast\n")
         for hour in range(1, 6):
-            hours.set(hour)
+            hours.set_in(cluster, hour)
             append(cluster.m / "big", BIG[hour])
             append(cluster.m / "web" / ("a.log" if hour % 2 else "b.log"), lines_of(hour, 2))
             append(cluster.m / "cut", f"ends in {hour}\nbegins in {hour}, ")
@@ -188,13 +193,13 @@ def test_every_replica_has_the_times_after_repair(
     log.touch()
     os.utime(log, (2e9, 2e9))  # a future mtime must not become the time of later appends
     for hour, lost in enumerate(SERVERS, start=1):
-        hours.set(hour)
+        hours.set_in(cluster, hour)
         append(log, lines_of(hour, 1))
         cluster.kill(lost)
         append(log, lines_of(hour, 1))
         cluster.restart(lost)
         cluster.wait_healthy()
-    hours.set(1)  # the clocks go back, but the file's times do not
+    hours.set_in(cluster, 1)  # the clocks go back, but the file's times do not
     os.utime(log, (0, 0))
     append(log, "late\n")
     cluster.cli("seal", "/log")

@@ -42,7 +42,9 @@ def main() -> None:
         clock = WallClock(Path(stack.enter_context(tempfile.TemporaryDirectory())))
         first = int(time.time()) - steps * 10
         clock.put(first - int(time.time()))
-        cluster = Cluster(mounts=1, closed=False, settings=clock.settings)
+        # Servers of wire version 11 store their own clocks, so they follow these steps at once.
+        settings = {**clock.settings, "APPENDFS_PROTOCOL": "11-11"}
+        cluster = Cluster(mounts=1, closed=False, settings=settings)
         stack.callback(cluster.close)
         cluster.cli("compress", "/", "off")
         with (cluster.m / "log").open("ab", buffering=0) as log:

@@ -56,6 +56,13 @@ bool ChunkRecovery::IsAsParked(const FenceAnswer& answer) const {
   return answer.durable_length == logged_.at_least && answer.crc32c == logged_.final_crc32c;
 }
 
+bool ChunkRecovery::OnlyArchiveHasData() const {
+  return logged_.archived >= logged_.at_least &&
+         std::all_of(replicas_.begin(), replicas_.end(), [this](const Replica& r) {
+           return !r.member || (r.answer && r.answer->durable_length < logged_.archived);
+         });
+}
+
 bool ChunkRecovery::lacks_data() const {
   return state_ == State::kFencing && !replicas_.HasFenceInFlight() &&
          replicas_.LacksData(logged_.final_crc32c ? 1 : NeededAnswers());
@@ -192,6 +199,10 @@ bool ChunkRecovery::OnFenceAnswer(ServerId server, Epoch epoch, absl::StatusOr<F
     answer->in_doubt = !answer->sealed && !IsAsParked(*answer) && !PLANTED(kTrustLostWrites) &&
                        (answer->in_doubt || answer->durable_length < logged_.at_least);
     replica->answer = *std::move(answer);
+    // No server is left to wait for. Logging the result seals the chunk with the archived bytes.
+    if (OnlyArchiveHasData())
+      for (Replica& member : replicas_)
+        if (member.answer) member.answer->in_doubt = false;
     if (state_ == State::kCopying || state_ == State::kSealing) replicas_.MarkHolders(agreed_);
   } else if (IsUnusable(answer.status())) {
     replica->fence = Fence::kUnusable;

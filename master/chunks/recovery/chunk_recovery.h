@@ -166,6 +166,7 @@ class ChunkRecovery {
     uint64_t at_least = 0;
     // Set if the chunk has had no primary since that length was logged, with its checksum.
     std::optional<uint32_t> final_crc32c;
+    uint64_t archived = 0;  // the bytes that the archive has
   };
   void OnBeginLogged(const absl::Status& status, Duration now) { OnBeginLogged(status, {}, now); }
   void OnBeginLogged(const absl::Status& status, const LoggedLength& logged, Duration now);
@@ -227,6 +228,9 @@ class ChunkRecovery {
   size_t NeededToAgree() const;
   // Returns true if the answer has exactly the bytes with which the chunk was parked.
   bool IsAsParked(const FenceAnswer& answer) const;
+  // Returns true if every member has answered with less than the archive has, and the archive has
+  // all bytes that are known to exist.
+  bool OnlyArchiveHasData() const;
   Duration Retry(Replica& replica, Duration now);
   Duration Grace() const { return has_waiter_ ? options_.grace : options_.idle_grace; }
   bool CanReopen() const;

@@ -7,6 +7,7 @@
 
 #include "common/planted.h"
 #include "master/chunks/recovery/planted_memory.h"
+#include "master/state/chunk_objects.h"
 
 namespace appendfs {
 
@@ -41,6 +42,7 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogBegin& step) {
             cluster_.UpdateOpen(chunk, result->chunk().chunk());
             chunk.history = result->chunk().history();
             logged.at_least = chunk.history.min_length();
+            logged.archived = ArchivedLength(result->chunk());
             if (chunk.history.parked_through_epoch() == chunk.record.epoch())
               logged.final_crc32c = chunk.history.parked_crc32c();
           }

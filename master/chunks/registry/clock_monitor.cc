@@ -13,6 +13,8 @@ namespace {
 constexpr Duration kCompareClocksInterval = std::chrono::milliseconds(100);
 constexpr Duration kClocksAgreeWithin = std::chrono::seconds(1);
 constexpr Duration kReportSkewFrom = std::chrono::seconds(2);
+// When all clocks are stepped together, the servers report that one after the other.
+constexpr Duration kReportSkewAfter = std::chrono::seconds(2);
 constexpr Duration kWaitForAllClocks = std::chrono::seconds(5);
 // A century. This keeps sums and differences of offsets from overflowing.
 constexpr Duration kMaxClockOffset = std::chrono::hours(100 * 365 * 24);
@@ -65,11 +67,14 @@ void ClockMonitor::OnTick(Duration now) {
   // The servers that have yet to register may outvote this master.
   if (!agreed_ && cluster_.Now() - cluster_.started() < kWaitForAllClocks) return;
   const absl::btree_map<ServerId, Duration> before = std::exchange(skews_, {});
+  absl::btree_map<ServerId, Duration> were_wrong = std::exchange(wrong_since_, {});
   for (const auto& [server, offset] : offsets_) {
     const Duration skew = offset - right;
     // A reported clock has to come closer than the limit, so that the report does not flap.
     if (std::chrono::abs(skew) < (before.contains(server) ? kClocksAgreeWithin : kReportSkewFrom))
       continue;
+    wrong_since_[server] = were_wrong.try_emplace(server, now).first->second;
+    if (now - wrong_since_[server] < kReportSkewAfter) continue;
     skews_[server] = skew;
     if (!before.contains(server))
       cluster_.events().Emit(

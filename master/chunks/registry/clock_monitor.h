@@ -48,6 +48,7 @@ class ClockMonitor {
   std::optional<Duration> agreed_ ABSL_GUARDED_BY(cluster_.mutex);
   // How far each wrong clock is ahead. The invalid id stands for this master.
   absl::btree_map<ServerId, Duration> skews_ ABSL_GUARDED_BY(cluster_.mutex);
+  absl::btree_map<ServerId, Duration> wrong_since_ ABSL_GUARDED_BY(cluster_.mutex);
   Duration next_comparison_ ABSL_GUARDED_BY(cluster_.mutex){};
 };
 

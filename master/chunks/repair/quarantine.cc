@@ -124,13 +124,17 @@ void Quarantine::OnUnknown(ServerId server, const v1::ReplicaReport& report) {
     return;
   }
   if (IsDecided(handle, server)) return gc_driver_.Discard(handle, {server});
+  if (const auto entry = entries_.find(handle); entry != entries_.end() &&
+                                                entry->second.sealed_empty_in &&
+                                                !entry->second.lengths.contains(server))
+    return LookFor(server, handle, entry->second.sealed_empty_in);
   reported_[server].push_back(report);
 }
 
 void Quarantine::OnSettled(const RecoveryResult& chunk) {
   if (chunk.unconfirmed.empty()) return;
   const Duration now = cluster_.Now();
-  entries_.try_emplace(chunk.handle(), Entry{ClockAt(now), {}});
+  entries_.try_emplace(chunk.handle(), Entry{ClockAt(now), {}, chunk.inode()});
   next_expiry_ = std::min(next_expiry_, ClockAt(now) + period_);
   Log({chunk.handle()}, {}, now);
   for (ServerId server : chunk.unconfirmed)

@@ -61,6 +61,7 @@ class Quarantine {
   struct Entry {
     Duration entered{};  // when the chunk entered quarantine, by the quarantine clock
     std::map<ServerId, uint64_t> lengths;  // length of each replica reported to this master
+    InodeId sealed_empty_in{};             // the file, if this master has sealed the chunk as empty
   };
   struct Held {
     Amount amount;

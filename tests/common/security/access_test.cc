@@ -92,6 +92,7 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                    "FileLocks/Withdraw"}));
   const std::set<std::string> seen = {"Admin/GetFile",
                                       "Admin/GetStatus",
+                                      "Admin/ListQuarantine",
                                       "Admin/ListServers",
                                       "Archive/GetArchive",
                                       "Archive/ListArchiveRules",

@@ -65,6 +65,17 @@ TEST_F(RecoveryLostWritesTest, AllReplicasAreShorterThanTheLoggedLength_NothingI
   EXPECT_THAT(recovery_->Describe(), testing::HasSubstr("at least 900 bytes"));
 }
 
+TEST_F(RecoveryLostWritesTest, ArchiveHasMoreThanAnyReplica_AgreesOnceAllHaveAnswered) {
+  StartThree();
+  BegunWith({.at_least = 900, .archived = 900});
+  for (ServerId server : {kA, kB, kC}) {
+    PassGrace();
+    EXPECT_EQ(AgreedLength(), std::nullopt);
+    Answer(server, DoubtfulAnswer(90));
+  }
+  EXPECT_EQ(AgreedLength(), 90u) << "the state machine replaces it with the archived length";
+}
+
 TEST_F(RecoveryLostWritesTest, ParkedChunk_OneReplicaWithTheLoggedChecksumIsEnough) {
   StartThree();
   BegunWith({.at_least = 900, .final_crc32c = AnswerWithLength(900).crc32c});
