@@ -270,7 +270,7 @@ absl::StatusOr<uint32_t> ReplicaReconciler::Salvage(ConformCommand command) {
   if (!command.check_crc || !command.seal)
     return MakeError(v1::INVALID, StrCat("chunk=", handle, ": only a sealed chunk is salvaged"));
   command.sources.insert(command.sources.begin(), "");
-  const absl::StatusOr<uint32_t> crc = Rebuild(command);
+  absl::StatusOr<uint32_t> crc = Rebuild(command);
   if (crc.ok() || IsTransient(crc.status())) return crc;
   return MakeError(
       v1::REPLICA_DAMAGED,

@@ -147,7 +147,7 @@ absl::Status Checkpointer::WriteManifest() {
     TrimManifest(store_.manifest);
     manifest = store_.manifest;
   }
-  const absl::Status status =
+  absl::Status status =
       store_.FailUnlessFull(ReplaceFile(store_.fs, layout::ManifestPath(store_.directory),
                                         EncodeManifest(store_.journal->id(), manifest)));
   if (!HasReason(status, v1::NO_SPACE)) return status;

@@ -54,19 +54,17 @@ TEST_F(SequencerTest, QueryLength_UnknownOrDamagedReplica_ConfirmsNothing) {
   EXPECT_TRUE(lengths_.empty());
   sequencer_->Tick(now_ += milliseconds(1100));
   EXPECT_EQ(ReasonOf(lengths_.at(1).status()), v1::QUORUM_LOST);
-  sequencer_->QueryLength(2, false, now_);
-  EXPECT_EQ(rounds_[kSecond].size(), 2u);
 }
 
-TEST_F(SequencerTest, QueryLength_EarlierRoundTimesOut_StartsANewRound) {
+// A log without appends must also get a primary that can confirm its length.
+TEST_F(SequencerTest, QueryLength_NoReplicaConfirmsInTime_StopsThePrimary) {
   sequencer_->QueryLength(1, false, now_);
   sequencer_->QueryLength(2, false, now_ += milliseconds(500));
   sequencer_->Tick(now_ += milliseconds(600));
   EXPECT_EQ(ReasonOf(lengths_.at(1).status()), v1::QUORUM_LOST);
-  ASSERT_EQ(rounds_[kSecond].size(), 2u);
-  sequencer_->OnConfirm(kSecond, {kHandle, rounds_[kSecond][1], kEpoch, absl::OkStatus()});
+  EXPECT_TRUE(sequencer_->stopped());
   ASSERT_TRUE(lengths_.contains(2));
-  EXPECT_TRUE(lengths_.at(2).ok());
+  EXPECT_FALSE(lengths_.at(2).ok());
 }
 
 // The replica may have promised the new epoch before it replied to the old epoch's round, and that

@@ -191,7 +191,8 @@ TEST_F(AppenderCoreTest, UnresponsiveTailReplacedByMaster_BatchesMove) {
   EXPECT_EQ(sent_[0].handle, kSecond.handle);
 }
 
-TEST_F(AppenderCoreTest, SentAndThenClusterFull_IsInDoubtWithEnospc) {
+// ENOSPC would tell the program that the record is not in the file.
+TEST_F(AppenderCoreTest, SentAndThenClusterFull_IsInDoubtWithEio) {
   Tail(kFirst);
   Append("a");
   core_.OnBroken(kFirst.handle, kFirst.epoch, MakeError(v1::UNREACHABLE, "gone"), now_);
@@ -200,11 +201,11 @@ TEST_F(AppenderCoreTest, SentAndThenClusterFull_IsInDoubtWithEnospc) {
   core_.OnTailError(MakeError(v1::NO_SPACE, "no room"), now_);
   Poll();
   EXPECT_EQ(ReasonOfAnswer(0), v1::IN_DOUBT);
-  EXPECT_EQ(ToErrno(answers_[0]->status()), ENOSPC);
+  EXPECT_EQ(ToErrno(answers_[0]->status()), EIO);
   EXPECT_EQ(ReasonOfAnswer(1), v1::NO_SPACE);
 }
 
-TEST_F(AppenderCoreTest, SentAndThenAccessDenied_IsInDoubtWithEacces) {
+TEST_F(AppenderCoreTest, SentAndThenAccessDenied_IsInDoubtWithEio) {
   Tail(kFirst);
   Append("a");
   core_.OnBroken(kFirst.handle, kFirst.epoch, MakeError(v1::ACCESS_DENIED, "ended"), now_);
@@ -212,7 +213,7 @@ TEST_F(AppenderCoreTest, SentAndThenAccessDenied_IsInDoubtWithEacces) {
   core_.OnTailError(MakeError(v1::ACCESS_DENIED, "the identity has been ended"), now_);
   Poll();
   EXPECT_EQ(ReasonOfAnswer(0), v1::IN_DOUBT);
-  EXPECT_EQ(ToErrno(answers_[0]->status()), EACCES);
+  EXPECT_EQ(ToErrno(answers_[0]->status()), EIO);
 }
 
 TEST_F(AppenderCoreTest, SessionExpired_SentIsInDoubtUnsentGoesOnUnderNewClient) {

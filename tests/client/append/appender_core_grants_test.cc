@@ -116,13 +116,13 @@ TEST_F(AppenderGrantsTest, ClientMayOnlyReadNow_AppendsFailWithThat_AndTheNextAs
   EXPECT_TRUE(tail_request_);
 }
 
-TEST_F(AppenderGrantsTest, SentBeforeAndNowForbidden_IsInDoubtWithItsErrno) {
+TEST_F(AppenderGrantsTest, SentBeforeAndNowForbidden_IsInDoubtWithEio) {
   Append("a");
   core_.OnBroken(kFirst.handle, kFirst.epoch, MakeError(v1::UNREACHABLE, "gone"), now_);
   core_.OnTailError(MakeError(v1::NOT_PERMITTED, "the file is sealed"), now_);
   Poll();
   EXPECT_EQ(ReasonOfAnswer(0), v1::IN_DOUBT);
-  EXPECT_EQ(ToErrno(answers_[0]->status()), EPERM);
+  EXPECT_EQ(ToErrno(answers_[0]->status()), EIO);
 }
 
 TEST_F(AppenderGrantsTest, DeniedWithEachGrant_FailsSoon) {
