@@ -183,6 +183,9 @@ class ClientNode::Process final : private Session::Listener {
     Duration unreadable_since = Duration::max();  // since when reads of its end have failed
     uint64_t unreadable_chunk = 0;                // the chunk of the first such read
   };
+  bool MustRetry(const File& file) const {
+    return world_.readers_retry && file.unreadable_since != Duration::max();
+  }
   std::vector<InodeId> OpenInodes() override {
     std::vector<InodeId> inodes;
     for (const File& file : files_) inodes.push_back(file.inode);
@@ -422,7 +425,8 @@ void ClientNode::Process::ReadSome(uint32_t file) {
   // Like a real client, often use the cached plan until a server rejects it. This exercises reads
   // from an old primary.
   std::optional<v1::FilePlan> plan = files_[file].plan;
-  if (!plan || plan->chunks().empty() || world_.kernel.Chance(0.3)) {
+  const bool is_retry = MustRetry(files_[file]);
+  if (is_retry || !plan || plan->chunks().empty() || world_.kernel.Chance(0.3)) {
     auto now = master_.Call(request, clock_.Monotonic() + seconds(1));
     if (!now.ok()) return;
     plan = *std::move(now);
@@ -442,7 +446,7 @@ void ClientNode::Process::ReadSome(uint32_t file) {
     } else if (world_.kernel.Chance(0.3)) {
       from = world_.kernel.Random(from + 1);
     }
-    const bool fresh = last && chunk.state() == v1::OPEN && world_.kernel.Chance(0.7);
+    const bool fresh = last && chunk.state() == v1::OPEN && (is_retry || world_.kernel.Chance(0.7));
     auto end = ReadChunk(file, chunk, from, fresh);
     if (fresh && end.ok()) unreadable_since = Duration::max();
     if (fresh && !end.ok() && unreadable_since == Duration::max()) {
@@ -463,7 +467,10 @@ void ClientNode::Process::ReadLoop() {
   while (true) {
     world_.kernel.Wait([] { return false; },
                        world_.kernel.Between(milliseconds(5), milliseconds(80)));
-    ReadSome(static_cast<uint32_t>(world_.kernel.Random(files_.size())));
+    const auto oldest = std::ranges::min_element(files_, {}, &File::unreadable_since);
+    ReadSome(static_cast<uint32_t>(MustRetry(*oldest)
+                                       ? static_cast<uint64_t>(oldest - files_.begin())
+                                       : world_.kernel.Random(files_.size())));
   }
 }
 

@@ -32,6 +32,7 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   // With tiny chunks, a distant client finds each one full, and frequent rollovers hide a primary
   // that is never replaced. Both would blur the liveness check.
   if (scenario.Is(kBrokenLinks)) world_.chunk_bytes *= 100;
+  world_.readers_retry = scenario.Is(kBrokenLinks);
   if (scenario.Is(kChangingKeys)) world_.guests = std::make_unique<Guests>(world_);
   uint64_t servers = 3 + kernel.Random(3);
   if (scenario.Is("asleep across a park") || scenario.Is("busy operators"))

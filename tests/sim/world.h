@@ -36,6 +36,8 @@ struct World {
   std::unique_ptr<RaftInvariantChecker> raft_checker;  // only with replicated masters
   std::unique_ptr<Guests> guests;                      // null if clients need no grants
   uint64_t chunk_bytes = 4096;
+  // A reader repeats a failed read of a file's end with a new plan, before it reads anything else.
+  bool readers_retry = false;
   Duration session_timeout = seconds(4);
   // No client writes until this time, so that chunks become idle.
   Duration writes_paused_until{};
