@@ -406,7 +406,8 @@ absl::StatusOr<uint64_t> ClientNode::Process::ReadChunk(uint32_t file, const v1:
   absl::StatusOr<ReadResult> result = MakeError(v1::UNREACHABLE, "no replica");
   for (size_t i = 0; i < addresses.size(); ++i) {
     result = Read(addresses[(at + i) % addresses.size()], request);
-    if (sealed && result.ok() && from + result->payload.size() < chunk.length())
+    if (sealed && result.ok() &&
+        from + result->payload.size() < std::min(chunk.length(), from + request.length()))
       result = MakeError(v1::NOT_READY, "a replica that is behind");
     if (result.ok()) break;
   }
