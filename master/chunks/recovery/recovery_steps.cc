@@ -146,7 +146,8 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::SendConform& step)
   item.set_length(step.length);
   for (v1::ServerAddress& source : cluster_.servers.SourcesFor(step.server, step.sources))
     *item.add_sources() = std::move(source);
-  item.set_rescues(true);
+  // A replica with excess bytes refuses, and is repaired later. Of two members, both are needed.
+  item.set_rescues(chunk.members.size() > size_t{kWriteQuorum});
   *item.mutable_memory() = std::move(step.memory);
   item.set_mtime_ns(step.mtime_ns);
   item.set_check_crc(true);
