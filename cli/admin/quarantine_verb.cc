@@ -92,7 +92,7 @@ absl::Status SaveQuarantined(ChunkRescue& rescue, const std::string& directory, 
   return rescued.error;
 }
 
-void PrintQuarantined(const std::vector<Quarantined>& all, Output& output) {
+void PrintQuarantined(const std::vector<Quarantined>& all, bool all_reported, Output& output) {
   if (output.json) {
     Json list = Json::array();
     for (const Quarantined& one : all) {
@@ -106,11 +106,16 @@ void PrintQuarantined(const std::vector<Quarantined>& all, Output& output) {
                       {"error", one.error.ok() ? Json() : Json(std::string(one.error.message()))}});
       if (!one.saved_as.empty()) AddBytes(list.back(), "saved_as", one.saved_as);
     }
-    output.out << ToPrettyText(Json{{"replicas", list}}) << "\n";
+    output.out << ToPrettyText(Json{{"replicas", list}, {"all_servers_reported", all_reported}})
+               << "\n";
     return;
   }
+  if (!all_reported)
+    output.out
+        << "the list may be incomplete, because chunkservers are down or have yet to report: "
+           "see 'appendfs admin status'\n";
   if (all.empty()) {
-    output.out << "no replicas are in quarantine\n";
+    if (all_reported) output.out << "no replicas are in quarantine\n";
     return;
   }
   Table table("rrrrrrl");
@@ -125,19 +130,21 @@ void PrintQuarantined(const std::vector<Quarantined>& all, Output& output) {
 
 absl::StatusOr<ExitCode> ShowQuarantine(const MasterAdminClient& master,
                                         const std::string& directory, Output& output) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::GetStatusResponse status,
+                            master.Call(v1::GetStatusRequest()));
+  // The leader learns of quarantined replicas only from the reports of their servers.
+  const bool all_reported = !status.safe_mode() && status.servers_alive() == status.servers_known();
   APPENDFS_ASSIGN_OR_RETURN(std::vector<Quarantined> all, ListQuarantined(master));
   if (!directory.empty() && !all.empty()) {
     APPENDFS_RETURN_IF_ERROR(MakeNewDirectory(directory));
-    APPENDFS_ASSIGN_OR_RETURN(const v1::GetStatusResponse status,
-                              master.Call(v1::GetStatusRequest()));
     ChunkRescue rescue(status.cluster_uuid(), master.options());
     for (Quarantined& one : all)
       if (one.error.ok() && one.replica.length() > 0)
         one.error = SaveQuarantined(rescue, directory, one);
   }
-  PrintQuarantined(all, output);
+  PrintQuarantined(all, all_reported, output);
   const bool is_complete = std::ranges::all_of(all, [](const auto& one) { return one.error.ok(); });
-  return is_complete ? ExitCode::kDone : ExitCode::kUnhealthy;
+  return all_reported && is_complete ? ExitCode::kDone : ExitCode::kUnhealthy;
 }
 
 }  // namespace

@@ -62,14 +62,15 @@ def lose_lines(hosts: Hosts, unnoticed: bool = False) -> tuple[str, str, str]:
 def test_old_copy_of_a_directory_does_not_vote_even_after_restarts(hosts: Hosts) -> None:
     faulty, intact, lagging = lose_lines(hosts)
     start(hosts, faulty)
-    assert hosts.hosts[faulty].address in events(hosts, "writes-lost")
+    told = wait_until(lambda: events(hosts, "writes-lost"), 10, "the event is written")
+    assert hosts.hosts[faulty].address in told
     stop(hosts, "master", faulty)
     hosts.start("master")
     start(hosts, faulty, lagging)
+    (problem,) = wait_until(lambda: problems(hosts, "writes-lost"), 30, "the recovery is waiting")
+    assert hosts.hosts[faulty].address in problem["text"]
     said = hosts.cli("append", "--timeout", "3s", "/a.log", input="early\n", check=False)
     assert said.returncode != 0 and "its disk has lost writes" in said.stderr
-    (problem,) = problems(hosts, "writes-lost")
-    assert hosts.hosts[faulty].address in problem["text"]
     start(hosts, intact)
     assert read_log(hosts, "/a.log", "30s") == ALL_LINES
     wait_ok(hosts)
@@ -99,9 +100,12 @@ def test_lines_lost_unnoticed_are_quarantined(hosts: Hosts, tmp_path: Path) -> N
     faulty, intact, lagging = lose_lines(hosts, unnoticed=True)
     start(hosts, faulty, lagging)
     wait_until(lambda: tail_of(hosts, "/a.log")["state"] == "sealed", 30, "the chunk is sealed")
+    listed = hosts.cli("admin", "quarantine", check=False)
+    assert listed.returncode == 7 and "may be incomplete" in listed.stdout
     start(hosts, intact)
     assert_cut_lines_can_be_saved(hosts, tmp_path / "saved")
-    assert "bytes that a recovery has left out" in events(hosts, "bytes-cut")
+    told = wait_until(lambda: events(hosts, "bytes-cut"), 10, "the event is written")
+    assert "bytes that a recovery has left out" in told
 
 
 def test_quarantined_lines_are_saved_separately_after_a_restore(
