@@ -84,7 +84,7 @@ void Engine::Refuse(const ClientBatch& batch, absl::Status why) {
 
 void Engine::Append(std::span<const ClientBatch> batches) {
   const Duration now = clock_.Monotonic();
-  const uint64_t wall_ns = cluster_clock_.WallNanos(clock_.Monotonic());
+  const uint64_t wall_ns = cluster_clock_.WallNanos(now);
   OpenReplicas::Pass pass(replicas_);
   for (const ClientBatch& batch : batches) {
     Chunk* chunk = replicas_.Find(batch.handle);
