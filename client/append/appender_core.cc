@@ -245,9 +245,12 @@ void AppenderCore::OnTailError(const absl::Status& status, Duration now) {
     next_request_at_ = now + options_.check_tail_after / 2;
     return;
   }
+  // The last request before a record's deadline may have had no time to get a response.
+  const bool cut_short = HasReason(status, v1::TIMED_OUT) && now >= TailRequestDeadline(now);
+  if (!cut_short || failures_ == 0 || !HasReason(last_failure_, v1::QUORUM_LOST))
+    last_failure_ = status;
   ++failures_;
   next_request_at_ = now + std::max<Duration>(RetryDelay(failures_), std::chrono::milliseconds(20));
-  last_failure_ = status;
   if (!MayRetryTailRequest(status)) OnRefusal(status, now);
 }
 

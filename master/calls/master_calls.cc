@@ -25,8 +25,10 @@ namespace appendfs {
 namespace {
 
 constexpr Duration kMaxTailWait = std::chrono::seconds(30);
-// Subtracted from the caller's timeout, so that the response arrives before the caller gives up.
-constexpr Duration kResponseMargin = std::chrono::milliseconds(50);
+// A quarter of the caller's timeout, within these limits, is left for the response, so that the
+// caller learns the cause of the delay even from a busy master.
+constexpr Duration kMinResponseMargin = std::chrono::milliseconds(50);
+constexpr Duration kMaxResponseMargin = std::chrono::milliseconds(500);
 constexpr size_t kMaxDescriptionBytes = 1024;
 // Timeout for opening a tail chunk that no client has requested yet.
 constexpr Duration kEarlyTailTimeout = std::chrono::seconds(2);
@@ -339,7 +341,8 @@ void MasterCalls::OpenTail(const v1::OpenTailRequest& request, Duration timeout,
                            Reply<v1::OpenTailResponse> reply) {
   if (absl::Status live = CheckSession(request.client_id()); !live.ok())
     return std::move(reply)(CheckLeaderLease<v1::OpenTailResponse>(context_, live));
-  Duration wait = std::min(timeout - kResponseMargin, kMaxTailWait);
+  const Duration margin = std::clamp(timeout / 4, kMinResponseMargin, kMaxResponseMargin);
+  Duration wait = std::min(timeout - margin, kMaxTailWait);
   Duration deadline = context_.clock.Monotonic() + std::max(wait, Duration(0));
   context_.chunks.OpenTail(
       request, deadline,

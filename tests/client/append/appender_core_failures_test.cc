@@ -90,6 +90,15 @@ TEST_F(AppenderCoreTest, NoTailByDeadline_TimesOut) {
   EXPECT_TRUE(core_.idle());
 }
 
+TEST_F(AppenderCoreTest, LastTailRequestRunsOutOfTime_ErrorNamesTheCauseFromTheMaster) {
+  Append("a");
+  core_.OnTailError(MakeError(v1::QUORUM_LOST, "one server only"), now_);
+  now_ += options_.timeout;
+  core_.OnTailError(MakeError(v1::TIMED_OUT, "no answer"), now_);
+  Poll();
+  EXPECT_NE(answers_[0]->status().message().find("one server only"), std::string::npos);
+}
+
 TEST_F(AppenderCoreTest, SentAndUnansweredAtDeadline_IsInDoubtAndNextNamesLastAccepted) {
   Tail(kFirst);
   Append("a");

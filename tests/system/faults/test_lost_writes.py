@@ -70,7 +70,7 @@ def test_old_copy_of_a_directory_does_not_vote_even_after_restarts(hosts: Hosts)
     (problem,) = wait_until(lambda: problems(hosts, "writes-lost"), 30, "the recovery is waiting")
     assert hosts.hosts[faulty].address in problem["text"]
     said = hosts.cli("append", "--timeout", "3s", "/a.log", input="early\n", check=False)
-    assert said.returncode != 0 and "could not be sent in time" in said.stderr
+    assert said.returncode != 0 and "its disk has lost writes" in said.stderr
     start(hosts, intact)
     assert read_log(hosts, "/a.log", "30s") == ALL_LINES
     wait_ok(hosts)
@@ -159,7 +159,7 @@ def test_recorded_length_is_a_lower_bound(hosts: Hosts) -> None:
         swap_directory(hosts, name, "current", "old")
     start(hosts, *hosts.servers)
     said = hosts.cli("append", "--timeout", "3s", "/a.log", input="new\n", check=False)
-    assert said.returncode != 0 and "could not be sent in time" in said.stderr
+    assert said.returncode != 0 and f"at least {len(ALL_LINES)} bytes" in said.stderr
     told = wait_until(lambda: events(hosts, "recovery-stuck"), 10, "the event is written")
     assert f"at least {len(ALL_LINES)} bytes" in told
     assert hosts.admin_status()["health"] == "critical" and problems(hosts, "recoveries-stuck")
