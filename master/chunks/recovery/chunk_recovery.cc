@@ -199,6 +199,8 @@ bool ChunkRecovery::OnFenceAnswer(ServerId server, Epoch epoch, absl::StatusOr<F
     answer->in_doubt = !answer->sealed && !IsAsParked(*answer) && !PLANTED(kTrustLostWrites) &&
                        (answer->in_doubt || answer->durable_length < logged_.at_least);
     replica->answer = *std::move(answer);
+    if (state_ == State::kCopying && replica->answer->durable_length > agreed_.durable_length)
+      replica->was_late_and_longer = true;
     // No server is left to wait for. Logging the result seals the chunk with the archived bytes.
     if (OnlyArchiveHasData())
       for (Replica& member : replicas_)
@@ -240,6 +242,12 @@ bool ChunkRecovery::Agree(Duration now) {
   bool more_may_come = std::any_of(replicas_.begin(), replicas_.end(), [&](const Replica& r) {
     return r.member && r.up && r.fence == Fence::kSent && (r.responsive || !has_waiter_);
   });
+  // A replica with excess bytes cannot be the second holder of a shorter length. If the last epoch
+  // found no other one, agreeing without that replica again would fail in the same way.
+  if (!quorum && std::ranges::any_of(replicas_, [](const Replica& r) {
+        return r.was_late_and_longer && r.up && r.fence == Fence::kSent;
+      }))
+    return false;
   // With the remaining answer, the bytes of an unreachable replica may not be needed.
   if (!quorum && more_may_come && replicas_.IsUnreachable(*best) &&
       now < *enough_since_ + options_.open_timeout)

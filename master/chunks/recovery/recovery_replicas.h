@@ -47,6 +47,9 @@ class RecoveryReplicas {
     bool copying = false;  // a conform command for the replica is in flight
     Duration copy_retry{};
     bool opened = false;
+    // The replica responded after a length was agreed, and had more bytes. Unlike the other fields,
+    // this one outlasts the epoch.
+    bool was_late_and_longer = false;
   };
 
   void Add(Replica replica) { replicas_.push_back(std::move(replica)); }

@@ -107,5 +107,27 @@ TEST_F(RecoveryLostWritesTest, LongestReplicaIsCutOffAndOneOtherIsDown_ItsBytesA
   EXPECT_EQ(AgreedLength(), 20u) << "the server that is down may have acknowledged them too";
 }
 
+TEST_F(RecoveryTest, LongestReplicaIsSlowAndShortestCannotCatchUp_NextEpochWaitsForTheLongest) {
+  StartThree();
+  Begun();
+  Answer(kB, AnswerWithLength(20));
+  Answer(kC, AnswerWithLength(10));
+  Pass(RecoveryOptions{}.grace);
+  Answer(kA, AnswerWithLength(30));
+  Pass(RecoveryOptions{}.copy_timeout);
+  Conformed(kA, MakeError(v1::NOT_PERMITTED, "the replica has more bytes"));
+  Conformed(kC, MakeError(v1::NO_SPACE, "the disk is full"));
+  ASSERT_EQ(begins_.size(), 2u);
+
+  Begun();
+  Answer(kB, AnswerWithLength(20));
+  Answer(kC, AnswerWithLength(10));
+  Pass(RecoveryOptions{}.grace);
+  Answer(kA, AnswerWithLength(30));
+  Conformed(kB);
+  ASSERT_EQ(seals_.size(), 1u);
+  EXPECT_EQ(seals_[0].length, 30u);
+}
+
 }  // namespace
 }  // namespace appendfs
