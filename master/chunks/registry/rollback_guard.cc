@@ -27,8 +27,7 @@ absl::Status RollbackGuard::CheckServer(const std::string& address,
       *lost,
       "), so it refuses chunkservers and clients and deletes nothing: start the master on its "
       "newest data directory, and any other masters; if that is lost, run 'appendfs admin backup "
-      "FILE', then "
-      "appendfs-master --restore FILE on an empty directory"));
+      "FILE', then appendfs-master --restore FILE on an empty directory"));
   serves_clients_ = false;
   is_settled_ = true;
   LOG(ERROR) << cluster_.rollback();

@@ -16,8 +16,8 @@ inline absl::Status SupersededError(std::string_view server, uint64_t theirs, ui
                           " follows masters that have permanently replaced this one (generation ",
                           theirs, ", here ", ours,
                           "): this master was declared lost; if 'appendfs admin masters' shows a "
-                          "leader, move this master's data "
-                          "directory aside and start it with --join"));
+                          "leader, move this master's data directory aside and start it with "
+                          "--join"));
 }
 
 }  // namespace appendfs
