@@ -1,17 +1,83 @@
 #include "chunkserver/chunkserver_main.h"
 
 #include <glog/logging.h>
+#include <signal.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <iostream>
+#include <string>
+#include <vector>
 
-#include "chunkserver/check_program.h"
 #include "chunkserver/chunkserver_process.h"
+#include "chunkserver/store/scrub/check_directory.h"
+#include "chunkserver/store/scrub/explain_directory.h"
 #include "common/config/option_values.h"
 #include "common/config/program.h"
+#include "common/str_cat.h"
 #include "common/util/failure_domain.h"
 
 namespace appendfs {
+namespace {
+
+constexpr int kGood = 0, kDamaged = 1, kUnchecked = 3;
+
+// Checks one directory and returns its exit code. Sets `identity` to the cluster and server that
+// the directory belongs to.
+int CheckAndPrint(FileSystem& fs, const std::string& program, const std::string& directory,
+                  StoreIdentity& identity) {
+  absl::StatusOr<DirectoryCheck> check = CheckDirectory(fs, directory);
+  absl::StatusOr<std::vector<FileExplanation>> files;
+  if (check.ok()) files = ExplainDirectory(fs, directory);
+  if (!check.ok() || !files.ok()) {
+    const absl::Status why = check.ok() ? files.status() : check.status();
+    PrintError(program, std::string(why.message()));
+    return kUnchecked;
+  }
+  identity = check->identity;
+  bool good = check->problems.empty() && check->damaged_replicas == 0;
+  for (const FileExplanation& file : *files) {
+    std::cout << file.path << ": " << file.what << "\n";
+    good = good && file.good;
+  }
+  for (const std::string& problem : check->problems) std::cout << "PROBLEM " << problem << "\n";
+  std::cout << StrCat(directory, ": server ", check->identity.server, ", ", check->replicas,
+                      " replicas (", check->damaged_replicas, " damaged), ", check->bytes,
+                      " bytes verified, ", check->journal_groups, " journal groups to replay",
+                      check->torn_tail ? ", the last one torn and never acknowledged" : "", ": ",
+                      good ? "ok" : "DAMAGED")
+            << "\n";
+  return good ? kGood : kDamaged;
+}
+
+// Implements `appendfs-chunkserver --check DIR...`. Verifies data directories that are not in use
+// by a server, and prints on standard output what each file is and what is wrong with it. Returns
+// the exit code: 0 if there are no problems, 1 if something is damaged, 3 if a directory cannot be
+// checked (the reason goes to standard error).
+int CheckProgram(const std::string& program, const std::vector<std::string>& directories) {
+  // Unblock all signals. Unlike a server, a check has nothing to finish, so it may be interrupted
+  // at any time.
+  sigset_t none;
+  sigemptyset(&none);
+  pthread_sigmask(SIG_SETMASK, &none, nullptr);
+  const std::unique_ptr<FileSystem> fs = MakePosixFileSystem();
+  int worst = kGood;
+  StoreIdentity first;
+  for (const std::string& directory : directories) {
+    StoreIdentity identity;
+    worst = std::max(worst, CheckAndPrint(*fs, program, directory, identity));
+    if (!identity.server) continue;
+    if (!first.server) first = identity;
+    if (identity.server == first.server && identity.cluster_uuid == first.cluster_uuid) continue;
+    std::cout << "PROBLEM " << directory
+              << " belongs to a different server or cluster than the first directory\n";
+    worst = std::max(worst, kDamaged);
+  }
+  return worst;
+}
+
+}  // namespace
 
 int ChunkserverMain(int argc, char** argv) {
   constexpr char kName[] = "appendfs-chunkserver";

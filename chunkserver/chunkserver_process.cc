@@ -3,6 +3,8 @@
 #include <glog/logging.h>
 
 #include <atomic>
+#include <cstdint>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -19,6 +21,7 @@
 #include "chunkserver/engine/leader_client.h"
 #include "chunkserver/engine/membership.h"
 #include "chunkserver/engine/position_saver.h"
+#include "chunkserver/engine/registry_client.h"
 #include "chunkserver/engine/replica_reconciler.h"
 #include "chunkserver/engine/worker_pool.h"
 #include "chunkserver/monitoring/load_meter.h"
@@ -39,8 +42,10 @@
 #include "chunkserver/rpc/trace_service.h"
 #include "chunkserver/rpc/transfer_service.h"
 #include "chunkserver/search/line_searcher.h"
-#include "chunkserver/startup_reporter.h"
+#include "chunkserver/store/chunk_store.h"
+#include "chunkserver/store/directory_files.h"
 #include "chunkserver/store/disks/disk_set.h"
+#include "chunkserver/store/layout.h"
 #include "common/clock.h"
 #include "common/config/log_level.h"
 #include "common/executor.h"
@@ -50,6 +55,7 @@
 #include "common/link/join.h"
 #include "common/link/link_prober.h"
 #include "common/link/shared_port.h"
+#include "common/os/file_system.h"
 #include "common/os/listen_sockets.h"
 #include "common/os/server_file_system.h"
 #include "common/rpc/server.h"
@@ -70,6 +76,46 @@ constexpr int kOpenThreads = 32;
 constexpr Duration kSlowAppend = std::chrono::seconds(1);  // default of the slow-append setting
 constexpr Duration kJoinTimeout = std::chrono::seconds(5);
 constexpr char kDefaultMaster[] = "127.0.0.1:9400";
+
+// Reports startup progress to the master, because a server cannot register until it has scanned its
+// replicas. A new server, which has no id yet, reports nothing. Copies of this object share the
+// master client, which must outlive them. Only one call may run at a time.
+class StartupReporter {
+ public:
+  StartupReporter(RegistryClient& master, FileSystem& fs,
+                  const std::vector<std::string>& directories);
+  // Sends one progress report. A failure is ignored, because the next report replaces this one.
+  // Blocks for at most one heartbeat timeout.
+  void operator()(uint64_t chunks_read, uint64_t chunks) const;
+
+ private:
+  RegistryClient* master_;
+  // The stored identity. It has no server id if the data directories are new or unreadable.
+  StoreIdentity identity_;
+};
+
+StartupReporter::StartupReporter(RegistryClient& master, FileSystem& fs,
+                                 const std::vector<std::string>& directories)
+    : master_(&master) {
+  for (const std::string& directory : directories) {
+    const std::string path = layout::IdentityPath(directory);
+    const absl::StatusOr<std::string> content = ReadWholeFile(fs, path);
+    if (!content.ok()) continue;
+    const absl::StatusOr<IdentityFile> file = DecodeIdentity(*content, path);
+    if (file.ok() && !identity_.server) identity_ = file->identity;
+  }
+}
+
+void StartupReporter::operator()(uint64_t chunks_read, uint64_t chunks) const {
+  if (!identity_.server) return;
+  v1::HeartbeatRequest request;
+  request.set_server_id(identity_.server.value());
+  v1::StartProgress& progress = *request.mutable_starting();
+  progress.set_cluster_uuid(identity_.cluster_uuid);
+  progress.set_chunks_read(chunks_read);
+  progress.set_chunks(chunks);
+  if (!master_->Heartbeat(request).ok()) master_->TryNextMaster();
+}
 
 // Returns the policy with the given park-after. If an operator has chosen that time, it applies to
 // all chunks, unless there is also a --park-slow-after.

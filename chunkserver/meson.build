@@ -23,10 +23,8 @@ subdir('monitoring')
 # A whole chunkserver without main(), so that tests can start one.
 chunkserver_process_lib = static_library('appendfs_chunkserver_process',
   chunkserver_monitoring_sources,
-  'check_program.cc',
   'chunkserver_main.cc',
   'chunkserver_process.cc',
-  'startup_reporter.cc',
   include_directories: root,
   dependencies: [chunkserver_engine, http, program, server_files],
   override_options: less_optimized)

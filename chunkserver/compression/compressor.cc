@@ -1,7 +1,6 @@
 #include "chunkserver/compression/compressor.h"
 
 #include <glog/logging.h>
-
 #include <pthread.h>
 
 #include <algorithm>
@@ -25,6 +24,44 @@ constexpr uint64_t kMinReplicaBytes = 32 << 10;  // smaller replicas would save 
 constexpr ChunkHandle kLastHandle{std::numeric_limits<uint64_t>::max()};
 
 }  // namespace
+
+bool CompressionBacklog::Put(const Task& task) {
+  if (IsRunning(task.handle)) return false;
+  const bool was_waiting = Remove(task.handle);
+  (task.recent ? recent_ : old_).emplace(task.handle, task);
+  SumFor(task) += task.bytes;
+  return !was_waiting;
+}
+
+bool CompressionBacklog::Erase(Tasks& tasks, ChunkHandle handle) {
+  const auto found = tasks.find(handle);
+  if (found == tasks.end()) return false;
+  SumFor(found->second) -= found->second.bytes;
+  tasks.erase(found);
+  return true;
+}
+
+bool CompressionBacklog::Remove(ChunkHandle handle) {
+  return Erase(recent_, handle) || Erase(old_, handle);
+}
+
+void CompressionBacklog::RemoveIf(ChunkHandle after, ChunkHandle last,
+                                  absl::FunctionRef<bool(ChunkHandle)> obsolete) {
+  for (Tasks* tasks : {&recent_, &old_}) {
+    for (auto at = tasks->upper_bound(after); at != tasks->end() && at->first <= last;) {
+      const ChunkHandle handle = (at++)->first;
+      if (obsolete(handle)) Erase(*tasks, handle);
+    }
+  }
+}
+
+std::optional<CompressionBacklog::Task> CompressionBacklog::Start() {
+  Tasks& tasks = recent_.empty() ? old_ : recent_;
+  if (tasks.empty()) return std::nullopt;
+  return running_.insert(tasks.extract(tasks.begin())).position->second;
+}
+
+void CompressionBacklog::Finish(ChunkHandle handle) { Erase(running_, handle); }
 
 Compressor::Compressor(ChunkStore& store, const Clock& clock, unsigned processors)
     : store_(store), clock_(clock), throttle_(processors) {}

@@ -2,5 +2,4 @@
 chunkserver_compression_sources = files(
   'compression_throttle.cc',
   'compressor.cc',
-  'replica_compressor.cc',
-  'compression_backlog.cc')
+  'replica_compressor.cc')

@@ -5,5 +5,4 @@ chunkserver_core_sources = files(
   'replica.cc',
   'sequencer.cc',
   'time_index.cc',
-  'chain_policy.cc',
   'replication_chain.cc')

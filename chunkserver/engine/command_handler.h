@@ -3,17 +3,47 @@
 #include <cstddef>
 #include <functional>
 #include <utility>
+#include <vector>
 
+#include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
+#include "absl/synchronization/mutex.h"
 #include "chunkserver/engine/engine.h"
 #include "chunkserver/engine/membership.h"
-#include "chunkserver/engine/pending_copies.h"
 #include "chunkserver/engine/replica_reconciler.h"
 #include "chunkserver/engine/worker_pool.h"
+#include "common/ids.h"
 #include "proto/chunkserver.pb.h"
 #include "proto/presence.pb.h"
 
 namespace appendfs {
+
+// Tracks the chunks of Conform commands from arrival to completion, because a command may wait long
+// for a thread. If the master times out meanwhile, it orders the replica deleted. Without this
+// tracking the deletion would succeed, the command would create the replica afterwards, and the
+// master would not know of it. Thread-safe.
+class PendingCopies {
+ public:
+  // Marks the chunks of one command as pending for the lifetime of this object.
+  class Command {
+   public:
+    Command(PendingCopies& owner, std::vector<ChunkHandle> chunks);
+    ~Command();
+    Command(const Command&) = delete;
+    Command& operator=(const Command&) = delete;
+
+   private:
+    PendingCopies& owner_;
+    const std::vector<ChunkHandle> chunks_;
+  };
+
+  bool Contains(ChunkHandle chunk) const;
+
+ private:
+  mutable absl::Mutex mutex_;
+  absl::flat_hash_map<ChunkHandle, int> commands_ ABSL_GUARDED_BY(mutex_);
+};
 
 // Handles the master's commands: checks their origin, executes them, and responds when their
 // effects are durable. Each item of a command has its own result; the call itself fails only if the

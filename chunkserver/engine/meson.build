@@ -17,11 +17,8 @@ chunkserver_engine_sources = files(
   'link_authorizer.cc',
   'membership.cc',
   'open_replicas.cc',
-  'pending_copies.cc',
   'position_saver.cc',
   'replica_commands.cc',
   'replica_sha256.cc',
   'server_settings.cc',
-  'worker_pool.cc',
-  'remote_time_index.cc',
-  'idle_check_queue.cc')
+  'worker_pool.cc')

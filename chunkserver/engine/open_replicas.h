@@ -2,23 +2,42 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
 #include "chunkserver/engine/chunk.h"
 #include "chunkserver/engine/deferred_actions.h"
-#include "chunkserver/engine/idle_check_queue.h"
 #include "chunkserver/engine/links.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
 #include "common/executor.h"
+#include "common/ids.h"
 
 namespace appendfs {
+
+// The times at which this server checks whether the chunks of which it is the primary are idle. An
+// open chunk thus costs no work until it could be due for parking. Not thread-safe.
+class IdleCheckQueue {
+ public:
+  // Schedules the chunk's next check, in place of any other.
+  void Schedule(ChunkHandle handle, Duration time);
+  void Cancel(ChunkHandle handle);
+  // Makes all checks due.
+  void ExpireAll();
+  // Removes and returns a chunk whose check was due before `now`.
+  std::optional<ChunkHandle> TakeDue(Duration now);
+
+ private:
+  absl::flat_hash_map<ChunkHandle, Duration> times_;
+  absl::btree_set<std::pair<Duration, ChunkHandle>> order_;
+};
 
 // Marks functions, in any class of the engine, that require OpenReplicas::mutex.
 #define REPLICAS_LOCKED ABSL_EXCLUSIVE_LOCKS_REQUIRED(&OpenReplicas::mutex)

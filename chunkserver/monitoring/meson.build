@@ -1,6 +1,5 @@
 # Metrics, load and startup progress.
 chunkserver_monitoring_sources = files(
-  'machine.cc',
   'startup_progress.cc',
   'load_meter.cc',
   'server_metrics.cc')

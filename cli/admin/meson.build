@@ -22,7 +22,6 @@ cli_admin_sources = files(
   'next_command.cc',
   'placement_verbs.cc',
   'pressure_verbs.cc',
-  'replica_reader.cc',
   'rescue.cc',
   'quarantine_verb.cc',
   'restored_verb.cc',
@@ -34,5 +33,4 @@ cli_admin_sources = files(
   'trace_report.cc',
   'trace_verbs.cc',
   'verbs.cc',
-  'archive_verbs.cc',
-  'archive_rule_verb.cc')
+  'archive_verbs.cc')

@@ -1,6 +1,7 @@
 #include <semaphore.h>
-
 #include <CLI/CLI.hpp>
+
+#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <ctime>
@@ -8,24 +9,146 @@
 #include <iostream>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <system_error>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "cli/console/console_router.h"
+#include "cli/console/file_pages.h"
+#include "cli/console/grep_page.h"
+#include "cli/console/grep_stream.h"
+#include "cli/console/lazy_client.h"
+#include "cli/console/leader_page_client.h"
 #include "cli/console/verbs.h"
 #include "cli/support/json.h"
 #include "cli/support/renew_key.h"
+#include "common/clock.h"
 #include "common/config/user_config.h"
+#include "common/http/loopback_server.h"
+#include "common/interruption.h"
 #include "common/security/identity_file.h"
 #include "common/str_cat.h"
+#include "common/web/responses.h"
+#include "common/web/template.h"
+
+namespace appendfs {
+
+// Returns a file from cli/console/assets or common/web/assets, which is compiled into the program.
+std::string_view ConsoleAsset(std::string_view name);
+
+}  // namespace appendfs
 
 namespace appendfs::cli {
 namespace {
 
+constexpr std::string_view kAssetPrefix = "/local/";
+// A browser opens only six connections to a server, and each search occupies one.
+constexpr int kMaxSearches = 4;
+
 // The console may run for weeks, and a CA rotation waits for every identity.
 constexpr time_t kKeyRenewalSeconds = 600;
+
+// Handles the requests of `appendfs console`. Pages with file contents are rendered here from what
+// the client library reads, so the user sees exactly what `appendfs cat` would print. All other
+// pages come from the leader. Thread-safe.
+//
+//   /grep      the search form
+//   /matches   the results of a search, as a stream (GrepStream)
+//   /lines     the lines around a match
+//   /text      the tail of a file; from the leader if the user may not read files
+//   /local/*   the assets of these pages
+class ConsoleRouter {
+ public:
+  // The arguments must outlive this object, and this object the streams that it returns.
+  ConsoleRouter(LeaderPageClient& leader, LazyClient& files, const Clock& clock)
+      : leader_(leader), files_(files), clock_(clock) {}
+
+  LoopbackServer::Response Route(const std::string& path, const HttpServer::Query& query);
+  // Makes all current and future requests fail instead of waiting for the cluster.
+  void CancelRequests();
+
+ private:
+  HttpServer::Page ShowGrepForm(const HttpServer::Query& query) const;
+  LoopbackServer::Response StartSearch(const HttpServer::Query& query);
+  HttpServer::Page ShowLeaderPage(const std::string& path, const HttpServer::Query& query);
+
+  LeaderPageClient& leader_;
+  LazyClient& files_;
+  const Clock& clock_;
+  Interruption shutdown_;
+  std::atomic<int> searches_ = 0;  // the number of searches in progress
+};
+
+HttpServer::Page PlainText(int status, std::string_view text) {
+  return {status, "text/plain; charset=utf-8", StrCat(text, "\n")};
+}
+
+HttpServer::Page ShowAsset(std::string_view name) {
+  const std::string_view body = ConsoleAsset(name);
+  if (body.empty()) return PlainText(404, "no such file");
+  return {200,
+          name.ends_with(".css")  ? "text/css; charset=utf-8"
+          : name.ends_with(".js") ? "text/javascript; charset=utf-8"
+                                  : "image/svg+xml",
+          std::string(body)};
+}
+
+HttpServer::Page ShowRefusal(const absl::Status& why, MenuItem menu_item) {
+  return ToPage(RenderPage({.title = "not available", .menu_item = menu_item, .is_local = true},
+                           HtmlOf("<h1>This page is not available</h1><p class=\"none\">"_html,
+                                  FromAbsl(why.message()), "</p>"_html)),
+                403);
+}
+
+LoopbackServer::Response ConsoleRouter::Route(const std::string& path,
+                                              const HttpServer::Query& query) {
+  const InterruptionScope scope(&shutdown_);
+  if (path.starts_with(kAssetPrefix)) return {ShowAsset(path.substr(kAssetPrefix.size()))};
+  if (path == "/grep") return {ShowGrepForm(query)};
+  if (path == "/matches") return StartSearch(query);
+  if (path == "/lines") return {ShowLines(files_, query)};
+  if (path == "/text" && files_.MayReadFiles().ok()) return {ShowTail(files_, query)};
+  return {ShowLeaderPage(path, query)};
+}
+
+void ConsoleRouter::CancelRequests() {
+  shutdown_.Fire(MakeError(v1::INTERRUPTED, "the console was stopped"));
+}
+
+HttpServer::Page ConsoleRouter::ShowGrepForm(const HttpServer::Query& query) const {
+  if (const absl::Status allowed = files_.MayReadFiles(); !allowed.ok())
+    return ShowRefusal(allowed, MenuItem::kGrep);
+  return ToPage(GrepPage(GrepForm::FromQuery(query), clock_.WallNanos()));
+}
+
+LoopbackServer::Response ConsoleRouter::StartSearch(const HttpServer::Query& query) {
+  absl::StatusOr<GrepRequest> request = GrepForm::FromQuery(query).ToRequest(clock_.WallNanos());
+  if (!request.ok()) return {PlainText(400, FromAbsl(request.status().message()))};
+  const absl::StatusOr<Client*> client = files_.Get();
+  if (!client.ok())
+    return {PlainText(HttpStatusOf(client.status()), FromAbsl(client.status().message()))};
+  if (++searches_ > kMaxSearches) {
+    --searches_;
+    return {PlainText(429, StrCat(kMaxSearches, " searches are running: stop one of them first"))};
+  }
+  const auto end_search = [this](ResponseStream* stream) {
+    delete stream;
+    --searches_;
+  };
+  return {
+      {200, "application/x-ndjson", ""},
+      std::shared_ptr<ResponseStream>(new GrepStream(**client, *std::move(request)), end_search)};
+}
+
+HttpServer::Page ConsoleRouter::ShowLeaderPage(const std::string& path,
+                                               const HttpServer::Query& query) {
+  absl::StatusOr<HttpServer::Page> page = leader_.Get(path, query);
+  if (page.ok()) return *std::move(page);
+  if (HasReason(page.status(), v1::NOT_SUPPORTED) || HasReason(page.status(), v1::ACCESS_DENIED))
+    return ShowRefusal(page.status(), MenuItem::kNone);
+  return ToPage(FailurePage(page.status(), /*is_local=*/true), 503);
+}
 
 sem_t stop_signals;  // a semaphore, because a signal handler may post it
 

@@ -6,7 +6,6 @@ console_assets = custom_target('console_assets',
 
 # `appendfs console`: the web console on the user's machine.
 cli_console_sources = files(
-  'console_router.cc',
   'console_verb.cc',
   'file_excerpt.cc',
   'file_pages.cc',

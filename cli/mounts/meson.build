@@ -5,5 +5,4 @@ cli_mounts_sources = files(
   'mount_report.cc',
   'mount_verbs.cc',
   'mounts.cc',
-  'bind_mounts.cc',
   'spool_verbs.cc')

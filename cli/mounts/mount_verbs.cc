@@ -1,20 +1,25 @@
 #include <poll.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/types.h>
 #include <unistd.h>
-
 #include <CLI/CLI.hpp>
+
 #include <algorithm>
 #include <chrono>
+#include <filesystem>
+#include <fstream>
 #include <iostream>
 #include <memory>
 #include <set>
+#include <sstream>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
 
-#include "cli/mounts/bind_mounts.h"
+#include "absl/strings/numbers.h"
 #include "cli/mounts/mount_client.h"
 #include "cli/mounts/mounts.h"
 #include "cli/mounts/verbs.h"
@@ -22,6 +27,7 @@
 #include "cli/support/json.h"
 #include "common/os/control_socket.h"
 #include "common/os/mount_point_guard.h"
+#include "common/os/mount_table.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
@@ -39,6 +45,66 @@ constexpr milliseconds kDaemonTimeout{3000};
 // --timeout, for which it tries to flush before it exits.
 constexpr milliseconds kShutdownTimeout{35000};
 constexpr milliseconds kExitPollInterval{200};
+
+// A location where a mount is visible: a bind mount, or a copy in another mount namespace, such as
+// a container's.
+struct MountLocation {
+  std::string mountpoint;  // the mount point's path within the mount namespace
+  pid_t pid = 0;           // a process in the mount namespace; 0 for this process's namespace
+  std::string command;     // command name of the process `pid`
+};
+
+namespace fs = std::filesystem;
+
+std::string TextOf(const fs::path& path) {
+  std::ifstream file(path);
+  std::stringstream text;
+  text << file.rdbuf();
+  return text.str();
+}
+
+std::string NamespaceOf(const fs::path& process) {
+  std::error_code error;
+  return fs::read_symlink(process / "ns/mnt", error).string();
+}
+
+void AddLocations(const MountEntry& mount, const fs::path& process, pid_t pid,
+                  std::vector<MountLocation>& locations) {
+  for (const MountEntry& other : ParseMountTable(TextOf(process / "mountinfo"))) {
+    if (other.device != mount.device || other.source != mount.source) continue;
+    MountLocation location{.mountpoint = other.mountpoint, .pid = pid};
+    if (pid != 0) std::getline(std::istringstream(TextOf(process / "comm")), location.command);
+    locations.push_back(std::move(location));
+  }
+}
+
+// Returns the locations of `mount` that this user can see. Reads only /proc, and never accesses the
+// mount.
+std::vector<MountLocation> LocationsOf(const MountEntry& mount) {
+  std::vector<MountLocation> locations;
+  AddLocations(mount, "/proc/self", 0, locations);
+  std::set<std::string> seen = {"", NamespaceOf("/proc/self")};
+  std::error_code error;
+  for (fs::directory_iterator entry("/proc", error), end; !error && entry != end;
+       entry.increment(error)) {
+    pid_t pid = 0;
+    if (!absl::SimpleAtoi(entry->path().filename().string(), &pid)) continue;
+    if (seen.insert(NamespaceOf(entry->path())).second)
+      AddLocations(mount, entry->path(), pid, locations);
+  }
+  return locations;
+}
+
+// Returns a text such as "/srv/logs, and /logs of nginx (pid 77)".
+std::string Describe(const std::vector<MountLocation>& locations) {
+  std::string text;
+  for (const MountLocation& location : locations) {
+    if (!text.empty()) text += ", and ";
+    text += location.mountpoint;
+    if (location.pid != 0) text += StrCat(" of ", location.command, " (pid ", location.pid, ")");
+  }
+  return text;
+}
 
 absl::Status NotServingError(const MountReport& report) {
   const std::string& mountpoint = report.mount.mountpoint;

@@ -3,11 +3,17 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <memory>
 #include <utility>
 
-#include "client/append/queue_space_waiter.h"
+#include "absl/functional/function_ref.h"
+#include "absl/synchronization/mutex.h"
 #include "client/tail_of_chunk.h"
+#include "common/clock.h"
 #include "common/interruption.h"
+#include "common/status.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -17,12 +23,89 @@ namespace {
 // takes less than this, and a lost request costs the full timeout.
 constexpr Duration kOpenTailTimeout = std::chrono::seconds(4);
 constexpr Duration kTailCheckTimeout = std::chrono::seconds(2);
+// With a spool, wait only this long for the cluster to free queue memory, and then spill.
+constexpr Duration kWaitForCluster = std::chrono::milliseconds(50);
+// How often a writer checks whether a full spool has space again.
+constexpr Duration kSpoolPollInterval = std::chrono::milliseconds(100);
 
 ClientId AppendsAs(const Appender::Shared& shared) {
   return shared.spool_session == nullptr ? shared.session.id() : shared.spool_session->id();
 }
 
 }  // namespace
+
+// One writer's wait for space for one record: in the spool, if the record must go there, and in the
+// client's queues. All waits share one deadline, the client's timeout, and return false on timeout
+// or interruption. Used on the writer's thread.
+class QueueSpaceWaiter {
+ public:
+  QueueSpaceWaiter(const Appender::Shared& shared, uint64_t bytes)
+      : shared_(shared),
+        bytes_(bytes),
+        deadline_(shared.clock.Monotonic() + shared.options.timeout) {}
+
+  // Returns true if the record has already been acknowledged to the application, as write(2) on a
+  // mount usually does.
+  static bool IsAlreadyAcked();
+  // Returns the error for a wait that returned false.
+  static absl::Status Failure();
+
+  // Waits for space in the spool, which must exist. Also returns when `direct` becomes true, which
+  // means that the file's records bypass the spool.
+  bool AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct,
+                  const std::shared_ptr<const void>& mutex_owner) const;
+  bool AwaitQueue() const;
+  // Waits for space in the queue and reserves it. Always succeeds if IsAlreadyAcked.
+  bool TakeFromQueue() const;
+
+ private:
+  // Calls `wait`, which waits for space for at most the given time.
+  bool Await(absl::FunctionRef<bool(Duration)> wait) const;
+
+  const Appender::Shared& shared_;
+  const uint64_t bytes_;
+  const Duration deadline_;
+};
+
+bool QueueSpaceWaiter::IsAlreadyAcked() {
+  return Interruption::OfThisThread() != nullptr && Interruption::OfWorkHandedOn() == nullptr;
+}
+
+absl::Status QueueSpaceWaiter::Failure() {
+  absl::Status interrupted = InterruptionStatus();
+  if (!interrupted.ok()) return interrupted;
+  return MakeError(v1::TIMED_OUT, "the append queue stayed full");
+}
+
+bool QueueSpaceWaiter::AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct,
+                                  const std::shared_ptr<const void>& mutex_owner) const {
+  absl::MutexLock lock(&mutex);
+  while (!direct.Eval() && !shared_.spool->HasSpace(bytes_)) {
+    if (!InterruptionStatus().ok() || shared_.clock.Monotonic() >= deadline_) return false;
+    AwaitUnlessInterrupted(mutex, direct, kSpoolPollInterval, mutex_owner);
+  }
+  return true;
+}
+
+bool QueueSpaceWaiter::AwaitQueue() const {
+  return Await([this](Duration time) { return shared_.budget.AwaitSpace(bytes_, time); });
+}
+
+bool QueueSpaceWaiter::TakeFromQueue() const {
+  if (Await([this](Duration time) { return shared_.budget.Acquire(bytes_, time); })) return true;
+  if (!IsAlreadyAcked()) return false;
+  shared_.budget.Take(bytes_);  // AwaitQueue found space, but others have taken it since
+  return true;
+}
+
+bool QueueSpaceWaiter::Await(absl::FunctionRef<bool(Duration)> wait) const {
+  if (shared_.spool != nullptr) {
+    if (wait(kWaitForCluster)) return true;
+    // Spilling into a full spool would block files that the cluster is still serving.
+    if (shared_.spill_all && shared_.spool->HasSpace(0)) shared_.spill_all();
+  }
+  return wait(deadline_ - shared_.clock.Monotonic());
+}
 
 Appender::Appender(InodeId inode, Shared& shared, std::shared_ptr<KnownSize> known,
                    const v1::FilePlan* plan)

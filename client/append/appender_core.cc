@@ -1,16 +1,37 @@
 #include "client/append/appender_core.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <limits>
 #include <utility>
 
-#include "client/append/sealed_outcome.h"
+#include "client/append/append_batches.h"
 #include "client/append_errors.h"
 #include "common/planted.h"
+#include "common/status.h"
 #include "common/str_cat.h"
+#include "proto/types.pb.h"
 
 namespace appendfs {
 namespace {
+
+// Returns the outcome of a pending batch after its file was sealed. `accepted` lists the client's
+// last batches in the file; a batch that is newer or different is not in it and fails with
+// `sealed`.
+absl::StatusOr<FileOffset> OutcomeInSealedFile(const AppendBatches::Batch& batch,
+                                               const v1::ClientMemory& accepted,
+                                               const absl::Status& sealed) {
+  if (!batch.sent() || accepted.outcomes().empty()) return sealed;
+  if (batch.spooled && batch.sequence.value() < accepted.outcomes(0).sequence())
+    return MakeError(v1::SEQUENCE_FORGOTTEN, "later batches are already in the file");
+  // A missing length or checksum cannot contradict the sequence number.
+  for (const v1::ClientMemory::Outcome& one : accepted.outcomes())
+    if (one.sequence() == batch.sequence.value() &&
+        (one.length() == 0 || one.length() == batch.size()) &&
+        (!one.has_crc32c() || one.crc32c() == batch.crc32c))
+      return FileOffset(one.offset());
+  return sealed;
+}
 
 // Returns the delay before the next OpenTail request, which grows exponentially with `failures`.
 Duration RetryDelay(int failures) {
@@ -23,6 +44,31 @@ constexpr int kMaxDenials = 3;  // after this many denials in a row, a new grant
 constexpr Duration kSpoolFlushDelay = std::chrono::milliseconds(50);
 
 }  // namespace
+
+bool SendPolicy::MaySend(const Batch& batch, const AppendBatches& queue, bool end_known,
+                         Duration now) const {
+  const int in_flight = queue.in_flight();
+  if (in_flight == 0)
+    // A single record is sent immediately. A stream of records is batched first, because each batch
+    // costs the whole cluster a round of messages and syncs.
+    return batch.closed || queue.awaited() || now >= next_small_ ||
+           batch.size() >= options_.small_batch_bytes;
+  const uint64_t window = end_known ? options_.window_bytes : options_.batch_bytes;
+  if (in_flight >= options_.window_batches || queue.in_flight_bytes() + batch.size() > window)
+    return false;
+  if (batch.closed) return true;
+  if (queue.awaited() && in_flight < options_.eager_batches) return true;
+  // The more batches are in flight, the larger the next one must be.
+  uint64_t full =
+      std::min(options_.small_batch_bytes << std::min(in_flight - 1, 4), options_.batch_bytes);
+  return batch.size() >= full;
+}
+
+bool SendPolicy::IsAwaited(const Batch& batch, const AppendBatches& queue) const {
+  // A writer that flushed the previous batch is probably about to flush this one.
+  return queue.awaited() || next_small_ == Duration::zero() ||
+         batch.size() >= options_.small_batch_bytes;
+}
 
 // Returns true if this is the first record that needs a new chunk. A chunk accepts a batch either
 // whole or not at all, so this record must not share a batch with records that still fit.

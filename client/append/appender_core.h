@@ -9,9 +9,7 @@
 #include "client/append/append_batches.h"
 #include "client/append/append_completion.h"
 #include "client/append/appender_options.h"
-#include "client/append/chunk_space_estimate.h"
 #include "client/append/flush_callback.h"
-#include "client/append/send_policy.h"
 #include "client/append_queue.h"
 #include "client/append_types.h"
 #include "client/spool/spill_policy.h"
@@ -19,6 +17,79 @@
 #include "common/status.h"
 
 namespace appendfs {
+
+// Decides when an AppenderCore sends its next batch. It limits the batches and bytes in flight (the
+// send window), and delays small batches so that they can grow, as Nagle's algorithm does. Not
+// thread-safe.
+class SendPolicy {
+ public:
+  using Batch = AppendBatches::Batch;
+
+  explicit SendPolicy(const AppenderOptions& options) : options_(options) {}
+
+  // Returns true if `batch`, which is in `queue`, may be sent now. `end_known` is
+  // ChunkSpaceEstimate::end_known(); while it is false, the window is the size of one batch.
+  bool MaySend(const Batch& batch, const AppendBatches& queue, bool end_known, Duration now) const;
+  // Returns true if a writer is probably waiting for `batch`. Call it before OnSent().
+  bool IsAwaited(const Batch& batch, const AppendBatches& queue) const;
+
+  void OnSent(Duration now) { next_small_ = now + options_.small_batch_interval; }
+  // A writer that flushes is not streaming, so its next batch is not delayed.
+  void OnFlush() { next_small_ = Duration::zero(); }
+
+  // Returns the earliest time for the next small batch that no caller awaits.
+  Duration next_small_batch_at() const { return next_small_; }
+
+ private:
+  const AppenderOptions options_;
+  Duration next_small_{};
+};
+
+// Estimates the size of a file from the outcomes of this client's appends, and from that the free
+// space in its last chunk. Other clients may append too, so only the primary knows for certain.
+// Owned by an AppenderCore.
+class ChunkSpaceEstimate {
+ public:
+  // Sets the initial file size. nullopt means that the last chunk is open for appends, and the
+  // first outcome will show the size.
+  void BeginAt(std::optional<uint64_t> end) {
+    end_ = end.value_or(0);
+    end_known_ = end.has_value();
+  }
+  void OnTail(const AppendTail& tail) {
+    // A new chunk starts at the true end of the file, which is lower than our estimate if an
+    // operator has discarded data.
+    const bool later = chunk_ && chunk_ != tail.handle;
+    end_ = later ? tail.begins_at : std::max(end_, tail.begins_at);
+    chunk_ = tail.handle;
+    begins_at_ = tail.begins_at;
+    full_at_ = tail.file_bytes;
+  }
+  void OnAppended(uint64_t end) {
+    end_ = std::max(end_, end);
+    end_known_ = true;
+  }
+
+  // Returns true if the estimated file size is accurate to about one batch.
+  bool end_known() const { return end_known_; }
+  uint64_t capacity() const { return full_at_ - begins_at_; }
+  // Returns true if no data is known to be in the chunk.
+  bool unknown() const { return end_ <= begins_at_; }
+  // Returns the space that remains after `bytes` more, for a file known to have `file_bytes`.
+  uint64_t FreeAfter(uint64_t bytes, uint64_t file_bytes = 0) const {
+    return full_at_ - std::min(full_at_, std::max(end_, file_bytes) + bytes);
+  }
+  // Returns true if the `queued` bytes fit into the chunk, but a further record does not.
+  bool EndsBefore(uint64_t record_bytes, uint64_t queued) const {
+    return end_ + queued <= full_at_ && record_bytes > FreeAfter(queued);
+  }
+
+ private:
+  uint64_t end_ = 0;  // estimated file size
+  bool end_known_ = true;
+  ChunkHandle chunk_;  // the current tail, or the last one
+  uint64_t begins_at_ = 0, full_at_ = 0;
+};
 
 // The append state machine of one file, which implements the exactly-once rules. It turns records
 // into batches, and outcomes into completions. It has no threads, I/O or clock: an adapter

@@ -6,6 +6,4 @@ client_append_sources = files(
   'appender.cc',
   'appender_core.cc',
   'append_coalescer.cc',
-  'queue_space_waiter.cc',
-  'send_policy.cc',
   'spool_waiters.cc')

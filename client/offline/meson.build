@@ -2,7 +2,6 @@
 client_offline_sources = files(
   'connect_offline.cc',
   'known_names.cc',
-  'name_table.cc',
   'offline_client.cc',
   'offline_file.cc',
   'offline_format.cc',

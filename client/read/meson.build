@@ -6,7 +6,6 @@ client_read_sources = files(
   'record_reader.cc',
   'replica_order.cc',
   'replica_reader.cc',
-  'hedge_policy.cc',
   'time_index_reader.cc',
   'time_range.cc',
   'time_search.cc',

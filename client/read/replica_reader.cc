@@ -22,6 +22,8 @@ constexpr Duration kCatchUpDelay = std::chrono::milliseconds(10);
 constexpr Duration kReportAgain = std::chrono::seconds(1);
 // A connection closes asynchronously, so a cancellation can fail reads that start this much later.
 constexpr Duration kMaxCancelDelay = std::chrono::seconds(1);
+constexpr int kRoundTrips = 3;    // a response is not late within this many round trips
+constexpr int kRttSmoothing = 8;  // the RTT estimate rises by 1/8 of the difference per sample
 
 absl::Status Verify(const ReadReply& reply, const std::string& address) {
   if (Crc32c(reply.payload.view()) == reply.crc32c) return absl::OkStatus();
@@ -30,6 +32,30 @@ absl::Status Verify(const ReadReply& reply, const std::string& address) {
 }
 
 }  // namespace
+
+void HedgePolicy::OnAnswer(ServerId server, Duration sent, bool alone, Duration now) {
+  ServerStats& stats = servers_[server];
+  stats.last_sent = std::max(stats.last_sent, sent);
+  if (!alone) return;
+  const Duration took = now - sent;
+  if (stats.rtt == Duration::zero() || took < stats.rtt)
+    stats.rtt = took;
+  else
+    stats.rtt += (took - stats.rtt) / kRttSmoothing;
+}
+
+Duration HedgePolicy::StalledSince(ServerId server, Duration sent, Duration last_received) const {
+  const auto found = servers_.find(server);
+  const bool overtaken =
+      found != servers_.end() && found->second.last_sent > sent + Timeout(server);
+  return overtaken ? sent : std::max(sent, last_received);
+}
+
+Duration HedgePolicy::Timeout(ServerId server) const {
+  const auto found = servers_.find(server);
+  if (found == servers_.end()) return kMinHedgeDelay;
+  return std::max(kMinHedgeDelay, kRoundTrips * found->second.rtt);
+}
 
 // The read of one piece, across its attempts on different replicas.
 struct ReplicaReader::PieceRead {

@@ -3,17 +3,132 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <random>
 #include <set>
+#include <string>
+#include <string_view>
 #include <utility>
 
+#include "client/spool/journal_format.h"
 #include "client/spool/provisional_inode.h"
-#include "client/spool/segment_reader.h"
+#include "common/os/file_system.h"
+#include "common/status.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {
+namespace {
+
+constexpr uint64_t kSegmentReadBytes = 1 << 20;  // bytes per read when searching for a record
+
+// Finds the records in a possibly corrupt segment of a spool's journal. Unreadable bytes are
+// returned as zeros, so they fail their checksum. Used by one thread, while the segment is not
+// being written.
+class SegmentReader {
+ public:
+  SegmentReader(const LocalFile& file, uint64_t size) : file_(file), size_(size) {}
+
+  // Returns the bytes, or fewer at the end of the segment. The view is valid until the next read.
+  std::string_view Read(uint64_t offset, uint64_t length);
+  // Returns the record at `offset`, or nullopt if it is corrupt or incomplete.
+  std::optional<spool_format::Record> ReadRecord(uint64_t offset);
+  // Returns the offset of the next write, or the segment's size if there is none. If no write
+  // marker has been read yet, returns the offset of the next valid record instead.
+  uint64_t FindNext(uint64_t from);
+  // Returns the offset of the last write, or 0 if none is known to begin after `from`.
+  uint64_t FindLastWrite(uint64_t from);
+  // failure() returns the first read error, if any. FailsAgain retries that read.
+  const absl::Status& failure() const { return failure_; }
+  bool FailsAgain() const;
+
+ private:
+  std::optional<spool_format::Record> Decode(std::string_view header, uint64_t offset) const;
+  // Returns true if `header` is the mark that begins a write of this segment.
+  bool IsWrite(std::string_view header, uint64_t offset) const;
+
+  const LocalFile& file_;
+  const uint64_t size_;
+  std::string bytes_;
+  std::optional<Sequence> segment_tag_;  // the random tag in this segment's write markers
+  absl::Status failure_;
+  uint64_t failed_at_ = 0, failed_bytes_ = 0;
+};
+
+using spool_format::kRecordHeaderBytes;
+
+std::string_view SegmentReader::Read(uint64_t offset, uint64_t length) {
+  constexpr uint64_t kPartBytes = 4096;  // the most data lost to one bad sector
+  length = offset < size_ ? std::min(length, size_ - offset) : 0;
+  bytes_.assign(length, '\0');
+  if (file_.Read(offset, bytes_.data(), length).ok()) return bytes_;
+  for (uint64_t at = 0; at < length;) {
+    const uint64_t part = std::min(kPartBytes - (offset + at) % kPartBytes, length - at);
+    const absl::Status status = file_.Read(offset + at, bytes_.data() + at, part).status();
+    if (!status.ok() && failure_.ok()) {
+      failure_ = status;
+      failed_at_ = offset + at;
+      failed_bytes_ = part;
+    }
+    at += part;
+  }
+  return bytes_;
+}
+
+bool SegmentReader::FailsAgain() const {
+  std::string bytes(failed_bytes_, '\0');
+  return !file_.Read(failed_at_, bytes.data(), bytes.size()).ok();
+}
+
+std::optional<spool_format::Record> SegmentReader::Decode(std::string_view header,
+                                                          uint64_t offset) const {
+  auto record = spool_format::Decode(header);
+  if (record && offset + kRecordHeaderBytes + record->bytes > size_) record.reset();
+  return record;
+}
+
+std::optional<spool_format::Record> SegmentReader::ReadRecord(uint64_t offset) {
+  const auto record = Decode(Read(offset, kRecordHeaderBytes), offset);
+  if (record && spool_format::BeginsWrite(*record) && !segment_tag_)
+    segment_tag_ = record->sequence;
+  return record;
+}
+
+bool SegmentReader::IsWrite(std::string_view header, uint64_t offset) const {
+  const auto record = Decode(header, offset);
+  return record && spool_format::BeginsWrite(*record) && record->sequence == segment_tag_;
+}
+
+uint64_t SegmentReader::FindNext(uint64_t from) {
+  while (from + kRecordHeaderBytes <= size_) {
+    const std::string_view piece = Read(from, kSegmentReadBytes);
+    const size_t offsets = piece.size() - kRecordHeaderBytes + 1;
+    for (size_t i = 0; i < offsets; ++i) {
+      const std::string_view header = piece.substr(i, kRecordHeaderBytes);
+      if (segment_tag_ ? IsWrite(header, from + i) : Decode(header, from + i).has_value())
+        return from + i;
+    }
+    from += offsets;
+  }
+  return size_;
+}
+
+uint64_t SegmentReader::FindLastWrite(uint64_t from) {
+  uint64_t last = 0;
+  if (!segment_tag_) return last;
+  for (uint64_t end = size_; end > from && last == 0;) {
+    const uint64_t begin = end - std::min(end - from, kSegmentReadBytes);
+    // Include headers that begin in this range and end after it.
+    const std::string_view piece = Read(begin, end - begin + kRecordHeaderBytes - 1);
+    for (size_t i = 0; i + kRecordHeaderBytes <= piece.size(); ++i)
+      if (IsWrite(piece.substr(i, kRecordHeaderBytes), begin + i)) last = begin + i;
+    end = begin;
+  }
+  return last;
+}
+
+}  // namespace
 
 using spool_format::kRecordHeaderBytes;
 using spool_format::kSegmentHeaderBytes;

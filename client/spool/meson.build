@@ -5,7 +5,6 @@ client_spool_sources = files(
   'journal.cc',
   'journal_format.cc',
   'dead_letter_files.cc',
-  'segment_reader.cc',
   'spool.cc',
   'spool_core.cc',
   'spool_file_system.cc',

@@ -12,7 +12,6 @@ common_config = declare_dependency(link_with: common_config_lib, dependencies: c
 # may depend on `program`, because it brings in wait_clock_lib.
 program_lib = static_library('appendfs_program',
   'config_file.cc',
-  'escaped_output.cc',
   'log_level.cc',
   'option_values.cc',
   'program.cc',

@@ -3,12 +3,18 @@
 #include <glog/logging.h>
 #include <prometheus/collectable.h>
 #include <prometheus/text_serializer.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <charconv>
+#include <filesystem>
+#include <fstream>
 #include <iterator>
+#include <limits>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -16,8 +22,8 @@
 #include "absl/synchronization/mutex.h"
 #include "common/escape.h"
 #include "common/http/allowed_hosts.h"
+#include "common/http/families.h"
 #include "common/http/http_listener.h"
-#include "common/http/process_metrics.h"
 #include "common/os/listen_sockets.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
@@ -33,6 +39,53 @@ constexpr int kKeepAliveSeconds = 1;  // keep-alive timeout; shutdown may wait t
 constexpr size_t kMaxRequestBytes = 64 << 10;
 constexpr char kText[] = "text/plain; charset=utf-8";
 constexpr char kPrometheusText[] = "text/plain; version=0.0.4; charset=utf-8";
+
+// Exports the process's CPU, memory and descriptor usage under the standard Prometheus names, and
+// the program's version. The values are read from the kernel at scrape time.
+class ProcessMetrics final : public prometheus::Collectable {
+ public:
+  explicit ProcessMetrics(std::string version) : version_(std::move(version)) {}
+  std::vector<prometheus::MetricFamily> Collect() const override;
+
+ private:
+  const std::string version_;
+};
+
+double Seconds(const timeval& time) {
+  return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
+}
+
+size_t OpenDescriptors() {
+  std::error_code error;
+  std::filesystem::directory_iterator all("/proc/self/fd", error);
+  return error ? 0 : static_cast<size_t>(std::distance(begin(all), end(all)));
+}
+
+std::vector<prometheus::MetricFamily> ProcessMetrics::Collect() const {
+  std::vector<prometheus::MetricFamily> all;
+  rusage used{};
+  getrusage(RUSAGE_SELF, &used);
+  all.push_back(CounterFamily("process_cpu_seconds_total", "User and system CPU time spent.",
+                              Seconds(used.ru_utime) + Seconds(used.ru_stime)));
+  uint64_t virtual_pages = 0, resident_pages = 0;
+  std::ifstream("/proc/self/statm") >> virtual_pages >> resident_pages;
+  const auto page_bytes = static_cast<double>(sysconf(_SC_PAGESIZE));
+  all.push_back(GaugeFamily("process_virtual_memory_bytes", "Virtual memory.",
+                            static_cast<double>(virtual_pages) * page_bytes));
+  all.push_back(GaugeFamily("process_resident_memory_bytes", "Resident memory.",
+                            static_cast<double>(resident_pages) * page_bytes));
+  all.push_back(GaugeFamily("process_open_fds", "Open file descriptors.",
+                            static_cast<double>(OpenDescriptors())));
+  rlimit limit{};
+  getrlimit(RLIMIT_NOFILE, &limit);
+  all.push_back(GaugeFamily("process_max_fds", "Maximum number of open file descriptors.",
+                            static_cast<double>(limit.rlim_cur)));
+  prometheus::MetricFamily build =
+      GaugeFamily("appendfs_build_info", "Always 1; the version is the label's value.", 1);
+  build.metric.front().label.push_back({"version", version_});
+  all.push_back(std::move(build));
+  return all;
+}
 
 std::optional<int> PortOf(const std::string& address) {
   const size_t colon = address.rfind(':');

@@ -2,7 +2,6 @@
 http_lib = static_library('appendfs_http',
   'http_server.cc',
   'allowed_hosts.cc',
-  'process_metrics.cc',
   'rpc_metrics.cc',
   'http_listener.cc',
   'loopback_server.cc',

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -15,13 +17,113 @@
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/link/frame_link.h"
-#include "common/link/length_invalidations.h"
-#include "common/link/master_invalidations.h"
 #include "proto/chunkserver.pb.h"
 #include "proto/master_calls.pb.h"
 #include "proto/masters.pb.h"
 
 namespace appendfs {
+
+// Handles the master's invalidations on a call link, and tracks the lease under which the client
+// may use its metadata cache (docs/design/caching.md). Called by the link; lease_expiry may be
+// called from any thread.
+class MasterInvalidations {
+ public:
+  // Callbacks run on the link's thread and must not block.
+  class Listener {
+   public:
+    virtual ~Listener() = default;
+    // OnChanged runs before any later response is delivered. The master waits for `ack`, which may
+    // be called from any thread, but must be called in the order of the invalidations.
+    using AckCallback = absl::AnyInvocable<void() &&>;
+    virtual void OnChanged(const v1::Changed& changed, AckCallback ack) = 0;
+    // The master granted no lease for the next response, so it must not be cached.
+    virtual void OnRefused() = 0;
+    // A response arrived after its call had timed out. It may report a mutation, and the master
+    // sends no invalidation to the client that made the mutation.
+    virtual void OnLateResponse() = 0;
+    // The connection has closed, and all its watches are lost.
+    virtual void OnLost() = 0;
+  };
+
+  // Call this before the first request. `listener` must stay alive until the link's Stop has
+  // returned.
+  void Listen(Listener* listener) { listener_ = listener; }
+  // Returns the time (BootClock) until which metadata watched over the current connection is valid.
+  Duration lease_expiry() const { return Duration(lease_expiry_.load()); }
+
+  static bool IsInvalidation(const v1::MasterAnswer& message) { return message.has_changed(); }
+  // Notifies the listener, which acknowledges through `send`. `send` sends a one-way message and
+  // may be called from any thread.
+  template <class Send>
+  void OnInvalidation(const v1::MasterAnswer& message, Send send) {
+    auto ack = [send = std::move(send), number = message.changed().number()] {
+      v1::MasterCall call;
+      call.set_heard(number);
+      send(std::move(call));
+    };
+    if (listener_ == nullptr) return ack();
+    listener_->OnChanged(message.changed(), std::move(ack));
+  }
+  // Extends the lease. Called before a response is delivered to its caller. `sent` is when the
+  // request was sent (BootClock), or nullopt if the caller no longer waits.
+  void OnAnswer(const v1::MasterAnswer& answer, std::optional<Duration> sent) {
+    if (sent && answer.watched_ms() > 0) {
+      const Duration until = *sent + std::chrono::milliseconds(answer.watched_ms());
+      lease_expiry_.store(std::max(lease_expiry_.load(), until.count()));
+    }
+    if (listener_ == nullptr) return;
+    if (!sent) listener_->OnLateResponse();
+    if (answer.watched_ms() == 0) listener_->OnRefused();
+  }
+  // Must be called before any message of the next connection is handled.
+  void OnBroken() {
+    lease_expiry_.store(0);
+    if (listener_ != nullptr) listener_->OnLost();
+  }
+  void OnStopped() { lease_expiry_.store(0); }
+
+ private:
+  Listener* listener_ = nullptr;
+  std::atomic<int64_t> lease_expiry_{0};
+};
+
+// Handles a chunkserver's invalidations on a call link. They report that the lengths of watched
+// chunks have changed. Called by the link.
+class LengthInvalidations {
+ public:
+  // Callbacks run on the link's thread, in order with the responses, and must not block.
+  class Listener {
+   public:
+    virtual ~Listener() = default;
+    // The older lengths must be out of use when this returns, because the appends are then
+    // acknowledged.
+    virtual void OnChanged(const v1::LengthsChanged& changed) = 0;
+    // The connection has closed, and all its watches are lost. Called with the link's mutex held.
+    virtual void OnLost() = 0;
+  };
+
+  // Call this before the first request. `listener` must stay alive until the link's Stop has
+  // returned.
+  void Listen(Listener* listener) { listener_ = listener; }
+
+  static bool IsInvalidation(const v1::DataAnswer& message) { return message.has_changed(); }
+  // Notifies the listener, then acknowledges through `send`, which sends a one-way message.
+  template <class Send>
+  void OnInvalidation(const v1::DataAnswer& message, Send send) {
+    if (listener_ != nullptr) listener_->OnChanged(message.changed());
+    v1::DataCall call;
+    call.set_heard(message.changed().number());
+    send(std::move(call));
+  }
+  void OnAnswer(const v1::DataAnswer&, std::optional<Duration>) {}
+  void OnBroken() {
+    if (listener_ != nullptr) listener_->OnLost();
+  }
+  void OnStopped() {}
+
+ private:
+  Listener* listener_ = nullptr;
+};
 
 // The invalidation handler for protocols in which the server sends only responses.
 class NoInvalidations {

@@ -14,7 +14,6 @@ links_lib = static_library('appendfs_links',
   'live_links.cc',
   'resolver.cc',
   'shared_port.cc',
-  'pending_connection.cc',
   'tcp_link.cc',
   include_directories: root,
   dependencies: [security, glog, asio])

@@ -3,27 +3,38 @@
 #include <glog/logging.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
-
-#include <algorithm>
+#include <asio/io_context.hpp>
 #include <asio/ip/tcp.hpp>
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
+
+#include <algorithm>
+#include <array>
 #include <atomic>
+#include <cerrno>
 #include <chrono>
 #include <memory>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "common/clock.h"
+#include "common/link/connect_timeouts.h"
+#include "common/link/frame.h"
 #include "common/link/handshake.h"
-#include "common/link/pending_connection.h"
+#include "common/link/io_threads.h"
 #include "common/link/tcp_link.h"
 #include "common/os/listen_sockets.h"
 #include "common/security/access.h"
 #include "common/security/credentials.h"
 #include "common/security/tls_client_hello.h"
+#include "common/security/tls_session.h"
+#include "common/status.h"
 #include "common/str_cat.h"
+#include "proto/security.pb.h"
 
 namespace appendfs {
 namespace {
@@ -43,6 +54,107 @@ constexpr auto kAcceptRetryDelay =
     std::chrono::milliseconds(100);  // the pause after a failed accept, such as EMFILE
 // The initial and maximum interval for polling an incomplete ClientHello.
 constexpr std::chrono::milliseconds kFirstHelloPause{1}, kMaxHelloPause{200};
+
+// An accepted connection that has not yet identified its protocol or authenticated. All methods
+// except Stop must be called on the thread of its context.
+class PendingConnection final : public IoThreads::User,
+                                public std::enable_shared_from_this<PendingConnection> {
+ public:
+  // `accepted` must be a non-blocking socket that belongs to `io_context`.
+  PendingConnection(asio::io_context& io_context, asio::ip::tcp::socket accepted);
+
+  // Closes the connection after the handshake timeout for the peer's host, and raises that timeout
+  // if it expires. Calling it again replaces the previous deadline. Returns the timeout.
+  Duration SetDeadline(const std::shared_ptr<ConnectTimeouts>& timeouts);
+  void Close();
+  // Cancels the timers, so that the caller can take over the socket.
+  void CancelTimers();
+  // Sends the reason for the refusal, in a frame that every kind of link understands, and closes
+  // the connection. `tls` is the established session, or null for plaintext.
+  void Refuse(const absl::Status& why, TlsSession* tls);
+  // Sends these bytes, which must fit in the socket's send buffer, and closes the connection.
+  void SendAndClose(std::string_view bytes);
+  void Stop() override;
+
+  asio::io_context& context;
+  asio::ip::tcp::socket socket;
+  asio::steady_timer timer;  // a spare timer for the code that handles the connection
+
+ private:
+  void DrainUntilClosed();
+
+  asio::steady_timer deadline_timer_;
+};
+
+PendingConnection::PendingConnection(asio::io_context& io_context, asio::ip::tcp::socket accepted)
+    : context(io_context),
+      socket(std::move(accepted)),
+      timer(io_context),
+      deadline_timer_(io_context) {}
+
+Duration PendingConnection::SetDeadline(const std::shared_ptr<ConnectTimeouts>& timeouts) {
+  asio::error_code unknown;
+  const std::string host = socket.remote_endpoint(unknown).address().to_string();
+  const Duration timeout = timeouts->Handshake(host);
+  deadline_timer_.expires_after(timeout);  // rearming the timer cancels the previous timeout
+  deadline_timer_.async_wait(
+      [self = shared_from_this(), timeouts, host, timeout](const asio::error_code& cancelled) {
+        if (cancelled || !self->socket.is_open()) return;
+        timeouts->OnHandshakeTimeout(host, timeout);
+        self->Close();
+      });
+  return timeout;
+}
+
+void PendingConnection::Close() {
+  asio::error_code ignored;
+  socket.close(ignored);
+  CancelTimers();
+}
+
+void PendingConnection::CancelTimers() {
+  timer.cancel();
+  deadline_timer_.cancel();
+}
+
+void PendingConnection::Stop() {
+  asio::post(context, [self = shared_from_this()] { self->Close(); });
+}
+
+void PendingConnection::Refuse(const absl::Status& why, TlsSession* tls) {
+  v1::JoinAnswer answer;  // `refusal` has the same field number in the responses of all link kinds
+  *answer.mutable_refusal() = ToProto(why);
+  std::string frame = FrameHead(answer, 0);
+  if (tls != nullptr) {
+    const iovec plain = {frame.data(), frame.size()};
+    if (!tls->Seal({&plain, 1})) return Close();
+    tls->Close();
+    frame = tls->Unsent();
+  }
+  SendAndClose(frame);
+}
+
+void PendingConnection::SendAndClose(std::string_view bytes) {
+  if (::send(socket.native_handle(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT) !=
+      static_cast<ssize_t>(bytes.size()))
+    return Close();
+  ::shutdown(socket.native_handle(), SHUT_WR);
+  DrainUntilClosed();
+}
+
+// Discards input until the peer closes. Closing a socket with unread data would send a reset, and
+// the peer could lose the reply.
+void PendingConnection::DrainUntilClosed() {
+  socket.async_wait(
+      asio::ip::tcp::socket::wait_read, [self = shared_from_this()](const asio::error_code& error) {
+        std::array<char, 16u << 10> unread;
+        if (error || !self->socket.is_open()) return;
+        const ssize_t got =
+            ::recv(self->socket.native_handle(), unread.data(), unread.size(), MSG_DONTWAIT);
+        if (got == 0 || (got < 0 && errno != EAGAIN)) return self->Close();
+        self->DrainUntilClosed();
+      });
+}
 
 tcp ProtocolOf(const UniqueFd& socket) {
   tcp::endpoint local;

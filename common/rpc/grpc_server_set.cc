@@ -1,11 +1,18 @@
 #include "common/rpc/grpc_server_set.h"
 
 #include <glog/logging.h>
+#include <grpcpp/security/auth_metadata_processor.h>
 #include <unistd.h>
 
+#include <memory>
+#include <string>
 #include <utility>
 
-#include "common/rpc/rpc_authorizer.h"
+#include "common/rpc/peer.h"
+#include "common/security/access.h"
+#include "common/security/audit.h"
+#include "common/security/credentials.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
@@ -20,6 +27,41 @@ constexpr int kRejectedConnectionAgeMs = 5'000;
 // duration. Then clients must reconnect, and running calls get the second duration to finish.
 constexpr Duration kOldKeyGracePeriod = std::chrono::minutes(2);
 constexpr Duration kMaxCallDuration = std::chrono::minutes(10);
+
+// Authorizes each gRPC call that arrives over TLS. The caller must have a valid identity of this
+// cluster, and common/security/access.h must allow the method for its role.
+class RpcAuthorizer final : public grpc::AuthMetadataProcessor {
+ public:
+  // `audit` may be null. Otherwise it must outlive this object.
+  RpcAuthorizer(std::shared_ptr<const Credentials> credentials, Audit* audit)
+      : credentials_(std::move(credentials)), audit_(audit) {}
+
+  bool IsBlocking() const override { return false; }
+  grpc::Status Process(const InputMetadata& metadata, grpc::AuthContext* caller,
+                       OutputMetadata* consumed, OutputMetadata* response) override;
+
+ private:
+  const std::shared_ptr<const Credentials> credentials_;
+  Audit* const audit_;
+};
+
+grpc::Status RpcAuthorizer::Process(const InputMetadata& metadata, grpc::AuthContext* caller,
+                                    OutputMetadata*, OutputMetadata*) {
+  const auto path = metadata.find(":path");
+  const std::string method =
+      path == metadata.end() ? "" : std::string(path->second.data(), path->second.size());
+  const absl::StatusOr<Subject> subject = CertifiedPeer(*caller);
+  absl::Status allowed = subject.status();
+  if (allowed.ok()) allowed = credentials_->Check(*subject);
+  if (allowed.ok()) allowed = MayCall(method, *subject);
+  if (allowed.ok()) return grpc::Status::OK;
+  if (audit_)
+    audit_->Refused({.identity = subject.ok() ? NameOf(*subject) : "",
+                     .act = AuditActionOf(method),
+                     .result = allowed});
+  // gRPC forwards only the code and the message from here, not the error details.
+  return {grpc::StatusCode::PERMISSION_DENIED, std::string(FromAbsl(allowed.message()))};
+}
 
 }  // namespace
 

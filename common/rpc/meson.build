@@ -1,11 +1,9 @@
 # gRPC servers and channels.
 rpc_lib = static_library('appendfs_rpc',
   'acceptor.cc',
-  'auditor.cc',
   'channel.cc',
   'connection_server.cc',
   'grpc_server_set.cc',
-  'rpc_authorizer.cc',
   'interceptors.cc',
   'reconnecting_channel.cc',
   'peer.cc',

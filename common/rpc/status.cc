@@ -54,7 +54,7 @@ absl::Status FromGrpc(const grpc::Status& status, std::string_view peer) {
   if (!status.error_details().empty() && error.ParseFromString(status.error_details()) &&
       error.reason() != v1::REASON_UNSPECIFIED)
     return FromProto(error);
-  // The call was refused before it reached a service (common/rpc/rpc_authorizer.h).
+  // The call was refused before it reached a service (common/rpc/grpc_server_set.cc).
   if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED)
     return MakeError(v1::ACCESS_DENIED, status.error_message());
   if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&

@@ -1,14 +1,30 @@
 #pragma once
 
+#include <cstddef>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "common/search/line_pattern.h"
-#include "common/search/substring_finder.h"
 
 namespace appendfs {
+
+// Finds a substring of at least two bytes in long texts with SIMD instructions, ignoring the case
+// of ASCII letters.
+class SubstringFinder {
+ public:
+  explicit SubstringFinder(std::string_view needle);
+
+  // Returns the position of the first occurrence at or after `from`, or npos.
+  size_t Find(std::string_view text, size_t from) const;
+
+ private:
+  bool IsAt(const char* position) const;
+
+  std::string needle_;  // the substring to find, in lower case
+};
 
 // Finds the lines of a text that match a pattern, or with `invert` those that do not. If every
 // match must contain certain substrings, it runs the regular expression only on lines that contain

@@ -2,7 +2,6 @@
 line_search_lib = static_library('appendfs_line_search',
   'line_finder.cc',
   'line_pattern.cc',
-  'substring_finder.cc',
   include_directories: root,
   dependencies: [common, re2])
 line_search = declare_dependency(link_with: line_search_lib, dependencies: common)

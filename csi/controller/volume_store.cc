@@ -1,18 +1,23 @@
 #include "csi/controller/volume_store.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "cli/support/master_admin_client.h"
 #include "cli/support/paths.h"
+#include "client/appendfs.h"
+#include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "csi/base/names.h"
 #include "csi/controller/admin_connection.h"
 #include "csi/controller/attachments.h"
-#include "csi/controller/remove_tree.h"
-#include "csi/controller/volume_rules.h"
+#include "csi/controller/volume_parameters.h"
 
 namespace appendfs::csi {
 namespace {
@@ -20,6 +25,162 @@ namespace {
 constexpr std::string_view kRecordPrefix = "v1;";
 constexpr uint64_t kDefaultCapacityBytes = uint64_t{1} << 30;
 constexpr uint32_t kDefaultOwner = 1000;
+
+using EntryVisitor =
+    absl::FunctionRef<absl::Status(InodeId parent, const DirectoryEntry&, const std::string& path)>;
+
+absl::Status ApplyExpiry(const cli::MasterAdminClient& admin, const std::string& path,
+                         uint64_t after_seconds, uint64_t above_bytes) {
+  if (after_seconds == 0 && above_bytes == 0) return absl::OkStatus();
+  v1::SetExpiryRequest request;
+  request.set_path(path);
+  request.set_after_seconds(after_seconds);
+  request.set_above_bytes(above_bytes);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::SetExpiryResponse response, admin.Call(request));
+  if (response.applied()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      StrCat(path, " already has files that would expire: move them out of the new volume"));
+}
+
+absl::Status RaiseExpiryLimit(const cli::MasterAdminClient& admin, const std::string& path,
+                              uint64_t old_bytes, uint64_t new_bytes) {
+  if (new_bytes <= old_bytes) return absl::OkStatus();
+  v1::ListExpiryRequest list;
+  list.set_path(path);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ListExpiryResponse rules, admin.Call(list));
+  for (const v1::ExpiryInfo& rule : rules.directories()) {
+    // Keep a limit that an operator has changed.
+    if (rule.path() != path || rule.above_bytes() != old_bytes) continue;
+    // Setting a rule would resume it, which is the operator's decision after a restore.
+    if (rule.state() == v1::ExpiryInfo::PAUSED)
+      return absl::FailedPreconditionError(StrCat(path, ": ", rule.problem()));
+    v1::SetExpiryRequest request;
+    request.set_path(path);
+    request.set_above_bytes(new_bytes);
+    request.set_confirmed(true);  // a higher limit removes only files that were already due
+    return admin.Call(request).status();
+  }
+  return absl::OkStatus();
+}
+
+// Returns the byte quota of the directory itself, or 0 if it has none.
+absl::StatusOr<uint64_t> GetCapacity(const cli::MasterAdminClient& admin, const std::string& path) {
+  v1::ListQuotasRequest request;
+  request.set_path(path);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ListQuotasResponse response, admin.Call(request));
+  for (const v1::QuotaInfo& quota : response.quotas())
+    if (quota.path() == path) return quota.max_bytes();
+  return 0;
+}
+
+// Sets all rules of a new volume.
+absl::Status ApplyRules(const cli::MasterAdminClient& admin, const std::string& path,
+                        const VolumeParameters& parameters, uint64_t capacity_bytes) {
+  APPENDFS_RETURN_IF_ERROR(ApplyExpiry(admin, path, parameters.expire_after_seconds,
+                                       parameters.ExpireAboveBytes(capacity_bytes)));
+  if (parameters.archive.has_value()) {
+    v1::SetArchiveRuleRequest archive;
+    archive.set_exempt(!*parameters.archive);
+    archive.set_path(path);
+    archive.set_cold_after_seconds(parameters.cold_after_seconds);
+    APPENDFS_RETURN_IF_ERROR(admin.Call(archive).status());
+  }
+  // The controller cannot undo retention, so it follows the rules that the cluster may refuse.
+  if (parameters.retain_seconds != 0 || parameters.seal_after_seconds != 0) {
+    v1::SetRetentionRequest retention;
+    retention.set_path(path);
+    retention.set_keep_seconds(parameters.retain_seconds);
+    retention.set_seal_after_seconds(parameters.seal_after_seconds);
+    APPENDFS_RETURN_IF_ERROR(admin.Call(retention).status());
+  }
+  v1::SetQuotaRequest quota;
+  quota.set_path(path);
+  quota.set_max_bytes(capacity_bytes);
+  quota.set_max_files(parameters.max_files);
+  return admin.Call(quota).status();
+}
+
+// Raises the quota, and with it an expiry limit that is a percentage of the quota.
+absl::Status RaiseCapacity(const cli::MasterAdminClient& admin, const std::string& path,
+                           const VolumeParameters& parameters, uint64_t old_bytes,
+                           uint64_t new_bytes) {
+  APPENDFS_RETURN_IF_ERROR(RaiseExpiryLimit(admin, path, parameters.ExpireAboveBytes(old_bytes),
+                                            parameters.ExpireAboveBytes(new_bytes)));
+  v1::SetQuotaRequest quota;
+  quota.set_path(path);
+  quota.set_max_bytes(new_bytes);
+  return admin.Call(quota).status();
+}
+
+// Visits all entries below `root`, each directory after its contents. It does not recurse, because
+// pods control the depth of the tree.
+absl::Status WalkTree(Client& client, InodeId root, std::string path, EntryVisitor visit) {
+  constexpr uint32_t kPageEntries = 256;
+  struct Level {
+    InodeId inode;
+    DirectoryPage page;
+    size_t next = 0;
+  };
+  std::vector<Level> stack = {{.inode = root}};
+  while (true) {
+    Level& level = stack.back();
+    if (level.next < level.page.entries.size()) {
+      const DirectoryEntry& entry = level.page.entries[level.next];
+      path += "/" + entry.name;
+      if (entry.type == v1::DIRECTORY) {
+        stack.push_back({.inode = entry.inode});
+        continue;
+      }
+    } else if (!level.page.end) {
+      const std::string after = level.page.entries.empty() ? "" : level.page.entries.back().name;
+      APPENDFS_ASSIGN_OR_RETURN(level.page, client.ReadDirectory(level.inode, after, kPageEntries,
+                                                                 /*with_status=*/false));
+      level.next = 0;
+      continue;
+    } else {
+      stack.pop_back();
+      if (stack.empty()) return absl::OkStatus();
+    }
+    // An expiry rule may have removed the entry in the meantime.
+    Level& parent = stack.back();
+    APPENDFS_RETURN_IF_ERROR(
+        IgnoreMissing(visit(parent.inode, parent.page.entries[parent.next++], path)));
+    path.resize(path.rfind('/'));
+  }
+}
+
+absl::Status CheckNotRetained(const cli::MasterAdminClient& admin, const std::string& path) {
+  v1::GetRetentionRequest request;
+  request.set_path(path);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::GetRetentionResponse retention, admin.Call(request));
+  if (retention.file().left_seconds() == 0) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      StrCat(EscapeControls(path), " is retained for another ",
+             DurationToString(retention.file().left_seconds() * 1000),
+             ": the volume can be deleted when none of its files is retained"));
+}
+
+// Removes everything below `directory`, which is at `path`, without following symbolic links. If
+// retention protects any file there, removes nothing and returns FAILED_PRECONDITION.
+absl::Status RemoveContents(Client& client, const cli::MasterAdminClient& admin, InodeId directory,
+                            const std::string& path) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto rules, admin.Call(v1::GetRetentionRequest()));
+  const auto applies = [&](const v1::RetentionInfo& rule) {
+    return rule.keep_seconds() != 0 &&
+           (IsAtOrBelow(path, rule.path()) || IsAtOrBelow(rule.path(), path));
+  };
+  const auto check = [&](InodeId, const DirectoryEntry& entry, const std::string& file) {
+    return entry.type == v1::REGULAR ? CheckNotRetained(admin, file) : absl::OkStatus();
+  };
+  if (std::any_of(rules.directories().begin(), rules.directories().end(), applies))
+    APPENDFS_RETURN_IF_ERROR(WalkTree(client, directory, path, check));
+
+  const auto remove = [&](InodeId parent, const DirectoryEntry& entry, const std::string&) {
+    return entry.type == v1::DIRECTORY ? client.RemoveDirectory(parent, entry.name)
+                                       : client.Unlink(parent, entry.name);
+  };
+  return WalkTree(client, directory, path, remove);
+}
 
 std::string RecordDirectory(const std::string& id) {
   return cli::Join(cli::Split(id).parent, ".csi");

@@ -1,13 +1,20 @@
 // mount.appendfs: mounts an AppendFS namespace. Run directly or by mount(8).
+#include <fcntl.h>
 #include <glog/logging.h>
+#include <poll.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <syslog.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,20 +26,193 @@
 #include "client/offline/connect_offline.h"
 #include "common/config/program.h"
 #include "common/escape.h"
+#include "common/os/standard_descriptors.h"
 #include "common/os/systemd.h"
+#include "common/os/unique_fd.h"
+#include "common/status.h"
 #include "common/str_cat.h"
-#include "fuse/daemon/command_line.h"
-#include "fuse/daemon/daemon.h"
 #include "fuse/daemon/mount_process.h"
 #include "fuse/daemon/stop_signals.h"
 #include "fuse/inotify/notifier.h"
 #include "fuse/keeper/keeper.h"
 #include "fuse/kernel/kernel_flags.h"
+#include "fuse/state/options.h"
 
 namespace appendfs::fuse {
 namespace {
 
 constexpr char kName[] = "mount.appendfs";
+constexpr int kSystemError = 2;
+
+class SyslogSink final : public google::LogSink {
+ public:
+  void send(google::LogSeverity severity, const char*, const char* file, int line,
+            const google::LogMessageTime&, const char* message, size_t length) override {
+    if (severity < google::GLOG_WARNING) return;
+    syslog(severity == google::GLOG_WARNING ? LOG_WARNING : LOG_ERR, "%s:%d %s", file, line,
+           EscapeControls({message, length}).c_str());
+  }
+};
+
+// Returns true if the child reports readiness, and false if it exits first. Forwards stop signals
+// to it meanwhile.
+bool AwaitReady(int from_child, pid_t child) {
+  const sigset_t set = StopSignals::Set();
+  const UniqueFd signals(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
+  while (true) {
+    pollfd events[] = {{.fd = from_child, .events = POLLIN, .revents = 0},
+                       {.fd = signals.get(), .events = POLLIN, .revents = 0}};
+    if (poll(events, 2, -1) < 0 && errno != EINTR) return false;
+    signalfd_siginfo stop = {};
+    if ((events[1].revents & POLLIN) != 0 && read(signals.get(), &stop, sizeof stop) > 0)
+      kill(child, static_cast<int>(stop.ssi_signo));
+    char byte = 0;
+    if (events[0].revents != 0) return Retry([&] { return read(from_child, &byte, 1); }) == 1;
+  }
+}
+
+int ExitCodeOf(pid_t child) {
+  int status = 0;
+  Retry([&] { return waitpid(child, &status, 0); });
+  const sigset_t stops = StopSignals::Set();
+  if (WIFSIGNALED(status) && sigismember(&stops, WTERMSIG(status)) == 1)
+    StopSignals::DieOf(WTERMSIG(status));
+  return WIFEXITED(status) && WEXITSTATUS(status) != 0 ? WEXITSTATUS(status) : kSystemError;
+}
+
+// Redirects logging to syslog, and releases the terminal and the working directory. Call it once.
+void DetachFromTerminal() {
+  static SyslogSink sink;
+  openlog("mount.appendfs", LOG_PID, LOG_DAEMON);
+  google::AddLogSink(&sink);
+  if (chdir("/") != 0) PLOG(WARNING) << "chdir /";
+  const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+  if (null < 0) return;
+  for (int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) dup2(null, fd);
+  close(null);
+}
+
+// Daemonizes: runs `serve` in a child process that is detached from the terminal, and returns the
+// exit code for the calling process. The parent gets 0 as soon as `serve` calls `ready`, or else
+// the code that `serve` returned. Until `ready`, the child writes to the parent's standard error;
+// afterwards, warnings and errors go to syslog. A stop signal (StopSignals) that the parent gets
+// before then is forwarded to the child, and if the child dies of it, so does the parent. The child
+// closes all inherited descriptors. Must be called before any thread is started.
+int RunInBackground(const std::function<int(const std::function<void()>& ready)>& serve) {
+  int ends[2];
+  if (pipe2(ends, O_CLOEXEC) != 0) {
+    std::perror("mount.appendfs: pipe");
+    return kSystemError;
+  }
+  StopSignals::Block();  // from here on, the parent forwards stop signals to the child
+  const pid_t child = fork();
+  if (child < 0) {
+    std::perror("mount.appendfs: fork");
+    return kSystemError;
+  }
+  if (child == 0) {
+    close(ends[0]);
+    CloseInheritedDescriptors();
+    setsid();
+    return serve([write_end = ends[1]] {
+      DetachFromTerminal();
+      [[maybe_unused]] const ssize_t written = write(write_end, "+", 1);
+      close(write_end);
+    });
+  }
+  close(ends[1]);
+  const UniqueFd from_child(ends[0]);
+  return AwaitReady(from_child.get(), child) ? 0 : ExitCodeOf(child);
+}
+
+// The arguments of mount.appendfs, given by a user or by mount(8).
+struct CommandLine {
+  // A mount option that is also a flag, an environment variable and a configuration key.
+  struct NamedOption {
+    const char* name;
+    const char* help;
+    std::string value;
+  };
+
+  std::string source, mountpoint, mount_namespace;
+  std::vector<std::string> lists;  // the comma-separated option lists given with -o
+  std::vector<NamedOption> named;
+  bool allow_other = false, read_only = false, inotify = false, keeper = false, sloppy = false;
+  bool ignored = false;
+  std::string ignored_type;
+  bool fake = false, foreground = false, debug = false, verbose = false;
+};
+
+// Registers the options with `program`. `line` must outlive Program::Parse, which fills it.
+void AddOptions(Program& program, CommandLine& line) {
+  CLI::App& app = program.app();
+  app.add_option("source", line.source,
+                 "host:port[/sub/directory], or a saved cluster's name for host:port")
+      ->required();
+  app.add_option("mountpoint", line.mountpoint, "An existing directory")->required();
+  app.add_option("-o", line.lists, "Mount options, separated by commas")->allow_extra_args(false);
+  app.add_flag("-F,--foreground", line.foreground, "Stay in the foreground");
+  app.add_flag("-d,--debug", line.debug, "Trace every request; implies -F");
+  app.add_flag("-f,--fake", line.fake, "Check everything but do not mount");
+  app.add_flag("-v,--verbose", line.verbose, "Print what was mounted");
+  app.add_flag("-s,--sloppy", line.sloppy, "Ignore unknown mount options");
+  app.add_option("-N,--namespace", line.mount_namespace,
+                 "Mount in the mount namespace of this file, as /proc/PID/ns/mnt");
+  app.add_flag("-n", line.ignored, "Ignored: mount(8) passes it");
+  app.add_option("-t", line.ignored_type, "Ignored: mount(8) passes it");
+  line.named = {
+      {"ack", "What write(2) and fsync(2) wait for: buffered, commit or spool (default: buffered)"},
+      {"timeout", "Timeout of every request, after which it fails with EIO (default: 30s)"},
+      {"connect-timeout", "Timeout of the first connection (default: 5s)"},
+      {"entry-timeout",
+       "Seconds for which the kernel caches directory entries (default: 1 for directories, 0 for "
+       "files; listed entries until they change)"},
+      {"attr-timeout",
+       "Seconds for which the kernel caches attributes (default: until they change)"},
+      {"queue", "Maximum size of unacknowledged appends, such as 64M"},
+      {"readahead", "Read-ahead per sequentially read file, such as 8M"},
+      {"cache", "Size of the read cache, such as 64M; 0 disables it"},
+      {"spool",
+       "Local directory that buffers appends while the cluster is unavailable (default: none)"},
+      {"spool-size", "Maximum size of the spool (default: 10G)"},
+      {"cluster", "UUID of the cluster; any other is refused"},
+      {"identity",
+       "Identity file for a closed (mutual TLS) cluster, or none (default: the saved one)"},
+      {"metrics", "host:port on which to serve /metrics for Prometheus (default: none)"},
+  };
+  for (CommandLine::NamedOption& option : line.named)
+    program.Add(std::string("--") + option.name, option.value, option.help);
+  program.AddFlag("--allow-other", line.allow_other,
+                  "Allow access by other users (default for root)");
+  program.AddFlag("--read-only", line.read_only, "Mount read-only");
+  program.AddFlag("--inotify", line.inotify,
+                  "Emit inotify events for changes made on other hosts (needs root)");
+  program.AddFlag("--keeper", line.keeper,
+                  "Fail if no keeper can run. By default a keeper preserves the open files when "
+                  "the daemon crashes or is upgraded; -o nokeeper turns it off");
+}
+
+// Converts the command line to mount options. An option in -o overrides the flag of the same name.
+absl::StatusOr<MountOptions> OptionsOf(const CommandLine& line) {
+  MountOptions options;
+  options.mountpoint = line.mountpoint;
+  options.sloppy = line.sloppy;
+  for (const auto& [is_set, name] :
+       {std::pair(line.allow_other, "allow_other"), std::pair(line.read_only, "ro"),
+        std::pair(line.inotify, "inotify"), std::pair(line.keeper, "keeper")})
+    if (is_set) APPENDFS_RETURN_IF_ERROR(ApplyOption(name, std::nullopt, options));
+  APPENDFS_RETURN_IF_ERROR(ParseSource(line.source, options));
+  for (const CommandLine::NamedOption& option : line.named) {
+    std::string name = option.name;
+    std::replace(name.begin(), name.end(), '-', '_');
+    if (!option.value.empty()) APPENDFS_RETURN_IF_ERROR(ApplyOption(name, option.value, options));
+  }
+  for (const std::string& list : line.lists) APPENDFS_RETURN_IF_ERROR(ApplyOptions(list, options));
+  APPENDFS_RETURN_IF_ERROR(CheckConsistency(options));
+  if (line.debug) APPENDFS_RETURN_IF_ERROR(ApplyOption("debug", std::nullopt, options));
+  options.foreground = options.foreground || line.foreground || options.debug;
+  return options;
+}
 
 int Refuse(const absl::Status& status, int code) {
   PrintError(kName, std::string(status.message()));
@@ -163,6 +343,7 @@ int Run(const CommandLine& line) {
 }
 
 }  // namespace
+
 }  // namespace appendfs::fuse
 
 int main(int argc, char** argv) {

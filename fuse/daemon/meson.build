@@ -2,13 +2,10 @@
 # client.
 fuse_lib = static_library('appendfs_fuse',
   'control_service.cc',
-  'daemon.cc',
-  'guest_rights_monitor.cc',
   'mount_metrics.cc',
   'mount_process.cc',
   'mount_report.cc',
   'session.cc',
-  'spool_directory.cc',
   'stop_signals.cc',
   include_directories: root,
   dependencies: [fuse_core, http, rpc, fuse3],
@@ -16,7 +13,7 @@ fuse_lib = static_library('appendfs_fuse',
 fuse = declare_dependency(link_with: fuse_lib,
   dependencies: [fuse_core, http, rpc])
 
-mount_main_lib = static_library('appendfs_mount_main', 'main.cc', 'command_line.cc',
+mount_main_lib = static_library('appendfs_mount_main', 'main.cc',
   dependencies: [fuse, client, program],
   override_options: less_optimized)
 programs += executable('mount.appendfs',

@@ -4,6 +4,8 @@
 #include <glog/logging.h>
 #include <sched.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -13,26 +15,33 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "client/appendfs.h"
 #include "common/escape.h"
+#include "common/executor.h"
 #include "common/os/mount_point_guard.h"
 #include "common/os/mount_table.h"
 #include "common/os/systemd.h"
+#include "common/os/trusted_directory.h"
 #include "common/os/unique_fd.h"
+#include "common/status.h"
 #include "common/str_cat.h"
+#include "common/util/path_prefix.h"
 #include "fuse/daemon/control_service.h"
-#include "fuse/daemon/guest_rights_monitor.h"
 #include "fuse/daemon/mount_metrics.h"
 #include "fuse/daemon/session.h"
-#include "fuse/daemon/spool_directory.h"
 #include "fuse/daemon/stop_signals.h"
 #include "fuse/inotify/inotify_relay.h"
 #include "fuse/keeper/restore_handles.h"
+#include "fuse/kernel/kernel_flags.h"
 #include "fuse/kernel/request_timeout_guard.h"
 #include "fuse/state/mount_state.h"
+#include "fuse/state/options.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -42,6 +51,92 @@ namespace {
 // while the cache allocates new memory, a cold read is a third slower in a virtual machine, where
 // the host has to provide that memory too.
 constexpr uint64_t kCacheBytes = 64ull << 20;
+// The client learns of changed rights every few seconds.
+constexpr Duration kPollInterval = std::chrono::seconds(1);
+
+absl::Status UnsuitableError(const std::string& directory, std::string_view why) {
+  return MakeError(v1::INVALID, StrCat("spool ", directory, ": ", why));
+}
+
+absl::Status CheckSuitable(const MountOptions& options) {
+  const std::string& directory = options.spool;
+  char path[PATH_MAX];
+  struct stat status = {};
+  if (realpath(directory.c_str(), path) == nullptr || stat(path, &status) != 0)
+    return ErrnoError("spool", directory, errno);
+  if (!S_ISDIR(status.st_mode)) return UnsuitableError(directory, "it is not a directory");
+  if (IsAtOrBelow(path, options.mountpoint))
+    return UnsuitableError(directory, "it is below the mount point, and would be hidden");
+  if (const absl::StatusOr<std::vector<MountEntry>> table = ReadMountTable(); table.ok())
+    for (const MountEntry& mount : *table)
+      if (mount.device == StrCat(major(status.st_dev), ":", minor(status.st_dev)))
+        return UnsuitableError(directory, StrCat("it is on the AppendFS mount ", mount.mountpoint,
+                                                 ", and has to be on a disk of this host"));
+  if (access(path, W_OK | X_OK) != 0) return ErrnoError("write to the spool", directory, errno);
+  struct statvfs disk = {};
+  if (statvfs(path, &disk) != 0) return ErrnoError("read the disk size of", directory, errno);
+  const uint64_t disk_bytes = uint64_t{disk.f_blocks} * disk.f_frsize;
+  const uint64_t spool_bytes = options.spool_size.value_or(ClientOptions().spool_bytes);
+  if (disk_bytes < spool_bytes)
+    return UnsuitableError(
+        directory, StrCat("its disk has ", disk_bytes >> 20, " MiB, but the spool may grow to ",
+                          spool_bytes >> 20, " MiB: choose another disk, or lower spool_size"));
+  return absl::OkStatus();
+}
+
+// Creates the directory of the `spool` option if it is missing. Returns an error if it is
+// unsuitable: not a directory, not writable, controlled by another user, on any AppendFS mount, or
+// on a disk that is smaller than the spool's size limit. The client library validates the
+// directory's contents.
+absl::Status PrepareSpoolDirectory(const MountOptions& options) {
+  const char* const directory = options.spool.c_str();
+  // Check before creating anything. The client library checks again, on the descriptor that it
+  // uses.
+  absl::Status parents;
+  absl::Status trusted = OpenTrustedDirectory(options.spool, geteuid(), &parents).status();
+  if (HasReason(trusted, v1::NO_ENTRY)) trusted = parents;
+  if (HasReason(trusted, v1::NOT_PERMITTED))
+    return UnsuitableError(options.spool, FromAbsl(trusted.message()));
+  // The directory is private, because the spool can hold data of any file.
+  const bool is_new = mkdir(directory, 0700) == 0;
+  if (!is_new && errno != EEXIST)
+    return ErrnoError("create the spool directory", options.spool, errno);
+  absl::Status suitable = CheckSuitable(options);
+  if (!suitable.ok() && is_new) rmdir(directory);
+  return suitable;
+}
+
+// Makes the mount of a read-only guest (restricted client) writable when the guest gains more
+// rights. Such a guest is mounted read-only, so that the kernel rejects writes and allows programs
+// to map files. Polls the client on its own thread.
+class GuestRightsMonitor {
+ public:
+  // `client` and `mountpoint` must outlive this object.
+  GuestRightsMonitor(const Client& client, const std::string& mountpoint);
+
+ private:
+  void Poll();
+
+  const Client& client_;
+  const std::string& mountpoint_;
+  // The polling thread. Declared last, because its tasks use the other members.
+  const std::unique_ptr<Executor> thread_;
+};
+
+GuestRightsMonitor::GuestRightsMonitor(const Client& client, const std::string& mountpoint)
+    : client_(client), mountpoint_(mountpoint), thread_(MakeThreadExecutor("guest-rights")) {
+  thread_->Post([this] { Poll(); });
+}
+
+void GuestRightsMonitor::Poll() {
+  if (client_.is_read_only()) return thread_->PostAfter(kPollInterval, [this] { Poll(); });
+  const absl::Status changed = ChangeMountFlags(mountpoint_, "rw");
+  if (changed.ok())
+    LOG(INFO) << "this host is no longer read-only: " << mountpoint_ << " is writable";
+  else
+    LOG(WARNING) << "this host is no longer read-only, but must unmount and mount again to write: "
+                 << changed.message();
+}
 
 int Fail(const absl::Status& status) {
   std::fprintf(stderr, "mount.appendfs: %s\n", EscapeControls(FromAbsl(status.message())).c_str());

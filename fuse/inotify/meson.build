@@ -9,5 +9,4 @@ fuse_inotify_sources = files(
   'notifier.cc',
   'notifier_filter.cc',
   'notifier_process.cc',
-  'read_only_guard.cc',
   'watch_scanner.cc')

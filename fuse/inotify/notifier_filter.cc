@@ -1,18 +1,48 @@
 #include "fuse/inotify/notifier_filter.h"
 
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <sys/uio.h>
 
 #include <cerrno>
 #include <cstring>
+#include <optional>
 #include <random>
 #include <utility>
+#include <vector>
 
+#include "common/os/mount_table.h"
 #include "fuse/inotify/notifier.h"
 #include "fuse/kernel/attributes.h"
 
 namespace appendfs::fuse {
 namespace {
+
+// Writes need no check, because they need a descriptor that is open for writing.
+bool IsMutation(std::string_view request) {
+  fuse_in_header header;
+  std::memcpy(&header, request.data(), sizeof header);
+  switch (header.opcode) {
+    case FUSE_SETATTR:
+    case FUSE_MKNOD:
+    case FUSE_MKDIR:
+    case FUSE_SYMLINK:
+    case FUSE_LINK:
+    case FUSE_CREATE:
+    case FUSE_UNLINK:
+    case FUSE_RMDIR:
+    case FUSE_RENAME:
+    case FUSE_RENAME2:
+    case FUSE_SETXATTR:
+    case FUSE_REMOVEXATTR: return true;
+    case FUSE_OPEN: {
+      fuse_open_in open = {};
+      request.copy(reinterpret_cast<char*>(&open), sizeof open, sizeof header);
+      return (open.flags & O_ACCMODE) != O_RDONLY || (open.flags & O_TRUNC) != 0;
+    }
+    default: return false;
+  }
+}
 
 // Returns a number that is neither the file count of a real file system nor another mount's token.
 uint64_t MakeToken() {
@@ -53,6 +83,16 @@ fuse_attr ToFuseAttr(const FileStatus& status) {
 }
 
 }  // namespace
+
+bool ReadOnlyGuard::Refuses(std::string_view request) {
+  if (!is_active_ || !IsMutation(request)) return false;
+  const absl::StatusOr<std::vector<MountEntry>> table = ReadMountTable();
+  if (!table.ok()) return true;
+  const std::optional<MountEntry> mount = FindMount(*table, options_.mountpoint);
+  if (!mount || mount->source != options_.source || !mount->options.starts_with("rw")) return true;
+  is_active_ = false;
+  return false;
+}
 
 NotifierFilter::NotifierFilter(MountState& state, std::function<void(pid_t)> on_reader)
     : state_(state),

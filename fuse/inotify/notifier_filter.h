@@ -2,6 +2,7 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -12,13 +13,31 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
 #include "fuse/inotify/event.h"
-#include "fuse/inotify/read_only_guard.h"
 #include "fuse/kernel/request_filter.h"
 #include "fuse/state/mount_state.h"
+#include "fuse/state/options.h"
 
 struct fuse_in_header;
 
 namespace appendfs::fuse {
+
+// Enforces `ro` together with `inotify`. The notifier needs a writable superblock, so only the
+// mount is marked read-only. Copies of it in other mount namespaces do not get that flag, and the
+// daemon must refuse their changes itself. Owned by NotifierFilter; thread-safe.
+class ReadOnlyGuard {
+ public:
+  explicit ReadOnlyGuard(const MountOptions& options)
+      : options_(options), is_active_(options.read_only) {}
+
+  // Returns true if this FUSE request must fail with EROFS.
+  bool Refuses(std::string_view request);
+
+ private:
+  const MountOptions& options_;
+  // False after a remount with `rw`. A later `ro` applies to the superblock, where the kernel
+  // enforces it.
+  std::atomic<bool> is_active_;
+};
 
 // Answers the requests of notifiers as if their event were still to happen: a lookup sees the old
 // state, and the mutation succeeds without any effect. The kernel may cache none of these answers.

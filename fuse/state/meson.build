@@ -3,5 +3,4 @@ fuse_state_sources = files(
   'mount_state.cc',
   'options.cc',
   'spool_logger.cc',
-  'spool_monitor.cc',
   'inherited_descriptors.cc')

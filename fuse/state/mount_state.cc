@@ -1,6 +1,9 @@
 #include "fuse/state/mount_state.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <utility>
 
@@ -8,6 +11,30 @@
 #include "absl/time/clock.h"
 
 namespace appendfs::fuse {
+namespace {
+
+constexpr Duration kSpoolPollInterval = std::chrono::seconds(1);
+
+}  // namespace
+
+SpoolMonitor::SpoolMonitor(Client& client, bool enabled)
+    : client_(client),
+      active_(enabled && client.Spool().active()),
+      executor_(enabled ? MakeThreadExecutor("spool-watch") : nullptr) {
+  if (executor_) executor_->Post([this] { Poll(); });
+}
+
+void SpoolMonitor::Poll() {
+  const SpoolReport now = client_.Spool();
+  active_.store(now.active(), std::memory_order_relaxed);
+  for (const SpoolLogger::Line& line : logger_.OnReport(now)) {
+    if (line.is_warning)
+      LOG(WARNING) << line.text;
+    else
+      LOG(INFO) << line.text;
+  }
+  executor_->PostAfter(kSpoolPollInterval, [this] { Poll(); });
+}
 
 bool MountState::IsBlocked(pid_t thread) const {
   const Duration begun_before = calls->Now() - std::chrono::seconds(1);

@@ -9,6 +9,7 @@
 #include "client/appendfs.h"
 #include "client/offline/offline_access.h"
 #include "client/restart/restart_journal.h"
+#include "common/executor.h"
 #include "fuse/files/directory_handle.h"
 #include "fuse/files/file_handle.h"
 #include "fuse/files/follower_tracker.h"
@@ -23,9 +24,28 @@
 #include "fuse/kernel/interrupt_monitor.h"
 #include "fuse/state/inherited_descriptors.h"
 #include "fuse/state/options.h"
-#include "fuse/state/spool_monitor.h"
+#include "fuse/state/spool_logger.h"
 
 namespace appendfs::fuse {
+
+// Polls the state of the mount's spool every second and logs changes. Owned by MountState.
+// Thread-safe.
+class SpoolMonitor {
+ public:
+  // `enabled` means that the mount was configured with a spool. Otherwise nothing is polled.
+  SpoolMonitor(Client& client, bool enabled);
+  // Returns true if a write would currently be spooled when the cluster does not accept it.
+  bool active() const { return active_.load(std::memory_order_relaxed); }
+
+ private:
+  void Poll();
+
+  Client& client_;
+  SpoolLogger logger_;  // turns reports into log messages; used only on the executor's thread
+  std::atomic<bool> active_;
+  // The polling thread. Declared last, so that it stops before the other members are destroyed.
+  const std::unique_ptr<Executor> executor_;
+};
 
 // The state shared by all callbacks of one mount. Created by RunMount after the client has
 // connected. Must be destroyed before the client, once no callback is running.

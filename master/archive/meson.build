@@ -13,7 +13,6 @@ master_archive_sources = files(
   'grpc_transfers.cc',
   'leader_cluster.cc',
   'maintenance_driver.cc',
-  'name_list.cc',
   'object_signer.cc',
   'prefix_owner.cc',
   'restore_report.cc',

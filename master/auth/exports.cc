@@ -3,16 +3,23 @@
 #include <glog/logging.h>
 
 #include <chrono>
+#include <cstdint>
+#include <map>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
+#include "common/ids.h"
 #include "common/str_cat.h"
-#include "master/auth/crossing_links.h"
+#include "common/util/plural.h"
 #include "master/auth/identity_lists.h"
 #include "master/state/directory_policy.h"
 #include "master/state/identity_table.h"
 #include "master/state/reads.h"
+#include "master/state/tree_walk.h"
+#include "master/tables/kv.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -24,6 +31,52 @@ constexpr Duration kCountingTimeout = std::chrono::seconds(20);
 constexpr Duration kCountingPollInterval = std::chrono::milliseconds(50);
 constexpr Duration kReleaseUnusedAfter = std::chrono::minutes(10);
 constexpr uint32_t kWriteAndSearch = 03;
+// Scanning this many directory entries takes about half a second.
+constexpr int kMaxEntries = 100'000;
+constexpr int kMaxListed = 5;
+
+struct LinkedFile {
+  std::string name;      // one of its paths below the directory
+  uint32_t missing = 0;  // hard links not found below the directory
+};
+
+// Returns a warning that lists the files below `directory` that also have a hard link outside it,
+// or an empty string if there are none. A guest that gets the directory can read those files, and
+// other hosts see what the guest appends. Existing links stay when the directory is given to a
+// guest; only new ones are refused. `path` is the directory's path. Checks the first 100,000
+// entries; if there are more, the warning reports its count as a lower bound.
+std::string DescribeCrossingLinks(const KeyValueReader& tables, InodeId directory,
+                                  const std::string& path) {
+  if (directory == kRootInode) return "";
+  std::map<InodeId, LinkedFile> linked;
+  int names = 0;
+  const absl::Status walked = WalkTree(tables, directory, {}, [&](const TreeEntry& entry) {
+    if (++names > kMaxEntries) return false;
+    if (entry.type == v1::DIRECTORY) return true;
+    const auto [file, is_new] = linked.try_emplace(entry.inode);
+    if (is_new) {
+      const absl::StatusOr<v1::Entry> found = GetEntry(tables, entry.inode);
+      const uint32_t links = found.ok() ? found->attributes().nlink() : 1;
+      if (links <= 1) {
+        linked.erase(file);
+        return true;
+      }
+      file->second = {absl::StrJoin(entry.names, "/"), links};
+    }
+    --file->second.missing;
+    return true;
+  });
+  if (!walked.ok()) return "";
+  std::string listed;
+  uint64_t count = 0;
+  for (const auto& [inode, file] : linked)
+    if (file.missing > 0 && ++count <= kMaxListed)
+      listed += StrCat(count == 1 ? "" : ", ", path, path.ends_with('/') ? "" : "/", file.name);
+  if (count == 0) return "";
+  return StrCat(Counted(count, "file", "files"), names > kMaxEntries ? " or more" : "",
+                " with a hard link outside this directory can be appended to from both sides: ",
+                listed, count > kMaxListed ? ", ..." : "");
+}
 
 // Returns a warning if the guest's owner cannot create files in the directory. Otherwise the
 // operator would only find out later, when the guest's own kernel denies the writes.

@@ -2,7 +2,6 @@
 master_auth_sources = files(
   'identity_binder.cc',
   'ca_rotation.cc',
-  'crossing_links.cc',
   'tls_migration.cc',
   'exports.cc',
   'ca_bootstrap.cc',
@@ -15,6 +14,4 @@ master_auth_sources = files(
   'key_rotator.cc',
   'grant_key_rotator.cc',
   'local_identity.cc',
-  'removed_masters.cc',
-  'server_bindings.cc',
   'signing.cc')

@@ -1,20 +1,140 @@
 #include "master/calls/call_authorizer.h"
 
 #include <memory>
+#include <string>
 #include <vector>
 
+#include "common/ids.h"
 #include "common/quota_attribute.h"
+#include "common/security/grant.h"
 #include "common/str_cat.h"
+#include "master/auth/guests.h"
 #include "master/auth/identities.h"
 #include "master/calls/call_visitor.h"
+#include "master/calls/guest_mode.h"
 #include "master/calls/guest_redaction.h"
 #include "master/calls/guest_request_filter.h"
-#include "master/calls/guest_response_filter.h"
 #include "master/calls/lease_check.h"
 #include "master/state/identity_table.h"
+#include "master/tables/kv.h"
+#include "proto/master_calls.pb.h"
 
 namespace appendfs {
 namespace {
+
+// Rewrites one response for a guest (restricted client). Its directory appears as the root, files
+// of its configured owner show the owner's permissions for all users, and every chunk gets a grant
+// (capability token), which chunkservers require from guests. `guest` and `tables` must outlive it.
+class GuestResponseFilter {
+ public:
+  // `client` is the session that sent the request.
+  GuestResponseFilter(const Guest& guest, ClientId client, const KeyValueReader& tables)
+      : guest_(guest), client_(client), tables_(tables) {}
+
+  // Rewrites `answer`. `requested` is the first inode in the request.
+  void Filter(InodeId requested, v1::MasterAnswer& answer) const;
+
+ private:
+  std::string GrantFor(InodeId inode) const;
+  void FilterAttributes(v1::Attributes& attributes) const;
+  void FilterEntry(v1::Entry& entry) const;
+  void FilterPlan(v1::FilePlan& plan) const;
+  // Rewrites the entries of the other inodes that a namespace mutation changed.
+  template <class Response>
+  void FilterChangedEntries(Response& response) const;
+
+  const Guest& guest_;
+  const ClientId client_;
+  const KeyValueReader& tables_;
+};
+
+std::string GuestResponseFilter::GrantFor(InodeId inode) const {
+  return SignGrant({guest_.number, client_, inode, guest_.guest_export.rights()}, guest_.key);
+}
+
+void GuestResponseFilter::FilterAttributes(v1::Attributes& attributes) const {
+  if (attributes.inode() == guest_.guest_export.directory())
+    attributes.set_parent(attributes.inode());
+  if (guest_.guest_export.has_owner() && attributes.uid() == guest_.guest_export.owner().uid())
+    attributes.set_mode(GuestMode(attributes.mode()));
+}
+
+void GuestResponseFilter::FilterPlan(v1::FilePlan& plan) const {
+  if (!plan.chunks().empty()) {
+    const std::string grant = GrantFor(InodeId(plan.attributes().inode()));
+    for (v1::Chunk& chunk : *plan.mutable_chunks()) chunk.set_grant(grant);
+    if (plan.has_last_chunk()) plan.mutable_last_chunk()->set_grant(grant);
+  }
+  FilterAttributes(*plan.mutable_attributes());
+}
+
+void GuestResponseFilter::FilterEntry(v1::Entry& entry) const {
+  const InodeId inode(entry.attributes().inode());
+  // A file that was hard-linked from outside before the directory was exported may belong to the
+  // outside directory. The guest then gets no access to its chunks.
+  if (entry.attributes().type() != v1::DIRECTORY && entry.attributes().nlink() > 1 &&
+      !IsInGuestRoot(guest_, inode, tables_).value_or(false)) {
+    entry.clear_tail();
+    entry.clear_opened();
+  }
+  if (entry.has_tail()) entry.mutable_tail()->set_grant(GrantFor(inode));
+  if (entry.has_opened()) FilterPlan(*entry.mutable_opened());
+  FilterAttributes(*entry.mutable_attributes());
+}
+
+template <class Response>
+void GuestResponseFilter::FilterChangedEntries(Response& response) const {
+  if (!response.has_after()) return;
+  for (v1::Entry& entry : *response.mutable_after()->mutable_entries()) FilterEntry(entry);
+}
+
+// A new response must not compile until it has a case here. Otherwise it could reach a guest with
+// unfiltered entries, or with chunks that have no grant.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic error "-Wswitch"
+
+void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) const {
+  using Is = v1::MasterAnswer;
+  switch (answer.answer_case()) {
+    case Is::kOpenSession:
+      answer.mutable_open_session()->set_root(guest_.guest_export.directory());
+      answer.mutable_open_session()->set_rights(guest_.guest_export.rights());
+      return;
+    case Is::kEntry: return FilterEntry(*answer.mutable_entry());
+    case Is::kMakeNode:
+      FilterEntry(*answer.mutable_make_node()->mutable_entry());
+      return FilterChangedEntries(*answer.mutable_make_node());
+    case Is::kUnlink: return FilterChangedEntries(*answer.mutable_unlink());
+    case Is::kRename: return FilterChangedEntries(*answer.mutable_rename());
+    case Is::kReadDirectory: {
+      v1::ReadDirectoryResponse& page = *answer.mutable_read_directory();
+      if (requested.value() == guest_.guest_export.directory()) page.set_parent(requested.value());
+      for (v1::DirectoryEntry& entry : *page.mutable_entries())
+        if (entry.has_entry()) FilterEntry(*entry.mutable_entry());
+      return;
+    }
+    case Is::kPlan: return FilterPlan(*answer.mutable_plan());
+    case Is::kOpenTail:
+      if (!answer.open_tail().has_tail()) return;  // a sealed file has no tail chunk
+      return answer.mutable_open_tail()->mutable_tail()->set_grant(GrantFor(requested));
+    case Is::kKeepAlive:
+      return answer.mutable_keep_alive()->set_rights(guest_.guest_export.rights());
+    // The following response types contain no entries and no chunks, so they need no filtering.
+    case Is::kCloseSession:
+    case Is::kReadLink:
+    case Is::kStatFs:
+    case Is::kGetXattr:
+    case Is::kListXattrs:
+    case Is::kSetXattr:
+    case Is::kRemoveXattr:
+    case Is::kRelease:
+    case Is::kReportReplica:
+    case Is::kReportLink:
+    case Is::ANSWER_NOT_SET: return;
+  }
+}
+
+#pragma GCC diagnostic pop
 
 // Returns true if the request, before it is filtered, may replace a name or an attribute.
 bool MayReplace(const v1::MasterCall& call) {

@@ -11,8 +11,8 @@
 namespace appendfs {
 
 // Authorizes every client request. A caller cannot use a session that belongs to another identity.
-// For guests, it also filters the request and the response (guest_request_filter.h,
-// guest_response_filter.h), so that the code behind it needs no knowledge of guests. Authorizing a
+// For guests, it also filters the request (guest_request_filter.h) and the response,
+// so that the code behind it needs no knowledge of guests. Authorizing a
 // request on the caller's own session reads no metadata unless the caller is a guest. Thread-safe;
 // `context` must outlive it.
 class CallAuthorizer {

@@ -1,22 +1,98 @@
 #pragma once
 
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <utility>
+
+#include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
+#include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "common/ids.h"
 #include "common/master_rpcs.h"
 #include "common/status.h"
-#include "master/calls/announced_tails.h"
+#include "common/util/lru_map.h"
+#include "master/base/session_table.h"
 #include "master/calls/call_authorizer.h"
-#include "master/calls/inode_predictor.h"
 #include "master/calls/leader_context.h"
 #include "master/calls/lease_check.h"
 #include "master/calls/master_reads.h"
 #include "master/calls/peer_registry.h"
-#include "master/calls/recent_session_requests.h"
 #include "proto/master.pb.h"
 #include "proto/meta_log.pb.h"
+#include "proto/types.pb.h"
 
 namespace appendfs {
+
+// Maps recent OpenSession requests to their sessions, so that the leader can deduplicate retries.
+// The map is not replicated: the next leader treats a retry as a new request. Owned by MasterCalls.
+// Thread-safe.
+class RecentSessionRequests {
+ public:
+  // Enough for all clients of a large cluster to start at once.
+  static constexpr size_t kMaxRequests = 20'000;
+
+  explicit RecentSessionRequests(const SessionTable& sessions) : sessions_(sessions) {}
+
+  // Records that a request has opened the session `opened`. Returns the session of an earlier
+  // attempt by the same identity if it is still live, and otherwise `opened`.
+  ClientId Record(uint64_t identity, uint64_t request_id, ClientId opened);
+
+ private:
+  using Key = std::pair<uint64_t, uint64_t>;  // identity and request id
+
+  const SessionTable& sessions_;
+  absl::Mutex mutex_;
+  absl::flat_hash_map<Key, ClientId> clients_ ABSL_GUARDED_BY(mutex_);
+  std::deque<Key> oldest_first_ ABSL_GUARDED_BY(mutex_);
+};
+
+// Predicts the inode numbers of files that are about to be created, so that their first chunks can
+// be prepared. Assumes that they get the next numbers, regardless of which client creates them.
+// Thread-safe.
+class InodePredictor {
+ public:
+  // Returns the predicted inode of one more file. `next` is the next unallocated inode number.
+  InodeId Add(InodeId next, Duration now) {
+    absl::MutexLock lock(&mutex_);
+    const bool fresh = now - since_ < kPredictionLifetime;
+    last_ = fresh ? std::max(next, last_.Next()) : next;
+    since_ = now;
+    return last_;
+  }
+
+ private:
+  // After this time, the last predicted file has either been created or will not be.
+  static constexpr Duration kPredictionLifetime = std::chrono::seconds(1);
+
+  absl::Mutex mutex_;
+  InodeId last_ ABSL_GUARDED_BY(mutex_);
+  Duration since_ ABSL_GUARDED_BY(mutex_) = -kPredictionLifetime;
+};
+
+// The set of open tail chunks for which all cached file sizes have been invalidated. A client that
+// gets such a chunk may append to it immediately. The set is in memory only; a missing entry only
+// causes another invalidation. Thread-safe.
+class AnnouncedTails {
+ public:
+  void Add(ChunkHandle handle, Epoch epoch) {
+    absl::MutexLock lock(&mutex_);
+    announced_[handle] = epoch;
+  }
+  bool Has(const v1::Chunk& tail) const {
+    absl::MutexLock lock(&mutex_);
+    const Epoch* const announced = announced_.Find(ChunkHandle(tail.handle()));
+    return announced != nullptr && *announced == Epoch(tail.epoch());
+  }
+
+ private:
+  mutable absl::Mutex mutex_;
+  LruMap<ChunkHandle, Epoch> announced_ ABSL_GUARDED_BY(mutex_){1 << 16};
+};
 
 template <class Response>
 using Reply = absl::AnyInvocable<void(absl::StatusOr<Response>) &&>;

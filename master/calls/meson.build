@@ -4,11 +4,9 @@ master_calls_sources = files(
   'client_stream.cc',
   'client_streams.cc',
   'compression_advice.cc',
-  'guest_response_filter.cc',
   'guest_request_filter.cc',
   'guest_redaction.cc',
   'master_calls.cc',
   'master_reads.cc',
   'peer_registry.cc',
-  'recent_session_requests.cc',
   'path_claims.cc')

@@ -23,7 +23,6 @@ master_monitoring_sources = files(
   'pages/pages.cc',
   'pages/path_answers.cc',
   'pages/search_answer.cc',
-  'pages/search_page.cc',
   'pages/server_pages.cc',
   'pages/status_page.cc',
   'preview/file_end.cc',

@@ -4,27 +4,185 @@
 #include <grpcpp/generic/async_generic_service.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <atomic>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "common/link/frame_link.h"
 #include "common/link/server_stream.h"
 #include "common/os/listen_sockets.h"
+#include "common/protocol.h"
 #include "common/rpc/acceptor.h"
 #include "common/rpc/server.h"
 #include "common/rpc/status.h"
+#include "common/status.h"
 #include "common/str_cat.h"
+#include "common/util/address.h"
+#include "master/auth/identities.h"
+#include "master/base/known_masters.h"
 #include "master/base/old_clients.h"
+#include "master/base/revocable.h"
 #include "master/raft/master_list.h"
-#include "master/server/join_stream.h"
-#include "master/server/leader_stream.h"
+#include "master/server/leader_state.h"
 #include "master/server/leader_tracker.h"
+#include "master/server/master_link_table.h"
 #include "master/server/replicated_master.h"
 #include "master/state/format.h"
 #include "proto/master_calls.pb.h"
+#include "proto/masters.pb.h"
+#include "proto/security.pb.h"
 
 namespace appendfs {
 namespace {
+
+constexpr int kMaxPendingRequests = 100;  // limit on pending leader queries per connection
+constexpr Duration kMaxLongPollTimeout = std::chrono::minutes(1);
+
+// The server side of a connection on which a peer asks for the current leader (LeaderCall). It
+// also carries probes and reports of broken links. `tracker`, `masters` and `links` must outlive
+// it.
+class LeaderStream final : public ServerStream<v1::LeaderAnswer> {
+ public:
+  // `cluster_uuid` identifies this master's cluster.
+  LeaderStream(std::shared_ptr<FrameLink> link, LeaderTracker& tracker, const KnownMasters& masters,
+               MasterLinkTable& links, std::string cluster_uuid)
+      : ServerStream(link),
+        peer_host_(SplitAddress(link->address()).first),
+        may_be_master_(!link->peer() || link->peer()->role == v1::ROLE_MASTER),
+        tracker_(tracker),
+        masters_(masters),
+        links_(links),
+        cluster_uuid_(std::move(cluster_uuid)) {}
+
+ private:
+  absl::Status OnHello(const FrameParser::Frame& frame) override;
+  absl::Status OnMessage(const FrameParser::Frame& frame) override;
+  bool Admitted() override;
+  void OnEnded() override {}
+
+  void Answer(uint64_t id, const LeaderTracker::Leader& leader, bool with_links);
+
+  const std::string peer_host_;
+  const bool may_be_master_;  // only masters may learn the addresses of clients
+  LeaderTracker& tracker_;
+  const KnownMasters& masters_;
+  MasterLinkTable& links_;
+  const std::string cluster_uuid_;
+  std::atomic<int> waiting_{0};
+};
+
+absl::Status LeaderStream::OnHello(const FrameParser::Frame& frame) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto call, ParseHeader<v1::LeaderCall>(frame));
+  if (!call.has_hello())
+    return MakeError(v1::INVALID, "the first message on a connection must be a hello");
+  APPENDFS_RETURN_IF_ERROR(CheckProtocol(call.hello().version(), "the peer"));
+  const std::string& wanted = call.hello().cluster_uuid();
+  if (!wanted.empty() && wanted != cluster_uuid_)
+    return MakeError(v1::WRONG_CLUSTER,
+                     StrCat("this is a master of cluster ", cluster_uuid_, ", not of ", wanted));
+  return absl::OkStatus();
+}
+
+absl::Status LeaderStream::OnMessage(const FrameParser::Frame& frame) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto call, ParseHeader<v1::LeaderCall>(frame));
+  for (const v1::BrokenLink& link : call.broken_links()) links_.OnClientReport(peer_host_, link);
+  waiting_.fetch_add(1);
+  const Duration timeout = std::chrono::milliseconds(call.patience_ms());
+  tracker_.WaitForLeader(
+      call.newer_than(), std::min(timeout, kMaxLongPollTimeout),
+      [self = std::static_pointer_cast<LeaderStream>(shared_from_this()), id = call.id(),
+       with_links = call.wants_broken_links() && may_be_master_](
+          const LeaderTracker::Leader& leader) { self->Answer(id, leader, with_links); });
+  return absl::OkStatus();
+}
+
+bool LeaderStream::Admitted() { return waiting_.load() < kMaxPendingRequests; }
+
+void LeaderStream::Answer(uint64_t id, const LeaderTracker::Leader& leader, bool with_links) {
+  const v1::ListMastersResponse all = masters_.List();
+  replies().AddSeparate([&](auto& outgoing) {
+    v1::LeaderAnswer& answer = outgoing.header;
+    answer.set_id(id);
+    answer.set_incarnation(leader.incarnation);
+    answer.set_leader(leader.address);
+    for (const v1::MasterState& master : all.masters())
+      answer.add_masters(master.member().address());
+    if (with_links) links_.FillAnswer(answer);
+  });
+  waiting_.fetch_sub(1);
+  Pump();
+}
+
+// The server side of a connection on which a client or server joins the cluster (JoinCall). The
+// leader signs its certificate; a follower redirects it to the leader. The constructor's arguments
+// must outlive the connection's thread.
+class JoinStream final : public FrameLink::Owner, public std::enable_shared_from_this<JoinStream> {
+ public:
+  JoinStream(std::shared_ptr<FrameLink> link, Revocable<LeaderState>& leading,
+             const LeaderTracker& tracker)
+      : link_(std::move(link)), leading_(leading), tracker_(tracker) {}
+
+ private:
+  class PendingReply;
+
+  absl::Status OnFrame(const FrameParser::Frame& frame) override;
+  void OnWritten() override {}
+  void OnClosed(const absl::Status&) override {}
+  void Answer(const absl::StatusOr<v1::JoinAnswer>& answer);
+  // Replies with NOT_LEADER and the leader's address.
+  void RedirectToLeader();
+
+  const std::shared_ptr<FrameLink> link_;
+  Revocable<LeaderState>& leading_;
+  const LeaderTracker& tracker_;
+  bool has_request_ = false;  // a join request has arrived; used only on the connection's thread
+};
+
+// A reply callback that guarantees a reply. If it is destroyed without being called, because the
+// leadership ended, it redirects the caller to the next leader.
+class JoinStream::PendingReply {
+ public:
+  explicit PendingReply(std::shared_ptr<JoinStream> to) : to_(std::move(to)) {}
+  PendingReply(PendingReply&& other) noexcept : to_(std::move(other.to_)) {}
+  ~PendingReply() {
+    if (to_) to_->RedirectToLeader();
+  }
+  void operator()(const absl::StatusOr<v1::JoinAnswer>& answer) && {
+    std::exchange(to_, nullptr)->Answer(answer);
+  }
+
+ private:
+  std::shared_ptr<JoinStream> to_;  // the stream to reply on; null after the reply
+};
+
+absl::Status JoinStream::OnFrame(const FrameParser::Frame& frame) {
+  if (std::exchange(has_request_, true))
+    return MakeError(v1::INVALID, "only one join request is allowed per connection");
+  APPENDFS_ASSIGN_OR_RETURN(const auto call, ParseHeader<v1::JoinCall>(frame));
+  PendingReply answer(shared_from_this());
+  if (const absl::Status fits = CheckProtocol(call.version(), "the joining peer"); !fits.ok())
+    std::move(answer)(fits);
+  else if (const auto leading = leading_.Acquire(); leading && leading->identities())
+    leading->identities()->Join(call, link_->address(), std::move(answer));
+  return absl::OkStatus();
+}
+
+void JoinStream::Answer(const absl::StatusOr<v1::JoinAnswer>& answer) {
+  v1::JoinAnswer refused;
+  if (!answer.ok()) *refused.mutable_refusal() = ToProto(answer.status());
+  link_->Write(answer.ok() ? *answer : refused, {});
+}
+
+void JoinStream::RedirectToLeader() {
+  const LeaderTracker::Leader leader = tracker_.leader();
+  v1::JoinAnswer answer;
+  *answer.mutable_refusal() = ToProto(NotLeaderError(leader));
+  if (!leader.address.empty()) answer.add_masters(leader.address);
+  link_->Write(answer, {});
+}
 
 // Refuses a client's connection on a follower. The error names the leader, where the client
 // retries.

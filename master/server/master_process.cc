@@ -4,6 +4,7 @@
 #include <grpcpp/impl/codegen/service_type.h>
 
 #include <atomic>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -13,12 +14,14 @@
 #include "common/http/rpc_metrics.h"
 #include "common/os/file_system.h"
 #include "common/os/server_file_system.h"
+#include "common/rpc/status.h"
 #include "common/security/credentials.h"
 #include "common/str_cat.h"
 #include "common/version.h"
 #include "common/web/responses.h"
 #include "master/auth/local_identity.h"
 #include "master/base/disk_space_monitor.h"
+#include "master/base/events.h"
 #include "master/base/revocable.h"
 #include "master/jobs/trash.h"
 #include "master/monitoring/audit_log.h"
@@ -34,19 +37,109 @@
 #include "master/server/identity_updater.h"
 #include "master/server/leader_tracker.h"
 #include "master/server/master_port.h"
+#include "master/server/replicated_master.h"
 #include "master/server/role_manager.h"
-#include "master/server/standby_backup_service.h"
-#include "master/server/standby_registry_service.h"
+#include "master/server/waiting_servers.h"
+#include "master/services/backup_sender.h"
 #include "master/services/console_service.h"
 #include "master/services/services.h"
 #include "master/state/paths.h"
 #include "master/storage/data_directory.h"
+#include "proto/backup.grpc.pb.h"
+#include "proto/registry.grpc.pb.h"
 
 namespace appendfs {
 namespace {
 
 // A read that waits for the disk blocks the other clients of its thread, so use several threads.
 constexpr int kLinkThreads = 4;
+
+class StandbyRegistryService final : public v1::ServerRegistry::CallbackService {
+ public:
+  StandbyRegistryService(const LeaderTracker& tracker, WaitingServers& waiting)
+      : tracker_(tracker), waiting_(waiting) {}
+
+  grpc::ServerUnaryReactor* Register(grpc::CallbackServerContext* context,
+                                     const v1::RegisterRequest* request,
+                                     v1::RegisterResponse*) override {
+    return Refuse(*context, ServerId(request->server_id()));
+  }
+  grpc::ServerUnaryReactor* ReportChunks(grpc::CallbackServerContext* context,
+                                         const v1::ReportChunksRequest* request,
+                                         v1::ReportChunksResponse*) override {
+    return Refuse(*context, ServerId(request->server_id()));
+  }
+  grpc::ServerUnaryReactor* Heartbeat(grpc::CallbackServerContext* context,
+                                      const v1::HeartbeatRequest* request,
+                                      v1::HeartbeatResponse*) override {
+    return Refuse(*context, ServerId(request->server_id()));
+  }
+
+ private:
+  grpc::ServerUnaryReactor* Refuse(grpc::CallbackServerContext& context, ServerId server) {
+    waiting_.Record(server);
+    grpc::ServerUnaryReactor* reactor = context.DefaultReactor();
+    reactor->Finish(ToGrpc(NotLeaderError(tracker_.leader())));
+    return reactor;
+  }
+
+  const LeaderTracker& tracker_;
+  WaitingServers& waiting_;
+};
+
+// Returns the chunkserver registry service of a follower. It refuses every RPC with NOT_LEADER, and
+// records the calling chunkserver in `waiting`. The arguments must outlive the service.
+std::unique_ptr<grpc::Service> MakeStandbyRegistryService(const LeaderTracker& tracker,
+                                                          WaitingServers& waiting) {
+  return std::make_unique<StandbyRegistryService>(tracker, waiting);
+}
+
+class ReplicatedMaster;
+
+using Context = grpc::CallbackServerContext;
+
+class StandbyBackupService final : public v1::Backup::CallbackService {
+ public:
+  StandbyBackupService(Revocable<ReplicatedMaster>& member, const LeaderTracker& tracker,
+                       const Clock& clock, ClusterEvents& events)
+      : member_(member),
+        tracker_(tracker),
+        sender_(clock, events, [this](BackupSender::Use use) { return Read(use); }) {}
+
+  grpc::ServerWriteReactor<v1::SaveBackupPiece>* Save(
+      Context* context, const v1::SaveBackupRequest* request) override {
+    return sender_.Send(context, *request);
+  }
+  grpc::ServerUnaryReactor* ListUnknown(Context* context, const v1::ListUnknownRequest*,
+                                        v1::ListUnknownResponse*) override {
+    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+    reactor->Finish(ToGrpc(NotLeaderError(tracker_.leader())));
+    return reactor;
+  }
+
+ private:
+  absl::Status Read(BackupSender::Use use) {
+    const LeaderTracker::Leader leader = tracker_.leader();
+    const auto member = member_.Acquire();
+    if (!member || leader.incarnation == 0) return NotLeaderError(leader);
+    APPENDFS_RETURN_IF_ERROR(member->member().CatchUp());
+    return use(*member->Tables());
+  }
+
+  Revocable<ReplicatedMaster>& member_;
+  const LeaderTracker& tracker_;
+  BackupSender sender_;  // declared last because it uses the other members
+};
+
+// Returns the backup service of a follower, which takes that load off the leader. A backup contains
+// all changes that were committed until shortly before. A follower that has no contact with the
+// leader, or has not caught up, returns NOT_READY. Other RPCs return NOT_LEADER. The arguments must
+// outlive the service.
+std::unique_ptr<grpc::Service> MakeStandbyBackupService(Revocable<ReplicatedMaster>& member,
+                                                        const LeaderTracker& tracker,
+                                                        const Clock& clock, ClusterEvents& events) {
+  return std::make_unique<StandbyBackupService>(member, tracker, clock, events);
+}
 
 class RunningMaster final : public MasterProcess {
  public:

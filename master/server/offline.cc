@@ -1,21 +1,32 @@
 #include "master/server/offline.h"
 
+#include <dirent.h>
+#include <fcntl.h>
+#include <glog/logging.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <functional>
 #include <memory>
 #include <ostream>
+#include <string>
+#include <string_view>
+#include <utility>
 
 #include "absl/time/time.h"
 #include "common/clock.h"
 #include "common/os/file_system.h"
 #include "common/os/server_file_system.h"
+#include "common/os/unique_fd.h"
 #include "common/s3/s3_bucket.h"
+#include "common/status.h"
 #include "common/str_cat.h"
 #include "common/util/time_parser.h"
 #include "master/archive/archive_restore.h"
 #include "master/archive/restore_report.h"
 #include "master/raft/consensus_log.h"
 #include "master/raft/forced_standalone.h"
-#include "master/server/ownership_restorer.h"
 #include "master/state/format.h"
 #include "master/storage/check_tables.h"
 #include "master/storage/data_directory.h"
@@ -26,8 +37,59 @@
 namespace appendfs {
 namespace {
 
+constexpr int kDepth = 2;  // directory levels to visit; the tables may be in a subdirectory
+
 constexpr char kAfterRestore[] =
     "; start appendfs-master there, then see: appendfs admin restored\n";
+
+// On destruction, changes the owner of the files that root created in a directory to the
+// directory's owner. Otherwise a master that runs as that user could not read them. Create it
+// before opening the tables, and destroy it after closing them.
+class OwnershipRestorer {
+ public:
+  explicit OwnershipRestorer(std::string directory) : directory_(std::move(directory)) {}
+  OwnershipRestorer(const OwnershipRestorer&) = delete;
+  ~OwnershipRestorer();
+
+ private:
+  const std::string directory_;
+};
+
+void Chown(const struct stat& owner, int fd, const std::string& path) {
+  if (::fchown(fd, owner.st_uid, owner.st_gid) != 0)
+    LOG(WARNING) << ErrnoError("chown", path, errno).message();
+}
+
+// Never follows symbolic links or changes hard-linked files, which could be any file on the
+// machine. So each entry is opened relative to its already opened parent directory.
+void ChownTree(const struct stat& owner, int directory, const std::string& path, int depth) {
+  DIR* const names = ::fdopendir(::dup(directory));
+  if (!names) return;
+  while (const dirent* const entry = ::readdir(names)) {
+    const std::string_view name = entry->d_name;
+    if (name == "." || name == "..") continue;
+    const int fd =
+        ::openat(directory, entry->d_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) continue;
+    const UniqueFd file(fd);
+    struct stat info;
+    if (::fstat(fd, &info) != 0) continue;
+    const std::string below = path + "/" + std::string(name);
+    if (S_ISDIR(info.st_mode) && depth > 1) ChownTree(owner, fd, below, depth - 1);
+    const bool is_safe = S_ISDIR(info.st_mode) || (S_ISREG(info.st_mode) && info.st_nlink == 1);
+    if (is_safe && info.st_uid == 0 && name != "lost+found") Chown(owner, fd, below);
+  }
+  ::closedir(names);
+}
+
+OwnershipRestorer::~OwnershipRestorer() {
+  const int fd = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return;
+  const UniqueFd directory(fd);
+  struct stat owner;
+  if (::geteuid() != 0 || ::fstat(fd, &owner) != 0 || owner.st_uid == 0) return;
+  ChownTree(owner, fd, directory_, kDepth);
+}
 
 std::string LockOf(const std::string& data_dir) { return data_dir + "/master.lock"; }
 

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstdint>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <set>
@@ -13,11 +15,37 @@
 #include "common/clock.h"
 #include "common/status.h"
 #include "master/base/session_table.h"
-#include "master/sessions/interval_set.h"
 #include "master/sessions/lock_table.h"
 #include "proto/locks.pb.h"
 
 namespace appendfs {
+
+// A set of integers stored as intervals. Made for sequence numbers that arrive nearly in order, so
+// that a million of them take almost no memory. Not thread-safe.
+class IntervalSet {
+ public:
+  bool Contains(uint64_t number) const {
+    auto after = intervals_.upper_bound(number);
+    return after != intervals_.begin() && std::prev(after)->second >= number;
+  }
+  void Insert(uint64_t number) {
+    if (Contains(number)) return;
+    uint64_t first = number, last = number;
+    auto after = intervals_.upper_bound(number);
+    if (after != intervals_.end() && after->first == number + 1) {
+      last = after->second;
+      after = intervals_.erase(after);
+    }
+    if (after != intervals_.begin() && std::prev(after)->second == number - 1) {
+      first = std::prev(after)->first;
+    }
+    intervals_[first] = last;
+  }
+  size_t intervals() const { return intervals_.size(); }
+
+ private:
+  std::map<uint64_t, uint64_t> intervals_;  // maps the first number of an interval to its last
+};
 
 // Implements the RPCs of the `FileLocks` service, independently of the transport. Locks are kept in
 // memory only. After a restart or failover, no lock is granted until every earlier client that may

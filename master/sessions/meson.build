@@ -1,9 +1,7 @@
 # Client sessions, open inodes and file locks.
 master_sessions_sources = files(
   'client_list.cc',
-  'contended_names.cc',
   'lock_table.cc',
   'locks.cc',
   'open_inodes.cc',
-  'sessions.cc',
-  'spool_event.cc')
+  'sessions.cc')

@@ -3,21 +3,25 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
+#include "common/clock.h"
 #include "common/executor.h"
 #include "common/str_cat.h"
-#include "master/sessions/session_state.h"
-#include "master/sessions/spool_event.h"
+#include "master/base/events.h"
 #include "master/state/spool_records.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
+#include "proto/master.pb.h"
+#include "proto/meta_log.pb.h"
 
 namespace appendfs {
 namespace {
@@ -27,6 +31,90 @@ namespace {
 constexpr size_t kMaxPerOperation = 100;
 // The limit on cached results per client, in case it never confirms them.
 constexpr size_t kMaxCachedResults = 1000;
+constexpr double kNearlyFull = 0.8;
+
+bool IsNearlyFull(const v1::SpoolFill& fill) {
+  return fill.room_bytes() > 0 &&
+         static_cast<double>(fill.bytes()) >= kNearlyFull * static_cast<double>(fill.room_bytes());
+}
+
+std::optional<ClusterEvent> SpoolFillEvent(const v1::SpoolFill& before, const v1::SpoolFill& now) {
+  const uint64_t percent =
+      std::max<uint64_t>(now.bytes() * 100 / std::max<uint64_t>(now.room_bytes(), 1), 1);
+  if (IsNearlyFull(now) && !IsNearlyFull(before))
+    return ClusterEvent{
+        "spool-full", ClusterEvent::Level::kError,
+        StrCat("its spool is ", percent, " % full; writers will block when it is full")};
+  if (now.bytes() > 0 && before.bytes() == 0)
+    return ClusterEvent{"spool-used", ClusterEvent::Level::kWarning,
+                        StrCat("records are waiting in its spool, which is ", percent, " % full")};
+  if (now.bytes() == 0 && before.bytes() > 0)
+    return ClusterEvent{"spool-empty", ClusterEvent::Level::kInfo,
+                        now.refused_records() > 0
+                            ? "its spool is empty, except for the records in refused/"
+                            : "its spool is empty: all spooled records were delivered"};
+  return std::nullopt;
+}
+
+// Returns the events for a change of a spool's usage from `before` to `now`: it has started to
+// fill, is nearly full, is empty again, or has moved records to refused/. A spool reports its usage
+// every minute, so only transitions cause events.
+std::vector<ClusterEvent> SpoolEvents(const v1::SpoolFill& before, const v1::SpoolFill& now) {
+  std::vector<ClusterEvent> events;
+  if (now.refused_records() > before.refused_records())
+    events.push_back(
+        {"spool-refused", ClusterEvent::Level::kError,
+         StrCat(now.refused_records(),
+                " spooled records could not be appended and "
+                "are in refused/ in its spool directory: append them where they belong")});
+  if (std::optional<ClusterEvent> event = SpoolFillEvent(before, now))
+    events.push_back(*std::move(event));
+  return events;
+}
+
+// What the leader keeps in memory about one session. Owned by Sessions, under its mutex.
+struct SessionState {
+  Duration last_keepalive{};  // monotonic time of the last KeepAlive
+  bool has_no_locks = false;  // according to the log, the client has never taken a lock
+  bool is_spool = false;      // a spool session never times out, unless superseded
+  bool ending = false;        // the end of the session is being logged
+  // For a spool: the logged wall time since which it is unresponsive, or 0 if it is not.
+  uint64_t silent_since_ns = 0;
+  // The client has received the responses to all mutations with lower sequence numbers.
+  uint64_t answered_below = 0;
+  // Cached results from `answered_below` on; see Sessions::Remember.
+  std::map<uint64_t, v1::MetaResult> answers;
+  uint64_t identity = 0;  // identity number of the client that owns the session
+  v1::SpoolFill fill;     // for a spool: its last reported usage
+  // `copied_through` and `superseded` mirror the fields of the same names in SessionRecord.
+  uint64_t copied_through = 0;
+  bool superseded = false;
+  std::string version;  // the client's release; empty until it contacts this leader
+
+  Duration IdleTime(const Clock& clock) const {
+    const Duration here = clock.Monotonic() - last_keepalive;
+    const uint64_t now_ns = clock.WallNanos();
+    if (silent_since_ns == 0 || silent_since_ns > now_ns) return here;
+    return std::max<Duration>(here, std::chrono::nanoseconds(now_ns - silent_since_ns));
+  }
+
+  // OnOwnerAlive() and OnInherited() update a spool's state, and return the changes that must be
+  // logged for the next leader.
+  v1::NoteSpoolOp OnOwnerAlive(uint64_t caller) {
+    v1::NoteSpoolOp changes;
+    if (silent_since_ns != 0) changes.set_silent_since_ns(silent_since_ns = 0);
+    if (caller != 0 && identity != caller) changes.set_identity(identity = caller);
+    if (superseded) changes.set_superseded(superseded = false);
+    return changes;
+  }
+  v1::NoteSpoolOp OnInherited(const v1::InheritedSpool& report) {
+    v1::NoteSpoolOp changes;
+    if (report.through_sequence() > copied_through)
+      changes.set_copied_through(copied_through = report.through_sequence());
+    if (superseded != report.delivered()) changes.set_superseded(superseded = report.delivered());
+    return changes;
+  }
+};
 
 class LoggedSessions final : public Sessions {
  public:

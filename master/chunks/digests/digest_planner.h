@@ -5,15 +5,35 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "common/clock.h"
 #include "common/ids.h"
+#include "common/status.h"
 #include "master/chunks/digest_options.h"
-#include "master/chunks/digests/retained_chunks.h"
+#include "master/tables/kv.h"
+#include "proto/meta_log.pb.h"
 
 namespace appendfs {
+
+// Chunks of retained files, as read from the tables.
+struct RetainedChunks {
+  std::vector<v1::ChunkRecord> sealed;  // sealed chunks, without their dedup tables
+  std::vector<v1::ChunkRecord> parked;
+  std::string next;  // table key at which the next scan continues; empty at the end
+};
+
+// Scans one batch of the chunk table, starting at key `from`.
+absl::StatusOr<RetainedChunks> FindRetainedChunks(const KeyValueReader& tables,
+                                                  std::string_view from);
+absl::StatusOr<RetainedChunks> FindRetainedChunks(const KeyValueReader& tables,
+                                                  const std::vector<InodeId>& files);
+
+// Returns a string that changes whenever the set of retained files may have changed. It is empty if
+// no files are retained.
+absl::StatusOr<std::string> RetentionFingerprint(const KeyValueReader& tables);
 
 // Decides which chunks of retained files to read next, in order to compute or verify their SHA-256:
 // - the chunks of files in which a chunk was just sealed,

@@ -1,21 +1,40 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "common/clock.h"
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/cluster/handle_allocator.h"
 #include "master/chunks/recovery/recovery_driver.h"
 #include "master/chunks/registry/fault_monitors.h"
-#include "master/chunks/registry/foreign_servers.h"
 #include "master/chunks/registry/rollback_guard.h"
 #include "master/chunks/repair/quarantine.h"
 #include "master/chunks/repair/repair_planner.h"
 #include "proto/registry.pb.h"
 
 namespace appendfs {
+
+// Tracks chunkservers of other clusters that try to register. If this cluster is empty, they
+// indicate that the master has lost its metadata or uses the wrong data directory. Not thread-safe.
+class ForeignServers {
+ public:
+  // Records an attempt. Returns true only for a server's first one, since a server keeps retrying.
+  bool Record(const std::string& address, const std::string& cluster_uuid, Duration now);
+  // Returns "cluster UUID (ADDRESS, ADDRESS)" for each cluster, or an empty string if there were no
+  // recent attempts.
+  std::string Describe(Duration now) const;
+
+ private:
+  struct RegisterAttempt {
+    std::string cluster_uuid;
+    Duration last{};
+  };
+  std::map<std::string, RegisterAttempt> attempts_;  // keyed by the server's address
+};
 
 // Handles chunkserver registration. Refuses servers that belong to another cluster, were
 // permanently removed, are newer than the master's metadata, or are clones of a running server.

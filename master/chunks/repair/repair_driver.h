@@ -1,19 +1,45 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <utility>
 
+#include "common/clock.h"
 #include "master/chunks/cluster/cluster_state.h"
 #include "master/chunks/cluster/handle_allocator.h"
 #include "master/chunks/recovery/recovery_result.h"
 #include "master/chunks/repair/gc_driver.h"
 #include "master/chunks/repair/quarantine.h"
-#include "master/chunks/repair/recent_rate.h"
 #include "master/chunks/repair/repair_planner.h"
 
 namespace appendfs {
+
+// Measures a rate per second, averaged over the last ten seconds. Not thread-safe.
+class RecentRate {
+ public:
+  void Add(uint64_t amount, Duration now) {
+    Slot& slot = slots_[static_cast<size_t>(SecondOf(now)) % kSlots];
+    if (slot.second != SecondOf(now)) slot = {SecondOf(now), 0};
+    slot.amount += amount;
+  }
+  uint64_t PerSecond(Duration now) const {
+    uint64_t sum = 0;
+    for (const Slot& slot : slots_)
+      if (SecondOf(now) - slot.second < static_cast<int64_t>(kSlots)) sum += slot.amount;
+    return sum / kSlots;
+  }
+
+ private:
+  static constexpr size_t kSlots = 10;
+  struct Slot {
+    int64_t second = -static_cast<int64_t>(kSlots);
+    uint64_t amount = 0;
+  };
+  static int64_t SecondOf(Duration now) { return now / std::chrono::seconds(1); }
+  std::array<Slot, kSlots> slots_;
+};
 
 // Executes the RepairPlanner's tasks, passes their results back to it, and emits an event when
 // re-replication is complete. Other components ask the planner to recheck chunks. Guarded by the

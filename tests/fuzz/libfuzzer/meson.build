@@ -26,7 +26,6 @@ fuzzed_sources = files(
   '../../../client/spool/journal.cc',
   '../../../client/spool/journal_format.cc',
   '../../../client/spool/dead_letter_files.cc',
-  '../../../client/spool/segment_reader.cc',
   '../../../client/spool/spool_core.cc',
   '../../../client/spool/spool_identity.cc',
   '../../../client/spool/spooled_paths.cc',
