@@ -23,7 +23,6 @@
 #include "chunkserver/engine/position_saver.h"
 #include "chunkserver/engine/registry_client.h"
 #include "chunkserver/engine/replica_reconciler.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "chunkserver/monitoring/load_meter.h"
 #include "chunkserver/monitoring/server_metrics.h"
 #include "chunkserver/monitoring/startup_progress.h"
@@ -61,6 +60,7 @@
 #include "common/rpc/server.h"
 #include "common/security/credentials.h"
 #include "common/str_cat.h"
+#include "common/util/worker_pool.h"
 #include "common/version.h"
 #include "common/wait.h"
 

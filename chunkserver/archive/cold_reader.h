@@ -8,10 +8,10 @@
 #include "chunkserver/archive/access_client.h"
 #include "chunkserver/archive/archived_chunk.h"
 #include "chunkserver/engine/membership.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "chunkserver/search/line_searcher.h"
 #include "common/executor.h"
 #include "common/util/lru_map.h"
+#include "common/util/worker_pool.h"
 
 namespace appendfs {
 

@@ -6,9 +6,9 @@
 
 #include "chunkserver/compression/frame_boundary.h"
 #include "chunkserver/search/word_table.h"
-#include "chunkserver/store/byte_codec.h"
 #include "chunkserver/store/compressed/frame_reader.h"
 #include "chunkserver/store/compressed/zstd_frames.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {

@@ -13,7 +13,7 @@
 #include "chunkserver/engine/chunk_reader.h"
 #include "chunkserver/engine/command_handler.h"
 #include "chunkserver/engine/membership.h"
-#include "chunkserver/engine/worker_pool.h"
+#include "common/util/worker_pool.h"
 
 namespace appendfs {
 

@@ -12,8 +12,8 @@
 #include "chunkserver/engine/engine.h"
 #include "chunkserver/engine/membership.h"
 #include "chunkserver/engine/replica_reconciler.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "common/ids.h"
+#include "common/util/worker_pool.h"
 #include "proto/chunkserver.pb.h"
 #include "proto/presence.pb.h"
 

@@ -7,9 +7,9 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
+#include "common/util/worker_pool.h"
 
 namespace appendfs {
 

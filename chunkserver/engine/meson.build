@@ -20,5 +20,4 @@ chunkserver_engine_sources = files(
   'position_saver.cc',
   'replica_commands.cc',
   'replica_sha256.cc',
-  'server_settings.cc',
-  'worker_pool.cc')
+  'server_settings.cc')

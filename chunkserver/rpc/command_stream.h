@@ -6,8 +6,8 @@
 
 #include "chunkserver/engine/command_handler.h"
 #include "chunkserver/engine/membership.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "common/link/server_stream.h"
+#include "common/util/worker_pool.h"
 #include "proto/chunkserver.pb.h"
 
 namespace appendfs {

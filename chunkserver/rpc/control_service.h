@@ -1,7 +1,7 @@
 #pragma once
 
 #include "chunkserver/engine/command_handler.h"
-#include "chunkserver/engine/worker_pool.h"
+#include "common/util/worker_pool.h"
 #include "proto/chunkserver.grpc.pb.h"
 
 namespace appendfs {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "chunkserver/engine/engine.h"
-#include "chunkserver/engine/worker_pool.h"
+#include "common/util/worker_pool.h"
 #include "proto/owners.grpc.pb.h"
 
 namespace appendfs {

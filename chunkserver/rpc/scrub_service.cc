@@ -2,11 +2,11 @@
 
 #include "chunkserver/engine/disk_info.h"
 #include "chunkserver/engine/membership.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/protocol.h"
 #include "common/rpc/status.h"
 #include "common/str_cat.h"
+#include "common/util/worker_pool.h"
 #include "proto/scrub.grpc.pb.h"
 
 namespace appendfs {

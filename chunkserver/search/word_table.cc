@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "chunkserver/store/byte_codec.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {

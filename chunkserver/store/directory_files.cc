@@ -4,9 +4,9 @@
 #include <sstream>
 
 #include "absl/strings/str_format.h"
-#include "chunkserver/store/byte_codec.h"
 #include "chunkserver/store/layout.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {

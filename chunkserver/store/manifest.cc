@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "chunkserver/store/byte_codec.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {

@@ -3,10 +3,10 @@
 #include <memory>
 #include <string_view>
 
-#include "chunkserver/store/byte_codec.h"
 #include "chunkserver/store/directory_files.h"
 #include "chunkserver/store/layout.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {

@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/backoff.h"
 #include "client/impl/journaled_client.h"
 #include "client/spool/spool_diagnosis.h"
 #include "common/interruption.h"
 #include "common/open_file_refusal.h"
 #include "common/os/boot_clock.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "client/backoff.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 namespace {

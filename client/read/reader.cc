@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "client/backoff.h"
 #include "client/read/no_cache_fill_scope.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 namespace {

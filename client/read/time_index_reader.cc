@@ -5,10 +5,10 @@
 #include <optional>
 #include <utility>
 
-#include "client/backoff.h"
 #include "client/read/time_search.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 namespace {

@@ -10,7 +10,6 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
-#include "client/backoff.h"
 #include "client/rpc/master_client.h"
 #include "common/clock.h"
 #include "common/executor.h"
@@ -20,6 +19,7 @@
 #include "common/link/master_probe.h"
 #include "common/security/credentials.h"
 #include "common/status.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 

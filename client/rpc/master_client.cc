@@ -9,7 +9,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 #include "client/append_errors.h"
-#include "client/backoff.h"
 #include "client/rpc/client_identity.h"
 #include "client/rpc/leader_connection.h"
 #include "client/rpc/retry_error_selector.h"
@@ -17,6 +16,7 @@
 #include "common/link/call_link.h"
 #include "common/os/boot_clock.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 namespace {

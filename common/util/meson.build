@@ -12,6 +12,7 @@ common_util_lib = static_library('appendfs_common_util',
   'text_lines.cc',
   'thread_executor.cc',
   'time_parser.cc',
+  'worker_pool.cc',
   include_directories: root,
   dependencies: [common_base, isal])
 common_util = declare_dependency(link_with: common_util_lib, dependencies: common_base)

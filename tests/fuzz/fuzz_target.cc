@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "chunkserver/store/byte_codec.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <array>
 
-#include "chunkserver/store/byte_codec.h"
 #include "common/link/frame.h"
+#include "common/util/byte_codec.h"
 #include "proto/security.pb.h"
 #include "tests/fuzz/fuzz_target.h"
 

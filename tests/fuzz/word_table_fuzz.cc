@@ -6,8 +6,8 @@
 
 #include "absl/strings/ascii.h"
 #include "chunkserver/search/word_table.h"
-#include "chunkserver/store/byte_codec.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 #include "tests/fuzz/fuzz_target.h"
 

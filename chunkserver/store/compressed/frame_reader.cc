@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "chunkserver/store/byte_codec.h"
 #include "chunkserver/store/compressed/zstd_frames.h"
+#include "common/util/byte_codec.h"
 
 namespace appendfs {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "chunkserver/store/byte_codec.h"
 #include "chunkserver/store/layout.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 
 namespace appendfs {
 namespace {

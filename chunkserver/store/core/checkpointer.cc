@@ -5,9 +5,9 @@
 
 #include "chunkserver/store/core/chunk_write_lock.h"
 #include "chunkserver/store/layout.h"
-#include "chunkserver/store/parallel.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/util/parallel.h"
 
 namespace appendfs {
 

@@ -10,11 +10,11 @@
 #include "chunkserver/store/journal/read_plan.h"
 #include "chunkserver/store/journal/record.h"
 #include "chunkserver/store/layout.h"
-#include "chunkserver/store/parallel.h"
 #include "common/os/uncached_reader.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
+#include "common/util/parallel.h"
 
 namespace appendfs {
 namespace {

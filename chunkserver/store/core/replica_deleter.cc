@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "chunkserver/store/layout.h"
-#include "chunkserver/store/parallel.h"
+#include "common/util/parallel.h"
 
 namespace appendfs {
 

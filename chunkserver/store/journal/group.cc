@@ -1,7 +1,7 @@
 #include "chunkserver/store/journal/group.h"
 
-#include "chunkserver/store/byte_codec.h"
 #include "chunkserver/store/layout.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {

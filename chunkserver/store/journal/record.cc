@@ -1,7 +1,7 @@
 #include "chunkserver/store/journal/record.h"
 
-#include "chunkserver/store/byte_codec.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 
 namespace appendfs {
 namespace {

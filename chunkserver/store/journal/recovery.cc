@@ -9,10 +9,10 @@
 #include "chunkserver/store/journal/apply_plan.h"
 #include "chunkserver/store/layout.h"
 #include "chunkserver/store/manifest.h"
-#include "chunkserver/store/parallel.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
+#include "common/util/parallel.h"
 
 namespace appendfs {
 namespace {

@@ -6,8 +6,8 @@
 #include <thread>
 
 #include "absl/synchronization/notification.h"
-#include "chunkserver/engine/worker_pool.h"
 #include "common/util/crc32c.h"
+#include "common/util/worker_pool.h"
 #include "tests/chunkserver/engine/test_cluster.h"
 
 namespace appendfs {

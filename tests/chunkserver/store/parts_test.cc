@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 
 #include "chunkserver/store/block_checksums.h"
-#include "chunkserver/store/byte_codec.h"
 #include "chunkserver/store/directory_files.h"
 #include "chunkserver/store/journal/apply_plan.h"
 #include "chunkserver/store/journal/group.h"
@@ -12,6 +11,7 @@
 #include "chunkserver/store/journal/unapplied_tail.h"
 #include "chunkserver/store/layout.h"
 #include "chunkserver/store/sidecar.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 #include "tests/chunkserver/store/store_test_util.h"
 

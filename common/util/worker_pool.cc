@@ -1,4 +1,4 @@
-#include "chunkserver/engine/worker_pool.h"
+#include "common/util/worker_pool.h"
 
 #include <pthread.h>
 
