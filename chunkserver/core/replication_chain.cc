@@ -1,4 +1,5 @@
 #include "chunkserver/core/replication_chain.h"
+#include "common/util/backoff.h"
 
 #include <algorithm>
 #include <utility>
@@ -30,7 +31,7 @@ void ChainPolicy::OnFailure(ChainRoute route, Duration now) {
   History& history = routes_[{route.middle, route.last}];
   if (now < history.avoid_until) return;  // every chunk on the route reports the same failure
   if (now - history.avoid_until >= options_.backoff_reset_after) history.backoff = Duration::zero();
-  history.backoff = std::clamp(2 * history.backoff, options_.min_backoff, options_.max_backoff);
+  history.backoff = DoubledBackoff(history.backoff, options_.min_backoff, options_.max_backoff);
   history.avoid_until = now + history.backoff;
 }
 

@@ -11,6 +11,7 @@
 #include "common/link/frame_link.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 #include "proto/chunkserver.pb.h"
 
 namespace appendfs {
@@ -184,7 +185,7 @@ void PeerStreams::Link::OnBroken(const Stream* stream) {
     if (stream_.get() != stream) return;
     stream_ = nullptr;
     supports_forwarding_ = false;
-    backoff_ = std::clamp(backoff_ * 2, kFirstBackoff, kLastBackoff);
+    backoff_ = DoubledBackoff(backoff_, kFirstBackoff, kLastBackoff);
   }
   owner_.engine_->OnPeerBroken(server_);
 }

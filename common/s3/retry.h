@@ -6,6 +6,7 @@
 #include "common/s3/http_transport.h"
 #include "common/security/secrets.h"
 #include "common/status.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 
@@ -21,7 +22,7 @@ inline absl::StatusOr<HttpTransport::Response> SendWithRetries(
     if (response.ok() || !IsTransient(response.status()) || attempt == kMaxAttempts)
       return response;
     const int jitter = static_cast<unsigned char>(RandomBytes(1)[0]);
-    transport.Pause(kFirstBackoff * (1 << (attempt - 1)) * (256 + jitter) / 512);
+    transport.Pause(ExponentialBackoff(kFirstBackoff, attempt - 1) * (256 + jitter) / 512);
   }
 }
 

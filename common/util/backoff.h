@@ -8,7 +8,20 @@
 
 namespace appendfs {
 
-// Exponential backoff between retries: each delay is twice the previous one, up to a maximum.
+// Returns the delay that follows `previous`, which is zero before the first failure.
+inline Duration DoubledBackoff(Duration previous, Duration first, Duration max) {
+  return std::min(std::max(2 * previous, first), max);
+}
+
+// Returns `first`, doubled `doublings` times, but at most `max`.
+inline Duration ExponentialBackoff(Duration first, int doublings,
+                                   Duration max = std::chrono::hours(24)) {
+  Duration delay = first;
+  for (int i = 0; i < doublings && delay < max; ++i) delay *= 2;
+  return std::min(delay, max);
+}
+
+// The delays of one retry loop: each is twice the previous one, up to a maximum.
 class Backoff {
  public:
   Backoff(Duration first, Duration max) : next_(first), max_(max) {}

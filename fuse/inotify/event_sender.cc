@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/util/backoff.h"
 #include "fuse/kernel/attributes.h"
 
 namespace appendfs::fuse {
@@ -144,8 +145,8 @@ void EventSender::Deliver(NotifierProcess& notifier, Event event) {
 }
 
 EventSender::Result EventSender::CallWithRetries(NotifierProcess& notifier, const Event& event) {
-  Duration pause = kFirstRetryPause;
-  for (int attempt = 1;; ++attempt, pause *= 2) {
+  for (int attempt = 1;; ++attempt) {
+    const Duration pause = ExponentialBackoff(kFirstRetryPause, attempt - 1);
     const Result result = CallOnce(notifier, event, /*yield_to_lookups=*/attempt == 1);
     // For a file handle, ESTALE means that the inode is gone, and its watches with it.
     if (!event.name.directory && result.error == ESTALE) return {};

@@ -5,6 +5,7 @@
 
 #include "common/s3/s3_bucket.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 #include "common/util/plural.h"
 #include "common/util/units.h"
 #include "master/archive/archive_scan.h"
@@ -55,7 +56,7 @@ bool Archiver::IsRoundDue() {
   }
   Duration interval = period_;
   if (incomplete_rounds_ > 0)
-    interval = std::min(interval, kFirstRoundRetry * (1 << std::min(incomplete_rounds_, 16)));
+    interval = ExponentialBackoff(kFirstRoundRetry, incomplete_rounds_, interval);
   return now >= std::max(round_began_ + interval, rests_until_);
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/s3/s3_bucket.h"
+#include "common/util/backoff.h"
 #include "master/archive/archive_scan.h"
 
 namespace appendfs {
@@ -105,7 +106,7 @@ void MaintenanceDriver::PollTiering(Executor& executor) {
   // Recalls do not wait for the next round.
   const bool is_done = result.ok() && result->problem.ok() && !result->has_postponed;
   retry_pause_ = is_done ? Duration::zero()
-                         : std::clamp(2 * retry_pause_, kFirstTieringRetry, kMaxTieringTime);
+                         : DoubledBackoff(retry_pause_, kFirstTieringRetry, kMaxTieringTime);
   retry_at_ = is_done ? Duration::max() : clock_.Monotonic() + retry_pause_;
 }
 

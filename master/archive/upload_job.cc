@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/planted.h"
+#include "common/util/backoff.h"
 #include "master/archive/archive_keys.h"
 #include "master/archive/archive_scan.h"
 #include "master/state/chunk_objects.h"
@@ -68,7 +69,7 @@ absl::Status UploadJob::PlanAllFiles() {
   // The files under a new rule are not known until the background count has reached them.
   for (int attempt = 0; attempt == 0 || (has_postponed_ && attempt < kMaxUploadAttempts);
        ++attempt) {
-    if (attempt > 0) context_.cluster.Pause(kFirstUploadPause * (1 << (attempt - 1)));
+    if (attempt > 0) context_.cluster.Pause(ExponentialBackoff(kFirstUploadPause, attempt - 1));
     tables = context_.cluster.Snapshot();
     APPENDFS_ASSIGN_OR_RETURN(has_postponed_, IsCountingAny(*tables));
   }
@@ -197,7 +198,7 @@ absl::StatusOr<UploadJob::Result> UploadJob::Run() {
     if (context_.cluster.IsCancelled()) return LeadershipEndedError();
     if (has_postponed_ && attempt > 0 && context_.clock.Monotonic() > deadline_) break;
     if (failed_files_.empty() || attempt + 1 == kMaxUploadAttempts) break;
-    context_.cluster.Pause(kFirstUploadPause * (1 << attempt));
+    context_.cluster.Pause(ExponentialBackoff(kFirstUploadPause, attempt));
     APPENDFS_RETURN_IF_ERROR(PlanFailedFiles());
   }
   return Result{!has_postponed_ && failed_files_.empty(), problem_};

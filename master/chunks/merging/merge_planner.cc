@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/ids.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 namespace {
@@ -97,8 +98,8 @@ void MergePlanner::Abandon(ChunkHandle handle, Duration now) {
   absl::erase_if(backoffs_, [now](const auto& of) {
     return !of.second.look_again && of.second.until + kMaxMergeBackoff < now;
   });
-  Backoff& backoff = backoffs_[inode];
-  backoff.length = std::min(std::max(2 * backoff.length, options_.scan_interval), kMaxMergeBackoff);
+  Postponement& backoff = backoffs_[inode];
+  backoff.length = DoubledBackoff(backoff.length, options_.scan_interval, kMaxMergeBackoff);
   backoff.until = now + backoff.length;
   backoff.look_again = true;
   std::erase_if(waiting_, [inode](const MergeRun& run) { return run.inode == inode; });

@@ -74,7 +74,7 @@ class MergePlanner {
   size_t running() const { return merges_.size(); }
 
  private:
-  struct Backoff {
+  struct Postponement {
     Duration length{}, until{};
     bool look_again = false;  // scan the file when the backoff ends
   };
@@ -84,8 +84,8 @@ class MergePlanner {
   absl::flat_hash_map<ChunkHandle, Merge> merges_;
   // The table key at which the scan of all files continues; nullopt once that scan is complete.
   std::optional<std::string> all_from_ = "";
-  absl::flat_hash_map<InodeId, uint64_t> files_;    // files to scan, and from which offset
-  absl::flat_hash_map<InodeId, Backoff> backoffs_;  // files in which the last merge failed
+  absl::flat_hash_map<InodeId, uint64_t> files_;         // files to scan, and from which offset
+  absl::flat_hash_map<InodeId, Postponement> backoffs_;  // files in which the last merge failed
   bool scanning_ = false;
   Duration scan_began_{}, next_scan_{}, next_merge_{};
 };

@@ -5,6 +5,7 @@
 
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 #include "master/chunks/recovery/planted_memory.h"
 
 namespace appendfs {
@@ -81,8 +82,7 @@ bool ChunkRecovery::CanReopen() const {
 }
 
 Duration ChunkRecovery::Retry(Replica& replica, Duration now) {
-  Duration wait = options_.retry * (1 << std::min(replica.failures++, 6));
-  return now + std::min(wait, options_.max_retry);
+  return now + ExponentialBackoff(options_.retry, replica.failures++, options_.max_retry);
 }
 
 void ChunkRecovery::Start(Duration now) {
@@ -144,8 +144,7 @@ void ChunkRecovery::StartOver(Duration now) {
   enough_since_.reset();
   begin_at_ = now;
   if (restarts_ > 0)
-    begin_at_ +=
-        std::min<Duration>(kFirstBackoff * (1 << std::min(restarts_, 8)), options_.max_backoff);
+    begin_at_ += ExponentialBackoff(kFirstBackoff, restarts_, options_.max_backoff);
   ++restarts_;
   Step(now);
 }

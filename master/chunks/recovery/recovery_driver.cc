@@ -10,6 +10,7 @@
 
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 #include "common/util/batch_scope.h"
 #include "master/base/problems.h"
 #include "master/chunks/cluster/copyset_placement.h"
@@ -368,9 +369,8 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Reopened&) {
   if (now - chunk.since >= kFlapWindow) {
     flapping_.erase(chunk.handle());
   } else if (FlapState& flap = flapping_[chunk.handle()]; ++flap.in_a_row >= kFlapThreshold) {
-    const int doublings = std::min(flap.in_a_row - kFlapThreshold, 8);
-    flap.not_before =
-        now + std::min<Duration>(kFirstFlapBackoff * (1 << doublings), kMaxFlapBackoff);
+    flap.not_before = now + ExponentialBackoff(kFirstFlapBackoff, flap.in_a_row - kFlapThreshold,
+                                               kMaxFlapBackoff);
   }
   chunk.since = now;
   on_settled_({chunk.record, RecoveryResult::Outcome::kReopened, {}, {}});

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/util/backoff.h"
 #include "master/chunks/registry/superseded_error.h"
 
 namespace appendfs {
@@ -22,7 +23,7 @@ void LeaderAnnouncer::OnTick(Duration now) {
   if (cluster_.options().leader_announcement.master().empty() || now < next_ ||
       now - cluster_.started() > kAnnounceFor || !cluster_.rollback().empty())
     return;
-  interval_ = std::clamp(2 * interval_, kMinAnnounceInterval, kMaxAnnounceInterval);
+  interval_ = DoubledBackoff(interval_, kMinAnnounceInterval, kMaxAnnounceInterval);
   next_ = now + interval_;
   for (const ServerState& server : cluster_.servers.all())
     if (server.registration == 0) Announce(server);

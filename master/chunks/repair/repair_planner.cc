@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/protocol.h"
+#include "common/util/backoff.h"
 #include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/placement.h"
 
@@ -319,7 +320,8 @@ void RepairPlanner::Salvage(ChunkHandle handle, const ReplicaCounts& counts, Wai
   if (!running_.Begin(task)) return;
   tasks.push_back(std::move(task));
   waiting.next_salvage =
-      now + kFirstSalvageDelay * (1 << std::min<int>(waiting.salvages++, kMaxSalvageDoublings));
+      now + ExponentialBackoff(kFirstSalvageDelay,
+                               std::min<int>(waiting.salvages++, kMaxSalvageDoublings));
 }
 
 void RepairPlanner::SetReplica(ChunkHandle handle, ServerSlot server, ReplicaHealth health) {
