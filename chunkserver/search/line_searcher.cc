@@ -1,10 +1,10 @@
 #include "chunkserver/search/line_searcher.h"
 
-#include <pthread.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <ctime>
+#include <thread>
 #include <utility>
 
 #include "chunkserver/search/replica_search.h"
@@ -29,58 +29,47 @@ Duration ProcessorTime() {
 }  // namespace
 
 LineSearcher::LineSearcher(ChunkReader& reader, ChunkStore& store)
-    : reader_(reader), store_(store) {
-  const unsigned threads = std::clamp(std::thread::hardware_concurrency() / 2, 1u, kMaxThreads);
-  for (unsigned i = 0; i < threads; ++i) threads_.emplace_back([this] { Run(); });
-}
+    : reader_(reader),
+      store_(store),
+      workers_("search", static_cast<int>(std::clamp(std::thread::hardware_concurrency() / 2, 1u,
+                                                     kMaxThreads))) {}
 
 LineSearcher::~LineSearcher() {
-  std::deque<QueuedSearch> left;
-  {
-    absl::MutexLock lock(&mutex_);
-    stopping_ = true;
-    left.swap(waiting_);
-  }
-  for (QueuedSearch& one : left)
-    std::move(one.answer)(MakeError(v1::SHUTTING_DOWN, "the chunkserver is stopping"));
-  for (std::thread& thread : threads_) thread.join();
+  absl::MutexLock lock(&mutex_);
+  stopping_ = true;
 }
 
 void LineSearcher::Search(const v1::SearchRequest& request, Answer answer) {
   {
     absl::MutexLock lock(&mutex_);
-    if (!stopping_ && waiting_.size() < kMaxQueuedSearches) {
-      waiting_.push_back({request, std::move(answer), clock_.Monotonic()});
+    if (!stopping_ && queued_ < kMaxQueuedSearches) {
+      ++queued_;
+      workers_.Post([this, request, answer = std::move(answer),
+                     now = clock_.Monotonic()]() mutable { Run(request, std::move(answer), now); });
       return;
     }
   }
   std::move(answer)(MakeError(v1::NOT_READY, "too many searches are queued on this chunkserver"));
 }
 
-void LineSearcher::Run() {
-  pthread_setname_np(pthread_self(), "search");
-  setpriority(PRIO_PROCESS, 0, kSearchNiceness);  // on Linux, affects only this thread
-  const bool has_one_processor = std::thread::hardware_concurrency() < 2;
-  while (true) {
-    QueuedSearch next;
-    {
-      absl::MutexLock lock(&mutex_);
-      mutex_.Await(absl::Condition(this, &LineSearcher::HasWorkOrStop));
-      if (stopping_) return;
-      next = std::move(waiting_.front());
-      waiting_.pop_front();
-    }
-    if (clock_.Monotonic() - next.queued_at > kQueueTimeout) {
-      std::move(next.answer)(MakeError(v1::TIMED_OUT, "this server is busy"));
-      continue;
-    }
-    const Duration before = ProcessorTime();
-    std::move(next.answer)(SearchNow(next.request));
-    if (!has_one_processor) continue;
+void LineSearcher::Run(const v1::SearchRequest& request, Answer answer, Duration queued_at) {
+  bool stopping = false;
+  {
     absl::MutexLock lock(&mutex_);
-    mutex_.AwaitWithTimeout(absl::Condition(&stopping_),
-                            absl::FromChrono(ProcessorTime() - before));
+    --queued_;
+    stopping = stopping_;
   }
+  if (stopping)
+    return std::move(answer)(MakeError(v1::SHUTTING_DOWN, "the chunkserver is stopping"));
+  if (clock_.Monotonic() - queued_at > kQueueTimeout)
+    return std::move(answer)(MakeError(v1::TIMED_OUT, "this server is busy"));
+  setpriority(PRIO_PROCESS, 0, kSearchNiceness);  // on Linux, affects only this thread
+  const Duration before = ProcessorTime();
+  std::move(answer)(SearchNow(request));
+  static const bool has_one_processor = std::thread::hardware_concurrency() < 2;
+  if (!has_one_processor) return;
+  absl::MutexLock lock(&mutex_);
+  mutex_.AwaitWithTimeout(absl::Condition(&stopping_), absl::FromChrono(ProcessorTime() - before));
 }
 
 absl::StatusOr<std::shared_ptr<const LineFinder>> LineSearcher::FinderFor(

@@ -3,8 +3,6 @@
 #include <deque>
 #include <memory>
 #include <string>
-#include <thread>
-#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
@@ -13,6 +11,7 @@
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
 #include "common/search/line_finder.h"
+#include "common/util/worker_pool.h"
 
 namespace appendfs {
 
@@ -28,16 +27,8 @@ class LineSearcher final : public ChunkSearcher {
   absl::StatusOr<std::shared_ptr<const LineFinder>> FinderFor(const v1::SearchRequest& request);
 
  private:
-  struct QueuedSearch {
-    v1::SearchRequest request;
-    Answer answer;
-    Duration queued_at{};
-  };
-  void Run();
+  void Run(const v1::SearchRequest& request, Answer answer, Duration queued_at);
   absl::StatusOr<FoundLines> SearchNow(const v1::SearchRequest& request);
-  bool HasWorkOrStop() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-    return stopping_ || !waiting_.empty();
-  }
 
   ChunkReader& reader_;
   ChunkStore& store_;
@@ -53,9 +44,9 @@ class LineSearcher final : public ChunkSearcher {
 
   absl::Mutex mutex_;
   std::deque<CachedPattern> pattern_cache_ ABSL_GUARDED_BY(mutex_);
-  std::deque<QueuedSearch> waiting_ ABSL_GUARDED_BY(mutex_);
+  size_t queued_ ABSL_GUARDED_BY(mutex_) = 0;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  std::vector<std::thread> threads_;  // declared last, since the threads use the other members
+  WorkerPool workers_;  // declared last, since its threads use the other members
 };
 
 }  // namespace appendfs

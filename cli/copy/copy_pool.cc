@@ -9,7 +9,7 @@
 namespace appendfs::cli {
 namespace {
 
-constexpr size_t kConcurrency = 8;
+constexpr int kConcurrency = 8;
 constexpr size_t kMaxQueued = 1000;
 
 }  // namespace
@@ -25,19 +25,22 @@ CopyPool::CopyPool(const Context& context, Client& client, std::string verb,
       client_(client),
       verb_(std::move(verb)),
       options_(options),
-      progress_(name, bytes, Progress::IsTerminal() && !context.json && !options.verbose) {
-  for (size_t i = 0; i < kConcurrency; ++i) threads_.emplace_back([this] { Work(); });
-}
+      progress_(name, bytes, Progress::IsTerminal() && !context.json && !options.verbose),
+      workers_("copy", kConcurrency) {}
 
 CopyPool::~CopyPool() { Finish(); }
 
 void CopyPool::Add(std::string local, Copy copy) {
   const auto has_space = [this]() ABSL_SHARED_LOCKS_REQUIRED(mutex_) {
-    return jobs_.size() < kMaxQueued || stopped_;
+    return queued_ < kMaxQueued || stopped_;
   };
-  absl::MutexLock lock(&mutex_);
-  mutex_.Await(absl::Condition(&has_space));
-  if (!stopped_) jobs_.push_back({std::move(local), std::move(copy)});
+  {
+    absl::MutexLock lock(&mutex_);
+    mutex_.Await(absl::Condition(&has_space));
+    if (stopped_) return;
+    ++queued_;
+  }
+  workers_.Post([this, local = std::move(local), copy = std::move(copy)] { Run(local, copy); });
 }
 
 void CopyPool::AtEnd(std::function<absl::Status()> action) { at_end_.push_back(std::move(action)); }
@@ -47,24 +50,17 @@ bool CopyPool::stopped() {
   return stopped_;
 }
 
-void CopyPool::Work() {
-  const auto has_work = [this]()
-                            ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return !jobs_.empty() || ended_; };
-  while (true) {
-    Job job;
-    {
-      absl::MutexLock lock(&mutex_);
-      mutex_.Await(absl::Condition(&has_work));
-      if (jobs_.empty()) return;
-      job = std::move(jobs_.front());
-      jobs_.pop_front();
-    }
-    const absl::StatusOr<Transferred> done = job.copy(progress_);
-    if (done.ok())
-      PrintResult(job.local, *done);
-    else
-      ReportCopyError(done.status());
+void CopyPool::Run(const std::string& local, const Copy& copy) {
+  {
+    absl::MutexLock lock(&mutex_);
+    --queued_;
+    if (stopped_) return;
   }
+  const absl::StatusOr<Transferred> done = copy(progress_);
+  if (done.ok())
+    PrintResult(local, *done);
+  else
+    ReportCopyError(done.status());
 }
 
 void CopyPool::PrintResult(const std::string& local, const Transferred& done) {
@@ -102,7 +98,6 @@ void CopyPool::ReportIfError(const absl::Status& status) {
   stopped_ = true;
   context_.Report(
       MakeError(v1::UNREACHABLE, "the master is unreachable; the remaining files were skipped"));
-  jobs_.clear();
 }
 
 ExitCode CopyPool::Finish() {
@@ -111,8 +106,7 @@ ExitCode CopyPool::Finish() {
     absl::MutexLock lock(&mutex_);
     was_finished = std::exchange(ended_, true);
   }
-  for (std::thread& thread : threads_) thread.join();
-  threads_.clear();
+  workers_.Stop();
   while (!at_end_.empty() && !stopped()) {
     ReportIfError(at_end_.back()());
     at_end_.pop_back();

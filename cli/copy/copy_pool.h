@@ -1,10 +1,8 @@
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -12,13 +10,14 @@
 #include "cli/copy/transfer.h"
 #include "cli/support/context.h"
 #include "cli/support/progress.h"
+#include "common/util/worker_pool.h"
 
 namespace appendfs::cli {
 
 // Returns the line that -v prints for a copy. `verb` is "put" or "get".
 std::string DescribeCopy(std::string_view verb, const std::string& local, const std::string& path);
 
-// A thread pool that runs the file copies of one command concurrently, because copying a small file
+// Runs the file copies of one command concurrently, because copying a small file
 // is mostly waiting. Each failure is reported immediately with its path, and the other copies
 // continue unless the master is unreachable. With --json the output is one list, with an object for
 // each copy and null for each failure. One thread adds the copies and then waits in `Finish`.
@@ -51,11 +50,7 @@ class CopyPool {
   ExitCode Finish();
 
  private:
-  struct Job {
-    std::string local;
-    Copy copy;
-  };
-  void Work();
+  void Run(const std::string& local, const Copy& copy);
   void PrintResult(const std::string& local, const Transferred& done);
   void Print(const std::string& document) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
@@ -66,13 +61,13 @@ class CopyPool {
   Progress progress_;
 
   absl::Mutex mutex_;
-  std::deque<Job> jobs_ ABSL_GUARDED_BY(mutex_);
+  size_t queued_ ABSL_GUARDED_BY(mutex_) = 0;
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   bool printed_ ABSL_GUARDED_BY(mutex_) = false;
   ExitCode first_ ABSL_GUARDED_BY(mutex_) = ExitCode::kDone;
   std::vector<std::function<absl::Status()>> at_end_;
-  std::vector<std::thread> threads_;  // declared last: the threads use the other members
+  WorkerPool workers_;  // declared last: its threads use the other members
 };
 
 }  // namespace appendfs::cli

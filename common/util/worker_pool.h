@@ -12,15 +12,15 @@
 
 namespace appendfs {
 
-// A small thread pool for blocking work: the master's commands, which wait for the disk, and
-// copies, which wait for other servers. Thread-safe.
+// A small thread pool for work that waits for a disk or a server. Work starts in the order in which
+// it was posted. Thread-safe.
 class WorkerPool {
  public:
   WorkerPool(std::string thread_name, int threads);
   ~WorkerPool();  // runs the queued work and joins the threads
 
   void Post(absl::AnyInvocable<void() &&> work);
-  // Like Post, for a pool that starts without threads because most servers never use it.
+  // Like Post, for a pool that starts without threads because it may never be used.
   void PostWithThreads(size_t threads, absl::AnyInvocable<void() &&> work) {
     AddThreadsForStalled(threads);
     Post(std::move(work));

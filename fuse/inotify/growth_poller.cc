@@ -1,8 +1,8 @@
 #include "fuse/inotify/growth_poller.h"
 
 #include <glog/logging.h>
-#include <pthread.h>
 
+#include <algorithm>
 #include <string>
 
 #include "absl/container/flat_hash_set.h"
@@ -21,16 +21,6 @@ constexpr size_t kMinFilesForListing = 8;
 constexpr size_t kMaxNamesPerListedFile = 20;
 
 }  // namespace
-
-GrowthPoller::~GrowthPoller() {
-  std::vector<std::thread> threads;
-  {
-    absl::MutexLock lock(&mutex_);
-    threads.swap(threads_);
-    has_requests_.SignalAll();
-  }
-  for (std::thread& thread : threads) thread.join();
-}
 
 bool GrowthPoller::IsAtRest(InodeId inode, std::optional<uint64_t> cache_version) const {
   return cache_version && state_.client.LeaseOfStatus(*cache_version, inode) > Duration::zero();
@@ -65,7 +55,7 @@ void GrowthPoller::Poll() {
     if (tracked.file.cache_version || now >= tracked.next_rest_check) {
       tracked.file.cache_version.reset();
       tracked.next_rest_check = now + kRestCheckInterval;
-      requests_.push_back({.inodes = {inode}, .checks_rest = true});
+      Start({.inodes = {inode}, .checks_rest = true});
     } else {
       by_directory[tracked.file.name.directory].push_back(inode);
     }
@@ -73,37 +63,26 @@ void GrowthPoller::Poll() {
   for (auto& [directory, inodes] : by_directory) {
     if (directory && inodes.size() >= kMinFilesForListing &&
         files_[inodes[0]].file.directory_names <= inodes.size() * kMaxNamesPerListedFile) {
-      requests_.push_back({std::move(inodes), directory});
+      Start({std::move(inodes), directory});
     } else {
-      for (const InodeId inode : inodes) requests_.push_back({{inode}});
+      for (const InodeId inode : inodes) Start({{inode}});
     }
   }
-  while (threads_.size() < kMaxPollThreads && threads_.size() < busy_threads_ + requests_.size())
-    threads_.emplace_back([this] { Run(); });
-  if (!requests_.empty()) has_requests_.Signal();
 }
 
-void GrowthPoller::Run() {
-  pthread_setname_np(pthread_self(), "inotify-poll");
+void GrowthPoller::Start(Request request) {
+  workers_.PostWithThreads(std::min(++unfinished_requests_, kMaxPollThreads),
+                           [this, request = std::move(request)] { Run(request); });
+}
+
+void GrowthPoller::Run(const Request& request) {
   const InterruptionScope interruption(&stop_);
+  if (!stop_.fired()) Execute(request);
   absl::MutexLock lock(&mutex_);
-  while (!stop_.fired()) {
-    if (requests_.empty()) {
-      has_requests_.Wait(&mutex_);
-      continue;
-    }
-    const Request request = std::move(requests_.front());
-    requests_.pop_front();
-    if (!requests_.empty()) has_requests_.Signal();
-    ++busy_threads_;
-    mutex_.Unlock();
-    Execute(request);
-    mutex_.Lock();
-    --busy_threads_;
-    for (const InodeId inode : request.inodes)
-      if (const auto tracked = files_.find(inode); tracked != files_.end())
-        tracked->second.in_flight = false;
-  }
+  --unfinished_requests_;
+  for (const InodeId inode : request.inodes)
+    if (const auto tracked = files_.find(inode); tracked != files_.end())
+      tracked->second.in_flight = false;
 }
 
 // Errors are ignored, because the next poll repeats the request.

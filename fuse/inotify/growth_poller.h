@@ -1,11 +1,9 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -14,6 +12,7 @@
 #include "absl/synchronization/mutex.h"
 #include "client/appendfs.h"
 #include "common/interruption.h"
+#include "common/util/worker_pool.h"
 #include "fuse/inotify/event.h"
 #include "fuse/state/mount_state.h"
 
@@ -45,7 +44,6 @@ class GrowthPoller {
   GrowthPoller(MountState& state, Connect connect, std::function<void(Event)> post,
                Interruption& stop)
       : state_(state), connect_(std::move(connect)), post_(std::move(post)), stop_(stop) {}
-  ~GrowthPoller();
 
   // Posts `name_events` and replaces the set of files in one step, so that no kModify carries a
   // name that is outdated at its position in the stream of events.
@@ -65,7 +63,8 @@ class GrowthPoller {
     bool checks_rest = false;  // use the mount's client, to learn whether the file is at rest
   };
 
-  void Run();
+  void Start(Request request) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Run(const Request& request);
   void Execute(const Request& request);
   void OnStatus(const FileStatus& status, std::optional<uint64_t> cache_version);
   bool IsAtRest(InodeId inode, std::optional<uint64_t> cache_version) const;
@@ -78,13 +77,11 @@ class GrowthPoller {
   Interruption& stop_;
 
   absl::Mutex mutex_;
-  absl::CondVar has_requests_;
   absl::flat_hash_map<InodeId, Tracked> files_ ABSL_GUARDED_BY(mutex_);
-  std::deque<Request> requests_ ABSL_GUARDED_BY(mutex_);
-  std::vector<std::thread> threads_ ABSL_GUARDED_BY(mutex_);
-  size_t busy_threads_ ABSL_GUARDED_BY(mutex_) = 0;
+  size_t unfinished_requests_ ABSL_GUARDED_BY(mutex_) = 0;
   std::unique_ptr<Client> client_ ABSL_GUARDED_BY(mutex_);
   Duration next_connect_ ABSL_GUARDED_BY(mutex_){};
+  WorkerPool workers_{"inotify-poll", 0};  // declared last: its threads use the other members
 };
 
 }  // namespace appendfs::fuse

@@ -14,6 +14,7 @@
 #include "chunkserver/store/disks/disk_selector.h"
 #include "chunkserver/store/layout.h"
 #include "common/str_cat.h"
+#include "common/util/parallel.h"
 
 namespace appendfs {
 namespace {
@@ -107,16 +108,13 @@ absl::StatusOr<StoreDisks> OpenDisks(FileSystem& fs, const Clock& clock,
   each.max_open_files = MaxOpenFiles(directories.size(), options.max_open_files);
   StoreDisks disks;
   std::vector<absl::Status> outcomes(directories.size());
-  std::vector<std::thread> openers;  // one thread per disk
-  for (size_t i = 0; i < directories.size(); ++i) {
-    StoreDisk& disk = *disks.emplace_back(std::make_unique<StoreDisk>(directories[i]));
-    openers.emplace_back([&, &disk = disk, i] {
-      auto store = OpenOne(fs, clock, directories[i], may_make, each);
-      outcomes[i] = store.status();
-      if (store.ok()) disk.store = *std::move(store);
-    });
-  }
-  for (std::thread& opener : openers) opener.join();
+  for (const std::string& directory : directories)
+    disks.push_back(std::make_unique<StoreDisk>(directory));
+  ForEachIndex(directories.size(), static_cast<int>(directories.size()), [&](size_t i) {
+    auto store = OpenOne(fs, clock, directories[i], may_make, each);
+    outcomes[i] = store.status();
+    if (store.ok()) disks[i]->store = *std::move(store);
+  });
   absl::Status first_failure;
   bool any = false;
   for (size_t i = 0; i < directories.size(); ++i) {
