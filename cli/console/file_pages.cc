@@ -9,7 +9,7 @@
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
 #include "common/str_cat.h"
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "common/web/responses.h"
 #include "common/web/template.h"
 

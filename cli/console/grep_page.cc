@@ -4,7 +4,7 @@
 #include "cli/console/grep_stream.h"
 #include "cli/console/line_snippet.h"
 #include "common/str_cat.h"
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "common/web/template.h"
 
 namespace appendfs::cli {

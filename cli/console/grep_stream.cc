@@ -18,8 +18,8 @@
 #include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/units.h"
 #include "common/wait.h"
-#include "common/web/format.h"
 
 namespace appendfs::cli {
 namespace {

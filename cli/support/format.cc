@@ -71,56 +71,6 @@ std::string GroupName(uint32_t gid) {
   return entry ? entry->gr_name : StrCat(gid);
 }
 
-std::string HumanBytes(uint64_t bytes) {
-  constexpr std::string_view kUnits = "KMGTPE";
-  if (bytes < 1024) return StrCat(bytes);
-  double value = static_cast<double>(bytes);
-  size_t unit = 0;
-  value /= 1024;
-  while (value >= 999.5 && unit + 1 < kUnits.size()) {
-    value /= 1024;
-    ++unit;
-  }
-  if (value < 9.95) return absl::StrFormat("%.1f%c", value, kUnits[unit]);
-  return absl::StrFormat("%.0f%c", value, kUnits[unit]);
-}
-
-std::string HumanBytesRoundedUp(uint64_t bytes) {
-  if (bytes < 1024) return StrCat(bytes);
-  const char* letter = "KMGTPE";
-  for (uint64_t unit = 1024;; unit *= 1024, ++letter) {
-    const uint64_t whole = bytes / unit, rest = bytes % unit;
-    const uint64_t tenths = whole * 10 + (rest * 10 + unit - 1) / unit;
-    if (tenths < 100) return absl::StrFormat("%d.%d%c", tenths / 10, tenths % 10, *letter);
-    const uint64_t rounded = whole + (rest > 0 ? 1 : 0);
-    if (rounded < 1024) return absl::StrFormat("%d%c", rounded, *letter);
-  }
-}
-
-std::string BytesWithUnit(uint64_t bytes) {
-  std::string text = HumanBytes(bytes);
-  if (bytes < 1024) return text + " B";
-  text.insert(text.size() - 1, " ");
-  return text + "iB";
-}
-
-std::string HumanTime(uint64_t seconds) {
-  struct Unit {
-    uint64_t seconds;
-    char name;
-  };
-  constexpr Unit kUnits[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
-  const Unit* unit = kUnits;
-  while (seconds < unit->seconds && unit->seconds > 1) ++unit;
-  std::string text = StrCat(seconds / unit->seconds, std::string(1, unit->name));
-  if (const uint64_t rest = seconds % unit->seconds; rest > 0) {
-    ++unit;
-    if (rest >= unit->seconds)
-      text += StrCat(" ", rest / unit->seconds, std::string(1, unit->name));
-  }
-  return text;
-}
-
 std::string LocalTime(uint64_t time_ns) {
   std::time_t seconds = static_cast<std::time_t>(time_ns / 1'000'000'000);
   std::tm parts{};

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/util/units.h"
 #include "proto/types.pb.h"
 
 namespace appendfs::cli {
@@ -20,16 +21,6 @@ std::string_view TypeName(v1::FileType type);
 // Return the name of a user or group on this machine, or its number if it has none.
 std::string UserName(uint32_t uid);
 std::string GroupName(uint32_t gid);
-
-// Formats a size in powers of 1024 for table cells: "512", "1.5K", "64M", "2.0G".
-std::string HumanBytes(uint64_t bytes);
-// Like `HumanBytes`, but rounds up, as `ls -h` of coreutils does.
-std::string HumanBytesRoundedUp(uint64_t bytes);
-// Like `HumanBytes`, but for sentences instead of table cells: "512 B", "1.5 KiB", "64 MiB".
-std::string BytesWithUnit(uint64_t bytes);
-
-// Formats a duration with its two largest units: "3d 4h", "5m 12s".
-std::string HumanTime(uint64_t seconds);
 
 // Formats a timestamp in local time: "2025-03-01 14:05:09".
 std::string LocalTime(uint64_t time_ns);

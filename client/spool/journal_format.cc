@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs::spool_format {
@@ -19,13 +20,11 @@ constexpr uint64_t kAnywhere = ~uint64_t{0};
 
 template <class Number>
 void PutNumber(std::string& to, size_t at, Number number) {
-  std::memcpy(to.data() + at, &number, sizeof number);
+  StoreLittleEndian(number, to.data() + at);
 }
 template <class Number>
 Number GetNumber(std::string_view from, size_t at) {
-  Number number;
-  std::memcpy(&number, from.data() + at, sizeof number);
-  return number;
+  return LoadLittleEndian<Number>(from.data() + at);
 }
 
 }  // namespace

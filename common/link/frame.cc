@@ -6,6 +6,7 @@
 
 #include "common/os/aligned_memory.h"
 #include "common/str_cat.h"
+#include "common/util/byte_codec.h"
 
 namespace appendfs {
 namespace {
@@ -15,16 +16,6 @@ constexpr char kPlaintextFormat = 1, kTlsFormat = 2;
 constexpr size_t kInboxBytes = 64u << 10;
 // The start of an HTTP response. It is never a valid header length, because it would mean 1.3 GB.
 constexpr std::string_view kHttp = "HTTP";
-
-void PutFixed32(uint32_t value, char* to) {
-  for (int i = 0; i < 4; ++i) to[i] = static_cast<char>(value >> (8 * i));
-}
-
-uint32_t GetFixed32(const char* from) {
-  uint32_t value = 0;
-  for (int i = 0; i < 4; ++i) value |= uint32_t{static_cast<uint8_t>(from[i])} << (8 * i);
-  return value;
-}
 
 Buffer Copy(std::string_view bytes) {
   if (bytes.empty()) return Buffer();
@@ -37,8 +28,8 @@ Buffer Copy(std::string_view bytes) {
 std::string Head(const google::protobuf::MessageLite& header, size_t payload_bytes) {
   const size_t header_bytes = header.ByteSizeLong();
   std::string head(kFramePrefixBytes + header_bytes, '\0');
-  PutFixed32(static_cast<uint32_t>(header_bytes), head.data());
-  PutFixed32(static_cast<uint32_t>(payload_bytes), head.data() + 4);
+  StoreLittleEndian<uint32_t>(static_cast<uint32_t>(header_bytes), head.data());
+  StoreLittleEndian<uint32_t>(static_cast<uint32_t>(payload_bytes), head.data() + 4);
   header.SerializeWithCachedSizesToArray(
       reinterpret_cast<uint8_t*>(head.data() + kFramePrefixBytes));
   return head;
@@ -92,7 +83,8 @@ std::span<char> FrameParser::Space() {
   } else if (filled_ == size_) {
     size_t need = kInboxBytes;  // grow the buffer to fit a large header
     if (buffered() >= kFramePrefixBytes)
-      need = std::max<size_t>(need, kFramePrefixBytes + GetFixed32(&inbox_[taken_]));
+      need =
+          std::max<size_t>(need, kFramePrefixBytes + LoadLittleEndian<uint32_t>(&inbox_[taken_]));
     std::unique_ptr<char[]> larger = std::make_unique_for_overwrite<char[]>(need);
     const size_t unconsumed = buffered();
     std::memcpy(larger.get(), &inbox_[taken_], unconsumed);
@@ -120,8 +112,8 @@ absl::StatusOr<std::optional<FrameParser::Frame>> FrameParser::Next() {
     return MakeError(v1::INVALID,
                      "this is an HTTP port, for /metrics and the web console; the server's RPC "
                      "port is usually one lower");
-  const size_t header_bytes = GetFixed32(&inbox_[taken_]);
-  const size_t payload_bytes = GetFixed32(&inbox_[taken_ + 4]);
+  const size_t header_bytes = LoadLittleEndian<uint32_t>(&inbox_[taken_]);
+  const size_t payload_bytes = LoadLittleEndian<uint32_t>(&inbox_[taken_ + 4]);
   if (header_bytes > max_bytes_ || payload_bytes > max_bytes_)
     return MakeError(v1::INVALID,
                      StrCat("frame too large (header ", header_bytes, " bytes, payload ",

@@ -6,6 +6,20 @@
 
 namespace appendfs {
 
+// Write and read one little-endian field at an address.
+template <class Number>
+void StoreLittleEndian(Number value, char* to) {
+  for (size_t i = 0; i < sizeof(Number); ++i) to[i] = static_cast<char>(value >> (8 * i));
+}
+template <class Number>
+Number LoadLittleEndian(const char* from) {
+  Number value = 0;
+  for (size_t i = 0; i < sizeof(Number); ++i)
+    value =
+        static_cast<Number>(value | static_cast<Number>(static_cast<uint8_t>(from[i])) << (8 * i));
+  return value;
+}
+
 // Appends little-endian fields to a string.
 class ByteWriter {
  public:
@@ -26,7 +40,7 @@ class ByteWriter {
   template <class Number>
   void Little(Number value) {
     char bytes[sizeof(Number)];
-    for (size_t i = 0; i < sizeof(Number); ++i) bytes[i] = static_cast<char>(value >> (8 * i));
+    StoreLittleEndian(value, bytes);
     out_.append(bytes, sizeof(Number));
   }
   std::string& out_;
@@ -61,12 +75,8 @@ class ByteReader {
  private:
   template <class Number>
   Number Little() {
-    std::string_view bytes = Bytes(sizeof(Number));
-    Number value = 0;
-    for (size_t i = 0; i < bytes.size(); ++i)
-      value = static_cast<Number>(value | static_cast<Number>(static_cast<uint8_t>(bytes[i]))
-                                              << (8 * i));
-    return value;
+    const std::string_view bytes = Bytes(sizeof(Number));
+    return bytes.empty() ? 0 : LoadLittleEndian<Number>(bytes.data());
   }
   std::string_view in_;
   bool ok_ = true;

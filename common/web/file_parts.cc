@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "common/str_cat.h"
-#include "common/web/format.h"
+#include "common/util/units.h"
 
 namespace appendfs {
 

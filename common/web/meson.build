@@ -3,7 +3,6 @@
 web_assets = files('assets/icon.svg', 'assets/page.css', 'assets/page.js')
 web_lib = static_library('appendfs_web',
   'file_parts.cc',
-  'format.cc',
   'html.cc',
   'template.cc',
   include_directories: root,

@@ -5,7 +5,7 @@
 #include "common/chunk_state.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "common/web/template.h"
 #include "master/monitoring/pages/card_table.h"
 

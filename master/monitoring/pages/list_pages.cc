@@ -4,7 +4,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/plural.h"
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "common/web/template.h"
 #include "master/monitoring/pages/card_table.h"
 #include "master/monitoring/pages/files_page.h"

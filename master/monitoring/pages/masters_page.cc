@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "common/web/template.h"
 #include "master/monitoring/masters_health.h"
 #include "master/monitoring/pages/card_table.h"

@@ -9,7 +9,7 @@
 #include "absl/strings/strip.h"
 #include "common/chunk_state.h"
 #include "common/util/plural.h"
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "common/web/html.h"
 #include "common/web/responses.h"
 #include "common/web/template.h"

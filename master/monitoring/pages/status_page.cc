@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "common/web/template.h"
 #include "master/monitoring/pages/chart.h"
 #include "master/monitoring/pages/masters_page.h"

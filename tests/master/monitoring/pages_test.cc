@@ -7,7 +7,7 @@
 #include <algorithm>
 
 #include "common/str_cat.h"
-#include "common/web/format.h"
+#include "common/util/units.h"
 #include "master/monitoring/pages/chart.h"
 #include "master/monitoring/preview/file_end.h"
 #include "master/monitoring/usable_capacity.h"
