@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "client/appendfs.h"
+#include "client/meta/path.h"
 
 namespace appendfs::cli {
 
@@ -13,34 +14,40 @@ namespace appendfs::cli {
 // an empty path or a NUL byte.
 absl::StatusOr<std::vector<std::string>> SplitComponents(std::string_view path);
 
-// Resolves a path from the cluster's root as path_resolution(7) describes: symlinks are followed as
-// they are encountered, and ".." refers to the parent of the resolved directory. Checks search
-// permission on each directory. Not thread-safe.
-class PathWalk {
+// Resolves a path from the cluster's root, and checks search permission on each directory. Not
+// thread-safe.
+class PathWalk final : private PathWalker<FileStatus> {
  public:
   explicit PathWalk(Client& client) : client_(client) {}
 
-  // Resolves the components. Call it only once. Errors, which do not include the path: those of
-  // Client::Lookup; NOT_DIRECTORY; ACCESS_DENIED; SYMLINK_LOOP after 40 symlinks.
+  // Resolves the components. Errors, which do not include the path: those of Client::Lookup;
+  // NOT_DIRECTORY; ACCESS_DENIED; SYMLINK_LOOP after 40 symlinks.
   absl::Status Walk(const std::vector<std::string>& parts, bool follow_last = true);
 
   // The resolved entry. The name of "/" is empty.
-  const FileStatus& status() const { return steps_.back().status; }
-  const std::string& name() const { return steps_.back().name; }
-  std::string path() const { return PathTo(steps_.size()); }
+  const FileStatus& status() const { return steps().back().node; }
+  const std::string& name() const { return steps().back().name; }
+  std::string path() const { return PathTo(steps().size()); }
   // The parent directory. The root is its own parent.
-  InodeId parent() const { return steps_[steps_.size() < 2 ? 0 : steps_.size() - 2].status.inode; }
-  std::string parent_path() const { return PathTo(steps_.size() - 1); }
+  InodeId parent() const { return ParentNode().inode; }
+  std::string parent_path() const { return PathTo(steps().size() - 1); }
 
  private:
-  struct Step {
-    std::string name;
-    FileStatus status;
-  };
-  std::string PathTo(size_t steps) const;
+  v1::FileType TypeOf(const FileStatus& node) const override { return node.type; }
+  absl::StatusOr<FileStatus> Lookup(const FileStatus& directory, const std::string& name,
+                                    size_t left) override;
+  absl::StatusOr<std::string> ReadSymlink(const FileStatus& symlink) override {
+    return client_.ReadLink(symlink.inode);
+  }
+  absl::Status NotDirectoryError(const std::string&) const override {
+    return MakeError(v1::NOT_DIRECTORY, "not a directory");
+  }
+  absl::Status SymlinkLoopError() const override {
+    return MakeError(v1::SYMLINK_LOOP, "too many levels of symbolic links");
+  }
+  std::string PathTo(size_t count) const;
 
   Client& client_;
-  std::vector<Step> steps_;  // the resolved components from the root, without symlinks
 };
 
 }  // namespace appendfs::cli

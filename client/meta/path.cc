@@ -1,28 +1,62 @@
 #include "client/meta/path.h"
 
-#include <deque>
+#include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
 
-// Puts the components of `path` in front of what is still to be walked. "." is kept, because the
-// component before it must be a directory.
-void PushFront(std::string_view path, std::deque<std::string>& todo) {
-  std::vector<std::string> parts;
-  while (!path.empty()) {
-    size_t slash = path.find('/');
-    std::string_view part = path.substr(0, slash);
-    if (!part.empty()) parts.emplace_back(part);
-    path.remove_prefix(slash == std::string_view::npos ? path.size() : slash + 1);
+class EntryWalker final : public PathWalker<v1::Entry> {
+ public:
+  EntryWalker(PathNodes& nodes, std::string_view path) : nodes_(nodes), path_(path) {}
+
+  absl::StatusOr<ResolvedPath> Resolve(bool follow_last) {
+    APPENDFS_ASSIGN_OR_RETURN(v1::Entry root, nodes_.Root());
+    const absl::Status walked =
+        WalkFrom(std::move(root), PathComponents(path_), follow_last, path_.ends_with('/'));
+    const Step& last = steps().back();
+    if (missing_name_)
+      return ResolvedPath{std::nullopt, InodeOf(last.node), *missing_name_, requires_directory()};
+    APPENDFS_RETURN_IF_ERROR(walked);
+    return ResolvedPath{last.node, InodeOf(ParentNode()), ends_in_name() ? last.name : ""};
   }
-  todo.insert(todo.begin(), parts.begin(), parts.end());
-}
+
+ private:
+  static InodeId InodeOf(const v1::Entry& entry) { return InodeId(entry.attributes().inode()); }
+
+  v1::FileType TypeOf(const v1::Entry& entry) const override { return entry.attributes().type(); }
+  absl::StatusOr<v1::Entry> Lookup(const v1::Entry& directory, const std::string& name,
+                                   size_t left) override {
+    absl::StatusOr<v1::Entry> entry = nodes_.LookupEntry(InodeOf(directory), name);
+    if (left == 0 && HasReason(entry.status(), v1::NO_ENTRY)) missing_name_ = name;
+    return entry;
+  }
+  absl::StatusOr<std::string> ReadSymlink(const v1::Entry& symlink) override {
+    return nodes_.ReadSymlink(InodeOf(symlink));
+  }
+  absl::Status NotDirectoryError(const std::string& name) const override {
+    return MakeError(v1::NOT_DIRECTORY, StrCat("'", path_, "': ", name, " is not a directory"));
+  }
+  absl::Status SymlinkLoopError() const override { return TooManySymlinks(path_); }
+
+  PathNodes& nodes_;
+  const std::string_view path_;
+  std::optional<std::string> missing_name_;  // the last component, if only that one is missing
+};
 
 }  // namespace
+
+std::deque<std::string> PathComponents(std::string_view path) {
+  std::deque<std::string> names;
+  while (!path.empty()) {
+    const std::string_view name = path.substr(0, path.find('/'));
+    if (!name.empty()) names.emplace_back(name);
+    path.remove_prefix(std::min(path.size(), name.size() + 1));
+  }
+  return names;
+}
 
 std::string_view LastComponent(std::string_view path) {
   while (path.ends_with('/')) path.remove_suffix(1);
@@ -49,49 +83,7 @@ absl::StatusOr<ResolvedPath> ResolvePath(PathNodes& nodes, std::string_view path
                                          bool follow_last) {
   if (path.empty() || path.front() != '/')
     return MakeError(v1::INVALID, StrCat("'", path, "' is not an absolute path"));
-  bool must_be_directory = path.back() == '/';
-  APPENDFS_ASSIGN_OR_RETURN(v1::Entry root, nodes.Root());
-  std::vector<v1::Entry> walked{root};  // directories from the root down
-  std::deque<std::string> todo;
-  PushFront(path, todo);
-  int symlinks = 0;
-  while (!todo.empty()) {
-    std::string name = std::move(todo.front());
-    todo.pop_front();
-    if (name == ".") continue;
-    if (name == "..") {
-      if (walked.size() > 1) walked.pop_back();
-      continue;
-    }
-    InodeId parent(walked.back().attributes().inode());
-    absl::StatusOr<v1::Entry> entry = nodes.LookupEntry(parent, name);
-    bool last = todo.empty();
-    if (!entry.ok()) {
-      if (last && HasReason(entry.status(), v1::NO_ENTRY))
-        return ResolvedPath{std::nullopt, parent, std::move(name), must_be_directory};
-      return entry.status();
-    }
-    v1::FileType type = entry->attributes().type();
-    if (type == v1::SYMLINK && (!last || follow_last || must_be_directory)) {
-      if (++symlinks > kMaxSymlinks) return TooManySymlinks(path);
-      APPENDFS_ASSIGN_OR_RETURN(std::string target,
-                                nodes.ReadSymlink(InodeId(entry->attributes().inode())));
-      if (!target.empty() && target.front() == '/') walked.resize(1);
-      if (last && target.ends_with('/')) must_be_directory = true;
-      PushFront(target, todo);
-      continue;
-    }
-    if (type != v1::DIRECTORY) {
-      if (!last || must_be_directory)
-        return MakeError(v1::NOT_DIRECTORY, StrCat("'", path, "': ", name, " is not a directory"));
-      return ResolvedPath{*std::move(entry), parent, std::move(name)};
-    }
-    if (last) return ResolvedPath{*std::move(entry), parent, std::move(name)};
-    walked.push_back(*std::move(entry));
-  }
-  InodeId parent(walked.size() > 1 ? walked[walked.size() - 2].attributes().inode()
-                                   : root.attributes().inode());
-  return ResolvedPath{std::move(walked.back()), parent, ""};
+  return EntryWalker(nodes, path).Resolve(follow_last);
 }
 
 }  // namespace appendfs

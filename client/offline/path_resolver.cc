@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_split.h"
 #include "client/meta/path.h"
 #include "common/str_cat.h"
 
@@ -48,10 +47,6 @@ absl::StatusOr<KnownNode> LookupOrCreate(ResolverNamespace& cluster, const Known
   return node;
 }
 
-absl::Status LeavesTheMount() {
-  return MakeError(v1::NOT_PERMITTED, "a symlink in the path is absolute or leaves the mount");
-}
-
 absl::Status CheckResolvedNode(const PendingPath& entry, const KnownNode& node) {
   if (node.type == entry.type)
     return node.type == v1::REGULAR ? CheckPermission(entry.user, node, kMayWrite)
@@ -59,6 +54,49 @@ absl::Status CheckResolvedNode(const PendingPath& entry, const KnownNode& node) 
   if (entry.type == v1::DIRECTORY) return MakeError(v1::NOT_DIRECTORY, "it is not a directory");
   return MakeError(v1::NOT_PERMITTED, "it is not a regular file");
 }
+
+// Walks a pending path, and creates the components that are missing.
+class CreatingWalker final : public PathWalker<KnownNode> {
+ public:
+  CreatingWalker(ResolverNamespace& cluster, const PendingPath& entry)
+      : cluster_(cluster), entry_(entry), steps_left_(entry.path.steps.size()) {}
+
+  absl::StatusOr<KnownNode> Resolve(KnownNode base) {
+    std::deque<std::string> names;
+    for (const OfflinePath::Step& step : entry_.path.steps) names.push_back(step.name);
+    APPENDFS_RETURN_IF_ERROR(WalkFrom(std::move(base), std::move(names), /*follow_last=*/true));
+    return steps().back().node;
+  }
+
+ private:
+  v1::FileType TypeOf(const KnownNode& node) const override { return node.type; }
+  // The components of a symlink's target get the owner of the step that it replaces, and the last
+  // one also gets its mode.
+  absl::StatusOr<KnownNode> Lookup(const KnownNode& directory, const std::string& name,
+                                   size_t left) override {
+    steps_left_ = std::min(steps_left_, left);
+    const OfflinePath::Step& step = entry_.path.steps[entry_.path.steps.size() - 1 - steps_left_];
+    return LookupOrCreate(cluster_, directory,
+                          {name, left == steps_left_ ? step.mode : 0755, step.uid, step.gid},
+                          left == 0 ? entry_.type : v1::DIRECTORY, entry_.user);
+  }
+  absl::StatusOr<std::string> ReadSymlink(const KnownNode& symlink) override {
+    // The type of the entry, not a trailing slash, decides what is created.
+    const std::string& target = symlink.symlink_target;
+    return target.substr(0, std::max<size_t>(target.find_last_not_of('/') + 1, 1));
+  }
+  absl::Status CheckLeavingRoot() const override {
+    return MakeError(v1::NOT_PERMITTED, "a symlink in the path is absolute or leaves the mount");
+  }
+  absl::Status NotDirectoryError(const std::string&) const override {
+    return MakeError(v1::NOT_DIRECTORY, "a component of the path is not a directory");
+  }
+  absl::Status SymlinkLoopError() const override { return TooManySymlinks(entry_.path.ToString()); }
+
+  ResolverNamespace& cluster_;
+  const PendingPath& entry_;
+  size_t steps_left_;  // the steps of the pending path after the current one
+};
 
 }  // namespace
 
@@ -68,35 +106,10 @@ absl::StatusOr<InodeId> ResolvePendingPath(ResolverNamespace& cluster, const Pen
     return MakeError(v1::NOT_DIRECTORY,
                      StrCat("the mounted directory ", entry.path.base, " no longer exists"));
   APPENDFS_RETURN_IF_ERROR(base.status());
-  std::vector<KnownNode> walked = {*std::move(base)};
-  std::deque<OfflinePath::Step> left(entry.path.steps.begin(), entry.path.steps.end());
-  for (int symlinks = 0; !left.empty();) {
-    const OfflinePath::Step step = std::move(left.front());
-    left.pop_front();
-    if (walked.back().type != v1::DIRECTORY)
-      return MakeError(v1::NOT_DIRECTORY, "a component of the path is not a directory");
-    if (step.name == ".") continue;
-    if (step.name == "..") {
-      walked.pop_back();
-      if (walked.empty()) return LeavesTheMount();
-      continue;
-    }
-    APPENDFS_ASSIGN_OR_RETURN(
-        KnownNode node, LookupOrCreate(cluster, walked.back(), step,
-                                       left.empty() ? entry.type : v1::DIRECTORY, entry.user));
-    if (node.type != v1::SYMLINK) {
-      walked.push_back(std::move(node));
-      continue;
-    }
-    if (++symlinks > kMaxSymlinks) return TooManySymlinks(entry.path.ToString());
-    if (node.symlink_target.starts_with('/')) return LeavesTheMount();
-    const std::vector<std::string> names =
-        absl::StrSplit(node.symlink_target, '/', absl::SkipEmpty());
-    for (auto name = names.rbegin(); name != names.rend(); ++name)
-      left.push_front({*name, name == names.rbegin() ? step.mode : 0755, step.uid, step.gid});
-  }
-  APPENDFS_RETURN_IF_ERROR(CheckResolvedNode(entry, walked.back()));
-  return walked.back().inode;
+  APPENDFS_ASSIGN_OR_RETURN(const KnownNode node,
+                            CreatingWalker(cluster, entry).Resolve(*std::move(base)));
+  APPENDFS_RETURN_IF_ERROR(CheckResolvedNode(entry, node));
+  return node.inode;
 }
 
 bool IsUndeliverable(const absl::Status& error) {
