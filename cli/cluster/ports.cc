@@ -42,8 +42,6 @@ class Probe {
 
 }  // namespace
 
-bool PortIsFree(int port) { return Probe(port).port() != 0; }
-
 absl::StatusOr<std::vector<int>> ChoosePorts(int first, int count) {
   std::vector<Probe> held;
   for (int i = 0; i < count; ++i) {

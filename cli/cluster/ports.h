@@ -7,9 +7,6 @@
 
 namespace appendfs::cli {
 
-// Returns true if a server can listen on 127.0.0.1:port now.
-bool PortIsFree(int port);
-
 // Returns `count` distinct free ports, from `first` in steps of ten (9400, 9410, 9420, ...). A port
 // that is taken, or every port if `first` is 0, is replaced by an arbitrary free one. Returns
 // INPUT_OUTPUT on failure.

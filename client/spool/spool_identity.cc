@@ -137,8 +137,4 @@ absl::Status SpoolIdentity::SetSessions(Sessions sessions, bool next_generation)
   return saved;
 }
 
-absl::Status SpoolIdentity::SetClient(ClientId client) {
-  return SetSessions({.client = client, .earlier = sessions_.earlier});
-}
-
 }  // namespace appendfs

@@ -50,14 +50,11 @@ class SpoolIdentity {
 
   ClientId client() const { return sessions_.client; }
   const Sessions& sessions() const { return sessions_; }
-  // SetSessions and SetClient save the change durably if they return OK, and change nothing
-  // otherwise.
+  // Saves the change durably if it returns OK, and changes nothing otherwise.
   absl::Status SetSessions(Sessions sessions, bool next_generation = false);
-  absl::Status SetClient(ClientId client);
   // Returns a sequence number above all that earlier clients used in this directory.
   Sequence first_sequence() const { return Sequence(generation_ << kBatchBits | 1); }
   uint64_t generation() const { return generation_; }
-  static uint64_t GenerationOf(Sequence sequence) { return sequence.value() >> kBatchBits; }
   static Sequence LastOf(uint64_t generation) {
     return Sequence(((generation + 1) << kBatchBits) - 1);
   }

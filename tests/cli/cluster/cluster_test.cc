@@ -182,7 +182,7 @@ TEST(ClusterPorts, Wanted_Taken_GivesAnotherOne) {
   absl::StatusOr<std::vector<int>> free = ChoosePorts(0, 3);
   ASSERT_TRUE(free.ok());
   EXPECT_EQ(std::set<int>(free->begin(), free->end()).size(), 3u);
-  EXPECT_TRUE(PortIsFree((*free)[0]));
+  EXPECT_EQ(ChoosePorts((*free)[0], 1).value(), std::vector<int>{(*free)[0]});
 }
 
 TEST(ClusterProcesses, ProcStat_NameWithParentheses_IsSkipped) {

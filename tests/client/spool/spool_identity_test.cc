@@ -22,7 +22,7 @@ class SpoolIdentityTest : public testing::Test {
 TEST_F(SpoolIdentityTest, EachClient_NumbersAboveAllBeforeIt) {
   auto first = Take("a");
   ASSERT_TRUE(first.ok()) << first.status();
-  ASSERT_TRUE((*first)->SetClient(ClientId(17)).ok());
+  ASSERT_TRUE((*first)->SetSessions({.client = ClientId(17)}).ok());
   const Sequence sequence = (*first)->first_sequence();
   first->reset();
   const auto second = Take("a");
@@ -68,7 +68,7 @@ TEST_F(SpoolIdentityTest, AnotherClustersSpool_IsRefusedByName) {
 
 // A spool on a full disk can drain only if opening it needs no free space.
 TEST_F(SpoolIdentityTest, FullDisk_IsTakenByTheNextClients) {
-  ASSERT_TRUE((*Take("a"))->SetClient(ClientId(17)).ok());
+  ASSERT_TRUE((*Take("a"))->SetSessions({.client = ClientId(17)}).ok());
   disk_.SetCapacity(0);
   Sequence newest;
   for (uint64_t i = 1; i < 200; ++i) {
@@ -83,7 +83,7 @@ TEST_F(SpoolIdentityTest, FullDisk_IsTakenByTheNextClients) {
     EXPECT_EQ((*next)->client(), ClientId(i == 1 ? 17 : 1'000'000 * (i - 1)));
     EXPECT_GT((*next)->first_sequence(), newest);
     newest = (*next)->first_sequence();
-    ASSERT_TRUE((*next)->SetClient(ClientId(1'000'000 * i)).ok());
+    ASSERT_TRUE((*next)->SetSessions({.client = ClientId(1'000'000 * i)}).ok());
   }
 }
 
@@ -98,7 +98,7 @@ TEST_F(SpoolIdentityTest, FullDiskWithTheFileOfAnEarlierRelease_IsTakenWhileItsL
     ASSERT_TRUE(taken.ok()) << taken.status();
     EXPECT_EQ((*taken)->client(), ClientId(17));
   }
-  EXPECT_TRUE(HasReason((*Take("a"))->SetClient(ClientId(180)), v1::NO_SPACE));
+  EXPECT_TRUE(HasReason((*Take("a"))->SetSessions({.client = ClientId(180)}), v1::NO_SPACE));
   EXPECT_EQ((*Take("a"))->client(), ClientId(17));
 }
 
