@@ -1,13 +1,16 @@
 #include "common/protocol.h"
 
-#include "common/protocol_emulation.h"
-
 namespace appendfs {
 
-v1::ProtocolVersion OurProtocol() { return AdvertisedProtocol(); }
+v1::ProtocolVersion OurProtocol() {
+  v1::ProtocolVersion version;
+  version.set_lowest(protocol_emulator ? protocol_emulator->lowest : kLowestProtocol);
+  version.set_current(protocol_emulator ? protocol_emulator->current : kCurrentProtocol);
+  return version;
+}
 
 absl::Status CheckProtocol(const v1::ProtocolVersion& theirs, std::string_view peer) {
-  const v1::ProtocolVersion& ours = AdvertisedProtocol();
+  const v1::ProtocolVersion ours = OurProtocol();
   if (theirs.lowest() <= ours.current() && theirs.current() >= ours.lowest())
     return absl::OkStatus();
   return MakeError(

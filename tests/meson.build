@@ -2,8 +2,8 @@
 # are optimized like the programs.
 test_options = get_option('optimization') == '0' ? [] : ['optimization=g']
 # gold links the test programs faster than the default linker.
-gtest = declare_dependency(dependencies: gtest,
-  link_args: cpp.get_supported_link_arguments('-fuse-ld=gold'))
+test_linker = declare_dependency(link_args: cpp.get_supported_link_arguments('-fuse-ld=gold'))
+gtest = declare_dependency(dependencies: [gtest, test_linker])
 if get_option('planted')
   gtest = declare_dependency(dependencies: gtest, sources: files('plant_from_environment.cc'))
 endif
@@ -12,6 +12,7 @@ memory_tables_lib = static_library('appendfs_memory_tables', 'master/memory_tabl
   include_directories: root, dependencies: master_metadata)
 memory_tables = declare_dependency(link_with: memory_tables_lib, dependencies: master_metadata)
 subdir('bench')
+subdir('emulation')
 subdir('common')
 subdir('power_loss')
 subdir('common/search')

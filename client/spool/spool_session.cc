@@ -14,8 +14,6 @@
 namespace appendfs {
 namespace {
 
-// The first protocol version that supports spools; older masters open a regular session instead.
-constexpr uint32_t kSpoolsSince = 7;
 constexpr Duration kSpoolCloseTimeout = std::chrono::seconds(1);
 
 }  // namespace
@@ -117,7 +115,7 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::OpenSessionResponse response,
                             master_.Call(request, deadline));
   const ClientId client(response.client_id());
-  if (response.version().current() < kSpoolsSince) {
+  if (response.version().current() < kProtocolWithSpools) {
     CloseAtMaster(client, /*delivered=*/false);
     return MakeError(v1::VERSION_MISMATCH,
                      "the masters run a release without spool support: upgrade them first");

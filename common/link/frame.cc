@@ -64,10 +64,10 @@ std::optional<LinkPreamble> ParsePreamble(std::string_view bytes) {
 }
 
 std::string FrameHead(const google::protobuf::MessageLite& message, size_t payload_bytes) {
-  if (!IsEmulatingProtocol()) return Head(message, payload_bytes);
+  if (!protocol_emulator) return Head(message, payload_bytes);
   const std::unique_ptr<google::protobuf::MessageLite> changed(message.New());
   changed->CheckTypeAndMergeFrom(message);
-  EmulateProtocolVersion(*changed, AdvertisedProtocol());
+  protocol_emulator->rewrite(*changed);
   return Head(*changed, payload_bytes);
 }
 

@@ -10,7 +10,7 @@
 
 #include "common/buffer.h"
 #include "common/link_kind.h"
-#include "common/protocol_emulation.h"
+#include "common/protocol.h"
 #include "common/status.h"
 #include "google/protobuf/message_lite.h"
 
@@ -89,7 +89,7 @@ absl::StatusOr<Message> ParseHeader(const FrameParser::Frame& frame) {
   Message message;
   if (!message.ParseFromArray(frame.header.data(), static_cast<int>(frame.header.size())))
     return MakeError(v1::INVALID, "received a message that cannot be parsed");
-  if (IsEmulatingProtocol()) EmulateProtocolVersion(message, AdvertisedProtocol());
+  if (protocol_emulator) protocol_emulator->rewrite(message);
   return message;
 }
 

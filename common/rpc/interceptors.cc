@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "common/protocol_emulation.h"
+#include "common/protocol.h"
 #include "common/rpc/peer.h"
 #include "common/rpc/status.h"
 #include "common/security/access.h"
@@ -116,13 +116,13 @@ class Translator final : public Interceptor {
         const auto& message = *static_cast<const MessageLite*>(sent);
         message_.reset(message.New());
         message_->CheckTypeAndMergeFrom(message);
-        EmulateProtocolVersion(*message_, AdvertisedProtocol());
+        protocol_emulator->rewrite(*message_);
         methods->ModifySendMessage(message_.get());
       }
     }
     if (methods->QueryInterceptionHookPoint(InterceptionHookPoints::POST_RECV_MESSAGE))
       if (void* received = methods->GetRecvMessage())
-        EmulateProtocolVersion(*static_cast<MessageLite*>(received), AdvertisedProtocol());
+        protocol_emulator->rewrite(*static_cast<MessageLite*>(received));
     methods->Proceed();
   }
 
@@ -161,14 +161,14 @@ ServerInterceptors(RpcObserver* observer, Audit* audit) {
   std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>> all;
   if (observer) all.push_back(std::make_unique<Timers>(*observer));
   if (audit) all.push_back(std::make_unique<AuditInterceptorFactory>(*audit));
-  if (IsEmulatingProtocol()) all.push_back(std::make_unique<Translators>());
+  if (protocol_emulator) all.push_back(std::make_unique<Translators>());
   return all;
 }
 
 std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>>
 ClientInterceptors() {
   std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>> all;
-  if (IsEmulatingProtocol()) all.push_back(std::make_unique<Translators>());
+  if (protocol_emulator) all.push_back(std::make_unique<Translators>());
   return all;
 }
 

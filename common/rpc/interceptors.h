@@ -18,8 +18,7 @@ namespace appendfs {
 std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>>
 ServerInterceptors(RpcObserver* observer, Audit* audit);
 
-// Returns no interceptors, unless the process emulates another protocol version
-// (common/protocol_emulation.h).
+// Returns no interceptors, unless a test program emulates another protocol version.
 std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>>
 ClientInterceptors();
 

@@ -13,15 +13,11 @@ fuse_lib = static_library('appendfs_fuse',
 fuse = declare_dependency(link_with: fuse_lib,
   dependencies: [fuse_core, http, rpc])
 
-mount_main_lib = static_library('appendfs_mount_main', 'main.cc',
-  dependencies: [fuse, client, program],
-  override_options: less_optimized)
-programs += executable('mount.appendfs',
-  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
-  link_whole: [fuse_core_lib, client_lib, links_lib, mount_main_lib],
+mount_program = executable('mount.appendfs', 'main.cc',
   dependencies: [fuse, client, program],
   install: true,
   install_dir: get_option('sbindir'))
+programs += mount_program
 # mount(8) uses this name for the type fuse.appendfs, which the kernel shows, and for remounts.
 install_symlink('mount.fuse.appendfs', pointing_to: 'mount.appendfs',
   install_dir: get_option('sbindir'))

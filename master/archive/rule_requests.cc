@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/chunks/cluster/locations.h"
 #include "master/state/archive_rules.h"

@@ -13,6 +13,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/notification.h"
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/auth/identity_context.h"
 #include "master/auth/identity_lists.h"

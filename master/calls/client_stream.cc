@@ -4,6 +4,7 @@
 #include <chrono>
 #include <vector>
 
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/base/old_clients.h"
 #include "master/calls/call_visitor.h"
@@ -14,9 +15,6 @@
 namespace appendfs {
 namespace {
 
-// The first protocol version in which clients process earlier invalidations before they use a new
-// tail chunk.
-constexpr uint32_t kProtocolInvalidatesFirst = 3;
 // A lookup that opens a file without requesting a page returns all its chunks, so it only opens
 // files with fewer chunks than this limit.
 constexpr uint32_t kMaxChunksInLookup = 100;

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "master/sessions/client_list.h"
@@ -12,10 +13,6 @@
 namespace appendfs {
 namespace {
 
-// The first protocol versions that support automatic joining, guests and key rotation.
-constexpr uint32_t kProtocolWithAutoJoin = 5;
-constexpr uint32_t kProtocolWithGuests = 6;
-constexpr uint32_t kProtocolWithKeyRotation = 7;
 constexpr char kTooOld[] =
     "its release cannot join automatically: upgrade it, or enrol it with a join token";
 // Every live client has called a new leader within this time, because clients call every few

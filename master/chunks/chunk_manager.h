@@ -72,9 +72,6 @@ struct ChunkManagerOptions {
   v1::GreetRequest leader_announcement;
 };
 
-// The first protocol version in which a chunkserver follows a failover to another master.
-inline constexpr uint32_t kProtocolWithFailover = 4;
-
 // Manages chunkservers and chunks on the leader: tracks servers and replica locations, allocates
 // each file's next chunk, and recovers, re-replicates and deletes chunks. It has no durable state
 // of its own; all changes go through the MetaLog. Thread-safe. Callbacks run on threads of the

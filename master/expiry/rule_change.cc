@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/protocol.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
@@ -12,7 +13,6 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kProtocolWithExpiry = 10;
 constexpr uint64_t kMaxAfterSeconds = 100ull * 366 * 24 * 3600;
 constexpr int kMaxListedFiles = 1000;
 

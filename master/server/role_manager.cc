@@ -14,6 +14,7 @@
 #include "absl/synchronization/notification.h"
 #include "absl/time/clock.h"
 #include "common/os/listen_sockets.h"
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/adaptive_timeout.h"
 #include "master/auth/identities.h"

@@ -61,8 +61,6 @@ absl::StatusOr<v1::SecurityState> ReadSecurityState(const KeyValueReader& tables
 // Raises the version of the security state after a change. Does nothing if the cluster has no CA.
 absl::Status RaiseStateNumber(KeyValueTransaction& tables);
 
-// The first protocol version with SecurityState.ended_ranges.
-inline constexpr uint32_t kProtocolWithEndedRanges = 12;
 // Deletes the records of the oldest revoked clients, so that `keep` remain. They stay revoked,
 // because the security state then lists every unused number below them. Never deletes the record
 // of `spared`, of a server, of an external identity, or of an identity that still owns a session.

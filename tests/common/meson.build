@@ -10,7 +10,7 @@ test('common', executable('common_test',
     'security/identity_test.cc', 'security/join_token_test.cc', 'security/external_pki_test.cc',
     'security/subject_test.cc', 'security/tls_records_test.cc', 'security/tls_session_test.cc',
     include_directories: root, override_options: test_options,
-    dependencies: [common, rpc, security, gtest, gmock]),
+    dependencies: [common, rpc, security, protocol_emulation, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')
 test('access', executable('access_test', 'security/access_test.cc',
     include_directories: root, dependencies: [security, gtest, gmock], override_options: test_options,

@@ -1,16 +1,16 @@
-#include "common/protocol_emulation.h"
+#include "common/protocol.h"
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/unknown_field_set.h>
 #include <gtest/gtest.h>
 
-#include "common/protocol.h"
 #include "proto/chunkserver.pb.h"
 #include "proto/consensus.pb.h"
 #include "proto/master.pb.h"
 #include "proto/master_calls.pb.h"
 #include "proto/registry.pb.h"
 #include "proto/trash.pb.h"
+#include "tests/emulation/protocol_emulation.h"
 
 namespace appendfs {
 namespace {

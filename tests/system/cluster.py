@@ -20,6 +20,8 @@ STAGE = Path(
 ).resolve()
 APPENDFS = STAGE / "bin" / "appendfs"
 ENGINE = STAGE / "lib" / "appendfs" / "appendfs-raft.so"  # of several masters
+# Unlike the installed programs, this one and the three beside it obey APPENDFS_PROTOCOL.
+EMULATING_APPENDFS = STAGE.parent / "tests" / "emulation" / "appendfs"
 
 # Where programs keep names of clusters and identities, instead of /etc and ~, while tests run.
 SAVED = Path(tempfile.gettempdir()) / f"appendfs-saved-{os.getpid()}"
@@ -323,8 +325,9 @@ class Cluster(Questions):
     # --- the command --------------------------------------------------------------
 
     def _command(self, verb, *arguments, check=True):
+        program = EMULATING_APPENDFS if "APPENDFS_PROTOCOL" in self._settings else APPENDFS
         result = run(
-            APPENDFS, "cluster", verb, *arguments, "--dir", self.dir, "--json", check=check,
+            program, "cluster", verb, *arguments, "--dir", self.dir, "--json", check=check,
             timeout=150, env=environment(**self._settings),
         )
         return json.loads(result.stdout)

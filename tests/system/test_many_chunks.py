@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable
 
-from cluster import APPENDFS, Cluster, environment
+from cluster import EMULATING_APPENDFS, Cluster, environment
 from tools import run, wait_until
 
 CHUNK_BYTES = 64 << 10
@@ -39,7 +39,7 @@ def test_a_file_of_many_pages_is_complete_for_every_reader(
     assert cluster.cli("grep", "-c", "^line ", "/log").stdout == f"{CHUNKS + 1}\n"
     assert cluster.cli("cat", "--since", "1h", "/log").stdout == content.decode()
     older = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="1-9")
-    assert run(APPENDFS, "cat", "/log", env=older).stdout == content.decode()
+    assert run(EMULATING_APPENDFS, "cat", "/log", env=older).stdout == content.decode()
 
 
 def test_a_slow_log_is_parked_once_and_adds_nothing_to_the_logs(

@@ -16,7 +16,6 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kProtocolWithCommandLinks = 7;
 // A connection that has received nothing for this long may lead to a dead process.
 constexpr Duration kMaxIdleOnReconnect = std::chrono::seconds(1);
 

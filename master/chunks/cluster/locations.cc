@@ -1,4 +1,5 @@
 #include "master/chunks/cluster/locations.h"
+#include "common/protocol.h"
 
 #include <algorithm>
 #include <tuple>

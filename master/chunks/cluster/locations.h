@@ -11,9 +11,6 @@ namespace appendfs {
 // from the bucket gets only one server, because clients would send hedged reads to all others.
 void FillLocations(const ChunkTable& chunks, const ServerTable& servers, v1::Chunk& chunk);
 
-// The first protocol version in which a chunkserver transfers data to and from the archive.
-inline constexpr uint32_t kProtocolWithArchive = 11;
-
 // Returns true if clients must read the chunk from the bucket: it is cold, or it is archived and no
 // live server has its bytes.
 bool IsReadFromBucket(const ChunkTable& chunks, const ServerTable& servers, const v1::Chunk& chunk);

@@ -8,6 +8,7 @@
 #include <random>
 #include <utility>
 
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/chunks/repair/replica_command.h"
 #include "master/tables/layout.h"
@@ -16,7 +17,6 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kProtocolWithSha256 = 7;
 constexpr size_t kDigestBytes = 32;
 constexpr Duration kRulesPollInterval = std::chrono::seconds(10);
 // A parked chunk can still grow, so it is sealed after this idle time in order to be hashed. The

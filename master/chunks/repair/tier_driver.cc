@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/locations.h"

@@ -10,6 +10,7 @@
 #include "absl/synchronization/mutex.h"
 #include "absl/synchronization/notification.h"
 #include "common/link/call_link.h"
+#include "common/protocol.h"
 #include "master/base/old_clients.h"
 #include "tests/common/link/fake_link.h"
 #include "tests/common/link/link_server.h"

@@ -1,5 +1,6 @@
 // Tests a new leader after a failover.
 
+#include "common/protocol.h"
 #include "tests/master/chunks/manager_fixture.h"
 #include "tests/master/fake_leader_lease.h"
 

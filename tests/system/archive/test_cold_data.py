@@ -11,7 +11,7 @@ import pytest
 
 from archive.buckets import MINIO, FakeBucket, Minio, rebuild_files, write_archive_file
 from archive.sites import MakeCluster, archive_of, await_no_replicas, await_tier, start_site
-from cluster import APPENDFS, environment
+from cluster import EMULATING_APPENDFS, environment
 from lines import make_line
 from operations.scrape import get
 from operations.test_backup import write
@@ -58,7 +58,7 @@ def test_cold_file_reads_as_before_and_comes_back(
     old_client = environment(
         APPENDFS_PROTOCOL="1-7", APPENDFS_MASTER=cluster.master, **cluster.identity()
     )
-    assert run(APPENDFS, "cat", "/web/log", env=old_client).stdout == before[0]
+    assert run(EMULATING_APPENDFS, "cat", "/web/log", env=old_client).stdout == before[0]
 
     cluster.cli("admin", "masters", "lead")
     cluster.wait_healthy()

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import APPENDFS, STAGE, environment
+from cluster import APPENDFS, EMULATING_APPENDFS, STAGE, environment
 from ports import free_port
 from tools import run, wait_until
 
@@ -17,7 +17,7 @@ def restart_as(cluster, name, versions):
     """As a process of a release that speaks these versions."""
     cluster.kill(name)
     run(
-        APPENDFS, "cluster", "restart", name, "--dir", cluster.dir, timeout=150,
+        EMULATING_APPENDFS, "cluster", "restart", name, "--dir", cluster.dir, timeout=150,
         env=environment(APPENDFS_PROTOCOL=versions),
     )
 
@@ -45,7 +45,7 @@ def test_a_cluster_in_the_middle_of_an_upgrade(make_cluster, versions, closed):
     with cluster.mounted() as mount:
         assert (mount / "log").read_bytes() == written
     listed = run(
-        APPENDFS, "cat", "/log",
+        EMULATING_APPENDFS, "cat", "/log",
         env=environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL=versions),
     )
     assert listed.stdout.encode() == written
@@ -56,13 +56,19 @@ def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
     far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="13-14")
     server = run(
-        STAGE / "sbin" / "appendfs-chunkserver", "--data-dir", tmp_path / "d", "--listen",
-        f"127.0.0.1:{free_port()}", "--http", "none", check=False, env=far,
+        EMULATING_APPENDFS.with_name("appendfs-chunkserver"), "--data-dir", tmp_path / "d",
+        "--listen", f"127.0.0.1:{free_port()}", "--http", "none", check=False, env=far,
     )
-    command = run(APPENDFS, "ls", "/", check=False, env=far)
+    command = run(EMULATING_APPENDFS, "ls", "/", check=False, env=far)
     for said in (server, command):
         assert said.returncode != 0
         assert "protocol 13-14" in said.stderr and "1-12" in said.stderr, said.stderr
+
+
+def test_installed_programs_ignore_the_variable_of_the_emulation(make_cluster) -> None:
+    cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
+    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="13-14")
+    assert run(APPENDFS, "ls", "/", env=far, check=False).returncode == 0
 
 
 def test_release_is_the_same_everywhere() -> None:

@@ -1,12 +1,11 @@
-#include "common/protocol_emulation.h"
+#include "tests/emulation/protocol_emulation.h"
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/unknown_field_set.h>
 
 #include <algorithm>
-#include <charconv>
+#include <cstdio>
 #include <cstdlib>
-#include <string_view>
 #include <vector>
 
 #include "common/protocol.h"
@@ -149,22 +148,6 @@ constexpr ProtocolAddition kAdditions[] = {
 };
 constexpr int kUnknownField = 15'000;
 
-v1::ProtocolVersion ReadAdvertisedProtocol() {
-  v1::ProtocolVersion version;
-  version.set_lowest(kLowestProtocol);
-  version.set_current(kCurrentProtocol);
-  const char* advertised = std::getenv("APPENDFS_PROTOCOL");
-  const std::string_view text = advertised ? advertised : "";
-  const size_t hyphen = text.find('-');
-  if (hyphen == std::string_view::npos) return version;
-  uint32_t lowest = 0, current = 0;
-  std::from_chars(text.data(), text.data() + hyphen, lowest);
-  std::from_chars(text.data() + hyphen + 1, text.data() + text.size(), current);
-  version.set_lowest(lowest);
-  version.set_current(current);
-  return version;
-}
-
 bool IsNewerField(const google::protobuf::FieldDescriptor& field, uint32_t current) {
   return std::ranges::any_of(kAdditions, [&](const ProtocolAddition& addition) {
     return addition.since > current && field.full_name() == addition.field;
@@ -189,19 +172,25 @@ void RewriteMessage(google::protobuf::Message& message, uint32_t current) {
     reflection.MutableUnknownFields(&message)->AddVarint(kUnknownField, current);
 }
 
+void RewriteAsAdvertised(google::protobuf::MessageLite& message) {
+  EmulateProtocolVersion(message, OurProtocol());
+}
+
+[[gnu::constructor]] void InstallEmulator() {
+  static ProtocolEmulator emulator{.rewrite = RewriteAsAdvertised};
+  const char* versions = std::getenv("APPENDFS_PROTOCOL");
+  if (versions == nullptr) return;
+  if (std::sscanf(versions, "%u-%u", &emulator.lowest, &emulator.current) != 2) {
+    std::fprintf(stderr, "APPENDFS_PROTOCOL=%s is not a range of versions, such as 1-7\n",
+                 versions);
+    std::abort();
+  }
+  protocol_emulator = &emulator;
+}
+
 }  // namespace
 
 std::span<const ProtocolAddition> ProtocolAdditions() { return kAdditions; }
-
-const v1::ProtocolVersion& AdvertisedProtocol() {
-  static const v1::ProtocolVersion advertised = ReadAdvertisedProtocol();
-  return advertised;
-}
-
-bool IsEmulatingProtocol() {
-  static const bool another = AdvertisedProtocol().current() != kCurrentProtocol;
-  return another;
-}
 
 void EmulateProtocolVersion(google::protobuf::MessageLite& message,
                             const v1::ProtocolVersion& advertised) {

@@ -8,9 +8,9 @@
 namespace appendfs {
 
 // The fields added to the protocol after version 1, used to test compatibility between releases. A
-// process with APPENDFS_PROTOCOL=LOWEST-CURRENT in its environment advertises that version range.
-// With an older `current` it neither sends nor sees the fields added later. With a newer one it
-// adds an unknown field to every message that it sends.
+// program that links this module and has APPENDFS_PROTOCOL=LOWEST-CURRENT in its environment
+// advertises that version range. With an older `current` it neither sends nor sees the fields added
+// later. With a newer one it adds an unknown field to every message that it sends.
 
 struct ProtocolAddition {
   const char* field;  // the fully qualified name of the protobuf field
@@ -18,9 +18,6 @@ struct ProtocolAddition {
 };
 std::span<const ProtocolAddition> ProtocolAdditions();
 
-// Returns the version range that this process advertises. It is fixed for the life of the process.
-const v1::ProtocolVersion& AdvertisedProtocol();
-bool IsEmulatingProtocol();
 // Rewrites `message` to what a process with the `advertised` versions would have sent, or would
 // have understood on receiving it.
 void EmulateProtocolVersion(google::protobuf::MessageLite& message,
