@@ -1,8 +1,10 @@
 #include "cli/cli_main.h"
 
 #include <algorithm>
+#include <initializer_list>
 #include <iostream>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cli/admin/archive_verbs.h"
@@ -18,8 +20,40 @@
 #include "cli/support/context.h"
 #include "cli/support/standard_output.h"
 #include "common/config/program.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
+namespace {
+
+// Lists the named subcommands under a heading of their own in the output of --help.
+void GroupSubcommands(CLI::App& app, std::string_view topic,
+                      std::initializer_list<const char*> names) {
+  for (const char* name : names) app.get_subcommand(name)->group(StrCat("Subcommands for ", topic));
+}
+
+void GroupAllSubcommands(CLI::App& app) {
+  GroupSubcommands(app, "files",
+                   {"ls", "stat", "df", "du", "put", "get", "getrange", "cat", "append", "tail",
+                    "grep", "rm", "mv", "mkdir"});
+  GroupSubcommands(app, "the rules of directories",
+                   {"trash", "quota", "retain", "seal", "expire", "compress", "archive"});
+  GroupSubcommands(app, "this machine's mounts",
+                   {"mounts", "mount-stats", "abort", "mount-restart", "umount", "spool"});
+  GroupSubcommands(app, "clusters", {"console", "join", "admin", "cluster", "cluster-name"});
+  CLI::App& admin = *app.get_subcommand("admin");
+  GroupSubcommands(
+      admin, "monitoring",
+      {"status", "servers", "disks", "sessions", "events", "pressure", "top", "trace"});
+  GroupSubcommands(admin, "checking and recovering data",
+                   {"file", "fsck", "scrub", "force-seal", "backup", "restored", "quarantine"});
+  GroupSubcommands(
+      admin, "servers and settings",
+      {"masters", "drain", "forget", "maintenance", "balance", "repair", "safe-mode", "config"});
+  GroupSubcommands(admin, "authentication",
+                   {"invite", "invites", "identities", "close", "authority"});
+}
+
+}  // namespace
 
 int CliMain(int argc, char** argv) {
   std::ios::sync_with_stdio(false);
@@ -62,6 +96,7 @@ int CliMain(int argc, char** argv) {
   cli::AddArchiveVerbs(program.app(), context);
   cli::AddClusterVerbs(program.app(), context);
   cli::AddClusterNameVerbs(program.app(), context);
+  GroupAllSubcommands(program.app());
   const std::vector<std::string> arguments =
       cli::WithLineCountAsOption(std::vector<std::string>(argv + 1, argv + argc));
   program.SetUsageErrorHandler([&](const std::string& why) {

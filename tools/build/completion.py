@@ -40,7 +40,7 @@ def rows(
     words: list[str] = []
     below: list[str] = []
     for heading, name, description in entries(said.stdout):
-        if heading == "Subcommands":
+        if heading.startswith("Subcommands"):
             below.append(name)
             words.append(f"{name}:{description}")
         elif heading == "Options":

@@ -44,7 +44,7 @@ def options_below(program: Path, words: tuple[str, ...]) -> Iterator[str]:
     for variable in re.findall(r"\(Env:([A-Z_]+)\)", text):
         yield f"{name} {variable}"
     for heading, word in entries(text):
-        if heading == "Subcommands":
+        if heading.startswith("Subcommands"):
             yield from options_below(program, (*words, word))
         elif heading in ("Options", "Positionals"):
             flags = {flag.partition("=")[0] for flag in word.split(",")} - {"-h", "--help"}
