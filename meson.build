@@ -27,24 +27,18 @@ endif
 add_project_arguments(cpp.get_supported_arguments(
   '-Wno-missing-field-initializers', '-Wno-unused-parameter', '-Wnon-virtual-dtor',
   '-Wthread-safety'), language: 'cpp')
-if get_option('trial')
-  add_project_link_arguments(cpp.get_supported_link_arguments('-fuse-ld=gold'), language: 'cpp')
+
+# Debian's hardening flags (dpkg-buildflags), so that the tests run what the packages ship.
+add_project_arguments('-Werror=format-security', cpp.get_supported_arguments(
+  '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection',
+  '-mbranch-protection=standard'), language: 'cpp')
+add_project_link_arguments('-Wl,-z,relro', language: 'cpp')
+# The fortified functions need optimization, and hide calls from the sanitizers.
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none' and not get_option('fuzz')
+  add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'cpp')
 endif
 
 root = include_directories('.')
-
-# Options of targets, by how much their speed matters. Targets without any are the data path.
-less_optimized = []      # administration and startup
-background_options = []  # the management of chunks, and the S3 client
-frontend_options = []    # generated messages, and the CLI's file subcommands
-if get_option('optimization') in ['1', '2']
-  less_optimized = ['optimization=1']
-  if get_option('trial')
-    less_optimized = ['optimization=g']
-    background_options = ['optimization=g']
-    frontend_options = ['optimization=1']
-  endif
-endif
 
 protobuf = dependency('protobuf')
 grpc = dependency('grpc++')
@@ -92,9 +86,7 @@ subdir('master')
 subdir('chunkserver')
 subdir('fuse')
 subdir('cli')
-if not get_option('trial')
-  subdir('csi')
-endif
+subdir('csi')
 subdir('man')
 subdir('go')
 subdir('python')
@@ -104,6 +96,8 @@ subdir('packaging/locate')
 subdir('packaging/prometheus')
 subdir('packaging/systemd')
 alias_target('programs', programs)
+# What `./dev up` runs. These targets have the install tag `cluster`.
+alias_target('cluster', appendfs, master_program, chunkserver_program, mount_program)
 if get_option('tests')
   gtest = dependency('gtest_main')
   gmock = dependency('gmock')

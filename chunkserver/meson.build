@@ -26,15 +26,12 @@ chunkserver_process_lib = static_library('appendfs_chunkserver_process',
   'chunkserver_main.cc',
   'chunkserver_process.cc',
   include_directories: root,
-  dependencies: [chunkserver_engine, http, program, server_files],
-  override_options: less_optimized)
+  dependencies: [chunkserver_engine, http, program, server_files])
 chunkserver_process = declare_dependency(link_with: chunkserver_process_lib,
   dependencies: [chunkserver_engine, http, program, server_files])
 
 chunkserver_program = executable('appendfs-chunkserver', 'main.cc',
   include_directories: root,
   dependencies: [chunkserver_process, glog],
-  install: true, install_dir: get_option('sbindir'),
-  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
-  link_whole: [chunkserver_engine_lib, chunk_store_lib, links_lib])
+  install: true, install_tag: 'cluster', install_dir: get_option('sbindir'))
 programs += chunkserver_program

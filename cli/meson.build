@@ -13,16 +13,12 @@ subdir('cluster')
 cli_admin_lib = static_library('appendfs_cli_admin',
   cli_mounts_sources, cli_policy_sources, cli_admin_sources, cli_console_sources,
   cli_cluster_sources, console_assets,
-  dependencies: [cli_support, web],
-  override_options: less_optimized)
+  dependencies: [cli_support, web])
 cli_files_lib = static_library('appendfs_cli_files', cli_copy_sources, cli_files_sources,
   'cli_main.cc',
-  dependencies: cli_support,
-  override_options: frontend_options)
+  dependencies: cli_support)
 cli = declare_dependency(link_with: [cli_files_lib, cli_admin_lib],
   dependencies: [cli_support, web])
 
-appendfs = executable('appendfs', 'main.cc', dependencies: cli, install: true,
-  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
-  link_whole: [client_lib, search_lib, links_lib])
+appendfs = executable('appendfs', 'main.cc', dependencies: cli, install: true, install_tag: 'cluster')
 programs += appendfs

@@ -1,9 +1,5 @@
-# The driver only handles control requests; file data goes through mount.appendfs. It is therefore
-# compiled without optimization, which keeps the build short.
-csi_options = ['optimization=0']
-
 csi_proto_lib = static_library('appendfs_csi_proto', csi_proto,
-  include_directories: root, dependencies: [grpc, protobuf], override_options: csi_options)
+  include_directories: root, dependencies: [grpc, protobuf])
 
 # A separate target, because client/appendfs.h and common/os/file_system.h both declare `File` and
 # so cannot share a unity source.
@@ -14,8 +10,7 @@ csi_controller_lib = static_library('appendfs_csi_controller',
   'controller/volume_parameters.cc',
   'controller/volume_store.cc',
   csi_proto[0], csi_proto[2],
-  dependencies: [cli_support, grpc],
-  override_options: csi_options)
+  dependencies: [cli_support, grpc])
 
 programs += executable('appendfs-csi',
   'base/identity_store.cc',
@@ -33,6 +28,5 @@ programs += executable('appendfs-csi',
   csi_proto[0], csi_proto[2],
   link_with: [csi_controller_lib, csi_proto_lib],
   dependencies: [cli_support, grpc],
-  override_options: csi_options,
   install: true,
   install_dir: get_option('sbindir'))

@@ -50,16 +50,14 @@ join_messages = [find_program('python3'), files('../tools/build/join_messages.py
 admin_messages_lib = static_library('appendfs_admin_messages',
   custom_target(input: admin_sources, output: 'admin_messages.cc', command: join_messages),
   message_headers,
-  include_directories: root, dependencies: protobuf, cpp_args: quiet,
-  override_options: less_optimized)
+  include_directories: root, dependencies: protobuf, cpp_args: quiet)
 messages_lib = static_library('appendfs_messages',
   custom_target(input: core_sources, output: 'core_messages.cc', command: join_messages),
   message_headers,
   link_whole: admin_messages_lib, include_directories: root, dependencies: protobuf,
-  cpp_args: quiet, override_options: frontend_options)
+  cpp_args: quiet)
 services_lib = static_library('appendfs_services', service_sources, message_headers,
-  include_directories: root, dependencies: [grpc, protobuf], cpp_args: quiet,
-  override_options: less_optimized)
+  include_directories: root, dependencies: [grpc, protobuf], cpp_args: quiet)
 
 # Most code depends on the messages only. Only the gRPC adapters depend on the services.
 messages = declare_dependency(link_with: messages_lib, sources: message_headers,

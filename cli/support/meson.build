@@ -25,7 +25,6 @@ cli_support_lib = static_library('appendfs_cli_support',
   'globs.cc',
   'block_size.cc',
   include_directories: root,
-  dependencies: [client, search, program, rpc, json],
-  override_options: less_optimized)
+  dependencies: [client, search, program, rpc, json])
 cli_support = declare_dependency(link_with: cli_support_lib,
   dependencies: [client, search, program, rpc, json])

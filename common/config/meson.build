@@ -4,8 +4,7 @@ common_config_lib = static_library('appendfs_common_config',
   'saved_clusters.cc',
   'user_config.cc',
   include_directories: root,
-  dependencies: common_os,
-  override_options: less_optimized)
+  dependencies: common_os)
 common_config = declare_dependency(link_with: common_config_lib, dependencies: common_os)
 
 # Flags, configuration files and logging of our own executables. No library that users link or load
@@ -17,7 +16,6 @@ program_lib = static_library('appendfs_program',
   'program.cc',
   'usage.cc',
   include_directories: root,
-  dependencies: [common_config, cli11, glog],
-  override_options: less_optimized)
+  dependencies: [common_config, cli11, glog])
 program = declare_dependency(link_with: [program_lib, wait_clock_lib],
   link_args: '-Wl,--undefined=syscall', dependencies: [common_config, cli11, glog])

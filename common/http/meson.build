@@ -6,6 +6,5 @@ http_lib = static_library('appendfs_http',
   'http_listener.cc',
   'loopback_server.cc',
   include_directories: root,
-  dependencies: [common, security, prometheus, httplib, glog],
-  override_options: less_optimized)
+  dependencies: [common, security, prometheus, httplib, glog])
 http = declare_dependency(link_with: http_lib, dependencies: [common, security, prometheus])

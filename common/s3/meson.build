@@ -9,6 +9,5 @@ s3_lib = static_library('appendfs_s3',
   'signer.cc',
   'xml_elements.cc',
   include_directories: root,
-  dependencies: [security, dependency('libcurl', version: '>=7.87'), dependency('expat')],
-  override_options: background_options)
+  dependencies: [security, dependency('libcurl', version: '>=7.87'), dependency('expat')])
 s3 = declare_dependency(link_with: s3_lib, dependencies: security)

@@ -6,6 +6,5 @@ web_lib = static_library('appendfs_web',
   'html.cc',
   'template.cc',
   include_directories: root,
-  dependencies: http,
-  override_options: less_optimized)
+  dependencies: http)
 web = declare_dependency(link_with: web_lib, dependencies: http)

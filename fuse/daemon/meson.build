@@ -8,16 +8,15 @@ fuse_lib = static_library('appendfs_fuse',
   'session.cc',
   'stop_signals.cc',
   include_directories: root,
-  dependencies: [fuse_core, http, rpc, fuse3],
-  override_options: less_optimized)
+  dependencies: [fuse_core, http, rpc, fuse3])
 fuse = declare_dependency(link_with: fuse_lib,
   dependencies: [fuse_core, http, rpc])
 
 mount_program = executable('mount.appendfs', 'main.cc',
   dependencies: [fuse, client, program],
-  install: true,
+  install: true, install_tag: 'cluster',
   install_dir: get_option('sbindir'))
 programs += mount_program
 # mount(8) uses this name for the type fuse.appendfs, which the kernel shows, and for remounts.
-install_symlink('mount.fuse.appendfs', pointing_to: 'mount.appendfs',
+install_symlink('mount.fuse.appendfs', pointing_to: 'mount.appendfs', install_tag: 'cluster',
   install_dir: get_option('sbindir'))

@@ -70,7 +70,6 @@ master_chunks_lib = static_library('appendfs_master_chunks',
   'repair/tier_driver.cc',
   'cluster/chunk_summary.cc',
   include_directories: root,
-  dependencies: [master_metadata, links, rpc],
-  override_options: background_options)
+  dependencies: [master_metadata, links, rpc])
 master_chunks = declare_dependency(link_with: master_chunks_lib,
   dependencies: [master_metadata, links, rpc])

@@ -22,6 +22,7 @@ if get_option('consensus').allowed() and go.found() and gocode != ''
     env: {'CGO_ENABLED': '1', 'GO111MODULE': 'off', 'GOFLAGS': '', 'GOPATH': gocode,
       'GOCACHE': meson.project_build_root() / 'go-cache'},
     install: true,
+    install_tag: ['cluster', false],
     install_dir: ['lib/appendfs', false])
   programs += raft
   # Every target that depends on master_raft builds the library too.
@@ -61,8 +62,7 @@ master_raft_lib = static_library('appendfs_master_raft',
   'tables_checksummer.cc',
   'write_behind_tables.cc',
   include_directories: root,
-  dependencies: [master_chunks, master_metadata],
-  override_options: is_variable('raft') ? [] : background_options)
+  dependencies: [master_chunks, master_metadata])
 master_raft = declare_dependency(link_with: master_raft_lib, sources: raft_header,
   dependencies: [master_chunks, master_metadata])
 # Lets programs that are not installed find the library.

@@ -19,8 +19,7 @@ master_server_lib = static_library('appendfs_master_server',
   'waiting_servers.cc',
   'standalone_master.cc',
   include_directories: root,
-  dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files],
-  override_options: less_optimized)
+  dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files])
 master_server = declare_dependency(link_with: master_server_lib,
   dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files])
 
@@ -30,8 +29,6 @@ master_program = executable('appendfs-master', 'main.cc',
   build_rpath: '$ORIGIN/../raft',
   install_rpath: '$ORIGIN/../lib/appendfs',
   dependencies: master_server,
-  install: true,
-  install_dir: get_option('sbindir'),
-  # The linker keeps the first copy of an inline function, so the optimized libraries come first.
-  link_whole: [master_metadata_lib, master_calls_lib, master_raft_lib, links_lib])
+  install: true, install_tag: 'cluster',
+  install_dir: get_option('sbindir'))
 programs += master_program
