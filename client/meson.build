@@ -5,14 +5,96 @@ client_base_sources = files(
 
 # The layers, from the lowest to the highest (tests/include_rule has the order).
 subdir('restart')
-subdir('rpc')
-subdir('spool')
-subdir('append')
-subdir('read')
-subdir('meta')
-subdir('impl')
-subdir('offline')
-subdir('follow')
+
+# Connections to masters and chunkservers, the session and the identity.
+client_rpc_sources = files(
+  'rpc/chunk_client.cc',
+  'rpc/client_identity.cc',
+  'rpc/leader_connection.cc',
+  'rpc/length_request_batcher.cc',
+  'rpc/load_credentials.cc',
+  'rpc/lock_client.cc',
+  'rpc/master_client.cc',
+  'rpc/mutation_ids.cc',
+  'rpc/retry_error_selector.cc',
+  'rpc/session.cc',
+  'rpc/tail_length_cache.cc',
+  'rpc/unreachable_servers.cc')
+
+# Stores records on the local disk while the cluster is unreachable.
+client_spool_sources = files(
+  'spool/client_spool.cc',
+  'spool/dead_letter_files.cc',
+  'spool/delivery_verifier.cc',
+  'spool/journal.cc',
+  'spool/journal_format.cc',
+  'spool/spool.cc',
+  'spool/spool_core.cc',
+  'spool/spool_diagnosis.cc',
+  'spool/spool_file_system.cc',
+  'spool/spool_identity.cc',
+  'spool/spool_reader.cc',
+  'spool/spool_session.cc',
+  'spool/spool_side_files.cc',
+  'spool/spooled_paths.cc')
+
+# The write path: batches, retries and coalescing.
+client_append_sources = files(
+  'append/append_batches.cc',
+  'append/append_coalescer.cc',
+  'append/append_completion.cc',
+  'append/append_stream.cc',
+  'append/appender.cc',
+  'append/appender_core.cc',
+  'append/spool_waiters.cc')
+
+# The read path: replica choice, hedged reads, read-ahead and the block cache.
+client_read_sources = files(
+  'read/block_cache.cc',
+  'read/chunk_list.cc',
+  'read/reader.cc',
+  'read/record_reader.cc',
+  'read/replica_order.cc',
+  'read/replica_reader.cc',
+  'read/time_index_reader.cc',
+  'read/time_range.cc',
+  'read/time_search.cc',
+  'read/timed_line_reader.cc')
+
+# The metadata cache, paths and file locks.
+client_meta_sources = files(
+  'meta/file_status.cc',
+  'meta/length_prefetcher.cc',
+  'meta/master_locks.cc',
+  'meta/meta_cache.cc',
+  'meta/path.cc')
+
+# Implements the interfaces of client/appendfs.h.
+client_impl_sources = files(
+  'impl/client_components.cc',
+  'impl/client_impl.cc',
+  'impl/file_impl.cc',
+  'impl/open_files.cc',
+  'impl/start_client.cc')
+
+# Opens files for appending while the cluster is unreachable (the mount option `offline`).
+client_offline_sources = files(
+  'offline/connect_offline.cc',
+  'offline/known_names.cc',
+  'offline/offline_client.cc',
+  'offline/offline_file.cc',
+  'offline/offline_format.cc',
+  'offline/offline_namespace.cc',
+  'offline/outage_detector.cc',
+  'offline/path_journal.cc',
+  'offline/path_resolver.cc',
+  'offline/pending_paths.cc',
+  'offline/reconciler.cc')
+
+# Follows a log by its name, across rotations. It uses only the interfaces of client/appendfs.h.
+client_follow_sources = files(
+  'follow/path_follower.cc',
+  'follow/rotation_tracker.cc')
 
 client_lib = static_library('appendfs_client',
   client_base_sources, client_rpc_sources, client_append_sources,

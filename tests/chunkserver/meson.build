@@ -1,3 +1,0 @@
-subdir('engine')
-subdir('process')
-subdir('search')
