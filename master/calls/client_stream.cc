@@ -6,7 +6,6 @@
 
 #include "common/protocol.h"
 #include "common/str_cat.h"
-#include "master/base/old_clients.h"
 #include "master/calls/call_visitor.h"
 #include "master/calls/lease_check.h"
 #include "master/calls/path_claims.h"

@@ -23,7 +23,6 @@
 #include "common/util/address.h"
 #include "master/auth/identities.h"
 #include "master/base/known_masters.h"
-#include "master/base/old_clients.h"
 #include "master/base/revocable.h"
 #include "master/raft/master_list.h"
 #include "master/server/leader_state.h"

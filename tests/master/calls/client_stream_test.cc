@@ -11,7 +11,6 @@
 #include "absl/synchronization/notification.h"
 #include "common/link/call_link.h"
 #include "common/protocol.h"
-#include "master/base/old_clients.h"
 #include "tests/common/link/fake_link.h"
 #include "tests/common/link/link_server.h"
 #include "tests/master/master_fixture.h"

@@ -1,5 +1,0 @@
-#pragma once
-
-#include <cstdint>
-
-namespace appendfs {}  // namespace appendfs
