@@ -1,4 +1,4 @@
-// Java on appendfs.h with nothing but the JDK: tests/system/test_library.py runs it.
+// Java on appendfs.h with nothing but the JDK: tests/system/libraries/test_library.py runs it.
 //
 //   java --add-modules jdk.incubator.foreign --enable-native-access=ALL-UNNAMED Append.java /a.log
 //

@@ -55,7 +55,8 @@ pytest_system() {
   local name=$1 where=$2 filter=$3 code=0
   shift 3
   # Where it sees CI, pytest prints the whole difference of two logs, which hides the rest.
-  APPENDFS_STAGE=$PWD/$STAGE env -u CI $PYTHON -m pytest "$where" -q -p no:cacheprovider \
+  APPENDFS_STAGE=$PWD/$STAGE APPENDFS_POWER_LOSS=$PWD/$BUILD/$POWER_LOSS \
+    env -u CI $PYTHON -m pytest "$where" -q -p no:cacheprovider \
     --junitxml="$BUILD/$name.xml" ${filter:+-k "$filter"} "$@" </dev/null || code=$?
   [ $code -eq 5 ] && code=0 # nothing collected: the sum will tell
   return $code
@@ -68,13 +69,12 @@ system_tests() {
   rm -f "$BUILD"/system-tests{,-chaos,-alone}.xml
   [ -d tests/system ] || return 0
   [ -n "$filter" ] || omitted=(--ignore "$PACKAGE_TESTS")
-  local -x APPENDFS_POWER_LOSS=$PWD/$BUILD/$POWER_LOSS
   pytest_system system-tests-alone tests/system "$filter" -m "alone${marker:+ and $marker}" || code=1
-  pytest_system system-tests-chaos tests/system/test_chaos.py "$filter" -m "$marker" \
+  pytest_system system-tests-chaos tests/system/chaos/test_chaos.py "$filter" -m "$marker" \
     >"$BUILD/system-tests-chaos.out" 2>&1 &
   chaos=$!
   trap 'kill "$chaos"' EXIT
-  pytest_system system-tests tests/system "$filter" --ignore tests/system/test_chaos.py \
+  pytest_system system-tests tests/system "$filter" --ignore tests/system/chaos/test_chaos.py \
     "${omitted[@]}" -m "not alone${marker:+ and $marker}" -n 3 "${PARALLEL_PYTEST[@]}" || code=1
   wait "$chaos" || code=1
   trap - EXIT

@@ -1,5 +1,5 @@
 // This program appends to and follows a log, and cancels blocked calls. It is run by
-// tests/system/test_go.py.
+// tests/system/libraries/test_go.py.
 package main
 
 import (

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from chaos.network import Network
 from cluster import APPENDFS, STAGE, Questions, environment, live_clusters, mounts_below
-from keeper_load import children_of
+from mounts.keeper_load import children_of
 from tools import DIES_WITH_US, run, wait_until
 
 MASTER_PORT, CHUNKSERVER_PORT = 9400, 9410
@@ -241,6 +241,12 @@ class Hosts(Questions):
                 self.signal(name, signal.SIGCONT)
             for name in names:
                 self.wait_ended(name)
+
+    def leader_host(self) -> str:
+        """The name of the host of the leading master."""
+        address = self.leader()
+        assert address, "no master leads"
+        return next(name for name in self.masters if self.hosts[name].address == address)
 
     def close(self):
         """Whatever its state; nothing of it is left."""

@@ -13,7 +13,7 @@ from chaos import slow_disks
 from faults.servers import (
     append_synced, events, members_of, numbered, problems, running_hosts, start, stop, wait_ok,
 )
-from test_clock import WallClock
+from servers.test_clock import WallClock
 from tools import run, wait_until
 
 YEAR = 365 * 24 * 3600

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from healing.replicas import server_id, wait_for_three
-from test_failures import Writing
+from servers.test_failures import Writing
 from tools import run, wait_until
 
 # A server keeps 256 MiB free for recovery, and its journal takes up to 128 MiB.

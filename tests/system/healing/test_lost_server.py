@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from healing.replicas import server_id, wait_for_three
-from test_failures import Writing
+from servers.test_failures import Writing
 
 # 2147483648 for a long look.
 BYTES = int(os.environ.get("APPENDFS_HEALING_BYTES", 24 << 20))

@@ -6,7 +6,7 @@ import pytest
 
 from healing.replicas import server_id, wait_for_three
 from ports import free_port
-from test_failures import Writing
+from servers.test_failures import Writing
 
 
 @pytest.mark.slow

@@ -9,7 +9,6 @@ import pytest
 
 from chaos import network
 from chaos.hosts import Hosts
-from masters.bench import leader_of
 from tools import wait_until
 
 pytestmark = pytest.mark.several_masters
@@ -26,7 +25,7 @@ def fixture_hosts() -> Iterator[Hosts]:
 
 def test_a_leader_that_only_the_other_masters_reach_hands_over(hosts: Hosts) -> None:
     log = Path(hosts.mount_points[0]) / "new.log"
-    leader = leader_of(hosts)
+    leader = hosts.leader_host()
     for other in (*hosts.servers, *hosts.mounts):
         hosts.network.block(other, leader)
         hosts.network.block(leader, other)
@@ -34,7 +33,7 @@ def test_a_leader_that_only_the_other_masters_reach_hands_over(hosts: Hosts) -> 
         file.write(b"a line\n")
         os.fsync(file.fileno())
     assert log.read_bytes() == b"a line\n"
-    assert leader_of(hosts) != leader
+    assert hosts.leader_host() != leader
     leader_log = (hosts.dir / "log" / f"{leader}.log").read_text()
     assert "0 chunkservers can reach this master" in leader_log
 
@@ -49,7 +48,7 @@ def test_a_leader_that_fails_and_returns_is_no_broken_link(
             pytest.fail(f"a broken link was reported: {hosts.admin_status()['reasons']}")
         return kinds
 
-    leader = leader_of(hosts)
+    leader = hosts.leader_host()
     hosts.signal(leader, fault)
     (Path(hosts.mount_points[0]) / "new.log").touch()
     wait_until(lambda: "master-down" in problems())

@@ -11,8 +11,8 @@ import pytest
 from cluster import Cluster, environment
 from packages.machine import Machine
 from packages.test_packages import CHECKOUT
-from test_go import MODULE_PATH, PROGRAM, git_environment
-from test_pip import APPEND_AND_FOLLOW
+from libraries.test_go import MODULE_PATH, PROGRAM, git_environment
+from libraries.test_pip import APPEND_AND_FOLLOW
 from tools import daemon, run
 
 DIST = CHECKOUT / "build" / "dist"

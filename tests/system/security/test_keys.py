@@ -13,7 +13,7 @@ import pytest
 from cluster import APPENDFS, STAGE, Cluster, environment
 from ports import free_port
 from security.test_closing import in_use
-from test_clock import WallClock
+from servers.test_clock import WallClock
 from tools import daemon, run, wait_until
 
 REFUSED = 4

@@ -12,7 +12,7 @@ import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment
 from operations.test_events import events
-from test_clock import TEN_YEARS, WallClock
+from servers.test_clock import TEN_YEARS, WallClock
 from tools import bash, fails_with, run, wait_until
 
 REFUSED = 4

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
-from keeper_load import daemon_of, kill_daemon, kill_mount
+from mounts.keeper_load import daemon_of, kill_daemon, kill_mount
 from tools import run, wait_until
 
 

@@ -15,8 +15,8 @@ import zlib
 from pathlib import Path
 
 from cluster import Cluster
-from packing.programs import WRITERS
-from packing.slow_disk import slow_disk
+from scenarios.log_programs import WRITERS
+from scenarios.slow_disk import slow_disk
 from tools import wait_until
 
 MIB = 1 << 20

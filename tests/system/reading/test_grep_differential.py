@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
-from grep_cases import CaseGenerator, make_log
+from reading.grep_cases import CaseGenerator, make_log
 from tools import run, wait_until
 
 FIRST_SEED, LAST_SEED = map(int, os.environ.get("GREP_SEEDS", "1-100").split("-"))

@@ -10,7 +10,7 @@ import pytest
 
 from cluster import STAGE, environment
 from ports import free_port
-from test_failures import MOST_STALL_SECONDS, Writing
+from servers.test_failures import MOST_STALL_SECONDS, Writing
 from tools import daemon, run, wait_until
 
 EXT4_IOC_SHUTDOWN = 0x8004587D  # from then on the file system answers EIO

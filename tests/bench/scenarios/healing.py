@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 from cluster import Cluster
-from test_failures import Writing
+from servers.test_failures import Writing
 from tools import wait_until
 
 BLOCK = bytes(range(256)) * 4096  # 1 MiB

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import ContextManager
 
 from cluster import Cluster
-from inotify_bench import cpu_seconds
+from scenarios.inotify import cpu_seconds
 
 # The name of each pass, the size of its reads, and whether the client's caches are emptied first.
 PASSES = [

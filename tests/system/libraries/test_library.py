@@ -11,7 +11,7 @@ from cluster import STAGE, environment
 from promises.libraries import c_functions
 from tools import daemon, run
 
-SOURCES = Path(__file__).resolve().parents[1] / "library"
+SOURCES = Path(__file__).resolve().parents[2] / "library"
 CHECKOUT = SOURCES.parents[1]
 STRICT = ("-Wall", "-Wextra", "-Werror")
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from cluster import STAGE, Cluster, environment
-from keeper_load import kill_daemon
+from mounts.keeper_load import kill_daemon
 from tools import DIES_WITH_US, daemon, run, wait_until
 
 

@@ -14,7 +14,7 @@ import pytest
 
 from cluster import APPENDFS, Cluster, environment
 from healing.replicas import wait_for_three
-from test_clock import WallClock, wait_for_cluster_time
+from servers.test_clock import WallClock, wait_for_cluster_time
 from tools import run, wait_until
 
 HOUR = 3600

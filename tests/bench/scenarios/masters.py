@@ -113,13 +113,6 @@ def reads(path: Path) -> Callable[[int], None]:
     return step
 
 
-def leader_of(cluster: Hosts) -> str:
-    """The name of the host that leads."""
-    address = cluster.leader()
-    assert address, "nobody leads"
-    return next(name for name in cluster.masters if cluster.hosts[name].address == address)
-
-
 # How the leader is lost, and comes back.
 def killed(cluster: Hosts, name: str) -> Callable[[], None]:
     cluster.signal(name, signal.SIGKILL)
@@ -174,7 +167,7 @@ def tell_losses(cluster: Hosts, rounds: int) -> None:
         gaps, appended, read = [], [], []
         for _ in range(rounds):
             wait_until(lambda: settled(cluster), SETTLED_SECONDS, "all masters have caught up")
-            leader = leader_of(cluster)
+            leader = cluster.leader_host()
             with going_on(*steps) as done:
                 wait_until(lambda: all(one.times for one in done), SETTLED_SECONDS)
                 begin = time.monotonic()
@@ -237,7 +230,7 @@ def tell_joining(cluster: Hosts) -> None:
     """One that follows loses its disk, and another one joins in its place."""
     row("a master joins", "within", "creates: p99", "p99 before")
     wait_until(lambda: settled(cluster), SETTLED_SECONDS, "all masters have caught up")
-    lost = next(name for name in cluster.masters if name != leader_of(cluster))
+    lost = next(name for name in cluster.masters if name != cluster.leader_host())
     host = cluster.hosts[lost]
     with going_on(timed_creates(Path(cluster.mount_points[0]) / "joining")) as (creates,):
         cluster.signal(lost, signal.SIGKILL)

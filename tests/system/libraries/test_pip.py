@@ -10,7 +10,7 @@ from cluster import STAGE, environment
 from here import Here
 from tools import run
 
-CHECKOUT = Path(__file__).resolve().parents[2]
+CHECKOUT = Path(__file__).resolve().parents[3]
 
 APPEND_AND_FOLLOW = """
 import importlib.metadata, logging, sys

@@ -12,7 +12,7 @@ from cluster import STAGE, Cluster, environment
 from here import Here
 from tools import bash, daemon, run
 
-LIBRARY = Path(__file__).resolve().parents[1] / "library"
+LIBRARY = Path(__file__).resolve().parents[2] / "library"
 PROGRAM = LIBRARY / "go" / "main.go"
 TYPES = LIBRARY / "types" / "main.go"
 PACKAGE = STAGE / "share" / "gocode" / "src" / "appendfs"

@@ -13,23 +13,19 @@ from pathlib import Path
 
 import own_mounts
 from cluster import Cluster
-from keeper_load import APPEND, opened
+from scenarios.inotify import cpu_seconds
+from mounts.keeper_load import APPEND, opened
 
 LINES = 10_000
 
 
-def cpu_seconds(pid: int) -> float:
-    tasks = Path(f"/proc/{pid}/task").glob("*/schedstat")
-    return sum(int(task.read_text().split()[0]) for task in tasks) / 1e9
-
-
 def stream(path: Path, daemon: int) -> tuple[float, float]:
     """Returns the seconds that the stream took, and the daemon's CPU seconds."""
-    begin, cpu_before = time.monotonic(), cpu_seconds(daemon)
+    begin, cpu_before = time.monotonic(), cpu_seconds([daemon])
     with opened(path, APPEND) as fd:
         for _ in range(LINES):
             os.write(fd, b"x" * 199 + b"\n")
-    return time.monotonic() - begin, cpu_seconds(daemon) - cpu_before
+    return time.monotonic() - begin, cpu_seconds([daemon]) - cpu_before
 
 
 def main() -> None:

@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from packing.traffic import Traffic
+from scenarios.traffic import Traffic
 from ports import free_port
 from software.nginx import wait_listening
 from tools import daemon

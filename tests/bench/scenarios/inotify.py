@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cluster import Cluster
-from inotify_watcher import Watcher, find_daemon, find_notifiers
+from mounts.inotify_watcher import Watcher, find_daemon, find_notifiers
 
 LINE = b"x" * 199 + b"\n"
 ROUND_SECONDS = 1

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-import test_go
-import test_library
+from libraries import test_go
+from libraries import test_library
 from cluster import APPENDFS, STAGE, Cluster, environment
 from here import Here
-from test_python import appendfs
+from libraries.test_python import appendfs
 from tools import daemon, run, wait_until
 
 MOUNT = STAGE / "sbin" / "mount.appendfs"

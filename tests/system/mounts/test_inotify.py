@@ -13,8 +13,8 @@ import pytest
 
 from cluster import STAGE, Cluster, mounts_below
 from here import Here
-from inotify_watcher import Watcher, find_daemon, find_notifiers
-from keeper_load import kill_daemon
+from mounts.inotify_watcher import Watcher, find_daemon, find_notifiers
+from mounts.keeper_load import kill_daemon
 from tools import fails_with, run, wait_until
 
 

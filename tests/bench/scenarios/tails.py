@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Cluster
-from inotify_bench import cpu_seconds
+from scenarios.inotify import cpu_seconds
 from tools import run, wait_until
 
-FILLER = Path(__file__).resolve().parents[2] / "build/tests/bench/master/appendfs-fill-master"
+FILLER = Path(__file__).resolve().parents[3] / "build/tests/bench/master/appendfs-fill-master"
 LINE = b"x" * 199 + b"\n"
 DIRECTORIES = 64
 NEVER = "86400"  # a park-after that no run reaches

@@ -18,7 +18,7 @@ from archive.sites import (
     archive_of, await_no_replicas, await_tier, restorable_time, restore_site, start_site,
 )
 from cluster import APPENDFS, STAGE, Cluster
-from packing.programs import write_access_log
+from scenarios.log_programs import write_access_log
 from tools import Acks, bash, finish_writer, run, start_writer, wait_until
 
 FILL_MASTER = STAGE.parent / "tests" / "bench" / "master" / "appendfs-fill-master"
