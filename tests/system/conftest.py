@@ -14,7 +14,6 @@ import threading
 import pytest
 
 import own_mounts
-import reruns
 from cluster import APPENDFS, ENGINE, STAGE, Cluster, live_clusters
 from here import Here
 from tools import unchanged
@@ -55,9 +54,8 @@ def pytest_configure(config):
         "markers",
         "alone: fills disks, takes all cores or measures; ./dev test runs no other test beside it",
     )
-    config.addinivalue_line("markers", "slow: ./dev test runs it, but ./dev test --ci does not")
+    config.addinivalue_line("markers", "slow: takes more than about 15 s")
     config.addinivalue_line("markers", "several_masters: needs the consensus engine")
-    config.addinivalue_line("markers", reruns.MARKER)
 
 
 def pytest_sessionstart(session):
@@ -68,8 +66,6 @@ def pytest_sessionstart(session):
 
 def pytest_collection_modifyitems(items):
     items.sort(key=lambda item: item.path.stem not in LONGEST)
-    for item in items:
-        reruns.apply_marker(item)
     reason = reason_to_skip()
     if reason:
         for item in items:
@@ -86,12 +82,6 @@ def pytest_terminal_summary(terminalreporter):
     if reason:
         terminalreporter.write_sep("!", f"NOTHING WAS TESTED: {reason}", red=True)
         return
-    for report in terminalreporter.stats.get("rerun", []):
-        terminalreporter.write_sep("!", f"FAILED AT THE FIRST TRY: {report.nodeid}", yellow=True)
-        terminalreporter.write_line(report.longreprtext)
-        for title, text in report.sections:
-            terminalreporter.write_sep("-", title)
-            terminalreporter.write_line(text)
     skipped = terminalreporter.stats.get("skipped", [])
     if skipped:
         terminalreporter.write_sep("!", f"{len(skipped)} NOT TESTED HERE", yellow=True)
@@ -104,7 +94,6 @@ def pytest_terminal_summary(terminalreporter):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    reruns.record(item, call)
     outcome = yield
     report = outcome.get_result()
     if report.when != "teardown":
@@ -114,10 +103,10 @@ def pytest_runtest_makereport(item, call):
             report.sections.append((f"logs of {cluster.dir}", cluster.logs()))
 
 
-@pytest.hookimpl(tryfirst=True)  # newer versions of pytest-rerunfailures hide the shared fixtures
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_teardown(item):
-    """What a file shares ends with a test that fails: a second try would append to the files of
-    the first. pytest has no public word for that."""
+    """Ends a file's shared cluster after a failed test, which may have left it in any state.
+    pytest has no public function for that."""
     if item.stash.get(FAILED, False):
         item.session._setupstate.teardown_exact(None)
 

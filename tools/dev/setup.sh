@@ -17,7 +17,7 @@ DEB_PACKAGES=(build-essential debhelper dh-python)
 # What `setup` and `test` add to both.
 TEST_PACKAGES=(
   libgtest-dev libgmock-dev libbenchmark-dev
-  procps iproute2 btrfs-progs e2fsprogs python3-pytest python3-pytest-xdist python3-pytest-rerunfailures
+  procps iproute2 btrfs-progs e2fsprogs python3-pytest python3-pytest-xdist
   # the log software of docs/log-software.md, and what reads logs
   rsyslog bsdutils nginx-light logrotate rsync apache2-utils bsdextrautils tar gzip xz-utils zstd sed vim-tiny
   bzip2 lz4 apache2-bin runit daemontools less lnav multitail git default-jdk-headless

@@ -1,9 +1,6 @@
-"""Adds up JUnit files and prints two lines:
+"""Adds up JUnit files and prints one line, which the CI service parses in exactly this form:
 
     N passed, N failed, N skipped
-    N passed, N failed, N skipped, N rerun
-
-The CI service parses the first one, and only in exactly that form.
 
 usage: sum_tests.py "RUNNERS THAT FAILED" FILE...
 
@@ -31,27 +28,20 @@ def count(path: str) -> tuple[int, int, int]:
     return passed, failed, skipped
 
 
-def count_reruns(path: str) -> int:
-    """tests/system/reruns.py records each as a property of its test."""
-    return len(ElementTree.parse(path).findall(".//testcase/properties/property[@name='reruns']"))
-
-
 def main() -> int:
     runners, files = sys.argv[1].split(), sys.argv[2:]
-    passed = failed = skipped = reruns = 0
+    passed = failed = skipped = 0
     for path in files:
         if os.path.exists(path):
             p, f, s = count(path)
             passed, failed, skipped = passed + p, failed + f, skipped + s
-            reruns += count_reruns(path)
     if runners and failed == 0:
         print(f"the {' and '.join(runners)} runner failed, though no case did", file=sys.stderr)
         failed = len(runners)
     if passed + failed + skipped == 0:
         print("no test was selected", file=sys.stderr)
     sys.stderr.flush()
-    totals = f"{passed} passed, {failed} failed, {skipped} skipped"
-    print(f"{totals}\n{totals}, {reruns} rerun")
+    print(f"{passed} passed, {failed} failed, {skipped} skipped")
     return 1 if failed or passed + failed + skipped == 0 else 0
 
 

@@ -7,10 +7,8 @@ PYTHON=/usr/bin/python3
 PARALLEL_PYTEST=(--dist loadfile --max-worker-restart 0)
 # These build the Debian packages. They run in `./dev matrix`, or if a filter selects them.
 PACKAGE_TESTS=tests/system/packages/test_packages.py
-# What run_tests covers; `./dev test --ci` narrows it.
 KNOWN_SEEDS=200
 FRESH_SEEDS=30
-OMITTED_MARKER=
 
 # unit_tests DIR FILTER: runs the unit tests of a build directory. A filter
 # selects the tests whose name contains it, or, if there is none, the cases.
@@ -50,7 +48,6 @@ simulation_tests() {
 } >"$BUILD/simulation-tests.out" 2>&1
 
 # pytest_system NAME WHERE FILTER OPTION...: what it found goes to NAME.xml.
-# A failed test is rerun only if it is marked with a reason (tests/system/reruns.py).
 pytest_system() {
   local name=$1 where=$2 filter=$3 code=0
   shift 3
@@ -65,17 +62,17 @@ pytest_system() {
 # The tests marked `alone` run first, while the simulator and the checks can still use the CPU time
 # that they leave. The others run three files at a time, with the chaos tests beside them.
 system_tests() {
-  local filter=$1 code=0 chaos omitted=() marker=${OMITTED_MARKER:+not $OMITTED_MARKER}
+  local filter=$1 code=0 chaos omitted=()
   rm -f "$BUILD"/system-tests{,-chaos,-alone}.xml
   [ -d tests/system ] || return 0
   [ -n "$filter" ] || omitted=(--ignore "$PACKAGE_TESTS")
-  pytest_system system-tests-alone tests/system "$filter" -m "alone${marker:+ and $marker}" || code=1
-  pytest_system system-tests-chaos tests/system/chaos/test_chaos.py "$filter" -m "$marker" \
+  pytest_system system-tests-alone tests/system "$filter" -m alone || code=1
+  pytest_system system-tests-chaos tests/system/chaos/test_chaos.py "$filter" \
     >"$BUILD/system-tests-chaos.out" 2>&1 &
   chaos=$!
   trap 'kill "$chaos"' EXIT
   pytest_system system-tests tests/system "$filter" --ignore tests/system/chaos/test_chaos.py \
-    "${omitted[@]}" -m "not alone${marker:+ and $marker}" -n 3 "${PARALLEL_PYTEST[@]}" || code=1
+    "${omitted[@]}" -m "not alone" -n 3 "${PARALLEL_PYTEST[@]}" || code=1
   wait "$chaos" || code=1
   trap - EXIT
   cat "$BUILD/system-tests-chaos.out"
@@ -104,15 +101,6 @@ run_tests() {
   $PYTHON tools/dev/sum_tests.py "${failed[*]}" \
     "$BUILD/meson-logs/testlog.junit.xml" "$BUILD/simulation-tests.xml" \
     "$BUILD"/system-tests{,-chaos,-alone}.xml
-}
-
-# A cold build takes almost half of CI's 45 minutes, and all tests do not fit into the rest.
-select_ci_tests() {
-  KNOWN_SEEDS=25
-  FRESH_SEEDS=15
-  OMITTED_MARKER=slow
-  export APPENDFS_RESTARTS=${APPENDFS_RESTARTS:-4}
-  note "omitting the system tests marked slow and most simulator seeds; ./dev test runs them"
 }
 
 # The tier to run before each commit. It is the same on every run: no new seeds, no chaos.

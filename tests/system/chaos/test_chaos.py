@@ -105,7 +105,6 @@ def chaos(seconds, **how):
     assert not problems, "\n".join(problems)
 
 
-@pytest.mark.flaky(reruns=0)  # what is lost once is lost
 @pytest.mark.seconds(SECONDS + 400)
 @pytest.mark.slow
 def test_nothing_acknowledged_is_lost():
@@ -113,7 +112,6 @@ def test_nothing_acknowledged_is_lost():
     chaos(SECONDS, closed=True)
 
 
-@pytest.mark.flaky(reruns=0)
 @pytest.mark.seconds(POWER_LOSS_SECONDS + 400)
 def test_nothing_acknowledged_is_lost_with_the_power():
     servers = os.environ.get("APPENDFS_POWER_LOSS")

@@ -1,85 +1,22 @@
-"""The rules that keep CI from hiding a failure: reruns, their count, and ignored exit codes."""
+"""The rules that keep CI from hiding a failure: the count of tests, and ignored exit codes."""
 
-import os
-import subprocess
 import sys
 from pathlib import Path
-
-import pytest
 
 from tools import HERE, run
 
 TOOLS = HERE.parents[1] / "tools" / "dev"
 
-SAMPLE_TESTS = """
-import collections
-import pytest
 
-class BrowserCrash(Exception):
-    pass
-
-tries = collections.Counter()
-marked = pytest.mark.rerun(reason="the browser can crash", on=BrowserCrash)
-
-def is_first_try(name):
-    tries[name] += 1
-    return tries[name] == 1
-
-@pytest.fixture(scope="module")
-def shared():
-    return []
-
-@marked
-def test_outside_cause(shared):
-    shared.append("line")
-    if is_first_try("outside"):
-        raise BrowserCrash
-    assert shared == ["line"], "the second try found what the first had left"
-
-def test_after_a_rerun(shared):
-    assert shared == ["line"]
-
-@marked
-def test_comparison():
-    assert not is_first_try("comparison")
-
-def test_unmarked():
-    if is_first_try("unmarked"):
-        raise BrowserCrash
-"""
-
-
-def run_pytest(directory: Path, source: str) -> subprocess.CompletedProcess[str]:
-    (directory / "test_sample.py").write_text(source)
-    return run(
-        sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "conftest",
-        "--junitxml=result.xml", cwd=directory, check=False,
-        env={**os.environ, "PYTHONPATH": str(HERE)},
-    )
-
-
-def test_only_the_marked_cause_is_rerun_and_counted(tmp_path: Path) -> None:
-    output = run_pytest(tmp_path, SAMPLE_TESTS).stdout
-    assert "FAILED test_sample.py::test_comparison" in output
-    assert "FAILED test_sample.py::test_unmarked" in output
-    total = run(sys.executable, TOOLS / "sum_tests.py", "", tmp_path / "result.xml", check=False)
-    assert total.returncode == 1
-    assert total.stdout.splitlines() == [
-        "2 passed, 2 failed, 0 skipped", "2 passed, 2 failed, 0 skipped, 1 rerun",
-    ]
-
-
-@pytest.mark.parametrize(
-    ("marker", "message"),
-    [
-        ("flaky(reruns=1)", "instead of flaky"),
-        ("rerun(on=KeyError)", "needs a reason"),
-        ("rerun(reason='slow', on=Exception)", "would hide failures of the product"),
-    ],
-)
-def test_marker_that_could_hide_a_bug_is_refused(tmp_path: Path, marker: str, message: str) -> None:
-    result = run_pytest(tmp_path, f"import pytest\n@pytest.mark.{marker}\ndef test_it(): pass\n")
-    assert result.returncode == pytest.ExitCode.USAGE_ERROR and message in result.stderr
+def test_failed_case_or_runner_fails_the_sum(tmp_path: Path) -> None:
+    results = tmp_path / "result.xml"
+    for runners, case, expected in [
+        ("", "<testcase><failure/></testcase>", "1 passed, 1 failed, 0 skipped\n"),
+        ("unit", "<testcase><skipped/></testcase>", "1 passed, 1 failed, 1 skipped\n"),
+    ]:
+        results.write_text(f"<testsuite><testcase/>{case}</testsuite>")
+        total = run(sys.executable, TOOLS / "sum_tests.py", runners, results, check=False)
+        assert (total.returncode, total.stdout) == (1, expected)
 
 
 def test_negated_command_is_found(tmp_path: Path) -> None:

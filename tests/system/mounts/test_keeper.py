@@ -94,7 +94,6 @@ def paused(*pids: int) -> Iterator[None]:
             os.kill(pid, signal.SIGCONT)
 
 
-@pytest.mark.flaky(reruns=0)  # a lost line is a bug even if the next run loses none
 @pytest.mark.seconds(240 + KILLS)
 @pytest.mark.parametrize("spool", [False, True])
 def test_random_kills_lose_and_repeat_nothing(

@@ -160,7 +160,6 @@ def test_loggers_go_on_through_an_outage_and_a_reboot(
     assert (days[1].stat().st_uid, days[1].stat().st_gid) == (1, 4)
 
 
-@pytest.mark.flaky(reruns=0)  # a lost line is a bug even if the next run loses none
 @pytest.mark.seconds(240 + 20 * ROUNDS)
 def test_daemons_are_killed_while_paths_are_pending_and_resolved(
     cluster: Cluster, make_host: MakeHost
