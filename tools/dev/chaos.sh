@@ -7,15 +7,25 @@ POWER_LOSS=tests/power_loss
 # --power-loss takes the servers above; --plant BUG puts a known bug into them, which
 # the run should find.
 verb_chaos() {
-  local options=() power_loss='' planted='' option
-  for option in "$@"; do
-    case $option in
+  local options=() power_loss='' planted='' sanitizer=''
+  while [ $# -gt 0 ]; do
+    case $1 in
       --power-loss) power_loss=yes ;;
-      --plant | --plant=*) planted=yes options+=("$option") ;;
-      *) options+=("$option") ;;
+      --plant | --plant=*) planted=yes options+=("$1") ;;
+      --sanitizer)
+        sanitizer=${2:?chaos: --sanitizer needs a value: asan or tsan}
+        shift
+        ;;
+      *) options+=("$1") ;;
     esac
+    shift
   done
   [ -z "$planted" ] || [ -n "$power_loss" ] || die "chaos: --plant needs --power-loss"
+  if [ -n "$sanitizer" ]; then
+    [ -z "$power_loss" ] || die "chaos: --sanitizer cannot be combined with --power-loss"
+    sanitized_chaos "$sanitizer" "${options[@]}"
+    return
+  fi
   prepare
   if [ -n "$planted" ]; then
     configure "$BUILD/planted" -Dplanted=true
@@ -24,6 +34,10 @@ verb_chaos() {
   elif [ -n "$power_loss" ]; then
     options+=(--power-loss "$PWD/$BUILD/$POWER_LOSS")
   fi
-  APPENDFS_STAGE=$PWD/$STAGE PYTHONPATH=$PWD/tests/system PYTHONDONTWRITEBYTECODE=1 \
-    $PYTHON -m chaos "${options[@]}"
+  run_chaos "$PWD/$STAGE" "${options[@]}"
+}
+
+# run_chaos STAGE OPTION...
+run_chaos() {
+  APPENDFS_STAGE=$1 PYTHONPATH=$PWD/tests/system PYTHONDONTWRITEBYTECODE=1 $PYTHON -m chaos "${@:2}"
 }

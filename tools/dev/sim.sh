@@ -23,16 +23,12 @@ PLANTED_IN_DRIVERS=(
   'kForgetLastCopy tests/master/master_jobs_test Seeds/ArchiveModelTest.*'
 )
 
-build_in() {
-  CCACHE_NOHASHDIR=1 ninja -C "$1" --quiet "$2" || die "the build failed"
-}
-
 # A test that dies, or fails without the bug as well, has caught nothing.
 hunt_planted_in_drivers() {
   local directory=$1 line bug program test status code=0
   for line in "${PLANTED_IN_DRIVERS[@]}"; do
     read -r bug program test <<<"$line"
-    build_in "$directory" "$program"
+    compile "$directory" "$program"
     status=0
     APPENDFS_PLANT=$bug "$directory/$program" --gtest_filter="$test" &>/dev/null || status=$?
     if [ $status = 1 ] && "$directory/$program" --gtest_filter="$test" &>/dev/null; then
@@ -55,7 +51,7 @@ verb_sim() {
   esac
   verb_setup
   configure "$directory" "${options[@]}"
-  build_in "$directory" tests/sim/appendfs-sim
+  compile "$directory" tests/sim/appendfs-sim
   "$directory/tests/sim/appendfs-sim" "$@" || code=$?
   if [[ " $* " == *" --planted "* && " $* " != *" --plant "* ]]; then
     hunt_planted_in_drivers "$directory" || code=$?

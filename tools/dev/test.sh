@@ -116,20 +116,3 @@ run_quick_tests() {
   $PYTHON tools/dev/sum_tests.py "${failed[*]}" "$BUILD/meson-logs/testlog.junit.xml" \
     "$BUILD/simulation-tests.xml" "$BUILD/system-tests.xml"
 }
-
-# run_sanitized NAME FILTER OPTION...: unit tests in a build of their own.
-run_sanitized() {
-  local directory=$BUILD-$1 filter=$2
-  shift 2
-  verb_setup
-  configure "$directory" --buildtype debugoptimized -Db_lundef=false "$@"
-  compile "$directory"
-  local runner=''
-  (
-    export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
-    export TSAN_OPTIONS="suppressions=$PWD/tools/tsan/suppressions.txt:halt_on_error=0"
-    export ASAN_OPTIONS=detect_stack_use_after_return=1
-    unit_tests "$directory" "$filter"
-  ) || runner=unit
-  $PYTHON tools/dev/sum_tests.py "$runner" "$directory/meson-logs/testlog.junit.xml"
-}
