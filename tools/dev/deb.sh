@@ -31,8 +31,8 @@ verb_deb() {
   cp -rL debian CHANGELOG.md VERSION "$out/appendfs/"
   (
     cd "$out/appendfs"
-    [ -z "$quick" ] || export DPKG_DEB_COMPRESSOR_TYPE=none
-    APPENDFS_BUILD=$build DEB_BUILD_OPTIONS=noautodbgsym dpkg-buildpackage -b -us -uc -Ppkg.appendfs.compiled
+    [ -z "$quick" ] || export DPKG_DEB_COMPRESSOR_TYPE=none DEB_BUILD_OPTIONS=noautodbgsym
+    APPENDFS_BUILD=$build dpkg-buildpackage -b -us -uc -Ppkg.appendfs.compiled
   ) >"$out/log" 2>&1 ||
     { tail -n 30 "$out/log" >&2; die "deb: dpkg-buildpackage failed; its output is in $out/log"; }
   rm -r "$out/appendfs"
