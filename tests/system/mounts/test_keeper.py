@@ -24,7 +24,9 @@ from typing import Any
 import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment, mounts_below
-from mounts.keeper_load import APPEND, KeeperLoad, children_of, daemon_of, kill_daemon, kill_mount, opened
+from mounts.keeper_load import (
+    APPEND, KeeperLoad, children_of, daemon_of, kill_daemon, kill_mount, opened,
+)
 from lines import check, make_line
 from tools import DIES_WITH_US, daemon, fails_with, run, wait_until
 

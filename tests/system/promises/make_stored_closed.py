@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from cluster import Questions, mounts_below
+from cluster import APPENDFS, Questions, environment, mounts_below
 from promises.state import state
 from promises.stored_cluster import MADE_AT, MADE_IN, spooled_lines
 from tools import run, wait_until
@@ -26,24 +26,33 @@ LINES_PER_SYNC = 25  # makes more batches than a client sends without a reply
 class ReleaseCluster(Questions):
     """The cluster of the release, at the fixed path and ports of stored data."""
 
-    def __init__(self) -> None:
+    def __init__(self, *options: str, mount_options: str = "", **settings: str) -> None:
+        self.settings = settings
         self.dir = Path(MADE_IN, "d")
         self.master = f"127.0.0.1:{MADE_AT}"
         self.control(
-            "start", "--closed", "--masters", "3", "--chunkservers", "3", "--chunk-bytes", "1M",
+            "start", *options, "--chunkservers", "3", "--chunk-bytes", "1M",
             "--port", str(MADE_AT), "--mount", str(MOUNT),
-            "-o", f"spool={self.dir}/spool,spool_size=16M,ack=spool",
+            "-o", f"spool={self.dir}/spool,spool_size=16M,ack=spool{mount_options}",
         )
         self.master = self.control("status")["master"]
 
     def control(self, *arguments: str) -> Any:
-        return self.json("cluster", *arguments, "--dir", self.dir, check=False)
+        return json.loads(run(
+            APPENDFS, "cluster", *arguments, "--dir", self.dir, "--json", check=False,
+            env=environment(**self.settings),
+        ).stdout)
 
     def kill_all(self) -> None:
         for process in self.control("status")["processes"]:
             if process["state"] != "dead":
                 os.kill(process["pid"], signal.SIGKILL)
         wait_until(lambda: all(p["state"] == "dead" for p in self.control("status")["processes"]))
+        for point in mounts_below(MOUNT):
+            run("umount", "-l", point)
+        # This file only reserves disk space. Its random bytes would be most of the archive.
+        reserve = self.dir / "spool" / "room"
+        reserve.write_bytes(bytes(reserve.stat().st_size))
 
 
 def write_compressed(cluster: ReleaseCluster) -> None:
@@ -102,7 +111,7 @@ def fill_spool(cluster: ReleaseCluster, files: dict[str, int]) -> dict[str, int]
 
 
 def main(out: Path) -> None:
-    cluster = ReleaseCluster()
+    cluster = ReleaseCluster("--closed", "--masters", "3")
     cluster.wait_healthy()
     write_compressed(cluster)
     write_retained(cluster)
@@ -117,11 +126,6 @@ def main(out: Path) -> None:
         "spooled_bytes_in_cluster": fill_spool(cluster, files),
     }
     cluster.kill_all()
-    for point in mounts_below(MOUNT):
-        run("umount", "-l", point)
-    # This file only reserves disk space. Its random bytes would be most of the archive.
-    reserve = cluster.dir / "spool" / "room"
-    reserve.write_bytes(bytes(reserve.stat().st_size))
     (out / "closed.json").write_text(json.dumps(expected, indent=1, sort_keys=True) + "\n")
 
 

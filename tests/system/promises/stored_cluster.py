@@ -14,6 +14,7 @@ from tools import run
 RELEASES = sorted((Path(__file__).resolve().parent / "stored").iterdir())
 # Where it was made, and on which ports.
 MADE_IN, MADE_AT = "/tmp/appendfs-compat", 23400
+BUCKET_ADDRESS = ("127.0.0.1", MADE_AT + 100)
 CLONE_NEWNET = 0x40000000
 
 
@@ -46,8 +47,8 @@ class StoredCluster(Cluster):
     """A cluster that an earlier release left: in a directory and on ports of this test's own,
     which `appendfs cluster` reads from cluster.json."""
 
-    def __init__(self, archive: Path, port: int | None = None) -> None:
-        self._settings: dict[str, str] = {}
+    def __init__(self, archive: Path, port: int | None = None, **settings: str) -> None:
+        self._settings = settings
         self._port = port or first_port()
         self.dir = Path(tempfile.mkdtemp(prefix="appendfs-test-")).resolve()
         self.mount_points = [self.dir / "mnt" / "m1"]
