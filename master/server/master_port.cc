@@ -171,14 +171,14 @@ absl::Status JoinStream::OnFrame(const FrameParser::Frame& frame) {
 
 void JoinStream::Answer(const absl::StatusOr<v1::JoinAnswer>& answer) {
   v1::JoinAnswer refused;
-  if (!answer.ok()) *refused.mutable_refusal() = ToProto(answer.status());
+  if (!answer.ok()) *refused.mutable_refusal() = appendfs::ToProto(answer.status());
   link_->Write(answer.ok() ? *answer : refused, {});
 }
 
 void JoinStream::RedirectToLeader() {
   const LeaderTracker::Leader leader = tracker_.leader();
   v1::JoinAnswer answer;
-  *answer.mutable_refusal() = ToProto(NotLeaderError(leader));
+  *answer.mutable_refusal() = appendfs::ToProto(NotLeaderError(leader));
   if (!leader.address.empty()) answer.add_masters(leader.address);
   link_->Write(answer, {});
 }

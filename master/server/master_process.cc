@@ -94,8 +94,6 @@ std::unique_ptr<grpc::Service> MakeStandbyRegistryService(const LeaderTracker& t
   return std::make_unique<StandbyRegistryService>(tracker, waiting);
 }
 
-class ReplicatedMaster;
-
 using Context = grpc::CallbackServerContext;
 
 class StandbyBackupService final : public v1::Backup::CallbackService {
