@@ -39,9 +39,10 @@ void AddDownServer(const ServerState& server, Duration now, v1::GetStatusRespons
                   server.id);
   else if (server.links.responds_to_peers)
     problems::Add(status, problems::kServerCutOff,
-                  StrCat("the link between the master and ", Describe(server),
-                         " is broken: the server responds to other chunkservers, but sends no "
-                         "heartbeats: check the firewalls and routes between them, and its log"),
+                  StrCat(Describe(server),
+                         " responds to other chunkservers, but sends no heartbeats: unless its log "
+                         "says that the master refuses it, its link to the master is broken; check "
+                         "the firewalls and routes"),
                   server.id);
   else
     problems::Add(status, problems::kServerDown,

@@ -1,6 +1,7 @@
 """Each kind of file of a chunkserver, damaged in each way, with peers current or one lagging."""
 
 import fnmatch
+import re
 import signal
 from pathlib import Path
 
@@ -70,6 +71,18 @@ def write_old_data(hosts: Hosts, kind: str) -> None:
     wait_ok(hosts)
 
 
+def rejoin_without_identity(hosts: Hosts, name: str) -> None:
+    """The server joins again with its invitation, and is refused until the operator follows the
+    advice in its log."""
+    hosts.start(name)
+    log = hosts.dir / "log" / f"{name}.log"
+    advice = wait_until(lambda: re.search(r"'appendfs (admin identities rm \d+)'", log.read_text()))
+    # The command also warns that the peers, which are down, do not know of it yet.
+    revoked = hosts.cli(*advice[1].split(), check=False)
+    assert "is revoked" in revoked.stdout + revoked.stderr
+    stop(hosts, name)
+
+
 @pytest.mark.parametrize(("kind", "how", "peers"), sample(CELLS, IN_CI))
 def test_data_is_whole_or_unavailable_with_a_cause(kind: str, how: str, peers: str) -> None:
     with running_hosts(closed=kind == "credentials") as hosts:
@@ -89,6 +102,8 @@ def test_data_is_whole_or_unavailable_with_a_cause(kind: str, how: str, peers: s
         for path in files_of(place, kind):
             damage(path, how, place.with_name(f"{faulty}.old") / path.relative_to(place))
 
+        if (kind, how) == ("credentials", "missing"):
+            rejoin_without_identity(hosts, faulty)
         start(hosts, faulty, other)
         early = read_log(hosts, "/a.log", "4s")
         assert early in (lines, None)

@@ -209,7 +209,9 @@ def check_replicated(cluster: CrashedCluster, kind: str) -> None:
     if cluster.setup == "lagging":
         # The worst order: the damaged master and the lagging one are a quorum by themselves.
         cluster.start(victim, cluster.intact[-1], *hosts.servers)
-        wait_until(lambda: cluster.victim_has_exited() or "serving on" in cluster.log_of(victim))
+        # Without its identity, it needs the master that has invited it.
+        started = re.compile("serving on|waiting for a master of the inviting cluster")
+        wait_until(lambda: cluster.victim_has_exited() or started.search(cluster.log_of(victim)))
         if hosts.hosts[victim].alive():
             cluster.is_whole()
     cluster.start(*cluster.intact, *hosts.servers)
