@@ -37,6 +37,10 @@ add_project_link_arguments('-Wl,-z,relro', language: 'cpp')
 if get_option('optimization') != '0' and get_option('b_sanitize') == 'none' and not get_option('fuzz')
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'cpp')
 endif
+# Line tables for the symbol packages. They add no measurable compile time.
+if not get_option('debug')
+  add_project_arguments('-g1', language: 'cpp')
+endif
 
 root = include_directories('.')
 

@@ -1,8 +1,11 @@
 # -Og compiles almost as fast as -O0, in half the time of -O2. Tests that try thousands of cases
 # are optimized like the programs.
 test_options = get_option('optimization') == '0' ? [] : ['optimization=g']
-# gold links the test programs faster than the default linker.
+# gold links the test programs faster than the default linker, and more so without line tables.
 test_linker = declare_dependency(link_args: cpp.get_supported_link_arguments('-fuse-ld=gold'))
+if not get_option('debug') and get_option('b_sanitize') == 'none'
+  test_linker = declare_dependency(dependencies: test_linker, compile_args: '-g0', link_args: '-Wl,-S')
+endif
 gtest = declare_dependency(dependencies: [gtest, test_linker])
 if get_option('planted')
   gtest = declare_dependency(dependencies: gtest, sources: files('plant_from_environment.cc'))

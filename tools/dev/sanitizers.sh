@@ -8,7 +8,7 @@ build_sanitized() {
   [ -n "${sanitizers[$name]:-}" ] || die "no such sanitizer: $name (asan, tsan)"
   verb_setup
   configure "$BUILD-$name" -Db_sanitize="${sanitizers[$name]}" -Db_lundef=false -Doptimization=1 \
-    '-Dcpp_args=-g1 -fno-omit-frame-pointer'
+    -Dcpp_args=-fno-omit-frame-pointer
   compile "$BUILD-$name" "$@"
 }
 
