@@ -1,4 +1,4 @@
-"""`pip install` into a virtual environment. matrix/test_client.py has the slower cases."""
+"""`pip install` into a virtual environment. `./dev matrix client` has more cases."""
 
 import shutil
 import sys
