@@ -183,7 +183,7 @@ std::string HumanBytesRoundedUp(uint64_t bytes) {
 std::string BytesWithUnit(uint64_t bytes) {
   std::string text = HumanBytes(bytes);
   if (bytes < 1024) return text + " B";
-  text.insert(text.size() - 1, " ");
+  text.insert(text.size() - 1, 1, ' ');
   return text + "iB";
 }
 
