@@ -1,5 +1,5 @@
-// tests/system/cli/test_like_coreutils.py compares the usual cases with coreutils. These tests cover
-// the inputs that a real cluster cannot produce on demand.
+// tests/system/cli/test_like_coreutils.py compares the usual cases with coreutils. These tests
+// cover the inputs that a real cluster cannot produce on demand.
 
 #include <gtest/gtest.h>
 
