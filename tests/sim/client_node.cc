@@ -344,6 +344,7 @@ void ClientNode::Process::Write() {
   const Duration interval = is_fast ? WorkloadOptions::kMinInterval : node_.workload_.interval;
   kernel.After(kernel.Between(microseconds(100), interval), &node_.host, [this] { Write(); });
   if (!node_.writing_ || outstanding_.size() > 60) return;
+  if (kernel.now() < node_.writes_paused_until_) return;
   if (!is_fast && kernel.now() < world_.writes_paused_until) return;
   const auto number = static_cast<uint32_t>(kernel.Random(files_.size()));
   File& file = files_[number];

@@ -34,6 +34,8 @@ class ClientNode {
   void Crash(bool power = false);
   // Stops writing new records.
   void StopWriting() { writing_ = false; }
+  // Makes this client a mere reader until then.
+  void PauseWriting(Duration until) { writes_paused_until_ = until; }
   bool idle() const;  // all appends have completed and the spool is empty
   // Return when the oldest unanswered append began, and since when reads of some file's end have
   // kept failing. Both are the current time if nothing is stalled.
@@ -52,6 +54,7 @@ class ClientNode {
   World& world_;
   const WorkloadOptions workload_;
   bool writing_ = true;
+  Duration writes_paused_until_{};
   std::unique_ptr<Process> process_;
   static uint32_t last_process_;
 };

@@ -37,7 +37,10 @@ void LinkFaults::CutLink() {
     for (const auto& peer : world.servers)
       if (peer.get() != tail->primary) Cut(primary, peer->host, directions);
   } else if (kind < 6) {
-    Cut(targets_.AnyClient().host, primary, directions);
+    ClientNode& client = targets_.AnyClient();
+    // A writer gets another primary by reporting its failed append, but a reader does not.
+    if (kind < 5) client.PauseWriting(kernel_.now() + kCutTime);
+    Cut(client.host, primary, directions);
   } else if (kind < 7) {
     Cut(primary, tail->others[kernel_.Random(tail->others.size())]->host, directions);
   } else {
