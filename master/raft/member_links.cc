@@ -45,6 +45,14 @@ void MemberLink::Send(v1::ConsensusMessage message, Buffer raft) {
   WriteNext();
 }
 
+// A handshake has its own timeout, which adapts to a slow peer. The peer's handshake is probably as
+// slow, and may start later. If both ends gave up sooner, their connections might never overlap.
+bool MemberLink::IsPastGracePeriod(Duration now) {
+  const Duration age = now - created_at_;
+  if (link_->is_connecting()) connect_time_ = age;
+  return age > kStaleConnectionTimeout + 3 * connect_time_;
+}
+
 void MemberLink::WriteNext() {
   while (const auto outgoing = messages_.Take()) {
     if (!link_->Write(outgoing->header, outgoing->payload)) return;
@@ -140,10 +148,8 @@ std::shared_ptr<MemberLink> MemberLinks::LinkFor(const ConsensusCore::Message& m
     const Duration now = clock_.Monotonic();
     if (link != nullptr) {
       const Duration age = now - link->created_at();
-      // A handshake has its own timeout, which adapts to a slow peer.
-      const bool is_stale = age > kStaleConnectionTimeout &&
-                            peer.peer_status.last_message < now - kStaleConnectionTimeout &&
-                            !link->is_connecting();
+      const bool is_stale = link->IsPastGracePeriod(now) &&
+                            peer.peer_status.last_message < now - kStaleConnectionTimeout;
       const bool works = !link->closed() && !is_stale;
       // While the cluster migrates to mutual TLS, plaintext connections are replaced one by one.
       if (works && !(link->plaintext() && PollPeerUsesTls(peer, now))) return link;

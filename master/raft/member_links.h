@@ -41,7 +41,9 @@ class MemberLink final : public FrameLink::Owner, public std::enable_shared_from
   void Send(v1::ConsensusMessage message, Buffer raft);
   void Close() { link_->Close(); }
   bool closed() const { return closed_.load(); }
-  bool is_connecting() const { return link_->is_connecting(); }
+  // Returns true once the peer has had the time to respond over a connection of its own. Only one
+  // thread at a time may call it.
+  bool IsPastGracePeriod(Duration now);
   Duration created_at() const { return created_at_; }
   bool plaintext() const { return plaintext_; }
 
@@ -54,6 +56,7 @@ class MemberLink final : public FrameLink::Owner, public std::enable_shared_from
   const std::shared_ptr<FrameLink> link_;
   const std::shared_ptr<void> life_;
   const Duration created_at_;
+  Duration connect_time_{};  // the age at which the link was last seen connecting
   const bool plaintext_;
   const OnRefused on_refused_;
   std::atomic<bool> closed_{false};

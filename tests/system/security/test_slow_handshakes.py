@@ -3,6 +3,7 @@
 import contextlib
 import json
 import select
+import signal
 import socket
 import threading
 from collections.abc import Iterator
@@ -98,13 +99,28 @@ def test_three_masters_form_a_quorum(tmp_path: Path, slow_master: str) -> None:
         masters = json.loads(local_admin(tmp_path, "masters", "--json"))["masters"]
         return sum(one["votes"] for one in masters)
 
+    def count_reachable() -> int:
+        masters = json.loads(local_admin(tmp_path, "masters", "--json"))["masters"]
+        return sum(one["reachable"] for one in masters)
+
     with contextlib.ExitStack() as running:
+        joined = []
         for name in ("second", "third"):
             port = free_port()
             address = running.enter_context(slow_proxy(port))
-            running.enter_context(daemon(
+            joined.append(running.enter_context(daemon(
                 STAGE / "sbin" / "appendfs-master", "--data-dir", tmp_path / name,
                 "--listen", f"127.0.0.1:{port}", "--advertise", address,
                 env=environment(APPENDFS_JOIN=token),
-            ))
+            )))
         wait_until(lambda: count_voters() == 3, 90, "all masters vote")
+
+        # After a silence all masters replace their connections, each at its own moment.
+        for master in joined:
+            master.send_signal(signal.SIGSTOP)
+        try:
+            wait_until(lambda: count_reachable() <= 1, 30, "the silence is noticed")
+        finally:
+            for master in joined:
+                master.send_signal(signal.SIGCONT)
+        wait_until(lambda: count_reachable() == 3, 60, "the masters are in contact again")
