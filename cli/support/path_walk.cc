@@ -18,8 +18,8 @@ absl::StatusOr<std::vector<std::string>> SplitComponents(std::string_view path) 
 }
 
 absl::Status PathWalk::Walk(const std::vector<std::string>& parts, bool follow_last) {
-  APPENDFS_ASSIGN_OR_RETURN(FileStatus root, client_.Stat(client_.root()));
-  return WalkFrom(std::move(root), {parts.begin(), parts.end()}, follow_last);
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus root, client_.Stat(client_.root()));
+  return WalkFrom(root, {parts.begin(), parts.end()}, follow_last);
 }
 
 absl::StatusOr<FileStatus> PathWalk::Lookup(const FileStatus& directory, const std::string& name,

@@ -140,7 +140,9 @@ class FakeCountedMaster final : public FakeMasterClient {
   }
   Result<v1::Entry> Call(const v1::GetAttributesRequest& request, Duration) override {
     log_.Add("attributes");
-    return Find(request.inode());
+    v1::Entry entry = Find(request.inode());
+    if (InodeId(request.inode()) == kRootInode) entry.mutable_attributes()->set_type(v1::DIRECTORY);
+    return entry;
   }
   Result<v1::Entry> Call(const v1::SetAttributesRequest& request, Duration) override {
     log_.Add("change");
