@@ -6,6 +6,7 @@ import select
 import signal
 import socket
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,6 +18,8 @@ from tools import daemon, run, wait_until
 
 # Longer than the initial timeouts of a gRPC connection and of a registration.
 HANDSHAKE_SECONDS = 2.5
+# Longer than the interval of heartbeats between masters.
+FORWARD_SECONDS = 0.06
 
 
 def relay(client: socket.socket, port: int, stop: threading.Event) -> None:
@@ -29,6 +32,7 @@ def relay(client: socket.socket, port: int, stop: threading.Event) -> None:
                 for source in select.select([client, server], [], [], 0.1)[0]:
                     if not (data := source.recv(1 << 16)):
                         return
+                    stop.wait(FORWARD_SECONDS)
                     (server if source is client else client).sendall(data)
 
 
@@ -100,14 +104,21 @@ def test_three_masters_form_a_quorum(tmp_path: Path, slow_master: str) -> None:
         return sum(one["votes"] for one in masters)
 
     def count_reachable() -> int:
-        masters = json.loads(local_admin(tmp_path, "masters", "--json"))["masters"]
-        return sum(one["reachable"] for one in masters)
+        """Asks the leader, because the followers are not in contact with each other."""
+        for name in ("master", "third", "second"):
+            local = environment(APPENDFS_MASTER=f"unix:{tmp_path}/{name}/admin.sock")
+            shown = run(APPENDFS, "admin", "masters", "--json", "--timeout", "1s", env=local,
+                        check=False).stdout
+            masters = json.loads(shown)["masters"] if shown else []
+            if any(one["leads"] and one["address"] == addresses[name] for one in masters):
+                return sum(one["reachable"] for one in masters)
+        return 0
 
     with contextlib.ExitStack() as running:
-        joined = []
+        joined, addresses = [], {"master": slow_master}
         for name in ("second", "third"):
             port = free_port()
-            address = running.enter_context(slow_proxy(port))
+            address = addresses[name] = running.enter_context(slow_proxy(port))
             joined.append(running.enter_context(daemon(
                 STAGE / "sbin" / "appendfs-master", "--data-dir", tmp_path / name,
                 "--listen", f"127.0.0.1:{port}", "--advertise", address,
@@ -115,12 +126,18 @@ def test_three_masters_form_a_quorum(tmp_path: Path, slow_master: str) -> None:
             )))
         wait_until(lambda: count_voters() == 3, 90, "all masters vote")
 
-        # After a silence all masters replace their connections, each at its own moment.
-        for master in joined:
-            master.send_signal(signal.SIGSTOP)
+        # After a silence the leader replaces its connection, and must give the new one time.
+        joined[0].send_signal(signal.SIGSTOP)
         try:
-            wait_until(lambda: count_reachable() <= 1, 30, "the silence is noticed")
+            wait_until(lambda: count_reachable() < 3, 30, "the silence is noticed")
         finally:
-            for master in joined:
-                master.send_signal(signal.SIGCONT)
-        wait_until(lambda: count_reachable() == 3, 60, "the masters are in contact again")
+            joined[0].send_signal(signal.SIGCONT)
+        last_silence = time.monotonic()
+
+        def stays_in_contact() -> bool:
+            nonlocal last_silence
+            if count_reachable() < 3:
+                last_silence = time.monotonic()
+            return time.monotonic() - last_silence > 2 * HANDSHAKE_SECONDS
+
+        wait_until(stays_in_contact, 60, "the masters are in contact again")
