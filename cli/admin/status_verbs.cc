@@ -4,6 +4,7 @@
 #include "absl/strings/str_format.h"
 #include "cli/admin/archive_verbs.h"
 #include "cli/admin/disk_json.h"
+#include "cli/admin/masters_list.h"
 #include "cli/admin/next_command.h"
 #include "cli/admin/verbs.h"
 #include "cli/support/format.h"
@@ -14,6 +15,19 @@
 
 namespace appendfs::cli {
 namespace {
+
+// Only a leader can report problems, but every master knows which of its peers are refused.
+absl::Status ExplainMissingLeader(const MasterAdminClient& master, const absl::Status& error) {
+  if (!HasReason(error, v1::NOT_LEADER)) return error;
+  const absl::StatusOr<v1::ListMastersResponse> list = ListMasters(master);
+  if (!list.ok()) return error;
+  const auto refused = std::ranges::find_if(list->masters(), &v1::MasterState::rolled_back);
+  if (refused == list->masters().end()) return error;
+  return MakeError(v1::NOT_LEADER,
+                   StrCat(FromAbsl(error.message()), "; master ", refused->member().address(),
+                          " is refused because its data directory is an old copy: see 'appendfs "
+                          "admin masters'"));
+}
 
 std::string StateOf(const v1::ServerInfo& server) {
   const std::string_view state = !server.alive()                 ? "dead"
@@ -242,9 +256,10 @@ void AddStatusVerbs(CLI::App& admin, Context& context) {
     return RunAdminCommand(
         context,
         [&context](const MasterAdminClient& master, Output& output) -> absl::StatusOr<ExitCode> {
-          APPENDFS_ASSIGN_OR_RETURN(auto status, master.Call(v1::GetStatusRequest()));
-          PrintStatus(status, output, context.typed_cluster);
-          return status.health() == "ok" ? ExitCode::kDone : ExitCode::kUnhealthy;
+          const auto status = master.Call(v1::GetStatusRequest());
+          if (!status.ok()) return ExplainMissingLeader(master, status.status());
+          PrintStatus(*status, output, context.typed_cluster);
+          return status->health() == "ok" ? ExitCode::kDone : ExitCode::kUnhealthy;
         });
   });
 }

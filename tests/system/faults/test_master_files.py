@@ -155,6 +155,10 @@ class CrashedCluster:
     def has_problem(self, *kinds: str) -> bool:
         return any(one["kind"] in kinds for one in self.hosts.admin_status()["problems"])
 
+    def lacks_a_leader_because_of_victim(self) -> bool:
+        said = self.hosts.cli("admin", "status", check=False).stderr
+        return f"master {self.hosts.hosts[self.victim].address} is refused" in said
+
     def victim_has_exited(self) -> bool:
         """Also checks that it has exited with an error that names its directory or its Raft log."""
         process = self.hosts.hosts[self.victim].process
@@ -218,21 +222,29 @@ def check_replicated(cluster: CrashedCluster, kind: str) -> None:
     if cluster.setup == "current":
         cluster.start(victim)
 
+    # The lagging master cannot know what the damaged one had acknowledged, so the two may elect a
+    # leader that lacks changes (docs/design/masters.md#rollback-detection).
+    may_lose = cluster.setup == "lagging" and kind in RAFT_LOG
+
     def victim_is_accounted_for() -> bool:
+        if may_lose and cluster.lacks_a_leader_because_of_victim():
+            return True
         if cluster.victim_has_exited() or cluster.has_problem("master-refused"):
             return True
         # Only a leader shows its own metadata.
         return cluster.make_victim_lead()
 
     def is_halted() -> bool:
-        # The lagging master cannot know what the damaged one had acknowledged, so the two may elect
-        # a leader that lacks changes (docs/design/masters.md#rollback-detection).
-        may_lose = cluster.setup == "lagging" and kind in RAFT_LOG
-        return may_lose and cluster.has_problem("metadata-rolled-back")
+        return may_lose and (
+            cluster.lacks_a_leader_because_of_victim()
+            or cluster.has_problem("metadata-rolled-back")
+        )
 
     wait_until(victim_is_accounted_for, 30, "the damaged master leads, or is out with a cause")
-    wait_until(lambda: is_halted() or cluster.is_whole(), 30, "the metadata is whole")
-    if not is_halted():
+    outcome = wait_until(
+        lambda: "whole" if cluster.is_whole() else is_halted(), 30, "the metadata is whole"
+    )
+    if outcome == "whole":
         hosts.cli("mkdir", "/later")
     assert [name for name in cluster.intact if not hosts.hosts[name].alive()] == []
 
@@ -241,6 +253,16 @@ def check_replicated(cluster: CrashedCluster, kind: str) -> None:
 @pytest.mark.parametrize("setup", ["current", "standalone"])
 def test_the_matrix_has_every_kind_of_file(crashed: dict[str, CrashedCluster], setup: str) -> None:
     assert sorted(files_by_kind(cluster_for(crashed, setup).directory)) == sorted(KINDS[setup])
+
+
+@pytest.mark.several_masters
+def test_status_without_a_leader_names_the_refused_master(
+    crashed: dict[str, CrashedCluster]
+) -> None:
+    cluster = cluster_for(crashed, "current")
+    cluster.damage(".", "older")
+    cluster.start(cluster.victim, cluster.intact[0])
+    wait_until(cluster.lacks_a_leader_because_of_victim, 60, "the status names the master")
 
 
 @pytest.mark.several_masters
