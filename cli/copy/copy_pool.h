@@ -17,10 +17,10 @@ namespace appendfs::cli {
 // Returns the line that -v prints for a copy. `verb` is "put" or "get".
 std::string DescribeCopy(std::string_view verb, const std::string& local, const std::string& path);
 
-// Runs the file copies of one command concurrently, because copying a small file
-// is mostly waiting. Each failure is reported immediately with its path, and the other copies
-// continue unless the master is unreachable. With --json the output is one list, with an object for
-// each copy and null for each failure. One thread adds the copies and then waits in `Finish`.
+// Runs the file copies of one command concurrently, because copying a small file is mostly waiting.
+// Each failure is reported immediately with its path, and the other copies continue unless the
+// master is unreachable. With --json the output is one list, with an object for each copy and null
+// for each failure. One thread adds the copies and then waits in `Finish`.
 class CopyPool {
  public:
   struct Options {

@@ -29,6 +29,9 @@ constexpr uint32_t kDefaultOwner = 1000;
 using EntryVisitor =
     absl::FunctionRef<absl::Status(InodeId parent, const DirectoryEntry&, const std::string& path)>;
 
+// The functions that set a volume's rules can be repeated after a failure, because they change the
+// quota last.
+
 absl::Status ApplyExpiry(const cli::MasterAdminClient& admin, const std::string& path,
                          uint64_t after_seconds, uint64_t above_bytes) {
   if (after_seconds == 0 && above_bytes == 0) return absl::OkStatus();

@@ -1,4 +1,4 @@
-"""python3 -m masters.clients [--clients N] [--open]
+"""./dev bench clients [--clients N] [--open]
 
 What many hosts cost a master: its memory while so many clients are connected and idle, and how long
 after it was killed each of them has been served again. The clients are the library's, a hundred to

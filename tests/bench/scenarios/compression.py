@@ -1,4 +1,4 @@
-"""python3 -m packing.bench [--mib N] [--logs DIR] [--rounds N]
+"""./dev bench compression [--mib N] [--logs DIR] [--rounds N]
 
 Stores each log twice, raw and compressed. Tells the room that it takes, what compressing it costs a
 program that appends meanwhile, and how quickly it is read from a cold disk, a quick and a slow one.

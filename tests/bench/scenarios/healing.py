@@ -1,4 +1,4 @@
-"""python3 -m healing.bench [--bytes N] [--rate R]
+"""./dev bench healing [--bytes N] [--rate R]
 
 A chunkserver is lost with its disk: how fast is what it held made anew, beside three programs
 that copy as much on the same disk, and what does a writer with an fsync per line, who goes on

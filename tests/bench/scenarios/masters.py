@@ -1,4 +1,4 @@
-"""python3 -m masters.bench [--files N] [--mounts N] [--rounds N] [--only NAME,...]
+"""./dev bench masters [--files N] [--mounts N] [--rounds N] [--only NAME,...]
 
 What three masters cost, and what is noticed when the one that leads is lost: for how long nobody's
 change of names is acknowledged, and what appends to open files and reads wait at most, beside what

@@ -1,4 +1,4 @@
-"""python3 -m spool.bench [--minutes N] [--lines N] [--programs N] [--ack-spool]
+"""./dev bench spool [--minutes N] [--lines N] [--programs N] [--ack-spool]
 
 Programs log to a mount with a spool while the whole cluster is away for some minutes. Tells how
 long their write(2) took at most, how much was spooled, how quickly it was in the files afterwards,
