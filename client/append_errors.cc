@@ -19,7 +19,8 @@ bool IsDefinite(Reason reason) {
 
 bool IsPermanent(Reason reason) {
   return reason == v1::EOF_MISMATCH || reason == v1::TOO_LARGE || reason == v1::INVALID ||
-         reason == v1::NO_ENTRY || reason == v1::NOT_PERMITTED || reason == v1::IS_DIRECTORY;
+         reason == v1::NO_ENTRY || reason == v1::NOT_PERMITTED || reason == v1::IS_DIRECTORY ||
+         reason == v1::LOCK_LOST;
 }
 
 bool IsGrantError(Reason reason) {

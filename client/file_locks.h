@@ -16,6 +16,9 @@ enum class LockOutcome { kGranted, kCollides, kDeadlock };
 // happens, and never clears it.
 struct LockUser {
   std::atomic<bool> lost = false;
+  // Raised from before the user checks `lost` until it has queued its record. The library then
+  // knows that the record belongs to the lost lock.
+  std::atomic<int> writes = 0;
 };
 
 // Advisory locks, as in flock(2) and fcntl(2), across all clients of the cluster. Obtained from
@@ -30,8 +33,9 @@ class FileLocks {
   // receives INTERRUPTED, and no new lock is held.
   using Done = absl::AnyInvocable<void(absl::StatusOr<LockOutcome>) &&>;
   virtual void Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) = 0;
-  // Releases the lock. If the master is unreachable for longer than the timeout, `done` receives
-  // that error, and the unlock is retried in the background.
+  // Releases the lock, once the appends that are queued for the file have completed. If they take
+  // long, `done` is called without waiting for them. If the master is unreachable for longer than
+  // the timeout, `done` receives that error, and the unlock is retried in the background.
   virtual void Unlock(const FileLock& lock, Done done) = 0;
   // Returns true if the owner of `lock` has any lock of that kind on the file. Sends no request,
   // and is nearly free if the client has no locks.

@@ -21,6 +21,9 @@
   X(kTrustLostWrites, 0, "count the answer of a replica whose disk has lost writes") \
   X(kTrustLagReports, 0, "blame the replicas for the broken links of their primary") \
   X(kIgnoreClientLinks, 0, "keep a primary that a client cannot reach") \
+  X(kGrantUnfenced, 0, "grant a lost lock without fencing its holder") \
+  X(kTailAfterLockLost, 0, "give a tail to the former holder of a lock") \
+  X(kUnlockUndelivered, 0, "release a lock before its appends have completed") \
   X(kReviveDeleted, 0, "let a late create revive a deleted chunk") \
   X(kOldConfirm, 0, "confirm a length with a stale round") \
   X(kSealBeforeTwo, 0, "seal before two replicas hold the length") \

@@ -49,6 +49,7 @@ constexpr Row kTable[] = {
     {v1::GRANT_OUTDATED, "grant outdated", EIO, StatusCode::kFailedPrecondition},
     {v1::SPOOLED, "spooled", EIO, StatusCode::kDeadlineExceeded},
     {v1::NOT_BELIEVED, "permission denied", EACCES, StatusCode::kPermissionDenied},
+    {v1::LOCK_LOST, "lock lost", EIO, StatusCode::kFailedPrecondition},
     {v1::NO_ENTRY, "no such file or directory", ENOENT, StatusCode::kNotFound},
     {v1::ENTRY_EXISTS, "file exists", EEXIST, StatusCode::kAlreadyExists},
     {v1::NOT_DIRECTORY, "not a directory", ENOTDIR, StatusCode::kFailedPrecondition},

@@ -225,6 +225,17 @@ void Appender::Sync(bool to_spool, absl::AnyInvocable<void(absl::Status) &&> don
   FlushTo(to_spool, FlushCallback(std::move(report), outcome));
 }
 
+void Appender::AfterDelivery(absl::AnyInvocable<void() &&> done) {
+  Sync(/*to_spool=*/false, [weak = weak_from_this(), &executor = shared_.executor,
+                            done = std::move(done)](const absl::Status& stored) mutable {
+    if (!HasReason(stored, v1::SPOOLED)) return std::move(done)();
+    executor.Post([weak, done = std::move(done)]() mutable {
+      const auto self = weak.lock();
+      self ? self->AfterDelivery(std::move(done)) : std::move(done)();
+    });
+  });
+}
+
 uint64_t Appender::RoomInChunk() const {
   absl::MutexLock lock(&mutex_);
   return core_.RoomInChunk(known_->get(), shared_.last_recovery.load());
@@ -302,7 +313,8 @@ void Appender::GiveToSpool() {
     waiters_->Add(spilled, now, due_);
     batches.push_back(std::move(spilled.batch));
   }
-  shared_.spool->Put(inode_, shared_from_this(), std::move(batches), urgent);
+  shared_.spool->Put(inode_, shared_from_this(), std::move(batches), urgent,
+                     CurrentGuard().session);
 }
 
 void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
@@ -399,6 +411,9 @@ void Appender::OnBroken(const AppendStream& stream, ChunkHandle handle, const ab
 }
 
 void Appender::Step() {
+  // A grant can arrive after its lock has passed on, and the tail may be newer than that fence.
+  if (const ClientId holder = CurrentGuard().session; holder && holder != tail_guard_)
+    core_.ConfirmTail();
   if (waiters_) waiters_->Expire(shared_.clock.Monotonic(), due_);
   while (true) {
     AppenderCore::Output output = core_.Poll(shared_.clock.Monotonic());
@@ -437,27 +452,34 @@ void Appender::RequestTail(const OpenTailParams& params) {
   request.set_failed_reason(params.failed_reason);
   request.set_asks_accepted(true);
   request.set_has_in_doubt(core_.in_doubt());
+  const AppendGuards::Guard guard = CurrentGuard();
+  request.set_lock_client_id(guard.session.value());
   if (params.failed_reason == v1::TIMED_OUT && core_.tail() && shared_.on_silent_server)
     shared_.on_silent_server(core_.tail()->address);
   Duration now = shared_.clock.Monotonic();
   Duration deadline = std::min(core_.TailRequestDeadline(now),
                                now + (core_.tail() ? kTailCheckTimeout : kOpenTailTimeout));
-  if (params.failed_handle)
+  if (params.failed_handle && params.failed_reason != v1::GRANT_OUTDATED)
     LOG(INFO) << "asking for another tail: inode=" << inode_ << " chunk=" << params.failed_handle
               << " epoch=" << params.failed_epoch << " client=" << client
               << " reason=" << ReasonName(params.failed_reason);
   shared_.master.OpenTail(
-      request, deadline, [weak = weak_from_this(), client](absl::StatusOr<v1::Chunk> answer) {
+      request, deadline,
+      [weak = weak_from_this(), client, guard](absl::StatusOr<v1::Chunk> answer) {
         auto self = weak.lock();
         if (self == nullptr) return;
-        if (!self->shared_.after_invalidations) return self->OnTailResponse(client, answer);
-        self->shared_.after_invalidations([weak, client, answer = std::move(answer)] {
-          if (auto self = weak.lock()) self->OnTailResponse(client, answer);
+        if (!self->shared_.after_invalidations) return self->OnTailResponse(client, guard, answer);
+        self->shared_.after_invalidations([weak, client, guard, answer = std::move(answer)] {
+          if (auto self = weak.lock()) self->OnTailResponse(client, guard, answer);
         });
       });
 }
 
-void Appender::OnTailResponse(ClientId requested_as, const absl::StatusOr<v1::Chunk>& answer) {
+void Appender::OnTailResponse(ClientId requested_as, const AppendGuards::Guard& guard,
+                              const absl::StatusOr<v1::Chunk>& answer) {
+  // A refusal means nothing if the lock was released while the request was on its way.
+  const bool is_refused = HasReason(answer.status(), v1::LOCK_LOST);
+  const bool has_lost_lock = is_refused && CurrentGuard().number == guard.number;
   if (HasReason(answer.status(), v1::SESSION_EXPIRED)) {
     if (shared_.spool == nullptr)
       shared_.session.OnExpired(requested_as);
@@ -473,6 +495,11 @@ void Appender::OnTailResponse(ClientId requested_as, const absl::StatusOr<v1::Ch
     RecordIfSealed(tail.status());
     if (requested_as != core_.client())
       tail = MakeError(v1::NOT_READY, "the client id has changed");
+    else if (is_refused && !has_lost_lock)
+      tail = MakeError(v1::NOT_READY, "the file's lock has changed");
+    if (tail.ok()) tail_guard_ = guard.session;
+    // The tail is fenced, or about to be.
+    if (has_lost_lock) core_.ConfirmTail();
     const bool was_cut_off = core_.is_cut_off();
     if (tail.ok())
       core_.OnTail(requested_as, *tail, now);
@@ -482,6 +509,7 @@ void Appender::OnTailResponse(ClientId requested_as, const absl::StatusOr<v1::Ch
     UseTail();
     Step();
   }
+  if (has_lost_lock && shared_.on_lock_lost) shared_.on_lock_lost(inode_);
   Finish();
 }
 
@@ -567,6 +595,8 @@ void Appender::Deliver() {
     for (AppenderCore::Completion& answer : answers) {
       if (answer.outcome.ok() && answer.bytes > 0)
         known_->Raise((*answer.outcome + answer.bytes).bytes());
+      if (shared_.guards != nullptr && HasReason(answer.outcome.status(), v1::IN_DOUBT))
+        shared_.guards->OnInDoubt(inode_);
       shared_.budget.Release(answer.bytes);
       std::move(answer).Run();
     }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "client/append/append_guards.h"
 #include "client/append/append_stream.h"
 #include "client/append/appender_core.h"
 #include "client/append/queue_budget.h"
@@ -66,6 +67,9 @@ class Appender final : public AppendSink,
     // acknowledgement is enough.
     DeliveryVerifier* verifier = nullptr;
     QueueJournal* journal = nullptr;  // null unless another process may take over the queues
+    AppendGuards* guards = nullptr;   // null if the client takes no locks
+    // Called when the master has refused a file's guard. It must not block.
+    std::function<void(InodeId)> on_lock_lost;
   };
 
   // `plan` is the master's chunk list from when the file was opened, or null for a new file.
@@ -83,6 +87,9 @@ class Appender final : public AppendSink,
   void Flush(FlushCallback done);
   // Implements File::SyncAsync, or File::SyncToSpoolAsync if `to_spool` is true.
   void Sync(bool to_spool, absl::AnyInvocable<void(absl::Status) &&> done);
+  // Calls `done` once the records queued so far have completed and left the spool, however long
+  // that takes. Runs it on the calling thread if there are none.
+  void AfterDelivery(absl::AnyInvocable<void() &&> done);
   // Records that an earlier client left batches of this file in the spool, up to `newest`.
   void BeginSpooled(Sequence newest, uint64_t bytes);
   // Queues and sends the records that an earlier process left in the journal.
@@ -181,7 +188,11 @@ class Appender final : public AppendSink,
   void Interrupt(uint64_t record, const absl::Status& why);
   void Step() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RequestTail(const OpenTailParams& params) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void OnTailResponse(ClientId requested_as, const absl::StatusOr<v1::Chunk>& answer);
+  void OnTailResponse(ClientId requested_as, const AppendGuards::Guard& guard,
+                      const absl::StatusOr<v1::Chunk>& answer);
+  AppendGuards::Guard CurrentGuard() const {
+    return shared_.guards == nullptr ? AppendGuards::Guard() : shared_.guards->Find(inode_);
+  }
   void RecordIfSealed(const absl::Status& answer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UseTail() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void DropStream() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -208,7 +219,9 @@ class Appender final : public AppendSink,
   std::shared_ptr<AppendStream> unflushed_ ABSL_GUARDED_BY(mutex_);
   bool awaited_ ABSL_GUARDED_BY(mutex_) = false;  // a caller waits for the batches in unflushed_
   std::optional<AppendTail> attached_ ABSL_GUARDED_BY(mutex_);
-  ClientId attached_as_ ABSL_GUARDED_BY(mutex_);              // the client id of stream_
+  ClientId attached_as_ ABSL_GUARDED_BY(mutex_);  // the client id of stream_
+  // The lock session that the master has checked when it gave the current tail, if any.
+  ClientId tail_guard_ ABSL_GUARDED_BY(mutex_);
   Duration armed_ ABSL_GUARDED_BY(mutex_) = Duration::max();  // when the next timer fires
   std::vector<AppenderCore::Completion> due_ ABSL_GUARDED_BY(mutex_);
   bool delivering_ ABSL_GUARDED_BY(mutex_) = false;

@@ -199,6 +199,8 @@ class AppenderCore {
   void OnPrimarySilentSince(Duration since) { primary_silent_since_ = since; }
   // The connection to this tail has failed, and no more outcomes will arrive on it.
   void OnBroken(ChunkHandle handle, Epoch epoch, const absl::Status& why, Duration now);
+  // Sends nothing more until the master has confirmed the current tail.
+  void ConfirmTail() { needs_grant_ = tail_.has_value(); }
   // The old session has expired. Batches sent under it cannot be retried.
   void OnSession(ClientId client);
   // Fails everything that is not in the spool: sent batches with IN_DOUBT, the others with

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
 #include <random>
 #include <set>
 #include <utility>
@@ -125,6 +126,7 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
       readahead_budget_(8 * options_.readahead_bytes),
       cache_(CacheLimit(options_, 0)),
       spool_(std::move(spool)),
+      guards_(journal == nullptr ? nullptr : &journal->records),
       sequences_(FirstSequence()),
       timers_(std::move(timers)),
       background_(std::move(background)),
@@ -137,9 +139,10 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
     client.Follow(address);
     session_->OnLeader(incarnation);
   });
-  locks_ = std::make_unique<MasterLocks>(std::move(lock_client), *session_, clock_, *timers_,
-                                         options_.timeout,
-                                         journal_ == nullptr ? nullptr : &journal_->locks);
+  locks_ = std::make_unique<MasterLocks>(
+      std::move(lock_client), *session_, clock_, *timers_, options_.timeout,
+      MasterLocks::Appends{guards_, std::bind_front(&ClientComponents::AfterDelivery, this)},
+      journal_ == nullptr ? nullptr : &journal_->locks);
   links_ = std::make_unique<IoThreads>("links", /*threads=*/1, identity_->credentials());
   const uint64_t origin = ProcessIdentifier(*session_);
   prober_ = std::make_unique<LinkProber>(*links_, *timers_, clock_);
@@ -188,6 +191,8 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
   appenders_.reset(new Appender::Shared{clock_, *timers_, *master_, *streams_, *session_,
                                         sequences_, queue_budget_, appending, nullptr});
   appenders_->on_silent_server = on_silent;
+  appenders_->guards = &guards_;
+  appenders_->on_lock_lost = [this](InodeId inode) { locks_->OnGuardRefused(inode); };
   // Invalidations are forwarded in order, so this empty one completes after the master's
   // invalidation of the file's old size.
   if (meta_cache_)
@@ -206,6 +211,7 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
   if (has_spool()) BeginSpool();
   // Restore before the first KeepAlive, which may have to reclaim the files and locks.
   if (journal_ != nullptr) Restore();
+  locks_->Restore();
   session_->Start(*this);
   identity_->Start([this] {
     master_->Reconnect();
@@ -269,7 +275,12 @@ void ClientComponents::Restore() {
   }
   for (const SharedRecords::Record& file : records.List(RecordKind::kOpenFile))
     files_->EndUnknown(InodeId(file.key.id));
-  locks_->Restore();
+}
+
+void ClientComponents::AfterDelivery(InodeId inode, absl::AnyInvocable<void() &&> done) {
+  std::shared_ptr<Appender> appender = has_spool() ? spooled_.Find(inode) : nullptr;
+  if (const std::shared_ptr<FileState> state = files_->Find(inode)) appender = state->appender;
+  appender ? appender->AfterDelivery(std::move(done)) : std::move(done)();
 }
 
 // Starts delivering what an earlier client left in the spool, whether or not those files are
@@ -284,6 +295,9 @@ void ClientComponents::BeginSpool() {
   appenders_->on_spool_expired = [this] { spool_->OnExpired(); };
   spool_->spool().Begin({.make_file =
                              [this](const RecoveredSpoolFile& left) {
+                               // A keeper's memory has the guards of its later daemons.
+                               if (left.lock_session && (!journal_ || journal_->restarts == 0))
+                                 guards_.Add(left.inode, left.lock_session);
                                auto appender = MakeAppender(
                                    left.inode, std::make_shared<KnownSize>(), /*plan=*/nullptr);
                                appender->BeginSpooled(left.newest, left.bytes);

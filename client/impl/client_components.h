@@ -122,7 +122,9 @@ class ClientComponents final : Session::Listener, PlanSource {
 
   bool has_spool() const { return spool_ != nullptr && spool_->unavailable().ok(); }
   Sequence FirstSequence() const;
-  // Takes over the open files, queues and locks in the journal.
+  // Like Appender::AfterDelivery, for a file that may have no appender.
+  void AfterDelivery(InodeId inode, absl::AnyInvocable<void() &&> done);
+  // Takes over the open files and queues in the journal.
   void Restore();
   void BeginSpool();
   void CloseSpool();
@@ -148,6 +150,7 @@ class ClientComponents final : Session::Listener, PlanSource {
   std::unique_ptr<ClientSpool> spool_;
   SpooledAppenders spooled_;  // each file's appender; used only with a spool
   PathCache paths_;           // paths to label refused records; used only with a spool
+  AppendGuards guards_;
   SequenceSource sequences_;
   AppendPredictor append_predictor_;
   std::unique_ptr<Executor> timers_;       // runs timers, which must not block

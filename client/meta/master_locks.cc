@@ -7,6 +7,8 @@
 #include "client/rpc/master_client.h"
 #include "common/file_lock_proto.h"
 #include "common/interruption.h"
+#include "common/planted.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
@@ -15,36 +17,46 @@ namespace {
 constexpr Duration kWaitAttemptTimeout = std::chrono::seconds(20);
 constexpr Duration kWithdrawTimeout = std::chrono::seconds(2);
 constexpr Duration kRetryDelay = std::chrono::milliseconds(50);
+// How long the caller of an unlock waits for the file's appends. A healthy cluster is faster.
+constexpr Duration kMaxDeliveryWait = std::chrono::milliseconds(300);
 
 }  // namespace
 
 MasterLocks::MasterLocks(std::unique_ptr<LockClient> master, Session& session, const Clock& clock,
-                         Executor& timers, Duration timeout, LockJournal* journal)
+                         Executor& timers, Duration timeout, Appends appends, LockJournal* journal)
     : session_(session),
       clock_(clock),
       timers_(timers),
       timeout_(timeout),
+      appends_(std::move(appends)),
       journal_(journal),
       origin_{session.id()},
       master_(std::move(master)) {}
 
 void MasterLocks::Restore() {
-  last_number_ = journal_->last_call();
-  for (const LockJournal::Held& saved : journal_->LoadHeld()) {
-    Held held{.pid = saved.owner.pid, .users = saved.users};
-    for (const LockRanges::Range& range : saved.ranges) held.ranges.Set(range.span, range.mode);
+  if (journal_ != nullptr) last_number_ = journal_->last_call();
+  {
     absl::MutexLock locked(&mutex_);
-    if (saved.client == origin_.client)
-      held_[KeyOf(saved.owner)] = std::move(held);
-    else
-      NotifyUsers(held);
-    Save(KeyOf(saved.owner));
+    for (const auto& saved : journal_ ? journal_->LoadHeld() : std::vector<LockJournal::Held>()) {
+      Held held{.pid = saved.owner.pid, .users = saved.users};
+      for (const LockRanges::Range& range : saved.ranges) held.ranges.Set(range.span, range.mode);
+      const auto at = held_.insert_or_assign(KeyOf(saved.owner), std::move(held)).first;
+      if (saved.client != origin_.client) Lose(at);
+    }
     held_count_ = held_.size();
+    for (const InodeId inode : appends_.guards.Files()) {
+      const auto held = held_.lower_bound({inode});
+      if ((held == held_.end() || held->first.inode != inode) && lost_.try_emplace(inode).second)
+        newly_lost_.push_back(inode);
+    }
   }
+  DrainLost();
+  if (journal_ == nullptr) return;
   for (const auto& [number, lock] : journal_->LoadUnlocks()) {
     const CallPtr call = NewCall(lock, v1::SetLockRequest::UNLOCK, nullptr);
     call->number = number;
-    SendUnlock(call);
+    call->has_in_doubt = true;  // the earlier process may have removed such a guard already
+    BeginUnlock(call);
   }
 }
 
@@ -93,6 +105,11 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
   } else {
     AssignNumber(*call);
   }
+  // A downgrade lets readers in, which must see what was written under the exclusive lock.
+  if (lock.mode == LockMode::kShared && HasAny(lock) && appends_.guards.Find(lock.inode).session) {
+    call->awaits_delivery = true;
+    appends_.after_delivery(lock.inode, [call] { call->awaits_delivery = false; });
+  }
   Attempt(call);
   if (Interruption* interruption = Interruption::OfWorkHandedOn())
     interruption->Add([this, weak = std::weak_ptr(call), interruption] {
@@ -104,16 +121,94 @@ void MasterLocks::Unlock(const FileLock& lock, Done done) {
   const CallPtr call = NewCall(lock, v1::SetLockRequest::UNLOCK, std::move(done));
   AssignNumber(*call);
   if (journal_ != nullptr) journal_->BeginUnlock(call->number, lock);
-  SendUnlock(call);
+  BeginUnlock(call);
+}
+
+// The lock counts as held until the unlock is sent, so that a new leader gets it in a reclaim.
+void MasterLocks::BeginUnlock(const CallPtr& call) {
+  {
+    absl::MutexLock locked(&mutex_);
+    Unlocks& unlocks = unlocks_[KeyOf(call->lock)];
+    ++unlocks.unanswered;
+    ++unlocks.unsent;
+  }
+  if (!HasAny(call->lock) || PLANTED(kUnlockUndelivered)) return SendUnlock(call);
+  call->awaits_delivery = true;
+  appends_.after_delivery(call->lock.inode, [this, call] { SendUnlock(call); });
+  if (!call->awaits_delivery) return;
+  timers_.PostAfter(kMaxDeliveryWait, [call] {
+    if (call->awaits_delivery) Answer(call, LockOutcome::kGranted);
+  });
 }
 
 void MasterLocks::SendUnlock(const CallPtr& call) {
+  call->awaits_delivery = false;
+  call->has_in_doubt |= appends_.guards.Find(call->lock.inode).in_doubt;
   Forget(call->lock);
   {
     absl::MutexLock locked(&mutex_);
-    ++unlocks_[KeyOf(call->lock)].unanswered;
+    --unlocks_[KeyOf(call->lock)].unsent;
   }
   Attempt(call);
+}
+
+bool MasterLocks::MustAwaitDelivery(Call& call) const {
+  absl::MutexLock locked(&mutex_);
+  absl::MutexLock call_lock(&call.mutex);
+  if (call.done == nullptr || call.interrupted) return false;
+  const auto unlocks = unlocks_.find(KeyOf(call.lock));
+  return call.awaits_delivery || lost_.contains(call.lock.inode) ||
+         (unlocks != unlocks_.end() && unlocks->second.unsent > 0);
+}
+
+void MasterLocks::Lose(std::map<Key, Held>::iterator held) {
+  const Key key = held->first;
+  NotifyUsers(held->second);
+  if (appends_.guards.Find(key.inode).session) {
+    const auto [lost, is_new] = lost_.try_emplace(key.inode);
+    lost->second.merge(held->second.users);
+    if (is_new) newly_lost_.push_back(key.inode);
+  }
+  held_.erase(held);
+  held_count_ = held_.size();
+  Save(key);
+}
+
+void MasterLocks::DrainLost() {
+  std::vector<InodeId> inodes;
+  {
+    absl::MutexLock locked(&mutex_);
+    inodes.swap(newly_lost_);
+  }
+  for (const InodeId inode : inodes) Drain(inode);
+}
+
+void MasterLocks::Drain(InodeId inode) {
+  {
+    absl::MutexLock locked(&mutex_);
+    if (std::ranges::any_of(lost_.at(inode), [](const auto& user) { return user->writes > 0; }))
+      return timers_.PostAfter(kRetryDelay, [this, inode] { Drain(inode); });
+  }
+  appends_.after_delivery(inode, [this, inode] {
+    absl::MutexLock locked(&mutex_);
+    lost_.erase(inode);
+    RemoveGuardIfUnlocked(inode);
+  });
+}
+
+void MasterLocks::RemoveGuardIfUnlocked(InodeId inode) {
+  const auto held = held_.lower_bound({inode});
+  if (!lost_.contains(inode) && (held == held_.end() || held->first.inode != inode))
+    appends_.guards.Remove(inode);
+}
+
+void MasterLocks::OnGuardRefused(InodeId inode) {
+  {
+    absl::MutexLock locked(&mutex_);
+    for (auto at = held_.lower_bound({inode}); at != held_.end() && at->first.inode == inode;)
+      Lose(at++);
+  }
+  DrainLost();
 }
 
 bool MasterLocks::HasAny(const FileLock& lock) const {
@@ -139,12 +234,20 @@ bool MasterLocks::MaySend(const CallPtr& call) {
 }
 
 void MasterLocks::Attempt(const CallPtr& call) {
-  if (call->action != v1::SetLockRequest::UNLOCK && !MaySend(call)) return;
+  if (call->action != v1::SetLockRequest::UNLOCK) {
+    if (MustAwaitDelivery(*call))
+      return OnAnswer(call, CurrentOrigin(),
+                      MakeError(v1::NOT_READY, StrCat("inode=", call->lock.inode,
+                                                      ": the appends under an earlier lock have "
+                                                      "not reached the chunkservers")));
+    if (!MaySend(call)) return;
+  }
   v1::SetLockRequest request;
   const RequestOrigin origin = CurrentOrigin();
   request.set_client_id(origin.client.value());
   request.set_number(call->number);
   request.set_action(call->action);
+  request.set_has_in_doubt(call->has_in_doubt);
   *request.mutable_lock() = ToProto(call->lock);
   const Duration timeout = call->action == v1::SetLockRequest::LOCK_OR_WAIT
                                ? kWaitAttemptTimeout
@@ -280,9 +383,11 @@ bool MasterLocks::Grant(const CallPtr& call, RequestOrigin origin) {
   Done done;
   {
     absl::MutexLock locked(&mutex_);
-    if (origin != origin_) return false;
+    if (origin != origin_ || lost_.contains(call->lock.inode)) return false;
     done = TakeDone(*call);
     if (done == nullptr) return true;
+    if (call->lock.mode == LockMode::kExclusive)
+      appends_.guards.Add(call->lock.inode, origin.client);
     Held& held = held_[KeyOf(call->lock)];
     held.ranges.Set(call->lock.span, call->lock.mode);
     held.pid = call->lock.pid;
@@ -313,6 +418,7 @@ void MasterLocks::Forget(const FileLock& lock) {
   if (held->second.ranges.empty()) held_.erase(held);
   Save(KeyOf(lock));
   held_count_ = held_.size();
+  RemoveGuardIfUnlocked(lock.inode);
 }
 
 absl::StatusOr<std::optional<MasterLocks::Holder>> MasterLocks::Test(const FileLock& lock) {
@@ -362,29 +468,26 @@ absl::Status MasterLocks::Reclaim(ClientId client) {
                   pending->Set(std::move(answer));
                 });
   APPENDFS_ASSIGN_OR_RETURN(const v1::ReclaimLocksResponse answer, pending->Take());
-  absl::MutexLock locked(&mutex_);
-  for (uint32_t index : answer.lost()) {
-    if (index >= static_cast<uint32_t>(request.locks_size())) continue;
-    const v1::FileLockSpec& spec = request.locks(static_cast<int>(index));
-    const Key key{InodeId(spec.inode()), spec.whole_file(), spec.owner()};
-    auto held = held_.find(key);
-    if (held == held_.end()) continue;
-    NotifyUsers(held->second);
-    held_.erase(held);
-    Save(key);
+  {
+    absl::MutexLock locked(&mutex_);
+    for (uint32_t index : answer.lost()) {
+      if (index >= static_cast<uint32_t>(request.locks_size())) continue;
+      const v1::FileLockSpec& spec = request.locks(static_cast<int>(index));
+      const auto held = held_.find({InodeId(spec.inode()), spec.whole_file(), spec.owner()});
+      if (held != held_.end()) Lose(held);
+    }
   }
-  held_count_ = held_.size();
+  DrainLost();
   return absl::OkStatus();
 }
 
 void MasterLocks::OnNewSession(ClientId client) {
-  absl::MutexLock locked(&mutex_);
-  origin_.client = client;
-  for (const auto& [key, held] : std::exchange(held_, {})) {
-    NotifyUsers(held);
-    Save(key);
+  {
+    absl::MutexLock locked(&mutex_);
+    origin_.client = client;
+    while (!held_.empty()) Lose(held_.begin());
   }
-  held_count_ = 0;
+  DrainLost();
 }
 
 }  // namespace appendfs

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -8,6 +9,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "client/append/append_guards.h"
 #include "client/file_locks.h"
 #include "client/restart/lock_journal.h"
 #include "client/rpc/lock_client.h"
@@ -20,14 +22,22 @@ namespace appendfs {
 
 // Implements FileLocks with requests to the master. Held locks are also recorded here, so that they
 // can be reclaimed after a master restart or failover. When the session expires, its locks are lost
-// and their users are notified. Owned by the client. Thread-safe.
+// and their users are notified.
+//
+// A lock covers the appends that were queued under it: it is released only after they have
+// completed, and until then they carry its guard (AppendGuards). Owned by the client. Thread-safe.
 class MasterLocks final : public FileLocks {
  public:
+  struct Appends {
+    AppendGuards& guards;
+    // Calls its second argument as Appender::AfterDelivery does.
+    std::function<void(InodeId, absl::AnyInvocable<void() &&>)> after_delivery;
+  };
   MasterLocks(std::unique_ptr<LockClient> master, Session& session, const Clock& clock,
-              Executor& timers, Duration timeout, LockJournal* journal = nullptr);
+              Executor& timers, Duration timeout, Appends appends, LockJournal* journal = nullptr);
 
-  // Takes over the locks and the unfinished unlocks of an earlier process. Call it before any other
-  // method, and only with a journal.
+  // Takes over the locks, unfinished unlocks and guards of an earlier process. Call it before any
+  // other method, once the appenders have that process's records.
   void Restore();
   // Stops all callbacks from the master. Afterwards `timers` may be destroyed, and then this
   // object.
@@ -43,6 +53,8 @@ class MasterLocks final : public FileLocks {
   absl::Status Reclaim(ClientId client);
   // A new session has replaced the old one: all locks are lost.
   void OnNewSession(ClientId client);
+  // The master has refused the file's guard: its locks are lost.
+  void OnGuardRefused(InodeId inode);
 
  private:
   struct Key {
@@ -65,7 +77,9 @@ class MasterLocks final : public FileLocks {
     uint64_t request = 0;  // see RequestJournal
     // An earlier process has sent this call, and may have withdrawn it too.
     std::atomic<bool> is_inherited = false;
-    Duration deadline{};  // ignored for calls that wait for the lock
+    std::atomic<bool> awaits_delivery = false;  // a downgrade waits for the file's appends
+    bool has_in_doubt = false;                  // see v1::SetLockRequest
+    Duration deadline{};                        // ignored for calls that wait for the lock
     std::shared_ptr<LockUser> user;
     absl::Mutex mutex;
     Done done ABSL_GUARDED_BY(mutex);  // null once the call has completed
@@ -78,6 +92,7 @@ class MasterLocks final : public FileLocks {
   // requests are queued behind them.
   struct Unlocks {
     size_t unanswered = 0;
+    size_t unsent = 0;  // those among them that wait for the file's appends
     std::vector<CallPtr> behind;
   };
   // The session and the number of reclaims when a lock was requested. A granted lock is valid only
@@ -92,7 +107,16 @@ class MasterLocks final : public FileLocks {
   static Key KeyOf(const FileLock& lock) { return {lock.inode, lock.whole_file, lock.owner}; }
   CallPtr NewCall(const FileLock& lock, v1::SetLockRequest::Action action, Done done);
   void AssignNumber(Call& call);
+  void BeginUnlock(const CallPtr& call);
   void SendUnlock(const CallPtr& call);
+  // Returns true if the lock request must wait for appends under an earlier lock.
+  bool MustAwaitDelivery(Call& call) const;
+  // Notifies the users of a lost lock and forgets it. Call DrainLost after unlocking.
+  void Lose(std::map<Key, Held>::iterator held) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Removes the guards of lost locks, once their records have completed.
+  void DrainLost();
+  void Drain(InodeId inode);
+  void RemoveGuardIfUnlocked(InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Attempt(const CallPtr& call);
   // Returns false if the lock request was completed or interrupted, or must wait for an unlock.
   bool MaySend(const CallPtr& call);
@@ -125,6 +149,7 @@ class MasterLocks final : public FileLocks {
   const Clock& clock_;
   Executor& timers_;
   const Duration timeout_;
+  const Appends appends_;
   LockJournal* const journal_;  // null unless another process may take over
   std::atomic<uint64_t> last_number_{0};
   std::atomic<size_t> held_count_{0};
@@ -133,6 +158,9 @@ class MasterLocks final : public FileLocks {
   RequestOrigin origin_ ABSL_GUARDED_BY(mutex_);
   std::map<Key, Held> held_ ABSL_GUARDED_BY(mutex_);
   std::map<Key, Unlocks> unlocks_ ABSL_GUARDED_BY(mutex_);
+  // The files whose guard belongs to a lost lock, with the users of that lock.
+  std::map<InodeId, std::set<std::shared_ptr<LockUser>>> lost_ ABSL_GUARDED_BY(mutex_);
+  std::vector<InodeId> newly_lost_ ABSL_GUARDED_BY(mutex_);  // for the next DrainLost
 
   const std::unique_ptr<LockClient> master_;
 };

@@ -45,6 +45,8 @@ enum class RecordKind : uint64_t {
   kLastBatch = 25,      // (provisional inode): the newest batch that the spool has taken
   kPathOutcome = 26,    // (provisional inode): the real inode, or 0 if the path was refused
   kOfflineCreate = 27,  // (request): the provisional inode that it has created. This is a note.
+
+  kAppendGuard = 28,  // (inode): the session whose lock covers the file's queued records
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

@@ -58,14 +58,16 @@ bool Spool::HasSpace(uint64_t bytes) const {
 }
 
 void Spool::Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
-                bool urgent) {
+                bool urgent, ClientId lock_session) {
   absl::MutexLock lock(&mutex_);
   for (const SpooledBatch& batch : batches) requested_bytes_ += batch.bytes.size();
   Known& known = files_[inode];
   known.file = std::move(file);
   ++known.requests;
-  requests_.push_back(
-      {inode, std::move(batches), Sequence(), absl::OkStatus(), clock_.WallNanos()});
+  requests_.push_back({.inode = inode,
+                       .put = std::move(batches),
+                       .wall_ns = clock_.WallNanos(),
+                       .lock_session = lock_session});
   urgent_ |= urgent;
   was_used_ = true;
   Wake();
@@ -166,6 +168,7 @@ void Spool::Work() {
     if ((!request.put.empty() || request.moved_from) && hooks_.path_of)
       core_->SetPath(request.inode, hooks_.path_of(request.inode));
     if (request.moved_from) core_->Move(request.moved_from, request.inode, request.base);
+    if (!request.put.empty()) core_->SetLockSession(request.inode, request.lock_session);
     for (SpooledBatch& batch : request.put) {
       put += batch.bytes.size();
       core_->Put(request.inode, std::move(batch), request.wall_ns);

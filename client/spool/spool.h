@@ -63,9 +63,9 @@ class Spool {
   // are stored even beyond the limit.
   bool HasSpace(uint64_t bytes) const;
   // Stores batches, which must be in file order. `urgent` means that a caller is waiting for them
-  // to become durable.
+  // to become durable. `lock_session` is set if they were written under an exclusive lock.
   void Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
-           bool urgent);
+           bool urgent, ClientId lock_session = ClientId());
   // Records that this batch was appended (`refusal` is OK) or can never be. All earlier batches of
   // the file must be done too.
   void Done(InodeId inode, Sequence sequence, uint64_t bytes, const absl::Status& refusal);
@@ -103,6 +103,7 @@ class Spool {
     uint64_t wall_ns = 0;
     InodeId moved_from;  // with `base`, the arguments of Move
     Sequence base;
+    ClientId lock_session;
   };
   struct Known {
     std::shared_ptr<File> file;

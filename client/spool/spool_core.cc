@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <sstream>
 #include <utility>
 
 #include "client/spool/provisional_inode.h"
@@ -35,6 +36,46 @@ spool_format::Record ToRecord(InodeId inode, const SpooledBatch& batch, uint64_t
 
 }  // namespace
 
+absl::Status SpooledLocks::Load(absl::FunctionRef<bool(InodeId)> has_batches) {
+  const absl::StatusOr<std::string> text = ReadWholeFile(disk_, spool_ + "/locks");
+  if (HasReason(text.status(), v1::NO_ENTRY)) return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(text.status());
+  std::istringstream lines(*text);
+  for (uint64_t inode = 0, session = 0; lines >> inode >> session;) {
+    if (has_batches(InodeId(inode)))
+      sessions_[InodeId(inode)] = ClientId(session);
+    else
+      changed_ = true;
+  }
+  return absl::OkStatus();
+}
+
+ClientId SpooledLocks::Find(InodeId inode) const {
+  const auto found = sessions_.find(inode);
+  return found == sessions_.end() ? ClientId() : found->second;
+}
+
+void SpooledLocks::Set(InodeId inode, ClientId session) {
+  if (Find(inode) == session) return;
+  changed_ = true;
+  if (session)
+    sessions_[inode] = session;
+  else
+    sessions_.erase(inode);
+}
+
+absl::Status SpooledLocks::Save() {
+  if (!changed_) return absl::OkStatus();
+  std::string text;
+  for (const auto& [inode, session] : sessions_) text += StrCat(inode, " ", session, "\n");
+  const std::string path = spool_ + "/locks";
+  absl::Status saved = text.empty() ? disk_.Remove(path) : ReplaceFile(disk_, path, text);
+  if (text.empty() && (saved.ok() || HasReason(saved, v1::NO_ENTRY)))
+    saved = disk_.SyncDirectory(spool_);
+  changed_ = !saved.ok();
+  return saved;
+}
+
 absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std::string directory,
                                                            SpoolOptions options) {
   options.segment_bytes = std::min(options.segment_bytes, options.limit_bytes / kMinSegments);
@@ -43,6 +84,8 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
   APPENDFS_ASSIGN_OR_RETURN(core->journal_, SpoolJournal::Open(disk, std::move(directory),
                                                                {options.segment_bytes}, found));
   core->Recover(std::move(found));
+  APPENDFS_RETURN_IF_ERROR(
+      core->locks_.Load([&core](InodeId inode) { return core->queues_.contains(inode); }));
   core->refused_files_ = core->refused_.files();
   return core;
 }
@@ -63,6 +106,7 @@ std::vector<RecoveredSpoolFile> SpoolCore::GetRecovered() const {
   for (const auto& [inode, queue] : queues_) {
     RecoveredSpoolFile& recovered = all.emplace_back();
     recovered.inode = inode;
+    recovered.lock_session = locks_.Find(inode);
     recovered.newest = queue.written.back().sequence;
     for (const Written& one : queue.written) recovered.bytes += one.bytes;
   }
@@ -235,6 +279,7 @@ absl::Status SpoolCore::Write(Output& output) {
   const std::vector<SpoolJournal::Entry> entries = EntriesToWrite();
   std::vector<SpoolJournal::Location> locations;
   if (!entries.empty()) {
+    APPENDFS_RETURN_IF_ERROR(locks_.Save());
     APPENDFS_ASSIGN_OR_RETURN(locations, journal_->Append(entries));
   }
   refused_.paths().Save([this](InodeId inode) { return queues_.contains(inode); });
@@ -418,6 +463,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
     }
     if (queue.size() > 0 || !queue.unmarked.empty()) continue;
     output.empty.push_back(inode);
+    locks_.Set(inode, ClientId());
     unwritten_.erase(inode);
     queues_.erase(inode);
   }

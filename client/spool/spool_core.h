@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "client/append_types.h"
 #include "client/spool/dead_letter_files.h"
 #include "client/spool/journal.h"
@@ -19,6 +20,28 @@
 #include "common/status.h"
 
 namespace appendfs {
+
+// The files whose spooled batches were written under an exclusive lock. The next mount must not
+// deliver them once that lock has passed on. DIR/locks has one line "INODE SESSION" for each, and
+// exists only while there are any. Part of a SpoolCore; not thread-safe.
+class SpooledLocks {
+ public:
+  SpooledLocks(FileSystem& disk, const std::string& spool) : disk_(disk), spool_(spool) {}
+
+  // Keeps the saved entries of the files for which `has_batches` returns true.
+  absl::Status Load(absl::FunctionRef<bool(InodeId)> has_batches);
+  ClientId Find(InodeId inode) const;
+  // An unset `session` erases the entry.
+  void Set(InodeId inode, ClientId session);
+  // Makes the changes durable. Must precede the batches that they describe.
+  absl::Status Save();
+
+ private:
+  FileSystem& disk_;
+  const std::string spool_;
+  std::map<InodeId, ClientId> sessions_;
+  bool changed_ = false;
+};
 
 // The contents of a spool: each file's batches in order, from when an appender spills them until
 // they are delivered. A batch is in memory until the journal has it, and again when its appender is
@@ -59,6 +82,7 @@ class SpoolCore {
   void Put(InodeId inode, SpooledBatch batch, uint64_t wall_ns);
   // Records the file's path, in case its records end up in refused/.
   void SetPath(InodeId inode, const std::string& path) { refused_.paths().Set(inode, path); }
+  void SetLockSession(InodeId inode, ClientId session) { locks_.Set(inode, session); }
   // Makes the next Work write immediately, because a caller is waiting for durability.
   void Expedite() { urgent_ = true; }
   // Records that all of the file's batches up to `sequence` were appended or refused.
@@ -117,7 +141,7 @@ class SpoolCore {
   };
 
   SpoolCore(FileSystem& disk, std::string directory, const SpoolOptions& options)
-      : options_(options), refused_(disk, directory) {}
+      : options_(options), refused_(disk, directory), locks_(disk, directory) {}
   void Recover(std::vector<SpoolJournal::Found> found);
   void RefuseNext(InodeId inode, Queue& queue);
   void RemoveDone(InodeId inode, Queue& queue, Output& output);
@@ -138,6 +162,7 @@ class SpoolCore {
 
   const SpoolOptions options_;
   DeadLetterFiles refused_;
+  SpooledLocks locks_;
   std::unique_ptr<SpoolJournal> journal_;
   std::map<InodeId, Queue> queues_;
   std::set<InodeId> changed_;                 // files for the next Work to process

@@ -31,6 +31,7 @@ struct RecoveredSpoolFile {
   InodeId inode;
   Sequence newest;
   uint64_t bytes = 0;
+  ClientId lock_session;  // set if the batches were written under an exclusive lock
 };
 
 // The range of sequence numbers of the batches in a journal. The default value means unknown.

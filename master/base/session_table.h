@@ -24,4 +24,10 @@ class SessionTable {
   virtual void RecordLockUse(ClientId, LockUseCallback done) { std::move(done)(absl::OkStatus()); }
 };
 
+// One epoch of a file's last chunk. A client needs the master in order to append in a later one.
+struct TailEpoch {
+  ChunkHandle handle;
+  Epoch epoch;
+};
+
 }  // namespace appendfs

@@ -19,6 +19,7 @@ class Archiver;
 class Credentials;
 class ExpiryDriver;
 class Identities;
+class Locks;
 class PeerRegistry;
 
 // The dependencies of the leader's request handlers. All of them must outlive the handlers.
@@ -42,6 +43,7 @@ struct LeaderContext {
   // Background jobs that contribute to the cluster's status. Null if they do not run.
   const ExpiryDriver* expiry = nullptr;
   const Archiver* archiver = nullptr;
+  Locks* locks = nullptr;  // null if there are no file locks
 };
 
 }  // namespace appendfs

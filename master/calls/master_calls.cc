@@ -14,6 +14,7 @@
 #include "master/base/peer_version.h"
 #include "master/calls/lease_check.h"
 #include "master/calls/security_update.h"
+#include "master/sessions/locks.h"
 #include "master/state/accepted_batches.h"
 #include "master/state/chunk_pages.h"
 #include "master/state/quotas.h"
@@ -372,6 +373,11 @@ void MasterCalls::OpenTail(const v1::OpenTailRequest& request, Duration timeout,
             return std::move(reply)(CheckLeaderLease(context_, std::move(accepted)));
           }
         }
+        // Only now, because the lock may have passed on while the request waited for this epoch.
+        if (const ClientId holder(request.lock_client_id()); holder && chunk.ok() && context_.locks)
+          if (auto may = context_.locks->CheckMayAppend(holder, InodeId(request.inode()));
+              !may.ok())
+            chunk = std::move(may);
         chunk = CheckLeaderLease(context_, std::move(chunk));
         if (!chunk.ok()) return std::move(reply)(chunk.status());
         v1::OpenTailResponse response;

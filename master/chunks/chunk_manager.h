@@ -14,6 +14,7 @@
 #include "master/base/events.h"
 #include "master/base/known_masters.h"
 #include "master/base/leader_lease.h"
+#include "master/base/session_table.h"
 #include "master/chunks/digest_options.h"
 #include "master/chunks/merge_options.h"
 #include "master/chunks/misplaced_options.h"
@@ -29,7 +30,6 @@ namespace appendfs {
 class ChunkMapCache;
 class ChunkTiers;
 class Credentials;
-class SessionTable;
 class FleetControl;
 class ServerClient;
 
@@ -109,6 +109,9 @@ class ChunkManager {
   // servers; lists the missing ones), NO_ENTRY, NO_SPACE, QUOTA_EXCEEDED, TIMED_OUT, or
   // NOT_PERMITTED (the file is sealed).
   virtual void OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) = 0;
+  // Ends the current epoch of the file's tail, and returns true once no append can be committed in
+  // it any more. Call it repeatedly with the same `ending`, which is initially empty.
+  virtual bool FenceTail(InodeId, TailEpoch& /*ending*/) { return true; }
   // Called when a file has been sealed, with its last chunk as SealFileOp left it. Seals that chunk
   // and refuses further appends.
   virtual void EndFile(const v1::Chunk&) {}

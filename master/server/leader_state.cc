@@ -26,6 +26,8 @@
 #include "master/sessions/locks.h"
 #include "master/sessions/sessions.h"
 #include "master/state/format.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
 #include "proto/masters.pb.h"
 
 namespace appendfs {
@@ -99,7 +101,13 @@ absl::Status LeaderState::OpenChunks() {
   session_options.events = &dependencies_.events;
   APPENDFS_ASSIGN_OR_RETURN(sessions_, Sessions::Create(session_options, *opened_.log, open_inodes_,
                                                         dependencies_.clock));
-  locks_ = std::make_unique<Locks>(*sessions_, sessions_->MayHaveLocks(), dependencies_.clock);
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t next_inode,
+                            GetNumber(*opened_.log->Snapshot(), layout::kNextInodeKey));
+  locks_ = std::make_unique<Locks>(
+      *sessions_, sessions_->MayHaveLocks(), dependencies_.clock,
+      FormerHolders::Options{InodeId(next_inode), [this](InodeId inode, TailEpoch& ending) {
+                               return chunks_->FenceTail(inode, ending);
+                             }});
   sessions_->OnEnd([this](ClientId client) {
     locks_->EndClient(client);
     peers_->Remove(client);
@@ -128,6 +136,7 @@ absl::Status LeaderState::OpenChunks() {
       *opened_.log, open_inodes_, *sessions_, *chunks_, dependencies_.clock, opened_.cluster_uuid,
       opened_.incarnation, options_.chunk_bytes, &dependencies_.events, &dependencies_.disk_space,
       lease_, dependencies_.masters, identities_.get(), peers_.get(), dependencies_.credentials});
+  context_->locks = locks_.get();
   return absl::OkStatus();
 }
 

@@ -95,6 +95,32 @@ bool LockTable::Has(ClientId client, const FileLock& lock) const {
   return held != file->second.holders.end() && held->second.ranges.Has(lock.span, lock.mode);
 }
 
+bool LockTable::HasAny(ClientId client, InodeId inode) const {
+  for (auto file = files_.lower_bound({inode}); file != files_.end() && file->first.inode == inode;
+       ++file) {
+    const auto held = file->second.holders.lower_bound({client, 0});
+    if (held != file->second.holders.end() && held->first.client == client) return true;
+  }
+  return false;
+}
+
+std::vector<InodeId> LockTable::LockedExclusively(ClientId client) const {
+  std::vector<InodeId> inodes;
+  for (const auto& [key, file] : files_)
+    for (const auto& [owner, held] : file.holders)
+      if (owner.client == client && held.ranges.Collision(LockSpan(), LockMode::kShared))
+        inodes.push_back(key.inode);
+  return inodes;
+}
+
+std::vector<LockCall> LockTable::WaitersFor(InodeId inode) const {
+  std::vector<LockCall> calls;
+  for (auto file = files_.lower_bound({inode}); file != files_.end() && file->first.inode == inode;
+       ++file)
+    for (const Waiter& waiter : file->second.waiters) calls.push_back(waiter.call);
+  return calls;
+}
+
 std::vector<LockTable::Owner> LockTable::Blockers(const Owner& owner, const FileLock& lock) const {
   std::vector<Owner> blockers;
   auto file = files_.find(KeyOf(lock));

@@ -53,6 +53,10 @@ class LockTable {
   std::optional<Holder> FindConflict(ClientId client, const FileLock& lock) const;
   bool Has(ClientId client, const FileLock& lock) const;
   bool Waits(const LockCall& call) const { return waiting_.contains(call); }
+  bool HasAny(ClientId client, InodeId inode) const;
+  // Returns the files on which the client has an exclusive lock.
+  std::vector<InodeId> LockedExclusively(ClientId client) const;
+  std::vector<LockCall> WaitersFor(InodeId inode) const;
   size_t files() const { return files_.size(); }
 
  private:

@@ -3,15 +3,51 @@
 #include <glog/logging.h>
 
 #include "common/file_lock_proto.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
+namespace {
 
-Locks::Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const Clock& clock)
+absl::Status FencingError(InodeId inode) {
+  return MakeError(v1::NOT_READY, StrCat("inode=", inode,
+                                         ": the lock's former holder is being fenced at the "
+                                         "chunkservers: retry"));
+}
+
+}  // namespace
+
+void FormerHolders::OnLost(InodeId inode, ClientId client) {
+  Lost& lost = lost_[inode];
+  if (client) lost.may_append.insert(client);
+  lost.ending = {};  // the client may know the epoch that an earlier fence has started
+}
+
+bool FormerHolders::Fence(InodeId inode) {
+  const bool is_old = inode < options_.first_new_inode;
+  if (!lost_.contains(inode) && (!is_old || is_fenced_[inode])) return true;
+  Lost& lost = lost_[inode];
+  lost.may_append.clear();
+  if (!PLANTED(kGrantUnfenced) && !options_.fence(inode, lost.ending)) return false;
+  lost_.erase(inode);
+  if (is_old) is_fenced_[inode] = true;
+  return true;
+}
+
+bool FormerHolders::MayAppend(ClientId client, InodeId inode) const {
+  if (const auto lost = lost_.find(inode); lost != lost_.end())
+    return lost->second.may_append.contains(client);
+  return unreclaimed_.contains(client) && inode < options_.first_new_inode &&
+         !is_fenced_.contains(inode);
+}
+
+Locks::Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const Clock& clock,
+             FormerHolders::Options fencing)
     : sessions_(sessions),
       clock_(clock),
       grace_end_(clock.Monotonic() + kGrace),
-      to_reclaim_(holders.begin(), holders.end()) {}
+      to_reclaim_(holders.begin(), holders.end()),
+      former_holders_(std::move(fencing), holders) {}
 
 void Locks::Send(Answers answers) {
   for (auto& [done, outcome] : answers) {
@@ -47,25 +83,23 @@ void Locks::Set(const v1::SetLockRequest& request, SetDone done) {
   if (absl::Status live = CheckSession(client); !live.ok()) return std::move(done)(live);
   const absl::StatusOr<FileLock> lock = FromProto(request.lock());
   if (!lock.ok()) return std::move(done)(lock.status());
-  const LockCall call{client, request.number()};
   if (request.action() == v1::SetLockRequest::UNLOCK)
-    return ApplySet(call, *lock, request.action(), std::move(done));
-  sessions_.RecordLockUse(client, [this, call, lock = *lock, action = request.action(),
+    return ApplySet(request, *lock, std::move(done));
+  sessions_.RecordLockUse(client, [this, request, lock = *lock,
                                    done = std::move(done)](const absl::Status& recorded) mutable {
     if (!recorded.ok()) return std::move(done)(recorded);
-    ApplySet(call, lock, action, std::move(done));
+    ApplySet(request, lock, std::move(done));
   });
 }
 
-void Locks::ApplySet(const LockCall& call, const FileLock& lock, v1::SetLockRequest::Action action,
-                     SetDone done) {
-  const ClientId client = call.client;
+void Locks::ApplySet(const v1::SetLockRequest& request, const FileLock& lock, SetDone done) {
+  const ClientId client(request.client_id());
   Answers answers;
   {
     absl::MutexLock locked(&mutex_);
-    absl::Status refused = CheckGrace(client, action == v1::SetLockRequest::UNLOCK);
+    absl::Status refused = CheckGrace(client, request.action() == v1::SetLockRequest::UNLOCK);
     if (refused.ok()) {
-      SetLocked(call, lock, action, std::move(done), answers);
+      SetLocked(request, lock, std::move(done), answers);
     } else {
       answers.emplace_back(std::move(done), std::move(refused));
     }
@@ -75,8 +109,10 @@ void Locks::ApplySet(const LockCall& call, const FileLock& lock, v1::SetLockRequ
   Send(std::move(answers));
 }
 
-void Locks::SetLocked(const LockCall& call, const FileLock& lock, v1::SetLockRequest::Action action,
-                      SetDone done, Answers& answers) {
+void Locks::SetLocked(const v1::SetLockRequest& request, const FileLock& lock, SetDone done,
+                      Answers& answers) {
+  const LockCall call{ClientId(request.client_id()), request.number()};
+  const v1::SetLockRequest::Action action = request.action();
   const bool unlock = action == v1::SetLockRequest::UNLOCK;
   IntervalSet& answered = done_[call.client];
   if (answered.Contains(call.number)) {  // the request is a retry after a lost response
@@ -91,7 +127,12 @@ void Locks::SetLocked(const LockCall& call, const FileLock& lock, v1::SetLockReq
   }
   Outcome outcome = v1::SetLockResponse::GRANTED;
   if (unlock) {
+    if (request.has_in_doubt() && table_.HasAny(call.client, lock.inode))
+      RequireFence(lock.inode, ClientId(), answers);
     table_.Unlock(call.client, lock);
+  } else if (!former_holders_.Fence(lock.inode)) {
+    answers.emplace_back(std::move(done), FencingError(lock.inode));
+    return;
   } else {
     switch (table_.Lock(call, lock, action == v1::SetLockRequest::LOCK_OR_WAIT)) {
       case LockTable::Answer::kGranted: break;
@@ -106,6 +147,25 @@ void Locks::SetLocked(const LockCall& call, const FileLock& lock, v1::SetLockReq
   answered.Insert(call.number);
   answers.emplace_back(std::move(done), outcome);
   CollectGranted(answers);
+}
+
+void Locks::RequireFence(InodeId inode, ClientId former, Answers& answers) {
+  former_holders_.OnLost(inode, former);
+  for (const LockCall& call : table_.WaitersFor(inode)) {
+    table_.Withdraw(call);
+    if (auto waiting = waiting_.extract(call); !waiting.empty())
+      answers.emplace_back(std::move(waiting.mapped()), FencingError(inode));
+  }
+}
+
+absl::Status Locks::CheckMayAppend(ClientId client, InodeId inode) {
+  absl::MutexLock locked(&mutex_);
+  if (table_.HasAny(client, inode) || PLANTED(kTailAfterLockLost)) return absl::OkStatus();
+  // Any client may still reclaim the lock.
+  APPENDFS_RETURN_IF_ERROR(CheckGrace(client, /*unlock=*/false));
+  if (former_holders_.MayAppend(client, inode)) return absl::OkStatus();
+  return MakeError(v1::LOCK_LOST, StrCat("inode=", inode, ": client=", client,
+                                         " has lost the lock under which it was appending"));
 }
 
 void Locks::CollectGranted(Answers& answers) {
@@ -172,10 +232,13 @@ absl::StatusOr<v1::ReclaimLocksResponse> Locks::Reclaim(const v1::ReclaimLocksRe
                       : in_time && table_.Lock({client, 0}, lock, /*wait=*/false) ==
                                        LockTable::Answer::kGranted;
     };
+    if (in_time) former_holders_.OnReclaimed(client);
     for (int i = 0; i < request.locks_size(); ++i) {
       const absl::StatusOr<FileLock> lock = FromProto(request.locks(i));
       if (refused.contains(i) || !lock.ok() || !has(*lock))
         response.add_lost(static_cast<uint32_t>(i));
+      else
+        former_holders_.OnReclaimed(lock->inode);
     }
     if (response.lost_size() > 0)
       LOG(WARNING) << "client=" << client << " has lost " << response.lost_size() << " of "
@@ -191,6 +254,8 @@ void Locks::EndClient(ClientId client) {
   {
     absl::MutexLock locked(&mutex_);
     to_reclaim_.erase(client);
+    for (const InodeId inode : table_.LockedExclusively(client))
+      RequireFence(inode, client, answers);
     table_.EndClient(client);
     done_.erase(client);
     for (auto at = waiting_.lower_bound({client, 0});

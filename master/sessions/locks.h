@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
@@ -47,6 +49,44 @@ class IntervalSet {
   std::map<uint64_t, uint64_t> intervals_;  // maps the first number of an interval to its last
 };
 
+// Tracks the clients that have lost a lock but may still append, and fences them before the file's
+// next lock is granted (docs/design/waiting-and-locks.md). Until then their appends harm no other
+// holder, and are allowed. Owned by Locks; not thread-safe.
+class FormerHolders {
+ public:
+  struct Options {
+    // An earlier leader may have granted locks on all lower inodes, and has left no record of them.
+    InodeId first_new_inode;
+    // See ChunkManager::FenceTail.
+    std::function<bool(InodeId, TailEpoch&)> fence = [](InodeId, TailEpoch&) { return true; };
+  };
+  // `holders` are the clients that may have had locks under the previous leader.
+  FormerHolders(Options options, const std::vector<ClientId>& holders)
+      : options_(std::move(options)), unreclaimed_(holders.begin(), holders.end()) {}
+
+  // Records that the client has reported its locks in time, and that one of them is on `inode`.
+  void OnReclaimed(ClientId client) { unreclaimed_.erase(client); }
+  void OnReclaimed(InodeId inode) { is_fenced_.try_emplace(inode, false); }
+  // Records that appends under a lock may still arrive. Only `client`, if set, may send more.
+  void OnLost(InodeId inode, ClientId client);
+  // Returns true if a lock on the file may be granted now. Otherwise advances the fencing.
+  bool Fence(InodeId inode);
+  // Returns true if no other client has asked for the file's lock since `client` has lost it.
+  bool MayAppend(ClientId client, InodeId inode) const;
+
+ private:
+  struct Lost {
+    std::set<ClientId> may_append;
+    TailEpoch ending;
+  };
+
+  const Options options_;
+  std::set<ClientId> unreclaimed_;
+  // The old inodes that were locked under this leader, and whether the earlier holders are fenced.
+  absl::flat_hash_map<InodeId, bool> is_fenced_;
+  absl::flat_hash_map<InodeId, Lost> lost_;
+};
+
 // Implements the RPCs of the `FileLocks` service, independently of the transport. Locks are kept in
 // memory only. After a restart or failover, no lock is granted until every earlier client that may
 // hold locks has reclaimed them, or the grace period has ended. A client that reclaims later has
@@ -60,7 +100,8 @@ class Locks {
   static constexpr Duration kGrace = std::chrono::seconds(20);
 
   // `holders` are the clients from before the restart or failover that may hold locks.
-  Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const Clock& clock);
+  Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const Clock& clock,
+        FormerHolders::Options fencing = {});
 
   // Each RPC fails with SESSION_EXPIRED if the client has no session.
   using SetDone = absl::AnyInvocable<void(absl::StatusOr<v1::SetLockResponse>) &&>;
@@ -71,6 +112,10 @@ class Locks {
   // the client is no longer allowed to hold.
   absl::StatusOr<v1::ReclaimLocksResponse> Reclaim(const v1::ReclaimLocksRequest& request,
                                                    const absl::flat_hash_set<int>& refused = {});
+
+  // Returns OK if appends that `client` has made under a lock on the file may get a tail, and
+  // otherwise LOCK_LOST, or NOT_READY. Call it after the tail has been chosen.
+  absl::Status CheckMayAppend(ClientId client, InodeId inode);
 
   // Releases the locks of a client when its session has ended.
   void EndClient(ClientId client);
@@ -84,10 +129,12 @@ class Locks {
   absl::Status CheckSession(ClientId client) const;
   absl::Status CheckGrace(ClientId client, bool unlock) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool InGrace() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void ApplySet(const LockCall& call, const FileLock& lock, v1::SetLockRequest::Action action,
-                SetDone done);
-  void SetLocked(const LockCall& call, const FileLock& lock, v1::SetLockRequest::Action action,
-                 SetDone done, Answers& answers) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ApplySet(const v1::SetLockRequest& request, const FileLock& lock, SetDone done);
+  void SetLocked(const v1::SetLockRequest& request, const FileLock& lock, SetDone done,
+                 Answers& answers) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Keeps the file's locks from being granted before a fence. The waiters have to ask again.
+  void RequireFence(InodeId inode, ClientId former, Answers& answers)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Adds the responses for waiting requests that have been granted.
   void CollectGranted(Answers& answers) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
@@ -101,6 +148,7 @@ class Locks {
   // The sequence numbers of each client's lock requests that have been answered.
   std::map<ClientId, IntervalSet> done_ ABSL_GUARDED_BY(mutex_);
   std::set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);
+  FormerHolders former_holders_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace appendfs

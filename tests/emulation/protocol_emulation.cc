@@ -140,11 +140,13 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.LeaderCall.wants_broken_links", 12},
     {"appendfs.v1.MasterState.running", 12},
     {"appendfs.v1.OpenTailRequest.has_in_doubt", 12},
+    {"appendfs.v1.OpenTailRequest.lock_client_id", 12},
     {"appendfs.v1.OpenTailResponse.refusal", 12},
     {"appendfs.v1.RegisterRequest.disks", 12},
     {"appendfs.v1.RegisterResponse.skip_to", 12},
     {"appendfs.v1.RegisterResponse.time", 12},
     {"appendfs.v1.SecurityState.ended_ranges", 12},
+    {"appendfs.v1.SetLockRequest.has_in_doubt", 12},
 };
 constexpr int kUnknownField = 15'000;
 

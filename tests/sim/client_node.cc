@@ -5,12 +5,14 @@
 #include <utility>
 
 #include "chunkserver/core/messages.h"
+#include "client/meta/master_locks.h"
 #include "client/rpc/unreachable_servers.h"
 #include "client/spool/spool_identity.h"
 #include "common/util/crc32c.h"
 #include "tests/sim/namespace_workload.h"
 #include "tests/sim/server_node.h"
 #include "tests/sim/sim_length_client.h"
+#include "tests/sim/sim_lock_client.h"
 #include "tests/sim/sim_master_client.h"
 
 namespace appendfs::sim {
@@ -164,6 +166,7 @@ class ClientNode::Process final : private Session::Listener {
 
   void Run();
   bool idle() const { return outstanding_.empty() && (!spool_ || spool_->empty()); }
+  bool has_lock() const { return lock_user_ != nullptr && !lock_user_->lost; }
   Duration appends_stalled_since() const {
     return outstanding_.empty() ? world_.kernel.now() : *outstanding_.begin();
   }
@@ -191,7 +194,11 @@ class ClientNode::Process final : private Session::Listener {
     for (const File& file : files_) inodes.push_back(file.inode);
     return inodes;
   }
+  absl::Status OnMasterRestarted(ClientId client) override {
+    return locks_ ? locks_->Reclaim(client) : absl::OkStatus();
+  }
   void OnNewSession(ClientId client) override {
+    if (locks_) locks_->OnNewSession(client);
     world_.kernel.counts["sessions lost"]++;
     if (spool_) return;
     for (const File& file : files_) file.appender->OnSession(client);
@@ -204,6 +211,8 @@ class ClientNode::Process final : private Session::Listener {
   // Opens a session and the files. Returns false if the session expired meanwhile.
   bool Begin();
   void Write();
+  void BeginLocks();
+  void LockLoop();
   void ReadLoop();
   void StatLoop();
   void ReadSome(uint32_t file);
@@ -223,6 +232,9 @@ class ClientNode::Process final : private Session::Listener {
   std::optional<SequenceSource> sequences_{std::in_place};
   QueueBudget budget_{1ull << 40};
   std::unique_ptr<Session> session_;
+  AppendGuards guards_;
+  std::unique_ptr<MasterLocks> locks_;
+  std::shared_ptr<LockUser> lock_user_;  // set while the workload uses the lock
   std::unique_ptr<Appender::Shared> shared_;
   std::unique_ptr<SpoolIdentity> spool_identity_;
   std::unique_ptr<SpoolSession> spool_session_;
@@ -238,6 +250,7 @@ class ClientNode::Process final : private Session::Listener {
 void ClientNode::Process::Run() {
   // The session is not renewed until its Run() starts, so it may expire during setup.
   while (!Begin()) files_.clear();
+  if (node_.workload_.locks) BeginLocks();
   Write();
   for (int i = 0; i < node_.workload_.readers; ++i)
     world_.kernel.StartFiber(node_.host, [this] { ReadLoop(); });
@@ -284,6 +297,7 @@ bool ClientNode::Process::Begin() {
   shared_.reset(new Appender::Shared{clock_, executor_, master_, streams_, *session_, *sequences_,
                                      budget_, options});
   shared_->on_silent_server = [this](const std::string& address) { unreachable_.Suspect(address); };
+  shared_->guards = &guards_;
   if (spool_) BeginSpool();
   for (File& file : files_) file.appender = AppenderOf(file.inode);
   return true;
@@ -295,6 +309,7 @@ void ClientNode::Process::BeginSpool() {
   spool_->Begin({.make_file =
                      [this](const RecoveredSpoolFile& left) {
                        world_.kernel.counts["files left in spools"]++;
+                       if (left.lock_session) guards_.Add(left.inode, left.lock_session);
                        const auto appender = AppenderOf(left.inode);
                        appender->BeginSpooled(left.newest, left.bytes);
                        return appender;
@@ -331,10 +346,49 @@ bool ClientNode::Process::OpenSpool() {
   return true;
 }
 
+void ClientNode::Process::BeginLocks() {
+  const auto after_delivery = [this](InodeId inode, absl::AnyInvocable<void() &&> done) {
+    AppenderOf(inode)->AfterDelivery(std::move(done));
+  };
+  locks_ = std::make_unique<MasterLocks>(
+      std::make_unique<SimLockClient>(world_, node_.host, clock_, number_), *session_, clock_,
+      executor_, seconds(12), MasterLocks::Appends{guards_, after_delivery});
+  shared_->on_lock_lost = [this](InodeId inode) {
+    world_.kernel.counts["former lock holders refused"]++;
+    locks_->OnGuardRefused(inode);
+  };
+  locks_->Restore();
+  world_.kernel.StartFiber(node_.host, [this] { LockLoop(); });
+}
+
+// Takes turns with the other clients. Like a killed program, it unlocks without a flush.
+void ClientNode::Process::LockLoop() {
+  Kernel& kernel = world_.kernel;
+  const FileLock lock{.inode = files_[0].inode, .whole_file = true, .mode = LockMode::kExclusive};
+  while (node_.writing_) {
+    const auto user = std::make_shared<LockUser>();
+    const auto outcome = std::make_shared<std::optional<absl::StatusOr<LockOutcome>>>();
+    locks_->Lock(lock, /*wait=*/true, user, [outcome](auto result) { *outcome = result; });
+    kernel.Wait([outcome] { return outcome->has_value(); }, Duration::max());
+    if ((*outcome)->ok() && ***outcome == LockOutcome::kGranted) {
+      kernel.counts["locks granted"]++;
+      lock_user_ = user;
+      kernel.Wait([user] { return user->lost.load(); },
+                  kernel.Between(milliseconds(5), milliseconds(200)));
+      if (node_.keeps_lock_until_ > kernel.now())
+        kernel.Wait([user] { return user->lost.load(); }, node_.keeps_lock_until_ - kernel.now());
+      lock_user_ = nullptr;
+      locks_->Unlock(lock, [](const auto&) {});
+    }
+    kernel.Wait([] { return false; }, kernel.Between(milliseconds(1), milliseconds(50)));
+  }
+}
+
 void ClientNode::Process::Flush(File& file, History::RecordId last) {
   if (!spool_ || world_.kernel.Chance(0.5)) return file.appender->Flush([] {});
   file.appender->Sync(/*to_spool=*/true, [this, last](const absl::Status& status) {
-    if (status.ok()) world_.history->Spooled(last);
+    // The spool refuses the records of a lost lock.
+    if (status.ok() && (!locks_ || last.file != 0)) world_.history->Spooled(last);
   });
 }
 
@@ -348,6 +402,7 @@ void ClientNode::Process::Write() {
   if (!is_fast && kernel.now() < world_.writes_paused_until) return;
   const auto number = static_cast<uint32_t>(kernel.Random(files_.size()));
   File& file = files_[number];
+  if (locks_ && number == 0 && !has_lock()) return;
   const int burst = kernel.Chance(0.2) ? 1 + static_cast<int>(kernel.Random(6)) : 1;
   for (int i = 0; i < burst; ++i) {
     const History::RecordId id{number_, number, file.next++};
@@ -530,6 +585,8 @@ void ClientNode::Crash(bool power) {
 }
 
 bool ClientNode::idle() const { return process_ == nullptr || process_->idle(); }
+
+bool ClientNode::has_lock() const { return process_ != nullptr && process_->has_lock(); }
 
 Duration ClientNode::appends_stalled_since() const {
   return process_ ? process_->appends_stalled_since() : world_.kernel.now();

@@ -20,6 +20,7 @@ struct WorkloadOptions {
   double conditional = 0.1;
   int readers = 1;
   bool spools = false;  // each client has a spool that survives its crashes
+  bool locks = false;   // the first file is written only under an exclusive lock
 };
 
 // A simulated client. It runs the product's session and appenders, a write workload on top of them,
@@ -36,6 +37,9 @@ class ClientNode {
   void StopWriting() { writing_ = false; }
   // Makes this client a mere reader until then.
   void PauseWriting(Duration until) { writes_paused_until_ = until; }
+  bool has_lock() const;
+  // Makes this client keep the lock until then, once it has it.
+  void KeepLock(Duration until) { keeps_lock_until_ = until; }
   bool idle() const;  // all appends have completed and the spool is empty
   // Return when the oldest unanswered append began, and since when reads of some file's end have
   // kept failing. Both are the current time if nothing is stalled.
@@ -55,6 +59,7 @@ class ClientNode {
   const WorkloadOptions workload_;
   bool writing_ = true;
   Duration writes_paused_until_{};
+  Duration keeps_lock_until_{};
   std::unique_ptr<Process> process_;
   static uint32_t last_process_;
 };

@@ -127,6 +127,7 @@ void Faults::Inject(FaultKind kind) {
       });
     }
     case kPartition: return Partition();
+    case kCutOffLockHolder: return CutOffLockHolder();
     case kLostReplies: return LoseReplies();
     case kBrokenStreams:
       kernel_.counts["streams broken"]++;
@@ -201,6 +202,19 @@ void Faults::Partition() {
                          : " -> ",
                 all ? "all" : to.name);
   targets_.HealLater(milliseconds(20), milliseconds(2500));
+}
+
+// The holder of the lock loses the masters for longer than its session lasts, and keeps writing.
+void Faults::CutOffLockHolder() {
+  const auto holder = std::ranges::find_if(targets_.machines.clients, &ClientNode::has_lock);
+  if (holder == targets_.machines.clients.end()) return;
+  const Duration time = world_.session_timeout + targets_.Between(-500, 1500);
+  kernel_.counts["lock holders cut off"]++;
+  kernel_.Trace((*holder)->host.name, " holds the lock, and is cut from the masters");
+  for (const auto& master : world_.masters) world_.network.Block((*holder)->host, master->host);
+  (*holder)->KeepLock(kernel_.now() + time + seconds(1));
+  targets_.HealLater(time, time + milliseconds(1));
+  if (kernel_.Chance(0.7)) targets_.Occupy(time);
 }
 
 // A client's requests arrive, but the responses are dropped.

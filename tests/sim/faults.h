@@ -35,6 +35,7 @@ class Faults {
   void Inject(FaultKind kind);
   void DisruptRecovery();
   void Partition();
+  void CutOffLockHolder();
   void LoseReplies();
   void CutOffClients();
   void LosePowerOfClient();

@@ -27,7 +27,8 @@ std::string History::Name(const RecordId& id) const {
 }
 
 void History::Began(const RecordId& id, std::string bytes) {
-  records_[id] = {std::move(bytes), std::nullopt};
+  Record& record = records_[id] = {std::move(bytes), std::nullopt};
+  if (id.file == 0) record.grant = last_grant_[id.process];
 }
 
 void History::Answered(const RecordId& id, const absl::StatusOr<FileOffset>& outcome) {
@@ -231,9 +232,24 @@ void History::Committed(InodeId inode, uint64_t offset, std::string_view bytes) 
       return kernel.Fail(StrCat(Name(at->first), " is committed at ", offset,
                                 ", but was refused: ", record.outcome->status().message()));
     CheckOrder(at->first, offset);
+    CheckLockOrder(at->first, offset);
     offset += record.bytes.size();
     bytes.remove_prefix(record.bytes.size());
   }
+}
+
+// Checks that the record does not follow one of a later holder of the lock. A leader knows nothing
+// of the grants of its predecessors, so only its own count.
+void History::CheckLockOrder(const RecordId& id, uint64_t offset) {
+  const size_t own = records_.at(id).grant;
+  if (own == 0) return;
+  grants_[own - 1].first_offset = std::min(grants_[own - 1].first_offset, offset);
+  const SimLeader* const leader = world_.Leader().leader_state();
+  for (size_t later = own; leader != nullptr && later < grants_.size(); ++later)
+    if (grants_[later].first_offset < offset && grants_[later].incarnation == leader->incarnation())
+      return world_.kernel.Fail(StrCat(Name(id), " is committed at ", offset,
+                                       ", after a later holder of the lock has appended at ",
+                                       grants_[later].first_offset));
 }
 
 // Checks the record's offset against the same writer's nearest committed records before and after

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
 #include "common/ids.h"
 #include "common/status.h"
@@ -34,6 +35,13 @@ class History {
   // Records that a spool has this record on disk, with all earlier records of the same writer and
   // file. They must eventually be in the file, whatever happens to the client.
   void Spooled(const RecordId& id);
+
+  // Records that a leader has granted the lock on the first file. The records that the process
+  // begins from now on belong to this grant.
+  void Granted(uint32_t process, uint64_t incarnation) {
+    grants_.push_back({incarnation});
+    last_grant_[process] = grants_.size();
+  }
 
   // Returns the highest end offset of the file that has been acknowledged to any client.
   uint64_t acknowledged(uint32_t file) { return files_[file].acknowledged; }
@@ -66,12 +74,14 @@ class History {
     std::optional<absl::StatusOr<FileOffset>> outcome;
     std::optional<uint64_t> committed;  // its offset, once committed
     bool spooled = false;
+    size_t grant = 0;  // counts from 1; 0 if the record was written without a lock
     bool in_doubt() const { return outcome && ReasonOf(outcome->status()) == v1::IN_DOUBT; }
     // Returns true if the writer got an error which guarantees that the record is not in the file
     // and never will be.
     bool refused() const {
       return outcome && !outcome->ok() && ReasonOf(outcome->status()) != v1::IN_DOUBT &&
-             ReasonOf(outcome->status()) != v1::SPOOLED;
+             ReasonOf(outcome->status()) != v1::SPOOLED &&
+             ReasonOf(outcome->status()) != v1::LOCK_LOST;
     }
   };
   struct File {
@@ -88,6 +98,7 @@ class History {
   // Returns the record that `bytes` starts with, or records_.end() if there is none.
   std::map<RecordId, Record>::iterator Parse(std::string_view bytes);
   void CheckOrder(const RecordId& id, uint64_t offset);
+  void CheckLockOrder(const RecordId& id, uint64_t offset);
   void CheckDurable(const RecordId& id, uint64_t offset);
 
   World& world_;
@@ -95,6 +106,12 @@ class History {
   std::map<uint32_t, File> files_;
   std::map<InodeId, uint32_t> numbers_;
   uint64_t acknowledgements_ = 0;
+  struct Grant {
+    uint64_t incarnation = 0;
+    uint64_t first_offset = UINT64_MAX;  // of the records that were committed under it
+  };
+  std::vector<Grant> grants_;
+  std::map<uint32_t, size_t> last_grant_;  // by process
 };
 
 }  // namespace appendfs::sim

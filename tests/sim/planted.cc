@@ -61,6 +61,9 @@ constexpr BestScenario kBestScenarios[] = {
     {"kMarkUnanswered", kSpools},
     {"kSpoolUnderNewName", kSpools},
     {"kIgnoreRollback", "rolled-back master"},
+    {"kGrantUnfenced", "locks"},
+    {"kTailAfterLockLost", "locks"},
+    {"kUnlockUndelivered", kLocksAndSpools},
 };
 
 const char* BestScenarioFor(const PlantedBug& bug) {

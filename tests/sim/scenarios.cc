@@ -156,6 +156,14 @@ const std::vector<Scenario>& StandaloneScenarios() {
         {kRolledBackMaster, 6}}},
       {"lost writes", 0.5, false, {{kLostWrites, 8}, {kKill, 1}, {kBrokenStreams, 1}}},
       {kBrokenLinks, 0.5, false, {{kCutLink, 1}}},
+      {"locks",
+       1.0,
+       false,
+       {{kCutOffLockHolder, 6}, {kMasterKill, 1}, {kClientPause, 1}, {kKill, 1}}},
+      {kLocksAndSpools,
+       1.0,
+       false,
+       {{kCutOffLockHolder, 4}, {kMasterKill, 1}, {kClientKill, 2}, {kOutage, 2}}},
   };
   return scenarios;
 }
@@ -218,6 +226,10 @@ const std::vector<Scenario>& ReplicatedScenarios() {
         {kPowerLoss, 1},
         {kOperator, 3}}},
       {"lost writes and failovers", 0.5, false, {{kLostWrites, 8}, {kKill, 1}}},
+      {"locks and failovers",
+       1.5,
+       false,
+       {{kCutOffLockHolder, 4}, {kLeadershipTransfer, 1}, {kMasterKill, 1}, {kHungMaster, 1}}},
   };
   return scenarios;
 }

@@ -39,6 +39,7 @@ enum FaultKind {
   kClientPowerLoss,
   kLostWrites,
   kCutLink,
+  kCutOffLockHolder,
   kRolledBackMaster,  // only with a standalone master
   // Only with replicated masters.
   kHungMaster,
@@ -61,6 +62,8 @@ struct Scenario {
   bool disrupts_recoveries;
   std::vector<std::pair<FaultKind, int>> weights;
   int Weight(FaultKind kind) const;
+  // Whether the clients write their first file under a lock.
+  bool has_locks() const { return Weight(kCutOffLockHolder) > 0; }
   bool Is(std::string_view other) const { return other == name; }
 };
 const std::vector<Scenario>& StandaloneScenarios();
@@ -70,8 +73,8 @@ const std::vector<Scenario>& ReplicatedScenarios();
 // True for a quarter of all seeds.
 inline bool HasReplicatedMasters(uint64_t seed) { return seed % 4 == 3; }
 const Scenario& ScenarioOf(uint64_t seed);
-// The scenario in which every client has a spool.
-inline constexpr char kSpools[] = "spools";
+// The scenarios in which every client has a spool.
+inline constexpr char kSpools[] = "spools", kLocksAndSpools[] = "locks and spools";
 // The scenario that checks liveness. It has one fault at a time, on an otherwise perfect network.
 inline constexpr char kBrokenLinks[] = "broken links";
 // The scenario in which all clients are guests of a closed cluster (guests.h).

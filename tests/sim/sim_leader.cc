@@ -6,6 +6,7 @@
 #include "master/jobs/trash.h"
 #include "master/state/format.h"
 #include "master/tables/layout.h"
+#include "master/tables/records.h"
 #include "tests/sim/invariant_checker.h"
 #include "tests/sim/server_node.h"
 #include "tests/sim/world.h"
@@ -160,6 +161,14 @@ absl::Status SimLeader::StartComponents() {
   sessions.timeout = world.session_timeout;
   sessions.tick = milliseconds(250);
   APPENDFS_ASSIGN_OR_RETURN(sessions_, Sessions::Create(sessions, *log_, open_inodes_, clock));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t next_inode,
+                            GetNumber(*log_->Snapshot(), layout::kNextInodeKey));
+  locks_ = std::make_unique<Locks>(
+      *sessions_, sessions_->MayHaveLocks(), clock,
+      FormerHolders::Options{InodeId(next_inode), [this](InodeId inode, TailEpoch& ending) {
+                               return chunks_->FenceTail(inode, ending);
+                             }});
+  sessions_->OnEnd([this](ClientId client) { locks_->EndClient(client); });
   ChunkManagerOptions options;
   options.chunk_bytes = world.chunk_bytes;
   options.heartbeat_interval = milliseconds(100);
@@ -193,9 +202,17 @@ absl::Status SimLeader::StartComponents() {
       std::make_unique<SimExecutor>(world.kernel, deps_.host));
   trash_ = std::make_unique<Trash>(*log_, *chunks_, clock,
                                    std::make_unique<SimExecutor>(world.kernel, deps_.host));
-  calls_ = std::make_unique<MasterCalls>(LeaderContext{
-      *log_, open_inodes_, *sessions_, *chunks_, clock, cluster_uuid_, incarnation_,
-      options.chunk_bytes, ClusterEvents::None(), nullptr, deps_.lease, deps_.masters});
+  calls_ = std::make_unique<MasterCalls>(LeaderContext{.log = *log_,
+                                                       .open_inodes = open_inodes_,
+                                                       .sessions = *sessions_,
+                                                       .chunks = *chunks_,
+                                                       .clock = clock,
+                                                       .cluster_uuid = cluster_uuid_,
+                                                       .incarnation = incarnation_,
+                                                       .chunk_bytes = options.chunk_bytes,
+                                                       .lease = deps_.lease,
+                                                       .masters = deps_.masters,
+                                                       .locks = locks_.get()});
   return absl::OkStatus();
 }
 

@@ -9,6 +9,7 @@
 #include "master/base/known_masters.h"
 #include "master/base/leader_lease.h"
 #include "master/calls/master_calls.h"
+#include "master/sessions/locks.h"
 #include "master/sessions/open_inodes.h"
 #include "master/sessions/sessions.h"
 #include "master/state/ops/namespace_state_machine.h"
@@ -52,6 +53,7 @@ class SimLeader {
   uint64_t incarnation() const { return incarnation_; }
   ChunkManager& chunks() { return *chunks_; }
   MasterCalls& calls() { return *calls_; }
+  Locks& locks() { return *locks_; }
   // Performs the checks that the product runs before every client request.
   absl::Status AdmitCall(uint64_t meant_for = 0) const;
   // Records that this chunkserver has registered, and so rejects commands of older masters.
@@ -85,6 +87,7 @@ class SimLeader {
   OpenInodes open_inodes_;
   std::unique_ptr<SimMetaLog> log_;
   std::unique_ptr<Sessions> sessions_;
+  std::unique_ptr<Locks> locks_;
   std::unique_ptr<ChunkManager> chunks_;
   std::unique_ptr<Trash> trash_;
   std::unique_ptr<MasterCalls> calls_;

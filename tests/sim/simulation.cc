@@ -32,6 +32,8 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   // With tiny chunks, a distant client finds each one full, and frequent rollovers hide a primary
   // that is never replaced. Both would blur the liveness check.
   if (scenario.Is(kBrokenLinks)) world_.chunk_bytes *= 100;
+  // A full chunk would stop a holder that is cut from the master, without any fence.
+  if (scenario.has_locks()) world_.chunk_bytes *= 50;
   world_.readers_retry = scenario.Is(kBrokenLinks);
   if (scenario.Is(kChangingKeys)) world_.guests = std::make_unique<Guests>(world_);
   uint64_t servers = 3 + kernel.Random(3);
@@ -46,7 +48,8 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   workload_.interval = WorkloadOptions::kMinInterval + milliseconds(kernel.Random(20));
   workload_.conditional = kernel.Chance(0.4) ? 0.15 : 0;
   workload_.readers = 1 + static_cast<int>(kernel.Random(2));
-  workload_.spools = scenario.Is(kSpools);
+  workload_.spools = scenario.Is(kSpools) || scenario.Is(kLocksAndSpools);
+  workload_.locks = scenario.has_locks();
   // A conditional append can be rejected although it is in a spool, which the checker would report
   // as a loss.
   if (workload_.spools) workload_.conditional = 0;

@@ -153,6 +153,11 @@ void ChunkManagerImpl::OpenTail(const v1::OpenTailRequest& request, Duration dea
   tail_driver_.Open(request, deadline, std::move(done));
 }
 
+bool ChunkManagerImpl::FenceTail(InodeId inode, TailEpoch& ending) {
+  absl::MutexLock lock(&cluster_.mutex);
+  return tail_driver_.Fence(inode, ending);
+}
+
 void ChunkManagerImpl::EndFile(const v1::Chunk& tail) {
   absl::MutexLock lock(&cluster_.mutex);
   tail_driver_.EndFile(tail);

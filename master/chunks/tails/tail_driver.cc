@@ -54,6 +54,18 @@ void TailDriver::Open(const v1::OpenTailRequest& request, Duration deadline,
   opener_.Open(request, deadline, std::move(done), now);
 }
 
+bool TailDriver::Fence(InodeId inode, TailEpoch& ending) {
+  OpenChunk* chunk = OpenChunkOf(inode);
+  if (chunk == nullptr) return true;  // a chunk at rest has no primary
+  if (!ending.handle) ending = {chunk->handle(), chunk->epoch()};
+  if (chunk->handle() != ending.handle) return true;
+  if (chunk->record.state() == v1::OPEN && !RecoveryOf(*chunk) && chunk->epoch() > ending.epoch)
+    return true;
+  recovery_driver_.OnRequested(chunk->handle());
+  recovery_driver_.RecoverForClient(*chunk, "a lock on its file passes on", /*full=*/false);
+  return false;
+}
+
 void TailDriver::EndFile(const v1::Chunk& tail) {
   OpenChunk* chunk = cluster_.chunks.FindOpen(ChunkHandle(tail.handle()));
   if (!chunk) return;

@@ -31,6 +31,8 @@ class TailDriver final : private TailOpener::Host {
   void PrepareFirstChunk(InodeId inode, ClientId writer) CLUSTER_LOCKED {
     opener_.OnEnding(inode, v1::InodeRecord(), {.writer = writer}, cluster_.Now());
   }
+  // Implements ChunkManager::FenceTail.
+  bool Fence(InodeId inode, TailEpoch& ending) CLUSTER_LOCKED;
   // Implements ChunkManager::EndFile for a chunk that is open. Otherwise does nothing.
   void EndFile(const v1::Chunk& tail) CLUSTER_LOCKED;
   void OnSettled(const RecoveryResult& chunk) CLUSTER_LOCKED;

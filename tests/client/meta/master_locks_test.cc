@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "common/interruption.h"
 #include "tests/client/fake_master_client.h"
@@ -81,6 +82,10 @@ class MasterLocksTest : public testing::Test {
     ASSERT_TRUE(*result && (*result)->ok());
     ASSERT_EQ(***result, LockOutcome::kGranted);
   }
+  void DeliverAppends() {
+    has_queued_appends_ = false;
+    for (auto& done : std::exchange(after_delivery_, {})) std::move(done)();
+  }
   static Reason ReasonIn(const std::shared_ptr<LockResult>& result) {
     return *result ? ReasonOf((*result)->status()) : v1::REASON_UNSPECIFIED;
   }
@@ -92,9 +97,19 @@ class MasterLocksTest : public testing::Test {
   FakeExecutor timers_;
   std::shared_ptr<LockUser> user_ = std::make_shared<LockUser>();
   FakeClock time_;
+  AppendGuards guards_;
+  bool has_queued_appends_ = false;
+  std::vector<absl::AnyInvocable<void() &&>> after_delivery_;
   FakeLockClient* const master_ = new FakeLockClient;
-  MasterLocks locks_{std::unique_ptr<LockClient>(master_), *session_, time_, timers_,
-                     std::chrono::seconds(30)};
+  MasterLocks locks_{std::unique_ptr<LockClient>(master_),
+                     *session_,
+                     time_,
+                     timers_,
+                     std::chrono::seconds(30),
+                     {guards_, [this](InodeId, absl::AnyInvocable<void() &&> done) {
+                        if (!has_queued_appends_) return std::move(done)();
+                        after_delivery_.push_back(std::move(done));
+                      }}};
 };
 
 TEST_F(MasterLocksTest, Granted_IsRememberedUntilUnlocked) {
@@ -320,6 +335,35 @@ TEST_F(MasterLocksTest, GrantedToAnEndedSession_IsAskedForAgain) {
   EXPECT_FALSE(locks_.HasAny(Lock()));
   timers_.RunAll();
   EXPECT_EQ(master_->sets.size(), 1u);
+}
+
+TEST_F(MasterLocksTest, UnlockBeforeDelivery_KeepsTheLockAndItsGuard) {
+  TakeAndHave(Lock());
+  has_queued_appends_ = true;
+  locks_.Unlock(Lock(), [](const auto&) {});
+  EXPECT_TRUE(master_->sets.empty());
+  EXPECT_EQ(guards_.Find(InodeId(5)).session, session_->id());
+  ASSERT_TRUE(locks_.Reclaim(session_->id()).ok());
+  EXPECT_EQ(master_->reclaimed->locks_size(), 1);
+
+  guards_.OnInDoubt(InodeId(5));
+  DeliverAppends();
+  ASSERT_EQ(master_->sets.size(), 1u);
+  EXPECT_EQ(master_->sets.front().request.action(), SetLockRequest::UNLOCK);
+  EXPECT_TRUE(master_->sets.front().request.has_in_doubt());
+  EXPECT_FALSE(guards_.Find(InodeId(5)).session);
+}
+
+TEST_F(MasterLocksTest, LockLost_GuardAndNextLockWaitForItsAppends) {
+  TakeAndHave(Lock());
+  has_queued_appends_ = true;
+  locks_.OnGuardRefused(InodeId(5));
+  EXPECT_TRUE(user_->lost);
+  const auto next = Take(Lock(), /*wait=*/true);
+  EXPECT_TRUE(master_->sets.empty());
+  EXPECT_TRUE(guards_.Find(InodeId(5)).session);
+  DeliverAppends();
+  EXPECT_FALSE(guards_.Find(InodeId(5)).session);
 }
 
 }  // namespace

@@ -96,6 +96,53 @@ TEST_F(LocksTest, Waiter_IsAnsweredWhenItHasTheLock) {
   EXPECT_EQ(Now(waiter), SetLockResponse::GRANTED);
 }
 
+class LockFencingTest : public LocksTest {
+ protected:
+  void StartLeader(const std::vector<ClientId>& holders, InodeId first_new_inode) {
+    locks_ = std::make_unique<Locks>(
+        sessions_, holders, clock_,
+        FormerHolders::Options{first_new_inode,
+                               [this](InodeId, TailEpoch&) { return is_fenced_; }});
+  }
+  Reason Refusal(ClientId client) { return ReasonOf(locks_->CheckMayAppend(client, InodeId(7))); }
+
+  bool is_fenced_ = false;
+};
+
+TEST_F(LockFencingTest, SessionEnds_NextGrantWaitsForTheFence) {
+  StartLeader({}, InodeId(1));
+  Set(kOneClient, 1, SetLockRequest::LOCK);
+  const auto waiter = Set(kOtherClient, 1, SetLockRequest::LOCK_OR_WAIT);
+  locks_->EndClient(kOneClient);
+  EXPECT_EQ(ReasonIn(waiter), v1::NOT_READY);
+  EXPECT_TRUE(locks_->CheckMayAppend(kOneClient, InodeId(7)).ok());
+
+  EXPECT_EQ(ReasonIn(Set(kOtherClient, 1, SetLockRequest::LOCK_OR_WAIT)), v1::NOT_READY);
+  EXPECT_EQ(Refusal(kOneClient), v1::LOCK_LOST);
+  is_fenced_ = true;
+  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK_OR_WAIT)), SetLockResponse::GRANTED);
+  EXPECT_EQ(Refusal(kOneClient), v1::LOCK_LOST);
+  EXPECT_TRUE(locks_->CheckMayAppend(kOtherClient, InodeId(7)).ok());
+}
+
+TEST_F(LockFencingTest, ReclaimIsMissed_HolderMayAppendUntilTheNextRequest) {
+  StartLeader({kOneClient}, InodeId(8));
+  EXPECT_EQ(Refusal(kOneClient), v1::NOT_READY);
+  clock_.Advance(Locks::kGrace);
+  EXPECT_TRUE(locks_->CheckMayAppend(kOneClient, InodeId(7)).ok());
+  EXPECT_EQ(ReasonIn(Set(kOtherClient, 1, SetLockRequest::LOCK)), v1::NOT_READY);
+  is_fenced_ = true;
+  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::GRANTED);
+  EXPECT_EQ(Refusal(kOneClient), v1::LOCK_LOST);
+}
+
+TEST_F(LockFencingTest, AnotherClientReclaimsTheFile_FormerHolderIsRefused) {
+  StartLeader({kOneClient, kOtherClient}, InodeId(8));
+  Reclaim(kOtherClient, /*with_lock=*/true);
+  clock_.Advance(Locks::kGrace);
+  EXPECT_EQ(Refusal(kOneClient), v1::LOCK_LOST);
+}
+
 TEST_F(LocksTest, RetriedWaiter_KeepsItsPositionAndGetsOneLock) {
   Set(kOneClient, 1, SetLockRequest::LOCK);
   auto first = Set(kOtherClient, 1, SetLockRequest::LOCK_OR_WAIT);
