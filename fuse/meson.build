@@ -60,6 +60,7 @@ fuse_ops_sources = files(
   'ops/operations_names.cc',
   'ops/operations_system.cc',
   'ops/operations_xattrs.cc',
+  'ops/outage_guard.cc',
   'ops/reply.cc')
 
 # The keeper process, and the daemon's side of a restart.

@@ -3,32 +3,26 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "cli/support/format.h"
+#include "common/permissions.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
 namespace {
 
-constexpr uint32_t kStickyBit = 01000;
-
 bool IsRoot() { return geteuid() == 0; }
 
-bool IsInGroup(uint32_t gid) {
-  if (getegid() == gid) return true;
+UserCredentials ThisUser() {
   const int count = getgroups(0, nullptr);
   std::vector<gid_t> groups(static_cast<size_t>(std::max(count, 0)));
   const int got = getgroups(count, groups.data());
   groups.resize(static_cast<size_t>(std::max(got, 0)));
-  return std::find(groups.begin(), groups.end(), gid) != groups.end();
-}
-
-bool Grants(const FileStatus& status, uint32_t wanted) {
-  const int shift = status.uid == geteuid() ? 6 : IsInGroup(status.gid) ? 3 : 0;
-  return (status.mode >> shift & wanted) == wanted;
+  return {geteuid(), getegid(), std::move(groups)};
 }
 
 absl::Status Denied(std::string_view path) {
@@ -36,10 +30,8 @@ absl::Status Denied(std::string_view path) {
 }
 
 absl::Status MayChange(const FileStatus& directory, const ParentEntry& entry) {
-  constexpr auto kWanted =
-      static_cast<uint32_t>(Access::kWrite) | static_cast<uint32_t>(Access::kSearch);
-  return Grants(directory, kWanted) ? absl::OkStatus()
-                                    : Denied(Join(entry.parent_path, entry.name));
+  if (MayAccess(ThisUser(), directory, kMayWrite | kMaySearch)) return absl::OkStatus();
+  return Denied(Join(entry.parent_path, entry.name));
 }
 
 // Returns true if any master has a loopback address. One is enough, because all masters belong to
@@ -54,7 +46,7 @@ bool HasLoopback(std::string_view masters) {
 }  // namespace
 
 absl::Status MayOpen(const FileStatus& status, Access wanted, std::string_view path) {
-  if (IsRoot() || Grants(status, static_cast<uint32_t>(wanted))) return absl::OkStatus();
+  if (MayAccess(ThisUser(), status, static_cast<uint32_t>(wanted))) return absl::OkStatus();
   return Denied(path);
 }
 
@@ -68,9 +60,9 @@ absl::Status MayRemove(Client& client, const ParentEntry& entry) {
   if (IsRoot()) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus directory, client.Stat(entry.parent));
   APPENDFS_RETURN_IF_ERROR(MayChange(directory, entry));
-  if ((directory.mode & kStickyBit) == 0 || directory.uid == geteuid()) return absl::OkStatus();
+  if ((directory.mode & kSticky) == 0) return absl::OkStatus();
   const absl::StatusOr<FileStatus> status = client.Lookup(entry.parent, entry.name);
-  if (!status.ok() || status->uid == geteuid()) return absl::OkStatus();
+  if (!status.ok() || !IsProtectedBySticky(ThisUser(), directory, *status)) return absl::OkStatus();
   return MakeError(v1::NOT_PERMITTED,
                    StrCat(PrintableName(Join(entry.parent_path, entry.name)),
                           ": belongs to another user, and its directory is sticky"));
@@ -78,7 +70,7 @@ absl::Status MayRemove(Client& client, const ParentEntry& entry) {
 
 Owner OwnerOfCopy(uint32_t uid, uint32_t gid) {
   if (IsRoot()) return {uid, gid};
-  return {geteuid(), IsInGroup(gid) ? gid : getegid()};
+  return {geteuid(), ThisUser().IsInGroup(gid) ? gid : getegid()};
 }
 
 absl::Status MayOperate(const Context& context) {

@@ -25,7 +25,8 @@ constexpr Duration kOpenTailTimeout = std::chrono::seconds(4);
 constexpr Duration kTailCheckTimeout = std::chrono::seconds(2);
 // With a spool, wait only this long for the cluster to free queue memory, and then spill.
 constexpr Duration kWaitForCluster = std::chrono::milliseconds(50);
-// How often a writer checks whether a full spool has space again.
+// How often a writer checks whether the spool has space again: at first, and at the least.
+constexpr Duration kFirstSpoolPoll = std::chrono::milliseconds(2);
 constexpr Duration kSpoolPollInterval = std::chrono::milliseconds(100);
 
 ClientId AppendsAs(const Appender::Shared& shared) {
@@ -52,7 +53,7 @@ class QueueSpaceWaiter {
 
   // Waits for space in the spool, which must exist. Also returns when `direct` becomes true, which
   // means that the file's records bypass the spool.
-  bool AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct,
+  bool AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct, bool is_provisional,
                   const std::shared_ptr<const void>& mutex_owner) const;
   bool AwaitQueue() const;
   // Waits for space in the queue and reserves it. Always succeeds if IsAlreadyAcked.
@@ -78,11 +79,14 @@ absl::Status QueueSpaceWaiter::Failure() {
 }
 
 bool QueueSpaceWaiter::AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct,
+                                  bool is_provisional,
                                   const std::shared_ptr<const void>& mutex_owner) const {
   absl::MutexLock lock(&mutex);
-  while (!direct.Eval() && !shared_.spool->HasSpace(bytes_)) {
+  for (Duration pause = kFirstSpoolPoll;
+       !direct.Eval() && !shared_.spool->HasSpace(bytes_, is_provisional);
+       pause = std::min(2 * pause, kSpoolPollInterval)) {
     if (!InterruptionStatus().ok() || shared_.clock.Monotonic() >= deadline_) return false;
-    AwaitUnlessInterrupted(mutex, direct, kSpoolPollInterval, mutex_owner);
+    AwaitUnlessInterrupted(mutex, direct, pause, mutex_owner);
   }
   return true;
 }
@@ -168,12 +172,16 @@ bool Appender::AwaitSpool(const QueueSpaceWaiter& wait) {
   auto direct = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     return !core_.spill_policy().spooling();
   };
-  return wait.AwaitSpool(mutex_, absl::Condition(&direct), shared_from_this());
+  return wait.AwaitSpool(mutex_, absl::Condition(&direct), IsProvisional(inode_),
+                         shared_from_this());
 }
 
 bool Appender::ReserveSpace(uint64_t bytes) {
   const QueueSpaceWaiter wait(shared_, bytes);
-  return (QueueSpaceWaiter::IsAlreadyAcked() || AwaitSpool(wait)) && wait.TakeFromQueue();
+  // The writer of a provisional inode has called AwaitRoom. Waiting here would hold up the move
+  // that frees the space.
+  const bool has_waited = QueueSpaceWaiter::IsAlreadyAcked() || IsProvisional(inode_);
+  return (has_waited || AwaitSpool(wait)) && wait.TakeFromQueue();
 }
 
 void Appender::Interrupt(uint64_t record, const absl::Status& why) {

@@ -108,6 +108,11 @@ void KnownNames::OnSymlinkRead(InodeId inode, const std::string& target) {
   if (used != nullptr && std::exchange(used->node.symlink_target, target) != target) ++version_;
 }
 
+void KnownNames::RaiseSize(InodeId inode, uint64_t size) {
+  for (KnownName* const entry : {seen_.Find(inode), used_.Find(inode)})
+    if (entry != nullptr) entry->node.size = std::max(entry->node.size, size);
+}
+
 // Ancestors are inserted last, so that a directory is never evicted before its entries.
 void KnownNames::MarkUsed(InodeId inode) {
   for (size_t depth = 0; depth < kMaxKnownDepth; ++depth) {
@@ -141,7 +146,7 @@ std::optional<OfflinePath> KnownNames::PathOf(InodeId inode) const {
   while (inode != root_.inode) {
     const KnownName* const entry = FindEntry(inode);
     if (entry == nullptr || path.steps.size() == kMaxKnownDepth) return std::nullopt;
-    path.steps.push_back({entry->name, entry->node.mode, entry->node.uid, entry->node.gid});
+    path.steps.push_back({entry->name, entry->node.mode, entry->node.uid, entry->node.gid, inode});
     inode = entry->parent;
   }
   std::ranges::reverse(path.steps);

@@ -65,10 +65,12 @@ class KnownNames {
   void OnRenamed(InodeId parent, std::string_view name, InodeId new_parent,
                  std::string_view new_name, bool exchange);
   void OnSymlinkRead(InodeId inode, const std::string& target);
+  void RaiseSize(InodeId inode, uint64_t size);
   void MarkUsed(InodeId inode);
 
   const KnownNode* Find(InodeId inode) const;
   const KnownNode* Find(InodeId parent, std::string_view name) const;
+  bool IsUsed(InodeId inode) const { return used_.Find(inode) != nullptr; }
   // Returns nullopt if the inode or one of its ancestors is unknown.
   std::optional<OfflinePath> PathOf(InodeId inode) const;
 

@@ -3,23 +3,27 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
-#include <vector>
 
 #include "client/appendfs.h"
+#include "client/offline/offline_types.h"
+#include "common/clock.h"
 
 namespace appendfs {
 
 // The calls that succeed while the cluster is unreachable, on a client from ConnectOffline. They
 // are separate from Client's because only the caller knows that a file is opened just for
 // appending, and for which user. The caller checks permissions against Lookup and Stat, as the
-// kernel does. Thread-safe.
+// kernel does, and checks them again with FindReal if those may have guessed. Thread-safe.
 class OfflineAccess {
  public:
   struct Caller {
-    uint32_t uid = 0, gid = 0;
-    // Returns the supplementary groups. Called only during an outage, because it can be slow.
-    std::function<std::vector<uint32_t>()> groups;
+    uint32_t uid = 0;
+    // Called only during an outage, because it can be slow.
+    std::function<UserCredentials()> credentials;
+    // Repeats a permission check for a node, before the call goes to the cluster.
+    std::function<absl::Status(InodeId node, uint32_t wanted)> recheck;
   };
 
   virtual ~OfflineAccess() = default;
@@ -31,6 +35,28 @@ class OfflineAccess {
   // path when the cluster is back. Its callbacks then do not report true offsets.
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId inode, const Caller& caller,
                                                                bool already_registered) = 0;
+  // Applies a chmod or chown to a file or directory that was made during the current outage, and
+  // thereby only to how it will be created. Returns nullopt for all other changes.
+  virtual std::optional<absl::StatusOr<FileStatus>> ChangePending(
+      InodeId node, const AttributeChange& change) = 0;
+
+  // Returns for how long the master has not responded, or zero.
+  virtual Duration OutageAge() const = 0;
+  // Returns true if a call that is starting now may have been checked against a guess.
+  virtual bool MayHaveGuessed() = 0;
+  // Return the type, mode and owner that a node or a name has in the cluster. They wait for the
+  // cluster, and until the path is resolved.
+  virtual absl::StatusOr<KnownNode> FindReal(InodeId node) = 0;
+  virtual absl::StatusOr<KnownNode> FindReal(InodeId parent, std::string_view name) = 0;
+  // Returns the node's real inode if it has one by now, and otherwise the node.
+  virtual InodeId RealInodeOr(InodeId node) = 0;
+  // If a descriptor of this node appends to another file since an outage, returns a number that
+  // stands for that file in all calls. Otherwise returns an unset inode.
+  virtual InodeId RedirectOf(InodeId node) = 0;
+  // Records a size that a program has seen. No later guess is smaller.
+  virtual void OnSizeReported(InodeId node, uint64_t size) = 0;
+  // Called when the kernel has forgotten a provisional node, which stays valid until then.
+  virtual void OnForgotten(InodeId node) = 0;
 
   // Returns a number from which Reopen gets an equivalent file in the next daemon of a keeper. For
   // a file that was opened with the cluster, this is its inode number.

@@ -1,9 +1,12 @@
 #include "client/offline/offline_client.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "client/meta/space_usage.h"
+#include "common/escape.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -17,11 +20,15 @@ constexpr Duration kStatBackoff = std::chrono::seconds(5);
 
 OfflineClient::OfflineClient(StartedClient started, std::unique_ptr<OfflineNamespace> local)
     : cluster_(std::move(started.client)),
+      components_(*started.components),
       clock_(started.components->clock()),
       local_(std::move(local)),
-      outage_(std::min<Duration>(kOutageAfter, cluster_->options().timeout), !started.connected),
+      outage_(clock_, std::min<Duration>(kOutageAfter, cluster_->options().timeout),
+              !started.connected),
       locks_(cluster_->locks(), *local_),
-      reconciler_(std::make_unique<Reconciler>(*cluster_, *started.components, *local_, outage_)) {}
+      reconciler_(std::make_unique<Reconciler>(*cluster_, *started.components, *local_, outage_)) {
+  if (local_->journal().is_successor()) outage_.OnGuess();
+}
 
 OfflineClient::~OfflineClient() {
   reconciler_.reset();
@@ -29,6 +36,45 @@ OfflineClient::~OfflineClient() {
     file->appender().Flush([] {});  // hands the queued records to the spool immediately
     file->appender().Fail(MakeError(v1::SHUTTING_DOWN, "the client was closed"));
   }
+}
+
+void OfflineClient::SetLeaseholder(Leaseholder* leaseholder) {
+  cluster_->SetLeaseholder(nullptr);
+  local_->aliases().ForwardTo(leaseholder);
+  if (leaseholder != nullptr) cluster_->SetLeaseholder(&local_->aliases());
+}
+
+Duration OfflineClient::LeaseOfStatus(uint64_t ticket, InodeId node) const {
+  // The kernel has one set of attributes for the two files behind a redirected node.
+  if (local_->RedirectOf(node)) return Duration::zero();
+  return cluster_->LeaseOfStatus(ticket, local_->aliases().InodeOf(node));
+}
+
+Duration OfflineClient::LeaseOfName(uint64_t ticket, InodeId parent, std::string_view name,
+                                    InodeId node) const {
+  const DirectoryAliases& aliases = local_->aliases();
+  return cluster_->LeaseOfName(ticket, aliases.InodeOf(parent), name, aliases.InodeOf(node));
+}
+
+absl::StatusOr<InodeId> OfflineClient::AwaitNode(InodeId node) {
+  APPENDFS_RETURN_IF_ERROR(outage_.AwaitOnline(options().timeout));
+  return local_->AwaitRealInode(node);
+}
+
+absl::StatusOr<InodeId> OfflineClient::AwaitName(InodeId parent, std::string_view name) {
+  APPENDFS_RETURN_IF_ERROR(outage_.AwaitOnline(options().timeout));
+  return local_->AwaitName(parent, name);
+}
+
+absl::StatusOr<KnownNode> OfflineClient::FindReal(InodeId node) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, AwaitNode(node));
+  return FetchPermissions(components_, inode);
+}
+
+absl::StatusOr<KnownNode> OfflineClient::FindReal(InodeId parent, std::string_view name) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, AwaitName(parent, name));
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, cluster_->Lookup(directory, name));
+  return ToKnownNode(status);
 }
 
 absl::StatusOr<FileStatus> OfflineClient::Resolve(std::string_view path) {
@@ -45,6 +91,7 @@ absl::StatusOr<FileStatus> OfflineClient::LookupInCluster(InodeId parent, std::s
   APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->RealInode(parent));
   absl::StatusOr<FileStatus> status = cluster_->LookupToOpen(directory, name, opens);
   local_->OnLookup(directory, name, status);
+  if (status.ok()) status->inode = local_->aliases().NodeOf(status->inode);
   return status;
 }
 
@@ -64,6 +111,9 @@ absl::StatusOr<FileStatus> OfflineClient::StatInCluster(InodeId node) {
   APPENDFS_ASSIGN_OR_RETURN(FileStatus status, cluster_->Stat(inode));
   local_->UpdateNames([&](KnownNames& names) { names.OnAttributes(ToKnownNode(status)); });
   status.inode = node;
+  // A new file has shown the size of its spooled records, which the cluster may not have yet.
+  if (const std::shared_ptr<File> writer = node == inode ? nullptr : local_->WriterOf(node))
+    status.doubtful_size |= writer->spooled_bytes() > 0;
   return status;
 }
 
@@ -83,11 +133,18 @@ std::optional<absl::StatusOr<FileStatus>> OfflineClient::TryStatFile(InodeId nod
 
 absl::StatusOr<FileStatus> OfflineClient::Stat(InodeId node) {
   if (const std::optional<FileStatus> pending = local_->StatPending(node)) return *pending;
+  // The file may be open under another node, whose queue the caller does not know.
+  if (const std::shared_ptr<File> writer = local_->WriterOf(node);
+      writer != nullptr && writer->queued_bytes() > 0)
+    APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*writer));
   const std::optional<FileStatus> known = local_->StatKnown(node);
   if (!known) return StatInCluster(node);
-  return (known->type == v1::REGULAR ? TryStatFile(node)
-                                     : outage_.TryMaster([&] { return StatInCluster(node); }))
-      .value_or(*known);
+  if (auto status = known->type == v1::REGULAR ? TryStatFile(node) : outage_.TryMaster([&] {
+        return StatInCluster(node);
+      }))
+    return *std::move(status);
+  outage_.OnGuess();
+  return *known;
 }
 
 absl::StatusOr<std::string> OfflineClient::ReadLinkInCluster(InodeId node) {
@@ -115,17 +172,21 @@ absl::StatusOr<Client::Made> OfflineClient::MakeInCluster(InodeId parent, std::s
 
 absl::StatusOr<Client::Made> OfflineClient::MakeNode(InodeId parent, std::string_view name,
                                                      const NodeSpec& spec) {
-  APPENDFS_RETURN_IF_ERROR(local_->AwaitName(parent, name).status());
+  APPENDFS_RETURN_IF_ERROR(AwaitName(parent, name).status());
   return MakeInCluster(parent, name, spec);
 }
 
 absl::StatusOr<Client::Made> OfflineClient::MakeNodeAs(InodeId parent, std::string_view name,
                                                        const NodeSpec& spec, const Caller& caller) {
   if (std::optional<Made> repeated = local_->FindMade()) return *repeated;
-  if (!local_->HasPath(parent)) return MakeInCluster(parent, name, spec);
+  const auto make = [&]() -> absl::StatusOr<Made> {
+    APPENDFS_RETURN_IF_ERROR(local_->RealInode(parent).status());
+    APPENDFS_RETURN_IF_ERROR(caller.recheck(parent, kMayWrite | kMaySearch));
+    return MakeInCluster(parent, name, spec);
+  };
+  if (!local_->HasPath(parent)) return make();
   if (!local_->LookupPending(parent, name))
-    if (auto made = outage_.TryMaster([&] { return MakeInCluster(parent, name, spec); }))
-      return *std::move(made);
+    if (auto made = outage_.TryMaster(make)) return *std::move(made);
   return local_->MakePending(parent, name, spec, caller);
 }
 
@@ -143,8 +204,19 @@ absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToAppendAs(InodeId node
                                                                     bool already_registered) {
   APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file,
                             local_->OpenLocally(node, caller, outage_.is_offline()));
+  // The kernel may have checked the invented owner of a new file, which has turned out to exist.
+  const auto recheck = [&]() -> absl::StatusOr<bool> {
+    if (IsProvisional(node) && !already_registered)
+      APPENDFS_RETURN_IF_ERROR(caller.recheck(node, kMayWrite));
+    return true;
+  };
+  if (file != nullptr && IsProvisional(node) && !IsProvisional(NumberOf(*file)))
+    APPENDFS_RETURN_IF_ERROR(outage_.TryMaster(recheck).value_or(true).status());
   if (file != nullptr) return file;
-  const auto open = [&] { return OpenInCluster(node, already_registered); };
+  const auto open = [&]() -> absl::StatusOr<std::shared_ptr<File>> {
+    APPENDFS_RETURN_IF_ERROR(recheck().status());
+    return OpenInCluster(node, already_registered);
+  };
   if (!local_->HasPath(node)) return open();
   if (auto opened = outage_.TryMaster(open)) return *std::move(opened);
   APPENDFS_ASSIGN_OR_RETURN(file, local_->OpenLocally(node, caller, /*is_offline=*/true));
@@ -178,9 +250,7 @@ absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToRead(InodeId node) {
 
 absl::StatusOr<FileStatus> OfflineClient::SetAttributes(InodeId node,
                                                         const AttributeChange& change) {
-  if (outage_.is_offline())
-    if (auto changed = local_->ChangePending(node, change)) return *std::move(changed);
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, AwaitNode(node));
   APPENDFS_ASSIGN_OR_RETURN(FileStatus status, cluster_->SetAttributes(inode, change));
   local_->UpdateNames([&](KnownNames& names) { names.OnAttributes(ToKnownNode(status)); });
   status.inode = node;
@@ -189,30 +259,50 @@ absl::StatusOr<FileStatus> OfflineClient::SetAttributes(InodeId node,
 
 absl::StatusOr<FileStatus> OfflineClient::Link(InodeId node, InodeId parent,
                                                std::string_view name) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->AwaitName(parent, name));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, AwaitNode(node));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, AwaitName(parent, name));
   return cluster_->Link(inode, directory, name);
 }
 
-absl::Status OfflineClient::Unlink(InodeId parent, std::string_view name) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->AwaitName(parent, name));
-  APPENDFS_RETURN_IF_ERROR(cluster_->Unlink(directory, name));
+void OfflineClient::OnRemoved(InodeId directory, std::string_view name) {
   local_->UpdateNames([&](KnownNames& names) { names.OnMissing(directory, name); });
+  local_->ForgetMissing(directory, name);
+}
+
+absl::Status OfflineClient::Unlink(InodeId parent, std::string_view name) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, AwaitName(parent, name));
+  // A rotation that the end of the outage has interrupted removes the name in order to reuse it.
+  if (MayHaveGuessed() && local_->WasReportedMissing(directory, name)) {
+    LOG(WARNING) << "not removing " << EscapeControls(name) << " in inode=" << directory
+                 << ", which this host has just reported as missing; try again in a minute";
+    return MakeError(v1::INPUT_OUTPUT, StrCat("'", name, "' was reported as missing"));
+  }
+  APPENDFS_RETURN_IF_ERROR(cluster_->Unlink(directory, name));
+  OnRemoved(directory, name);
   return absl::OkStatus();
 }
 
 absl::Status OfflineClient::RemoveDirectory(InodeId parent, std::string_view name) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, local_->AwaitName(parent, name));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, AwaitName(parent, name));
   APPENDFS_RETURN_IF_ERROR(cluster_->RemoveDirectory(directory, name));
-  local_->UpdateNames([&](KnownNames& names) { names.OnMissing(directory, name); });
+  OnRemoved(directory, name);
   return absl::OkStatus();
 }
 
 absl::Status OfflineClient::Rename(InodeId parent, std::string_view name, InodeId new_parent,
                                    std::string_view new_name, RenameFlags flags) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId from, local_->AwaitName(parent, name));
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId to, local_->AwaitName(new_parent, new_name));
-  APPENDFS_RETURN_IF_ERROR(cluster_->Rename(from, name, to, new_name, flags));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId from, AwaitName(parent, name));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId to, AwaitName(new_parent, new_name));
+  const bool is_protected =
+      !flags.exchange && !flags.no_replace && local_->WasReportedMissing(to, new_name);
+  flags.no_replace |= is_protected;
+  const absl::Status renamed = cluster_->Rename(from, name, to, new_name, flags);
+  const bool is_refused = is_protected && HasReason(renamed, v1::ENTRY_EXISTS);
+  LOG_IF(WARNING, is_refused) << "not replacing " << EscapeControls(new_name) << " in inode=" << to
+                              << ", which this host has reported as missing during an outage";
+  if (renamed.ok() || is_refused) local_->ForgetMissing(to, new_name);
+  APPENDFS_RETURN_IF_ERROR(renamed);
+  if (!flags.exchange) local_->ForgetMissing(from, name);
   local_->UpdateNames(
       [&](KnownNames& names) { names.OnRenamed(from, name, to, new_name, flags.exchange); });
   return absl::OkStatus();
@@ -228,6 +318,13 @@ absl::StatusOr<DirectoryPage> OfflineClient::ReadDirectory(InodeId node, std::st
     for (const DirectoryEntry& entry : page.entries)
       if (entry.status) names.OnSeen({inode, entry.name, ToKnownNode(*entry.status)});
   });
+  const DirectoryAliases& aliases = local_->aliases();
+  page.parent = aliases.NodeOf(page.parent);
+  for (DirectoryEntry& entry : page.entries) {
+    if (entry.type != v1::DIRECTORY) continue;
+    entry.inode = aliases.NodeOf(entry.inode);
+    if (entry.status) entry.status->inode = entry.inode;
+  }
   return page;
 }
 
@@ -254,12 +351,12 @@ absl::StatusOr<std::vector<std::string>> OfflineClient::ListXattrs(InodeId node)
 
 absl::Status OfflineClient::SetXattr(InodeId node, std::string_view name, std::string_view value,
                                      XattrFlags flags) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, AwaitNode(node));
   return cluster_->SetXattr(inode, name, value, flags);
 }
 
 absl::Status OfflineClient::RemoveXattr(InodeId node, std::string_view name) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_->AwaitRealInode(node));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, AwaitNode(node));
   return cluster_->RemoveXattr(inode, name);
 }
 

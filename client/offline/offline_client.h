@@ -59,7 +59,7 @@ class OfflineLocks final : public FileLocks {
 // The client of a mount with the option `offline` (docs/design/offline.md). It forwards to a
 // regular client and remembers the responses. While the cluster is unreachable, it answers Lookup,
 // Stat, ReadLink and the calls of OfflineAccess locally. All other calls need the cluster, and
-// first wait for the pending paths that they concern. Thread-safe.
+// first wait for it and for the pending paths that they concern. Thread-safe.
 class OfflineClient final : public Client, public OfflineAccess {
  public:
   OfflineClient(StartedClient started, std::unique_ptr<OfflineNamespace> local);
@@ -69,6 +69,18 @@ class OfflineClient final : public Client, public OfflineAccess {
                                   const Caller& caller) override;
   absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId node, const Caller& caller,
                                                        bool already_registered) override;
+  std::optional<absl::StatusOr<FileStatus>> ChangePending(InodeId node,
+                                                          const AttributeChange& change) override {
+    return outage_.is_offline() ? local_->ChangePending(node, change) : std::nullopt;
+  }
+  Duration OutageAge() const override { return outage_.OutageAge(); }
+  bool MayHaveGuessed() override { return local_->has_pending() || outage_.HasGuessedLately(); }
+  absl::StatusOr<KnownNode> FindReal(InodeId node) override;
+  absl::StatusOr<KnownNode> FindReal(InodeId parent, std::string_view name) override;
+  InodeId RealInodeOr(InodeId node) override { return local_->RealInode(node).value_or(node); }
+  InodeId RedirectOf(InodeId node) override { return local_->RedirectOf(node); }
+  void OnSizeReported(InodeId node, uint64_t size) override { local_->OnSizeReported(node, size); }
+  void OnForgotten(InodeId node) override { local_->OnForgotten(node); }
   InodeId NumberOf(const File& file) const override;
   absl::StatusOr<std::shared_ptr<File>> Reopen(InodeId number, InodeId node,
                                                bool is_writable) override;
@@ -91,16 +103,12 @@ class OfflineClient final : public Client, public OfflineAccess {
   std::optional<FileStatus> AllButSize(InodeId node) const override {
     return cluster_->AllButSize(node);
   }
-  void SetLeaseholder(Leaseholder* leaseholder) override { cluster_->SetLeaseholder(leaseholder); }
+  void SetLeaseholder(Leaseholder* leaseholder) override;
   bool GivesLeases() const override { return cluster_->GivesLeases(); }
   uint64_t DrawTicket() const override { return cluster_->DrawTicket(); }
-  Duration LeaseOfStatus(uint64_t ticket, InodeId node) const override {
-    return cluster_->LeaseOfStatus(ticket, node);
-  }
+  Duration LeaseOfStatus(uint64_t ticket, InodeId node) const override;
   Duration LeaseOfName(uint64_t ticket, InodeId parent, std::string_view name,
-                       InodeId node) const override {
-    return cluster_->LeaseOfName(ticket, parent, name, node);
-  }
+                       InodeId node) const override;
   absl::StatusOr<FileStatus> SetAttributes(InodeId node, const AttributeChange& change) override;
   absl::StatusOr<Made> MakeNode(InodeId parent, std::string_view name,
                                 const NodeSpec& spec) override;
@@ -128,6 +136,12 @@ class OfflineClient final : public Client, public OfflineAccess {
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
 
  private:
+  // Wait until a change of the node or the name can be sent, and return the real inode of the node
+  // or the parent. A change that is sent during an outage would end in doubt.
+  absl::StatusOr<InodeId> AwaitNode(InodeId node);
+  absl::StatusOr<InodeId> AwaitName(InodeId parent, std::string_view name);
+  void OnRemoved(InodeId directory, std::string_view name);
+
   // These send the request to the cluster with real inodes, and remember the response.
   absl::StatusOr<FileStatus> LookupInCluster(InodeId parent, std::string_view name,
                                              absl::FunctionRef<bool()> opens);
@@ -139,6 +153,7 @@ class OfflineClient final : public Client, public OfflineAccess {
   std::optional<absl::StatusOr<FileStatus>> TryStatFile(InodeId node);
 
   const std::unique_ptr<Client> cluster_;
+  ClientComponents& components_;  // of `cluster_`
   const Clock& clock_;
   const std::unique_ptr<OfflineNamespace> local_;
   OutageDetector outage_;

@@ -18,10 +18,15 @@
 //
 //             NODE: INODE TYPE MODE UID GID SIZE MTIME_NS =SYMLINK_TARGET
 //
-//   pending   appendfs pending 1
-//             NUMBER ID NODE RESOLVED TYPE CREATED_NS UID GID N GROUP... =BASE N STEP...
+//   pending   appendfs pending 2
+//             NUMBER ID NODE RESOLVED TYPE CREATED_NS UID GID CAPS N GROUP... =BASE N STEP...
 //
-//             STEP: =NAME MODE UID GID
+//             STEP: =NAME MODE UID GID INODE
+//
+// Updates are appended to `pending`, each with an "end" line of its own. A line in an update
+// replaces the entry with its number, and the line "NUMBER 0 0" removes it. Only the last update
+// may be incomplete. Format 1 has no updates, CAPS or INODE. It is still written for a file without
+// entries, so that release 0.2.0 can open a spool that has drained.
 namespace appendfs::offline_format {
 
 inline constexpr std::string_view kNamesFile = "names", kPendingFile = "pending";
@@ -37,6 +42,8 @@ struct Names {
 std::string Encode(const Names& names);
 absl::StatusOr<Names> DecodeNames(std::string_view text);
 std::string Encode(const std::vector<PendingPath>& entries);
+// An entry without a `node` stands for its removal.
+std::string EncodeUpdate(const std::vector<PendingPath>& changed);
 absl::StatusOr<std::vector<PendingPath>> DecodePending(std::string_view text);
 
 }  // namespace appendfs::offline_format

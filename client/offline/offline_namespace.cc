@@ -10,6 +10,8 @@
 namespace appendfs {
 namespace {
 
+constexpr uint64_t kMinPendingRewriteBytes = 64 << 10;
+
 FileStatus ToDoubtfulStatus(const KnownNode& node) {
   return {.inode = node.inode,
           .type = node.type,
@@ -22,10 +24,6 @@ FileStatus ToDoubtfulStatus(const KnownNode& node) {
           .mtime_ns = node.mtime_ns,
           .ctime_ns = node.mtime_ns,
           .doubtful_size = true};
-}
-
-absl::Status UnknownName(std::string_view name) {
-  return MakeError(v1::NO_ENTRY, StrCat("'", name, "' is not known on this host"));
 }
 
 absl::Status UnknownPath(InodeId node) {
@@ -45,6 +43,16 @@ KnownNode ToKnownNode(const FileStatus& status) {
           status.gid,   status.size, status.mtime_ns, ""};
 }
 
+absl::StatusOr<KnownNode> FetchPermissions(ClientComponents& components, InodeId inode) {
+  const MetaCache* const cache = components.CacheIfValid();
+  std::optional<v1::Entry> entry = cache == nullptr ? std::nullopt : cache->FindEntry(inode);
+  if (!entry) {
+    APPENDFS_ASSIGN_OR_RETURN(entry, components.GetEntry(inode, components.Deadline()));
+  }
+  const v1::Attributes& real = entry->attributes();
+  return KnownNode{inode, real.type(), real.mode(), real.uid(), real.gid()};
+}
+
 OfflineNamespace::OfflineNamespace(ClientComponents& components,
                                    std::unique_ptr<SpoolSideFiles> disk,
                                    offline_format::Names names, std::vector<PendingPath> pending,
@@ -57,6 +65,17 @@ OfflineNamespace::OfflineNamespace(ClientComponents& components,
   {
     absl::MutexLock lock(&mutex_);
     for (KnownName& entry : names.used) names_.Restore(std::move(entry));
+    journal_.VisitSizes([this](InodeId inode, uint64_t size) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+      names_.RaiseSize(inode, size);
+      return names_.IsUsed(inode);
+    });
+    // The kernel does not tell a new daemon which nodes it knows.
+    for (const auto& [number, entry] : pending_.entries())
+      if (journal_.is_successor() && IsProvisional(entry.node)) in_kernel_.insert(entry.node);
+    for (const InodeId number : journal_.OpenNumbers()) to_reopen_.insert(number);
+    journal_.ErasePaths([this](InodeId number) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+      return pending_.Find(number) == nullptr && !to_reopen_.contains(number);
+    });
     ApplyOutcomes();
     for (const InodeId number : pending_.PendingNumbers()) AddFile(*pending_.Find(number));
   }
@@ -97,7 +116,7 @@ std::optional<Client::Made> OfflineNamespace::FindMade() {
   const PendingPath* const entry = number ? pending_.Find(*number) : nullptr;
   if (entry == nullptr) return std::nullopt;
   Client::Made made;
-  made.status = StatusOf(*entry);
+  made.status = StatusForKernel(*entry);
   made.created = true;
   return made;
 }
@@ -105,7 +124,11 @@ std::optional<Client::Made> OfflineNamespace::FindMade() {
 absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::Reopen(
     InodeId number, InodeId node,
     absl::FunctionRef<absl::StatusOr<std::shared_ptr<File>>(InodeId)> open) {
-  if (std::shared_ptr<File> pending = FileOf(number)) return pending;
+  if (std::shared_ptr<File> pending = FileOf(number)) {
+    absl::MutexLock lock(&mutex_);
+    to_reopen_.erase(number);
+    return pending;
+  }
   auto file = std::make_shared<OfflineFile>(
       node, components_.ProvisionalAppender(number, components_.spooled_appenders().PathOf(number)),
       components_.max_record_bytes());
@@ -118,6 +141,7 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::Reopen(
   file->SetTarget(target);
   OnOpenedToWrite(target);
   absl::MutexLock lock(&mutex_);
+  to_reopen_.erase(number);
   // All handles share one object, whose lifetime keeps the entry from being trimmed.
   if (std::shared_ptr<File> shared = writers_[number].lock()) return shared;
   writers_[number] = file;
@@ -132,8 +156,12 @@ void OfflineNamespace::UpdateNames(absl::FunctionRef<void(KnownNames&)> change) 
 void OfflineNamespace::OnLookup(InodeId parent, std::string_view name,
                                 const absl::StatusOr<FileStatus>& status) {
   absl::MutexLock lock(&mutex_);
-  if (HasReason(status.status(), v1::NO_ENTRY)) names_.OnMissing(parent, name);
+  if (HasReason(status.status(), v1::NO_ENTRY)) {
+    names_.OnMissing(parent, name);
+    missing_.Erase({parent, std::string(name)});
+  }
   if (!status.ok()) return;
+  missing_.OnExists({parent, std::string(name)});
   names_.OnSeen({parent, std::string(name), ToKnownNode(*status)});
   replaced_.Erase(status->inode);
 }
@@ -145,6 +173,64 @@ void OfflineNamespace::OnOpenedToWrite(const std::shared_ptr<File>& file) {
   if (writers_.size() < prune_at_) return;
   absl::erase_if(writers_, [](const auto& one) { return one.second.expired(); });
   prune_at_ = 2 * writers_.size() + 100;
+}
+
+std::shared_ptr<File> OfflineNamespace::WriterOf(InodeId node) {
+  absl::MutexLock lock(&mutex_);
+  return FindWriter(node);
+}
+
+void OfflineNamespace::OnSizeReported(InodeId node, uint64_t size) {
+  absl::MutexLock lock(&mutex_);
+  const InodeId inode = pending_.RealInode(node).value_or(node);
+  names_.RaiseSize(inode, size);
+  if (names_.IsUsed(inode)) journal_.SaveSize(inode, names_.Find(inode)->size);
+}
+
+void OfflineNamespace::OnForgotten(InodeId node) {
+  absl::MutexLock lock(&mutex_);
+  in_kernel_.erase(node);
+  aliases_.Erase(node);
+}
+
+bool OfflineNamespace::IsOpen(InodeId number) const {
+  const auto found = writers_.find(number);
+  return to_reopen_.contains(number) || (found != writers_.end() && !found->second.expired());
+}
+
+InodeId OfflineNamespace::RedirectOf(InodeId node) {
+  absl::MutexLock lock(&mutex_);
+  for (auto at = redirects_.lower_bound({node, InodeId()});
+       at != redirects_.end() && at->first == node; ++at)
+    if (IsOpen(at->second)) return at->second;
+  return InodeId();
+}
+
+absl::Status OfflineNamespace::GuessMissing(InodeId parent, std::string_view name) {
+  if (missing_.Add({pending_.RealInode(parent).value_or(parent), std::string(name)}))
+    return MakeError(v1::NO_ENTRY, StrCat("'", name, "' is not known on this host"));
+  return MakeError(v1::UNREACHABLE, StrCat("the master is not responding, and ",
+                                           MissingNames::kMaxNames, " names were already guessed"));
+}
+
+bool OfflineNamespace::WasReportedMissing(InodeId directory, std::string_view name) {
+  absl::MutexLock lock(&mutex_);
+  return missing_.Contains({directory, std::string(name)});
+}
+
+void OfflineNamespace::ForgetMissing(InodeId directory, std::string_view name) {
+  absl::MutexLock lock(&mutex_);
+  missing_.Erase({directory, std::string(name)});
+}
+
+std::optional<MissingNames::Name> OfflineNamespace::NextUnverifiedName() {
+  absl::MutexLock lock(&mutex_);
+  return missing_.NextUnverified();
+}
+
+bool OfflineNamespace::has_pending() {
+  absl::MutexLock lock(&mutex_);
+  return pending_.has_pending();
 }
 
 std::optional<OfflinePath> OfflineNamespace::PathOf(InodeId node) const {
@@ -172,14 +258,19 @@ FileStatus OfflineNamespace::StatusOf(const PendingPath& entry) const {
   return ToDoubtfulStatus(node);
 }
 
+FileStatus OfflineNamespace::StatusForKernel(const PendingPath& entry) {
+  if (IsProvisional(entry.node)) in_kernel_.insert(entry.node);
+  return StatusOf(entry);
+}
+
 std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::LookupPending(InodeId parent,
                                                                           std::string_view name) {
   absl::MutexLock lock(&mutex_);
   if (!pending_.has_pending()) return std::nullopt;
   const std::optional<OfflinePath> path = PathOf(parent, name);
   if (const PendingPath* const entry = path ? pending_.PendingAt(path->ToString()) : nullptr)
-    return StatusOf(*entry);
-  if (pending_.PendingFor(parent) != nullptr) return UnknownName(name);
+    return StatusForKernel(*entry);
+  if (pending_.PendingFor(parent) != nullptr) return GuessMissing(parent, name);
   return std::nullopt;
 }
 
@@ -192,8 +283,10 @@ std::optional<FileStatus> OfflineNamespace::StatPending(InodeId node) {
 absl::StatusOr<FileStatus> OfflineNamespace::LookupKnown(InodeId parent, std::string_view name) {
   absl::MutexLock lock(&mutex_);
   const KnownNode* const node = names_.Find(pending_.RealInode(parent).value_or(parent), name);
-  if (node == nullptr) return UnknownName(name);
-  return ToDoubtfulStatus(*node);
+  if (node == nullptr) return GuessMissing(parent, name);
+  FileStatus status = ToDoubtfulStatus(*node);
+  status.inode = aliases_.NodeOf(status.inode);
+  return status;
 }
 
 std::optional<KnownNode> OfflineNamespace::FindKnown(InodeId node) {
@@ -229,12 +322,10 @@ void OfflineNamespace::AddFile(const PendingPath& entry) {
 absl::StatusOr<const PendingPath*> OfflineNamespace::AddEntry(InodeId node, v1::FileType type,
                                                               OfflinePath path,
                                                               const OfflineAccess::Caller& caller) {
-  UserCredentials user{caller.uid, caller.gid, {}};
-  if (caller.uid != 0) user.groups = caller.groups();
   const PendingPath* const entry = pending_.Add({.node = node,
                                                  .type = type,
                                                  .path = std::move(path),
-                                                 .user = std::move(user),
+                                                 .user = caller.credentials(),
                                                  .created_ns = components_.clock().WallNanos(),
                                                  .id = RandomPathId()});
   if (entry == nullptr)
@@ -252,7 +343,16 @@ absl::StatusOr<Client::Made> OfflineNamespace::MakePending(InodeId parent, std::
     absl::MutexLock lock(&mutex_);
     std::optional<OfflinePath> path = PathOf(parent);
     if (!path) return UnknownPath(parent);
-    path->steps.push_back({std::string(name), spec.mode, spec.uid, spec.gid});
+    const bool is_directory = spec.type == v1::DIRECTORY;
+    // The resolver gives a file no set-id bits.
+    OfflinePath::Step step{std::string(name), spec.mode & (is_directory ? 07777 : 0777), spec.uid,
+                           spec.gid};
+    if (path->steps.empty())
+      InheritGroup(names_.root().mode, names_.root().gid, is_directory, step.mode, step.gid);
+    else
+      InheritGroup(path->steps.back().mode, path->steps.back().gid, is_directory, step.mode,
+                   step.gid);
+    path->steps.push_back(std::move(step));
     const PendingPath* entry = pending_.PendingAt(path->ToString());
     made.created = entry == nullptr;
     if (made.created) {
@@ -261,8 +361,10 @@ absl::StatusOr<Client::Made> OfflineNamespace::MakePending(InodeId parent, std::
     } else if (spec.exclusive || entry->type != spec.type) {
       return MakeError(v1::ENTRY_EXISTS, StrCat("'", name, "': file exists"));
     }
-    made.status = StatusOf(*entry);
-    names_.MarkUsed(pending_.RealInode(parent).value_or(parent));
+    made.status = StatusForKernel(*entry);
+    const InodeId directory = pending_.RealInode(parent).value_or(parent);
+    names_.MarkUsed(directory);
+    missing_.Erase({directory, std::string(name)});
   }
   APPENDFS_RETURN_IF_ERROR(SavePending());
   return made;
@@ -315,7 +417,9 @@ std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::ChangePending(
   {
     absl::MutexLock lock(&mutex_);
     const PendingPath* const entry = pending_.PendingFor(node);
-    if (entry == nullptr || pending_.RealInode(node)) return std::nullopt;
+    if (entry == nullptr || pending_.RealInode(node) ||
+        (entry->type == v1::REGULAR && change.mode > 0777))
+      return std::nullopt;
     const OfflinePath::Step& last = entry->path.steps.back();
     pending_.SetAttributes(node, change.mode.value_or(last.mode), change.uid.value_or(last.uid),
                            change.gid.value_or(last.gid));
@@ -401,8 +505,15 @@ std::vector<std::shared_ptr<OfflineFile>> OfflineNamespace::PendingFiles() {
 }
 
 void OfflineNamespace::MarkResolved(InodeId number, InodeId inode) {
-  if (const InodeId node = pending_.Find(number)->node; !IsProvisional(node) && node != inode)
-    replaced_[node] = true;
+  const PendingPath& entry = *pending_.Find(number);
+  if (!IsProvisional(entry.node) && entry.node != inode) {
+    replaced_[entry.node] = true;
+    redirects_.emplace(entry.node, number);
+  }
+  if (entry.type == v1::DIRECTORY) {
+    if (in_kernel_.contains(number)) aliases_.Add(number, inode);
+    missing_.OnResolved(number, inode);
+  }
   pending_.OnResolved(number, inode);
 }
 
@@ -414,38 +525,74 @@ void OfflineNamespace::OnResolved(InodeId number, InodeId inode) {
   names_.MarkUsed(inode);
   if (files_.erase(number) > 0) writers_[number] = file;
   MarkResolved(number, inode);
-  pending_.Trim([this](InodeId resolved) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-    const auto found = writers_.find(resolved);
-    return found != writers_.end() && !found->second.expired();
-  });
 }
 
 void OfflineNamespace::OnRefused(InodeId number) {
   absl::MutexLock lock(&mutex_);
   files_.erase(number);
+  missing_.OnResolved(number, InodeId());
   pending_.OnRefused(number);
+}
+
+void OfflineNamespace::Trim() {
+  absl::MutexLock lock(&mutex_);
+  pending_.Trim([this](const PendingPath& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    if (in_kernel_.contains(entry.number) || IsOpen(entry.number)) return true;
+    redirects_.erase({entry.node, entry.number});
+    return false;
+  });
+}
+
+void OfflineNamespace::ForgetResolved() {
+  absl::MutexLock lock(&mutex_);
+  pending_.Trim([](const PendingPath&) { return false; });
 }
 
 absl::Status OfflineNamespace::SavePending() {
   absl::MutexLock saving(&saving_pending_);
-  std::vector<PendingPath> entries;
-  uint64_t version = 0;
+  std::vector<PendingPath> changed;
   {
     absl::MutexLock lock(&mutex_);
-    version = pending_.version();
-    if (version == saved_pending_) return absl::OkStatus();
-    for (const auto& [number, entry] : pending_.entries()) entries.push_back(entry);
+    unsaved_.merge(pending_.TakeChanged());
+    for (const InodeId number : unsaved_) {
+      const PendingPath* const entry = pending_.Find(number);
+      changed.push_back(entry != nullptr ? *entry : PendingPath{.number = number});
+    }
   }
-  APPENDFS_RETURN_IF_ERROR(
-      disk_->Write(offline_format::kPendingFile, offline_format::Encode(entries)));
-  saved_pending_ = version;
+  if (changed.empty()) return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(WritePending(changed));
+  unsaved_.clear();
   // While the file has an entry, the next daemon needs the entry's outcome.
-  absl::MutexLock lock(&mutex_);
-  if (pending_.version() == version)
-    journal_.ErasePaths([this](InodeId number) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-      return pending_.Find(number) == nullptr;
-    });
+  for (const PendingPath& entry : changed)
+    if (!entry.node) journal_.ErasePath(entry.number);
   return absl::OkStatus();
+}
+
+// Appends an update. Writing the file anew only after it has doubled keeps the cost linear.
+absl::Status OfflineNamespace::WritePending(const std::vector<PendingPath>& changed) {
+  std::optional<std::vector<PendingPath>> all;
+  {
+    absl::MutexLock lock(&mutex_);
+    if (pending_bytes_ >= rewrite_pending_at_ || pending_.entries().empty()) {
+      all.emplace();
+      for (const auto& [number, entry] : pending_.entries()) all->push_back(entry);
+    }
+  }
+  const std::string text =
+      all ? offline_format::Encode(*all) : offline_format::EncodeUpdate(changed);
+  const absl::Status written =
+      all ? disk_->Write(offline_format::kPendingFile, text)
+          : disk_->WriteTail(offline_format::kPendingFile, pending_bytes_, text);
+  // After an error, the state of the file is unknown.
+  if (!written.ok() || (all && all->empty())) {
+    pending_bytes_ = rewrite_pending_at_ = 0;
+  } else if (all) {
+    pending_bytes_ = text.size();
+    rewrite_pending_at_ = 2 * pending_bytes_ + kMinPendingRewriteBytes;
+  } else {
+    pending_bytes_ += text.size();
+  }
+  return written;
 }
 
 absl::Status OfflineNamespace::SaveNames(bool with_sizes) {
@@ -459,6 +606,8 @@ absl::Status OfflineNamespace::SaveNames(bool with_sizes) {
     names.base = names_.base();
     names.root = names_.root();
     names.used.assign(names_.used().begin(), names_.used().end());
+    journal_.VisitSizes([this](InodeId inode, uint64_t)
+                            ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return names_.IsUsed(inode); });
   }
   APPENDFS_RETURN_IF_ERROR(disk_->Write(offline_format::kNamesFile, offline_format::Encode(names)));
   saved_names_ = version;

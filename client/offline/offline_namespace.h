@@ -3,15 +3,20 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "absl/synchronization/mutex.h"
 #include "client/appendfs.h"
 #include "client/impl/client_components.h"
+#include "client/offline/directory_aliases.h"
 #include "client/offline/known_names.h"
+#include "client/offline/missing_names.h"
 #include "client/offline/offline_access.h"
 #include "client/offline/offline_file.h"
 #include "client/offline/offline_format.h"
@@ -23,6 +28,8 @@
 namespace appendfs {
 
 KnownNode ToKnownNode(const FileStatus& status);
+// Returns the type, mode and owner of a real inode. Unlike Client::Stat, it needs only the master.
+absl::StatusOr<KnownNode> FetchPermissions(ClientComponents& components, InodeId inode);
 
 // The host's own view of the namespace: the names that it remembers, overlaid with the pending
 // paths and their files. Saves both in the spool directory, and sends no requests. Shared by the
@@ -51,6 +58,19 @@ class OfflineNamespace {
   void OnLookup(InodeId parent, std::string_view name, const absl::StatusOr<FileStatus>& status);
   // Records that the real inode is open for writing. Later opens share that file while it lives.
   void OnOpenedToWrite(const std::shared_ptr<File>& file);
+  // Returns the node's real file if it is open for writing, or null.
+  std::shared_ptr<File> WriterOf(InodeId node);
+  // See the methods of the same names in OfflineAccess.
+  void OnSizeReported(InodeId node, uint64_t size);
+  void OnForgotten(InodeId node);
+  InodeId RedirectOf(InodeId node);
+  DirectoryAliases& aliases() { return aliases_; }
+
+  // See MissingNames. `directory` is a real inode.
+  bool WasReportedMissing(InodeId directory, std::string_view name);
+  void ForgetMissing(InodeId directory, std::string_view name);
+  std::optional<MissingNames::Name> NextUnverifiedName();
+  bool has_pending();
 
   // LookupPending and StatPending answer for pending paths, which hide what the cluster has until
   // they are resolved. They return nullopt for all others.
@@ -94,6 +114,10 @@ class OfflineNamespace {
   std::vector<std::shared_ptr<OfflineFile>> PendingFiles();
   void OnResolved(InodeId number, InodeId inode);
   void OnRefused(InodeId number);
+  // Drops the resolved entries that no program uses any more.
+  void Trim();
+  // Drops them all, at the end of the mount.
+  void ForgetResolved();
   // Write their file if it has changed. `with_sizes` also writes if only sizes may have changed.
   absl::Status SavePending();
   absl::Status SaveNames(bool with_sizes);
@@ -101,6 +125,13 @@ class OfflineNamespace {
  private:
   void ApplyOutcomes() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RestoreQueues();
+  absl::Status GuessMissing(InodeId parent, std::string_view name)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Like StatusOf, for a status that gives the kernel the entry's node.
+  FileStatus StatusForKernel(const PendingPath& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsOpen(InodeId number) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  absl::Status WritePending(const std::vector<PendingPath>& changed)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(saving_pending_);
   void MarkResolved(InodeId number, InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<OfflinePath> PathOf(InodeId node) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   std::optional<OfflinePath> PathOf(InodeId parent, std::string_view name) const
@@ -120,12 +151,23 @@ class OfflineNamespace {
 
   // Each is held while its file is written, and is locked before `mutex_`.
   absl::Mutex saving_pending_, saving_names_;
-  uint64_t saved_pending_ ABSL_GUARDED_BY(saving_pending_) = 0;  // the version on disk
-  uint64_t saved_names_ ABSL_GUARDED_BY(saving_names_) = 0;
+  std::set<InodeId> unsaved_ ABSL_GUARDED_BY(saving_pending_);  // numbers of changed entries
+  // The size of `pending`, or 0 if it cannot take updates, and the size at which to write it anew.
+  uint64_t pending_bytes_ ABSL_GUARDED_BY(saving_pending_) = 0;
+  uint64_t rewrite_pending_at_ ABSL_GUARDED_BY(saving_pending_) = 0;
+  uint64_t saved_names_ ABSL_GUARDED_BY(saving_names_) = 0;  // the version on disk
+
+  DirectoryAliases aliases_;
 
   absl::Mutex mutex_;
   KnownNames names_ ABSL_GUARDED_BY(mutex_);
   PendingPaths pending_ ABSL_GUARDED_BY(mutex_);
+  MissingNames missing_ ABSL_GUARDED_BY(mutex_){journal_};
+  absl::flat_hash_set<InodeId> in_kernel_ ABSL_GUARDED_BY(mutex_);  // provisional nodes
+  // The numbers under which an earlier daemon had files open, until Reopen has restored them.
+  absl::flat_hash_set<InodeId> to_reopen_ ABSL_GUARDED_BY(mutex_);
+  // The node and the number of each entry that has resolved to another file than its real node.
+  std::set<std::pair<InodeId, InodeId>> redirects_ ABSL_GUARDED_BY(mutex_);
   std::map<InodeId, std::shared_ptr<OfflineFile>> files_ ABSL_GUARDED_BY(mutex_);  // by number
   // Open files by real inode, and files that have been resolved by number.
   absl::flat_hash_map<InodeId, std::weak_ptr<File>> writers_ ABSL_GUARDED_BY(mutex_);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/ids.h"
+#include "common/permissions.h"
 #include "proto/types.pb.h"
 
 namespace appendfs {
@@ -29,6 +30,7 @@ struct OfflinePath {
   struct Step {
     std::string name;
     uint32_t mode = 0, uid = 0, gid = 0;
+    InodeId inode;  // as the host knew it, possibly provisional; unset if it is unknown
   };
   std::string base;         // the directory that is mounted; it is never created
   std::vector<Step> steps;  // the components below `base`
@@ -39,11 +41,6 @@ struct OfflinePath {
     for (const Step& step : steps) path += "/" + step.name;
     return path;
   }
-};
-
-struct UserCredentials {
-  uint32_t uid = 0, gid = 0;
-  std::vector<uint32_t> groups;  // supplementary groups
 };
 
 // A path that was opened for appending, or created as a directory, without the cluster.
@@ -57,6 +54,9 @@ struct PendingPath {
   uint64_t created_ns = 0;
   InodeId resolved;  // the real inode, once the records have been moved to it
   uint64_t id = 0;   // random, and the same in all copies of the spool; see v1::PathClaim
+
+  // Returns true if the host did not know the path, and has made it.
+  bool is_new() const { return node == number; }
 };
 
 }  // namespace appendfs

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "absl/functional/function_ref.h"
+#include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/status.h"
@@ -15,11 +16,23 @@ namespace appendfs {
 // respond, so that later requests need not wait at all. Thread-safe.
 class OutageDetector {
  public:
-  OutageDetector(Duration limit, bool is_offline)
-      : limit_(limit), is_offline_(is_offline), timers_(MakeThreadExecutor("afs-outage")) {}
+  // A call that began with a guessed answer has reached the mount within this time.
+  static constexpr Duration kGuessLifetime = std::chrono::minutes(1);
 
-  bool is_offline() const { return is_offline_.load(); }
-  void OnMasterResponded() { is_offline_ = false; }
+  OutageDetector(const Clock& clock, Duration limit, bool is_offline);
+
+  bool is_offline() const;
+  // Returns for how long the master has not responded, or zero.
+  Duration OutageAge() const;
+  void OnMasterResponded();
+  // Waits until there is no outage. Errors: TIMED_OUT, INTERRUPTED.
+  absl::Status AwaitOnline(Duration timeout);
+
+  // Records that a guess was given or has held until now. An outage counts as a guess.
+  void OnGuess() { guesses_until_ = clock_.Monotonic() + kGuessLifetime; }
+  bool HasGuessedLately() const {
+    return is_offline() || clock_.Monotonic() < guesses_until_.load();
+  }
 
   // Runs `request` for a limited time. Returns nullopt if it has found the cluster unavailable; a
   // mutation may then still take effect.
@@ -43,8 +56,11 @@ class OutageDetector {
   bool IsAnswered(absl::FunctionRef<absl::Status()> request);
   void BeginOutage();
 
+  const Clock& clock_;
   const Duration limit_;
-  std::atomic<bool> is_offline_;
+  std::atomic<Duration> guesses_until_{Duration::min()};
+  mutable absl::Mutex mutex_;
+  std::optional<Duration> offline_since_ ABSL_GUARDED_BY(mutex_);
   const std::unique_ptr<Executor> timers_;
 };
 

@@ -2,7 +2,18 @@
 
 #include <utility>
 
+#include "common/util/crc32c.h"
+
 namespace appendfs {
+namespace {
+
+// The length makes a collision of two names in one directory less likely than 2^-32.
+SharedRecords::Key MissingNameKey(const PathJournal::Name& name) {
+  return {RecordKind::kMissingName, name.first.value(),
+          uint64_t{Crc32c(name.second)} << 32 | name.second.size()};
+}
+
+}  // namespace
 
 void PathJournal::SaveRoot(const Root& root) const {
   if (journal_ != nullptr)
@@ -34,6 +45,12 @@ void PathJournal::EraseOutcome(InodeId number) const {
   if (journal_ != nullptr) journal_->records.Erase({RecordKind::kPathOutcome, number.value()});
 }
 
+void PathJournal::ErasePath(InodeId number) const {
+  if (journal_ == nullptr) return;
+  for (const RecordKind kind : {RecordKind::kPathOutcome, RecordKind::kLastBatch})
+    journal_->records.Erase({kind, number.value()});
+}
+
 void PathJournal::ErasePaths(absl::FunctionRef<bool(InodeId)> is_gone) const {
   if (journal_ == nullptr) return;
   for (const RecordKind kind : {RecordKind::kPathOutcome, RecordKind::kLastBatch})
@@ -52,6 +69,43 @@ std::optional<InodeId> PathJournal::FindCreated() const {
   const auto note =
       journal_->requests.FindNote(RequestJournal::Current(), RecordKind::kOfflineCreate);
   return note ? std::optional(InodeId(note->number(0))) : std::nullopt;
+}
+
+void PathJournal::SaveMissing(const Name& name) const {
+  if (journal_ != nullptr) journal_->records.Put(MissingNameKey(name), {}, name.second);
+}
+
+void PathJournal::EraseMissing(const Name& name) const {
+  if (journal_ != nullptr) journal_->records.Erase(MissingNameKey(name));
+}
+
+std::vector<PathJournal::Name> PathJournal::LoadMissing() const {
+  std::vector<Name> names;
+  if (journal_ == nullptr) return names;
+  for (const SharedRecords::Record& record : journal_->records.List(RecordKind::kMissingName))
+    names.emplace_back(InodeId(record.key.id), record.bytes);
+  return names;
+}
+
+void PathJournal::SaveSize(InodeId inode, uint64_t size) const {
+  if (journal_ == nullptr) return;
+  const SharedRecords::Key key{RecordKind::kKnownSize, inode.value()};
+  if (const auto saved = journal_->records.Get(key); !saved || saved->number(0) != size)
+    journal_->records.Put(key, {size});
+}
+
+void PathJournal::VisitSizes(absl::FunctionRef<bool(InodeId, uint64_t)> keeps) const {
+  if (journal_ == nullptr) return;
+  for (const SharedRecords::Record& record : journal_->records.List(RecordKind::kKnownSize))
+    if (!keeps(InodeId(record.key.id), record.number(0))) journal_->records.Erase(record.key);
+}
+
+std::vector<InodeId> PathJournal::OpenNumbers() const {
+  std::vector<InodeId> numbers;
+  if (journal_ == nullptr) return numbers;
+  for (const SharedRecords::Record& handle : journal_->records.List(RecordKind::kFileHandle))
+    numbers.emplace_back(FileOfHandle(handle));
+  return numbers;
 }
 
 }  // namespace appendfs

@@ -2,6 +2,9 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "client/offline/offline_format.h"
@@ -29,12 +32,27 @@ class PathJournal {
   void SaveOutcome(InodeId number, InodeId inode) const;
   std::optional<InodeId> LoadOutcome(InodeId number) const;
   void EraseOutcome(InodeId number) const;
+  // Erases the records of one path.
+  void ErasePath(InodeId number) const;
   // Erases the records of the paths for which `is_gone` returns true.
   void ErasePaths(absl::FunctionRef<bool(InodeId number)> is_gone) const;
 
   // The entry that this thread's request has created, in this daemon or an earlier one.
   void NoteCreated(InodeId number) const;
   std::optional<InodeId> FindCreated() const;
+
+  using Name = std::pair<InodeId, std::string>;  // a directory, and a name in it
+  void SaveMissing(const Name& name) const;
+  void EraseMissing(const Name& name) const;
+  std::vector<Name> LoadMissing() const;
+
+  void SaveSize(InodeId inode, uint64_t size) const;
+  // Calls `keeps` with each saved size, and erases those for which it returns false.
+  void VisitSizes(absl::FunctionRef<bool(InodeId, uint64_t)> keeps) const;
+
+  bool is_successor() const { return journal_ != nullptr && journal_->restarts > 0; }
+  // Returns OfflineAccess::NumberOf for each file handle of an earlier daemon.
+  std::vector<InodeId> OpenNumbers() const;
 
  private:
   RestartJournal* const journal_;

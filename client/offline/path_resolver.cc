@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -11,48 +12,76 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kMayWrite = 2, kMaySearch = 1;
-
-bool IsInGroup(const UserCredentials& user, uint32_t gid) {
-  return user.gid == gid || std::ranges::count(user.groups, gid) > 0;
-}
-
-// The owner always passes. It could change the mode, and an earlier attempt may have created the
-// file with a mode that excludes its own creator.
+// The owner always passes, as it could change the mode. It may even have done so during the outage,
+// after it had opened the file, and the file is then created with that mode.
 absl::Status CheckPermission(const UserCredentials& user, const KnownNode& node, uint32_t wanted) {
-  const uint32_t granted = node.mode >> (IsInGroup(user, node.gid) ? 3 : 0);
-  if (user.uid == 0 || user.uid == node.uid || (granted & wanted) == wanted)
-    return absl::OkStatus();
+  if (user.uid == node.uid || MayAccess(user, node, wanted)) return absl::OkStatus();
   return MakeError(v1::NOT_PERMITTED, StrCat("the permissions of inode ", node.inode,
                                              " deny access to uid ", user.uid));
 }
 
-absl::StatusOr<KnownNode> LookupOrCreate(ResolverNamespace& cluster, const KnownNode& parent,
-                                         const OfflinePath::Step& step, v1::FileType type,
-                                         const UserCredentials& user) {
-  APPENDFS_RETURN_IF_ERROR(CheckPermission(user, parent, kMaySearch));
+// Returns the attributes with which the entry's user makes a missing step. A step that the host has
+// made keeps what the kernel allowed at the time. Any other is a replacement for a removed one.
+KnownNode NodeToCreate(const PendingPath& entry, const OfflinePath::Step& step, v1::FileType type) {
+  const UserCredentials& user = entry.user;
+  const bool keeps_owner =
+      user.Has(UserCredentials::kChown) || (entry.is_new() && step.inode == entry.node);
+  // A remembered setuid or setgid bit must not pass to a file with another owner.
+  return {.type = type,
+          .mode = step.mode & (type == v1::DIRECTORY ? 07777 : 0777),
+          .uid = keeps_owner ? step.uid : user.uid,
+          .gid = keeps_owner || user.IsInGroup(step.gid) ? step.gid : user.gid};
+}
+
+// Returns true if a new entry no longer has what it has inherited from its remembered directory.
+bool IsChangedSinceMade(const PendingPath& entry) {
+  const std::vector<OfflinePath::Step>& steps = entry.path.steps;
+  if (steps.size() < 2) return steps.back().gid != entry.user.gid;
+  const OfflinePath::Step &parent = steps[steps.size() - 2], &own = steps.back();
+  if ((parent.mode & kSetGid) == 0) return own.gid != entry.user.gid;
+  return own.gid != parent.gid || (entry.type == v1::DIRECTORY && (own.mode & kSetGid) == 0);
+}
+
+absl::StatusOr<KnownNode> LookupOrCreate(ResolverNamespace& cluster, const PendingPath& entry,
+                                         const KnownNode& parent, const OfflinePath::Step& step,
+                                         v1::FileType type) {
+  APPENDFS_RETURN_IF_ERROR(CheckPermission(entry.user, parent, kMaySearch));
   absl::StatusOr<KnownNode> node = cluster.Lookup(parent.inode, step.name);
   if (!HasReason(node.status(), v1::NO_ENTRY)) return node;
-  APPENDFS_RETURN_IF_ERROR(CheckPermission(user, parent, kMayWrite | kMaySearch));
-  const bool is_root = user.uid == 0;
-  // A remembered setuid or setgid bit must not pass to a file with another owner.
-  const uint32_t allowed_bits = type == v1::DIRECTORY ? 07777 : 0777;
-  node = cluster.Create(parent.inode, step.name,
-                        {.type = type,
-                         .mode = step.mode & allowed_bits,
-                         .uid = is_root ? step.uid : user.uid,
-                         .gid = is_root || IsInGroup(user, step.gid) ? step.gid : user.gid});
+  APPENDFS_RETURN_IF_ERROR(CheckPermission(entry.user, parent, kMayWrite | kMaySearch));
+  KnownNode wanted = NodeToCreate(entry, step, type);
+  node = cluster.Create(parent.inode, step.name, wanted);
+  // A set-group-ID directory overrules the request, but not a later chown or chmod.
+  if (node.ok() && entry.is_new() && step.inode == entry.node && IsChangedSinceMade(entry) &&
+      (node->gid != wanted.gid || node->mode != wanted.mode)) {
+    wanted.inode = node->inode;
+    return cluster.SetModeAndGroup(wanted);
+  }
   // Other hosts come back from the same outage, and create the same names.
   if (HasReason(node.status(), v1::ENTRY_EXISTS)) return cluster.Lookup(parent.inode, step.name);
   return node;
 }
 
 absl::Status CheckResolvedNode(const PendingPath& entry, const KnownNode& node) {
-  if (node.type == entry.type)
-    return node.type == v1::REGULAR ? CheckPermission(entry.user, node, kMayWrite)
-                                    : absl::OkStatus();
-  if (entry.type == v1::DIRECTORY) return MakeError(v1::NOT_DIRECTORY, "it is not a directory");
-  return MakeError(v1::NOT_PERMITTED, "it is not a regular file");
+  if (node.type != entry.type)
+    return entry.type == v1::DIRECTORY ? MakeError(v1::NOT_DIRECTORY, "it is not a directory")
+                                       : MakeError(v1::NOT_PERMITTED, "it is not a regular file");
+  // Root may have given the new file to another user while its creator had it open.
+  const OfflinePath::Step& last = entry.path.steps.back();
+  if (node.type == v1::DIRECTORY || (entry.is_new() && last.uid != entry.user.uid &&
+                                     node.uid == last.uid && node.mode == last.mode))
+    return absl::OkStatus();
+  return CheckPermission(entry.user, node, kMayWrite);
+}
+
+// Returns the step at which the entry's user must have started, or nullopt for the base.
+std::optional<size_t> FirstReachedStep(const PendingPath& entry, const KnownNode& base) {
+  const std::vector<OfflinePath::Step>& steps = entry.path.steps;
+  for (size_t at = steps.size() - (entry.is_new() ? 1 : 0); at-- > 0;)
+    if (steps[at].inode && !(at == 0 ? MayAccess(entry.user, base, kMaySearch)
+                                     : MayAccess(entry.user, steps[at - 1], kMaySearch)))
+      return at;
+  return std::nullopt;
 }
 
 // Walks a pending path, and creates the components that are missing.
@@ -61,10 +90,12 @@ class CreatingWalker final : public PathWalker<KnownNode> {
   CreatingWalker(ResolverNamespace& cluster, const PendingPath& entry)
       : cluster_(cluster), entry_(entry), steps_left_(entry.path.steps.size()) {}
 
-  absl::StatusOr<KnownNode> Resolve(KnownNode base) {
+  // Walks the steps from `first` on.
+  absl::StatusOr<KnownNode> Resolve(KnownNode start, size_t first) {
     std::deque<std::string> names;
-    for (const OfflinePath::Step& step : entry_.path.steps) names.push_back(step.name);
-    APPENDFS_RETURN_IF_ERROR(WalkFrom(std::move(base), std::move(names), /*follow_last=*/true));
+    for (size_t at = first; at < entry_.path.steps.size(); ++at)
+      names.push_back(entry_.path.steps[at].name);
+    APPENDFS_RETURN_IF_ERROR(WalkFrom(std::move(start), std::move(names), /*follow_last=*/true));
     return steps().back().node;
   }
 
@@ -76,9 +107,18 @@ class CreatingWalker final : public PathWalker<KnownNode> {
                                    size_t left) override {
     steps_left_ = std::min(steps_left_, left);
     const OfflinePath::Step& step = entry_.path.steps[entry_.path.steps.size() - 1 - steps_left_];
-    return LookupOrCreate(cluster_, directory,
-                          {name, left == steps_left_ ? step.mode : 0755, step.uid, step.gid},
-                          left == 0 ? entry_.type : v1::DIRECTORY, entry_.user);
+    APPENDFS_ASSIGN_OR_RETURN(
+        KnownNode node, LookupOrCreate(cluster_, entry_, directory,
+                                       {name, left == steps_left_ ? step.mode : 0755, step.uid,
+                                        step.gid, step.inode},
+                                       left == 0 ? entry_.type : v1::DIRECTORY));
+    // As with fs.protected_symlinks, which distributions turn on.
+    constexpr uint32_t kShared = kSticky | kMayWrite;
+    if (node.type == v1::SYMLINK && (directory.mode & kShared) == kShared &&
+        node.uid != entry_.user.uid && node.uid != directory.uid)
+      return MakeError(v1::NOT_PERMITTED,
+                       "a symlink in a sticky directory belongs to another user");
+    return node;
   }
   absl::StatusOr<std::string> ReadSymlink(const KnownNode& symlink) override {
     // The type of the entry, not a trailing slash, decides what is created.
@@ -106,8 +146,14 @@ absl::StatusOr<InodeId> ResolvePendingPath(ResolverNamespace& cluster, const Pen
     return MakeError(v1::NOT_DIRECTORY,
                      StrCat("the mounted directory ", entry.path.base, " no longer exists"));
   APPENDFS_RETURN_IF_ERROR(base.status());
-  APPENDFS_ASSIGN_OR_RETURN(const KnownNode node,
-                            CreatingWalker(cluster, entry).Resolve(*std::move(base)));
+  const std::optional<size_t> start = FirstReachedStep(entry, *base);
+  if (start) base = cluster.Find(entry.path.steps[*start].inode);
+  if (HasReason(base.status(), v1::NO_ENTRY))
+    return MakeError(v1::NOT_DIRECTORY, "the directory in which the program worked is gone");
+  APPENDFS_RETURN_IF_ERROR(base.status());
+  APPENDFS_ASSIGN_OR_RETURN(
+      const KnownNode node,
+      CreatingWalker(cluster, entry).Resolve(*std::move(base), start ? *start + 1 : 0));
   APPENDFS_RETURN_IF_ERROR(CheckResolvedNode(entry, node));
   return node.inode;
 }

@@ -12,11 +12,15 @@ class ResolverNamespace {
  public:
   virtual ~ResolverNamespace() = default;
   virtual absl::StatusOr<KnownNode> Resolve(const std::string& path) = 0;
+  // Takes any inode of an OfflinePath.
+  virtual absl::StatusOr<KnownNode> Find(InodeId node) = 0;
   // The result includes the target of a symlink.
   virtual absl::StatusOr<KnownNode> Lookup(InodeId parent, const std::string& name) = 0;
   // Creates a node with the type and permissions of `node`. Returns ENTRY_EXISTS if the name does.
   virtual absl::StatusOr<KnownNode> Create(InodeId parent, const std::string& name,
                                            const KnownNode& node) = 0;
+  // Gives an existing node the mode and group of `node`.
+  virtual absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode& node) = 0;
 };
 
 // Returns the inode that the entry's path names now, and creates the components that are missing.
@@ -25,6 +29,9 @@ class ResolverNamespace {
 // During the outage the kernel could check only remembered modes, and the path may lead to another
 // user's file by now. So this checks the permissions of the entry's user again. Relative symlinks
 // are followed as long as they stay below the base.
+//
+// The caller may have started below a directory that it cannot search, by a bind mount or its
+// working directory. The walk then starts there too, at the same inode.
 absl::StatusOr<InodeId> ResolvePendingPath(ResolverNamespace& cluster, const PendingPath& entry);
 
 // Returns true if this error from resolving or opening a path sends its records to refused/. After

@@ -27,8 +27,9 @@ const PendingPath* PendingPaths::Add(PendingPath entry) {
   if (by_path_.size() >= kMaxPending) return nullptr;
   const InodeId number = entry.number = std::exchange(next_number_, next_number_.Next());
   if (!entry.node) entry.node = number;
+  entry.path.steps.back().inode = entry.node;
   Index(entry);
-  ++version_;
+  OnChanged(number);
   return &entries_.emplace(number, std::move(entry)).first->second;
 }
 
@@ -36,31 +37,31 @@ void PendingPaths::SetAttributes(InodeId node, uint32_t mode, uint32_t uid, uint
   for (auto at = by_node_.lower_bound({node, InodeId()}); at != by_node_.end() && at->first == node;
        ++at) {
     OfflinePath::Step& last = entries_.at(at->second).path.steps.back();
-    last = {last.name, mode, uid, gid};
+    last = {last.name, mode, uid, gid, last.inode};
+    OnChanged(at->second);
   }
-  ++version_;
 }
 
 void PendingPaths::OnResolved(InodeId number, InodeId inode) {
   PendingPath& entry = entries_.at(number);
   Unindex(entry);
   entry.resolved = inode;
-  ++version_;
+  OnChanged(number);
 }
 
 void PendingPaths::OnRefused(InodeId number) {
   Unindex(entries_.at(number));
   entries_.erase(number);
-  ++version_;
+  OnChanged(number);
 }
 
-void PendingPaths::Trim(absl::FunctionRef<bool(InodeId)> in_use) {
-  for (auto at = entries_.begin();
-       at != entries_.end() && entries_.size() - by_path_.size() > kMaxResolved;) {
+void PendingPaths::Trim(absl::FunctionRef<bool(const PendingPath&)> in_use) {
+  if (has_pending()) return;
+  for (auto at = entries_.begin(); at != entries_.end();) {
     const auto entry = at++;
-    if (!entry->second.resolved || in_use(entry->first)) continue;
+    if (in_use(entry->second)) continue;
+    OnChanged(entry->first);
     entries_.erase(entry);
-    ++version_;
   }
 }
 
@@ -71,7 +72,9 @@ const PendingPath* PendingPaths::Find(InodeId number) const {
 
 const PendingPath* PendingPaths::PendingFor(InodeId node) const {
   const auto at = by_node_.lower_bound({node, InodeId()});
-  return at != by_node_.end() && at->first == node ? Find(at->second) : nullptr;
+  const PendingPath* const entry =
+      Find(at != by_node_.end() && at->first == node ? at->second : node);
+  return entry != nullptr && !entry->resolved ? entry : nullptr;
 }
 
 const PendingPath* PendingPaths::PendingAt(const std::string& path) const {

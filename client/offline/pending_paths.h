@@ -15,13 +15,13 @@
 namespace appendfs {
 
 // The paths that were opened or created without the cluster, in that order. An entry is *pending*
-// until its path has been resolved. After that it is kept for a while, because programs may still
-// use its provisional inode number.
+// until its path has been resolved. After that it is kept for as long as programs use its
+// provisional inode number.
 //
-// Does no I/O: the owner saves entries() whenever version() has changed. Not thread-safe.
+// Does no I/O: the owner saves the entries whenever version() has changed. Not thread-safe.
 class PendingPaths {
  public:
-  static constexpr size_t kMaxPending = 10'000, kMaxResolved = 1024;
+  static constexpr size_t kMaxPending = 10'000;
 
   // `saved` are the entries of earlier clients, whose numbers are all below `first_number`.
   // Those from `first_open` on belong to earlier daemons of the same mount, and still take records.
@@ -35,12 +35,13 @@ class PendingPaths {
   void SetAttributes(InodeId node, uint32_t mode, uint32_t uid, uint32_t gid);
   void OnResolved(InodeId number, InodeId inode);
   void OnRefused(InodeId number);
-  // Drops the oldest resolved entries above kMaxResolved, except for those that are `in_use`.
-  void Trim(absl::FunctionRef<bool(InodeId number)> in_use);
+  // Drops the resolved entries that are not `in_use`. Does nothing while any path is pending,
+  // because its steps may name them.
+  void Trim(absl::FunctionRef<bool(const PendingPath&)> in_use);
 
   // Returns the entry with this number, pending or resolved, or null.
   const PendingPath* Find(InodeId number) const;
-  // Return the oldest pending entry for a node or a path, or null.
+  // Return the oldest pending entry for a node or a path, or null. PendingFor also takes a number.
   const PendingPath* PendingFor(InodeId node) const;
   const PendingPath* PendingAt(const std::string& path) const;
   // Entries of earlier mounts take no more records, because their batch numbers must not be reused.
@@ -57,10 +58,16 @@ class PendingPaths {
 
   const std::map<InodeId, PendingPath>& entries() const { return entries_; }
   uint64_t version() const { return version_; }
+  // Returns the numbers of the entries that were added, changed or dropped since the last call.
+  std::set<InodeId> TakeChanged() { return std::exchange(changed_, {}); }
 
  private:
   void Index(const PendingPath& entry);
   void Unindex(const PendingPath& entry);
+  void OnChanged(InodeId number) {
+    changed_.insert(number);
+    ++version_;
+  }
 
   const InodeId first_open_;
   InodeId next_number_;
@@ -68,6 +75,7 @@ class PendingPaths {
   // The numbers of the pending entries, by path and by node.
   std::set<std::pair<std::string, InodeId>> by_path_;
   std::set<std::pair<InodeId, InodeId>> by_node_;
+  std::set<InodeId> changed_;
   uint64_t version_ = 0;
 };
 

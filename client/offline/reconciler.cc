@@ -14,6 +14,7 @@ namespace {
 constexpr Duration kResolveInterval = std::chrono::milliseconds(200);
 constexpr Duration kResolveRetryInterval = std::chrono::seconds(1);
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
+constexpr int kMaxVerifiedPerRound = 200;
 
 }  // namespace
 
@@ -26,6 +27,7 @@ Reconciler::Reconciler(Client& cluster, ClientComponents& components, OfflineNam
       resolving_(MakeThreadExecutor("afs-reconcile")),
       saving_(MakeThreadExecutor("afs-names")) {
   RefuseOrphans();
+  components_.spool()->spool().KeepReserve();
   ResolveLater(*resolving_);
   SaveLater(*saving_);
 }
@@ -35,6 +37,7 @@ Reconciler::~Reconciler() {
   resolving_.reset();
   saving_.reset();
   // A failure here loses no record: the next client resolves the same paths again.
+  local_.ForgetResolved();
   local_.SavePending().IgnoreError();
   local_.SaveNames(/*with_sizes=*/true).IgnoreError();
 }
@@ -65,12 +68,14 @@ void Reconciler::ResolveLater(Executor& thread) {
       outage_.OnMasterResponded();
     }
     ResolveAll();
+    VerifyMissingNames();
     ResolveLater(thread);
   });
 }
 
 void Reconciler::SaveLater(Executor& thread) {
   thread.PostAfter(kSaveInterval, [this, &thread] {
+    local_.Trim();
     absl::Status saved = local_.SavePending();
     saved.Update(local_.SaveNames(/*with_sizes=*/false));
     if (!saved.ok()) {
@@ -82,7 +87,11 @@ void Reconciler::SaveLater(Executor& thread) {
 
 void Reconciler::ResolveAll() {
   std::string trouble;
-  for (const InodeId number : local_.PendingNumbers()) {
+  const std::vector<InodeId> numbers =
+      outage_.is_offline() ? std::vector<InodeId>() : local_.PendingNumbers();
+  Spool& spool = components_.spool()->spool();
+  if (!numbers.empty()) spool.SetResolving(true);
+  for (const InodeId number : numbers) {
     if (outage_.is_offline() || stop_.fired()) break;
     const std::optional<PendingPath> entry = local_.FindEntry(number);
     if (!entry || local_.MustWait(*entry)) continue;
@@ -96,15 +105,31 @@ void Reconciler::ResolveAll() {
           StrCat("not draining for ", entry->path.ToString(), ": ", FromAbsl(delivered.message()));
     if (IsTransient(delivered)) break;  // each of the others would take a timeout too
   }
+  if (!numbers.empty()) spool.SetResolving(false);
   absl::MutexLock lock(&mutex_);
   trouble_ = std::move(trouble);
+}
+
+void Reconciler::VerifyMissingNames() {
+  for (int count = 0; count < kMaxVerifiedPerRound && !outage_.is_offline(); ++count) {
+    const std::optional<MissingNames::Name> name = local_.NextUnverifiedName();
+    if (!name) return;
+    const absl::StatusOr<FileStatus> status = cluster_.Lookup(name->first, name->second);
+    local_.OnLookup(name->first, name->second, status);
+    if (!status.ok() && !HasReason(status.status(), v1::NO_ENTRY)) return;
+  }
+}
+
+void Reconciler::OnResolved(InodeId number, InodeId inode) {
+  outage_.OnGuess();
+  local_.OnResolved(number, inode);
 }
 
 absl::Status Reconciler::Deliver(const PendingPath& entry) {
   const std::shared_ptr<OfflineFile> file = local_.FileOf(entry.number);
   if (file == nullptr) {
     APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, ResolvePendingPath(*this, entry));
-    local_.OnResolved(entry.number, directory);
+    OnResolved(entry.number, directory);
     return absl::OkStatus();
   }
   if (file->target() == nullptr) {
@@ -121,7 +146,7 @@ absl::Status Reconciler::Deliver(const PendingPath& entry) {
   // The entry must stay pending until the move is durable. Otherwise a crash would leave batches
   // without a path.
   APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*file));
-  local_.OnResolved(entry.number, file->target()->inode());
+  OnResolved(entry.number, file->target()->inode());
   return absl::OkStatus();
 }
 
@@ -159,12 +184,18 @@ void Reconciler::Refuse(const PendingPath& entry, const absl::Status& why) {
     file->Refuse(why);
     components_.spool()->spool().RefuseAll(entry.number, why);
   }
+  outage_.OnGuess();
   local_.OnRefused(entry.number);
 }
 
 absl::StatusOr<KnownNode> Reconciler::Resolve(const std::string& path) {
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, cluster_.Resolve(path));
   return ToKnownNode(status);
+}
+
+absl::StatusOr<KnownNode> Reconciler::Find(InodeId node) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, local_.RealInode(node));
+  return FetchPermissions(components_, inode);
 }
 
 absl::StatusOr<KnownNode> Reconciler::Lookup(InodeId parent, const std::string& name) {
@@ -188,6 +219,14 @@ absl::StatusOr<KnownNode> Reconciler::Create(InodeId parent, const std::string& 
   KnownNode created = ToKnownNode(made.status);
   local_.UpdateNames([&](KnownNames& names) { names.OnSeen({parent, name, created}); });
   return created;
+}
+
+absl::StatusOr<KnownNode> Reconciler::SetModeAndGroup(const KnownNode& node) {
+  APPENDFS_ASSIGN_OR_RETURN(
+      const FileStatus status,
+      cluster_.SetAttributes(node.inode, {.mode = node.mode, .gid = node.gid}));
+  local_.UpdateNames([&](KnownNames& names) { names.OnAttributes(ToKnownNode(status)); });
+  return ToKnownNode(status);
 }
 
 }  // namespace appendfs

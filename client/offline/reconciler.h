@@ -15,8 +15,8 @@
 namespace appendfs {
 
 // The background work of an OfflineClient. It detects the end of an outage, resolves the pending
-// paths, moves their records to the real files or to refused/, and saves the remembered names.
-// Thread-safe.
+// paths, moves their records to the real files or to refused/, checks the names that were guessed
+// to be missing, and saves the remembered names. Thread-safe.
 class Reconciler final : ResolverNamespace {
  public:
   // `cluster` is the regular client that owns `components`.
@@ -30,14 +30,18 @@ class Reconciler final : ResolverNamespace {
  private:
   // Implementation of ResolverNamespace.
   absl::StatusOr<KnownNode> Resolve(const std::string& path) override;
+  absl::StatusOr<KnownNode> Find(InodeId node) override;
   absl::StatusOr<KnownNode> Lookup(InodeId parent, const std::string& name) override;
   absl::StatusOr<KnownNode> Create(InodeId parent, const std::string& name,
                                    const KnownNode& node) override;
+  absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode& node) override;
 
   void RefuseOrphans();
   void ResolveLater(Executor& thread);
   void SaveLater(Executor& thread);
   void ResolveAll();
+  void VerifyMissingNames();
+  void OnResolved(InodeId number, InodeId inode);
   absl::Status Deliver(const PendingPath& entry);
   absl::Status ClaimRecords(const PendingPath& entry, OfflineFile& file);
   void Refuse(const PendingPath& entry, const absl::Status& why);

@@ -47,6 +47,11 @@ enum class RecordKind : uint64_t {
   kOfflineCreate = 27,  // (request): the provisional inode that it has created. This is a note.
 
   kAppendGuard = 28,  // (inode): the session whose lock covers the file's queued records
+  // Only with the option `offline`.
+  kMissingName = 29,  // (directory, hash of the name): ; a name that was guessed to be missing
+  kKnownSize = 30,    // (inode): the last reported size of a file that the host remembers
+
+  kRootStatus = 31,  // (): inode, mode, links, uid, gid, size, mtime of the mount's root
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

@@ -1,8 +1,5 @@
 #include "client/spool/dead_letter_files.h"
 
-#include <algorithm>
-#include <random>
-
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -12,24 +9,9 @@ std::string DeadLetterFiles::PathOf(InodeId inode) const {
   return StrCat(Directory(), "/", name, name.empty() ? "" : ".", "inode-", inode);
 }
 
-void DeadLetterFiles::ReserveSpace() {
-  constexpr uint64_t kReserveBytes = 1 << 20;  // the maximum size of a batch
-  const auto file = disk_.Open(ReservePath(), FileSystem::OpenMode::kCreateOrOpen);
-  if (!file.ok() || (*file)->Size().value_or(0) == kReserveBytes) return;
-  // Fill the reserve file with incompressible bytes, so that it really takes disk space.
-  std::string filling(kReserveBytes, '\0');
-  std::ranges::generate(filling, std::minstd_rand());
-  absl::Status status = (*file)->Write(0, filling);
-  if (status.ok()) status = (*file)->Sync();
-  // Remove a partial reserve file, because the disk needs the space now.
-  if (!status.ok()) disk_.Remove(ReservePath()).IgnoreError();
-}
-
 absl::Status DeadLetterFiles::Save(InodeId inode, std::string_view bytes) {
   absl::Status saved = Write(inode, bytes);
-  if (!HasReason(saved, v1::NO_SPACE) || !disk_.Remove(ReservePath()).ok()) return saved;
-  // The reserve file's space is free only after the directory is synced.
-  APPENDFS_RETURN_IF_ERROR(disk_.SyncDirectory(spool_));
+  if (!HasReason(saved, v1::NO_SPACE) || !reserve_.Release()) return saved;
   saved = Write(inode, bytes);
   ReserveSpace();
   return saved;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/spool/provisional_inode.h"
 #include "client/spool/spool_core.h"
 #include "common/interruption.h"
 #include "common/wait.h"
@@ -11,6 +12,7 @@ namespace appendfs {
 namespace {
 
 constexpr Duration kRateOver = std::chrono::seconds(2);
+constexpr uint64_t kMaxUnwrittenProvisionalBytes = 512 << 10;
 
 }  // namespace
 
@@ -52,15 +54,24 @@ void Spool::Stop() {
   files.swap(files_);
 }
 
-bool Spool::HasSpace(uint64_t bytes) const {
+bool Spool::HasSpace(uint64_t bytes, bool is_provisional) {
   absl::MutexLock lock(&mutex_);
-  return disk_bytes_ + requested_bytes_ + bytes <= options_.limit_bytes;
+  if (is_provisional && contents_.unwritten_provisional_bytes + requested_provisional_bytes_ >
+                            kMaxUnwrittenProvisionalBytes) {
+    urgent_ = true;
+    Wake();
+    return false;
+  }
+  return !contents_.is_draining && disk_bytes_ + requested_bytes_ + bytes <= options_.limit_bytes;
 }
 
 void Spool::Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
                 bool urgent, ClientId lock_session) {
   absl::MutexLock lock(&mutex_);
-  for (const SpooledBatch& batch : batches) requested_bytes_ += batch.bytes.size();
+  for (const SpooledBatch& batch : batches) {
+    requested_bytes_ += batch.bytes.size();
+    if (IsProvisional(inode)) requested_provisional_bytes_ += batch.bytes.size();
+  }
   Known& known = files_[inode];
   known.file = std::move(file);
   ++known.requests;
@@ -107,6 +118,20 @@ void Spool::RefuseAll(InodeId inode, const absl::Status& why) {
   thread_.Post([this, inode, why] {
     if (hooks_.path_of) core_->SetPath(inode, hooks_.path_of(inode));
     core_->RefuseAll(inode, why);
+    Work();
+  });
+}
+
+void Spool::KeepReserve() {
+  absl::MutexLock lock(&mutex_);
+  if (!stopped_) thread_.Post([this] { core_->KeepReserve(); });
+}
+
+void Spool::SetResolving(bool is_resolving) {
+  absl::MutexLock lock(&mutex_);
+  if (stopped_) return;
+  thread_.Post([this, is_resolving] {
+    core_->SetResolving(is_resolving);
     Work();
   });
 }
@@ -163,7 +188,7 @@ void Spool::Work() {
     requests.swap(requests_);
     if (std::exchange(urgent_, false)) core_->Expedite();
   }
-  uint64_t put = 0;
+  uint64_t put = 0, put_provisional = 0;
   for (Request& request : requests) {
     if ((!request.put.empty() || request.moved_from) && hooks_.path_of)
       core_->SetPath(request.inode, hooks_.path_of(request.inode));
@@ -171,6 +196,7 @@ void Spool::Work() {
     if (!request.put.empty()) core_->SetLockSession(request.inode, request.lock_session);
     for (SpooledBatch& batch : request.put) {
       put += batch.bytes.size();
+      if (IsProvisional(request.inode)) put_provisional += batch.bytes.size();
       core_->Put(request.inode, std::move(batch), request.wall_ns);
     }
     if (!request.done) continue;
@@ -181,6 +207,7 @@ void Spool::Work() {
   {
     absl::MutexLock lock(&mutex_);
     requested_bytes_ -= put;
+    requested_provisional_bytes_ -= put_provisional;
     disk_bytes_ = core_->disk_bytes();
     contents_ = core_->GetContents();
     for (const Request& request : requests)

@@ -60,8 +60,9 @@ class Spool {
   void Stop();
 
   // Returns true if writers may add `bytes` more for the spool. Records that were accepted earlier
-  // are stored even beyond the limit.
-  bool HasSpace(uint64_t bytes) const;
+  // are stored even beyond the limit. The batches of a provisional inode cannot be delivered from
+  // memory, so only as many may be unwritten as the reserve could take.
+  bool HasSpace(uint64_t bytes, bool is_provisional = false);
   // Stores batches, which must be in file order. `urgent` means that a caller is waiting for them
   // to become durable. `lock_session` is set if they were written under an exclusive lock.
   void Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
@@ -72,6 +73,8 @@ class Spool {
   // See the methods of the same names in SpoolCore. `file` is the appender of `to`.
   void Move(InodeId from, InodeId to, std::shared_ptr<File> file, Sequence base);
   void RefuseAll(InodeId inode, const absl::Status& why);
+  void KeepReserve();
+  void SetResolving(bool is_resolving);
   // Like RefuseAll, for the batches up to `through`, which must be durable. Waits for one step of
   // the spool's thread, and returns true if they are all in refused/ by then.
   bool RefuseThrough(InodeId inode, Sequence through, const absl::Status& why);
@@ -135,6 +138,7 @@ class Spool {
   std::vector<Request> requests_ ABSL_GUARDED_BY(mutex_);
   // Bytes passed to Put that the core has not counted yet.
   uint64_t requested_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t requested_provisional_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t disk_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   bool urgent_ ABSL_GUARDED_BY(mutex_) = false;
   bool was_used_ ABSL_GUARDED_BY(mutex_) = false;

@@ -313,6 +313,38 @@ absl::Status SpoolCore::Write(Output& output) {
   return absl::OkStatus();
 }
 
+void SpoolCore::KeepReserve() {
+  keeps_reserve_ = true;
+  has_reserve_ = reserve_.Create();
+}
+
+bool SpoolCore::HasProvisional() const {
+  return !moves_.empty() || (!queues_.empty() && IsProvisional(queues_.rbegin()->first));
+}
+
+absl::Status SpoolCore::WriteWithReserve(Output& output) {
+  absl::Status written = Write(output);
+  if (!has_reserve_) return written;
+  is_draining_ =
+      HasReason(written, v1::NO_SPACE) && (!moves_.empty() || (is_resolving_ && HasProvisional()));
+  // The batches of other files would use up the reserve. They are delivered from memory first.
+  const bool has_others = std::ranges::any_of(unwritten_, [this](InodeId inode) {
+    return !IsProvisional(inode) && !queues_.at(inode).unwritten.empty();
+  });
+  if (!is_draining_ || (has_others && moves_.empty())) return written;
+  has_reserve_ = false;
+  return reserve_.Release() ? Write(output) : written;
+}
+
+void SpoolCore::RestoreReserve(Duration now) {
+  if (!HasProvisional()) is_draining_ = false;
+  if (!keeps_reserve_ || has_reserve_ || !error_.ok()) return;
+  if (!queues_.empty() && (now < next_reserve_at_ || !reserve_.FitsTwice())) return;
+  next_reserve_at_ = now + kDiskRetryInterval;
+  has_reserve_ = reserve_.Create();
+  if (has_reserve_) is_draining_ = false;
+}
+
 // Marks delivered batches without using new space, which is the only way to drain a full disk.
 absl::Status SpoolCore::MarkInPlace() {
   std::vector<std::vector<SpoolJournal::Location>*> files;
@@ -436,7 +468,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
   }
   const bool due = MustWrite(now);
   if (due) {
-    RecordError(Write(output));
+    RecordError(WriteWithReserve(output));
     urgent_ = false;
     next_write_ = now + options_.write_interval;
   }
@@ -445,7 +477,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
     urgent_ = false;
   }
   compacting_ = false;
-  if (now >= disk_retry_at_ && NeedsCompaction()) {
+  if (now >= disk_retry_at_ && !is_draining_ && NeedsCompaction()) {
     const absl::StatusOr<bool> moved = CompactOldest();
     RecordError(moved.status());
     compacting_ = moved.ok() && *moved;
@@ -473,6 +505,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
     if (now >= disk_retry_at_) disk_retry_at_ = now + kDiskRetryInterval;
   }
   if (queues_.empty()) journal_->End();
+  RestoreReserve(now);
   return output;
 }
 
@@ -493,11 +526,15 @@ SpoolContents SpoolCore::GetContents() const {
   contents.refused_files = refused_files_;
   contents.last_refusal = last_refusal_;
   contents.error = error_;
+  contents.is_draining = is_draining_;
   uint64_t oldest = std::numeric_limits<uint64_t>::max();
   contents.held = SequenceRange::Empty();
   for (const auto& [inode, queue] : queues_) {
     const bool is_provisional = IsProvisional(inode);
     contents.provisional_files += is_provisional && queue.size() > 0 ? 1 : 0;
+    if (is_provisional)
+      for (const Unwritten& one : queue.unwritten)
+        contents.unwritten_provisional_bytes += one.batch.bytes.size();
     const auto hold = [&held = contents.held, is_provisional](Sequence first, Sequence last) {
       // The sequences of a provisional inode belong to no session.
       if (!is_provisional) held = {std::min(held.oldest, first), std::max(held.newest, last)};

@@ -93,6 +93,10 @@ class SpoolCore {
   // sequences. `from` must get no more. A batch that the journal has under `from` is not loaded
   // before the move is durable, and neither are those behind it.
   void Move(InodeId from, InodeId to, Sequence base);
+  // Keeps disk space for moves from now on, and for the batches that must be written before them.
+  void KeepReserve();
+  // Sets whether paths are being resolved, so that a full disk may get that space.
+  void SetResolving(bool is_resolving) { is_resolving_ = is_resolving; }
   // Sends all present and future batches of a provisional inode, up to `through`, to refused/.
   void RefuseAll(InodeId inode, const absl::Status& why, Sequence through = Sequence(UINT64_MAX));
   // Returns the file's oldest batch, or nullopt if it has none.
@@ -107,6 +111,9 @@ class SpoolCore {
   SpoolContents GetContents() const;
 
  private:
+  // Holds the unwritten batches of provisional inodes (Spool::HasSpace), and 10,000 moves.
+  static constexpr uint64_t kReserveBytes = 4 << 20;
+
   struct Written {
     Sequence sequence;
     SpoolJournal::Location location;
@@ -141,7 +148,10 @@ class SpoolCore {
   };
 
   SpoolCore(FileSystem& disk, std::string directory, const SpoolOptions& options)
-      : options_(options), refused_(disk, directory), locks_(disk, directory) {}
+      : options_(options),
+        refused_(disk, directory),
+        locks_(disk, directory),
+        reserve_(disk, directory, "room-for-moves", kReserveBytes) {}
   void Recover(std::vector<SpoolJournal::Found> found);
   void RefuseNext(InodeId inode, Queue& queue);
   void RemoveDone(InodeId inode, Queue& queue, Output& output);
@@ -149,6 +159,10 @@ class SpoolCore {
   bool MustWrite(Duration now) const;
   std::vector<SpoolJournal::Entry> EntriesToWrite() const;
   absl::Status Write(Output& output);
+  // Like Write, but frees the reserve if that lets a move through.
+  absl::Status WriteWithReserve(Output& output);
+  void RestoreReserve(Duration now);
+  bool HasProvisional() const;
   absl::Status MarkInPlace();
   bool NeedsCompaction() const;
   // Copies live batches out of the oldest segment. Returns false if there is nothing to move.
@@ -163,6 +177,10 @@ class SpoolCore {
   const SpoolOptions options_;
   DeadLetterFiles refused_;
   SpooledLocks locks_;
+  ReserveFile reserve_;
+  bool keeps_reserve_ = false, has_reserve_ = false, is_resolving_ = false;
+  bool is_draining_ = false;  // see SpoolContents
+  Duration next_reserve_at_{};
   std::unique_ptr<SpoolJournal> journal_;
   std::map<InodeId, Queue> queues_;
   std::set<InodeId> changed_;                 // files for the next Work to process

@@ -30,4 +30,15 @@ absl::Status SpoolSideFiles::Write(std::string_view name, std::string_view conte
   return ReplaceFile(*disk_, PathOf(name), content);
 }
 
+absl::Status SpoolSideFiles::WriteTail(std::string_view name, uint64_t offset,
+                                       std::string_view content) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto file,
+                            disk_->Open(PathOf(name), FileSystem::OpenMode::kReadWrite));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
+  if (size < offset) return MakeError(v1::INPUT_OUTPUT, StrCat(PathOf(name), " was cut short"));
+  if (size > offset) APPENDFS_RETURN_IF_ERROR(file->Truncate(offset));
+  APPENDFS_RETURN_IF_ERROR(file->Write(offset, content));
+  return file->Sync();
+}
+
 }  // namespace appendfs

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -24,6 +25,8 @@ class SpoolSideFiles {
   absl::StatusOr<std::string> Read(std::string_view name) const;
   // Replaces the file atomically and durably.
   absl::Status Write(std::string_view name, std::string_view content);
+  // Writes `content` durably at `offset`, in place of whatever follows there.
+  absl::Status WriteTail(std::string_view name, uint64_t offset, std::string_view content);
 
  private:
   SpoolSideFiles(std::string directory, std::unique_ptr<FileSystem> disk);

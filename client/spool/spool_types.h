@@ -47,7 +47,9 @@ struct SpoolContents {
   uint64_t provisional_files = 0;  // files whose batches wait for their path to be resolved
   uint64_t oldest_ns = 0;          // wall-clock write time of the oldest batch; 0 if none
   uint64_t unwritten_bytes = 0;    // bytes not yet written to the journal
-  uint64_t loaded_records = 0;     // records given to appenders, and possibly sent
+  uint64_t unwritten_provisional_bytes = 0;  // those among them that belong to provisional inodes
+  bool is_draining = false;     // the space that is left on the disk is needed for moves
+  uint64_t loaded_records = 0;  // records given to appenders, and possibly sent
   uint64_t refused_records = 0, refused_files = 0;
   std::string last_refusal;  // the file and the cause of the last refusal; empty if none
   absl::Status error;        // the last error of the local disk

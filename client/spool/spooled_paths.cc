@@ -15,6 +15,7 @@ constexpr size_t kMaxEscapedBytes = 220;
 // Up to this many entries are kept though unused, so that a log which is spooled again and again
 // does not cost a rewrite of the file each time.
 constexpr size_t kMaxUnusedPaths = 1024;
+constexpr uint64_t kMinRewriteBytes = 4096;
 
 std::string EscapePath(std::string_view path) {
   constexpr std::string_view kHex = "0123456789ABCDEF";
@@ -54,17 +55,30 @@ SpooledPaths::SpooledPaths(FileSystem& disk, const std::string& spool)
 void SpooledPaths::Set(InodeId inode, std::string_view path) {
   std::string name = EscapePath(path);
   if (name.empty() || names_[inode] == name) return;
+  unsaved_ += StrCat(inode, " ", name, "\n");
   names_[inode] = std::move(name);
-  changed_ = true;
 }
 
 void SpooledPaths::Save(const std::function<bool(InodeId)>& needed) {
-  if (!changed_) return;
+  if (unsaved_.empty() || (file_bytes_ < rewrite_at_ && AppendUnsaved().ok())) return;
+  rewrite_at_ = 0;
   if (names_.size() > kMaxUnusedPaths)
     std::erase_if(names_, [&needed](const auto& entry) { return !needed(entry.first); });
   std::string text;
   for (const auto& [inode, name] : names_) text += StrCat(inode, " ", name, "\n");
-  changed_ = !ReplaceFile(disk_, file_, text).ok();
+  if (!ReplaceFile(disk_, file_, text).ok()) return;
+  unsaved_.clear();
+  file_bytes_ = text.size();
+  // Rewriting only after the file has doubled keeps the cost linear in the number of paths.
+  rewrite_at_ = 2 * file_bytes_ + kMinRewriteBytes;
+}
+
+absl::Status SpooledPaths::AppendUnsaved() {
+  APPENDFS_ASSIGN_OR_RETURN(const auto file, disk_.Open(file_, FileSystem::OpenMode::kReadWrite));
+  APPENDFS_RETURN_IF_ERROR(file->Write(file_bytes_, unsaved_));
+  APPENDFS_RETURN_IF_ERROR(file->Sync());
+  file_bytes_ += std::exchange(unsaved_, {}).size();
+  return absl::OkStatus();
 }
 
 std::string SpooledPaths::NameOf(InodeId inode) const {

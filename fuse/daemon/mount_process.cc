@@ -347,6 +347,9 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
   {
     MountState state(**client, options, *root,
                      supervised == nullptr ? nullptr : &supervised->journal());
+    if (!inherited)
+      if (const absl::StatusOr<FileStatus> top = (*client)->Stat(*root); top.ok())
+        state.root_status.Set(*top);
     state.upgrade_failed = supervised != nullptr && supervised->upgrade_failed();
     state.on_serving = [&] {
       ready();

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "common/clock.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
@@ -78,6 +79,7 @@ FileHandle::FileHandle(std::shared_ptr<File> file, WriteAccess access,
                        std::optional<HandleJournal> journal)
     : file_(std::move(file)),
       access_(access),
+      target_(file_->inode()),
       state_(std::make_shared<State>(InitialPosition(access, journal), std::move(write_state),
                                      journal)),
       lock_user_(journal ? journal->shared().locks.UserOf(journal->id())
@@ -106,7 +108,7 @@ std::vector<FileLock> FileHandle::TrackedLocks() const {
   std::vector<FileLock> locks;
   absl::MutexLock locked(&locks_mutex_);
   for (const auto& [whole_file, owner] : lock_owners_)
-    locks.push_back({.inode = file_->inode(), .whole_file = whole_file, .owner = owner});
+    locks.push_back({.inode = target_, .whole_file = whole_file, .owner = owner});
   return locks;
 }
 
@@ -114,6 +116,8 @@ void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, 
   if (journal() && journal()->shared().queue.FindWrite(RequestJournal::Current()))
     return ResumeWrite(offset, std::min<uint64_t>(bytes.size(), file_->max_record_bytes()), mode,
                        std::move(done));
+  ++lock_user_->writes;
+  const absl::Cleanup end_write = [user = lock_user_] { --user->writes; };
   if (absl::Status locks_status = CheckLocks(); !locks_status.ok())
     return std::move(done)(locks_status);
   const bool is_later_part = state_->BeginWrite(bytes.size());

@@ -84,6 +84,17 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void Close(Done done, DurabilityLevel durability = DurabilityLevel::kOnServers);
   File& file() const { return *file_; }
   InodeId inode() const { return file_->inode(); }
+  // Returns the number that stands for the handle's file in calls to the client. It differs from
+  // inode() for a file that was opened during an outage (OfflineAccess::NumberOf).
+  InodeId target() const { return target_; }
+  // Call it before the reply to the open. `is_read_unchecked` means that the kernel has allowed
+  // reads on a guess.
+  void SetOpenedOffline(InodeId target, bool is_read_unchecked) {
+    target_ = target;
+    is_read_unchecked_ = is_read_unchecked;
+  }
+  bool is_read_unchecked() const { return is_read_unchecked_; }
+  void OnReadChecked() { is_read_unchecked_ = false; }
   WriteAccess access() const { return access_; }
   const std::optional<HandleJournal>& journal() const { return state_->journal; }
   // Marks a handle of a final file whose reads fill the kernel's page cache. Call it before the
@@ -176,6 +187,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
 
   const std::shared_ptr<File> file_;
   const WriteAccess access_;
+  InodeId target_;  // constant once the kernel knows the handle
+  std::atomic<bool> is_read_unchecked_ = false;
   const std::shared_ptr<State> state_;
   std::optional<uint64_t> cached_size_;  // constant once the kernel knows the handle
   // A descriptor was closed, so later use is through a duplicate.

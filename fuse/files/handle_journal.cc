@@ -3,10 +3,11 @@
 namespace appendfs::fuse {
 
 void HandleJournal::SaveOpened(const Opened& opened) const {
-  journal_->records.Put({RecordKind::kFileHandle, id_, opened.inode.value()},
-                        {opened.request, opened.access, static_cast<uint64_t>(opened.process),
-                         uint64_t{opened.has_set_id}, uint64_t{opened.cached_size.has_value()},
-                         opened.cached_size.value_or(0), opened.file.value()});
+  journal_->records.Put(
+      {RecordKind::kFileHandle, id_, opened.inode.value()},
+      {opened.request, opened.access, static_cast<uint64_t>(opened.process),
+       uint64_t{opened.has_set_id}, uint64_t{opened.cached_size.has_value()},
+       opened.cached_size.value_or(0), opened.file.value(), uint64_t{opened.is_read_unchecked}});
 }
 
 std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& journal) {
@@ -20,7 +21,8 @@ std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& 
          .access = record.number(1),
          .process = static_cast<pid_t>(record.number(2)),
          .has_set_id = record.number(3) != 0,
-         .cached_size = record.number(4) != 0 ? std::optional(record.number(5)) : std::nullopt});
+         .cached_size = record.number(4) != 0 ? std::optional(record.number(5)) : std::nullopt,
+         .is_read_unchecked = record.number(7) != 0});
   return all;
 }
 

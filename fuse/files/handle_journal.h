@@ -28,6 +28,7 @@ class HandleJournal {
     pid_t process = 0;
     bool has_set_id = false;
     std::optional<uint64_t> cached_size;  // see FileHandle::cached_size
+    bool is_read_unchecked = false;
   };
   // The owners that may hold locks through the handle: whether it is a flock, and the owner's id.
   using LockOwners = std::set<std::pair<bool, uint64_t>>;

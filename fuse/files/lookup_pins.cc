@@ -51,6 +51,7 @@ absl::StatusOr<FileStatus> LookupPins::Lookup(
   for (int attempt = 1;; ++attempt) {
     absl::StatusOr<FileStatus> status = lookup();
     if (!status.ok() || (status->type != v1::REGULAR && status->type != v1::SYMLINK)) return status;
+    if (status->doubtful_size) return status;  // opening a guess would wait for the cluster
     absl::StatusOr<Pin> pin = MakePin(*status);
     if (HasReason(pin.status(), v1::NO_ENTRY) && attempt < kMaxLookupAttempts) continue;
     // Any other error is left to the request that needs the inode.

@@ -19,6 +19,7 @@ absl::Status RestoreFile(MountState& state, const HandleJournal::Opened& opened)
   const HandleJournal journal(*state.journal, opened.id);
   const auto handle = std::make_shared<FileHandle>(
       file, access, state.inodes.AddHandle(opened.inode, file), journal);
+  if (state.offline != nullptr) handle->SetOpenedOffline(opened.file, opened.is_read_unchecked);
   state.inodes.Restore(opened.inode, opened.has_set_id, opened.cached_size);
   if (opened.cached_size) handle->UsePageCache(*opened.cached_size);
   if (state.inherited != nullptr) state.inherited->OnOpen(*handle, opened.process);

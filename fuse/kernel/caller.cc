@@ -11,8 +11,10 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <sstream>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/str_cat.h"
 
@@ -68,6 +70,25 @@ uint64_t MaskOf(const std::string& status, const char* name) {
   return std::strtoull(status.c_str() + status.find('\t', at), nullptr, 16);
 }
 
+// Returns the numbers in one line of `status`.
+std::vector<uint32_t> NumbersOf(const std::string& status, const char* name) {
+  std::vector<uint32_t> numbers;
+  const size_t line = status.find(StrCat("\n", name, ":\t"));
+  if (line == std::string::npos) return numbers;
+  const size_t begin = status.find('\t', line);
+  std::istringstream text(status.substr(begin, status.find('\n', begin) - begin));
+  for (uint32_t number = 0; text >> number;) numbers.push_back(number);
+  return numbers;
+}
+
+bool IsFstat(const SystemCall& call) {
+  if (call.number == SYS_statx) return (call.arguments[2] & AT_EMPTY_PATH) != 0;
+#ifdef SYS_newfstatat
+  if (call.number == SYS_newfstatat) return (call.arguments[3] & AT_EMPTY_PATH) != 0;
+#endif
+  return call.number == SYS_fstat;
+}
+
 constexpr uint64_t Bit(int signal) { return 1ull << (signal - 1); }
 
 // Signals caused by language runtimes, profilers, job control and child processes. They are not
@@ -117,13 +138,47 @@ bool OpensToAppend(pid_t thread) {
   return (flags & (kAppendFlags | O_ACCMODE | O_EXCL | O_PATH)) == kAppendFlags;
 }
 
-bool IsInFstat(pid_t thread) {
-  const SystemCall call = CurrentSystemCall(thread);
-  if (call.number == SYS_statx) return (call.arguments[2] & AT_EMPTY_PATH) != 0;
+bool IsInFstat(pid_t thread) { return IsFstat(CurrentSystemCall(thread)); }
+
+bool MayBeInStat(pid_t thread) {
+  const long number = CurrentSystemCall(thread).number;
 #ifdef SYS_newfstatat
-  if (call.number == SYS_newfstatat) return (call.arguments[3] & AT_EMPTY_PATH) != 0;
+  if (number == SYS_newfstatat) return true;
 #endif
-  return call.number == SYS_fstat;
+#ifdef SYS_stat
+  if (number == SYS_stat || number == SYS_lstat) return true;
+#endif
+  return number == -1 || number == SYS_statx || number == SYS_fstat;
+}
+
+bool UsesWritableDescriptor(pid_t thread) {
+  const SystemCall call = CurrentSystemCall(thread);
+  const long number = call.number;
+  if (!IsFstat(call) && number != SYS_fchmod && number != SYS_fchown && number != SYS_fgetxattr &&
+      number != SYS_flistxattr && number != SYS_fsetxattr && number != SYS_fremovexattr &&
+      (number != SYS_utimensat || call.arguments[1] != 0))
+    return false;
+  const std::string path = StrCat("/proc/", thread, "/fd/", static_cast<int>(call.arguments[0]));
+  struct stat link = {};
+  return lstat(path.c_str(), &link) == 0 && (link.st_mode & S_IWUSR) != 0;
+}
+
+bool IsInWriteOf(pid_t thread, size_t bytes) {
+  const SystemCall call = CurrentSystemCall(thread);
+  return (call.number == SYS_write || call.number == SYS_pwrite64) && call.arguments[2] == bytes;
+}
+
+UserCredentials CredentialsOf(pid_t thread, uid_t uid, gid_t gid) {
+  UserCredentials user{uid, gid, {}};
+  const std::string status = thread > 0 ? ReadStatus(thread) : "";
+  // A kernel thread, as of the NFS server, acts with other credentials than its status shows.
+  const std::vector<uint32_t> uids = NumbersOf(status, "Uid");
+  if (uids.empty() || uids.back() != uid) return user;
+  user.groups = NumbersOf(status, "Groups");
+  user.capabilities = MaskOf(status, "CapEff") & UserCredentials::kAllCapabilities;
+  if (user.capabilities != 0 && ReadProc(thread, "uid_map") != ReadProc(getpid(), "uid_map"))
+    user.capabilities = 0;
+  return user;
 }
 
 bool HasWritableDescriptor(pid_t thread, const std::string& device, uint64_t inode) {

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "common/permissions.h"
+
 namespace appendfs::fuse {
 
 // Inspects, through /proc, the threads that are waiting for a reply from the mount.
@@ -13,8 +15,8 @@ namespace appendfs::fuse {
 // closes files under that lock, or while it holds its mmap lock in a page fault. Reading most files
 // in /proc/PID needs one of these locks: stat, wchan, syscall, stack, environ, maps, io, exe and
 // others (measured on Linux 6.18; the set varies). Reading them for a caller would deadlock. Code
-// in this process must therefore read only a caller's `status` and `comm`, which need neither lock,
-// and other files only under the conditions that the functions below state.
+// in this process must therefore read only a caller's `status`, `comm` and `uid_map`, which need
+// neither lock, and other files only under the conditions that the functions below state.
 
 // Whether a waiting thread still wants its reply, judging by its pending signals.
 enum class CallerSignalState {
@@ -41,6 +43,23 @@ bool OpensToAppend(pid_t thread);
 // Returns true if the thread is in fstat(2), as opposed to a stat(2) by path. The kernel sends the
 // same request for both. The conditions of OpensToAppend apply.
 bool IsInFstat(pid_t thread);
+
+// Returns true if the thread is in any call of the stat family, or if its call is not visible. The
+// conditions of OpensToAppend apply.
+bool MayBeInStat(pid_t thread);
+
+// Returns true if the thread's call reads or changes the attributes of a descriptor that is open
+// for writing, as fstat(2) and fchmod(2) do. execve sends no such request under its exec lock.
+bool UsesWritableDescriptor(pid_t thread);
+
+// Returns true if the thread is in a write(2) or pwrite(2) of exactly `bytes`, so that the kernel
+// has not split it. Returns false if the thread is not visible.
+bool IsInWriteOf(pid_t thread, size_t bytes);
+
+// Returns the credentials behind a request with this user and group. Without a visible thread they
+// have no supplementary groups, and capabilities only for root. Capabilities in another user
+// namespace do not count.
+UserCredentials CredentialsOf(pid_t thread, uid_t uid, gid_t gid);
 
 // Returns true if one of the thread's first 256 descriptors is open for writing on this file.
 // `device` has the form "0:53". Returns false if the thread's descriptors are not visible.

@@ -3,12 +3,14 @@
 #include <limits>
 #include <memory>
 #include <optional>
+#include <utility>
 
 #include "common/str_cat.h"
 #include "fuse/kernel/attributes.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/ops/follower_retry.h"
 #include "fuse/ops/operations.h"
+#include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -60,10 +62,19 @@ absl::Status SetSize(MountState& state, InodeId inode, uint64_t size, FileHandle
   return set;
 }
 
-absl::StatusOr<FileStatus> Change(MountState& state, InodeId inode, const struct stat& requested,
+absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId inode, const struct stat& requested,
                                   int fields, FileHandle* handle) {
+  MountState& state = StateOf(request);
   APPENDFS_ASSIGN_OR_RETURN(AttributeChange change, DecodeChange(requested, fields));
-  if (fields & FUSE_SET_ATTR_SIZE) {
+  const bool truncates = (fields & FUSE_SET_ATTR_SIZE) != 0;
+  if (state.offline != nullptr && !truncates)
+    if (auto changed = state.offline->ChangePending(inode, change)) return *std::move(changed);
+  const OutageGuard guard(request);
+  // Filling a gap takes long even with a healthy cluster.
+  if (!truncates || guard.may_rest_on_guess()) guard.LimitWait();
+  // ftruncate(2) rests on the open, and the resolver has checked that.
+  if (!truncates || handle == nullptr) APPENDFS_RETURN_IF_ERROR(guard.CheckChange(inode, change));
+  if (truncates) {
     APPENDFS_RETURN_IF_ERROR(
         SetSize(state, inode, static_cast<uint64_t>(requested.st_size), handle));
     // A truncate updates the mtime even if the size is unchanged.
@@ -76,8 +87,7 @@ absl::StatusOr<FileStatus> Change(MountState& state, InodeId inode, const struct
     APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file));
   APPENDFS_ASSIGN_OR_RETURN(FileStatus changed, state.client.SetAttributes(inode, change));
   // The library may have forgotten the new size when the temporary handle was closed.
-  if (fields & FUSE_SET_ATTR_SIZE)
-    changed.size = std::max(changed.size, static_cast<uint64_t>(requested.st_size));
+  if (truncates) changed.size = std::max(changed.size, static_cast<uint64_t>(requested.st_size));
   return changed;
 }
 
@@ -105,6 +115,38 @@ std::optional<FileStatus> LimitIfInherited(MountState& state, InodeId inode, pid
   return last;
 }
 
+// Replies for the mount's root, and with its last attributes if the cluster is slow. Only a stat
+// may get those, because the kernel checks permissions against them.
+void GetRootAttributes(fuse_req_t request) {
+  MountState& state = StateOf(request);
+  const fuse_ctx& caller = *fuse_req_ctx(request);
+  const auto may_fall_back = [pid = caller.pid, is_root = caller.uid == 0] {
+    return (pid != 0 || is_root) && MayBeInStat(pid);
+  };
+  const uint64_t cache_version = state.client.DrawTicket();
+  // With the option `offline`, the client has such a limit itself.
+  if (state.offline == nullptr)
+    state.call_timers->PostAfter(
+        state.root_status.MaxWait(state.clock.Monotonic()),
+        [may_fall_back, call = std::weak_ptr(CallScope::Current())] {
+          if (const auto waiting = call.lock(); waiting != nullptr && may_fall_back())
+            waiting->interruption.Fire(WithErrnoOf(
+                v1::INPUT_OUTPUT, MakeError(v1::INTERRUPTED, "the master is not responding")));
+        });
+  const absl::StatusOr<FileStatus> status = RetryForFollower(
+      state, [&] { return state.Stat(state.inodes.root()); },
+      [&] { return IsFollowerLookup(state); });
+  if (status.ok()) {
+    state.root_status.Set(*status);
+    return ReplyAttributes(request, *status, cache_version);
+  }
+  if ((IsTransient(status.status()) || HasReason(status.status(), v1::INTERRUPTED)) &&
+      may_fall_back())
+    if (const std::optional<FileStatus> last = state.root_status.Fallback(state.clock.Monotonic()))
+      return ReplyAttributes(request, *last);
+  ReplyInodeStatus(request, status.status());
+}
+
 // Fetches the status for a getattr request, which is how most followers poll their file.
 absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId inode, pid_t caller,
                                          bool has_handle) {
@@ -123,7 +165,8 @@ absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId inode, pid_t
 
 void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
-  const InodeId inode = state.inodes.ToInode(node);
+  if (node == InodeMap::kRootNode) return GetRootAttributes(request);
+  const InodeId inode = MeantInode(request, node, info);
   // The kernel names a handle only when a read or a seek needs the size. A final size needs no
   // request, so these calls work while the master is down. The other attributes may be stale, which
   // the timeout of zero hides from stat(2).
@@ -146,6 +189,9 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   const std::optional<FileStatus> last = LimitIfInherited(state, inode, fuse_req_ctx(request)->pid);
   absl::StatusOr<FileStatus> status =
       StatForCaller(state, inode, fuse_req_ctx(request)->pid, /*has_handle=*/info != nullptr);
+  // MeantInode cannot see the descriptors of every caller.
+  if (state.offline != nullptr && HasReason(status.status(), v1::NO_ENTRY))
+    if (const InodeId redirect = state.offline->RedirectOf(inode)) status = state.Stat(redirect);
   if (last && !status.ok() && HasReason(InterruptionStatus(), v1::SPOOLED))
     return ReplyAttributes(request, *last);
   if (const auto link = FindRemovedSymlink(request, inode, status.status())) {
@@ -163,7 +209,7 @@ void SetAttributes(fuse_req_t request, fuse_ino_t node, struct stat* requested, 
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   const std::shared_ptr<FileHandle> handle = info == nullptr ? nullptr : FileOf(request, info);
   absl::StatusOr<FileStatus> status =
-      Change(state, state.inodes.ToInode(node), *requested, fields, handle.get());
+      Change(request, MeantInode(request, node, info), *requested, fields, handle.get());
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
   ReplyAttributes(request, *status);
 }

@@ -14,6 +14,7 @@
 #include "fuse/ops/deferred_reply.h"
 #include "fuse/ops/follower_retry.h"
 #include "fuse/ops/operations.h"
+#include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -35,6 +36,11 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   if (absl::Status locks_status = handle->CheckLocks(); !locks_status.ok())
     return ReplyStatus(request, locks_status);
+  if (handle->is_read_unchecked()) {
+    if (absl::Status may = OutageGuard(request).CheckLateRead(handle->target()); !may.ok())
+      return ReplyStatus(request, may);
+    handle->OnReadChecked();
+  }
   if (const auto final_size = handle->cached_size())
     return FillPages(request, handle->file(), *final_size, size, offset);
   MountState& state = StateOf(request);
@@ -45,6 +51,8 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
       [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
   if (!bytes.ok()) return ReplyStatus(request, bytes.status());
   if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
+  if (state.offline != nullptr && !bytes->empty())
+    state.offline->OnSizeReported(handle->target(), begin + bytes->size());
   fuse_reply_buf(request, bytes->data(), bytes->size());
 }
 
@@ -103,7 +111,7 @@ void Fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
 void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   // Closing any descriptor releases all of the process's record locks on the file.
-  const FileLock locked{.inode = handle->inode(), .owner = info->lock_owner};
+  const FileLock locked{.inode = handle->target(), .owner = info->lock_owner};
   handle->ForgetRecordLocks(info->lock_owner);
   MountState& state = StateOf(request);
   FileLocks& locks = state.client.locks();
@@ -146,6 +154,7 @@ void Allocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t leng
     return ReplyStatus(request, MakeError(v1::NOT_SUPPORTED, "fallocate in this mode"));
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   File& file = handle->file();
+  OutageGuard(request).LimitWait();
   if (absl::Status waited = WaitForQueue(file); !waited.ok()) return ReplyStatus(request, waited);
   const absl::StatusOr<uint64_t> size = file.Size();
   if (!size.ok()) return ReplyStatus(request, size.status());
@@ -158,6 +167,7 @@ void Allocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t leng
 void Seek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   File& file = handle->file();
+  OutageGuard(request).LimitWait();
   if (absl::Status waited = WaitForQueue(file); !waited.ok()) return ReplyStatus(request, waited);
   const absl::StatusOr<uint64_t> size = file.Size();
   if (!size.ok()) return ReplyStatus(request, size.status());

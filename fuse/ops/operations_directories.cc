@@ -5,6 +5,7 @@
 #include "client/spool/provisional_inode.h"
 #include "fuse/kernel/attributes.h"
 #include "fuse/ops/operations.h"
+#include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -14,6 +15,10 @@ absl::Status ReadEntries(fuse_req_t request, const fuse_file_info* info, off_t o
                          DirectoryHandle::Emit emit) {
   MountState& state = StateOf(request);
   const std::shared_ptr<DirectoryHandle> handle = state.directories.Find(info->fh);
+  const OutageGuard guard(request);
+  guard.LimitWait();
+  if (IsProvisional(handle->inode()))
+    APPENDFS_RETURN_IF_ERROR(guard.CheckLateRead(handle->inode()));
   absl::Status status = handle->Read(static_cast<uint64_t>(offset), emit);
   if (state.journal != nullptr) handle->Save(state.journal->records, info->fh);
   return status;
@@ -32,8 +37,9 @@ void OpenDirectory(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   // `mkdir -p` opens each directory that it has made, in order to enter it. Only a listing of a
   // directory that was made during an outage may therefore wait for the cluster.
   if (state.offline == nullptr || !IsProvisional(handle->inode())) {
-    if (absl::Status opened = handle->Open(); !opened.ok())
-      return ReplyInodeStatus(request, opened);
+    absl::Status opened = OutageGuard(request).CheckAccess(handle->inode(), kMayRead);
+    if (opened.ok()) opened = handle->Open();
+    if (!opened.ok()) return ReplyInodeStatus(request, opened);
   }
   info->fh = state.next_handle++;
   if (state.journal != nullptr)

@@ -5,11 +5,12 @@
 #include <memory>
 #include <optional>
 #include <utility>
-#include <vector>
 
+#include "client/spool/provisional_inode.h"
 #include "common/str_cat.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/ops/operations.h"
+#include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -28,6 +29,12 @@ bool IsWritable(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
 bool MayOpenOffline(const MountState& state, int flags) {
   return state.offline != nullptr && IsWritable(flags) &&
          (flags & (O_APPEND | O_EXCL | O_TRUNC)) == O_APPEND;
+}
+
+// Returns the permissions that an open with these flags needs.
+uint32_t AccessFor(int flags) {
+  return (IsWritable(flags) || (flags & O_TRUNC) != 0 ? kMayWrite : 0) |
+         ((flags & O_ACCMODE) != O_WRONLY ? kMayRead : 0);
 }
 
 // Returns the write access for a handle opened with these flags. The open fails only for O_TRUNC on
@@ -58,14 +65,25 @@ absl::StatusOr<WriteAccess> DecideAccess(File& file, int flags, bool created) {
 // before that and check the size afterwards. With one writer, three readers and 2,000 appends, 4
 // reads returned zeros, and 1 still did when the mount invalidated the page before reporting the
 // size.
-void AddHandle(MountState& state, InodeId inode, std::shared_ptr<File> file, WriteAccess access,
+void AddHandle(fuse_req_t request, InodeId inode, std::shared_ptr<File> file, WriteAccess access,
                fuse_file_info* info) {
+  MountState& state = StateOf(request);
   std::shared_ptr<InodeWriteState> write_state = state.inodes.AddHandle(inode, file);
   info->fh = state.next_handle++;
   std::optional<HandleJournal> journal;
   if (state.journal != nullptr) journal.emplace(*state.journal, info->fh);
-  state.files.Add(info->fh, std::make_shared<FileHandle>(std::move(file), access,
-                                                         std::move(write_state), journal));
+  const auto handle =
+      std::make_shared<FileHandle>(std::move(file), access, std::move(write_state), journal);
+  if (state.offline != nullptr) {
+    const InodeId target = state.offline->NumberOf(handle->file());
+    const bool is_guess =
+        MayOpenOffline(state, info->flags) && (IsProvisional(target) || IsProvisional(inode) ||
+                                               state.offline->OutageAge() > Duration::zero());
+    handle->SetOpenedOffline(target,
+                             is_guess && (AccessFor(info->flags) & kMayRead) != 0 &&
+                                 !CredentialsOf(request).Has(UserCredentials::kDacOverride));
+  }
+  state.files.Add(info->fh, handle);
   info->direct_io = 1;
   info->keep_cache = 0;
   // Request a flush for every close(2), even of a read-only file, because it releases the process's
@@ -78,7 +96,9 @@ void AddHandle(MountState& state, InodeId inode, std::shared_ptr<File> file, Wri
 absl::Status UsePageCacheIfFinal(MountState& state, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = state.files.Find(info->fh);
   const std::optional<uint64_t> final_size = handle->file().final_size();
-  if (!final_size) return absl::OkStatus();
+  // The kernel's size of a redirected node changes between those of two files.
+  if (!final_size || (state.offline != nullptr && state.offline->RedirectOf(handle->inode())))
+    return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, handle->file().Stat());
   const InodeMap::CacheMode mode = state.inodes.ChooseCacheMode(status, *final_size);
   if (mode == InodeMap::CacheMode::kDirect) return absl::OkStatus();
@@ -99,14 +119,14 @@ void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info)
   if (state.inherited != nullptr) state.inherited->OnOpen(*handle, process);
   if (handle->access() == WriteAccess::kNone) state.followers.OnOpen(inode, info->fh, process);
   if (!handle->journal()) return;
-  const InodeId file = state.offline == nullptr ? inode : state.offline->NumberOf(handle->file());
   handle->journal()->SaveOpened({.inode = inode,
-                                 .file = file,
+                                 .file = handle->target(),
                                  .request = RequestJournal::Current(),
                                  .access = static_cast<uint64_t>(handle->access()),
                                  .process = process,
                                  .has_set_id = state.inodes.HasSetId(inode),
-                                 .cached_size = handle->cached_size()});
+                                 .cached_size = handle->cached_size(),
+                                 .is_read_unchecked = handle->is_read_unchecked()});
 }
 
 void RemoveHandle(MountState& state, InodeId inode, fuse_file_info* info) {
@@ -135,9 +155,13 @@ void Touch(MountState& state, InodeId inode) {
 void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node);
+  const OutageGuard guard(request);
+  if (!MayOpenOffline(state, info->flags))
+    if (absl::Status may = guard.CheckAccess(inode, AccessFor(info->flags)); !may.ok())
+      return ReplyInodeStatus(request, may);
   absl::StatusOr<std::shared_ptr<File>> file =
       MayOpenOffline(state, info->flags)
-          ? state.offline->OpenToAppendAs(inode, CallerOf(request), /*already_registered=*/false)
+          ? state.offline->OpenToAppendAs(inode, guard.caller(), /*already_registered=*/false)
       : (info->flags & O_ACCMODE) == O_WRONLY ? state.client.OpenToAppend(inode)
       : IsWritable(info->flags)               ? state.client.OpenInode(inode)
                                               : state.client.OpenToRead(inode);
@@ -145,7 +169,7 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);
   if (!access.ok()) return ReplyInodeStatus(request, access.status());
   if (info->flags & O_TRUNC) Touch(state, inode);
-  AddHandle(state, inode, *std::move(file), *access, info);
+  AddHandle(request, inode, *std::move(file), *access, info);
   if (absl::Status cached = UsePageCacheIfFinal(state, info); !cached.ok()) {
     RemoveHandle(state, inode, info);
     return ReplyInodeStatus(request, cached);
@@ -156,37 +180,24 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   if (fuse_reply_open(request, info) == -ENOENT) RemoveHandle(state, inode, info);
 }
 
-// Returns the permission bits that a file's owner needs to open it with these flags.
-uint32_t OwnerBitsFor(int flags) {
-  return (IsWritable(flags) ? 0200 : 0) | ((flags & O_ACCMODE) != O_WRONLY ? 0400 : 0);
-}
-
-// Returns true if the caller may open a file that another client created between the kernel's
-// lookup and this create. The kernel has checked only the directory's permissions.
-bool MayOpenUnchecked(const fuse_ctx& caller, const FileStatus& status, int flags) {
-  if (caller.uid == 0) return true;
-  const uint32_t required = OwnerBitsFor(flags);
-  if (caller.uid == status.uid) return (status.mode & required) == required;
-  // Allow only what both the group and others may do. On a host that maps all users to one owner,
-  // those bits show that owner's rights.
-  return (status.mode << 3 & required) == required && (status.mode << 6 & required) == required;
-}
-
-// Like MayOpenUnchecked, but uses the caller's groups. It is for a retry after ESTALE, which cannot
-// be left to the kernel again.
-bool MayOpenByGroup(fuse_req_t request, const FileStatus& status, int flags) {
+// Checks the open of a file that another client created between the kernel's lookup and this
+// create. The kernel has checked only the directory's permissions, and replies of ESTALE leave the
+// rest to it. Returns false if it has replied.
+bool CheckOpenOfExisting(fuse_req_t request, const FileStatus& status, int flags) {
   const fuse_ctx& caller = *fuse_req_ctx(request);
-  if (caller.uid == status.uid) return false;
-  bool is_member = caller.gid == status.gid;
-  if (!is_member) {
-    const int count = fuse_req_getgroups(request, 0, nullptr);
-    if (count < 0) return false;
-    std::vector<gid_t> groups(static_cast<size_t>(count));
-    if (fuse_req_getgroups(request, count, groups.data()) != count) return false;
-    is_member = std::ranges::find(groups, status.gid) != groups.end();
+  // Allow what the caller may do in any group. On a host that maps all users to one owner, the bits
+  // of the group and of others show that owner's rights.
+  if (MayAccess({caller.uid, status.gid, {}}, status, AccessFor(flags)) &&
+      MayAccess({caller.uid, ~status.gid, {}}, status, AccessFor(flags)))
+    return true;
+  if (!StateOf(request).pins.IsRetrying(caller.pid)) {
+    ReplyStale(request);
+    return false;
   }
-  const uint32_t required = OwnerBitsFor(flags);
-  return (status.mode << (is_member ? 3 : 6) & required) == required;
+  // The kernel retries only once.
+  if (MayAccess(CredentialsOf(request), status, AccessFor(flags))) return true;
+  ReplyStatus(request, MakeError(v1::ACCESS_DENIED, "permission denied"));
+  return false;
 }
 
 void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode,
@@ -206,8 +217,14 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
                       .open = true,
                       .appends = IsWritable(info->flags)};
   const bool may_be_offline = MayOpenOffline(state, info->flags);
+  const OutageGuard guard(request);
+  if (!may_be_offline) {
+    guard.LimitWait();
+    if (absl::Status may = guard.CheckAccess(directory, kMayWrite | kMaySearch); !may.ok())
+      return ReplyInodeStatus(request, may);
+  }
   absl::StatusOr<Client::Made> made =
-      may_be_offline ? state.offline->MakeNodeAs(directory, name, spec, CallerOf(request))
+      may_be_offline ? state.offline->MakeNodeAs(directory, name, spec, guard.caller())
                      : state.client.MakeNode(directory, name, spec);
   // Another object has taken the name in the meantime, or the parent is gone. ESTALE makes the
   // kernel repeat the lookup.
@@ -216,19 +233,15 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
   FileStatus& status = made->status;
   if (status.type != v1::REGULAR) return ReplyStale(request);
   absl::StatusOr<std::shared_ptr<File>> file =
-      may_be_offline ? state.offline->OpenToAppendAs(status.inode, CallerOf(request),
+      may_be_offline ? state.offline->OpenToAppendAs(status.inode, guard.caller(),
                                                      /*already_registered=*/true)
                      : state.client.OpenInode(status.inode, /*already_registered=*/true);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
-  if (!made->created && !MayOpenUnchecked(*caller, status, info->flags)) {
-    if (!state.pins.IsRetrying(caller->pid)) return ReplyStale(request);
-    if (!MayOpenByGroup(request, status, info->flags))
-      return ReplyStatus(request, MakeError(v1::ACCESS_DENIED, "permission denied"));
-  }
+  if (!made->created && !CheckOpenOfExisting(request, status, info->flags)) return;
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, made->created);
   if (!access.ok()) return ReplyStatus(request, access.status());
 
-  AddHandle(state, status.inode, *std::move(file), *access, info);
+  AddHandle(request, status.inode, *std::move(file), *access, info);
   state.pins.EndRetry(caller->pid);
   // The kernel emits IN_CREATE even if another client has won the race to create the file.
   change.Created(status);

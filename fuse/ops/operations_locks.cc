@@ -26,7 +26,7 @@ LockSpan SpanOf(const struct flock& requested) {
 
 FileLock RecordLock(const FileHandle& handle, const fuse_file_info& info,
                     const struct flock& requested) {
-  return {.inode = handle.inode(),
+  return {.inode = handle.target(),
           .owner = info.lock_owner,
           .span = SpanOf(requested),
           .mode = requested.l_type == F_WRLCK ? LockMode::kExclusive : LockMode::kShared,
@@ -99,7 +99,7 @@ void SetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock*
 void Flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operation) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   const FileLock lock{
-      .inode = handle->inode(),
+      .inode = handle->target(),
       .whole_file = true,
       .owner = info->lock_owner,
       .mode = (operation & LOCK_EX) != 0 ? LockMode::kExclusive : LockMode::kShared};

@@ -2,10 +2,12 @@
 
 #include <cstdlib>
 
+#include "client/spool/provisional_inode.h"
 #include "fuse/kernel/attributes.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/ops/follower_retry.h"
 #include "fuse/ops/operations.h"
+#include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -40,19 +42,31 @@ void Lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
     if (HasReason(status.status(), v1::NO_ENTRY)) state.kernel_names->Erase({directory, name});
   }
   if (!status.ok()) return ReplyStatus(request, status.status());
+  // The kernel may have checked the invented mode of a directory that has turned out to exist.
+  if (IsProvisional(directory) && !status->doubtful_size) {
+    const OutageGuard guard(request);
+    guard.LimitWait();
+    if (absl::Status may = guard.CheckAccess(directory, kMaySearch); !may.ok())
+      return ReplyStatus(request, may);
+  }
   ReplyEntry(request, *status, cache_version);
 }
 
+void ForgetInode(MountState& state, fuse_ino_t node, uint64_t count) {
+  const InodeId inode = state.inodes.ToInode(node);
+  state.inodes.Forget(inode, count);
+  if (state.offline != nullptr && IsProvisional(inode) && !state.inodes.Knows(inode))
+    state.offline->OnForgotten(inode);
+}
+
 void Forget(fuse_req_t request, fuse_ino_t node, uint64_t count) {
-  MountState& state = StateOf(request);
-  state.inodes.Forget(state.inodes.ToInode(node), count);
+  ForgetInode(StateOf(request), node, count);
   fuse_reply_none(request);
 }
 
 void ForgetMany(fuse_req_t request, size_t count, fuse_forget_data* forgets) {
   MountState& state = StateOf(request);
-  for (size_t i = 0; i < count; ++i)
-    state.inodes.Forget(state.inodes.ToInode(forgets[i].ino), forgets[i].nlookup);
+  for (size_t i = 0; i < count; ++i) ForgetInode(state, forgets[i].ino, forgets[i].nlookup);
   fuse_reply_none(request);
 }
 
@@ -65,10 +79,16 @@ void Make(fuse_req_t request, fuse_ino_t parent, const char* name, NodeSpec spec
   spec.gid = caller->gid;
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
   const InodeId directory = state.inodes.ToInode(parent);
+  const OutageGuard guard(request);
+  const bool may_be_offline = state.offline != nullptr && spec.type == v1::DIRECTORY;
+  if (!may_be_offline) {
+    guard.LimitWait();
+    if (absl::Status may = guard.CheckAccess(directory, kMayWrite | kMaySearch); !may.ok())
+      return ReplyInodeStatus(request, may);
+  }
   absl::StatusOr<Client::Made> made =
-      state.offline != nullptr && spec.type == v1::DIRECTORY
-          ? state.offline->MakeNodeAs(directory, name, spec, CallerOf(request))
-          : state.client.MakeNode(directory, name, spec);
+      may_be_offline ? state.offline->MakeNodeAs(directory, name, spec, guard.caller())
+                     : state.client.MakeNode(directory, name, spec);
   // NO_ENTRY can only mean that the parent is gone. ESTALE makes the kernel look it up again.
   if (!made.ok()) return ReplyInodeStatus(request, made.status());
   change.Created(made->status);
@@ -95,6 +115,11 @@ void Link(fuse_req_t request, fuse_ino_t node, fuse_ino_t parent, const char* na
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   if (absl::Status bad = CheckName(name); !bad.ok()) return ReplyStatus(request, bad);
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
+  const OutageGuard guard(request);
+  guard.LimitWait();
+  absl::Status may = guard.CheckLink(state.inodes.ToInode(node));
+  if (may.ok()) may = guard.CheckAccess(state.inodes.ToInode(parent), kMayWrite | kMaySearch);
+  if (!may.ok()) return ReplyInodeStatus(request, may);
   const absl::StatusOr<FileStatus> status =
       state.client.Link(state.inodes.ToInode(node), state.inodes.ToInode(parent), name);
   // A pinned file that has lost its last name gives ENOENT, as on a local file system.
@@ -109,7 +134,10 @@ void Unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
   MountState& state = StateOf(request);
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
-  const absl::Status removed = state.client.Unlink(state.inodes.ToInode(parent), name);
+  const OutageGuard guard(request);
+  guard.LimitWait();
+  absl::Status removed = guard.CheckRemove(state.inodes.ToInode(parent), name);
+  if (removed.ok()) removed = state.client.Unlink(state.inodes.ToInode(parent), name);
   if (removed.ok()) change.Removed();
   ReplyStatus(request, removed);
 }
@@ -118,7 +146,10 @@ void RemoveDirectory(fuse_req_t request, fuse_ino_t parent, const char* name) {
   MountState& state = StateOf(request);
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
-  const absl::Status removed = state.client.RemoveDirectory(state.inodes.ToInode(parent), name);
+  const OutageGuard guard(request);
+  guard.LimitWait();
+  absl::Status removed = guard.CheckRemove(state.inodes.ToInode(parent), name);
+  if (removed.ok()) removed = state.client.RemoveDirectory(state.inodes.ToInode(parent), name);
   if (removed.ok()) change.Removed();
   ReplyStatus(request, removed);
 }
@@ -133,9 +164,13 @@ void Rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t 
   const InodeId from = state.inodes.ToInode(parent), to = state.inodes.ToInode(new_parent);
   const bool exchange = (flags & RENAME_EXCHANGE) != 0;
   LocalChanges::Scope change(state.local_changes.get(), from, name, to, new_name);
-  const absl::Status renamed =
-      state.client.Rename(from, name, to, new_name,
-                          {.no_replace = (flags & RENAME_NOREPLACE) != 0, .exchange = exchange});
+  const OutageGuard guard(request);
+  guard.LimitWait();
+  absl::Status renamed = guard.CheckRename(from, name, to, new_name, exchange);
+  if (renamed.ok())
+    renamed =
+        state.client.Rename(from, name, to, new_name,
+                            {.no_replace = (flags & RENAME_NOREPLACE) != 0, .exchange = exchange});
   if (renamed.ok()) change.Renamed(exchange);
   ReplyStatus(request, renamed);
 }

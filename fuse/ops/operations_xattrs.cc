@@ -7,6 +7,7 @@
 #include "common/str_cat.h"
 #include "fuse/files/virtual_xattrs.h"
 #include "fuse/ops/operations.h"
+#include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -63,7 +64,14 @@ void ReplyBytes(fuse_req_t request, const std::string& bytes, size_t buffer_size
 
 void GetXattr(fuse_req_t request, fuse_ino_t node, const char* name, size_t buffer_size) {
   MountState& state = StateOf(request);
-  const absl::StatusOr<std::string> value = ValueOf(state, state.inodes.ToInode(node), name);
+  // The kernel asks for security.capability before each write, so do nothing slow for that.
+  const Class kind = ClassOf(name);
+  const bool needs_cluster = kind == Class::kUser || kind == Class::kVirtual;
+  const InodeId inode = needs_cluster ? MeantInode(request, node) : state.inodes.ToInode(node);
+  if (needs_cluster)
+    if (absl::Status may = OutageGuard(request).CheckAccess(inode, kMayRead); !may.ok())
+      return ReplyInodeStatus(request, may);
+  const absl::StatusOr<std::string> value = ValueOf(state, inode, name);
   if (!value.ok()) return ReplyInodeStatus(request, value.status());
   ReplyBytes(request, *value, buffer_size);
 }
@@ -72,29 +80,32 @@ void GetXattr(fuse_req_t request, fuse_ino_t node, const char* name, size_t buff
 void ListXattrs(fuse_req_t request, fuse_ino_t node, size_t buffer_size) {
   MountState& state = StateOf(request);
   const absl::StatusOr<std::vector<std::string>> names =
-      state.client.ListXattrs(state.inodes.ToInode(node));
+      state.client.ListXattrs(MeantInode(request, node));
   if (!names.ok()) return ReplyInodeStatus(request, names.status());
   std::string list;
   for (const std::string& name : *names) list.append(name).push_back('\0');
   ReplyBytes(request, list, buffer_size);
 }
 
-absl::Status CheckSettable(std::string_view name) {
-  switch (ClassOf(name)) {
-    case Class::kUser: return absl::OkStatus();
-    case Class::kVirtual:
-      return MakeError(v1::NOT_PERMITTED, StrCat("attribute ", name, " can only be read"));
-    default: return UnsupportedError(name);
-  }
+// Returns the inode on which the attribute may be set or removed.
+absl::StatusOr<InodeId> CheckSettable(fuse_req_t request, fuse_ino_t node, std::string_view name) {
+  if (ClassOf(name) == Class::kVirtual)
+    return MakeError(v1::NOT_PERMITTED, StrCat("attribute ", name, " can only be read"));
+  if (ClassOf(name) != Class::kUser) return UnsupportedError(name);
+  const InodeId inode = MeantInode(request, node);
+  const OutageGuard guard(request);
+  guard.LimitWait();
+  APPENDFS_RETURN_IF_ERROR(guard.CheckXattrChange(inode));
+  return inode;
 }
 
 void SetXattr(fuse_req_t request, fuse_ino_t node, const char* name, const char* value, size_t size,
               int flags) {
   MountState& state = StateOf(request);
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
-  if (absl::Status bad = CheckSettable(name); !bad.ok()) return ReplyStatus(request, bad);
-  ReplyInodeStatus(request, state.client.SetXattr(state.inodes.ToInode(node), name,
-                                                  std::string_view(value, size),
+  const absl::StatusOr<InodeId> inode = CheckSettable(request, node, name);
+  if (!inode.ok()) return ReplyInodeStatus(request, inode.status());
+  ReplyInodeStatus(request, state.client.SetXattr(*inode, name, std::string_view(value, size),
                                                   {.create = (flags & XATTR_CREATE) != 0,
                                                    .replace = (flags & XATTR_REPLACE) != 0}));
 }
@@ -102,8 +113,9 @@ void SetXattr(fuse_req_t request, fuse_ino_t node, const char* name, const char*
 void RemoveXattr(fuse_req_t request, fuse_ino_t node, const char* name) {
   MountState& state = StateOf(request);
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
-  if (absl::Status bad = CheckSettable(name); !bad.ok()) return ReplyStatus(request, bad);
-  ReplyInodeStatus(request, state.client.RemoveXattr(state.inodes.ToInode(node), name));
+  const absl::StatusOr<InodeId> inode = CheckSettable(request, node, name);
+  if (!inode.ok()) return ReplyInodeStatus(request, inode.status());
+  ReplyInodeStatus(request, state.client.RemoveXattr(*inode, name));
 }
 
 }  // namespace

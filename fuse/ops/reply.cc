@@ -1,11 +1,10 @@
 #include "fuse/ops/reply.h"
 
-#include <algorithm>
 #include <cerrno>
-#include <vector>
 
 #include "common/str_cat.h"
 #include "fuse/kernel/attributes.h"
+#include "fuse/kernel/caller.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -18,15 +17,9 @@ std::shared_ptr<FileHandle> FileOf(fuse_req_t request, const fuse_file_info* inf
   return StateOf(request).files.Find(info->fh);
 }
 
-OfflineAccess::Caller CallerOf(fuse_req_t request) {
-  const auto groups = [request] {
-    std::vector<gid_t> all(
-        static_cast<size_t>(std::max(fuse_req_getgroups(request, 0, nullptr), 0)));
-    const int count = static_cast<int>(all.size());
-    if (fuse_req_getgroups(request, count, all.data()) != count) all.clear();
-    return all;
-  };
-  return {fuse_req_ctx(request)->uid, fuse_req_ctx(request)->gid, groups};
+UserCredentials CredentialsOf(fuse_req_t request) {
+  const fuse_ctx& caller = *fuse_req_ctx(request);
+  return CredentialsOf(caller.pid, caller.uid, caller.gid);
 }
 
 void ReplyStatus(fuse_req_t request, const absl::Status& status) {
@@ -76,7 +69,10 @@ void ReplyAttributes(fuse_req_t request, const FileStatus& status,
   MountState& state = StateOf(request);
   const FileStatus reported =
       cache_version ? state.inodes.Observe(status, seen) : state.ObserveKnown(status);
-  const struct stat attributes = ToStat(reported);
+  struct stat attributes = ToStat(reported);
+  // A file that was made during an outage shows the same number by descriptor and by name.
+  if (state.offline != nullptr && reported.type == v1::REGULAR)
+    attributes.st_ino = state.offline->RealInodeOr(reported.inode).value();
   KernelLeases::ReplyScope reply_scope(state.leases);
   const double seconds = cache_version ? state.LeaseAttributes(reply_scope, *cache_version,
                                                                reported, /*with_name=*/false)

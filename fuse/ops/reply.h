@@ -23,8 +23,8 @@ inline MountState& StateOf(fuse_req_t request) {
 // Returns the handle of a request on an open file. Hold it until the callback returns, because
 // sending the reply can release the handle.
 std::shared_ptr<FileHandle> FileOf(fuse_req_t request, const fuse_file_info* info);
-// Returns the user who has sent the request. The result is valid until the reply.
-OfflineAccess::Caller CallerOf(fuse_req_t request);
+// Returns the credentials of the request's caller. It reads /proc.
+UserCredentials CredentialsOf(fuse_req_t request);
 
 // Replies with the errno of `status`, or 0 for OK.
 void ReplyStatus(fuse_req_t request, const absl::Status& status);

@@ -14,6 +14,9 @@ namespace appendfs::fuse {
 namespace {
 
 constexpr Duration kSpoolPollInterval = std::chrono::seconds(1);
+constexpr Duration kRootWait = std::chrono::seconds(1);
+constexpr Duration kBriefRootWait = std::chrono::milliseconds(50);
+constexpr Duration kBriefRootWaitsFor = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -34,6 +37,37 @@ void SpoolMonitor::Poll() {
       LOG(INFO) << line.text;
   }
   executor_->PostAfter(kSpoolPollInterval, [this] { Poll(); });
+}
+
+RootStatus::RootStatus(RestartJournal* journal) : journal_(journal) {
+  const auto saved = journal ? journal->records.Get({RecordKind::kRootStatus}) : std::nullopt;
+  if (!saved) return;
+  const auto small = [&saved](size_t at) { return static_cast<uint32_t>(saved->number(at)); };
+  const uint64_t time = saved->number(6);
+  last_ = {InodeId(saved->number(0)), v1::DIRECTORY, small(1), small(2), small(3), small(4),
+           saved->number(5),          time,          time,     time};
+}
+
+void RootStatus::Set(const FileStatus& status) {
+  absl::MutexLock lock(&mutex_);
+  if (journal_ != nullptr && (!last_ || last_->ctime_ns != status.ctime_ns))
+    journal_->records.Put({RecordKind::kRootStatus},
+                          {status.inode.value(), status.mode, status.nlink, status.uid, status.gid,
+                           status.size, status.mtime_ns});
+  last_ = status;
+}
+
+Duration RootStatus::MaxWait(Duration now) const {
+  absl::MutexLock lock(&mutex_);
+  return now < brief_until_ ? kBriefRootWait : kRootWait;
+}
+
+std::optional<FileStatus> RootStatus::Fallback(Duration now) {
+  absl::MutexLock lock(&mutex_);
+  if (now >= brief_until_) brief_until_ = now + kBriefRootWaitsFor;
+  std::optional<FileStatus> status = last_;
+  if (status) status->doubtful_size = true;  // keeps the kernel from caching it
+  return status;
 }
 
 bool MountState::IsBlocked(pid_t thread) const {
@@ -61,6 +95,7 @@ absl::StatusOr<FileStatus> MountState::Stat(InodeId inode) {
   if (status.doubtful_size && file != nullptr && file->inode() == inode)
     status.size = std::max(status.size, file->known_size());
   if (status.doubtful_size) status.size = std::max(status.size, inodes.LargestSize(inode));
+  if (status.type == v1::REGULAR) offline->OnSizeReported(inode, status.size);
   return status;
 }
 

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "client/appendfs.h"
@@ -45,6 +46,25 @@ class SpoolMonitor {
   std::atomic<bool> active_;
   // The polling thread. Declared last, so that it stops before the other members are destroyed.
   const std::unique_ptr<Executor> executor_;
+};
+
+// The last attributes of the mount's root, with which stat(2) is answered during an outage. systemd
+// examines every mount point when it reloads, and waits for the answer. Thread-safe.
+class RootStatus {
+ public:
+  explicit RootStatus(RestartJournal* journal);
+
+  void Set(const FileStatus& status);
+  // Returns how long the next stat may wait for the cluster. Each of a series waits only briefly.
+  Duration MaxWait(Duration now) const;
+  // Returns the attributes, if there are any, for a stat that has waited in vain.
+  std::optional<FileStatus> Fallback(Duration now);
+
+ private:
+  RestartJournal* const journal_;
+  mutable absl::Mutex mutex_;
+  std::optional<FileStatus> last_ ABSL_GUARDED_BY(mutex_);
+  Duration brief_until_ ABSL_GUARDED_BY(mutex_){};
 };
 
 // The state shared by all callbacks of one mount. Created by RunMount after the client has
@@ -112,6 +132,9 @@ struct MountState {
   // Both are null without the option `inotify`.
   const std::unique_ptr<KernelNames> kernel_names;
   const std::unique_ptr<LocalChanges> local_changes;
+  RootStatus root_status{journal};
+  // Ends the waits of calls that have a shorter limit than the mount's timeout.
+  const std::unique_ptr<Executor> call_timers = MakeThreadExecutor("call-timers");
 
   // Returns true if a request from this thread has been in flight for more than a second.
   bool IsBlocked(pid_t thread) const;

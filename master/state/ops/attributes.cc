@@ -7,7 +7,6 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kSetUid = 04000;
 constexpr uint32_t kGroupExecute = 00010;
 
 absl::Status CheckRequest(const v1::SetAttributesRequest& request) {

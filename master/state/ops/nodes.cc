@@ -73,10 +73,10 @@ v1::InodeRecord MakeRecord(const v1::MakeNodeRequest& request, const v1::Attribu
     attributes.set_parent(parent.inode());
     record.set_name(request.name());
   }
-  if (parent.mode() & kSetGid) {
-    attributes.set_gid(parent.gid());
-    if (request.type() == v1::DIRECTORY) attributes.set_mode(request.mode() | kSetGid);
-  }
+  uint32_t mode = attributes.mode(), gid = attributes.gid();
+  InheritGroup(parent.mode(), parent.gid(), request.type() == v1::DIRECTORY, mode, gid);
+  attributes.set_mode(mode);
+  attributes.set_gid(gid);
   if (request.type() == v1::SYMLINK) {
     record.set_symlink_target(request.symlink_target());
     attributes.set_sealed_bytes(request.symlink_target().size());

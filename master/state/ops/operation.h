@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "common/master_rpcs.h"
+#include "common/permissions.h"
 #include "common/status.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
@@ -28,7 +29,6 @@ struct Operation {
 inline constexpr size_t kBytesPerStep = 128u << 10;
 
 inline constexpr uint32_t kPermissionBits = 07777;
-inline constexpr uint32_t kSetGid = 02000;
 
 // The clients' mutations: ApplyMakeNode, ApplyRename and so on, one for each MUTATION row in
 // common/master_rpcs.h (nodes.cc, rename.cc, attributes.cc, xattrs.cc).

@@ -16,6 +16,11 @@ class FakeNamespace final : public ResolverNamespace {
     if (path != "/") return MakeError(v1::NO_ENTRY, "no such directory");
     return KnownNode{kRootInode, v1::DIRECTORY, 0777};
   }
+  absl::StatusOr<KnownNode> Find(InodeId inode) override {
+    for (const auto& [name, node] : names)
+      if (node.inode == inode) return node;
+    return MakeError(v1::NO_ENTRY, "no such inode");
+  }
   absl::StatusOr<KnownNode> Lookup(InodeId parent, const std::string& name) override {
     const auto found = names.find({parent, name});
     if (found == names.end()) return MakeError(v1::NO_ENTRY, "no such name");
@@ -28,6 +33,9 @@ class FakeNamespace final : public ResolverNamespace {
     if (!is_new) return MakeError(v1::ENTRY_EXISTS, "exists");
     at->second.inode = InodeId(++last_inode_);
     return at->second;
+  }
+  absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode&) override {
+    return MakeError(v1::NOT_SUPPORTED, "no directory here passes its group on");
   }
 
   std::map<std::pair<InodeId, std::string>, KnownNode> names;

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "client/spool/provisional_inode.h"
+#include "common/str_cat.h"
+#include "common/util/crc32c.h"
 
 namespace appendfs {
 namespace {
@@ -30,8 +32,34 @@ TEST(OfflineFormat, TruncatedOrChanged_IsRejected) {
 }
 
 TEST(OfflineFormat, NewerFormat_IsReportedAsSuch) {
-  EXPECT_TRUE(HasReason(offline_format::DecodePending("appendfs pending 2\nend 0\n").status(),
+  EXPECT_TRUE(HasReason(offline_format::DecodePending("appendfs pending 3\nend 0\n").status(),
                         v1::VERSION_MISMATCH));
+}
+
+TEST(OfflineFormat, Updates_ReplaceAndRemoveEntriesUnlessTheyAreTorn) {
+  const std::string first = OnePendingPath("a.log");
+  PendingPath entry = offline_format::DecodePending(first).value().at(0);
+  entry.resolved = InodeId(7);
+  const std::string resolved = offline_format::EncodeUpdate({entry});
+  const std::string removed = offline_format::EncodeUpdate({PendingPath{.number = entry.number}});
+  for (size_t size = 0; size < removed.size(); ++size) {
+    const auto entries = offline_format::DecodePending(first + resolved + removed.substr(0, size));
+    EXPECT_EQ(entries.value().at(0).resolved, InodeId(7)) << size;
+  }
+  EXPECT_TRUE(offline_format::DecodePending(first + resolved + removed).value().empty());
+  EXPECT_TRUE(HasReason(offline_format::DecodePending(first + "1" + resolved + removed).status(),
+                        v1::CHECKSUM_MISMATCH));
+}
+
+TEST(OfflineFormat, FirstFormat_IsReadAndIsWrittenWithoutEntries) {
+  const InodeId number = FirstProvisionalInode(1);
+  const std::string body =
+      StrCat("appendfs pending 1\n", number, " 9 ", number, " 0 1 5 0 0 1 4 =/ 1 =a 420 0 0\n");
+  const PendingPath entry =
+      offline_format::DecodePending(StrCat(body, "end ", Crc32c(body), "\n")).value().at(0);
+  EXPECT_EQ(entry.path.ToString(), "/a");
+  EXPECT_EQ(entry.user.capabilities, UserCredentials::kAllCapabilities);
+  EXPECT_TRUE(offline_format::Encode(std::vector<PendingPath>()).starts_with("appendfs pending 1"));
 }
 
 }  // namespace

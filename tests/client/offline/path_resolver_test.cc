@@ -19,7 +19,8 @@ class PathResolverTest : public testing::Test {
   bool IsRefused() { return IsUndeliverable(Resolve().status()); }
 
   FakeNamespace cluster_;
-  PendingPath entry_{.path = {"/", {{"web", 0750, 0, 0}, {"app.log", 04640, 0, 7}}},
+  PendingPath entry_{.node = InodeId(99),
+                     .path = {"/", {{"web", 0750, 0, 0}, {"app.log", 04640, 0, 7}}},
                      .user = {1000, 100, {7}}};
 };
 
@@ -38,7 +39,7 @@ TEST_F(PathResolverTest, ExistingFile_NeedsWritePermission) {
   EXPECT_EQ(Resolve().value(), inode);
   entry_.user.groups.clear();
   EXPECT_TRUE(IsRefused());
-  entry_.user.uid = 0;
+  entry_.user.capabilities = UserCredentials::kDacOverride;
   EXPECT_EQ(Resolve().value(), inode);
 }
 
@@ -49,6 +50,26 @@ TEST_F(PathResolverTest, DirectoryWithoutWritePermission_IsRefused) {
 
 TEST_F(PathResolverTest, DirectoryWithoutSearchPermission_IsRefused) {
   Add(AddDirectory(0700), "app.log", {.type = v1::REGULAR, .mode = 0666});
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(PathResolverTest, CallerStartedBelowAPrivateDirectory_WalkStartsAtTheSameInode) {
+  const InodeId web = AddDirectory(0700);
+  const InodeId app = Add(web, "app", {.type = v1::DIRECTORY, .mode = 0777});
+  entry_.path.steps = {{"web", 0700, 0, 0, web}, {"app", 0777, 0, 0, app}, {"app.log", 0644}};
+  auto moved = cluster_.names.extract({web, "app"});
+  moved.key().second = "old";
+  cluster_.names.insert(std::move(moved));
+  Add(web, "app", {.type = v1::DIRECTORY, .mode = 0777});
+  const InodeId inode = Resolve().value();
+  EXPECT_EQ(cluster_.Lookup(app, "app.log").value().inode, inode);
+  cluster_.names.erase({web, "old"});
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(PathResolverTest, AnotherUsersSymlinkInAStickyDirectory_IsRefused) {
+  Add(AddDirectory(01777), "app.log", {.type = v1::SYMLINK, .uid = 5, .symlink_target = "other"});
+  entry_.user = {0, 0, {}};
   EXPECT_TRUE(IsRefused());
 }
 

@@ -131,6 +131,41 @@ TEST_F(SpoolCoreTest, FullDiskAndARefusedRecord_AllIsShippedAndItGetsFree) {
   EXPECT_EQ(core_->disk_bytes(), 0u);
 }
 
+TEST_F(SpoolCoreTest, FullDiskAndAProvisionalInode_ReserveIsFreedOnlyForTheMove) {
+  const InodeId provisional = FirstProvisionalInode(1);
+  disk_.SetCapacity(64 << 20);
+  core_->KeepReserve();
+  Put(provisional.value(), 1, "one");
+  Work();
+  const FileSystem::Space space = *disk_.GetSpace("/");
+  disk_.SetCapacity(space.total_bytes - space.available_bytes);
+  Put(provisional.value(), 2, std::string(5000, 'x'));
+  Work();
+  Work();
+  EXPECT_TRUE(HasReason(core_->GetContents().error, v1::NO_SPACE));
+
+  core_->SetResolving(true);
+  Work();
+  EXPECT_EQ(core_->GetContents().unwritten_bytes, 0u);
+  EXPECT_TRUE(core_->GetContents().is_draining);
+  core_->Move(provisional, InodeId(5), Sequence(10));
+  Work();
+  EXPECT_THAT(loaded_[5], ElementsAre("11:one", "12:" + std::string(5000, 'x')));
+  EXPECT_FALSE(core_->GetContents().is_draining);
+}
+
+TEST_F(SpoolCoreTest, BatchesUnderALock_KeepItsSessionAcrossAPowerFailure) {
+  core_->SetLockSession(InodeId(5), ClientId(17));
+  Put(5, 1, "locked");
+  Put(6, 2, "free");
+  Work();
+  disk_.Crash(1);
+  const auto recovered = SpoolCore::Open(disk_, "/spool", options_).value()->GetRecovered();
+  ASSERT_EQ(recovered.size(), 2u);
+  EXPECT_EQ(recovered[0].lock_session, ClientId(17));
+  EXPECT_FALSE(recovered[1].lock_session);
+}
+
 TEST_F(SpoolCoreTest, DiskThatTakesHeadersOnly_AttemptsLeaveNoSegments) {
   Put(5, 1, "one");
   Work();
