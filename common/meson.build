@@ -4,7 +4,9 @@ if get_option('b_sanitize') == 'thread'
   tsan_lib = static_library('appendfs_tsan',
     '../tools/tsan/absl_mutex.cc', '../tools/tsan/absl_notification.cc', dependencies: absl,
     override_options: ['unity=off'])
-  tsan = declare_dependency(link_whole: tsan_lib)
+  # Not link_whole, which would copy the objects into every static library.
+  tsan = declare_dependency(link_with: tsan_lib,
+    link_args: '-Wl,--undefined=appendfs_tsan_mutex,--undefined=appendfs_tsan_notification')
 endif
 
 # The only target that is compiled with the version number.

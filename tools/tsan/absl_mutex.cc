@@ -133,3 +133,6 @@ bool CondVar::WaitWithDeadline(Mutex* mutex, Time deadline) {
 
 ABSL_NAMESPACE_END
 }  // namespace absl
+
+// common/meson.build asks the linker for this symbol, so that this file is linked.
+extern "C" void appendfs_tsan_mutex() {}

@@ -53,3 +53,6 @@ bool Notification::WaitForNotificationWithDeadline(Time deadline) const {
 
 ABSL_NAMESPACE_END
 }  // namespace absl
+
+// common/meson.build asks the linker for this symbol, so that this file is linked.
+extern "C" void appendfs_tsan_notification() {}
