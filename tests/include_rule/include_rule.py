@@ -112,6 +112,7 @@ ADAPTERS = {
         [
             "fuse/ops/deferred_reply.h",
             "fuse/ops/operations*",
+            "fuse/ops/outage_guard.*",
             "fuse/ops/reply.*",
             "fuse/daemon/session.*",
         ],

@@ -190,7 +190,9 @@ TEST_F(LocksTest, SessionEnds_ItsLocksGoToWaiters) {
   auto waiter = Set(kOtherClient, 1, SetLockRequest::LOCK_OR_WAIT);
   sessions_.live.erase(kOneClient);
   locks_->EndClient(kOneClient);
-  EXPECT_EQ(Now(waiter), SetLockResponse::GRANTED);
+  // The waiter retries, so that the former holder is fenced before the grant.
+  EXPECT_EQ(ReasonIn(waiter), v1::NOT_READY);
+  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK_OR_WAIT)), SetLockResponse::GRANTED);
   EXPECT_EQ(ReasonIn(Set(kOneClient, 2, SetLockRequest::LOCK)), v1::SESSION_EXPIRED);
 }
 
