@@ -25,6 +25,7 @@
 #include "cli/mounts/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
+#include "common/escape.h"
 #include "common/os/control_socket.h"
 #include "common/os/mount_point_guard.h"
 #include "common/os/mount_table.h"
@@ -176,6 +177,7 @@ absl::StatusOr<v1::GetMountStatsResponse> RestartDaemon(const MountEntry& mount,
                             "daemon cannot be replaced; unmount it and mount it again"));
   // The daemon may end before it responds, so only a new daemon shows that the request arrived.
   const absl::Status requested = MountClient(SocketOf(mount), kDaemonTimeout).Restart();
+  if (HasReason(requested, v1::INVALID)) return requested;  // refused by the daemon
   const auto end = std::chrono::steady_clock::now() + kShutdownTimeout;
   while (std::chrono::steady_clock::now() < end) {
     absl::StatusOr<v1::GetMountStatsResponse> stats =
@@ -201,13 +203,27 @@ struct RestartArguments {
   bool all = false;
 };
 
+// On a busy host, a healthy daemon may not run for many seconds. An error that comes at once has
+// another cause.
+MountReport AwaitBusyDaemon(const MountEntry& mount) {
+  const auto end = std::chrono::steady_clock::now() + kShutdownTimeout;
+  while (true) {
+    const auto began = std::chrono::steady_clock::now();
+    MountReport report = ReportMount(mount, kDaemonTimeout);
+    const auto now = std::chrono::steady_clock::now();
+    if (report.stats || now > end || now - began < kDaemonTimeout / 3) return report;
+  }
+}
+
 absl::StatusOr<std::vector<MountReport>> MountsToRestart(const RestartArguments& arguments) {
   if (arguments.all) {
     APPENDFS_ASSIGN_OR_RETURN(std::vector<MountReport> mounts, ReportMounts(kDaemonTimeout));
     std::set<std::string> devices;  // a bind mount has the same daemon
     std::erase_if(mounts, [&devices](const MountReport& one) {
-      return !one.stats || !HasKeeper(*one.stats) || !devices.insert(one.mount.device).second;
+      return !devices.insert(one.mount.device).second;
     });
+    for (MountReport& one : mounts)
+      if (!one.stats) one = AwaitBusyDaemon(one.mount);
     return mounts;
   }
   if (arguments.mountpoint.empty())
@@ -224,6 +240,14 @@ absl::Status RestartAndPrint(const RestartArguments& arguments, Output output) {
   absl::Status result;
   Json restarted = Json::array();
   for (const MountReport& one : mounts) {
+    if (arguments.all && (!one.stats || !HasKeeper(*one.stats))) {
+      const std::string why =
+          one.stats ? StrCat(one.mount.mountpoint,
+                             ": mounted without a keeper; unmount it and mount it again")
+                    : std::string(NotServingError(one).message());
+      std::cerr << "appendfs: warning: not restarted: " << EscapeControls(why) << "\n";
+      continue;
+    }
     const auto stats = RestartDaemon(one.mount, one.stats.value_or(v1::GetMountStatsResponse()));
     result.Update(stats.status());
     if (!stats.ok()) continue;

@@ -52,6 +52,10 @@ enum class RecordKind : uint64_t {
   kKnownSize = 30,    // (inode): the last reported size of a file that the host remembers
 
   kRootStatus = 31,  // (): inode, mode, links, uid, gid, size, mtime of the mount's root
+
+  kHiddenError = 32,   // (handle): reason; error. A short count may have hidden it.
+  kReportedEnd = 33,   // (handle): the size that lseek(2) with SEEK_END has last returned
+  kRequestBegun = 34,  // (request): when it was first read, in monotonic nanoseconds. A note.
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

@@ -3,9 +3,9 @@
 namespace appendfs {
 namespace {
 
-constexpr RecordKind kNoteKinds[] = {RecordKind::kWriteOutcome, RecordKind::kMutation,
-                                     RecordKind::kLockCall, RecordKind::kParkedRequest,
-                                     RecordKind::kOfflineCreate};
+constexpr RecordKind kNoteKinds[] = {RecordKind::kWriteOutcome,  RecordKind::kMutation,
+                                     RecordKind::kLockCall,      RecordKind::kParkedRequest,
+                                     RecordKind::kOfflineCreate, RecordKind::kRequestBegun};
 
 thread_local uint64_t current_request = 0;
 

@@ -12,6 +12,7 @@ common_config = declare_dependency(link_with: common_config_lib, dependencies: c
 program_lib = static_library('appendfs_program',
   'config_file.cc',
   'log_level.cc',
+  'log_queue.cc',
   'option_values.cc',
   'program.cc',
   'usage.cc',

@@ -24,11 +24,13 @@
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/mutex.h"
 #include "common/config/log_level.h"
+#include "common/config/log_queue.h"
 #include "common/config/option_values.h"
 #include "common/config/usage.h"
 #include "common/escape.h"
 #include "common/os/standard_descriptors.h"
 #include "common/os/systemd.h"
+#include "common/os/unique_fd.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/version.h"
@@ -65,6 +67,15 @@ class EscapingStreamBuffer final : public std::streambuf {
   std::streambuf* const next_;
 };
 
+// Does not use stdio, whose lock a blocked write would hold against exit(3).
+void WriteToStandardError(std::string_view text) {
+  while (!text.empty()) {
+    const ssize_t written = Retry([&] { return write(STDERR_FILENO, text.data(), text.size()); });
+    if (written <= 0) return;
+    text.remove_prefix(static_cast<size_t>(written));
+  }
+}
+
 class EscapingLogger final : public google::base::Logger {
  public:
   // `file` is glog's own logger, or null for no file.
@@ -74,12 +85,15 @@ class EscapingLogger final : public google::base::Logger {
     std::string_view text(message, length);
     if (text.ends_with('\n')) text.remove_suffix(1);
     // Before it aborts, glog writes an empty message in order to flush.
-    const std::string line = length == 0 ? "" : EscapeControls(text) + "\n";
-    if (file_ != nullptr) file_->Write(force_flush, timestamp, line.data(), line.size());
-    if (to_stderr_) std::fwrite(line.data(), 1, line.size(), stderr);
+    std::string line = length == 0 ? "" : EscapeControls(text) + "\n";
+    LogQueue::Post([this, force_flush, timestamp, line = std::move(line)] {
+      if (file_ != nullptr) file_->Write(force_flush, timestamp, line.data(), line.size());
+      if (to_stderr_) WriteToStandardError(line);
+    });
+    if (length == 0 && to_stderr_) LogQueue::Flush();
   }
   void Flush() override {
-    if (file_ != nullptr) file_->Flush();
+    if (file_ != nullptr) LogQueue::Post([this] { file_->Flush(); });
   }
   google::uint32 LogSize() override { return file_ != nullptr ? file_->LogSize() : 0; }
 
@@ -318,7 +332,9 @@ void Program::Stop() {
 }
 
 void PrintError(const std::string& program, const std::string& message) {
-  std::fprintf(stderr, "%s: %s\n", program.c_str(), EscapeControls(message).c_str());
+  LogQueue::Post([line = StrCat(program, ": ", EscapeControls(message), "\n")] {
+    WriteToStandardError(line);
+  });
   if (google::IsGoogleLoggingInitialized() && !FLAGS_log_dir.empty()) LOG(ERROR) << message;
 }
 

@@ -23,7 +23,8 @@ constexpr Duration kShutdownGrace = std::chrono::milliseconds(100);
 
 class MountControl final : public v1::MountControl::Service {
  public:
-  explicit MountControl(MountState& state) : state_(state) {}
+  MountControl(MountState& state, SuccessorCheck check_successor)
+      : state_(state), check_successor_(std::move(check_successor)) {}
 
   grpc::Status GetStats(grpc::ServerContext*, const v1::GetMountStatsRequest* request,
                         v1::GetMountStatsResponse* response) override {
@@ -44,6 +45,8 @@ class MountControl final : public v1::MountControl::Service {
     absl::Status status = CheckProtocol(request->version(), "the caller");
     if (status.ok() && state_.journal == nullptr)
       status = MakeError(v1::NOT_SUPPORTED, "the mount has no keeper");
+    // The keeper checks too, but cannot tell the caller.
+    if (status.ok() && check_successor_) status = check_successor_();
     if (status.ok() && kill(getppid(), kRestartSignal) != 0)
       status = ErrnoError("signal", "the keeper", errno);
     return ToGrpc(status);
@@ -51,6 +54,7 @@ class MountControl final : public v1::MountControl::Service {
 
  private:
   MountState& state_;
+  const SuccessorCheck check_successor_;
 };
 
 // Creates the socket directory and checks that only its owner can write to it. Otherwise another
@@ -69,8 +73,8 @@ absl::Status MakeRunDirectory(const std::string& directory) {
 
 class GrpcControlServer final : public ControlServer {
  public:
-  GrpcControlServer(MountState& state, std::string socket)
-      : socket_(std::move(socket)), service_(state) {}
+  GrpcControlServer(MountState& state, std::string socket, SuccessorCheck check_successor)
+      : socket_(std::move(socket)), service_(state, std::move(check_successor)) {}
   ~GrpcControlServer() override {
     if (server_ == nullptr) return;
     server_->Shutdown(kShutdownGrace);
@@ -95,7 +99,8 @@ class GrpcControlServer final : public ControlServer {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<ControlServer>> ControlServer::Start(MountState& state) {
+absl::StatusOr<std::unique_ptr<ControlServer>> ControlServer::Start(
+    MountState& state, SuccessorCheck check_successor) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<MountEntry> table, ReadMountTable());
   const std::optional<MountEntry> own = FindMount(table, state.options.mountpoint);
   if (!own)
@@ -103,7 +108,8 @@ absl::StatusOr<std::unique_ptr<ControlServer>> ControlServer::Start(MountState& 
                      StrCat(state.options.mountpoint, " is not in the kernel's mount table"));
   const std::string directory = RunDirectory(geteuid());
   APPENDFS_RETURN_IF_ERROR(MakeRunDirectory(directory));
-  auto server = std::make_unique<GrpcControlServer>(state, ControlSocketOf(directory, *own));
+  auto server = std::make_unique<GrpcControlServer>(state, ControlSocketOf(directory, *own),
+                                                    std::move(check_successor));
   APPENDFS_RETURN_IF_ERROR(server->Serve());
   return std::unique_ptr<ControlServer>(std::move(server));
 }

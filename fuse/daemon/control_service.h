@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "fuse/keeper/keeper.h"
 #include "fuse/state/mount_state.h"
 
 namespace appendfs::fuse {
@@ -13,7 +14,8 @@ namespace appendfs::fuse {
 class ControlServer {
  public:
   // Starts the server. A failure is not fatal, because the mount works without the socket.
-  static absl::StatusOr<std::unique_ptr<ControlServer>> Start(MountState& state);
+  static absl::StatusOr<std::unique_ptr<ControlServer>> Start(
+      MountState& state, SuccessorCheck check_successor = nullptr);
   virtual ~ControlServer() = default;
   virtual const std::string& socket() const = 0;
 };

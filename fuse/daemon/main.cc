@@ -1,9 +1,12 @@
 // mount.appendfs: mounts an AppendFS namespace. Run directly or by mount(8).
 #include <fcntl.h>
 #include <glog/logging.h>
+#include <linux/magic.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <syslog.h>
 #include <unistd.h>
@@ -24,6 +27,9 @@
 #include "client/appendfs.h"
 #include "client/impl/journaled_client.h"
 #include "client/offline/connect_offline.h"
+#include "client/rpc/load_credentials.h"
+#include "client/spool/spool_side_files.h"
+#include "common/config/log_queue.h"
 #include "common/config/program.h"
 #include "common/escape.h"
 #include "common/os/standard_descriptors.h"
@@ -31,6 +37,8 @@
 #include "common/os/unique_fd.h"
 #include "common/status.h"
 #include "common/str_cat.h"
+#include "common/util/path_prefix.h"
+#include "fuse/daemon/login_session.h"
 #include "fuse/daemon/mount_process.h"
 #include "fuse/daemon/stop_signals.h"
 #include "fuse/inotify/notifier.h"
@@ -44,13 +52,19 @@ namespace {
 constexpr char kName[] = "mount.appendfs";
 constexpr int kSystemError = 2;
 
+void PostToSyslog(int priority, std::string_view message) {
+  LogQueue::Post([priority, text = EscapeControls(message)] {
+    syslog(LOG_DAEMON | priority, "%s", text.c_str());
+  });
+}
+
 class SyslogSink final : public google::LogSink {
  public:
   void send(google::LogSeverity severity, const char*, const char* file, int line,
             const google::LogMessageTime&, const char* message, size_t length) override {
     if (severity < google::GLOG_WARNING) return;
-    syslog(severity == google::GLOG_WARNING ? LOG_WARNING : LOG_ERR, "%s:%d %s", file, line,
-           EscapeControls({message, length}).c_str());
+    PostToSyslog(severity == google::GLOG_WARNING ? LOG_WARNING : LOG_ERR,
+                 StrCat(file, ":", line, " ", std::string_view(message, length)));
   }
 };
 
@@ -83,6 +97,7 @@ int ExitCodeOf(pid_t child) {
 // Redirects logging to syslog, and releases the terminal and the working directory. Call it once.
 void DetachFromTerminal() {
   static SyslogSink sink;
+  LogQueue::Flush();  // while the messages still reach the terminal
   openlog("mount.appendfs", LOG_PID, LOG_DAEMON);
   google::AddLogSink(&sink);
   if (chdir("/") != 0) PLOG(WARNING) << "chdir /";
@@ -92,13 +107,19 @@ void DetachFromTerminal() {
   close(null);
 }
 
+bool IsAutomountPoint(const std::string& path) {
+  struct statfs file_system = {};
+  return statfs(path.c_str(), &file_system) == 0 && file_system.f_type == AUTOFS_SUPER_MAGIC;
+}
+
 // Daemonizes: runs `serve` in a child process that is detached from the terminal, and returns the
 // exit code for the calling process. The parent gets 0 as soon as `serve` calls `ready`, or else
 // the code that `serve` returned. Until `ready`, the child writes to the parent's standard error;
 // afterwards, warnings and errors go to syslog. A stop signal (StopSignals) that the parent gets
 // before then is forwarded to the child, and if the child dies of it, so does the parent. The child
 // closes all inherited descriptors. Must be called before any thread is started.
-int RunInBackground(const std::function<int(const std::function<void()>& ready)>& serve) {
+int RunInBackground(const std::string& mountpoint,
+                    const std::function<int(const std::function<void()>& ready)>& serve) {
   int ends[2];
   if (pipe2(ends, O_CLOEXEC) != 0) {
     std::perror("mount.appendfs: pipe");
@@ -113,7 +134,9 @@ int RunInBackground(const std::function<int(const std::function<void()>& ready)>
   if (child == 0) {
     close(ends[0]);
     CloseInheritedDescriptors();
-    setsid();
+    // autofs lets only the automounter's process group pass. Any other would wait for the mount
+    // that this process is about to make.
+    if (!IsAutomountPoint(mountpoint)) setsid();
     return serve([write_end = ends[1]] {
       DetachFromTerminal();
       [[maybe_unused]] const ssize_t written = write(write_end, "+", 1);
@@ -219,6 +242,8 @@ int Refuse(const absl::Status& status, int code) {
   return code;
 }
 
+void Warn(std::string_view text) { PrintError(kName, StrCat("warning: ", text)); }
+
 void PrintResult(const char* what, const MountOptions& options) {
   std::printf("%s: %s %s on %s\n", kName, what, EscapeControls(options.source).c_str(),
               EscapeControls(options.mountpoint).c_str());
@@ -228,7 +253,54 @@ int Remount(const CommandLine& line, const MountOptions& options) {
   for (const std::string& list : line.lists)
     if (const absl::Status changed = ChangeMountFlags(options.mountpoint, list); !changed.ok())
       return Refuse(changed, kExitMountFailed);
+  MountOptions given;  // without those from the environment and the configuration file
+  given.sloppy = true;
+  for (const std::string& list : line.lists) ApplyOptions(list, given).IgnoreError();
+  std::string unchanged;
+  for (const std::string& option : given.applied)
+    if (!IsMountFlag(option) && option != "remount" && option != "allow_other")
+      unchanged += StrCat(unchanged.empty() ? "" : ",", option);
+  // This is no error, because mount(8) adds the options in fstab to every remount.
+  if (!unchanged.empty())
+    Warn(StrCat("a remount changes only flags such as ro and noexec, and does not apply ",
+                unchanged, "; to change those, unmount and mount again"));
   return kExitDone;
+}
+
+void WarnOfIneffectiveOptions(const MountOptions& options) {
+  for (const std::string& option : options.ineffective)
+    Warn(StrCat("option ", option, " has no effect on AppendFS; remove it"));
+  // The notifier needs mount_setattr(2) for its writable copy of a read-only mount.
+  if (options.inotify && options.read_only &&
+      syscall(SYS_mount_setattr, -1, "", 0, nullptr, 0) != 0 && errno == ENOSYS)
+    Warn(
+        "option inotify delivers no events on a read-only mount before Linux 5.12; mount "
+        "without ro, or let the watcher poll");
+}
+
+absl::Status CheckLogDirectory(const MountOptions& options) {
+  if (FLAGS_log_dir.empty()) return absl::OkStatus();
+  std::error_code error;
+  const std::string directory = std::filesystem::canonical(FLAGS_log_dir, error).string();
+  if (error || !IsAtOrBelow(directory, options.mountpoint)) return absl::OkStatus();
+  return MakeError(v1::INVALID, StrCat("--log-dir ", directory,
+                                       " is below the mount point, so the mount would keep "
+                                       "itself busy; choose a local directory"));
+}
+
+// Returns an error if a new daemon would refuse to start because of a local file. The running
+// daemon has opened these files long ago, and is not affected.
+absl::Status CheckSuccessorCanStart(const MountOptions& options) {
+  absl::Status status = FindOwnIdentity(options.master, options.identity, v1::ROLE_MOUNT).status();
+  if (status.ok() && !options.spool.empty()) {
+    status = SpoolSideFiles::Open(options.spool).status();
+    // The running daemon may have removed a file in the middle of the check.
+    if (HasReason(status, v1::NO_ENTRY)) status = absl::OkStatus();
+  }
+  if (status.ok()) return status;
+  return MakeError(v1::INVALID, StrCat(options.mountpoint,
+                                       ": not restarted, because a new daemon could not start: ",
+                                       FromAbsl(status.message())));
 }
 
 // Connects the client of a mount. With a keeper, `journal` and `open_files` are set as for
@@ -252,8 +324,8 @@ void DisableKeeperIfUnsupported(const CommandLine& line, MountOptions& options) 
   const absl::Status supported = options.keeper ? CheckKeeperSupport(options) : absl::OkStatus();
   if (supported.ok()) return;
   options.keeper = false;
-  PrintError(kName, StrCat("warning: mounting without a keeper: ", FromAbsl(supported.message()),
-                           "; the option nokeeper silences this warning"));
+  Warn(StrCat("mounting without a keeper: ", FromAbsl(supported.message()),
+              "; the option nokeeper silences this warning"));
 }
 
 // Runs the keeper. Its later daemons start in another working directory, so they get absolute
@@ -263,18 +335,22 @@ int KeepMount(MountOptions options, const std::function<void()>& ready) {
     std::error_code error;
     return std::filesystem::absolute(path, error).string();
   };
-  if (!options.identity.empty() && options.identity != "none")
-    options.applied.push_back("identity=" + absolute(options.identity));
+  if (!options.identity.empty() && options.identity != "none") {
+    options.identity = absolute(options.identity);
+    options.applied.push_back("identity=" + options.identity);
+  }
   if (!FLAGS_log_dir.empty()) setenv("APPENDFS_LOG_DIR", absolute(FLAGS_log_dir).c_str(), 1);
   setenv("APPENDFS_CONFIG", "/dev/null", 1);
 
-  const absl::StatusOr<int> status = RunKeeper(options, ready);
+  const absl::StatusOr<int> status =
+      RunKeeper(options, ready, [&options] { return CheckSuccessorCanStart(options); });
   if (!status.ok()) {
     if (!options.foreground) LOG(ERROR) << status.status().message();
     return Refuse(status.status(), kExitMountFailed);
   }
   if (WIFEXITED(*status)) return WEXITSTATUS(*status);
   const sigset_t stops = StopSignals::Set();
+  LogQueue::Flush();
   if (sigismember(&stops, WTERMSIG(*status)) == 1) StopSignals::DieOf(WTERMSIG(*status));
   return kExitMountFailed;
 }
@@ -285,12 +361,13 @@ int RunSupervised(int socket) {
   Program program(kName, "");
   if (program.Parse(std::vector<std::string>()) >= 0) return kExitUsage;
   absl::StatusOr<std::unique_ptr<SupervisedDaemon>> started = SupervisedDaemon::Start(socket);
+  LogQueue::Enable();
   if (!started.ok()) {
-    syslog(LOG_DAEMON | LOG_ERR, "%s",
-           EscapeControls(FromAbsl(started.status().message())).c_str());
+    PostToSyslog(LOG_ERR, FromAbsl(started.status().message()));
     return Refuse(started.status(), kExitMountFailed);
   }
   SupervisedDaemon& daemon = **started;
+  daemon.check_successor = [&daemon] { return CheckSuccessorCanStart(daemon.options()); };
   const bool is_first = !daemon.inherited_mount(), detaches = !daemon.options().foreground;
   if (detaches && !is_first) DetachFromTerminal();
 
@@ -317,6 +394,7 @@ int Run(const CommandLine& line) {
   absl::Status status;
   if (!line.mount_namespace.empty()) status = EnterMountNamespace(line.mount_namespace);
   if (status.ok()) status = ResolveMountpoint(*options);
+  if (status.ok()) status = CheckLogDirectory(*options);
   if (!status.ok()) return Refuse(status, kExitUsage);
   if (!options->remount) status = RefuseSecondMount(*options);
   if (!status.ok()) return Refuse(status, kExitMountFailed);
@@ -326,19 +404,34 @@ int Run(const CommandLine& line) {
   }
   if (options->remount) return Remount(line, *options);
   WarnIfHidingFiles(options->mountpoint);
+  WarnOfIneffectiveOptions(*options);
   DisableKeeperIfUnsupported(line, *options);
 
   const auto connect = [&options](ClientOptions client) {
     return ConnectMount(*options, std::move(client));
   };
+  const bool leaves_session =
+      !options->foreground && line.mount_namespace.empty() && IsRootInLoginSession();
   const auto serve = [&](const std::function<void()>& ready) {
+    if (const absl::Status moved =
+            leaves_session ? MoveToOwnScope(options->mountpoint) : absl::OkStatus();
+        !moved.ok())
+      Warn(StrCat(
+          "the mount will end with this login session, at shutdown before the services "
+          "that use it (",
+          FromAbsl(moved.message()), "); add it to /etc/fstab, and mount it with systemctl start"));
+    LogQueue::Enable();
     return options->keeper ? KeepMount(*options, ready) : RunMount(*options, connect, ready);
   };
   if (options->foreground) return serve([] { NotifySystemd("READY=1"); });
-  const int code = RunInBackground(serve);
-  // The daemon process returns here too, after unmounting. Only the original process prints the
-  // message.
-  if (line.verbose && code == kExitDone && getpid() == started_as) PrintResult("mounted", *options);
+  const int code = RunInBackground(options->mountpoint, serve);
+  // The daemon process returns here too, after unmounting.
+  if (code != kExitDone || getpid() != started_as) return code;
+  if (const absl::Status marked = leaves_session ? MarkAsNetworkMount(*options) : absl::OkStatus();
+      !marked.ok())
+    Warn(StrCat("systemd may stop the network before this mount (", FromAbsl(marked.message()),
+                "); add it to /etc/fstab with the option _netdev"));
+  if (line.verbose) PrintResult("mounted", *options);
   return code;
 }
 

@@ -2,15 +2,16 @@
 # client.
 fuse_lib = static_library('appendfs_fuse',
   'control_service.cc',
+  'login_session.cc',
   'mount_metrics.cc',
   'mount_process.cc',
   'mount_report.cc',
   'session.cc',
   'stop_signals.cc',
   include_directories: root,
-  dependencies: [fuse_core, http, rpc, fuse3])
+  dependencies: [fuse_core, http, program, rpc, fuse3])
 fuse = declare_dependency(link_with: fuse_lib,
-  dependencies: [fuse_core, http, rpc])
+  dependencies: [fuse_core, http, program, rpc])
 
 mount_program = executable('mount.appendfs', 'main.cc',
   dependencies: [fuse, client, program],

@@ -22,6 +22,8 @@
 #include <vector>
 
 #include "client/appendfs.h"
+#include "common/config/log_queue.h"
+#include "common/config/program.h"
 #include "common/escape.h"
 #include "common/executor.h"
 #include "common/os/mount_point_guard.h"
@@ -37,6 +39,7 @@
 #include "fuse/daemon/session.h"
 #include "fuse/daemon/stop_signals.h"
 #include "fuse/inotify/inotify_relay.h"
+#include "fuse/keeper/keeper.h"
 #include "fuse/keeper/restore_handles.h"
 #include "fuse/kernel/kernel_flags.h"
 #include "fuse/kernel/request_timeout_guard.h"
@@ -139,8 +142,8 @@ void GuestRightsMonitor::Poll() {
 }
 
 int Fail(const absl::Status& status) {
-  std::fprintf(stderr, "mount.appendfs: %s\n", EscapeControls(FromAbsl(status.message())).c_str());
-  if (!FLAGS_log_dir.empty()) LOG(ERROR) << status.message();
+  PrintError("mount.appendfs", std::string(status.message()));
+  LogQueue::Flush();  // the caller may end the process with _exit
   return kExitMountFailed;
 }
 
@@ -207,17 +210,17 @@ void ExtendSystemdTimeout(std::string_view state, std::chrono::milliseconds time
 // flushing the queues. The second one also discards the queued appends. A daemon with a keeper may
 // get each signal twice, so it leaves the counting to the keeper.
 void OnStopSignal(MountState& state, Session& session, const SupervisedDaemon* supervised,
-                  int signal) {
+                  StopSignalCounter& counter, int signal) {
+  counter.Add(signal);
   const absl::Status why = WithErrnoOf(
       v1::INPUT_OUTPUT, MakeError(v1::INTERRUPTED, "the mount's daemon received a stop signal"));
-  const bool is_first = !state.unmounting.exchange(true);
-  if (is_first) {
+  if (!state.unmounting.exchange(true)) {
     LOG(INFO) << "signal " << signal << ": flushing and unmounting";
     ExtendSystemdTimeout("STOPPING=1\n", state.options.timeout);
     state.calls->Interrupt(why, CallTracker::Which::kOnThread);
     session.Stop();
   }
-  if (supervised == nullptr ? !is_first : supervised->TakeDiscardRequest()) {
+  if (supervised == nullptr ? counter.count() > 1 : supervised->TakeDiscardRequest()) {
     LOG(WARNING) << "signal " << signal << " again: discarding the queued appends";
     state.client.GiveUpAppends(why);
   }
@@ -226,7 +229,8 @@ void OnStopSignal(MountState& state, Session& session, const SupervisedDaemon* s
 std::unique_ptr<RequestTimeoutGuard> StartRequestTimeoutGuard(MountState& state) {
   const std::optional<Duration> kernel_timeout = RequestTimeoutGuard::KernelTimeout();
   if (!kernel_timeout) return nullptr;
-  auto timeout_guard = std::make_unique<RequestTimeoutGuard>(*state.calls, *kernel_timeout);
+  auto timeout_guard = std::make_unique<RequestTimeoutGuard>(
+      *state.calls, *kernel_timeout, state.journal == nullptr ? nullptr : &state.journal->requests);
   if (state.options.timeout > timeout_guard->max_age())
     LOG(WARNING) << "requests time out after " << ToSeconds(timeout_guard->max_age())
                  << " s instead of the configured " << ToSeconds(state.options.timeout)
@@ -260,8 +264,10 @@ std::unique_ptr<Session> TakeOver(MountState& state, RequestFilter* filter,
 }
 
 // Returns null if there is no control socket, which the mount works without.
-std::unique_ptr<ControlServer> StartControlServer(MountState& state) {
-  absl::StatusOr<std::unique_ptr<ControlServer>> control = ControlServer::Start(state);
+std::unique_ptr<ControlServer> StartControlServer(MountState& state,
+                                                  const SupervisedDaemon* supervised) {
+  absl::StatusOr<std::unique_ptr<ControlServer>> control =
+      ControlServer::Start(state, supervised == nullptr ? nullptr : supervised->check_successor);
   if (control.ok()) return *std::move(control);
   LOG(WARNING) << "no control socket, appendfs mount-stats and abort will not work: "
                << control.status().message();
@@ -389,11 +395,13 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
     if (!watching.ok() && !inherited) return Fail(watching);
     LOG_IF(ERROR, !watching.ok()) << watching.message();
     const std::unique_ptr<ControlServer> control =
-        is_attached ? StartControlServer(state) : nullptr;
+        is_attached ? StartControlServer(state, supervised) : nullptr;
     const std::unique_ptr<RequestTimeoutGuard> timeout_guard = StartRequestTimeoutGuard(state);
     std::optional<GuestRightsMonitor> rights;
     if (reads_only_for_now) rights.emplace(**client, options.mountpoint);
-    stop_signals.SetAction([&](int signal) { OnStopSignal(state, *session, supervised, signal); });
+    StopSignalCounter stops;
+    stop_signals.SetAction(
+        [&](int signal) { OnStopSignal(state, *session, supervised, stops, signal); });
     const absl::Status served = session->Serve();
     state.unmounting = true;
     inotify.reset();

@@ -13,10 +13,6 @@
 namespace appendfs::fuse {
 namespace {
 
-// Each part of a large write(2) has 256 pages, and may start at the last byte of the first page.
-// The parts of a writev(2) are shorter and cannot be distinguished from separate writes.
-constexpr uint64_t kMinPartBytes = (1 << 20) - 4095;
-
 Duration Now() { return SystemClock().Monotonic(); }
 
 absl::Status NotAtEnd(InodeId inode, uint64_t offset) {
@@ -32,6 +28,10 @@ absl::Status GapTooLarge(InodeId inode, uint64_t bytes) {
 // Returns true if the record failed. A spooled record is only delayed.
 bool IsLost(const absl::Status& outcome) {
   return !outcome.ok() && !HasReason(outcome, v1::SPOOLED);
+}
+
+bool WritesAtOffsets(WriteAccess access) {
+  return access == WriteAccess::kExisting || access == WriteAccess::kFromEmpty;
 }
 
 WritePosition InitialPosition(WriteAccess access, const std::optional<HandleJournal>& journal) {
@@ -84,7 +84,35 @@ FileHandle::FileHandle(std::shared_ptr<File> file, WriteAccess access,
                                      journal)),
       lock_user_(journal ? journal->shared().locks.UserOf(journal->id())
                          : std::make_shared<LockUser>()),
-      lock_owners_(journal ? journal->LoadLockOwners() : HandleJournal::LockOwners()) {}
+      lock_owners_(journal ? journal->LoadLockOwners() : HandleJournal::LockOwners()) {
+  if (journal) {
+    absl::MutexLock lock(&state_->mutex);
+    state_->for_write = journal->LoadHiddenError();
+  }
+  if (!WritesAtOffsets(access)) return;
+  ++state_->write_state->offset_writers;
+  // The kernel may answer a seek from the attributes that it has cached before the open.
+  const uint64_t saved = journal ? journal->LoadReportedEnd() : 0;
+  OnEndReported(saved != 0 ? saved : state_->write_state->kernel_size());
+  has_sought_ = false;
+}
+
+FileHandle::~FileHandle() {
+  if (WritesAtOffsets(access_)) --state_->write_state->offset_writers;
+}
+
+void FileHandle::OnEndReported(uint64_t size) {
+  has_sought_ = true;
+  if (WritesAtOffsets(access_) && reported_end_.exchange(size) != size && journal())
+    journal()->SaveReportedEnd(size);
+}
+
+uint64_t FileHandle::KnownEndFor(uint64_t offset) const {
+  const uint64_t kernel_size = state_->write_state->kernel_size();
+  // A concurrent stat(2) may have raised the kernel's size before lseek(2) returned it.
+  const uint64_t first = reported_end_, last = has_sought_ ? std::max(first, kernel_size) : first;
+  return first <= offset && offset <= last ? offset : kernel_size;
+}
 
 absl::Status FileHandle::CheckLocks() const {
   if (!lock_user_->lost.load(std::memory_order_relaxed)) return absl::OkStatus();
@@ -104,6 +132,17 @@ void FileHandle::ForgetRecordLocks(uint64_t owner) {
     journal()->SaveLockOwners(lock_owners_);
 }
 
+uint64_t FileHandle::FlockOwner(uint64_t id) const {
+  absl::MutexLock locked(&locks_mutex_);
+  const auto tracked = lock_owners_.lower_bound({/*whole_file=*/true, 0});
+  return tracked == lock_owners_.end() ? id : tracked->second;
+}
+
+bool FileHandle::TracksLock(const FileLock& lock) const {
+  absl::MutexLock locked(&locks_mutex_);
+  return target_ == lock.inode && lock_owners_.contains({lock.whole_file, lock.owner});
+}
+
 std::vector<FileLock> FileHandle::TrackedLocks() const {
   std::vector<FileLock> locks;
   absl::MutexLock locked(&locks_mutex_);
@@ -113,6 +152,7 @@ std::vector<FileLock> FileHandle::TrackedLocks() const {
 }
 
 void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, Written done) {
+  if (state_->BeginWrite()) mode.is_whole_call = nullptr;  // a first part's error is never hidden
   if (journal() && journal()->shared().queue.FindWrite(RequestJournal::Current()))
     return ResumeWrite(offset, std::min<uint64_t>(bytes.size(), file_->max_record_bytes()), mode,
                        std::move(done));
@@ -120,22 +160,15 @@ void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, 
   const absl::Cleanup end_write = [user = lock_user_] { --user->writes; };
   if (absl::Status locks_status = CheckLocks(); !locks_status.ok())
     return std::move(done)(locks_status);
-  const bool is_later_part = state_->BeginWrite(bytes.size());
-  if (is_later_part)
-    done = [state = state_, done = std::move(done)](absl::StatusOr<size_t> written) mutable {
-      state->EndLaterPart(written.status());
-      std::move(done)(std::move(written));
-    };
-  const auto take_late = [&] {
-    return is_later_part ? state_->ForLaterPart() : state_->TakeForWrite();
-  };
-  if (absl::Status late = take_late(); !late.ok()) return std::move(done)(late);
+  if (absl::Status late = state_->TakeForWrite(); !late.ok())
+    return state_->Fail(late, mode, std::move(done));
   if (bytes.empty()) return std::move(done)(size_t{0});
   bytes = bytes.substr(0, file_->max_record_bytes());
   if (absl::Status queue_space = file_->AwaitRoom(bytes.size()); !queue_space.ok())
     return std::move(done)(queue_space);
   // Check again: the queue may have space because its records failed.
-  if (absl::Status late = take_late(); !late.ok()) return std::move(done)(late);
+  if (absl::Status late = state_->TakeForWrite(); !late.ok())
+    return state_->Fail(late, mode, std::move(done));
   const bool to_spool =
       mode.durable && mode.spooled && mode.durability == DurabilityLevel::kInSpool;
   if (to_spool) mode.durable = false;
@@ -159,22 +192,22 @@ void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, 
         return stored;
       },
       mode.durability,
-      [state = state_, offset, size = **answer,
+      [state = state_, offset, size = **answer, mode,
        done = std::move(done)](absl::Status stored) mutable {
-        if (!stored.ok()) state->Refuse(offset, size);
+        if (stored.ok()) return std::move(done)(size);
+        state->Refuse(offset, size);
         // The record stays queued, so the program must not conclude that it was not written.
         if (HasReason(stored, v1::INTERRUPTED))
           stored = MakeError(v1::IN_DOUBT, StrCat(FromAbsl(stored.message()),
                                                   " before the record was on the local disk"));
-        std::move(done)(stored.ok() ? absl::StatusOr<size_t>(size) : stored);
+        state->Fail(stored, mode, std::move(done));
       });
 }
 
 void FileHandle::ResumeWrite(uint64_t offset, size_t size, WriteMode mode, Written done) {
-  state_->BeginWrite(size);
   state_->write_state->RaiseKernelSize(offset + size);
   auto reply = [state = state_, &queue = journal()->shared().queue,
-                request = RequestJournal::Current(), offset, size,
+                request = RequestJournal::Current(), offset, size, mode,
                 done = std::move(done)](absl::Status stored) mutable {
     stored.Update(queue.FindWrite(request).value_or(absl::OkStatus()));
     if (stored.ok()) return std::move(done)(size);
@@ -182,7 +215,7 @@ void FileHandle::ResumeWrite(uint64_t offset, size_t size, WriteMode mode, Writt
     // The record stays queued, so the program must not conclude that it was not written.
     if (HasReason(stored, v1::INTERRUPTED))
       stored = MakeError(v1::IN_DOUBT, FromAbsl(stored.message()));
-    std::move(done)(stored);
+    state->FailQueued(stored, mode, std::move(done));
   };
   // Without a spool, the earlier daemon may have intended to wait even for a buffered write.
   if (mode.spooled && !mode.durable) return reply(absl::OkStatus());
@@ -202,7 +235,7 @@ bool FileHandle::MayAckEarly(uint64_t bytes) {
 absl::StatusOr<std::optional<uint64_t>> FileHandle::QueryEndFor(uint64_t offset) {
   {
     absl::MutexLock lock(&state_->mutex);
-    if (state_->position.Classify(offset, state_->write_state->kernel_size(), std::nullopt) !=
+    if (state_->position.Classify(offset, KnownEndFor(offset), std::nullopt) !=
         WritePosition::WriteKind::kQueryEnd)
       return std::optional<uint64_t>();
   }
@@ -224,7 +257,7 @@ std::optional<absl::StatusOr<size_t>> FileHandle::Queue(uint64_t offset, std::st
     if (mode.append) {
       position.OnAppended(offset, bytes.size());
     } else {
-      kind = position.Classify(offset, write_state.kernel_size(), end);
+      kind = position.Classify(offset, KnownEndFor(offset), end);
       if (kind == WriteKind::kRefused || kind == WriteKind::kQueryEnd)
         return NotAtEnd(file_->inode(), offset);
       if (kind == WriteKind::kGap) gap_begin = position.GapBegin();
@@ -235,11 +268,12 @@ std::optional<absl::StatusOr<size_t>> FileHandle::Queue(uint64_t offset, std::st
       if (journal()) journal()->SavePosition(before, position);
     }
   }
+  has_sought_.store(false, std::memory_order_relaxed);
   write_state.RaiseKernelSize(offset + bytes.size());
   // Wait for the result, because another writer may have appended since the size was queried.
   const bool durable = mode.durable || (kind == WriteKind::kAppendAt && end);
   auto outcome = [state = state_, done = durable ? std::move(done) : Written(), durable, offset,
-                  size = bytes.size()](absl::StatusOr<FileOffset> at) mutable {
+                  mode, size = bytes.size()](absl::StatusOr<FileOffset> at) mutable {
     state->write_state->early_ack.OnCompleted(at.status(), Now());
     if (!durable) {
       if (IsLost(at.status())) state->Lose(at.status());
@@ -249,7 +283,7 @@ std::optional<absl::StatusOr<size_t>> FileHandle::Queue(uint64_t offset, std::st
       // Revert even if the spool has the record: after an error, the kernel does not advance the
       // file position.
       state->Refuse(offset, size);
-      std::move(done)(at.status());
+      state->FailQueued(at.status(), mode, std::move(done));
     }
   };
   // A write that is acknowledged early must continue even if the caller is interrupted.
@@ -312,7 +346,7 @@ void FileHandle::Sync(Done done, DurabilityLevel durability) {
     done = [state = state_, done = std::move(done)](absl::Status result) mutable {
       const bool has_failed = !result.ok();
       std::move(done)(std::move(result));
-      if (has_failed) state->AfterSyncReply();
+      if (has_failed) state->AfterErrorReply();
     };
   AwaitQueue(
       [](State& state, absl::Status stored) { return stored.ok() ? state.TakeForSync() : stored; },
@@ -377,9 +411,10 @@ void FileHandle::State::Refuse(uint64_t offset, uint64_t size) {
   if (journal) journal->SavePosition(position);
 }
 
-void FileHandle::State::AfterSyncReply() {
+void FileHandle::State::AfterErrorReply() {
   absl::MutexLock lock(&mutex);
   if (journal && for_close.ok()) journal->shared().queue.ClearWriteError(journal->id());
+  if (journal && for_write.ok()) journal->SaveHiddenError(for_write);
 }
 
 absl::Status FileHandle::State::TakeForWrite() {
@@ -387,34 +422,40 @@ absl::Status FileHandle::State::TakeForWrite() {
   return std::exchange(for_write, absl::OkStatus());
 }
 
-bool FileHandle::State::BeginWrite(uint64_t size) {
+bool FileHandle::State::BeginWrite() {
   absl::MutexLock lock(&mutex);
-  return std::exchange(more_parts_possible, size >= kMinPartBytes);
+  return std::exchange(is_between_calls, false);
 }
 
-absl::Status FileHandle::State::ForLaterPart() {
-  absl::MutexLock lock(&mutex);
-  return for_write;
+void FileHandle::State::Fail(const absl::Status& why, const WriteMode& mode, Written done) {
+  const bool may_be_hidden = mode.is_whole_call != nullptr && !mode.is_whole_call();
+  {
+    absl::MutexLock lock(&mutex);
+    is_between_calls = true;
+    if (may_be_hidden) for_write.Update(why);
+    if (may_be_hidden && journal) journal->SaveHiddenError(for_write);
+  }
+  std::move(done)(why);
+  if (!may_be_hidden) AfterErrorReply();
 }
 
-void FileHandle::State::EndLaterPart(const absl::Status& outcome) {
-  if (outcome.ok()) return;
-  absl::MutexLock lock(&mutex);
-  more_parts_possible = false;
-  if (HasReason(outcome, v1::IN_DOUBT) || HasReason(outcome, v1::SPOOLED))
-    for_write.Update(outcome);
+void FileHandle::State::FailQueued(const absl::Status& why, const WriteMode& mode, Written done) {
+  if (HasReason(why, v1::IN_DOUBT) || HasReason(why, v1::SPOOLED))
+    return Fail(why, mode, std::move(done));
+  std::move(done)(why);
 }
 
 absl::Status FileHandle::State::TakeForSync() {
   absl::MutexLock lock(&mutex);
-  for_write = absl::OkStatus();
   for_close = absl::OkStatus();
-  return write_state->errors.CheckAndAdvance(errors_reported);
+  absl::Status error = write_state->errors.CheckAndAdvance(errors_reported);
+  error.Update(std::exchange(for_write, absl::OkStatus()));
+  return error;
 }
 
 absl::Status FileHandle::State::ForClose() {
   absl::MutexLock lock(&mutex);
-  return for_close;
+  return for_close.ok() ? for_write : for_close;
 }
 
 }  // namespace appendfs::fuse

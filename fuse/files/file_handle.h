@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -39,9 +40,10 @@ enum class DurabilityLevel { kOnServers, kInSpool };
 // close does not clear it, because the descriptor may be a duplicate or inherited, and its owner
 // may ignore the result. Other handles of the file get the error from their own next fsync.
 //
-// The kernel splits a large write(2) into parts. If a later part fails, the program sees a short
-// write without an error, and writes the rest again. If that would be wrong, because earlier data
-// was lost or the part may already be in the file, the program's next write fails too.
+// The kernel splits a large write(2) or a long writev(2) into parts. If a later part fails, the
+// program sees a short write without an error, and writes the rest again. If that would be wrong,
+// because earlier data was lost or the part may already be in the file, the error is repeated by
+// the next write, fsync or close, unless the program has certainly seen it.
 //
 // Thread-safe. Callbacks run on the caller's thread or on a client library thread. They must not
 // block, and may run before the call returns. A reply can make the kernel release the handle, so
@@ -57,12 +59,16 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   FileHandle(std::shared_ptr<File> file, WriteAccess access,
              std::shared_ptr<InodeWriteState> write_state,
              std::optional<HandleJournal> journal = std::nullopt);
+  ~FileHandle();
 
   struct WriteMode {
     bool append = false;   // O_APPEND is currently set (fcntl can change it)
     bool durable = false;  // reply only when the record is durable
     bool spooled = false;  // the mount has an active spool
     DurabilityLevel durability = DurabilityLevel::kOnServers;
+    // Returns true if the request is known to be all of the program's call. It is called only
+    // after a failure. Null means true.
+    std::function<bool()> is_whole_call = nullptr;
   };
   // Copies `bytes` and queues them as one record. Calls `done` with the number of bytes accepted,
   // which is smaller if the record would exceed the maximum size, or with IN_DOUBT if this thread
@@ -73,6 +79,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
 
   // Reports the failure of a record that an earlier daemon had accepted through this handle.
   void OnLost(const absl::Status& why) { state_->Lose(why); }
+  // Records the size that lseek(2) with SEEK_END is about to return. A write there is an append.
+  void OnEndReported(uint64_t size);
   // Implements ftruncate(2). Succeeds if the file already has this size. Extends the file with
   // zeros if it is empty or was written entirely through this handle. Otherwise returns
   // NOT_PERMITTED. Blocks.
@@ -113,6 +121,11 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // Called when a process closes the file, which releases its record locks. Locks that it takes
   // later through other handles must not be released with this one.
   void ForgetRecordLocks(uint64_t owner);
+  // Returns the owner of this handle's flock(2): `id`, which no other handle ever has, unless an
+  // earlier daemon has chosen another. The kernel's owner is an address, which the next open file
+  // may get before this one is released.
+  uint64_t FlockOwner(uint64_t id) const;
+  bool TracksLock(const FileLock& lock) const;
   // Returns a lock covering the whole file for each tracked owner.
   std::vector<FileLock> TrackedLocks() const;
 
@@ -147,29 +160,32 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
     // The number of the inode's writeback errors that predate this handle or that its fsync has
     // reported.
     uint64_t errors_reported ABSL_GUARDED_BY(mutex);
-    // The last write was large enough that another part of the same write(2) may follow.
-    bool more_parts_possible ABSL_GUARDED_BY(mutex) = false;
+    // The last write has failed, which ends a call. So the next write is the first part of one.
+    bool is_between_calls ABSL_GUARDED_BY(mutex) = false;
 
     // Lose handles the failure of a record after its write(2) has returned. Refuse handles a
     // failure that the write(2) reports itself.
     void Lose(const absl::Status& why) ABSL_LOCKS_EXCLUDED(mutex);
     void Refuse(uint64_t offset, uint64_t size) ABSL_LOCKS_EXCLUDED(mutex);
     absl::Status TakeForWrite() ABSL_LOCKS_EXCLUDED(mutex);
-    // Called at the start of each write. Returns true if it may be a later part of a large
-    // write(2).
-    bool BeginWrite(uint64_t size) ABSL_LOCKS_EXCLUDED(mutex);
-    // ForLaterPart returns the error with which a later part fails instead of being written.
-    // EndLaterPart records the part's result.
-    absl::Status ForLaterPart() ABSL_LOCKS_EXCLUDED(mutex);
-    void EndLaterPart(const absl::Status& outcome) ABSL_LOCKS_EXCLUDED(mutex);
+    // Called at the start of each write. Returns true if it is certainly the first part of a call.
+    bool BeginWrite() ABSL_LOCKS_EXCLUDED(mutex);
+    // Calls `done` with the error of a write, and keeps the error for the next call if a short
+    // count may hide it. FailQueued does so only if the record may still reach the file.
+    void Fail(const absl::Status& why, const WriteMode& mode, Written done)
+        ABSL_LOCKS_EXCLUDED(mutex);
+    void FailQueued(const absl::Status& why, const WriteMode& mode, Written done)
+        ABSL_LOCKS_EXCLUDED(mutex);
     absl::Status TakeForSync() ABSL_LOCKS_EXCLUDED(mutex);
     absl::Status ForClose() ABSL_LOCKS_EXCLUDED(mutex);
-    // Erases a reported error from the journal. Until the reply, a replayed fsync needs it.
-    void AfterSyncReply() ABSL_LOCKS_EXCLUDED(mutex);
+    // Erases the reported errors from the journal. Until the reply, a replayed request needs them.
+    void AfterErrorReply() ABSL_LOCKS_EXCLUDED(mutex);
   };
 
   // Answers the current request, whose record an earlier daemon has already queued.
   void ResumeWrite(uint64_t offset, size_t size, WriteMode mode, Written done);
+  // Returns the end of the file as the program that writes at `offset` may have learned it.
+  uint64_t KnownEndFor(uint64_t offset) const;
   // Returns the file's true size if the meaning of a write at `offset` depends on it, and blocks in
   // that case. Otherwise returns nullopt.
   absl::StatusOr<std::optional<uint64_t>> QueryEndFor(uint64_t offset);
@@ -190,7 +206,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   InodeId target_;  // constant once the kernel knows the handle
   std::atomic<bool> is_read_unchecked_ = false;
   const std::shared_ptr<State> state_;
-  std::optional<uint64_t> cached_size_;  // constant once the kernel knows the handle
+  std::optional<uint64_t> cached_size_;     // constant once the kernel knows the handle
+  std::atomic<uint64_t> reported_end_ = 0;  // see OnEndReported
+  std::atomic<bool> has_sought_ = false;    // an end was reported since the last write
   // A descriptor was closed, so later use is through a duplicate.
   std::atomic<bool> is_duplicated_ = false;
   std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write

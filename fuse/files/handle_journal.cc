@@ -1,5 +1,7 @@
 #include "fuse/files/handle_journal.h"
 
+#include "common/str_cat.h"
+
 namespace appendfs::fuse {
 
 void HandleJournal::SaveOpened(const Opened& opened) const {
@@ -66,12 +68,40 @@ std::optional<uint64_t> HandleJournal::LoadFollower() const {
   return record ? std::optional(record->number(0)) : std::nullopt;
 }
 
+void HandleJournal::SaveHiddenError(const absl::Status& error) const {
+  if (error.ok()) {
+    journal_->records.Erase({RecordKind::kHiddenError, id_});
+    return;
+  }
+  // The later call was not interrupted, so it must not get EINTR.
+  const auto reason = HasReason(error, v1::INTERRUPTED) ? v1::INPUT_OUTPUT : ReasonOf(error);
+  journal_->records.Put({RecordKind::kHiddenError, id_}, {static_cast<uint64_t>(reason)},
+                        FromAbsl(error.message()));
+}
+
+absl::Status HandleJournal::LoadHiddenError() const {
+  const auto record = journal_->records.Get({RecordKind::kHiddenError, id_});
+  if (!record) return absl::OkStatus();
+  return MakeError(static_cast<decltype(v1::IN_DOUBT)>(record->number(0)), record->bytes);
+}
+
+void HandleJournal::SaveReportedEnd(uint64_t size) const {
+  journal_->records.Put({RecordKind::kReportedEnd, id_}, {size});
+}
+
+uint64_t HandleJournal::LoadReportedEnd() const {
+  const auto record = journal_->records.Get({RecordKind::kReportedEnd, id_});
+  return record ? record->number(0) : 0;
+}
+
 void HandleJournal::Erase() const {
   SharedRecords& records = journal_->records;
   records.EraseRange({RecordKind::kFileHandle, id_, 0}, {RecordKind::kFileHandle, id_, UINT64_MAX});
   records.Erase({RecordKind::kWritePosition, id_});
   records.Erase({RecordKind::kLockOwners, id_});
   records.Erase({RecordKind::kFollower, id_});
+  records.Erase({RecordKind::kHiddenError, id_});
+  records.Erase({RecordKind::kReportedEnd, id_});
   journal_->queue.ClearWriteError(id_);
   journal_->locks.OnHandleReleased(id_);
 }
@@ -89,7 +119,8 @@ void HandleJournal::EraseUnused(RestartJournal& journal) {
   }
   for (const RecordKind kind :
        {RecordKind::kWritePosition, RecordKind::kLockOwners, RecordKind::kWriteError,
-        RecordKind::kLostLocks, RecordKind::kFollower})
+        RecordKind::kLostLocks, RecordKind::kFollower, RecordKind::kHiddenError,
+        RecordKind::kReportedEnd})
     for (const SharedRecords::Record& record : records.List(kind))
       if (!open.contains(record.key.id)) records.Erase(record.key);
 }

@@ -54,6 +54,14 @@ class HandleJournal {
   void SaveFollower(uint64_t size) const;
   std::optional<uint64_t> LoadFollower() const;
 
+  // The error that the handle's next call must repeat (see FileHandle), or OK.
+  void SaveHiddenError(const absl::Status& error) const;
+  absl::Status LoadHiddenError() const;
+
+  // See FileHandle::OnEndReported. 0 means none.
+  void SaveReportedEnd(uint64_t size) const;
+  uint64_t LoadReportedEnd() const;
+
   void Erase() const;
 
   // Erases the file and directory handles of opens that will be served again, and the records of

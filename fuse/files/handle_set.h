@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -28,6 +29,12 @@ class HandleSet {
     absl::MutexLock lock(&mutex_);
     auto node = handles_.extract(id);
     return node.empty() ? nullptr : std::move(node.mapped());
+  }
+  template <class Predicate>
+  bool AnyOf(Predicate matches) const {
+    absl::MutexLock lock(&mutex_);
+    return std::any_of(handles_.begin(), handles_.end(),
+                       [&](const auto& one) { return matches(*one.second); });
   }
   size_t size() const {
     absl::MutexLock lock(&mutex_);

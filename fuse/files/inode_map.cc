@@ -149,6 +149,13 @@ uint64_t InodeMap::KernelSize(InodeId inode) const {
   return opened ? node->second.write_state->kernel_size() : 0;
 }
 
+bool InodeMap::HasOffsetWriter(InodeId inode) const {
+  absl::MutexLock lock(&mutex_);
+  const auto node = nodes_.find(inode);
+  return node != nodes_.end() && node->second.write_state != nullptr &&
+         node->second.write_state->offset_writers > 0;
+}
+
 bool InodeMap::HasSetId(InodeId inode) const {
   absl::MutexLock lock(&mutex_);
   auto node = nodes_.find(inode);

@@ -52,6 +52,7 @@ class InodeMap {
   // Returns the size that the kernel assumes for a file that was opened on this mount, and 0 for
   // other inodes.
   uint64_t KernelSize(InodeId inode) const;
+  bool HasOffsetWriter(InodeId inode) const;  // see InodeWriteState::offset_writers
   // Returns true if the inode's last known mode has a setuid or setgid bit that a write clears.
   bool HasSetId(InodeId inode) const;
 

@@ -18,6 +18,9 @@ struct InodeWriteState {
 
   WritebackErrors errors;
   EarlyAckPolicy early_ack;
+  // The writable handles without O_APPEND. While there is one, the kernel must not cache the size,
+  // so that the handle learns what lseek(2) with SEEK_END returns.
+  std::atomic<int> offset_writers = 0;
 
   // Records a size that was reported to the kernel, or that the kernel derived from a write's
   // offset and length.

@@ -6,6 +6,7 @@
 
 #include "client/read/no_cache_fill_scope.h"
 #include "common/str_cat.h"
+#include "fuse/files/file_handle.h"
 
 namespace appendfs::fuse {
 
@@ -23,6 +24,18 @@ absl::StatusOr<Buffer> ReadForPageCache(File& file, uint64_t final_size, uint64_
     if (part.empty())
       return MakeError(v1::INPUT_OUTPUT, StrCat("inode=", file.inode(), ": the data ends at ", at,
                                                 ", but the file was sealed at ", final_size));
+    joined.append(part.view());
+  }
+  return Buffer::From(std::move(joined));
+}
+
+absl::StatusOr<Buffer> ReadToEndForPageCache(File& file, uint64_t offset, uint64_t length) {
+  std::string joined;
+  while (joined.size() < length) {
+    APPENDFS_ASSIGN_OR_RETURN(Buffer part, ReadAfterQueue(file, FileOffset(offset + joined.size()),
+                                                          length - joined.size()));
+    if (part.size() == length) return part;
+    if (part.empty()) break;
     joined.append(part.view());
   }
   return Buffer::From(std::move(joined));

@@ -14,4 +14,8 @@ namespace appendfs::fuse {
 absl::StatusOr<Buffer> ReadForPageCache(File& file, uint64_t final_size, uint64_t offset,
                                         uint64_t length);
 
+// Reads a range of a file that may still grow, for the kernel's page cache. The result is short
+// only at the true end of the file.
+absl::StatusOr<Buffer> ReadToEndForPageCache(File& file, uint64_t offset, uint64_t length);
+
 }  // namespace appendfs::fuse

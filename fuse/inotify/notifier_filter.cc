@@ -181,6 +181,11 @@ std::optional<NotifierFilter::Reply> NotifierFilter::AnswerLookup(Script& script
   const bool exists = !is_new_name && event.kind != Event::Kind::kCreate;
 
   KernelNames::Use use = state_.kernel_names->UseOf(name, exists ? event.status.inode : InodeId());
+  // Inode numbers grow, so the kernel's entry is that of a removed directory, which a watch pins.
+  if (const auto old = state_.kernel_names->Find(name); old && event.kind == Event::Kind::kCreate &&
+                                                        old->type == v1::DIRECTORY &&
+                                                        old->inode < event.status.inode)
+    use = KernelNames::Use::kNone;
   // A directory has only one entry, so mkdir would move it here from wherever the kernel has it.
   if (event.status.type == v1::DIRECTORY && state_.inodes.Knows(event.status.inode))
     use = KernelNames::Use::kInUse;

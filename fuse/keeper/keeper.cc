@@ -42,7 +42,11 @@ constexpr Duration kMaxStartTime = std::chrono::minutes(5);
 
 constexpr char kOomScorePath[] = "/proc/self/oom_score_adj";
 
+// The exit code of a child that could not run the program, as in a shell.
+constexpr int kCannotRun = 126;
+
 std::string DescribeExit(int status) {
+  if (WIFEXITED(status) && WEXITSTATUS(status) == kCannotRun) return "could not be run";
   return WIFSIGNALED(status) ? StrCat("was ended by signal ", WTERMSIG(status))
                              : StrCat("exited with code ", WEXITSTATUS(status));
 }
@@ -72,8 +76,12 @@ absl::StatusOr<UniqueFd> CreateSharedMemory(const MountOptions& options) {
 
 class Keeper {
  public:
-  Keeper(const MountOptions& options, const std::function<void()>& ready)
-      : options_(options), ready_(ready), policy_(options.timeout) {}
+  Keeper(const MountOptions& options, const std::function<void()>& ready,
+         const SuccessorCheck& check_successor)
+      : options_(options),
+        ready_(ready),
+        check_successor_(check_successor),
+        policy_(options.timeout) {}
 
   absl::StatusOr<int> Run() {
     APPENDFS_RETURN_IF_ERROR(Prepare());
@@ -163,8 +171,7 @@ class Keeper {
     for (std::string& argument : arguments) pointers.push_back(argument.data());
     pointers.push_back(nullptr);
     fexecve((candidate_ ? candidate_ : program_)->get(), pointers.data(), environ);
-    PLOG(ERROR) << "cannot run " << installed_path_;
-    _exit(1);
+    _exit(kCannotRun);  // this process cannot log, because the keeper's logging thread is gone
   }
 
   // Handles signals and messages until the daemon has ended. Returns its wait status.
@@ -185,7 +192,7 @@ class Keeper {
 
       const bool is_taking_over = device_ && !ready_at_;
       if (!is_taking_over) ForwardStops();
-      if (is_taking_over ? stops_ > 1 || clock_.Monotonic() > start_deadline
+      if (is_taking_over ? stops_.count() > 1 || clock_.Monotonic() > start_deadline
                          : wants_upgrade_ && device_)
         kill(daemon_, SIGKILL);
 
@@ -215,11 +222,15 @@ class Keeper {
     while (read(signals_->get(), &info, sizeof info) == sizeof info) {
       const auto signal = static_cast<int>(info.ssi_signo);
       if (signal == kRestartSignal) {
+        const absl::Status can_start = check_successor_ ? check_successor_() : absl::OkStatus();
+        LOG_IF(ERROR, !can_start.ok()) << can_start.message();
+        if (!can_start.ok()) continue;
         wants_upgrade_ = true;
         upgrade_failed_ = false;
       } else if (signal != SIGCHLD) {
         stop_signal_ = signal;
-        if (++stops_ == 1) ExtendServiceTimeout("STOPPING=1\n", options_.timeout);
+        if (stops_.count() == 0) ExtendServiceTimeout("STOPPING=1\n", options_.timeout);
+        stops_.Add(signal);
       }
     }
   }
@@ -227,10 +238,10 @@ class Keeper {
   // The daemon may get a stop signal twice, directly and from here, if it is sent to the process
   // group or the service. So only a message makes the daemon discard its queues.
   void ForwardStops() {
-    if (forwarded_stops_ == stops_) return;
-    if (stops_ > 1) channel_->Send({KeeperChannel::kDiscard}).IgnoreError();
+    if (forwarded_stops_ == stops_.count()) return;
+    if (stops_.count() > 1) channel_->Send({KeeperChannel::kDiscard}).IgnoreError();
     kill(daemon_, stop_signal_);
-    forwarded_stops_ = stops_;
+    forwarded_stops_ = stops_.count();
   }
 
   // Waits until the next daemon is due. Returns an error if there will be none.
@@ -248,7 +259,7 @@ class Keeper {
     RestartPolicy::Exit exit{.was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL};
     if (ready_at_) exit.served = now - *ready_at_;
     const std::optional<Duration> delay = policy_.OnExit(exit, now);
-    if (!delay || stops_ > 1)
+    if (!delay || stops_.count() > 1)
       return MakeError(v1::INPUT_OUTPUT,
                        StrCat(options_.mountpoint,
                               ": its daemon does not keep running, so the mount is dead and "
@@ -261,6 +272,7 @@ class Keeper {
 
   const MountOptions& options_;
   const std::function<void()>& ready_;
+  const SuccessorCheck& check_successor_;
   const SystemClock clock_{};
   RestartPolicy policy_;
 
@@ -274,7 +286,8 @@ class Keeper {
   std::optional<UniqueFd> candidate_;  // the installed program, until it has taken over
   bool wants_upgrade_ = false, upgrade_failed_ = false;
 
-  int stop_signal_ = 0, stops_ = 0;  // the last stop signal, and how many have arrived
+  StopSignalCounter stops_;
+  int stop_signal_ = 0;  // the last one
 
   // The current daemon.
   pid_t daemon_ = 0;
@@ -303,8 +316,9 @@ absl::Status CheckKeeperSupport(const MountOptions& options) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<int> RunKeeper(const MountOptions& options, const std::function<void()>& ready) {
-  return Keeper(options, ready).Run();
+absl::StatusOr<int> RunKeeper(const MountOptions& options, const std::function<void()>& ready,
+                              const SuccessorCheck& check_successor) {
+  return Keeper(options, ready, check_successor).Run();
 }
 
 }  // namespace appendfs::fuse

@@ -15,6 +15,20 @@ inline constexpr char kDaemonFlag[] = "--keeper-daemon";
 // Makes a keeper replace its daemon with the installed program.
 inline constexpr int kRestartSignal = SIGUSR2;
 
+// Counts the requests to stop a mount. The first one flushes the queues, and the second discards
+// them. SIGHUP never adds to another signal, because systemd sends it right after SIGTERM.
+class StopSignalCounter {
+ public:
+  void Add(int signal) { (signal == SIGHUP ? hangups_ : others_)++; }
+  int count() const { return others_ == 0 && hangups_ > 0 ? 1 : others_; }
+
+ private:
+  int hangups_ = 0, others_ = 0;
+};
+
+// Returns an error if the next daemon would fail to start, so that the current one must stay.
+using SuccessorCheck = std::function<absl::Status()>;
+
 // Returns an error if the kernel or this process's limits do not allow a keeper.
 absl::Status CheckKeeperSupport(const MountOptions& options);
 
@@ -23,7 +37,8 @@ absl::Status CheckKeeperSupport(const MountOptions& options);
 // SIGINT and SIGHUP. Calls `ready` when the first daemon serves. The daemon dies with the keeper.
 //
 // Returns the wait status (waitpid(2)) of the last daemon, or an error if the keeper has given up.
-// The process must have no other thread, and must exit afterwards.
-absl::StatusOr<int> RunKeeper(const MountOptions& options, const std::function<void()>& ready);
+// Other threads of the process must block all signals. The process must exit afterwards.
+absl::StatusOr<int> RunKeeper(const MountOptions& options, const std::function<void()>& ready,
+                              const SuccessorCheck& check_successor = nullptr);
 
 }  // namespace appendfs::fuse

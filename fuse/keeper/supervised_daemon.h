@@ -8,6 +8,7 @@
 #include "common/ids.h"
 #include "common/status.h"
 #include "fuse/keeper/entry_invalidator.h"
+#include "fuse/keeper/keeper.h"
 #include "fuse/keeper/keeper_channel.h"
 #include "fuse/keeper/pending_requests.h"
 #include "fuse/state/options.h"
@@ -45,6 +46,8 @@ class SupervisedDaemon {
   void ReportEnding() const;
   // Returns true if the keeper has asked to discard the queued appends since the last call.
   bool TakeDiscardRequest() const;
+
+  SuccessorCheck check_successor;  // set before the mount starts; may be null
 
  private:
   explicit SupervisedDaemon(int socket) : channel_(UniqueFd(socket)) {}

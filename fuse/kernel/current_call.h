@@ -10,6 +10,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
 #include "client/appendfs.h"
+#include "client/restart/request_journal.h"
 #include "common/clock.h"
 #include "common/interruption.h"
 #include "fuse/kernel/call_stats.h"
@@ -33,6 +34,7 @@ struct Call {
   const InodeId inode;
   const pid_t caller;  // the calling thread; 0 if not visible to this process
   const Duration begun;
+  const uint64_t request = RequestJournal::Current();  // the kernel's id
   Interruption interruption;
   // True while a request thread is serving the call. Afterwards, another thread sends a deferred
   // reply.

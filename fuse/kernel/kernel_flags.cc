@@ -88,6 +88,8 @@ absl::Status RemountWith(const std::string& mountpoint, std::string_view options
 
 }  // namespace
 
+bool IsMountFlag(std::string_view option) { return !FlagNamed(option).name.empty(); }
+
 absl::Status ChangeMountFlags(const std::string& mountpoint, std::string_view options) {
   return RemountWith(mountpoint, options, MS_REMOUNT);
 }

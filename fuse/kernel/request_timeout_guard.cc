@@ -37,8 +37,10 @@ std::optional<Duration> RequestTimeoutGuard::KernelTimeout(const std::string& se
   return std::max(kernel_timeout, kMinKernelTimeout);
 }
 
-RequestTimeoutGuard::RequestTimeoutGuard(CallTracker& calls, Duration kernel_timeout)
+RequestTimeoutGuard::RequestTimeoutGuard(CallTracker& calls, Duration kernel_timeout,
+                                         RequestJournal* requests)
     : calls_(calls),
+      requests_(requests),
       max_age_(std::max<Duration>(kernel_timeout / 2, kernel_timeout - kMargin)),
       thread_([this] { Run(); }) {}
 
@@ -61,10 +63,19 @@ void RequestTimeoutGuard::Run() {
   }
 }
 
+Duration RequestTimeoutGuard::FirstBegun(const Call& call) {
+  if (requests_ == nullptr) return call.begun;
+  if (const auto note = requests_->FindNote(call.request, RecordKind::kRequestBegun))
+    return std::chrono::duration_cast<Duration>(std::chrono::nanoseconds(note->number(0)));
+  requests_->Note(call.request, RecordKind::kRequestBegun,
+                  {static_cast<uint64_t>(std::chrono::nanoseconds(call.begun).count())});
+  return call.begun;
+}
+
 void RequestTimeoutGuard::FailOverdueCalls() {
   const Duration now = calls_.Now();
   for (const std::shared_ptr<Call>& call : calls_.InFlight()) {
-    if (now - call->begun < max_age_ || call->interruption.fired()) continue;
+    if (now - FirstBegun(*call) < max_age_ || call->interruption.fired()) continue;
     call->interruption.Fire(WithErrnoOf(
         v1::INPUT_OUTPUT,
         MakeError(v1::INTERRUPTED,

@@ -21,7 +21,9 @@ class RequestTimeoutGuard {
   // the sysctl directory.
   static std::optional<Duration> KernelTimeout(const std::string& settings = "/proc/sys/fs/fuse");
 
-  RequestTimeoutGuard(CallTracker& calls, Duration kernel_timeout);
+  // With `requests`, a request keeps its age when the next daemon serves it again.
+  RequestTimeoutGuard(CallTracker& calls, Duration kernel_timeout,
+                      RequestJournal* requests = nullptr);
   ~RequestTimeoutGuard();
   RequestTimeoutGuard(const RequestTimeoutGuard&) = delete;
 
@@ -31,8 +33,10 @@ class RequestTimeoutGuard {
  private:
   void Run();
   void FailOverdueCalls();
+  Duration FirstBegun(const Call& call);
 
   CallTracker& calls_;
+  RequestJournal* const requests_;
   const Duration max_age_;
   absl::Mutex mutex_;
   bool done_ ABSL_GUARDED_BY(mutex_) = false;

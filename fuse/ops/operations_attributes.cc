@@ -147,6 +147,15 @@ void GetRootAttributes(fuse_req_t request) {
   ReplyInodeStatus(request, status.status());
 }
 
+bool IsLockedHere(MountState& state, InodeId inode) {
+  return state.files.AnyOf([&](const FileHandle& handle) {
+    return (handle.inode() == inode || handle.target() == inode) &&
+           std::ranges::any_of(handle.TrackedLocks(), [&](const FileLock& lock) {
+             return state.client.locks().HasAny(lock);
+           });
+  });
+}
+
 // Fetches the status for a getattr request, which is how most followers poll their file.
 absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId inode, pid_t caller,
                                          bool has_handle) {
@@ -158,6 +167,14 @@ absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId inode, pid_t
   };
   absl::StatusOr<FileStatus> status = RetryForFollower(
       state, [&] { return state.Stat(inode); }, is_following);
+  // The holder of a lock must see the previous holder's data, so a remembered size will not do.
+  if (state.offline != nullptr && status.ok() && status->doubtful_size &&
+      (has_handle || MayBeInStat(caller)) && IsLockedHere(state, inode)) {
+    if (const std::shared_ptr<File> file = state.inodes.OpenFile(inode)) {
+      APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
+      status->size = std::max(status->size, size);
+    }
+  }
   if (status.ok() && state.followers.HasReaders(inode))
     state.followers.OnStat(inode, ProcessOf(caller), status->size);
   return status;
@@ -200,6 +217,8 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
     return;
   }
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
+  if (info != nullptr)
+    FileOf(request, info)->OnEndReported(state.inodes.Observe(*status, seen).size);
   ReplyAttributes(request, *status, cache_version, seen);
 }
 

@@ -47,7 +47,12 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
   const InodeId inode = state.inodes.ToInode(node);
   const auto begin = static_cast<uint64_t>(offset);
   const absl::StatusOr<Buffer> bytes = RetryForFollower(
-      state, [&] { return ReadAfterQueue(handle->file(), FileOffset(begin), size); },
+      state,
+      [&] {
+        // A read without an owner fills the page cache, as for sendfile(2) and splice(2).
+        return info->lock_owner == 0 ? ReadToEndForPageCache(handle->file(), begin, size)
+                                     : ReadAfterQueue(handle->file(), FileOffset(begin), size);
+      },
       [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
   if (!bytes.ok()) return ReplyStatus(request, bytes.status());
   if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
@@ -90,7 +95,10 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       .append = (info->flags & O_APPEND) != 0,
       .durable = state.options.ack == Ack::kCommit || (info->flags & (O_DSYNC | O_SYNC)) != 0,
       .spooled = state.spool.active(),
-      .durability = state.SyncDurability()};
+      .durability = state.SyncDurability(),
+      .is_whole_call = [caller = fuse_req_ctx(request)->pid, size] {
+        return IsInWriteOf(caller, size);
+      }};
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))

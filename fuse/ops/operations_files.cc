@@ -135,9 +135,12 @@ void RemoveHandle(MountState& state, InodeId inode, fuse_file_info* info) {
   if (state.inherited != nullptr) state.inherited->OnRelease(*handle);
   state.followers.OnRelease(inode, info->fh);
   // Each process released its record locks when it closed the file. The remaining locks belong to
-  // the open file description.
+  // the open file description. The kernel may have given its owner id to a newer one already, whose
+  // F_OFD_SETLK locks must stay.
   for (const FileLock& lock : handle->TrackedLocks())
-    if (state.client.locks().HasAny(lock))
+    if (state.client.locks().HasAny(lock) &&
+        (lock.whole_file ||
+         !state.files.AnyOf([&lock](const FileHandle& other) { return other.TracksLock(lock); })))
       state.client.locks().Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
   if (handle->journal()) handle->journal()->Erase();
   // close(2) has already waited for the queued writes, unless its process was killed.

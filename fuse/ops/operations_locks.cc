@@ -101,7 +101,7 @@ void Flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operation) 
   const FileLock lock{
       .inode = handle->target(),
       .whole_file = true,
-      .owner = info->lock_owner,
+      .owner = handle->FlockOwner(info->fh),
       .mode = (operation & LOCK_EX) != 0 ? LockMode::kExclusive : LockMode::kShared};
   if ((operation & LOCK_UN) != 0) return Unlock(request, *handle, lock);
   if ((operation & LOCK_NB) == 0) return Lock(request, *handle, lock, /*wait=*/true);

@@ -116,6 +116,8 @@ absl::Status ParseSource(std::string_view source, MountOptions& options,
 }
 
 absl::Status ApplyOption(std::string_view name, Value value, MountOptions& options) {
+  if (name == "max_read" || name == "blksize" || name == "mand")
+    options.ineffective.emplace_back(name);
   if (IsSkipped(name)) return absl::OkStatus();
   options.applied.push_back(value ? StrCat(name, "=", *value) : std::string(name));
   if (name == "ack") return ParseAck(name, value, options.ack);

@@ -55,6 +55,7 @@ struct MountOptions {
 
   // Everything that ApplyOption was called with, as "name" or "name=value", for a keeper's daemons.
   std::vector<std::string> applied;
+  std::vector<std::string> ineffective;  // accepted, because mount tables and fstab may have them
 };
 
 // Parses "host:port[/sub/dir]", "host" (port 9400) or "host1:9400,host2:9400/dir". The name of a

@@ -38,7 +38,7 @@ class FileHandleTest : public testing::Test {
   std::string Content() { return client_.Content(inode_); }
   static absl::Status DiskFull() { return MakeError(v1::NO_SPACE, "full"); }
 
-  static constexpr FileHandle::WriteMode kAppend = {.append = true};
+  static inline const FileHandle::WriteMode kAppend = {.append = true};
 
   // Simulates a recent response from the cluster, so that writes are acknowledged early.
   const std::shared_ptr<EarlyAckPolicy::LastResponse> last_response_ =

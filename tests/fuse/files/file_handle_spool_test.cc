@@ -64,7 +64,7 @@ TEST_F(FileHandleTest, SpoolDurability_SyncsWaitOnlyForTheSpool) {
   client_.HoldQueue();
   EXPECT_TRUE(Write(handle, 0, "abc", {.append = true, .spooled = true}).ok());
   client_.SpoolQueue();
-  constexpr FileHandle::WriteMode kToSpool = {
+  const FileHandle::WriteMode kToSpool = {
       .append = true, .durable = true, .spooled = true, .durability = DurabilityLevel::kInSpool};
   EXPECT_EQ(*Write(handle, 3, "def", kToSpool), 3u);
   absl::Status synced = MakeError(v1::INVALID, "not called"), closed = synced;

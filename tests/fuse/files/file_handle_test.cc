@@ -214,21 +214,23 @@ TEST_F(FileHandleTest, FailureOfADurableWrite_IsReportedByThatWriteOnly) {
 // The kernel sends a large write(2) in consecutive parts. If a later part fails, it returns a short
 // write without an error, and the program writes the rest again.
 TEST_F(FileHandleTest, LateErrorReportedToALaterPart_IsReportedByTheNextWriteToo) {
-  const std::string part(1 << 20, 'x');
+  const std::string part = "part";
+  const FileHandle::WriteMode kSplit = {.append = true, .is_whole_call = [] { return false; }};
   FileHandle handle = Open(WriteAccess::kAppend);
   client_.FailNextRecord(DiskFull());
-  EXPECT_TRUE(Write(handle, 0, part, kAppend).ok());
+  EXPECT_TRUE(Write(handle, 0, part, kSplit).ok());
   EXPECT_TRUE(WaitForQueue(handle.file()).ok());
-  EXPECT_TRUE(HasReason(Write(handle, 0, part, kAppend).status(), v1::NO_SPACE));
-  EXPECT_TRUE(HasReason(Write(handle, 0, part, kAppend).status(), v1::NO_SPACE));
+  EXPECT_TRUE(HasReason(Write(handle, 0, part, kSplit).status(), v1::NO_SPACE));
+  EXPECT_TRUE(HasReason(Write(handle, 0, part, kSplit).status(), v1::NO_SPACE));
   EXPECT_TRUE(Write(handle, 0, "kept", kAppend).ok());
   EXPECT_TRUE(HasReason(Sync(handle), v1::NO_SPACE));
   EXPECT_EQ(Content(), "kept");
 }
 
 TEST_F(FileHandleTest, LaterPartInDoubt_IsReportedByTheNextWriteToo) {
-  const std::string part(1 << 20, 'x');
-  constexpr FileHandle::WriteMode kDurable = {.append = true, .durable = true};
+  const std::string part = "part";
+  const FileHandle::WriteMode kDurable = {
+      .append = true, .durable = true, .is_whole_call = [] { return false; }};
   FileHandle handle = Open(WriteAccess::kAppend);
   EXPECT_TRUE(Write(handle, 0, part, kDurable).ok());
   client_.FailNextRecord(MakeError(v1::IN_DOUBT, "no answer"));
@@ -241,6 +243,29 @@ TEST_F(FileHandleTest, LaterPartInDoubt_IsReportedByTheNextWriteToo) {
   EXPECT_TRUE(HasReason(Write(handle, 0, part, kDurable).status(), v1::NO_SPACE));
   EXPECT_TRUE(Write(handle, 0, "rest", kDurable).ok());
   EXPECT_EQ(Content(), part + "next" + part + "rest");
+}
+
+TEST_F(FileHandleTest, SizeGrowsDuringTheSeek_WriteThereIsAnAppend) {
+  FileHandle other = Open(WriteAccess::kAppend), handle = Open(WriteAccess::kExisting);
+  EXPECT_TRUE(Write(other, 0, "one", kAppend).ok());
+  handle.OnEndReported(3);
+  EXPECT_TRUE(Write(other, 3, "two", kAppend).ok());
+  EXPECT_TRUE(Write(other, 6, "three", kAppend).ok());
+  EXPECT_TRUE(HasReason(Write(handle, 2, "over", {}).status(), v1::NOT_PERMITTED));
+  EXPECT_TRUE(Write(handle, 6, "four", {}).ok());
+  EXPECT_TRUE(Sync(handle).ok());
+  EXPECT_EQ(Content(), "onetwothreefour");
+}
+
+TEST_F(FileHandleTest, PartInDoubt_IsReportedByCloseAndOnceBySync) {
+  const FileHandle::WriteMode kSplit = {
+      .append = true, .durable = true, .is_whole_call = [] { return false; }};
+  FileHandle handle = Open(WriteAccess::kAppend);
+  client_.FailNextRecord(MakeError(v1::IN_DOUBT, "no answer"));
+  EXPECT_TRUE(HasReason(Write(handle, 0, "part", kSplit).status(), v1::IN_DOUBT));
+  EXPECT_TRUE(HasReason(Close(handle), v1::IN_DOUBT));
+  EXPECT_TRUE(HasReason(Sync(handle), v1::IN_DOUBT));
+  EXPECT_TRUE(Sync(handle).ok());
 }
 
 TEST_F(FileHandleTest, RecordLostWhileTheNextWaitsForSpace_NothingIsWrittenBehindIt) {

@@ -307,3 +307,13 @@ def test_read_only_mount(cluster: Cluster, here: Here, tmp_path: Path) -> None:
 def test_no_notifier_without_the_option(cluster: Cluster, inotify_mount: Path) -> None:
     assert find_notifiers(inotify_mount)
     assert not find_notifiers(cluster.m)
+
+
+def test_directory_that_is_made_again_is_reported(here: Here, local: Path) -> None:
+    (here.m / "job").mkdir()
+    with Watcher(local, local / "job") as watcher:
+        watcher.await_discovery(here.m / "job")
+        (here.m / "job").rmdir()
+        watcher.await_discovery(here.m)
+        (here.m / "job").mkdir()
+        watcher.until("CREATE job")

@@ -1,0 +1,80 @@
+#include "fuse/daemon/login_session.h"
+
+#include <poll.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <fstream>
+#include <string_view>
+#include <vector>
+
+#include "common/escape.h"
+#include "common/os/unique_fd.h"
+#include "common/str_cat.h"
+
+namespace appendfs::fuse {
+namespace {
+
+constexpr int kPollMilliseconds = 10;
+constexpr int kMaxPolls = 3000;
+
+bool CgroupContains(std::string_view text) {
+  std::ifstream cgroups("/proc/self/cgroup");
+  for (std::string line; std::getline(cgroups, line);)
+    if (line.find(text) != std::string::npos) return true;
+  return false;
+}
+
+absl::Status RunProgram(std::vector<std::string> arguments) {
+  std::vector<char*> pointers;
+  pointers.reserve(arguments.size() + 1);
+  for (std::string& argument : arguments) pointers.push_back(argument.data());
+  pointers.push_back(nullptr);
+  pid_t child = 0;
+  if (const int error =
+          posix_spawnp(&child, pointers[0], nullptr, nullptr, pointers.data(), environ))
+    return ErrnoError("run", arguments[0], error);
+  int status = 0;
+  if (Retry([&] { return waitpid(child, &status, 0); }) == child && status == 0)
+    return absl::OkStatus();
+  return MakeError(v1::INPUT_OUTPUT, StrCat(arguments[0], " has failed"));
+}
+
+}  // namespace
+
+bool IsRootInLoginSession() {
+  return getuid() == 0 && access("/run/systemd/system", F_OK) == 0 &&
+         CgroupContains(":/user.slice/");
+}
+
+// busctl comes with systemd, so that the mount needs no D-Bus library for this one call.
+absl::Status MoveToOwnScope(const std::string& mountpoint) {
+  const std::string pid = StrCat(getpid()), scope = StrCat("appendfs-mount-", pid, ".scope");
+  // Without the default dependencies, a shutdown does not stop the scope. It unmounts the mount
+  // after the services, and that ends the processes.
+  // clang-format off
+  APPENDFS_RETURN_IF_ERROR(RunProgram({
+      "busctl", "--quiet", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd1",
+      "org.freedesktop.systemd1.Manager", "StartTransientUnit", "ssa(sv)a(sa(sv))", scope, "fail",
+      "4",
+      "PIDs", "au", "1", pid,
+      "Description", "s", StrCat("AppendFS mount on ", EscapeControls(mountpoint)),
+      "DefaultDependencies", "b", "false",
+      "CollectMode", "s", "inactive-or-failed",
+      "0"}));
+  // clang-format on
+  // The call only queues a job. A child that is started before it has run would stay behind.
+  for (int polls = 0; polls < kMaxPolls; ++polls) {
+    if (CgroupContains(scope)) return absl::OkStatus();
+    poll(nullptr, 0, kPollMilliseconds);
+  }
+  return MakeError(v1::TIMED_OUT, StrCat("systemd has not started ", scope));
+}
+
+absl::Status MarkAsNetworkMount(const MountOptions& options) {
+  return RunProgram({"mount", "--fake", "--internal-only", "-t", "fuse.appendfs", "-o", "_netdev",
+                     "--source", options.source, "--target", options.mountpoint});
+}
+
+}  // namespace appendfs::fuse
