@@ -30,11 +30,11 @@ class DirectoryAliases final : public Client::Leaseholder {
 
   // Call it while this object is not the cluster's Leaseholder.
   void ForwardTo(Leaseholder* next) { next_ = next; }
-  void OnChanged(const std::vector<InodeId>& inodes, absl::AnyInvocable<void() &&> heard) override {
+  void OnChanged(const std::vector<InodeId>& inodes, absl::AnyInvocable<void() &&> done) override {
     std::vector<InodeId> all = inodes;
     for (const InodeId inode : inodes)
       if (const InodeId node = NodeOf(inode); node != inode) all.push_back(node);
-    next_->OnChanged(all, std::move(heard));
+    next_->OnChanged(all, std::move(done));
   }
   void OnLost() override { next_->OnLost(); }
 

@@ -166,6 +166,7 @@ absl::StatusOr<Client::Made> OfflineClient::MakeInCluster(InodeId parent, std::s
   local_->UpdateNames([&](KnownNames& names) {
     names.OnSeen({directory, std::string(name), ToKnownNode(made.status)});
     if (spec.type == v1::DIRECTORY) names.MarkUsed(made.status.inode);
+    if (spec.type == v1::SYMLINK) names.OnSymlinkRead(made.status.inode, spec.symlink_target);
   });
   return made;
 }

@@ -568,7 +568,7 @@ absl::Status OfflineNamespace::SavePending() {
   return absl::OkStatus();
 }
 
-// Appends an update. Writing the file anew only after it has doubled keeps the cost linear.
+// Appends an update. Writing the file again only after it has doubled keeps the cost linear.
 absl::Status OfflineNamespace::WritePending(const std::vector<PendingPath>& changed) {
   std::optional<std::vector<PendingPath>> all;
   {

@@ -152,7 +152,7 @@ class OfflineNamespace {
   // Each is held while its file is written, and is locked before `mutex_`.
   absl::Mutex saving_pending_, saving_names_;
   std::set<InodeId> unsaved_ ABSL_GUARDED_BY(saving_pending_);  // numbers of changed entries
-  // The size of `pending`, or 0 if it cannot take updates, and the size at which to write it anew.
+  // The size of `pending`, or 0 if it cannot take updates, and the size at which to write it again.
   uint64_t pending_bytes_ ABSL_GUARDED_BY(saving_pending_) = 0;
   uint64_t rewrite_pending_at_ ABSL_GUARDED_BY(saving_pending_) = 0;
   uint64_t saved_names_ ABSL_GUARDED_BY(saving_names_) = 0;  // the version on disk

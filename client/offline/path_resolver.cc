@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/meta/path.h"
+#include "client/spool/provisional_inode.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -24,8 +25,14 @@ absl::Status CheckPermission(const UserCredentials& user, const KnownNode& node,
 // made keeps what the kernel allowed at the time. Any other is a replacement for a removed one.
 KnownNode NodeToCreate(const PendingPath& entry, const OfflinePath::Step& step, v1::FileType type) {
   const UserCredentials& user = entry.user;
-  const bool keeps_owner =
-      user.Has(UserCredentials::kChown) || (entry.is_new() && step.inode == entry.node);
+  const bool is_own = entry.is_new() && step.inode == entry.node;
+  // Another user has made this step, and was refused. That user must gain nothing from this entry.
+  if (!is_own && IsProvisional(step.inode) && step.uid != user.uid)
+    return {.type = type,
+            .mode = type == v1::DIRECTORY ? 0755u : 0600u,
+            .uid = user.uid,
+            .gid = user.gid};
+  const bool keeps_owner = is_own || user.Has(UserCredentials::kChown);
   // A remembered setuid or setgid bit must not pass to a file with another owner.
   return {.type = type,
           .mode = step.mode & (type == v1::DIRECTORY ? 07777 : 0777),

@@ -36,7 +36,7 @@ class SpooledPaths {
   std::map<InodeId, std::string> names_;
   std::string unsaved_;      // the lines to append
   uint64_t file_bytes_ = 0;  // 0 until this object has written the whole file
-  uint64_t rewrite_at_ = 0;  // the size from which the file is written anew
+  uint64_t rewrite_at_ = 0;  // the size from which the file is written again
 };
 
 }  // namespace appendfs
