@@ -311,6 +311,7 @@ absl::Status Heartbeat::SendHeartbeat(const std::vector<ChunkEvent>& events) {
     request.set_security_number(identity_->persisted_state_number());
     request.set_grant_key(identity_->persisted_grant_key());
     request.set_next_key(identity_->next_key());
+    request.set_identity_error(identity_->reload_error());
   }
   const std::vector<ChunkHandle> candidates =
       candidates_ ? candidates_() : std::vector<ChunkHandle>();

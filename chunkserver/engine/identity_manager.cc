@@ -175,16 +175,18 @@ void IdentityManager::UseKey(const std::shared_ptr<const Identity>& renewed) {
 void IdentityManager::PollIdentityFile() {
   const absl::StatusOr<std::optional<StoredIdentity>> stored = store_.Read();
   const std::shared_ptr<const Identity> current = credentials_->identity();
-  if (!stored.ok()) {
-    LOG_EVERY_T(WARNING, 60) << "cannot reload the identity file, keeping the current identity: "
-                             << stored.status().message();
-  } else if (*stored && current != nullptr &&
-             (*stored)->identity->certificate() != current->certificate()) {
-    const absl::Status status = credentials_->SetIdentity((*stored)->identity);
-    LOG_IF(WARNING, !status.ok()) << status.message();
+  absl::Status status = stored.status();
+  if (status.ok() && *stored && current != nullptr &&
+      !(*stored)->identity->HasSameCertificates(*current)) {
+    status = credentials_->SetIdentity((*stored)->identity);
     LOG_IF(INFO, status.ok()) << "loaded a new identity from the identity file";
     // Make the master resend the whole security state, because the CA may have changed too.
-    persisted_state_number_ = 0;
+    if (status.ok()) persisted_state_number_ = 0;
+  }
+  credentials_->SetReloadError(status);
+  if (!status.ok()) {
+    LOG_EVERY_T(WARNING, 60) << "cannot reload the identity file, keeping the current identity: "
+                             << status.message();
   }
   Background().PostAfter(kFilePollInterval, [this] { PollIdentityFile(); });
 }

@@ -73,6 +73,7 @@ class IdentityManager {
   uint64_t persisted_state_number() const { return persisted_state_number_.load(); }
   uint64_t persisted_grant_key() const { return persisted_grant_key_.load(); }
   bool is_closed() const { return credentials_->refuses_open(); }
+  std::string reload_error() const { return credentials_->reload_error(); }
 
   // Returns the cluster of the data directories as passed to BindToCluster; empty if they are new.
   const std::string& cluster_uuid() const { return cluster_uuid_; }

@@ -15,7 +15,7 @@ constexpr uint64_t kMaxLag = 1000;
 
 bool IsUpToDate(const v1::MasterState& master) {
   return master.member().votes() && master.reachable() && !master.differs() &&
-         master.behind() <= kMaxLag;
+         master.damage().empty() && master.behind() <= kMaxLag;
 }
 
 }  // namespace

@@ -195,7 +195,9 @@ void ClientIdentity::Check(const std::string& invitation) {
     if (is_another.ok() && *is_another) renewed = renewed_;
     const std::string failure(is_another.status().message());
     if (std::exchange(failure_, failure) != failure && !failure.empty())
-      LOG(WARNING) << "no identity in the cluster at " << masters_ << ": " << failure;
+      LOG(WARNING) << (credentials_->identity() ? "keeping the old identity for the cluster at "
+                                                : "no identity in the cluster at ")
+                   << masters_ << ": " << failure;
   }
   if (!renewed) return;
   const Subject& now = credentials_->identity()->subject();

@@ -33,7 +33,7 @@ bool Replaces(const Identity& found, const Identity* present) {
   if (present == nullptr) return true;
   const bool is_older =
       found.subject() == present->subject() && found.subject().key < present->subject().key;
-  return !is_older && found.certificate() != present->certificate();
+  return !is_older && !found.HasSameCertificates(*present);
 }
 
 absl::Status InstallIdentity(const StoredIdentity& stored, Credentials& credentials) {

@@ -22,13 +22,6 @@ std::string NameAttribute(const X509_NAME* name, int what) {
   return text.data();
 }
 
-// Returns the certificate's expiry time in seconds since 1970.
-uint64_t ExpiryOf(const X509& certificate) {
-  std::tm end = {};
-  if (ASN1_TIME_to_tm(X509_get0_notAfter(&certificate), &end) != 1) return 0;
-  return static_cast<uint64_t>(std::max<time_t>(timegm(&end), 1));
-}
-
 uint64_t FirstBytes(std::string_view bytes) {
   uint64_t number = 0;
   for (const char byte : bytes.substr(0, sizeof(number)))
@@ -68,6 +61,12 @@ absl::Status ReadNumbers(const X509& certificate, Subject& subject) {
 
 }  // namespace
 
+uint64_t ExpiryOf(const X509& certificate) {
+  std::tm end = {};
+  if (ASN1_TIME_to_tm(X509_get0_notAfter(&certificate), &end) != 1) return 0;
+  return static_cast<uint64_t>(std::max<time_t>(timegm(&end), 1));
+}
+
 uint64_t KeyFingerprint(std::string_view public_key) { return FirstBytes(Sha256(public_key)); }
 
 uint64_t CaFingerprint(std::string_view certificate) {
@@ -95,6 +94,8 @@ absl::StatusOr<Subject> CertifiedSubject(const X509& certificate) {
   subject.key_fingerprint = KeyFingerprint(key);
   subject.ca_fingerprint =
       FingerprintOf(X509_get0_authority_key_id(const_cast<X509*>(&certificate)));
+  APPENDFS_ASSIGN_OR_RETURN(std::string pem, ToPem(const_cast<X509&>(certificate)));
+  subject.certificate = std::make_shared<const std::string>(std::move(pem));
   return subject;
 }
 
@@ -111,6 +112,18 @@ absl::StatusOr<std::string> KeyHash(const X509& certificate) {
 absl::StatusOr<std::string> KeyHash(std::string_view certificate) {
   APPENDFS_ASSIGN_OR_RETURN(const OpenSslPtr<X509> read, ReadCertificate(certificate));
   return KeyHash(*read);
+}
+
+bool IsSignedByOneOf(std::string_view certificate, std::string_view authorities) {
+  const absl::StatusOr<OpenSslPtr<X509>> leaf = ReadCertificate(certificate);
+  const absl::StatusOr<PemContent> content = ReadPem(authorities);
+  const bool is_signed =
+      leaf.ok() && content.ok() &&
+      std::ranges::any_of(content->certificates, [&leaf](const OpenSslPtr<X509>& authority) {
+        return X509_verify(leaf->get(), X509_get0_pubkey(authority.get())) == 1;
+      });
+  ERR_clear_error();
+  return is_signed;
 }
 
 }  // namespace appendfs

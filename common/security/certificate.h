@@ -28,4 +28,10 @@ uint64_t CaFingerprint(std::string_view certificate);
 // Like KeyHash in common/security/certificate_authority.h, for a parsed certificate.
 absl::StatusOr<std::string> KeyHash(const x509_st& certificate);
 
+// Returns the certificate's expiry time in seconds since 1970.
+uint64_t ExpiryOf(const x509_st& certificate);
+
+// Returns true if the key of one of the CAs has signed the certificate itself. Both are PEM.
+bool IsSignedByOneOf(std::string_view certificate, std::string_view authorities);
+
 }  // namespace appendfs

@@ -5,6 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/escape.h"
+#include "common/security/certificate.h"
+#include "common/security/tls_server_chain.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -13,6 +16,7 @@ namespace {
 // The size limit of the lists of recorded peers. They are drained every second, or never in some
 // processes.
 constexpr size_t kMaxRecorded = 1000;
+constexpr size_t kMaxCachedCertificates = 20'000;
 
 bool IsRevoked(const v1::SecurityState& state, uint64_t number) {
   return std::ranges::count(state.ended(), number) > 0 ||
@@ -38,7 +42,47 @@ std::shared_ptr<const TlsContext> Credentials::tls() const {
   return tls_;
 }
 
+absl::Status Credentials::CheckRenewal(const Identity& renewed) const {
+  const std::shared_ptr<const Identity> current = identity();
+  const Subject& subject = renewed.subject();
+  if (current == nullptr || !IsExternalIdentity(subject.number)) return absl::OkStatus();
+  const v1::SecurityState known = state();
+  const std::vector<std::string> trusted(known.authorities().begin(), known.authorities().end());
+  absl::Status status =
+      VerifyAsPeer(renewed, trusted.empty() ? std::vector{renewed.trusted_cas()} : trusted);
+  // After the CA has expired, the cluster cannot tell its members about the renewed one.
+  if (!status.ok() && !trusted.empty() && !VerifyAsPeer(*current, trusted).ok())
+    status = VerifyAsPeer(renewed, {renewed.trusted_cas()});
+  const Subject& before = current->subject();
+  const bool is_renewal = IsExternalIdentity(before.number);
+  if (status.ok() && is_renewal && subject.role != before.role &&
+      !(IsMountRole(subject.role) && IsMountRole(before.role)))
+    status = MakeError(v1::ACCESS_DENIED, StrCat("it has the role ", RoleName(subject.role),
+                                                 ", not ", RoleName(before.role)));
+  // The master binds a chunkserver's data to the name of its identity.
+  if (status.ok() && is_renewal && before.role == v1::ROLE_SERVER && subject.name != before.name)
+    status = MakeError(v1::ACCESS_DENIED,
+                       StrCat("it has the name ", subject.name, ", not ", before.name));
+  if (status.ok() && !trusted.empty())
+    status = CheckEstablished({subject.cluster_uuid, subject.role, subject.name, subject.number});
+  if (status.ok()) return status;
+  return MakeError(v1::ACCESS_DENIED,
+                   StrCat("the peers would refuse the new certificate (",
+                          FromAbsl(status.message()), "): correct tls.crt and ca.crt"));
+}
+
+void Credentials::SetReloadError(const absl::Status& error) {
+  absl::MutexLock lock(&mutex_);
+  reload_error_ = EscapeControls(FromAbsl(error.message()));
+}
+
+std::string Credentials::reload_error() const {
+  absl::MutexLock lock(&mutex_);
+  return reload_error_;
+}
+
 absl::Status Credentials::SetIdentity(std::shared_ptr<const Identity> identity) {
+  APPENDFS_RETURN_IF_ERROR(CheckRenewal(*identity));
   {
     absl::MutexLock lock(&mutex_);
     // The new CA is not trusted yet: either the CA has been replaced, or this is another cluster.
@@ -57,8 +101,16 @@ absl::Status Credentials::SetIdentity(std::shared_ptr<const Identity> identity) 
 }
 
 absl::Status Credentials::ApplyIdentity(std::shared_ptr<const Identity> identity) {
-  if (const auto& authorities = state_.authorities(); !authorities.empty())
-    identity = identity->WithTrustedCas({authorities.begin(), authorities.end()});
+  std::vector<std::string> trusted(state_.authorities().begin(), state_.authorities().end());
+  if (!trusted.empty()) {
+    // The state may have only an expired certificate of a renewed external CA, and cannot be
+    // updated before the masters trust each other again.
+    if (IsExternalIdentity(identity->subject().number) &&
+        std::ranges::count(trusted, identity->authority()) == 0)
+      trusted.push_back(identity->authority());
+    identity = identity->WithTrustedCas(trusted);
+  }
+  is_signed_.clear();
   APPENDFS_ASSIGN_OR_RETURN(tls_, TlsContext::Of(*identity));
   identity_ = std::move(identity);
   return absl::OkStatus();
@@ -114,6 +166,19 @@ bool Credentials::UsesPlaintext(const std::string& address) const {
   return identity_ == nullptr || std::ranges::count(state_.open_servers(), address) > 0;
 }
 
+// A connection may be older than the removal of a leaked CA. The holder of that CA's key chooses
+// all fields of a certificate, so only a signature of a CA that is still trusted proves anything.
+bool Credentials::IsFromCompromisedCa(const Subject& other) const {
+  if (state_.distrusted().empty()) return false;
+  if (std::ranges::count(state_.distrusted(), other.ca_fingerprint) > 0) return true;
+  if (other.certificate == nullptr || identity_ == nullptr || state_.authorities().empty())
+    return false;
+  if (is_signed_.size() >= kMaxCachedCertificates) is_signed_.clear();
+  const auto [cached, is_new] = is_signed_.try_emplace(*other.certificate);
+  if (is_new) cached->second = IsSignedByOneOf(*other.certificate, identity_->trusted_cas());
+  return !cached->second;
+}
+
 absl::Status Credentials::CheckLocked(const Subject& other) const {
   const auto refuse = [&](std::string_view why) {
     return MakeError(v1::ACCESS_DENIED, StrCat(RoleName(other.role), " ", other.name, " ", why));
@@ -126,7 +191,7 @@ absl::Status Credentials::CheckLocked(const Subject& other) const {
         StrCat("has no valid identity any more: identity ", other.number,
                " has been revoked; join again with a join token from 'appendfs admin invite ",
                RoleName(IsMountRole(other.role) ? v1::ROLE_MOUNT : other.role), "'"));
-  if (std::ranges::count(state_.distrusted(), other.ca_fingerprint) > 0)
+  if (IsFromCompromisedCa(other))
     return refuse(
         "presented a certificate from a compromised CA: join again with a new join token");
   return absl::OkStatus();

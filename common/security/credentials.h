@@ -29,6 +29,12 @@ class Credentials {
   // trusted before, the state's version is reset, so that the next UpdateState is accepted. Until
   // then the same peers stay refused.
   absl::Status SetIdentity(std::shared_ptr<const Identity> identity);
+  // Returns ACCESS_DENIED if the peers would refuse the external identity `renewed`, and nothing
+  // would be gained by replacing the current one with it. SetIdentity checks this too.
+  absl::Status CheckRenewal(const Identity& renewed) const;
+  // Records, for `admin status`, why the identity's files are not in use. OK clears the record.
+  void SetReloadError(const absl::Status& error);
+  std::string reload_error() const;
 
   // Sets the external CA (PEM) that signed the identity which an operator supplied to this master.
   // Empty if there is none.
@@ -69,13 +75,17 @@ class Credentials {
   void SetState(const v1::SecurityState& state) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status ApplyIdentity(std::shared_ptr<const Identity> identity)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  absl::Status CheckLocked(const Subject& other) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckLocked(const Subject& other) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsFromCompromisedCa(const Subject& other) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void NotifyListeners();
 
   mutable absl::Mutex mutex_;
   std::shared_ptr<const Identity> identity_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<const TlsContext> tls_ ABSL_GUARDED_BY(mutex_);
   std::string external_ca_ ABSL_GUARDED_BY(mutex_);
+  std::string reload_error_ ABSL_GUARDED_BY(mutex_);
+  // Caches, by certificate, whether a trusted CA has signed it.
+  mutable absl::flat_hash_map<std::string, bool> is_signed_ ABSL_GUARDED_BY(mutex_);
   v1::SecurityState state_ ABSL_GUARDED_BY(mutex_);
   // From `state_`: the oldest accepted key number, by identity.
   absl::flat_hash_map<uint64_t, uint64_t> key_floors_ ABSL_GUARDED_BY(mutex_);

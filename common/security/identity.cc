@@ -1,5 +1,6 @@
 #include "common/security/identity.h"
 
+#include <algorithm>
 #include <deque>
 #include <utility>
 
@@ -24,6 +25,30 @@ bool HasSigned(const X509& authority, X509& certificate) {
          X509_verify(&certificate, X509_get0_pubkey(&authority)) == 1;
 }
 
+// Returns the CA that has signed `certificate`, or null. Of a CA that was renewed with the same
+// key, it returns the newest certificate.
+X509* FindIssuer(const PemContent& content, X509& certificate) {
+  X509* issuer = nullptr;
+  for (const auto& one : content.certificates)
+    if (one.get() != &certificate && HasSigned(*one, certificate) &&
+        (issuer == nullptr || ExpiryOf(*one) >= ExpiryOf(*issuer)))
+      issuer = one.get();
+  return issuer;
+}
+
+uint64_t EarliestExpiry(const PemContent& content, X509* authority) {
+  uint64_t earliest = ExpiryOf(*authority);
+  // The bound ends a cycle of CAs that have signed each other.
+  for (size_t depth = 0; depth < content.certificates.size(); ++depth) {
+    if (HasSigned(*authority, *authority)) break;
+    authority = FindIssuer(content, *authority);
+    if (authority == nullptr) break;
+    earliest = std::min(earliest, ExpiryOf(*authority));
+  }
+  ERR_clear_error();
+  return earliest;
+}
+
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<const Identity>> Identity::FromPem(std::string_view pem) {
@@ -40,10 +65,7 @@ absl::StatusOr<std::shared_ptr<const Identity>> Identity::FromPem(std::string_vi
   X509* leaf = nullptr;
   for (const auto& certificate : content.certificates)
     if (X509_check_private_key(certificate.get(), key) == 1) leaf = certificate.get();
-  const X509* authority = nullptr;
-  for (const auto& certificate : content.certificates)
-    if (leaf != nullptr && certificate.get() != leaf && HasSigned(*certificate, *leaf))
-      authority = certificate.get();
+  X509* const authority = leaf == nullptr ? nullptr : FindIssuer(content, *leaf);
   ERR_clear_error();  // discard the errors from the certificates that did not match
   if (leaf == nullptr)
     return MakeError(v1::INVALID, "its private key does not match its certificate");
@@ -54,6 +76,8 @@ absl::StatusOr<std::shared_ptr<const Identity>> Identity::FromPem(std::string_vi
 
   std::shared_ptr<Identity> identity(new Identity);
   APPENDFS_ASSIGN_OR_RETURN(identity->subject_, CertifiedSubject(*leaf));
+  if (IsExternalIdentity(identity->subject_.number))
+    identity->ca_expires_at_ = EarliestExpiry(content, authority);
   APPENDFS_ASSIGN_OR_RETURN(identity->key_, appendfs::ToPem(*key));
   APPENDFS_ASSIGN_OR_RETURN(identity->certificate_, appendfs::ToPem(*leaf));
   APPENDFS_ASSIGN_OR_RETURN(identity->authority_, appendfs::ToPem(*authority));

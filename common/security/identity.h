@@ -24,9 +24,16 @@ class Identity {
   const std::string& certificate() const { return certificate_; }  // the certificate, in PEM
   // The CA that signed the certificate, in PEM.
   const std::string& authority() const { return authority_; }
+  // The earliest expiry, in seconds since 1970, of that CA and of the CAs above it in the text.
+  uint64_t ca_expires_at() const { return ca_expires_at_; }
   // Returns the CAs, in PEM, that are trusted to sign the certificates of peers. After FromPem
   // these are all CA certificates in the text.
   const std::string& trusted_cas() const { return trusted_cas_; }
+  // Returns false if the certificate or a CA's certificate has been renewed.
+  bool HasSameCertificates(const Identity& other) const {
+    return certificate_ == other.certificate_ && authority_ == other.authority_ &&
+           ca_expires_at_ == other.ca_expires_at_;
+  }
   // Returns a copy of this identity that trusts only these CAs.
   std::shared_ptr<const Identity> WithTrustedCas(const std::vector<std::string>& authorities) const;
 
@@ -36,6 +43,7 @@ class Identity {
  private:
   Identity() = default;
   Subject subject_;
+  uint64_t ca_expires_at_ = 0;
   std::string key_, certificate_, authority_, trusted_cas_;
 };
 

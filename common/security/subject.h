@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -21,6 +22,8 @@ struct Subject {
   uint64_t key_fingerprint = 0, ca_fingerprint = 0;
   // Expiry of an external certificate, in seconds since 1970; 0 if it never expires.
   uint64_t expires_at = 0;
+  // The certificate that names this subject, in PEM; null if the subject is not from one.
+  std::shared_ptr<const std::string> certificate = nullptr;
 
   // Compares identities, regardless of which key they present.
   bool operator==(const Subject& other) const {

@@ -9,9 +9,10 @@
 #include "common/security/tls_errors.h"
 
 namespace appendfs {
+namespace {
 
-absl::Status VerifyServerChain(const TlsContext& context, std::string_view certificate,
-                               std::string_view chain) {
+absl::Status VerifyChain(const TlsContext& context, std::string_view certificate,
+                         std::string_view chain, const char* purpose) {
   APPENDFS_ASSIGN_OR_RETURN(const OpenSslPtr<X509> leaf, ReadCertificate(certificate));
   APPENDFS_ASSIGN_OR_RETURN(const PemContent presented, ReadPem(chain));
   // The stack does not own its certificates.
@@ -24,7 +25,7 @@ absl::Status VerifyServerChain(const TlsContext& context, std::string_view certi
   if (!is_ready ||
       X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context.get()), leaf.get(),
                           untrusted.get()) != 1 ||
-      X509_STORE_CTX_set_default(check.get(), "ssl_server") != 1)
+      X509_STORE_CTX_set_default(check.get(), purpose) != 1)
     return OpenSslError(v1::INPUT_OUTPUT, "verify a certificate");
   X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check.get()),
                                    SSL_CTX_get_security_level(context.get()));
@@ -36,6 +37,23 @@ absl::Status VerifyServerChain(const TlsContext& context, std::string_view certi
     if (const auto described = DescribeDateError(*X509_STORE_CTX_get_current_cert(check.get())))
       return MakeError(v1::ACCESS_DENIED, *described);
   return MakeError(v1::ACCESS_DENIED, X509_verify_cert_error_string(error));
+}
+
+}  // namespace
+
+absl::Status VerifyServerChain(const TlsContext& context, std::string_view certificate,
+                               std::string_view chain) {
+  return VerifyChain(context, certificate, chain, "ssl_server");
+}
+
+absl::Status VerifyAsPeer(const Identity& identity, const std::vector<std::string>& authorities) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto context,
+                            TlsContext::Of(*identity.WithTrustedCas(authorities)));
+  const std::string& certificate = identity.certificate();
+  APPENDFS_RETURN_IF_ERROR(VerifyChain(*context, certificate, certificate, "ssl_client"));
+  const v1::Role role = identity.subject().role;
+  if (role != v1::ROLE_MASTER && role != v1::ROLE_SERVER) return absl::OkStatus();
+  return VerifyServerChain(*context, certificate, certificate);
 }
 
 }  // namespace appendfs

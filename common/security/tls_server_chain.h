@@ -1,6 +1,8 @@
 #pragma once
 
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/security/tls_context.h"
 #include "common/status.h"
@@ -13,5 +15,9 @@ namespace appendfs {
 // whether a date is the cause. Thread-safe.
 absl::Status VerifyServerChain(const TlsContext& context, std::string_view certificate,
                                std::string_view chain);
+
+// Verifies this program's own identity as a peer that trusts `authorities` will: as a TLS client,
+// and for a master or a chunkserver also as a TLS server.
+absl::Status VerifyAsPeer(const Identity& identity, const std::vector<std::string>& authorities);
 
 }  // namespace appendfs

@@ -14,6 +14,7 @@
 #include "master/state/chunk_objects.h"
 #include "master/state/format.h"
 #include "master/state/tree_walk.h"
+#include "master/storage/check_tables.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -94,6 +95,11 @@ absl::StatusOr<CatalogueRound::Result> CatalogueRound::Run() const {
     tables = log.snapshot();
     APPENDFS_ASSIGN_OR_RETURN(current, CatalogueOf(*tables));
     const Duration began = clock.Monotonic();
+    APPENDFS_RETURN_IF_ERROR(CheckRestorable(*tables, [this] {
+      return is_cancelled && is_cancelled()
+                 ? MakeError(v1::INTERRUPTED, "the catalogue was cancelled")
+                 : absl::OkStatus();
+    }));
     APPENDFS_ASSIGN_OR_RETURN(const std::string bytes,
                               EncodeCatalogue(*tables, result.restorable_ns, is_cancelled));
     result.encoding_time = clock.Monotonic() - began;

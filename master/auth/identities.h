@@ -93,6 +93,9 @@ class Identities {
                         Done<v1::GetAuthorityResponse> done);
   // Returns warnings for operators, one line each.
   std::vector<std::string> Warnings() const { return keys_.Warnings(); }
+  void RecordReloadError(const Subject& peer, const std::string& error) {
+    keys_.RecordReloadError(peer, error);
+  }
 
   // --- for the process --------------------------------------------------------------------
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/escape.h"
 #include "common/security/certificate.h"
 #include "common/str_cat.h"
 #include "master/auth/identity_lists.h"
@@ -35,6 +36,9 @@ constexpr Duration kCertificateTimeout = seconds(60);
 constexpr Duration kWarningLifetime = hours(24);
 constexpr uint64_t kDaySeconds = 24 * 3600;
 constexpr uint64_t kWarnSeconds = 30 * kDaySeconds;  // warn this long before a certificate expires
+// A running chunkserver repeats its error in every heartbeat.
+constexpr Duration kReloadErrorLifetime = std::chrono::seconds(30);
+constexpr size_t kMaxReloadErrorBytes = 1000;
 
 // Adds jitter: shortens the period by up to 10%, so that not all keys rotate together.
 Duration WithJitter(Duration period, uint64_t number) { return period * (90 + number % 11) / 100; }
@@ -205,18 +209,17 @@ void KeyRotator::ReportRetiredKeys() {
   const Duration now = context_.clock.Monotonic();
   absl::MutexLock lock(&mutex_);
   std::erase_if(retired_key_warnings_,
-                [&](const RetiredKeyWarning& one) { return now - one.since > kWarningLifetime; });
+                [&](const Warning& one) { return now - one.since > kWarningLifetime; });
   for (const Subject& subject : returned) {
     const std::string text =
         StrCat("a retired key of ", RoleName(subject.role), " ", subject.name,
                " was presented: its identity was copied or restored from a backup; unless you know "
                "the cause, run 'appendfs admin identities rm ",
                subject.number, "' and enrol it again");
-    if (std::ranges::find(retired_key_warnings_, text, &RetiredKeyWarning::text) ==
+    if (std::ranges::find(retired_key_warnings_, text, &Warning::text) ==
         retired_key_warnings_.end())
       context_.events.Emit({"key-returned", ClusterEvent::Level::kWarning, text});
-    std::erase_if(retired_key_warnings_,
-                  [&](const RetiredKeyWarning& one) { return one.text == text; });
+    std::erase_if(retired_key_warnings_, [&](const Warning& one) { return one.text == text; });
     retired_key_warnings_.push_back({text, now});
   }
   for (const Subject& subject : externals) external_identities_[subject.number] = subject;
@@ -229,17 +232,36 @@ std::vector<std::string> KeyRotator::Warnings() const {
   std::vector<std::string> warnings;
   const uint64_t now = context_.clock.WallNanos() / 1'000'000'000;
   absl::MutexLock lock(&mutex_);
-  for (const RetiredKeyWarning& one : retired_key_warnings_) warnings.push_back(one.text);
-  for (const auto& [number, subject] : external_identities_) {
-    if (subject.expires_at >= now + kWarnSeconds) continue;
-    const std::string when =
-        subject.expires_at <= now
-            ? "has expired"
-            : StrCat("expires in ", (subject.expires_at - now) / kDaySeconds, " days");
-    warnings.push_back(StrCat("the certificate of ", RoleName(subject.role), " ", subject.name, " ",
-                              when, ": install a new one in its --identity directory"));
-  }
+  for (const Warning& one : retired_key_warnings_) warnings.push_back(one.text);
+  const auto when = [now](uint64_t expiry) {
+    return expiry <= now ? "has expired"
+                         : StrCat("expires in ", (expiry - now) / kDaySeconds, " days");
+  };
+  for (const auto& [number, subject] : external_identities_)
+    if (subject.expires_at < now + kWarnSeconds)
+      warnings.push_back(StrCat("the certificate of ", RoleName(subject.role), " ", subject.name,
+                                " ", when(subject.expires_at),
+                                ": install a new one in its --identity directory"));
+  if (const auto own = context_.credentials.identity();
+      own && own->ca_expires_at() != 0 && own->ca_expires_at() < now + kWarnSeconds)
+    warnings.push_back(StrCat("a certificate of the external CA ", when(own->ca_expires_at()),
+                              ": renew it and give every program a new ca.crt and tls.crt"));
+  if (const std::string error = context_.credentials.reload_error(); !error.empty())
+    warnings.push_back(StrCat("the leading master keeps its old identity: ", error));
+  for (const auto& [number, error] : reload_errors_)
+    if (context_.clock.Monotonic() - error.since < kReloadErrorLifetime)
+      warnings.push_back(error.text);
   return warnings;
+}
+
+void KeyRotator::RecordReloadError(const Subject& peer, const std::string& error) {
+  absl::MutexLock lock(&mutex_);
+  reload_errors_.erase(peer.number);
+  if (error.empty()) return;
+  reload_errors_[peer.number] = {
+      StrCat(RoleName(peer.role), " ", peer.name,
+             " keeps its old identity: ", EscapeControls(error.substr(0, kMaxReloadErrorBytes))),
+      context_.clock.Monotonic()};
 }
 
 }  // namespace appendfs

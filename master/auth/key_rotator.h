@@ -47,9 +47,11 @@ class KeyRotator {
   // Returns warnings about retired keys that were presented and about external certificates that
   // expire soon. Thread-safe.
   std::vector<std::string> Warnings() const;
+  // Records why a peer does not use its renewed identity files; "" if it does. Thread-safe.
+  void RecordReloadError(const Subject& peer, const std::string& error);
 
  private:
-  struct RetiredKeyWarning {
+  struct Warning {
     std::string text;
     Duration since;
   };
@@ -82,7 +84,8 @@ class KeyRotator {
   mutable absl::Mutex mutex_;
   // The callers without a session that have called since the last tick.
   std::vector<ConnectedPeer> sessionless_ ABSL_GUARDED_BY(mutex_);
-  std::vector<RetiredKeyWarning> retired_key_warnings_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Warning> retired_key_warnings_ ABSL_GUARDED_BY(mutex_);
+  std::map<uint64_t, Warning> reload_errors_ ABSL_GUARDED_BY(mutex_);  // by identity
   std::map<uint64_t, Subject> external_identities_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -8,6 +8,8 @@
 
 #include "absl/strings/str_join.h"
 #include "common/security/certificate_authority.h"
+#include "common/security/tls_errors.h"
+#include "common/security/tls_server_chain.h"
 #include "common/str_cat.h"
 #include "master/state/format.h"
 #include "master/state/identity_table.h"
@@ -50,6 +52,13 @@ absl::StatusOr<std::shared_ptr<const Identity>> MakeFor(const Subject& subject,
   return Identity::FromPem(StrCat(key.pem, certificate, authority.certificate()));
 }
 
+// Returns true if `renewed` need not wait until the cluster has made its CA known: either that CA's
+// key is trusted already, or the peers refuse `present` anyway.
+bool IsPlainRenewal(const Identity& present, const Identity& renewed) {
+  return IsExternalIdentity(present.subject().number) &&
+         (VerifyAsPeer(renewed, {present.authority()}).ok() || DescribeDateError(present));
+}
+
 }  // namespace
 
 absl::Status LocalIdentity::Load() {
@@ -65,11 +74,12 @@ absl::Status LocalIdentity::Load() {
   absl::StatusOr<StoredIdentity> stored = ReadIdentityFile(files_, path_);
   if (HasReason(stored.status(), v1::NO_ENTRY)) return absl::OkStatus();
   APPENDFS_RETURN_IF_ERROR(stored.status());
-  // Prefer the external certificate: the saved copy may have expired, and all peers already trust
-  // this CA.
+  // Prefer the external certificate if the saved copy may have expired.
   if (external && external->subject() == stored->identity->subject() &&
-      external->authority() == stored->identity->authority())
-    stored->identity = external->WithTrustedCas({stored->identity->trusted_cas()});
+      VerifyAsPeer(*external, {external->authority()}).ok() &&
+      IsPlainRenewal(*stored->identity, *external))
+    stored->identity =
+        external->WithTrustedCas({stored->identity->trusted_cas(), external->authority()});
   APPENDFS_RETURN_IF_ERROR(credentials_.SetIdentity(stored->identity));
   credentials_.UpdateState(stored->state);
   return absl::OkStatus();
@@ -93,14 +103,25 @@ absl::StatusOr<bool> LocalIdentity::UseExternal(const v1::AuthorityRecord& autho
         v1::WRONG_CLUSTER,
         StrCat(external_dir_, ": the certificate is for cluster ", subject.cluster_uuid,
                ": its name must be appendfs://", id.cluster_uuid, "/master/NAME"));
-  credentials_.SetExternalCa(external.identity->authority());
-  const bool is_trusted =
-      std::ranges::count(authority.outside(), external.identity->authority()) > 0;
-  trusted_syncs_ = is_trusted ? trusted_syncs_ + 1 : 0;
+  const Identity& renewed = *external.identity;
   const std::shared_ptr<const Identity> present = credentials_.identity();
-  if (present && present->certificate() == external.identity->certificate()) return true;
-  if (trusted_syncs_ < kSyncsUntilAllTrust) return false;
+  const bool is_in_use = present && present->HasSameCertificates(renewed);
+  if (const absl::Status valid =
+          is_in_use ? absl::OkStatus() : VerifyAsPeer(renewed, {renewed.authority()});
+      !valid.ok())
+    return MakeError(v1::INVALID,
+                     StrCat(external_dir_, ": the peers would refuse its certificate (",
+                            FromAbsl(valid.message()), "): correct tls.crt and ca.crt"));
+  credentials_.SetExternalCa(renewed.authority());
+  const bool is_trusted = std::ranges::count(authority.outside(), renewed.authority()) > 0;
+  trusted_syncs_ = is_trusted ? trusted_syncs_ + 1 : 0;
+  if (is_in_use) return true;
+  if (trusted_syncs_ < kSyncsUntilAllTrust && !(present && IsPlainRenewal(*present, renewed)))
+    return false;
+  const v1::SecurityState state = credentials_.state();
   APPENDFS_RETURN_IF_ERROR(credentials_.SetIdentity(external.identity));
+  credentials_.UpdateState(state);  // a CA that was not trusted has reset it
+  synced_state_ = 0;                // the saved copy is outdated
   LOG(INFO) << "this master now uses the identity in " << external_dir_;
   return true;
 }
@@ -132,6 +153,7 @@ absl::Status LocalIdentity::Sync(const KeyValueReader& tables, const std::string
                             FindAuthority(tables));
   if (!authority) return absl::OkStatus();
   const absl::StatusOr<bool> uses_external = UseExternal(*authority, tables);
+  credentials_.SetReloadError(uses_external.status());
   LOG_IF_EVERY_N(WARNING, !uses_external.ok(), 60)
       << "cannot use the external identity, so this master keeps its current one: "
       << uses_external.status().message();

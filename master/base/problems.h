@@ -61,6 +61,8 @@ inline constexpr Kind kMetadataRolledBack{"metadata-rolled-back", kCritical,
                                           "admin events --kind metadata-rolled-back"};
 inline constexpr Kind kMetadataMissing{"metadata-missing", kCritical,
                                        "admin events --kind server-refused"};
+inline constexpr Kind kMetadataDamaged{"metadata-damaged", kCritical, "admin masters"};
+inline constexpr Kind kMasterDamaged{"master-damaged", kDegraded, "admin masters"};
 inline constexpr Kind kMetadataRestored{"metadata-restored", kDegraded, "admin restored"};
 
 inline constexpr Kind kCredentials{"credentials", kDegraded, "admin events -n 20"};

@@ -31,6 +31,12 @@ void AddMasters(const LeaderContext& context, v1::GetStatusResponse& status) {
   const v1::ListMastersResponse list = context.masters.List();
   *status.mutable_masters() = list.masters();
   for (v1::Problem& problem : FindMasterProblems(list)) *status.add_problems() = std::move(problem);
+  if (list.masters_size() > 1) return;
+  if (const absl::Status damage = context.log.Snapshot()->FoundDamage(); !damage.ok())
+    problems::Add(status, problems::kMetadataDamaged,
+                  StrCat(FromAbsl(damage.message()),
+                         ": keep the existing backups, and restore the newest one into an empty "
+                         "directory with appendfs-master --restore"));
 }
 
 // Counts the running processes by release. Mixed releases are normal during a rolling upgrade, so

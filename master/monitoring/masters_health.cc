@@ -60,6 +60,11 @@ std::string DescribeRollback(const v1::MasterState& master) {
                 "it with its newest data directory, or move the directory aside and use --join");
 }
 
+std::string DescribeDamage(const v1::MasterState& master) {
+  return StrCat(Describe(master), " has a damaged table file (", master.damage(),
+                "): it copies the metadata from an undamaged master; check its disk");
+}
+
 std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list) {
   std::vector<v1::Problem> found;
   const auto add = [&found](const problems::Kind& kind, std::string text) {
@@ -98,6 +103,22 @@ std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list)
       add(problems::kFollowerDiskFull,
           StrCat("the disk of ", Describe(master), " is full: free some space; until then it ",
                  "cannot become the leader, and it exits if its log cannot be written"));
+  const bool all_are_damaged =
+      list.masters_size() > 1 &&
+      std::ranges::none_of(list.masters(),
+                           [](const v1::MasterState& master) { return master.damage().empty(); });
+  if (all_are_damaged)
+    add(problems::kMetadataDamaged,
+        StrCat("every master has a damaged table file (", list.masters(0).damage(),
+               "): keep the existing backups, and restore the newest one"));
+  for (const v1::MasterState& master : list.masters()) {
+    if (IsDown(master)) continue;
+    if (!master.damage().empty() && !all_are_damaged)
+      add(problems::kMasterDamaged, DescribeDamage(master));
+    if (!master.identity_error().empty())
+      add(problems::kCredentials,
+          StrCat(Describe(master), " keeps its old identity: ", master.identity_error()));
+  }
   if (list.masters_size() == 2)
     add(problems::kEvenMasters,
         "two masters are no safer than one: start a third with 'appendfs-master --join HOST:PORT'");

@@ -17,6 +17,7 @@ bool IsDown(const v1::MasterState& master);
 
 // Explains why a rolled-back master is refused, and the remedy.
 std::string DescribeRollback(const v1::MasterState& master);
+std::string DescribeDamage(const v1::MasterState& master);
 
 // Names both ends of a link, as in "masters m1:9400 and m2:9400".
 std::string DescribeLinkEnds(const v1::BrokenLink& link);

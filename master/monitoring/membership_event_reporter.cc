@@ -40,7 +40,11 @@ void MembershipEventReporter::Update(const v1::ListMastersResponse& masters) {
     if (!master.differs() && differed && !down)
       Emit("master-tables-agree", ClusterEvent::Level::kInfo,
            StrCat("master ", address, " has the same metadata as the others again"));
-    now[master.member().member_id()] = {address, down, master.differs(), master.rolled_back()};
+    const bool is_damaged = !master.damage().empty();
+    if (is_damaged && (before == known_.end() || !before->second.damaged))
+      Emit("master-damaged", ClusterEvent::Level::kError, DescribeDamage(master));
+    now[master.member().member_id()] = {address, down, master.differs(), master.rolled_back(),
+                                        is_damaged};
   }
   for (const auto& [member, master] : known_)
     if (!now.contains(member))

@@ -24,7 +24,7 @@ class MembershipEventReporter {
  private:
   struct Known {
     std::string address;
-    bool down = false, differs = false, rolled_back = false;
+    bool down = false, differs = false, rolled_back = false, damaged = false;
   };
   void Emit(const char* kind, ClusterEvent::Level level, const std::string& text);
   void UpdateLinks(const v1::ListMastersResponse& masters);

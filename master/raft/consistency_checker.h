@@ -1,5 +1,8 @@
 #pragma once
 
+#include <map>
+#include <string>
+
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/synchronization/mutex.h"
@@ -12,7 +15,7 @@ namespace appendfs {
 // Checks that all masters have identical tables, which disk checksums cannot show. The leader
 // periodically makes all masters checksum their tables at the same log index. Followers report
 // their checksums in heartbeats, and the leader sends back the majority's checksum. A follower with
-// a different one resyncs from a snapshot. Thread-safe.
+// a different one, or with a damaged table file, resyncs from a snapshot. Thread-safe.
 class ConsistencyChecker {
  public:
   ConsistencyChecker(const ConsensusWorker::Context& context, Duration interval)
@@ -23,6 +26,8 @@ class ConsistencyChecker {
   // On the leader, returns true if the tables of `master` differed from the majority's at the last
   // check. If no checksum has a majority, the leader's own is the reference.
   bool Differs(MemberId master) const;
+  // On the leader, returns the damage that `master` has found in its tables, or "".
+  std::string DamageOf(MemberId master) const;
 
  private:
   void PollAsLeader(uint64_t term, const v1::TablesSum& own);
@@ -35,6 +40,7 @@ class ConsistencyChecker {
 
   mutable absl::Mutex mutex_;
   absl::flat_hash_set<MemberId> diverged_ ABSL_GUARDED_BY(mutex_);
+  std::map<MemberId, std::string> damage_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace appendfs

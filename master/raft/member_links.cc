@@ -193,6 +193,7 @@ void MemberLinks::OnMessage(MemberId from, const v1::ConsensusMessage& message) 
   peer_status.checksum = message.tables();
   peer_status.majority_checksum = message.most();
   peer_status.disk_full = message.disk_full();
+  peer_status.identity_error = message.identity_error();
   peers_[from].waiting_servers =
       std::vector<ServerId>(message.sought_by().begin(), message.sought_by().end());
 }
@@ -216,6 +217,11 @@ void MemberLinks::SetChecksums(const v1::TablesSum& own, const v1::TablesSum& ma
 void MemberLinks::SetDiskFull(bool is_full) {
   absl::MutexLock lock(&mutex_);
   local_status_.set_disk_full(is_full);
+}
+
+void MemberLinks::SetIdentityError(const std::string& error) {
+  absl::MutexLock lock(&mutex_);
+  local_status_.set_identity_error(error);
 }
 
 bool MemberLinks::is_own_disk_full() const {

@@ -72,6 +72,7 @@ class MemberTables final : public DurableTables {
   absl::Status Scan(Table table, std::string_view prefix, std::string_view from,
                     const std::function<bool(std::string_view key, std::string_view value)>& visit)
       const override;
+  absl::Status FoundDamage() const override { return Current()->tables().FoundDamage(); }
   std::unique_ptr<KeyValueReader> Snapshot() const override;
   absl::Status Commit(const Overlay& changes) override;
   absl::Status Adopt(Overlay&& changes) override;

@@ -319,6 +319,7 @@ v1::ListMastersResponse RaftMember::List() const {
     state.set_leads(member == leader);
     state.set_rolled_back(rolled_back[member]);
     state.set_differs(checker_.Differs(member));
+    state.set_damage(checker_.DamageOf(member));
     for (const RawRaftNode::Progress& one : progress)
       // A master that needs a snapshot counts as missing the whole log.
       if (one.member == member)
@@ -346,6 +347,7 @@ v1::ListMastersResponse RaftMember::List() const {
     state.set_protocol(peer.protocol);
     state.set_identity(peer.identity);
     state.set_disk_full(peer.disk_full);
+    state.set_identity_error(peer.identity_error);
   }
   return list;
 }

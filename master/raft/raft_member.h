@@ -92,6 +92,7 @@ class RaftMember final : public LeaderLease, LockedConsensusCore::Listener, Memb
   absl::Status CatchUp() const;
   // Sets whether this master's disk is too full for new metadata. List() reports it on all masters.
   void SetDiskFull(bool is_full) { links_.SetDiskFull(is_full); }
+  void SetIdentityError(const std::string& error) { links_.SetIdentityError(error); }
   // Sets the chunkservers that are looking for the leader at this master. The other masters read
   // them with ServersWaitingAt().
   void SetWaitingServers(const std::vector<ServerId>& servers) {

@@ -1,4 +1,5 @@
 #include <rocksdb/db.h>
+#include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
 #include <cstdint>
@@ -53,6 +54,9 @@ rocksdb::Options LogOptions() {
   options.max_background_jobs = 2;
   options.max_open_files = 64;
   options.max_file_opening_threads = 1;
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = kSstFormatVersion;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return options;
 }
 
@@ -68,6 +72,9 @@ class RocksDbConsensusLog final : public ConsensusLog {
       : directory_(std::move(directory)), db_(std::move(db)) {}
 
   absl::Status Load() {
+    // The log needs range deletions, and with them an iterator of RocksDB before 8.7 may drop a
+    // read error and skip entries. Only the start of a master iterates.
+    APPENDFS_RETURN_IF_ERROR(FromOpeningRocksDb(db_->VerifyChecksum(), directory_));
     APPENDFS_ASSIGN_OR_RETURN(const std::string member, Need(kMemberKey));
     APPENDFS_ASSIGN_OR_RETURN(self_.cluster_uuid, Need(kClusterKey));
     APPENDFS_ASSIGN_OR_RETURN(const std::string masters, Need(kMastersKey));
@@ -100,6 +107,11 @@ class RocksDbConsensusLog final : public ConsensusLog {
       persisted.entries.emplace_back(at->value().ToString());
     }
     APPENDFS_RETURN_IF_ERROR(FromRocksDb(at->status(), directory_));
+    // Unlike an iterator, a lookup reports every read error.
+    std::string entry;
+    const rocksdb::Status beyond = db_->Get({}, EntryKey(next), &entry);
+    if (beyond.ok()) return Damaged(StrCat("entry ", next, " could not be read"));
+    if (!beyond.IsNotFound()) return FromRocksDb(beyond, directory_);
     return persisted;
   }
 

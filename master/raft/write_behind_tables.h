@@ -52,6 +52,7 @@ class WriteBehindTables final : public DurableTables {
   absl::Status Commit(const Overlay& changes) override;
   absl::Status Adopt(Overlay&& changes) override;
   absl::Status Flush() override;
+  absl::Status FoundDamage() const override { return stored_->FoundDamage(); }
 
  private:
   // One commit on top of the earlier ones. The bottom layer is a snapshot of the stored tables.

@@ -17,7 +17,7 @@ constexpr int kCutOffThreshold = 3;
 // A master that needs a snapshot or lags behind would not win the election.
 bool CouldLead(const v1::MasterState& master) {
   return master.member().votes() && master.reachable() && !master.differs() &&
-         master.behind() <= ConsensusCore::kMaxCaughtUpLag;
+         master.damage().empty() && master.behind() <= ConsensusCore::kMaxCaughtUpLag;
 }
 
 // Returns the most up-to-date other master that could lead and has free space, or null if there is
@@ -101,6 +101,8 @@ std::optional<LeaderTransferPolicy::Recommendation> LeaderTransferPolicy::CheckD
   const bool is_slow =
       own && fastest && IsMuchSlower(own->usual_sync_us(), fastest->usual_sync_us());
   slow_count_ = is_slow ? slow_count_ + 1 : 0;
+  if (own && !own->damage().empty())
+    return Recommendation{"this master's metadata is damaged", MemberId()};
   if (own && own->differs())
     return Recommendation{"this master's metadata differs from the other masters'", MemberId()};
   if (slow_count_ < kSlowThreshold) return std::nullopt;

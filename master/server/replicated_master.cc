@@ -100,6 +100,7 @@ void ReplicatedMaster::Run(absl::AnyInvocable<void() &&> work) {
 
 void ReplicatedMaster::PeriodicCheck(Executor& watch) {
   member_->SetDiskFull(!context_.disk_space.Check().ok());
+  if (context_.credentials) member_->SetIdentityError(context_.credentials->reload_error());
   member_->SetWaitingServers(context_.waiting.List());
   if (!member_->Leads()) {
     event_reporter_.reset();

@@ -8,6 +8,7 @@
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
 #include "master/storage/backup_file.h"
+#include "master/storage/check_tables.h"
 
 namespace appendfs {
 
@@ -38,12 +39,16 @@ grpc::ServerWriteReactor<v1::SaveBackupPiece>* BackupSender::Send(
 
 absl::Status BackupSender::SendTo(StreamWriter<v1::SaveBackupPiece>& stream,
                                   const std::string& caller, const KeyValueReader& tables) {
+  // The empty pieces keep the client from timing out.
+  const absl::Status restorable =
+      CheckRestorable(tables, [&] { return stream.Write(v1::SaveBackupPiece()); });
   absl::StatusOr<v1::BackupTotals> totals =
-      WriteBackup(tables, clock_.WallNanos(), [&](std::string_view bytes) {
-        v1::SaveBackupPiece piece;
-        piece.set_data(bytes.data(), bytes.size());
-        return stream.Write(std::move(piece));
-      });
+      !restorable.ok() ? restorable
+                       : WriteBackup(tables, clock_.WallNanos(), [&](std::string_view bytes) {
+                           v1::SaveBackupPiece piece;
+                           piece.set_data(bytes.data(), bytes.size());
+                           return stream.Write(std::move(piece));
+                         });
   if (!totals.ok()) {
     LOG(WARNING) << "backup for " << caller << " failed: " << totals.status().message();
     events_.Emit({"backup-failed", ClusterEvent::Level::kWarning,

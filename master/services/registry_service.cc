@@ -128,6 +128,8 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
     if (context_.identities)
       FillSecurityState(*context_.identities, v1::ROLE_SERVER, caller, request->security_number(),
                         request->next_key(), heartbeat_response);
+    if (subject && context_.identities)
+      context_.identities->RecordReloadError(*subject, request->identity_error());
     if (!heartbeat_response.security().ended_ranges().empty() &&
         (heartbeat_response.register_again() ||
          !context_.chunks.ServersBelowProtocol(kProtocolWithEndedRanges).empty()))

@@ -393,10 +393,49 @@ class Checker {
   uint64_t highest_inode_ = 0, highest_handle_ = 0, highest_client_ = 0, highest_server_ = 0;
 };
 
+// Reports the progress of the scans through it.
+class ProgressReader final : public KeyValueReader {
+ public:
+  ProgressReader(const KeyValueReader& tables, const std::function<absl::Status()>& on_progress)
+      : tables_(tables), on_progress_(on_progress) {}
+
+  absl::StatusOr<std::optional<std::string>> Get(Table table, std::string_view key) const override {
+    return tables_.Get(table, key);
+  }
+  absl::Status Scan(
+      Table table, std::string_view prefix, std::string_view from,
+      const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+    absl::Status stopped;
+    APPENDFS_RETURN_IF_ERROR(
+        tables_.Scan(table, prefix, from, [&](std::string_view key, std::string_view value) {
+          if (++rows_ % kRowsPerReport == 0) stopped = on_progress_();
+          return stopped.ok() && visit(key, value);
+        }));
+    return stopped;
+  }
+
+ private:
+  static constexpr uint64_t kRowsPerReport = 8192;
+  const KeyValueReader& tables_;
+  const std::function<absl::Status()>& on_progress_;
+  mutable uint64_t rows_ = 0;
+};
+
 }  // namespace
 
 absl::StatusOr<TablesReport> CheckTables(const KeyValueReader& tables) {
   return Checker(tables).Run();
+}
+
+absl::Status CheckRestorable(const KeyValueReader& tables,
+                             const std::function<absl::Status()>& on_progress) {
+  APPENDFS_ASSIGN_OR_RETURN(const TablesReport report,
+                            CheckTables(ProgressReader(tables, on_progress)));
+  if (report.fault_count == 0) return absl::OkStatus();
+  return MakeError(v1::INPUT_OUTPUT,
+                   StrCat("the metadata has ", report.fault_count,
+                          " faults, so a restore would fail (the first: ", report.faults.front(),
+                          "): keep the existing backups, and run appendfs-master --check"));
 }
 
 }  // namespace appendfs

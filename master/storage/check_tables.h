@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -22,5 +23,11 @@ struct TablesReport {
 // with the actual data. Read-only; needs about 16 bytes of memory per inode. Returns an error only
 // if a table cannot be read at all.
 absl::StatusOr<TablesReport> CheckTables(const KeyValueReader& tables);
+
+// Checks the tables as a restore checks them, before a copy counts as a backup. Returns
+// INPUT_OUTPUT for a fault. Calls `on_progress` every few thousand rows, and stops if that returns
+// an error.
+absl::Status CheckRestorable(const KeyValueReader& tables,
+                             const std::function<absl::Status()>& on_progress);
 
 }  // namespace appendfs

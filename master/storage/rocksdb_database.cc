@@ -2,18 +2,21 @@
 
 #include <glog/logging.h>
 #include <rocksdb/cache.h>
+#include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <system_error>
 #include <utility>
 
 #include "common/os/file_system.h"
 #include "common/str_cat.h"
+#include "common/util/low_priority_executor.h"
 #include "master/storage/data_directory.h"
 #include "master/storage/rocksdb_env.h"
 #include "master/storage/rocksdb_logger.h"
@@ -42,6 +45,9 @@ constexpr std::array kReadByPrefix = {Table::kDentries, Table::kChunks, Table::k
                                       Table::kXattrs};
 constexpr size_t kPrefixBytes = 8;
 
+constexpr Duration kFirstVerification = std::chrono::seconds(5);
+constexpr Duration kVerificationInterval = std::chrono::hours(1);
+
 rocksdb::Options MakeOptions() {
   rocksdb::Options options;
   options.env = TablesEnv();
@@ -67,7 +73,7 @@ rocksdb::Options MakeOptions() {
   table.cache_index_and_filter_blocks = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-  table.format_version = 5;
+  table.format_version = kSstFormatVersion;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return options;
 }
@@ -151,9 +157,15 @@ RocksDbDatabase::RocksDbDatabase(std::string directory, Use use, std::unique_ptr
       use_(use),
       db_(std::move(db)),
       all_(std::move(all)),
-      handles_(handles) {}
+      handles_(handles) {
+  if (use == Use::kRead) return;
+  verifier_ = MakeLowPriorityExecutor("verify-tables", Niceness::kLow);
+  VerifyAfter(kFirstVerification, *verifier_);
+}
 
 RocksDbDatabase::~RocksDbDatabase() {
+  is_closing_ = true;
+  verifier_.reset();
   uint64_t operations = 0;
   db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kNumEntriesActiveMemTable, &operations);
   if (use_ == Use::kLogged && operations >= kFlushOnCloseOperations)
@@ -173,7 +185,7 @@ absl::StatusOr<std::optional<std::string>> RocksDbDatabase::Get(const rocksdb::S
   rocksdb::PinnableSlice value;
   const rocksdb::Status status = db_->Get(options, family, ToSlice(key), &value);
   if (status.IsNotFound()) return std::nullopt;
-  APPENDFS_RETURN_IF_ERROR(FromRocksDb(status, directory_));
+  APPENDFS_RETURN_IF_ERROR(FromRead(status));
   return std::optional<std::string>(value.ToString());
 }
 
@@ -186,6 +198,9 @@ absl::Status RocksDbDatabase::Scan(
   options.snapshot = snapshot;
   options.prefix_same_as_start = prefix.size() >= kPrefixBytes;
   options.total_order_seek = !options.prefix_same_as_start;
+  // The tables use no range deletions. With support for them, RocksDB before 8.7 drops the error of
+  // a file's first block, and skips the rest of that level.
+  options.ignore_range_deletions = true;
   // A full table scan would evict the blocks that clients need.
   options.fill_cache = !prefix.empty();
   std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options, family));
@@ -193,7 +208,54 @@ absl::Status RocksDbDatabase::Scan(
     std::string_view key = ToView(at->key());
     if (!key.starts_with(prefix) || !visit(key, ToView(at->value()))) break;
   }
-  return FromRocksDb(at->status(), directory_);
+  return FromRead(at->status());
+}
+
+absl::Status RocksDbDatabase::FromRead(const rocksdb::Status& status) const {
+  absl::Status result = FromRocksDb(status, directory_);
+  if (!status.IsCorruption()) return result;
+  absl::MutexLock lock(&mutex_);
+  LOG_IF(ERROR, damage_.ok()) << result.message();
+  damage_.Update(result);
+  return result;
+}
+
+absl::Status RocksDbDatabase::FoundDamage() const {
+  absl::MutexLock lock(&mutex_);
+  return damage_;
+}
+
+// DB::VerifyChecksum does the same, but cannot be interrupted.
+absl::Status RocksDbDatabase::VerifyFiles() {
+  const auto live_files = [this] {
+    std::vector<rocksdb::LiveFileMetaData> files;
+    db_->GetLiveFilesMetaData(&files);
+    return files;
+  };
+  rocksdb::ReadOptions read;
+  read.fill_cache = false;
+  const rocksdb::Options options = MakeOptions();  // with an empty block cache
+  for (const rocksdb::LiveFileMetaData& file : live_files()) {
+    if (is_closing_) break;
+    const rocksdb::Status status = rocksdb::VerifySstFileChecksum(
+        options, rocksdb::EnvOptions(), read, file.db_path + file.name, file.largest_seqno);
+    if (status.ok()) continue;
+    // A compaction may have replaced the file.
+    if (std::ranges::count(live_files(), file.name, &rocksdb::LiveFileMetaData::name) == 0)
+      continue;
+    return FromRead(status.IsPathNotFound() ? rocksdb::Status::Corruption(status.ToString())
+                                            : status);
+  }
+  return absl::OkStatus();
+}
+
+void RocksDbDatabase::VerifyAfter(Duration delay, Executor& thread) {
+  thread.PostAfter(delay, [this, &thread] {
+    const absl::Status verified = VerifyFiles();
+    LOG_IF(WARNING, !verified.ok() && FoundDamage().ok())
+        << "cannot verify the metadata: " << verified.message();
+    VerifyAfter(kVerificationInterval, thread);
+  });
 }
 
 absl::Status RocksDbDatabase::Commit(const Overlay& changes) {

@@ -3,6 +3,7 @@
 #include <rocksdb/db.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,6 +12,9 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/synchronization/mutex.h"
+#include "common/clock.h"
+#include "common/executor.h"
 #include "common/status.h"
 #include "master/tables/kv.h"
 #include "master/tables/overlay.h"
@@ -41,6 +45,11 @@ class RocksDbDatabase {
       std::string_view from,
       const std::function<bool(std::string_view key, std::string_view value)>& visit) const;
 
+  // Reads every block of every SST file from disk, and returns the first damage. A writable
+  // database does this by itself, soon after it is opened and then every hour.
+  absl::Status VerifyFiles();
+  absl::Status FoundDamage() const;  // see KeyValueReader
+
   absl::Status Commit(const Overlay& changes);
   absl::Status Flush();
   // Drops all tables except the meta table. HasTables() then returns false until the database is
@@ -59,11 +68,19 @@ class RocksDbDatabase {
   RocksDbDatabase(std::string directory, Use use, std::unique_ptr<rocksdb::DB> db,
                   std::vector<rocksdb::ColumnFamilyHandle*> all, const Handles& handles);
 
+  // Converts the result of a read, and records it if it is damage.
+  absl::Status FromRead(const rocksdb::Status& status) const;
+  void VerifyAfter(Duration delay, Executor& thread);
+
   const std::string directory_;
   const Use use_;
   const std::unique_ptr<rocksdb::DB> db_;
   const std::vector<rocksdb::ColumnFamilyHandle*> all_;
   const Handles handles_;
+  mutable absl::Mutex mutex_;
+  mutable absl::Status damage_ ABSL_GUARDED_BY(mutex_);
+  std::atomic<bool> is_closing_ = false;
+  std::unique_ptr<Executor> verifier_;
 };
 
 }  // namespace appendfs

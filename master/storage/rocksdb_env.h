@@ -9,4 +9,8 @@ namespace appendfs {
 // keeps unsynced bytes in memory, so that killing the process loses them (tests/power_loss).
 rocksdb::Env* TablesEnv();
 
+// The SST format that every supported RocksDB reads. The default of a newer RocksDB would keep a
+// data directory from moving back to an older distribution.
+inline constexpr int kSstFormatVersion = 5;
+
 }  // namespace appendfs

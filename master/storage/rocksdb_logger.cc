@@ -25,6 +25,8 @@ class RocksDbLogger final : public rocksdb::Logger {
     if (length < 0) return;
     std::string_view message(text);
     while (message.ends_with('\n')) message.remove_suffix(1);
+    // Verifying a file's checksums always opens it without its id.
+    if (message.find("opened without unique ID") != std::string_view::npos) return;
     if (level == rocksdb::InfoLogLevel::WARN_LEVEL)
       LOG(WARNING) << "RocksDB: " << message;
     else

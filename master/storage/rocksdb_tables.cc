@@ -28,6 +28,7 @@ class RocksDbSnapshot final : public KeyValueReader {
                     const Visit& visit) const override {
     return database_->Scan(snapshot_, table, prefix, from, visit);
   }
+  absl::Status FoundDamage() const override { return database_->FoundDamage(); }
 
  private:
   const std::shared_ptr<const RocksDbDatabase> database_;
@@ -51,6 +52,7 @@ class RocksDbTables final : public DurableTables {
                     const Visit& visit) const override {
     return database_->Scan(nullptr, table, prefix, from, visit);
   }
+  absl::Status FoundDamage() const override { return database_->FoundDamage(); }
   std::unique_ptr<KeyValueReader> Snapshot() const override {
     return std::make_unique<RocksDbSnapshot>(database_);
   }

@@ -40,6 +40,9 @@ class KeyValueReader {
   virtual absl::Status Scan(
       Table table, std::string_view prefix, std::string_view from,
       const std::function<bool(std::string_view key, std::string_view value)>& visit) const = 0;
+  // Returns the first damage that a read or the background check has found in the stored tables,
+  // or OK. Never blocks. Views with uncommitted changes do not report it.
+  virtual absl::Status FoundDamage() const { return absl::OkStatus(); }
 };
 
 // A view of the tables with uncommitted changes, which its own reads see. The changes reach the

@@ -124,8 +124,11 @@ TEST_P(TlsDatesTest, CaExpiredOnTheServerOnly_IsRefused) {
 TEST_P(TlsDatesTest, ServerOfAnotherCa_IsRefusedWhateverItsDates) {
   const auto client = pki_.Issue("operator/anna");
   for (const TestPki::Validity validity : {TestPki::kValid, TestPki::kExpired}) {
-    const auto impostor = TestPki().Issue("master/m1", validity);
-    const auto trusting = impostor->identity()->WithTrustedCas({client->identity()->authority()});
+    const auto impostor = std::make_shared<Credentials>();
+    const auto trusting = TestPki()
+                              .Issue("master/m1", validity)
+                              ->identity()
+                              ->WithTrustedCas({client->identity()->authority()});
     ASSERT_TRUE(impostor->SetIdentity(trusting).ok());
     const absl::Status error = Request(client, impostor);
     EXPECT_THAT(std::string(error.message()), testing::HasSubstr("certificate signature failure"));

@@ -1,4 +1,5 @@
 #include "common/security/external_pki.h"
+#include "common/security/certificate.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -104,6 +105,58 @@ TEST_F(ExternalPkiTest, IntermediateCa_IsTrustedWithoutItsRoot) {
   EXPECT_EQ(X509_verify_cert(check), 1)
       << X509_verify_cert_error_string(X509_STORE_CTX_get_error(check));
   X509_STORE_CTX_free(check);
+}
+
+TEST_F(ExternalPkiTest, RootThatExpiresFirst_IsTheExpiryOfTheChain) {
+  const OpenSslPtr<EVP_PKEY> root_key = MakeKey().value();
+  const OpenSslPtr<X509> root = Certify(*root_key, *root_key, "Our root", true, nullptr, -60, 3600);
+  X509_set_issuer_name(authority_.get(), X509_get_subject_name(root.get()));
+  X509_sign(authority_.get(), root_key.get(), EVP_sha256());
+  Issue(kName);
+  Put(kPkiAuthority, ToPem(*authority_).value() + ToPem(*root).value());
+  EXPECT_EQ(ReadIdentityFile(dir_.path())->identity->ca_expires_at(), ExpiryOf(*root));
+}
+
+TEST_F(ExternalPkiTest, RenewalThatPeersWouldRefuse_IsNotAdopted) {
+  Issue(kName);
+  const std::shared_ptr<const Identity> first = ReadIdentityFile(dir_.path())->identity;
+  Credentials credentials;
+  ASSERT_TRUE(credentials.SetIdentity(first).ok());
+  Issue("appendfs://cluster-1/mount/cs1");
+  EXPECT_THAT(
+      std::string(credentials.SetIdentity(ReadIdentityFile(dir_.path())->identity).message()),
+      HasSubstr("the role mount"));
+  Issue("appendfs://cluster-1/server/cs2");
+  EXPECT_FALSE(credentials.SetIdentity(ReadIdentityFile(dir_.path())->identity).ok());
+  Issue(kName);
+  Put(kPkiAuthority,
+      ToPem(*Certify(*authority_key_, *authority_key_, "Our CA", true, nullptr, -7200, -60))
+          .value());
+  EXPECT_THAT(
+      std::string(credentials.SetIdentity(ReadIdentityFile(dir_.path())->identity).message()),
+      HasSubstr("/CN=Our CA expired"));
+  EXPECT_EQ(credentials.identity()->certificate(), first->certificate());
+  Issue(kName);
+  EXPECT_TRUE(credentials.SetIdentity(ReadIdentityFile(dir_.path())->identity).ok());
+}
+
+TEST_F(ExternalPkiTest, CertificateOfALeakedCa_WithoutAKeyIdentifier_IsRefused) {
+  Issue(kName);
+  const std::shared_ptr<const Identity> own = ReadIdentityFile(dir_.path())->identity;
+  const OpenSslPtr<EVP_PKEY> leaked = MakeKey().value(), key = MakeKey().value();
+  const Subject forged =
+      CertifiedSubject(*Certify(*key, *leaked, "Leaked", false, "appendfs://cluster-1/operator/x"))
+          .value();
+  ASSERT_EQ(forged.ca_fingerprint, 0u);
+  Credentials credentials;
+  ASSERT_TRUE(credentials.SetIdentity(own).ok());
+  v1::SecurityState state;
+  state.set_number(1);
+  state.add_authorities(own->authority());
+  state.add_distrusted(7);
+  credentials.UpdateState(state);
+  EXPECT_TRUE(HasReason(credentials.CheckEstablished(forged), v1::ACCESS_DENIED));
+  EXPECT_TRUE(credentials.CheckEstablished(own->subject()).ok());
 }
 
 TEST_F(ExternalPkiTest, Errors_NameTheFileAndTheCause) {

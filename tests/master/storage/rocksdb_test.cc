@@ -10,6 +10,8 @@
 #include "common/str_cat.h"
 #include "master/state/ops/namespace_state_machine.h"
 #include "master/state/reads.h"
+#include "master/storage/rocksdb_database.h"
+#include "master/storage/rocksdb_status.h"
 #include "master/storage/rocksdb_tables.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -239,6 +241,80 @@ TEST_F(RocksDbTest, DirectoryCannotBeCreated_ErrorNamesIt) {
   absl::Status status = OpenRocksDbMetaLog("/proc/nowhere", machine_, clock_).status();
   EXPECT_FALSE(status.ok());
   EXPECT_THAT(std::string(status.message()), HasSubstr("/proc/nowhere"));
+}
+
+// A table whose rows are in three files of one level. The first block of the second is damaged.
+class DamagedSstTest : public RocksDbTest {
+ protected:
+  static constexpr int kFiles = 3, kRowsPerFile = 100;
+
+  void SetUp() override {
+    database_ = RocksDbDatabase::Open(directory_, RocksDbDatabase::Use::kLogged).value();
+    for (int file = 0; file < kFiles; ++file) {
+      for (int row = 0; row < kRowsPerFile; ++row) Put(StrCat("file", file, "-row", row));
+      ASSERT_TRUE(database_->Flush().ok());
+    }
+    ASSERT_TRUE(Compact().ok());
+    std::vector<rocksdb::LiveFileMetaData> files;
+    database_->db().GetLiveFilesMetaData(&files);
+    ASSERT_EQ(files.size(), size_t{kFiles});
+    std::ranges::sort(files, {}, &rocksdb::LiveFileMetaData::smallestkey);
+    ASSERT_GT(files[1].level, 0);
+    path_ = directory_ + files[1].name;
+    database_.reset();
+    Flip(20);
+    database_ = RocksDbDatabase::Open(directory_, RocksDbDatabase::Use::kLogged).value();
+  }
+  void Put(const std::string& key) {
+    ASSERT_TRUE(database_->db().Put({}, database_->family(Table::kInodes), key, "value").ok());
+  }
+  rocksdb::Status Compact() {
+    return database_->db().CompactRange({}, database_->family(Table::kInodes), nullptr, nullptr);
+  }
+  void Flip(std::streamoff offset) {
+    std::fstream file(path_, std::ios::in | std::ios::out | std::ios::binary);
+    const char byte = static_cast<char>(file.seekg(offset).get() ^ 1);
+    file.seekp(offset).put(byte);
+  }
+  absl::StatusOr<int> CountRows() {
+    int rows = 0;
+    APPENDFS_RETURN_IF_ERROR(
+        database_->Scan(nullptr, Table::kInodes, "", "", [&](auto, auto) { return ++rows > 0; }));
+    return rows;
+  }
+
+  std::shared_ptr<RocksDbDatabase> database_;
+  std::string path_;
+};
+
+TEST_F(DamagedSstTest, Scan_Fails_AndRecordsTheDamage) {
+  EXPECT_THAT(std::string(CountRows().status().message()), HasSubstr(path_));
+  EXPECT_FALSE(database_->FoundDamage().ok());
+}
+
+TEST_F(DamagedSstTest, VerifyFiles_FindsItWithoutAScan) {
+  EXPECT_THAT(std::string(database_->VerifyFiles().message()), HasSubstr(path_));
+  EXPECT_FALSE(database_->FoundDamage().ok());
+}
+
+TEST_F(DamagedSstTest, Compaction_Fails_AndDropsNoRow) {
+  Put("a");
+  Put("z");
+  EXPECT_TRUE(Compact().IsCorruption());
+  database_.reset();
+  Flip(20);
+  database_ = RocksDbDatabase::Open(directory_, RocksDbDatabase::Use::kLogged).value();
+  EXPECT_EQ(CountRows().value(), kFiles * kRowsPerFile + 2);
+}
+
+TEST(RocksDbStatusTest, NewerFormat_IsNotCalledDamage) {
+  const auto status_for = [](const char* version) {
+    return FromOpeningRocksDb(
+        rocksdb::Status::Corruption(StrCat("Corrupt or unsupported format_version: ", version)),
+        "d");
+  };
+  EXPECT_TRUE(HasReason(status_for("6"), v1::VERSION_MISMATCH));
+  EXPECT_TRUE(HasReason(status_for("65541"), v1::INPUT_OUTPUT));
 }
 
 }  // namespace
