@@ -1,15 +1,17 @@
 """Appends self-describing lines to a file, as its own process.
 
     writer.py FILE WRITER COUNT ACKS [--fsync | --dsync | --batch N] [--size N] [--pace S]
-              [--stop FILE]
+              [--stop FILE] [--split writev|write]
 
 For each acknowledged line ACKS gets "SEQUENCE SECONDS" (monotonic time), for a
 failed one "SEQUENCE SECONDS error ERRNO". What acknowledges it is write(2), an
 fsync after each line, O_DSYNC, or an fsync after each N lines. COUNT 0 goes on
-until the stop file exists.
+until the stop file exists. With --split, a batch is one call, which the kernel splits, and the
+writer continues after a short count.
 """
 
 import argparse
+import mmap
 import os
 import time
 
@@ -29,6 +31,27 @@ def append(fd, writer, sequences, size, sync):
     return None
 
 
+def append_in_one_call(fd, lines, call):
+    """Like append(). The lines' size must divide 4096, so that the kernel splits between lines."""
+    size = len(lines[0])
+    with mmap.mmap(-1, size * len(lines)) as pages, memoryview(pages) as view:
+        view[:] = b"".join(lines)
+        done = 0
+        try:
+            while done < len(lines):
+                if call == "writev":
+                    written = os.writev(fd, [view[at * size:(at + 1) * size]
+                                             for at in range(done, len(lines))])
+                else:
+                    written = os.write(fd, view[done * size:])
+                assert written % size == 0, "a short count within a line"
+                done += written // size
+            os.fsync(fd)
+        except OSError as error:
+            return error.errno
+    return None
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("file")
@@ -41,6 +64,7 @@ def main():
     parser.add_argument("--size", type=int, default=200)
     parser.add_argument("--pace", type=float, default=0, help="seconds between, as a log has it")
     parser.add_argument("--stop")
+    parser.add_argument("--split", choices=["writev", "write"])
     arguments = parser.parse_args()
 
     flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | (os.O_DSYNC if arguments.dsync else 0)
@@ -53,7 +77,11 @@ def main():
                 break
             sequences = range(done, done + arguments.batch)
             done += arguments.batch
-            error = append(fd, arguments.writer, sequences, arguments.size, sync)
+            if arguments.split:
+                lines = [make_line(arguments.writer, one, arguments.size) for one in sequences]
+                error = append_in_one_call(fd, lines, arguments.split)
+            else:
+                error = append(fd, arguments.writer, sequences, arguments.size, sync)
             outcome = f" error {error}" if error else ""
             now = time.monotonic()
             acks.write("".join(f"{sequence} {now}{outcome}\n" for sequence in sequences))

@@ -79,18 +79,24 @@ class Load:
         for i, mount in enumerate(cluster.mount_points):
             self._read(mount, "shared", "--follow")
             self._read(mount, f"own{1 - i}")
+        # Calls that the kernel splits into several requests, and a reader that uses the page cache.
+        first, second = cluster.mount_points
+        split = ("split", "--dsync", "--split")
+        self._write(first, *split, "writev", "--batch", "600", "--pace", "0.5", size=32)
+        self._write(second, *split, "write", "--batch", "288", "--pace", "3", size=4096)
+        self._read(first, "split", "--sendfile")
         self.files = sorted({writer.file for writer in self.writers})
 
     @property
     def everybody(self):
         return self.writers + self.rotators
 
-    def _write(self, mount, file, *how):
+    def _write(self, mount, file, *how, size=None):
         number = len(self.writers)
         name = f"w{number}"
         acks = self.scratch / f"{name}.acks"
         process = start_writer(
-            mount / file, name, 0, acks, "--size", str(SIZES[number % len(SIZES)]),
+            mount / file, name, 0, acks, "--size", str(size or SIZES[number % len(SIZES)]),
             "--stop", self.stop_path, *how,
         )
         self.writers.append(Writer(name, file, acks, process))

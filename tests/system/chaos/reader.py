@@ -1,6 +1,6 @@
 """Reads a growing file again and again, as its own process.
 
-    reader.py FILE REPORT --stop STOP [--follow]
+    reader.py FILE REPORT --stop STOP [--follow] [--sendfile]
 
 It opens the file every time, or keeps it open as `tail -f` does. What it saw must stay: the
 size never shrinks, every end seen is the end of a line, every line is whole. REPORT gets one JSON
@@ -15,6 +15,7 @@ import hashlib
 import json
 import os
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -26,7 +27,8 @@ PART = 1 << 20
 
 
 class Reader:
-    def __init__(self, path, follow):
+    def __init__(self, path, follow, sendfile=False):
+        self._sendfile = sendfile
         self.path, self.seen, self.digest = path, 0, hashlib.sha256()
         self.looks, self.errors = [], []
         self._follow, self._file = follow, None
@@ -57,6 +59,12 @@ class Reader:
         named = os.stat(self.path).st_size
         size = os.fstat(file.fileno()).st_size
         assert size >= named >= self.seen, f"stat says {named}, {size} after {self.seen} were read"
+        if self._sendfile:
+            with tempfile.TemporaryFile() as copy:
+                done = self.seen
+                while count := os.sendfile(copy.fileno(), file.fileno(), done, PART):
+                    done += count
+                return size, os.pread(copy.fileno(), done - self.seen, 0)
         file.seek(self.seen)
         part = b""
         while more := file.read(PART):
@@ -70,8 +78,9 @@ def main():
     parser.add_argument("report")
     parser.add_argument("--stop", required=True)
     parser.add_argument("--follow", action="store_true")
+    parser.add_argument("--sendfile", action="store_true")
     arguments = parser.parse_args()
-    reader, wrong = Reader(arguments.file, arguments.follow), None
+    reader, wrong = Reader(arguments.file, arguments.follow, arguments.sendfile), None
     while not wrong and not os.path.exists(arguments.stop):
         begin = time.monotonic()
         try:
