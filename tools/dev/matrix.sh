@@ -1,8 +1,8 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
-MATRIX_JOBS=(faults client packages upgrade trixie arm64)
+MATRIX_JOBS=(faults client packages upgrade systemd trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
-UPGRADE_FROM=41b7296
+UPGRADE_FROM=d087aa41
 
 matrix_tests() {
   APPENDFS_MATRIX=1 pytest_system "matrix-$1" "tests/system/matrix/test_$1.py" ''
@@ -30,9 +30,8 @@ matrix_packages() {
   matrix_tests archive_runbook
 }
 
-matrix_upgrade() {
+package_both_releases() {
   local previous=$BUILD-previous
-  bootstrap_suite bookworm
   mkdir -p "$previous"
   git archive "$UPGRADE_FROM" | tar -x -C "$previous"
   (
@@ -41,7 +40,20 @@ matrix_upgrade() {
     ./dev deb --quick
   )
   verb_deb --quick
+}
+
+matrix_upgrade() {
+  bootstrap_suite bookworm
+  package_both_releases
   matrix_tests upgrade
+}
+
+matrix_systemd() {
+  install_packages qemu-system-x86 qemu-utils debootstrap e2fsprogs openssh-client
+  package_both_releases
+  [ -e "$BUILD-guest/disk.raw" ] ||
+    tools/dev/guest_image.sh "$PWD/$BUILD-guest" "$(debian_mirror)" "$BUILD"/deb/appendfs_*.deb
+  matrix_tests systemd
 }
 
 matrix_trixie() {

@@ -55,8 +55,8 @@ def test_upgrade_loses_no_line_of_a_running_writer(boot: Callable[..., Machine])
     master.stop()
     Unit(machine, "appendfs-master").start()
     await_health_and_progress()
-    # The old mount has no keeper, so it runs the previous release until it is mounted again.
-    wait_until(lambda: versions() == {previous: (0, 0, 1), RELEASE: (1, 3, 0)})
+    # The package has replaced the mount's daemon.
+    wait_until(lambda: versions() == {RELEASE: (1, 3, 1)})
 
     machine.run("touch", "/stop")
     wait_until(lambda: machine.has("/finished"))
