@@ -60,11 +60,17 @@ class Reader:
         size = os.fstat(file.fileno()).st_size
         assert size >= named >= self.seen, f"stat says {named}, {size} after {self.seen} were read"
         if self._sendfile:
+            # After a local append, the kernel's size may lie within another host's line.
             with tempfile.TemporaryFile() as copy:
                 done = self.seen
-                while count := os.sendfile(copy.fileno(), file.fileno(), done, PART):
+                while done < size:
+                    count = os.sendfile(copy.fileno(), file.fileno(), done, size - done)
+                    assert count > 0, f"sendfile ends at {done}, stat said {size}"
                     done += count
-                return size, os.pread(copy.fileno(), done - self.seen, 0)
+                part = os.pread(copy.fileno(), size - self.seen, 0)
+            assert b"\0" not in part, f"sendfile has copied zeros before {size}"
+            part = part[:part.rfind(b"\n") + 1]
+            return self.seen + len(part), part
         file.seek(self.seen)
         part = b""
         while more := file.read(PART):
