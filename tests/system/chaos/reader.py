@@ -62,11 +62,15 @@ class Reader:
         if self._sendfile:
             # After a local append, the kernel's size may lie within another host's line.
             with tempfile.TemporaryFile() as copy:
-                done = self.seen
+                done, retries = self.seen, 5
                 while done < size:
                     count = os.sendfile(copy.fileno(), file.fileno(), done, size - done)
-                    assert count > 0, f"sendfile ends at {done}, stat said {size}"
                     done += count
+                    if count == 0:
+                        # The kernel does not keep a size that it fetched during a local write.
+                        retries -= 1
+                        assert retries > 0, f"sendfile ends at {done}, stat said {size}"
+                        os.fstat(file.fileno())
                 part = os.pread(copy.fileno(), size - self.seen, 0)
             assert b"\0" not in part, f"sendfile has copied zeros before {size}"
             part = part[:part.rfind(b"\n") + 1]
