@@ -81,10 +81,11 @@ class Load:
             self._read(mount, f"own{1 - i}")
         # Calls that the kernel splits into several requests, and a reader that uses the page cache.
         first, second = cluster.mount_points
-        split = ("split", "--dsync", "--split")
-        self._write(first, *split, "writev", "--batch", "600", "--pace", "0.5", size=32)
-        self._write(second, *split, "write", "--batch", "288", "--pace", "3", size=4096)
-        self._read(first, "split", "--sendfile")
+        how = ("--dsync", "--split")
+        self._write(first, "split", *how, "writev", "--batch", "600", "--pace", "0.5", size=32)
+        # A part is as large as a chunk here, so another writer of the file could starve it.
+        self._write(second, "long", *how, "write", "--batch", "288", "--pace", "3", size=4096)
+        self._read(second, "split", "--sendfile")
         self.files = sorted({writer.file for writer in self.writers})
 
     @property
