@@ -176,7 +176,7 @@ absl::StatusOr<v1::GetMountStatsResponse> RestartDaemon(const MountEntry& mount,
                             ": mounted without a keeper, so its "
                             "daemon cannot be replaced; unmount it and mount it again"));
   // The daemon may end before it responds, so only a new daemon shows that the request arrived.
-  const absl::Status requested = MountClient(SocketOf(mount), kDaemonTimeout).Restart();
+  absl::Status requested = MountClient(SocketOf(mount), kDaemonTimeout).Restart();
   if (HasReason(requested, v1::INVALID)) return requested;  // refused by the daemon
   const auto end = std::chrono::steady_clock::now() + kShutdownTimeout;
   while (std::chrono::steady_clock::now() < end) {
