@@ -94,6 +94,7 @@ class AppendStreamTest : public testing::Test {
   ~AppendStreamTest() override {
     for (auto& streams : all_) streams.reset();
     threads_.Stop();
+    timers_.reset();  // a task may hold the last reference to a link, which needs `threads_`
   }
   std::shared_ptr<AppendStream> Stream(const std::string& cluster = "ours") {
     all_.push_back(AppendStreams::Create(cluster, threads_, *timers_, clock_));
