@@ -39,6 +39,15 @@ constexpr int kFlapThreshold = 3;
 constexpr Duration kFirstFlapBackoff = std::chrono::milliseconds(250);
 constexpr Duration kMaxFlapBackoff = std::chrono::seconds(30);
 
+// Returns true if some member reaches another, so that a reopened chunk would have a write quorum.
+bool HasLinkedPair(const std::vector<ChunkRecovery::MemberInit>& members) {
+  for (const ChunkRecovery::MemberInit& one : members)
+    for (const ChunkRecovery::MemberInit& other : members)
+      if (one.server != other.server && std::ranges::count(one.cut_from, other.server) == 0)
+        return true;
+  return false;
+}
+
 }  // namespace
 
 RecoveryDriver::RecoveryDriver(ClusterState& cluster,
@@ -93,7 +102,9 @@ ChunkRecovery::Setup RecoveryDriver::SetupOf(const OpenChunk& chunk, ChunkUse us
                              server ? server->links.cut_from : std::vector<ServerId>()});
     if (up && server->available_bytes <= capacity) has_space = false;
   }
-  if (use != ChunkUse::kFinished && has_space)
+  const bool needs_other_servers =
+      !HasLinkedPair(setup.members) && cluster_.servers.alive_count() > chunk.members.size();
+  if (use != ChunkUse::kFinished && has_space && !needs_other_servers)
     setup.max_reopen_length = capacity - capacity / kMinFreeDivisor;
   return setup;
 }

@@ -128,6 +128,20 @@ TEST_F(ManagerTest, Recovery_SecondReplicaLost_StartsAtOnce) {
   EXPECT_EQ(log_->recoveries, 1);
 }
 
+TEST_F(ManagerTest, Recovery_LinkOfTheOnlyTwoMembersIsBroken_SealsIfThereIsAnotherServer) {
+  StartCluster(2);
+  const InodeId inode = MakeFile("a");
+  auto chunk = OpenTail(inode);
+  WriteAll(*chunk, "abc");
+  fleet_.Add();
+  time_.RunFor(milliseconds(500));
+  const size_t primary = PrimaryOf(*chunk);
+  fleet_[primary].events.push_back(Lagging(*chunk, 1 - primary));
+  ASSERT_TRUE(time_.RunUntil([&] { return log_->recoveries == 1; }, seconds(1)));
+  time_.RunFor(milliseconds(200));
+  EXPECT_EQ(Plan(inode).chunks(0).state(), v1::SEALED);
+}
+
 TEST_F(ManagerTest, Recovery_ChunkFull_Rolls) {
   StartCluster(3);
   InodeId inode = MakeFile("a");
