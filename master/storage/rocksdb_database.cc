@@ -213,7 +213,7 @@ absl::Status RocksDbDatabase::Scan(
 
 absl::Status RocksDbDatabase::FromRead(const rocksdb::Status& status) const {
   absl::Status result = FromRocksDb(status, directory_);
-  if (!status.IsCorruption()) return result;
+  if (!IsDamage(status)) return result;
   absl::MutexLock lock(&mutex_);
   LOG_IF(ERROR, damage_.ok()) << result.message();
   damage_.Update(result);
@@ -235,6 +235,7 @@ absl::Status RocksDbDatabase::VerifyFiles() {
   rocksdb::ReadOptions read;
   read.fill_cache = false;
   const rocksdb::Options options = MakeOptions();  // with an empty block cache
+  absl::Status result;
   for (const rocksdb::LiveFileMetaData& file : live_files()) {
     if (is_closing_) break;
     const rocksdb::Status status = rocksdb::VerifySstFileChecksum(
@@ -243,10 +244,10 @@ absl::Status RocksDbDatabase::VerifyFiles() {
     // A compaction may have replaced the file.
     if (std::ranges::count(live_files(), file.name, &rocksdb::LiveFileMetaData::name) == 0)
       continue;
-    return FromRead(status.IsPathNotFound() ? rocksdb::Status::Corruption(status.ToString())
-                                            : status);
+    result.Update(FromRead(status.IsPathNotFound() ? rocksdb::Status::Corruption(status.ToString())
+                                                   : status));
   }
-  return absl::OkStatus();
+  return result;
 }
 
 void RocksDbDatabase::VerifyAfter(Duration delay, Executor& thread) {

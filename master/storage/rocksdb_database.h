@@ -45,7 +45,7 @@ class RocksDbDatabase {
       std::string_view from,
       const std::function<bool(std::string_view key, std::string_view value)>& visit) const;
 
-  // Reads every block of every SST file from disk, and returns the first damage. A writable
+  // Reads every block of every SST file from disk, and returns the first error. A writable
   // database does this by itself, soon after it is opened and then every hour.
   absl::Status VerifyFiles();
   absl::Status FoundDamage() const;  // see KeyValueReader

@@ -1,6 +1,8 @@
 #include "master/storage/rocksdb_status.h"
 
+#include <cerrno>
 #include <charconv>
+#include <cstring>
 
 #include "common/str_cat.h"
 #include "master/storage/data_directory.h"
@@ -22,6 +24,12 @@ bool IsNewerFormat(const rocksdb::Status& status) {
 }
 
 }  // namespace
+
+// RocksDB keeps only the text of an errno.
+bool IsDamage(const rocksdb::Status& status) {
+  return status.IsCorruption() ||
+         (status.IsIOError() && status.ToString().ends_with(std::strerror(EIO)));
+}
 
 absl::Status FromRocksDb(const rocksdb::Status& status, std::string_view directory) {
   if (status.ok()) return absl::OkStatus();

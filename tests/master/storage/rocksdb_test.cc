@@ -1,8 +1,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
+#include <rocksdb/env.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <functional>
@@ -295,6 +298,28 @@ TEST_F(DamagedSstTest, Scan_Fails_AndRecordsTheDamage) {
 TEST_F(DamagedSstTest, VerifyFiles_FindsItWithoutAScan) {
   EXPECT_THAT(std::string(database_->VerifyFiles().message()), HasSubstr(path_));
   EXPECT_FALSE(database_->FoundDamage().ok());
+}
+
+TEST_F(DamagedSstTest, VerifyFiles_OtherFilesCannotBeOpened_StillFindsIt) {
+  std::vector<rocksdb::LiveFileMetaData> files;
+  database_->db().GetLiveFilesMetaData(&files);
+  for (const rocksdb::LiveFileMetaData& file : files) {
+    const std::string path = directory_ + file.name;
+    if (path == path_) continue;
+    std::filesystem::remove(path);
+    std::filesystem::create_symlink(path, path);  // ELOOP
+  }
+  EXPECT_FALSE(database_->VerifyFiles().ok());
+  EXPECT_THAT(std::string(database_->FoundDamage().message()), HasSubstr(path_));
+}
+
+TEST(RocksDbStatusTest, UnreadableSector_IsDamage_AndALackOfDescriptorsIsNot) {
+  std::unique_ptr<rocksdb::RandomAccessFile> memory;
+  ASSERT_TRUE(rocksdb::Env::Default()->NewRandomAccessFile("/proc/self/mem", &memory, {}).ok());
+  rocksdb::Slice read;
+  char byte = 0;
+  EXPECT_TRUE(IsDamage(memory->Read(0, 1, &read, &byte))) << "an unmapped address gives EIO";
+  EXPECT_FALSE(IsDamage(rocksdb::Status::IOError("While open", std::strerror(EMFILE))));
 }
 
 TEST_F(DamagedSstTest, Compaction_Fails_AndDropsNoRow) {
