@@ -51,6 +51,7 @@ cli_files_sources = files(
 # `appendfs admin`, `appendfs join` and saved clusters.
 cli_admin_sources = files(
   'admin/archive_verbs.cc',
+  'admin/archive_verify_verbs.cc',
   'admin/authority_verb.cc',
   'admin/backup_verbs.cc',
   'admin/chunk_rescue.cc',

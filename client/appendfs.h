@@ -412,7 +412,8 @@ class Client {
   virtual absl::StatusOr<std::shared_ptr<File>> OpenInode(InodeId inode,
                                                           bool already_registered = false) = 0;
   // Like OpenInode, for a caller that will probably read the file from its start. If the file is
-  // known to be small, its contents are prefetched during the open.
+  // known to be small, its contents are prefetched during the open. Unlike other opens, this one
+  // does not protect the file from the size limit of an expiry rule.
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode) {
     return OpenInode(inode);
   }

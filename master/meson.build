@@ -37,6 +37,7 @@ master_state_sources = files(
   'state/ops/dedup_operations.cc',
   'state/ops/digest_operations.cc',
   'state/ops/directories.cc',
+  'state/ops/directory_rules.cc',
   'state/ops/disk_operations.cc',
   'state/ops/expiry_operations.cc',
   'state/ops/export_operations.cc',
@@ -134,9 +135,12 @@ master_archive_sources = files(
   'archive/bucket_check.cc',
   'archive/catalogue_codec.cc',
   'archive/catalogue_round.cc',
+  'archive/damage.cc',
+  'archive/extraction.cc',
   'archive/grpc_transfers.cc',
   'archive/leader_cluster.cc',
   'archive/maintenance_driver.cc',
+  'archive/object_comparison.cc',
   'archive/object_signer.cc',
   'archive/prefix_owner.cc',
   'archive/restore_report.cc',
@@ -145,7 +149,10 @@ master_archive_sources = files(
   'archive/sweep_job.cc',
   'archive/tier_policy.cc',
   'archive/tiering_job.cc',
-  'archive/upload_job.cc')
+  'archive/traffic_meter.cc',
+  'archive/upload_job.cc',
+  'archive/verify_driver.cc',
+  'archive/verify_job.cc')
 
 # The requests of clients, and the filters for guests.
 master_calls_sources = files(

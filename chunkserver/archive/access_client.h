@@ -14,6 +14,7 @@ class ArchiveAccessClient {
       const v1::SignUploadRequest& request) = 0;
   virtual absl::StatusOr<v1::LocateChunkResponse> LocateChunk(
       const v1::LocateChunkRequest& request) = 0;
+  virtual absl::Status ReportFailedRead(const v1::ReportFailedReadRequest& request) = 0;
 };
 
 }  // namespace appendfs

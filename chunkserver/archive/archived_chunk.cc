@@ -23,8 +23,10 @@ absl::StatusOr<std::shared_ptr<ArchivedChunk>> ArchivedChunk::Open(v1::LocateChu
     if (object.offset() != found.chunk().base_offset() + length) break;
     length += object.length();
     crc32c = CombineCrc32c(crc32c, object.crc32c(), object.length());
-    const auto fetch = [&bucket, &found, i](uint64_t offset, uint64_t bytes) {
-      return bucket.GetRange({found.urls(i), found.ca_pem()}, offset, bytes);
+    const auto fetch = [&bucket, &found, i, received = &chunk->received_bytes_](uint64_t offset,
+                                                                                uint64_t bytes) {
+      return bucket.GetRange({found.urls(i), found.ca_pem(), found.proxy()}, offset, bytes,
+                             received);
     };
     chunk->objects_.emplace_back(object, fetch, memory);
   }

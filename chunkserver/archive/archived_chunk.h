@@ -26,6 +26,8 @@ class ArchivedChunk {
   const v1::LocateChunkResponse& location() const { return location_; }
   uint64_t length() const { return location_.chunk().length(); }
   uint64_t stored_bytes() const;
+  // Grows while bytes of the chunk arrive from the bucket.
+  uint64_t received_bytes() const { return received_bytes_; }
 
   // Returns fewer bytes only at the chunk's end.
   absl::StatusOr<ReadResult> Read(uint64_t offset, uint32_t length);
@@ -36,7 +38,7 @@ class ArchivedChunk {
   // Reads everything, and also compares it with the chunk's SHA-256, if it has one.
   absl::Status Verify();
 
-  // Fetches the objects that start at or after `offset`.
+  // Fetches the beginnings of the objects that start at or after `offset`.
   absl::Status Prefetch(uint64_t offset = 0);
   absl::Status PrefetchFirstObject() { return objects_.front().Prefetch(); }
   // Returns true the first time that the object at `offset` turns out to be read sequentially.
@@ -52,6 +54,7 @@ class ArchivedChunk {
   const v1::LocateChunkResponse location_;
   std::deque<ObjectReader> objects_;  // not empty
   std::atomic<bool> has_read_ahead_ = false;
+  std::atomic<uint64_t> received_bytes_ = 0;
 };
 
 }  // namespace appendfs

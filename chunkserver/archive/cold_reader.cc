@@ -24,6 +24,13 @@ bool StartsStream(const v1::ReadRequest& read) {
   return read.length() >= kClientBlockBytes && read.offset() <= kClientBlockBytes;
 }
 
+absl::Status NotFetchedYetError(ChunkHandle handle, bool is_arriving) {
+  const absl::Status error = MakeError(
+      v1::NOT_READY, StrCat("chunk=", handle, " is cold, and the archive's bucket ",
+                            is_arriving ? "is still sending it" : "has not responded yet"));
+  return is_arriving ? WithDetail(v1::Error::FETCHING, error) : error;
+}
+
 // The callback of a request, which either the worker or the timer calls.
 struct FirstAnswer {
   void Give(absl::StatusOr<ColdReader::Reply> reply) {
@@ -64,6 +71,12 @@ void ColdChunkCache::Erase(ChunkHandle handle) {
   entries_.Erase(handle);
 }
 
+uint64_t ColdChunkCache::ReceivedBytes(ChunkHandle handle) {
+  absl::MutexLock lock(&mutex_);
+  const Entry* entry = entries_.Find(handle);
+  return entry ? entry->chunk->received_bytes() : 0;
+}
+
 void ColdChunkCache::Trim() {
   // One reader needs its chunk and two that are read ahead. Evicting those would fetch them again
   // and again.
@@ -90,11 +103,10 @@ void ColdReader::Serve(Request request, Answer answer) {
   first->answer = std::move(answer);
   dependencies_.timers.PostAfter(
       request.call.has_search() ? kColdSearchTimeout : kColdReadTimeout,
-      [pending = std::weak_ptr(first), handle = request.handle] {
+      [this, pending = std::weak_ptr(first), handle = request.handle,
+       before = cache_.ReceivedBytes(request.handle)] {
         if (const auto late = pending.lock())
-          late->Give(MakeError(v1::NOT_READY,
-                               StrCat("chunk=", handle,
-                                      " is cold, and the archive's bucket has not responded yet")));
+          late->Give(NotFetchedYetError(handle, cache_.ReceivedBytes(handle) > before));
       });
   pool_.PostWithThreads(kColdReadThreads, [this, first, request = std::move(request)] {
     if (first->is_given) return;  // the client has retried meanwhile
@@ -114,12 +126,20 @@ absl::StatusOr<ColdReader::Reply> ColdReader::Run(const Request& request) {
   if (reply.ok()) return reply;
   // The retry gets new URLs, and does not find damaged bytes in the cache.
   cache_.Erase(request.handle);
+  if (chunk.ok()) ReportFailedRead(request.handle);
   const std::string what = StrCat("chunk=", request.handle, " cannot be read from the archive");
   LOG_EVERY_T(WARNING, 5) << what << ": " << reply.status().message();
   // The bucket's reasons would mislead the client, and its address is not for guests.
   return MakeError(v1::INPUT_OUTPUT, request.guest_file
                                          ? what
                                          : StrCat(what, ": ", FromAbsl(reply.status().message())));
+}
+
+// The next failed read repeats a report that is lost.
+void ColdReader::ReportFailedRead(ChunkHandle handle) {
+  v1::ReportFailedReadRequest report;
+  report.set_handle(handle.value());
+  dependencies_.leader.ReportFailedRead(report).IgnoreError();
 }
 
 absl::StatusOr<ColdReader::Reply> ColdReader::RunCall(const v1::DataCall& call,

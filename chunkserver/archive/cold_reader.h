@@ -27,6 +27,8 @@ class ColdChunkCache {
   // Returns the chunk, and asks the leader for it if it is not cached. `self` is this server.
   absl::StatusOr<std::shared_ptr<ArchivedChunk>> Get(ChunkHandle handle, ServerId self);
   void Erase(ChunkHandle handle);
+  // Returns ArchivedChunk::received_bytes, or 0 if the chunk is not cached.
+  uint64_t ReceivedBytes(ChunkHandle handle);
 
   void SetCapacity(uint64_t bytes) { capacity_ = bytes; }
   // Evicts the least recently used chunks while the cache is above its capacity.
@@ -85,10 +87,12 @@ class ColdReader {
   using Answer = absl::AnyInvocable<void(absl::StatusOr<Reply>) &&>;
   // Calls `answer` before the client would give the server up. If the bucket is slower, the answer
   // is NOT_READY, and the fetch goes on, so that the client's retry finds the bytes in the cache.
+  // It has the detail FETCHING if bytes have arrived meanwhile.
   void Serve(Request request, Answer answer);
 
  private:
   absl::StatusOr<Reply> Run(const Request& request);
+  void ReportFailedRead(ChunkHandle handle);
   absl::StatusOr<Reply> RunCall(const v1::DataCall& call,
                                 const std::shared_ptr<ArchivedChunk>& chunk);
   void ReadAhead(const std::shared_ptr<ArchivedChunk>& chunk, uint64_t offset);

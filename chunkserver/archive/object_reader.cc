@@ -8,6 +8,7 @@
 #include "chunkserver/search/word_table.h"
 #include "chunkserver/store/compressed/frame_table.h"
 #include "chunkserver/store/compressed/zstd_frames.h"
+#include "common/clock.h"
 #include "common/os/aligned_memory.h"
 #include "common/util/crc32c.h"
 
@@ -16,8 +17,15 @@ namespace {
 
 // Fetching this much takes less time than the further requests that would find a part of it.
 constexpr uint64_t kMaxWholeFetchBytes = 256 << 10;
-constexpr uint64_t kReadAheadBytes = 32 << 20;
-constexpr uint64_t kMaxBytesPerRemoteFile = 3 * kReadAheadBytes;
+constexpr uint64_t kMinReadAheadBytes = 1 << 20, kMaxReadAheadBytes = 32 << 20;
+constexpr Duration kReadAheadTime = std::chrono::seconds(1);
+constexpr uint64_t kMaxBytesPerRemoteFile = 3 * kMaxReadAheadBytes;
+
+// Returns how much to read ahead after a request that has taken `time` for `bytes`.
+uint64_t NextReadAheadBytes(uint64_t bytes, Duration time) {
+  const uint64_t in_time = bytes * kReadAheadTime.count() / std::max<int64_t>(time.count(), 1);
+  return std::clamp(in_time, kMinReadAheadBytes, kMaxReadAheadBytes);
+}
 
 }  // namespace
 
@@ -44,9 +52,16 @@ absl::StatusOr<Buffer> RemoteFile::ReadRange(uint64_t offset, uint64_t length,
   }
   const bool is_small = size_ <= kMaxWholeFetchBytes;
   const uint64_t begin = is_small ? 0 : offset;
-  absl::StatusOr<std::string> fetched = fetch_(
-      begin,
-      is_small || read_ahead ? std::min(size_ - begin, std::max(length, kReadAheadBytes)) : length);
+  const uint64_t wanted =
+      is_small     ? size_
+      : read_ahead ? std::min(size_ - begin, std::max(length, memory_.read_ahead_bytes.load()))
+                   : length;
+  const SystemClock clock;
+  const Duration began = clock.Monotonic();
+  absl::StatusOr<std::string> fetched = fetch_(begin, wanted);
+  // The time of a smaller request is mostly latency.
+  if (fetched.ok() && read_ahead && wanted >= kMinReadAheadBytes)
+    memory_.read_ahead_bytes = NextReadAheadBytes(wanted, clock.Monotonic() - began);
 
   absl::MutexLock lock(&mutex_);
   is_idle_ = true;
@@ -54,10 +69,10 @@ absl::StatusOr<Buffer> RemoteFile::ReadRange(uint64_t offset, uint64_t length,
   APPENDFS_RETURN_IF_ERROR(last_fetch_);
   if (own_bytes_ + fetched->size() > kMaxBytesPerRemoteFile) {
     ranges_.clear();
-    cached_bytes_ -= std::exchange(own_bytes_, 0);
+    memory_.cached_bytes -= std::exchange(own_bytes_, 0);
   }
   own_bytes_ += fetched->capacity();
-  cached_bytes_ += fetched->capacity();
+  memory_.cached_bytes += fetched->capacity();
   ranges_.emplace_back(begin, Buffer::From(*std::move(fetched)));
   return ranges_.back().second.Slice(offset - begin, length);
 }
@@ -101,7 +116,7 @@ class ObjectReader::Frames final : public StoredFrames {
 
 ObjectReader::ObjectReader(v1::ArchiveObject object, RemoteFile::Fetch fetch, ObjectMemory& memory)
     : object_(std::move(object)),
-      file_(std::move(fetch), object_.stored_bytes(), memory.cached_bytes),
+      file_(std::move(fetch), object_.stored_bytes(), memory),
       frame_cache_(memory.frames),
       cache_id_(memory.frames.NewFile()) {}
 

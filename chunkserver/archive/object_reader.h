@@ -18,19 +18,27 @@
 
 namespace appendfs {
 
+// The state that ObjectReaders share. It must outlive them.
+struct ObjectMemory {
+  FrameCache frames;
+  std::atomic<uint64_t> cached_bytes = 0;  // of compressed ranges
+  // How much one request reads ahead. It follows the speed of the link, because no byte can be used
+  // before the request has ended.
+  std::atomic<uint64_t> read_ahead_bytes = 4 << 20;
+};
+
 // A read-only File whose bytes come from ranged requests, and are then cached. One request runs at
 // a time, so concurrent readers of a range fetch it once. Thread-safe.
 class RemoteFile final : public LocalFile {
  public:
   // Returns exactly the range.
   using Fetch = std::function<absl::StatusOr<std::string>(uint64_t offset, uint64_t length)>;
-  // Keeps `cached_bytes` current, which must outlive this object.
-  RemoteFile(Fetch fetch, uint64_t size, std::atomic<uint64_t>& cached_bytes)
-      : fetch_(std::move(fetch)), size_(size), cached_bytes_(cached_bytes) {}
-  ~RemoteFile() override { cached_bytes_ -= own_bytes_; }
+  RemoteFile(Fetch fetch, uint64_t size, ObjectMemory& memory)
+      : fetch_(std::move(fetch)), size_(size), memory_(memory) {}
+  ~RemoteFile() override { memory_.cached_bytes -= own_bytes_; }
 
   // Returns the range, clamped to the file. If it has to be fetched and `read_ahead` is set, the
-  // same request fetches up to 32 MiB.
+  // same request fetches ObjectMemory::read_ahead_bytes.
   absl::StatusOr<Buffer> ReadRange(uint64_t offset, uint64_t length, bool read_ahead = false) const;
 
   absl::StatusOr<size_t> Read(uint64_t offset, char* into, size_t length) const override;
@@ -46,19 +54,13 @@ class RemoteFile final : public LocalFile {
 
   const Fetch fetch_;
   const uint64_t size_;
-  std::atomic<uint64_t>& cached_bytes_;
+  ObjectMemory& memory_;
 
   mutable absl::Mutex mutex_;
   mutable bool is_idle_ ABSL_GUARDED_BY(mutex_) = true;
   mutable absl::Status last_fetch_ ABSL_GUARDED_BY(mutex_);
   mutable std::vector<std::pair<uint64_t, Buffer>> ranges_ ABSL_GUARDED_BY(mutex_);
   mutable uint64_t own_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
-};
-
-// The memory that ObjectReaders share. It must outlive them.
-struct ObjectMemory {
-  FrameCache frames;
-  std::atomic<uint64_t> cached_bytes = 0;  // of compressed ranges
 };
 
 // Reads one object (object_format.h), and fetches only the parts that it needs. Every byte that it
@@ -76,7 +78,7 @@ class ObjectReader {
   // Returns the frames for a search. They must not outlive this object.
   absl::StatusOr<std::unique_ptr<StoredFrames>> OpenFrames();
 
-  // Fetches the start of the object, which is usually all of it, with one request.
+  // Fetches the start of the object, on a fast link usually all of it, with one request.
   absl::Status Prefetch() const { return file_.ReadRange(0, 1, /*read_ahead=*/true).status(); }
   // Returns true once three adjacent frames, or all frames, have been read.
   bool is_sequential() const { return is_sequential_; }

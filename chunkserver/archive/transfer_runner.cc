@@ -161,8 +161,9 @@ absl::StatusOr<v1::TransferResponse> TransferRunner::Upload(
   request.set_content_md5(ContentMd5(encoded.bytes));
   APPENDFS_ASSIGN_OR_RETURN(const v1::SignUploadResponse target,
                             dependencies_.leader.SignUpload(request));
-  APPENDFS_RETURN_IF_ERROR(dependencies_.bucket.Put({target.url(), target.ca_pem()}, encoded.bytes,
-                                                    request.content_md5()));
+  APPENDFS_RETURN_IF_ERROR(dependencies_.bucket.Put(
+      {target.url(), target.ca_pem(), target.proxy()}, encoded.bytes, request.content_md5(),
+      {target.headers().begin(), target.headers().end()}));
   v1::ArchiveObject& object = *response.mutable_object() = upload.object();
   object.set_length(end - begin);
   object.set_crc32c(encoded.crc32c);

@@ -25,6 +25,9 @@ class GrpcAccessClient final : public ArchiveAccessClient {
       const v1::LocateChunkRequest& request) override {
     return Call(&Stub::LocateChunk, request);
   }
+  absl::Status ReportFailedRead(const v1::ReportFailedReadRequest& request) override {
+    return Call(&Stub::ReportFailedRead, request).status();
+  }
 
  private:
   using Stub = v1::ArchiveAccess::Stub;

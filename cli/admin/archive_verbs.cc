@@ -8,6 +8,7 @@
 #include <string>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "cli/support/context.h"
 #include "cli/support/format.h"
@@ -150,6 +151,17 @@ absl::StatusOr<ExitCode> CallAndPrintArchive(const MasterAdminClient& master, Ou
       output.out << DescribeArchiveUsage(status.usage()) << "; "
                  << Counted(status.usage().objects(), "object") << " of "
                  << BytesWithUnit(status.usage().object_bytes()) << "\n";
+    const v1::ArchiveTraffic& daily = status.daily_traffic();
+    if (status.has_daily_traffic())
+      output.out << "per day, from the last " << DurationToString(status.traffic_seconds() * 1000)
+                 << ": " << daily.write_requests() << " PUT and LIST requests, "
+                 << daily.read_requests() << " GET requests, " << BytesWithUnit(daily.sent_bytes())
+                 << " sent, " << BytesWithUnit(daily.received_bytes()) << " received\n"
+                 << (status.compared_ns() == 0
+                         ? "this leader has not compared the bucket with the metadata yet"
+                         : StrCat("compared with the metadata at ",
+                                  LocalTime(status.compared_ns())))
+                 << "\n";
     if (!status.problem().empty()) output.out << EscapeControls(status.problem()) << "\n";
     if (!archive.catalogues().empty()) output.out << table.Render();
   }
@@ -170,13 +182,18 @@ absl::StatusOr<ExitCode> CheckArchive(const MasterAdminClient& master, Output& o
   }
   if (output.json)
     output.out << ToPrettyText(
-                      {{"location", check.location()}, {"tls", check.uses_tls()}, {"tests", tests}})
+                      {{"location", check.location()},
+                       {"tls", check.uses_tls()},
+                       {"tests", tests},
+                       {"warnings", std::vector(check.warnings().begin(), check.warnings().end())}})
                << "\n";
   else if (error.empty())
     output.out << check.location() << " can be the archive\n"
                << (check.uses_tls()
                        ? ""
                        : "warning: with http://, all names and data travel unencrypted\n");
+  for (const std::string& warning : check.warnings())
+    if (!output.json) output.out << "warning: " << warning << "\n";
   if (!error.empty()) return MakeError(v1::INPUT_OUTPUT, error);
   return ExitCode::kDone;
 }
@@ -186,8 +203,21 @@ absl::StatusOr<ExitCode> TakeOverArchive(const MasterAdminClient& master, Output
       master.WithTimeoutOfAtLeast(kArchiveTimeout), output);
 }
 
-// Polls until the round that the leader has started is complete. Gives up if rounds fail and
-// nothing is uploaded for `limit`.
+absl::StatusOr<ExitCode> SyncArchive(const MasterAdminClient& master, const Context& context,
+                                     Output& output) {
+  APPENDFS_ASSIGN_OR_RETURN(
+      const v1::ArchiveStatus status,
+      AwaitSync(master, master.options().timeout, !output.json && Progress::IsTerminal()));
+  if (status.rules() == 0)
+    context.Warn("no directory has an archive rule, so only the metadata is in the bucket");
+  output.out << (output.json ? ToPrettyText({{"archive", ArchiveStatusToJson(status)}})
+                             : DescribeArchive(status))
+             << "\n";
+  return ExitCode::kDone;
+}
+
+}  // namespace
+
 absl::StatusOr<v1::ArchiveStatus> AwaitSync(const MasterAdminClient& master, Duration limit,
                                             bool shows_progress) {
   constexpr Duration kSyncPoll = std::chrono::milliseconds(100);
@@ -205,9 +235,10 @@ absl::StatusOr<v1::ArchiveStatus> AwaitSync(const MasterAdminClient& master, Dur
     const v1::ArchiveStatus& status = response->status();
     if (response->done()) return status;
     *request.mutable_ticket() = response->ticket();
-    const bool is_failing =
-        response->attempted() && (status.state() != "ok" || status.lost_chunks() > 0);
-    if (is_failing && (is_overdue || status.state() != "failing"))
+    const bool is_failing = response->attempted() && status.state() != "ok";
+    const bool may_recover =
+        status.lost_chunks() == 0 && (status.state() == "failing" || status.state() == "damaged");
+    if (is_failing && (is_overdue || !may_recover))
       return MakeError(v1::INPUT_OUTPUT, status.problem());
     const uint64_t pending = status.usage().pending_bytes();
     if (!is_failing) advanced = clock.Monotonic();
@@ -221,21 +252,6 @@ absl::StatusOr<v1::ArchiveStatus> AwaitSync(const MasterAdminClient& master, Dur
     min_pending = pending;
   }
 }
-
-absl::StatusOr<ExitCode> SyncArchive(const MasterAdminClient& master, const Context& context,
-                                     Output& output) {
-  APPENDFS_ASSIGN_OR_RETURN(
-      const v1::ArchiveStatus status,
-      AwaitSync(master, master.options().timeout, !output.json && Progress::IsTerminal()));
-  if (status.rules() == 0)
-    context.Warn("no directory has an archive rule, so only the metadata is in the bucket");
-  output.out << (output.json ? ToPrettyText({{"archive", ArchiveStatusToJson(status)}})
-                             : DescribeArchive(status))
-             << "\n";
-  return ExitCode::kDone;
-}
-
-}  // namespace
 
 Json ArchiveStatusToJson(const v1::ArchiveStatus& status) {
   const v1::ArchiveUsage& usage = status.usage();
@@ -256,16 +272,27 @@ Json ArchiveStatusToJson(const v1::ArchiveStatus& status) {
       {"recalling_bytes", usage.recalling_bytes()},
       {"objects", usage.objects()},
       {"object_bytes", usage.object_bytes()},
-      {"lost_chunks", status.lost_chunks()}};
+      {"lost_chunks", status.lost_chunks()},
+      {"accepted_chunks", usage.accepted_chunks()},
+      {"damaged_catalogues", status.damaged_catalogues()},
+      {"compared_at", status.compared_ns() ? Json(IsoTime(status.compared_ns())) : Json()},
+      {"per_day",
+       {{"write_requests", status.daily_traffic().write_requests()},
+        {"read_requests", status.daily_traffic().read_requests()},
+        {"sent_bytes", status.daily_traffic().sent_bytes()},
+        {"received_bytes", status.daily_traffic().received_bytes()},
+        {"measured_seconds", status.traffic_seconds()}}}};
 }
 
 std::string DescribeArchive(const v1::ArchiveStatus& status) {
   const std::string state = StrCat(status.state(), status.behind() ? ", behind" : "");
   if (status.restorable_ns() == 0)
-    return StrCat(state, "; this leader has not written a catalogue");
+    return StrCat(state, status.catalogues() == 0 ? "; this leader has not written a catalogue"
+                                                  : "; the newest catalogue is missing or damaged");
   if (status.data_ns() != 0)
     return StrCat(state, "; restorable up to ", LocalTime(status.data_ns()), " from ",
-                  status.location());
+                  status.location(),
+                  status.usage().accepted_chunks() > 0 ? ", except for accepted losses" : "");
   return StrCat(
       state,
       status.rules() == 0 ? "; metadata (no file data)" : "; file data is incomplete; metadata",
@@ -298,6 +325,7 @@ void AddArchiveVerbs(CLI::App& app, Context& context) {
       [&context] { return RunAdminCommand(context, CallAndPrintArchive<v1::GetArchiveRequest>); });
   AddVerb(*archive, context, "check", "Test the leader's access to the bucket, and its behaviour",
           [&context] { return RunMutatingCommand(context, CheckArchive); });
+  AddArchiveVerifyVerbs(*archive, context);
   AddVerb(*archive, context, "take-over",
           "Make this cluster the only writer, if a restored or cloned copy uses the same bucket",
           [&context] { return RunMutatingCommand(context, TakeOverArchive); })

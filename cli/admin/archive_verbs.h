@@ -4,6 +4,7 @@
 
 #include "cli/support/context.h"
 #include "cli/support/json.h"
+#include "cli/support/master_admin_client.h"
 #include "proto/admin.pb.h"
 
 namespace appendfs::cli {
@@ -15,5 +16,13 @@ Json ArchiveStatusToJson(const v1::ArchiveStatus& status);
 // Returns one line with the time up to which the metadata can be restored.
 std::string DescribeArchive(const v1::ArchiveStatus& status);
 std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage);
+
+// Adds `verify` and `accept-loss` to `appendfs archive`.
+void AddArchiveVerifyVerbs(CLI::App& archive, Context& context);
+
+// Starts a round, and polls until one is complete. Gives up if rounds fail and nothing is uploaded
+// for `limit`.
+absl::StatusOr<v1::ArchiveStatus> AwaitSync(const MasterAdminClient& master, Duration limit,
+                                            bool shows_progress);
 
 }  // namespace appendfs::cli

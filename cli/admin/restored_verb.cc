@@ -1,8 +1,10 @@
 // `appendfs admin restored`: lists and recovers data that is newer than the restored backup.
 #include <CLI/CLI.hpp>
 #include <cerrno>
+#include <chrono>
 #include <memory>
 #include <optional>
+#include <ostream>
 #include <vector>
 
 #include "cli/admin/rescue.h"
@@ -12,10 +14,36 @@
 #include "cli/support/local_io.h"
 #include "cli/support/progress.h"
 #include "cli/support/run_command.h"
+#include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/units.h"
 
 namespace appendfs::cli {
+namespace {
+
+// The leader lists the archive's bucket.
+constexpr std::chrono::minutes kListUnknownTimeout{10};
+
+bool MayHaveOrphanedObjects(const v1::ListUnknownResponse& unknown) {
+  return unknown.objects().count() > 0 || !unknown.objects().error().empty();
+}
+
+void PrintOrphanedObjects(const v1::ListUnknownResponse& unknown, std::ostream& out) {
+  const v1::OrphanedObjects& objects = unknown.objects();
+  if (!MayHaveOrphanedObjects(unknown)) return;
+  if (objects.error().empty())
+    out << "the archive has " << Counted(objects.count(), "orphaned object") << " ("
+        << BytesWithUnit(objects.bytes()) << ") of " << Counted(objects.files(), "file");
+  else
+    out << "the archive may have orphaned objects (" << EscapeControls(objects.error()) << ")";
+  out << ". They may be the only copy of cold data, which --save-to does not save and "
+         "--forget-unknown deletes. To save a directory, run this on a master:\n"
+      << "  appendfs-master --archive FILE --at " << IsoTime(unknown.restore().restored_ns())
+      << " --extract DIRECTORY --to TARGET\n";
+}
+
+}  // namespace
 
 void PrintUnknown(const v1::ListUnknownResponse& unknown, Output& output) {
   const v1::RestoreRecord& restore = unknown.restore();
@@ -28,6 +56,11 @@ void PrintUnknown(const v1::ListUnknownResponse& unknown, Output& output) {
               {"silent", Json::array()},
               {"chunk_count", unknown.chunk_count()},
               {"chunks", Json::array()}};
+    if (unknown.has_objects())
+      json["objects"] = {{"count", unknown.objects().count()},
+                         {"bytes", unknown.objects().bytes()},
+                         {"files", unknown.objects().files()},
+                         {"error", unknown.objects().error()}};
     for (const v1::ServerAddress& server : unknown.silent())
       json["silent"].push_back({{"server_id", server.server_id()}, {"address", server.address()}});
     for (const v1::UnknownChunk& chunk : unknown.chunks()) {
@@ -70,6 +103,7 @@ void PrintUnknown(const v1::ListUnknownResponse& unknown, Output& output) {
   if (unknown.chunks_size() > 0) output.out << table.Render();
   output.out << Counted(unknown.chunk_count(), "chunk is", "chunks are")
              << " orphaned (in no file) and protected from deletion\n";
+  PrintOrphanedObjects(unknown, output.out);
 }
 
 namespace {
@@ -78,11 +112,12 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
                                        const MasterAdminClient& master, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::ListUnknownResponse unknown,
                             ListAllUnknown([&master](const v1::ListUnknownRequest& request) {
-                              return master.Call(request);
+                              return master.WithTimeoutOfAtLeast(kListUnknownTimeout).Call(request);
                             }));
   if (unknown.chunks().empty()) {
     PrintUnknown(unknown, output);
-    return unknown.silent().empty() ? ExitCode::kDone : ExitCode::kUnhealthy;
+    return unknown.silent().empty() && !MayHaveOrphanedObjects(unknown) ? ExitCode::kDone
+                                                                        : ExitCode::kUnhealthy;
   }
   APPENDFS_RETURN_IF_ERROR(MakeNewDirectory(directory));
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, context.Connect());
@@ -99,7 +134,8 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
   for (LostFile& file : GroupByFile(lost)) add(rescue.Save(std::move(file)));
   for (const v1::UnknownChunk& chunk : lost) add(rescue.SaveIfLeftOut(chunk));
   PrintSaved(directory, files, output);
-  bool all = unknown.silent().empty() && lost.size() == unknown.chunk_count();
+  bool all = unknown.silent().empty() && lost.size() == unknown.chunk_count() &&
+             !MayHaveOrphanedObjects(unknown);
   for (const SavedFile& file : files) all = all && file.failure.ok() && file.gaps.empty();
   if (!output.json) {
     for (const v1::ServerAddress& server : unknown.silent())
@@ -108,6 +144,9 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
     if (lost.size() < unknown.chunk_count())
       output.out << "this master lists only the first " << lost.size() << " of "
                  << unknown.chunk_count() << " chunks: upgrade it to list all\n";
+    PrintOrphanedObjects(unknown, output.out);
+  } else if (MayHaveOrphanedObjects(unknown)) {
+    context.Warn("the archive may have more: see 'appendfs admin restored'");
   }
   return all ? ExitCode::kDone : ExitCode::kUnhealthy;
 }
@@ -132,8 +171,9 @@ void AddRestoredVerb(CLI::App& admin, Context& context) {
         return RunAdminCommand(
             context,
             [](const MasterAdminClient& master, Output& output) -> absl::StatusOr<ExitCode> {
-              APPENDFS_ASSIGN_OR_RETURN(v1::ListUnknownResponse unknown,
-                                        master.Call(v1::ListUnknownRequest()));
+              APPENDFS_ASSIGN_OR_RETURN(
+                  v1::ListUnknownResponse unknown,
+                  master.WithTimeoutOfAtLeast(kListUnknownTimeout).Call(v1::ListUnknownRequest()));
               PrintUnknown(unknown, output);
               const bool open = unknown.restore().kept_below() != 0;
               return open ? ExitCode::kUnhealthy : ExitCode::kDone;

@@ -1,7 +1,9 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
+#include <set>
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/numbers.h"
@@ -102,6 +104,23 @@ absl::StatusOr<std::string> FindRemovedPath(const MasterAdminClient& master, uin
   return path;
 }
 
+// A directory is recreated as the first restored file has last seen it. The other files keep their
+// order.
+std::vector<v1::TrashedFile> LastRemovedOfEachDirectoryFirst(std::vector<v1::TrashedFile> files) {
+  const auto directory_of = [](const v1::TrashedFile& file) {
+    return file.path().substr(0, file.path().rfind('/'));
+  };
+  std::map<std::string, uint64_t> last_removed;
+  for (const v1::TrashedFile& file : files) {
+    uint64_t& last = last_removed[directory_of(file)];
+    last = std::max(last, file.deleted_ns());
+  }
+  std::ranges::stable_sort(files, std::greater(), [&](const v1::TrashedFile& file) {
+    return last_removed[directory_of(file)] == file.deleted_ns() ? file.deleted_ns() : 0;
+  });
+  return files;
+}
+
 struct RestoreOptions {
   std::string what, to;
 };
@@ -141,7 +160,8 @@ absl::StatusOr<ExitCode> Restore(const MasterAdminClient& master, const RestoreO
   }
   Json restored = Json::array();
   ExitCode first = ExitCode::kDone;
-  for (const v1::TrashedFile& file : files) {
+  std::set<std::string> notes;
+  for (const v1::TrashedFile& file : LastRemovedOfEachDirectoryFirst(std::move(files))) {
     const std::string target =
         tree && !to.empty() ? Join(to, file.path().substr(path == "/" ? 1 : path.size() + 1)) : to;
     v1::RestoreTrashRequest request;
@@ -161,8 +181,12 @@ absl::StatusOr<ExitCode> Restore(const MasterAdminClient& master, const RestoreO
     AddBytes(json, "path", answer->path());
     restored.push_back(std::move(json));
     if (!output.json) output.out << "restored " << PrintableName(answer->path()) << "\n";
+    for (const std::string& note : answer->notes())
+      if (notes.insert(note).second) context.Warn(note);
   }
-  if (output.json) output.out << ToPrettyText({{"restored", restored}}) << "\n";
+  std::sort(restored.begin(), restored.end(),
+            [](const Json& a, const Json& b) { return a["path"] < b["path"]; });
+  if (output.json) output.out << ToPrettyText({{"restored", restored}, {"notes", notes}}) << "\n";
   return first;
 }
 

@@ -79,6 +79,8 @@
   X(Archive, ForgetArchive, ForgetArchiveRequest, GetArchiveResponse)                    \
   X(Archive, SetArchiveRule, SetArchiveRuleRequest, SetArchiveRuleResponse)              \
   X(Archive, ListArchiveRules, ListArchiveRulesRequest, ListArchiveRulesResponse)        \
+  X(Archive, VerifyArchive, VerifyArchiveRequest, VerifyArchiveResponse) \
+  X(Archive, AcceptArchiveLoss, AcceptArchiveLossRequest, AcceptArchiveLossResponse) \
   X(Archive, SyncArchive, SyncArchiveRequest, SyncArchiveResponse)                       \
   X(Sessions, ListSessions, ListSessionsRequest, ListSessionsResponse)                   \
   X(Sessions, EndSpool, EndSpoolRequest, EndSpoolResponse)

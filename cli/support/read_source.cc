@@ -29,7 +29,7 @@ absl::StatusOr<ReadSource> OpenReadSource(Client& client, std::string_view path)
     if (found.status.type == v1::DIRECTORY)
       return MakeError(v1::IS_DIRECTORY, StrCat(PrintableName(path), ": is a directory"));
     APPENDFS_RETURN_IF_ERROR(MayOpen(found.status, Access::kRead, path));
-    absl::StatusOr<std::shared_ptr<File>> file = client.OpenInode(found.status.inode);
+    absl::StatusOr<std::shared_ptr<File>> file = client.OpenToRead(found.status.inode);
     if (HasReason(file.status(), v1::NO_ENTRY) && attempt < kMaxLookupAttempts) continue;
     if (!file.ok()) return WithPath(path, file.status());
     APPENDFS_ASSIGN_OR_RETURN(ReadSource source,

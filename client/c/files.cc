@@ -51,6 +51,9 @@ absl::StatusOr<appendfs_file*> Open(appendfs_client* client, const char* path, i
   const OpenOptions options{
       .create = (flags & O_CREAT) != 0, .exclusive = (flags & O_EXCL) != 0, .mode = mode & 07777};
   APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file, client->client->Open(path, options));
+  if (access == O_RDONLY) {
+    APPENDFS_ASSIGN_OR_RETURN(file, client->client->OpenToRead(file->inode()));
+  }
   if (access != O_RDONLY)
     if (const absl::Status refused = file->CheckAppendable(); !refused.ok())
       return WithPath(path, refused);

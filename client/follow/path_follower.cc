@@ -107,7 +107,7 @@ absl::Status PathFollower::Open(InodeId inode) {
     sources_.splice(sources_.end(), sources_, open);
     return absl::OkStatus();
   }
-  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file, client_.OpenInode(inode));
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file, client_.OpenToRead(inode));
   if (options_.check_access) APPENDFS_RETURN_IF_ERROR(options_.check_access(*file));
   Source& source = sources_.emplace_back();
   source.file = std::move(file);

@@ -217,7 +217,7 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
     master_->Reconnect();
     session_->KeepAliveSoon();
   });
-  DropIdleBlocksLater(*background_);
+  CheckIdleFilesLater(*background_);
   if (options_.cache_grows) FitCacheLater(*background_);
 }
 
@@ -357,6 +357,14 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
       for (InodeId inode : inodes) journal_->records.Erase({RecordKind::kOpenFile, inode.value()});
     return released;
   };
+  hooks.report_access = [this](const std::vector<InodeId>& read_only,
+                               const std::vector<InodeId>& appendable) {
+    v1::ReleaseRequest request;
+    request.set_client_id(session_->id().value());
+    for (const InodeId inode : read_only) request.add_read_only(inode.value());
+    for (const InodeId inode : appendable) request.add_appendable(inode.value());
+    return master_->Call(request, clock_.Monotonic() + std::chrono::seconds(1)).status();
+  };
   hooks.make_state = [this](InodeId inode, const v1::FilePlan* plan) {
     std::shared_ptr<FileState> state = MakeState(inode, plan);
     if (journal_ != nullptr)
@@ -405,14 +413,15 @@ std::shared_ptr<FileState> ClientComponents::MakeState(InodeId inode, const v1::
   return state;
 }
 
-// Schedules the periodic eviction of idle blocks. Takes the executor as an argument, because the
-// last run may overlap the reset of `background_`.
-void ClientComponents::DropIdleBlocksLater(Executor& on) {
+// Schedules the periodic eviction of idle blocks, and the report of files without writers. Takes
+// the executor as an argument, because the last run may overlap the reset of `background_`.
+void ClientComponents::CheckIdleFilesLater(Executor& on) {
   on.PostAfter(kIdleBlocks, [this, &on] {
     Duration since = clock_.Monotonic() - kIdleBlocks;
     for (const auto& state : files_->States()) state->reader->DropIdleBlocks(since);
     cache_.DropIdle(clock_.Monotonic() - kIdleCache);
-    DropIdleBlocksLater(on);
+    files_->ReportReaders();
+    CheckIdleFilesLater(on);
   });
 }
 
@@ -426,6 +435,7 @@ void ClientComponents::FitCacheLater(Executor& on) {
 
 void ClientComponents::OnNewSession(ClientId client) {
   locks_->OnNewSession(client);
+  files_->OnReclaimed();
   if (has_spool()) {  // the appenders use the spool's session
     if (spool_->session().id() == SpoolSession::kNoSessionYet) spool_->OnExpired();
     return;
@@ -491,17 +501,16 @@ void ClientComponents::ReleaseUnknown(const absl::Status& status, InodeId parent
 }
 
 absl::StatusOr<std::shared_ptr<File>> ClientComponents::OpenToRead(InodeId inode) {
-  if (files_->Find(inode) != nullptr) return files_->Open(inode, /*already_registered=*/false);
+  if (files_->Find(inode) != nullptr) return files_->OpenToRead(inode);
   const std::optional<StatusResolver::SingleChunk> whole = statuses_->SingleChunkNow(inode);
-  if (!whole || whole->size == 0 || whole->size > kSmallFile)
-    return files_->Open(inode, /*already_registered=*/false);
+  if (!whole || whole->size == 0 || whole->size > kSmallFile) return files_->OpenToRead(inode);
   const PrefetchedHead head = MakeReader(inode);
   head.reader->Begin(whole->chunk, whole->size);
   {
     absl::MutexLock lock(&opening_mutex_);
     opening_[inode] = head;
   }
-  absl::StatusOr<std::shared_ptr<File>> file = files_->Open(inode, /*already_registered=*/false);
+  absl::StatusOr<std::shared_ptr<File>> file = files_->OpenToRead(inode);
   absl::MutexLock lock(&opening_mutex_);
   opening_.erase(inode);
   return file;

@@ -110,7 +110,10 @@ class ClientComponents final : Session::Listener, PlanSource {
  private:
   // Implementation of Session::Listener.
   std::vector<InodeId> OpenInodes() override { return files_->Registered(); }
-  absl::Status OnMasterRestarted(ClientId client) override { return locks_->Reclaim(client); }
+  absl::Status OnMasterRestarted(ClientId client) override {
+    files_->OnReclaimed();
+    return locks_->Reclaim(client);
+  }
   void OnNewSession(ClientId client) override;
   // Implementation of PlanSource.
   std::optional<uint64_t> SizeNow(InodeId inode, const v1::Chunk* last) override {
@@ -138,7 +141,7 @@ class ClientComponents final : Session::Listener, PlanSource {
   PrefetchedHead MakeReader(InodeId inode);
   std::shared_ptr<FileState> MakeState(InodeId inode, const v1::FilePlan* plan);
   OpenFiles::Hooks MakeHooks();
-  void DropIdleBlocksLater(Executor& on);
+  void CheckIdleFilesLater(Executor& on);
   void FitCacheLater(Executor& on);
 
   const ClientOptions options_;

@@ -20,6 +20,22 @@ constexpr int kMaxDeferrals = 5;
 
 absl::StatusOr<std::shared_ptr<File>> OpenFiles::Open(InodeId inode, bool already_registered,
                                                       uint32_t last_chunks) {
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file,
+                            OpenShared(inode, already_registered, last_chunks));
+  absl::MutexLock lock(&mutex_);
+  const auto found = slots_.find(inode);
+  if (found == slots_.end()) return file;  // the client has stopped
+  Slot& slot = found->second;
+  slot.had_writer = true;
+  if (std::shared_ptr<File> writers = slot.writers.lock()) return writers;
+  if (slot.reported != Slot::Reported::kAppendable) executor_.Post([this] { ReportAccess({}); });
+  std::shared_ptr<File> writers(std::make_shared<std::shared_ptr<File>>(file), file.get());
+  slot.writers = writers;
+  return writers;
+}
+
+absl::StatusOr<std::shared_ptr<File>> OpenFiles::OpenShared(InodeId inode, bool already_registered,
+                                                            uint32_t last_chunks) {
   {
     absl::MutexLock lock(&mutex_);
     auto settled = [this, inode]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
@@ -167,6 +183,8 @@ void OpenFiles::Reserve(InodeId inode, const v1::FilePlan* plan) {
   gone_.erase(inode);
   Slot& slot = slots_[inode];
   slot.reservation = ++reservations_;
+  slot.had_writer = true;
+  if (slot.reported == Slot::Reported::kReadOnly) slot.reported = Slot::Reported::kUnknown;
   if (slot.state == nullptr && plan != nullptr) slot.state = hooks_.make_state(inode, plan);
   executor_.PostAfter(kOpensWithin, [this, inode, reservation = slot.reservation] {
     EndReservation(inode, reservation);
@@ -180,6 +198,52 @@ void OpenFiles::EndReservation(InodeId inode, uint64_t reservation) {
   found->second.reservation = 0;
   gone_.insert(inode);
   ReleaseSoon(kReleaseAfter);
+}
+
+void OpenFiles::ReportReaders() {
+  std::vector<std::shared_ptr<FileState>> states;
+  {
+    absl::MutexLock lock(&mutex_);
+    for (auto& [inode, slot] : slots_)
+      if (!std::exchange(slot.had_writer, !slot.writers.expired()) && !slot.file.expired() &&
+          slot.reported != Slot::Reported::kReadOnly)
+        states.push_back(slot.state);
+  }
+  std::vector<InodeId> read_only;
+  for (const std::shared_ptr<FileState>& state : states)
+    if (state->appender->queued_bytes() == 0 && state->appender->spooled_bytes() == 0)
+      read_only.push_back(state->inode);
+  ReportAccess(read_only);
+}
+
+void OpenFiles::ReportAccess(const std::vector<InodeId>& candidates) {
+  std::vector<InodeId> read_only, appendable;
+  {
+    absl::MutexLock lock(&mutex_);
+    for (auto& [inode, slot] : slots_)
+      if (slot.had_writer && slot.reported != Slot::Reported::kAppendable)
+        appendable.push_back(inode);
+    for (const InodeId inode : candidates)
+      if (const auto found = slots_.find(inode);
+          found != slots_.end() && !found->second.had_writer) {
+        found->second.reported = Slot::Reported::kReadOnly;
+        read_only.push_back(inode);
+      }
+  }
+  if (read_only.empty() && appendable.empty()) return;
+  const bool is_reported = hooks_.report_access(read_only, appendable).ok();
+  absl::MutexLock lock(&mutex_);
+  for (const InodeId inode : is_reported ? appendable : read_only)
+    if (const auto found = slots_.find(inode); found != slots_.end())
+      found->second.reported = is_reported ? Slot::Reported::kAppendable : Slot::Reported::kUnknown;
+}
+
+void OpenFiles::OnReclaimed() {
+  absl::MutexLock lock(&mutex_);
+  for (auto& [inode, slot] : slots_) {
+    slot.had_writer = true;  // delays the report until after the registration
+    if (slot.reported == Slot::Reported::kReadOnly) slot.reported = Slot::Reported::kUnknown;
+  }
 }
 
 std::vector<InodeId> OpenFiles::Registered() const {

@@ -40,12 +40,18 @@ struct FileState {
 //
 // A lookup or create request may also register the file, so that the following Open needs no
 // request.
+//
+// The master takes a registered file as open for appending, which protects it from a size limit.
+// Files that have had only readers for a while are reported as read-only.
 class OpenFiles {
  public:
   // Callbacks that reach the master and create the per-file objects.
   struct Hooks {
     std::function<absl::StatusOr<v1::FilePlan>(InodeId, uint32_t last_chunks)> open;
     std::function<absl::Status(const std::vector<InodeId>&)> release;
+    std::function<absl::Status(const std::vector<InodeId>& read_only,
+                               const std::vector<InodeId>& appendable)>
+        report_access;
     // `plan` is the master's chunk list from the open, or null.
     std::function<std::shared_ptr<FileState>(InodeId, const v1::FilePlan* plan)> make_state;
     // Calls back when the file's queue is empty.
@@ -61,6 +67,10 @@ class OpenFiles {
   static constexpr uint32_t kChunksToRead = 64;
   absl::StatusOr<std::shared_ptr<File>> Open(InodeId inode, bool already_registered,
                                              uint32_t last_chunks = kChunksToRead);
+  // Like Open, for a user that does not append.
+  absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode) {
+    return OpenShared(inode, /*already_registered=*/false, kChunksToRead);
+  }
   // Opens a file that an earlier process has registered under the same session.
   std::shared_ptr<File> Adopt(std::shared_ptr<FileState> state);
 
@@ -79,6 +89,12 @@ class OpenFiles {
   // Releases an inode that a request with a lost response may have registered, unless it is in use.
   void EndUnknown(InodeId inode);
 
+  // Reports the files that have had no writer since the previous call. Call it every few seconds,
+  // on the executor.
+  void ReportReaders();
+  // Called when the files have been registered again, and so count as open for appending.
+  void OnReclaimed();
+
   // Returns the inodes to register again at a new master. Omits those that are being released,
   // because the release may arrive first and would not be repeated.
   std::vector<InodeId> Registered() const;
@@ -90,6 +106,11 @@ class OpenFiles {
  private:
   struct Slot {
     std::weak_ptr<File> file;
+    // The same File, with a count of only those users that may append.
+    std::weak_ptr<File> writers;
+    bool had_writer = true;  // since the last ReportReaders
+    // What the master knows. It is unknown after a report that has failed.
+    enum class Reported { kAppendable, kUnknown, kReadOnly } reported = Reported::kAppendable;
     std::shared_ptr<FileState> state;
     int unfinished = 0;         // File objects that are in use or still have queued records
     uint64_t reservation = 0;   // nonzero while the inode is pre-registered and awaits Open
@@ -98,6 +119,10 @@ class OpenFiles {
     bool reregistered = false;  // another request registered the inode while it was `busy`
   };
 
+  absl::StatusOr<std::shared_ptr<File>> OpenShared(InodeId inode, bool already_registered,
+                                                   uint32_t last_chunks);
+  // Reports those of `candidates` that still have no writer, and the files that have one again.
+  void ReportAccess(const std::vector<InodeId>& candidates);
   std::shared_ptr<File> MakeFile(Slot& slot) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Reserve(InodeId inode, const v1::FilePlan* plan) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void EndReservation(InodeId inode, uint64_t reservation);

@@ -22,6 +22,9 @@ constexpr Duration kPrimaryTimeout = std::chrono::seconds(1);
 // much earlier.
 constexpr Duration kPrefetchTimeout = std::chrono::seconds(30);
 constexpr Duration kDeferredErrorTtl = std::chrono::seconds(1);
+// The progress of a cold read extends its deadline by at most this, because a transfer that always
+// breaks off shows progress too.
+constexpr Duration kMaxColdFetchTime = std::chrono::minutes(10);
 // Chunks per page. A read probably continues in the next chunks, while a search by time jumps.
 constexpr uint32_t kReadPageChunks = 128, kLocatePageChunks = 16;
 
@@ -277,6 +280,7 @@ std::optional<Buffer> Reader::ReadAtTail(uint64_t offset, uint64_t length, Durat
 // Reads a range below the known size. Each part comes from a read-ahead block, from the cache or
 // from the replicas.
 absl::StatusOr<Buffer> Reader::ReadKnown(uint64_t offset, uint64_t length, Duration deadline) {
+  const Duration timeout = deadline - shared_.clock.Monotonic();
   // The read-ahead and the cache need the chunks too. ReadDirect retries and reports a failure.
   LoadMissingPage(offset, length, kReadPageChunks, deadline).IgnoreError();
   std::vector<std::shared_ptr<ReadaheadBlock>> fetch;
@@ -291,7 +295,7 @@ absl::StatusOr<Buffer> Reader::ReadKnown(uint64_t offset, uint64_t length, Durat
 
   std::vector<Buffer> read;
   for (auto part = parts.begin(); part != parts.end();) {
-    std::optional<Buffer> bytes = FetchedAhead(*part, deadline);
+    std::optional<Buffer> bytes = FetchedAhead(*part, timeout, deadline);
     if (!bytes) bytes = Cached(part->start, part->end - part->start);
     if (bytes) {
       read.push_back(*std::move(bytes));
@@ -302,7 +306,7 @@ absl::StatusOr<Buffer> Reader::ReadKnown(uint64_t offset, uint64_t length, Durat
     const auto next = std::find_if(part + 1, parts.end(),
                                    [](const auto& later) { return later.block != nullptr; });
     const uint64_t wanted = std::prev(next)->end - part->start;
-    absl::StatusOr<Buffer> direct = ReadDirect(part->start, wanted, deadline);
+    absl::StatusOr<Buffer> direct = ReadDirect(part->start, wanted, timeout, deadline);
     if (!direct.ok()) {
       if (read.empty()) return direct;
       DeferError(part->start, direct.status());
@@ -319,7 +323,8 @@ absl::StatusOr<Buffer> Reader::ReadKnown(uint64_t offset, uint64_t length, Durat
   return Buffer::From(std::move(all));
 }
 
-std::optional<Buffer> Reader::FetchedAhead(const Readahead::Part& part, Duration deadline) {
+std::optional<Buffer> Reader::FetchedAhead(const Readahead::Part& part, Duration timeout,
+                                           Duration& deadline) {
   if (part.block == nullptr) return std::nullopt;
   ReadaheadBlock& block = *part.block;
   absl::MutexLock lock(&mutex_);
@@ -327,6 +332,8 @@ std::optional<Buffer> Reader::FetchedAhead(const Readahead::Part& part, Duration
                          deadline - shared_.clock.Monotonic(), shared_from_this());
   if (block.ready && block.data.ok())
     return block.data->Slice(part.start - block.start, part.end - part.start);
+  if (block.ready && DetailOf(block.data.status()) == v1::Error::FETCHING)
+    deadline = std::max(deadline, shared_.clock.Monotonic() + timeout);
   readahead_.Drop(block);
   return std::nullopt;
 }
@@ -361,12 +368,14 @@ Reader::Fetched Reader::Fetch(uint64_t offset, uint64_t length, Duration deadlin
   return {handle, waiter->Take()};
 }
 
-absl::StatusOr<Buffer> Reader::ReadDirect(uint64_t offset, uint64_t length, Duration deadline) {
+absl::StatusOr<Buffer> Reader::ReadDirect(uint64_t offset, uint64_t length, Duration timeout,
+                                          Duration& deadline) {
   APPENDFS_RETURN_IF_ERROR(TakeDeferredError(offset));
   Backoff backoff = Backoff::ForReplicas();
   std::string begin;      // bytes received by partial fetches
   absl::Status error;     // the last non-transient error, or else the first one
   bool is_short = false;  // the last fetch found fewer bytes than the known size
+  const Duration latest = deadline + kMaxColdFetchTime;
   while (true) {
     Fetched fetched = Fetch(offset, length, deadline);
     if (fetched.bytes.ok()) {
@@ -380,6 +389,8 @@ absl::StatusOr<Buffer> Reader::ReadDirect(uint64_t offset, uint64_t length, Dura
     const absl::Status& failed = fetched.bytes.status();
     APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
     if (error.ok() || !IsTransient(failed)) error = failed;
+    if (DetailOf(failed) == v1::Error::FETCHING)
+      deadline = std::clamp(shared_.clock.Monotonic() + timeout, deadline, latest);
     if (shared_.clock.Monotonic() >= deadline) {
       error =
           MakeError(ReasonOf(error), StrCat("from offset ", offset, " on (chunk=", fetched.handle,

@@ -98,7 +98,9 @@ class Reader : public std::enable_shared_from_this<Reader> {
   // Gets a page from the master if the range lacks a chunk before the file's last one.
   absl::Status LoadMissingPage(uint64_t offset, uint64_t length, uint32_t limit, Duration deadline);
   absl::StatusOr<Buffer> ReadKnown(uint64_t offset, uint64_t length, Duration deadline);
-  absl::StatusOr<Buffer> ReadDirect(uint64_t offset, uint64_t length, Duration deadline);
+  // While cold data is arriving from the bucket, moves `deadline` to `timeout` from now.
+  absl::StatusOr<Buffer> ReadDirect(uint64_t offset, uint64_t length, Duration timeout,
+                                    Duration& deadline);
   struct Fetched {
     uint64_t handle = 0;  // handle of the first chunk in the range
     absl::StatusOr<Buffer> bytes;
@@ -114,7 +116,8 @@ class Reader : public std::enable_shared_from_this<Reader> {
   std::optional<Buffer> ReadAtTail(uint64_t offset, uint64_t length, Duration deadline);
   void StartBlock(std::shared_ptr<ReadaheadBlock> block);
   // Waits for the part's read-ahead block. Returns nullopt if there is none or it failed.
-  std::optional<Buffer> FetchedAhead(const Readahead::Part& part, Duration deadline);
+  std::optional<Buffer> FetchedAhead(const Readahead::Part& part, Duration timeout,
+                                     Duration& deadline);
   // Returns a range within one block from the read cache, if all of it is cached and valid.
   std::optional<Buffer> Cached(uint64_t offset, uint64_t length);
 

@@ -258,8 +258,9 @@ void ReplicaReader::OnReply(const std::shared_ptr<PieceRead>& read, size_t index
   if (!error.ok()) {
     // Rate-limited, because a lost chunk is retried until the deadline and the final error reports
     // it. An outdated grant is normal: servers learn of a new key at different times.
-    if (!HasReason(error, v1::GRANT_OUTDATED) && !is_closing_ &&
-        !WasCancelled(server, attempt.sent, error)) {
+    // So is an outdated location, after a chunk was moved, made cold or recalled.
+    if (!HasReason(error, v1::GRANT_OUTDATED) && !HasReason(error, v1::UNKNOWN_CHUNK) &&
+        !is_closing_ && !WasCancelled(server, attempt.sent, error)) {
       LOG_EVERY_T(WARNING, 5) << "read failed, trying elsewhere: chunk=" << handle
                               << " server=" << server << " offset=" << piece.offset << ": "
                               << error.message();

@@ -7,8 +7,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "common/config/config_syntax.h"
 #include "common/config/program.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
@@ -18,56 +18,8 @@
 namespace appendfs {
 namespace {
 
-constexpr std::string_view kVariable = "appendfs-";
-
 std::string_view Trim(std::string_view text) {
   return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
-}
-
-// Normalizes an option name: "Data_Dir", "--data-dir" and "APPENDFS_DATA_DIR" all become data-dir.
-std::string OptionName(std::string_view written) {
-  std::string name = absl::AsciiStrToLower(ToAbsl(Trim(written)));
-  std::erase_if(name, [](char c) { return c == '"' || c == '\''; });
-  std::replace(name.begin(), name.end(), '_', '-');
-  name.erase(0, std::min(name.find_first_not_of('-'), name.size()));
-  if (name.starts_with(kVariable)) name.erase(0, kVariable.size());
-  return name;
-}
-
-// Removes one value from the front of `text` and returns it. The value is either quoted, or extends
-// to the first character that is in `ends`.
-std::string TakeValue(std::string_view& text, std::string_view ends) {
-  text = Trim(text);
-  const char quote = text.empty() ? '\0' : text.front();
-  if (quote == '"' || quote == '\'') {
-    if (const size_t close = text.find(quote, 1); close != std::string_view::npos) {
-      std::string value(text.substr(1, close - 1));
-      text = Trim(text.substr(close + 1));
-      return value;
-    }
-  }
-  const size_t end = std::min(text.find_first_of(ends), text.size());
-  std::string value(Trim(text.substr(0, end)));
-  text.remove_prefix(end);
-  return value;
-}
-
-// Returns `text` without its comment. A # starts a comment only at the start of a word, and a quote
-// opens only at the start of a value, so /data/a#b and /srv/o'brien are ordinary paths.
-std::string_view WithoutComment(std::string_view text) {
-  char quote = '\0';
-  for (size_t i = 0; i < text.size(); ++i) {
-    const bool begins = i == 0 || absl::ascii_isspace(static_cast<unsigned char>(text[i - 1]));
-    if (quote != '\0') {
-      if (text[i] == quote) quote = '\0';
-    } else if (text[i] == '#' && begins) {
-      return Trim(text.substr(0, i));
-    } else if ((text[i] == '"' || text[i] == '\'') &&
-               (begins || std::string_view("=[,").find(text[i - 1]) != std::string_view::npos)) {
-      quote = text[i];
-    }
-  }
-  return Trim(text);
 }
 
 // Returns true for a list such as [A, B], but not for an IPv6 address such as [::1]:9400.
@@ -92,15 +44,10 @@ std::vector<std::string> Values(std::string_view text) {
     return paths ? words : std::vector<std::string>{std::string(text)};
   }
   while (!Trim(text).empty()) {
-    if (std::string value = TakeValue(text, ","); !value.empty()) values.push_back(value);
+    if (std::string value = TakeConfigValue(text, ","); !value.empty()) values.push_back(value);
     if (text.starts_with(',')) text.remove_prefix(1);
   }
   return values;
-}
-
-// Replaces the typographic quotes and non-breaking spaces of word processors with ASCII ones.
-std::string NormalizeQuotes(const std::string& line) {
-  return absl::StrReplaceAll(line, {{"\u201C", "\""}, {"\u201D", "\""}, {"\u00A0", " "}});
 }
 
 bool SetByEnvironment(const std::string& name) {
@@ -150,9 +97,8 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     auto refuse = [&](std::string_view why) {
       throw CLI::ConfigError(StrCat(FormatLocation(number), ": ", why));
     };
-    const std::string plain = NormalizeQuotes(lines[i]);
-    std::string text(WithoutComment(plain));
-    if (text.empty() || text.starts_with(';')) continue;
+    const std::string text = ConfigLineText(lines[i]);
+    if (text.empty()) continue;
     const size_t equals = text.find('=');
     if (text.starts_with('[') && text.ends_with(']') && equals == std::string::npos) {
       const std::string name(Trim(std::string_view(text).substr(1, text.size() - 2)));
@@ -162,7 +108,7 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     }
 
     std::vector<std::string> parents = absl::StrSplit(text.substr(0, equals), '.');
-    const std::string name = OptionName(parents.back());
+    const std::string name = ConfigName(parents.back());
     parents.pop_back();
     parents.insert(parents.begin(), section.begin(), section.end());
     const CLI::App* const owner = Owner(app_, parents);
@@ -173,8 +119,8 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     if (option == nullptr || !option->get_configurable()) {
       const std::string_view word =
           FromAbsl(absl::StripAsciiWhitespace(text)).substr(0, text.find(' '));
-      if (equals == std::string::npos && owner->get_option_no_throw(StrCat("--", OptionName(word))))
-        refuse(StrCat("'", text, "' has no equals sign: write ", OptionName(word), " = VALUE"));
+      if (equals == std::string::npos && owner->get_option_no_throw(StrCat("--", ConfigName(word))))
+        refuse(StrCat("'", text, "' has no equals sign: write ", ConfigName(word), " = VALUE"));
       const std::string suggestion = SuggestName(name, OptionNames(*owner));
       refuse(StrCat("'", name, "' is not an option of ", app_.get_name(),
                     suggestion.empty() ? "" : StrCat("; did you mean '", suggestion, "'?")));
@@ -186,7 +132,7 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     std::string value =
         equals == std::string::npos ? "true" : std::string(Trim(text.substr(equals + 1)));
     while (BeginsList(value) && !value.ends_with(']') && i + 1 < lines.size())
-      value += StrCat(" ", WithoutComment(NormalizeQuotes(lines[++i])));
+      value += StrCat(" ", ConfigLineText(lines[++i]));
     std::vector<std::string> values = Values(value);
     std::erase(values, "");
     if (values.empty() || (parents.empty() && SetByEnvironment(name))) continue;

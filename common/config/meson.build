@@ -1,5 +1,6 @@
 # Connection settings, which the client library reads too.
 common_config_lib = static_library('appendfs_common_config',
+  'config_syntax.cc',
   'connection_values.cc',
   'saved_clusters.cc',
   'user_config.cc',

@@ -18,10 +18,15 @@ absl::Status Bucket::DeleteMany(std::span<const std::string> keys) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::string> Bucket::FindVersion(const std::string& key,
-                                                const std::string& /*version*/) {
-  APPENDFS_RETURN_IF_ERROR(Get(key).status());
-  return std::string();
+absl::StatusOr<std::string> Bucket::GetVersion(const std::string& key,
+                                               const std::string& /*version*/) {
+  return Get(key);
+}
+
+absl::StatusOr<Bucket::Version> Bucket::FindVersion(const std::string& key,
+                                                    const std::string& version) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::string bytes, GetVersion(key, version));
+  return Version{"", bytes.size()};
 }
 
 absl::Status Bucket::Lock(const std::string& /*key*/, const std::string& /*version*/,

@@ -18,6 +18,7 @@ class Bucket {
   struct Object {
     std::string key;
     uint64_t bytes = 0;
+    bool may_be_offline = false;  // its storage class is not known to be readable at once
   };
 
   virtual ~Bucket() = default;
@@ -33,22 +34,28 @@ class Bucket {
   // Succeeds if there is no such object.
   virtual absl::Status Delete(const std::string& key) = 0;
 
-  // The defaults of the next three methods use those above.
+  // The defaults of the next four methods use those above.
 
   // Visits all objects below `directory`, at any depth and in any order.
   virtual absl::Status ListTree(const std::string& directory,
                                 const std::function<void(const Object&)>& visit);
   static constexpr size_t kMaxKeysPerDelete = 1000;
   virtual absl::Status DeleteMany(std::span<const std::string> keys);
-  // Returns NO_ENTRY unless the object exists in this version, or in any if `version` is empty.
-  // Returns the version otherwise, which is empty in a bucket without versions.
-  virtual absl::StatusOr<std::string> FindVersion(const std::string& key,
-                                                  const std::string& version);
+  // Like Get, for one version. An empty `version` means the current one.
+  virtual absl::StatusOr<std::string> GetVersion(const std::string& key,
+                                                 const std::string& version);
+  struct Version {
+    std::string id;  // empty in a bucket without versions
+    uint64_t bytes = 0;
+  };
+  // Requests the object as a read would. Returns NO_ENTRY unless it exists in this version, and
+  // NOT_PERMITTED if it is offline.
+  virtual absl::StatusOr<Version> FindVersion(const std::string& key, const std::string& version);
 
   // Returns true if the operator has enabled Object Lock.
   virtual bool has_object_lock() const { return false; }
   // Protects a version in compliance mode, so that not even the bucket's owner can delete it before
-  // `until_ns`.
+  // `until_ns`. A lock that lasts longer stays.
   virtual absl::Status Lock(const std::string& key, const std::string& version, uint64_t until_ns);
 };
 

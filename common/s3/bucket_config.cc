@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_join.h"
+#include "common/config/config_syntax.h"
 #include "common/str_cat.h"
 #include "common/util/text_lines.h"
 
@@ -13,14 +16,11 @@ namespace {
 
 using ConfigValues = std::map<std::string, std::string>;
 
-constexpr std::string_view kConfigNames[] = {"endpoint", "bucket",     "prefix",
-                                             "region",   "access-key", "secret-key",
-                                             "ca-file",  "addressing", "object-lock"};
-
-std::string Trimmed(std::string text) {
-  absl::StripAsciiWhitespace(&text);
-  return text;
-}
+const std::vector<std::string> kConfigNames = {
+    "endpoint",   "bucket",        "prefix",        "region",
+    "access-key", "secret-key",    "session-token", "credential-process",
+    "proxy",      "ca-file",       "addressing",    "encryption",
+    "kms-key",    "storage-class", "object-lock"};
 
 bool IsAlphanumericOr(std::string_view text, std::string_view others) {
   return std::ranges::all_of(text, [others](char one) {
@@ -33,20 +33,20 @@ absl::StatusOr<ConfigValues> ParseValues(std::string_view text, const std::strin
   int number = 0;
   for (const std::string& raw : TextLines(text)) {
     ++number;
-    const std::string line = Trimmed(raw);
-    if (line.empty() || line.starts_with('#')) continue;
+    const std::string line = ConfigLineText(raw);
+    if (line.empty()) continue;
     const size_t equals = line.find('=');
-    const std::string name = Trimmed(line.substr(0, equals));
+    const std::string name = ConfigName(line.substr(0, equals));
     if (equals == line.npos || std::ranges::count(kConfigNames, name) == 0)
       return MakeError(v1::INVALID,
-                       StrCat(path, ":", number,
-                              ": expected NAME = VALUE, with one of the names endpoint, bucket, "
-                              "prefix, region, access-key, secret-key, ca-file, addressing and "
-                              "object-lock"));
-    std::string value = Trimmed(line.substr(equals + 1));
-    if (value.size() >= 2 && value.starts_with('"') && value.ends_with('"'))
-      value = value.substr(1, value.size() - 2);
-    if (!values.emplace(name, value).second)
+                       StrCat(path, ":", number, ": expected NAME = VALUE, with one of the names ",
+                              absl::StrJoin(kConfigNames, ", ")));
+    std::string whole = line.substr(equals + 1);
+    absl::StripAsciiWhitespace(&whole);
+    std::string_view rest = whole;
+    const std::string value = TakeConfigValue(rest, "");
+    // A command may begin with a quoted word.
+    if (!values.emplace(name, rest.empty() ? value : whole).second)
       return MakeError(v1::INVALID, StrCat(path, ":", number, ": ", name, " is set twice"));
   }
   return values;
@@ -62,14 +62,64 @@ bool ParseEndpoint(std::string_view url, BucketConfig& config) {
   return !url.empty() && IsAlphanumericOr(url, "-_.:[]");
 }
 
+// The next two functions return what is wrong, or nothing.
+
+std::string_view ParseKeys(ConfigValues& values, BucketConfig& config) {
+  config.access_key = values["access-key"];
+  config.secret_key = values["secret-key"];
+  config.session_token = values["session-token"];
+  config.credential_process = values["credential-process"];
+  if (!config.credential_process.empty())
+    return config.access_key.empty() && config.secret_key.empty() && config.session_token.empty()
+               ? ""
+               : "give either credential-process, or access-key and secret-key";
+  if (config.access_key.empty()) return "add a line 'access-key = ...'";
+  if (config.secret_key.empty()) return "add a line 'secret-key = ...'";
+  if (!IsAlphanumericOr(config.access_key, "-_.:@+="))
+    return "the access key has a character that keys do not have; is it the secret key?";
+  return IsAlphanumericOr(config.session_token, "-_.:+=/")
+             ? ""
+             : "the session token has a character that tokens do not have";
+}
+
+std::string_view ParseUploadOptions(ConfigValues& values, BucketConfig& config) {
+  config.encryption = values["encryption"];
+  config.kms_key = values["kms-key"];
+  config.storage_class = values["storage-class"];
+  const bool uses_kms = config.encryption == "aws:kms" || config.encryption == "aws:kms:dsse";
+  if (!config.encryption.empty() && config.encryption != "AES256" && !uses_kms)
+    return "encryption must be 'AES256', 'aws:kms' or 'aws:kms:dsse'";
+  if (!config.kms_key.empty() && (!uses_kms || !IsAlphanumericOr(config.kms_key, "-_.:/")))
+    return "kms-key must be the ID, alias or ARN of a key, and needs 'encryption = aws:kms'";
+  if (!IsAlphanumericOr(config.storage_class, "-_"))
+    return "storage-class must be a name such as STANDARD_IA";
+  const std::string storage_class = absl::AsciiStrToUpper(config.storage_class);
+  if (storage_class == "GLACIER" || storage_class == "DEEP_ARCHIVE")
+    return "objects of this storage-class cannot be read at once: use GLACIER_IR or STANDARD_IA";
+  return "";
+}
+
 }  // namespace
+
+std::map<std::string, std::string> BucketConfig::UploadHeaders() const {
+  std::map<std::string, std::string> headers;
+  if (!encryption.empty()) headers["x-amz-server-side-encryption"] = encryption;
+  if (!kms_key.empty()) headers["x-amz-server-side-encryption-aws-kms-key-id"] = kms_key;
+  return headers;
+}
+
+std::map<std::string, std::string> BucketConfig::DataUploadHeaders() const {
+  std::map<std::string, std::string> headers = UploadHeaders();
+  if (!storage_class.empty()) headers["x-amz-storage-class"] = storage_class;
+  return headers;
+}
 
 absl::StatusOr<BucketConfig> ParseBucketConfig(std::string_view text, const std::string& path) {
   APPENDFS_ASSIGN_OR_RETURN(ConfigValues values, ParseValues(text, path));
   const auto invalid = [&path](std::string_view problem) {
     return MakeError(v1::INVALID, StrCat(path, ": ", problem));
   };
-  for (const char* name : {"endpoint", "bucket", "access-key", "secret-key"})
+  for (const char* name : {"endpoint", "bucket"})
     if (values[name].empty()) return invalid(StrCat("add a line '", name, " = ...'"));
   BucketConfig config;
   if (!ParseEndpoint(values["endpoint"], config))
@@ -87,10 +137,14 @@ absl::StatusOr<BucketConfig> ParseBucketConfig(std::string_view text, const std:
     return invalid("the prefix must be a path of letters, digits, '-', '_' and inner dots");
   if (!values["region"].empty()) config.region = values["region"];
   if (!IsAlphanumericOr(config.region, "-_.")) return invalid("the region is not a region's name");
-  config.access_key = values["access-key"];
-  if (!IsAlphanumericOr(config.access_key, "-_.:@+="))
-    return invalid("the access key has a character that keys do not have; is it the secret key?");
-  config.secret_key = values["secret-key"];
+  for (const std::string_view problem :
+       {ParseKeys(values, config), ParseUploadOptions(values, config)})
+    if (!problem.empty()) return invalid(problem);
+  config.proxy = values["proxy"];
+  if (!config.proxy.empty() &&
+      (!config.proxy.starts_with("http://") || !IsAlphanumericOr(config.proxy, "-_.:[]/@%~")))
+    return invalid(
+        "the proxy must be http://[USER:PASSWORD@]HOST:PORT, with %XX for other characters");
   config.ca_file = values["ca-file"];
   const std::string& addressing = values["addressing"];
   config.bucket_in_host = addressing == "virtual";

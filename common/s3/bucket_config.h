@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -17,9 +18,20 @@ struct BucketConfig {
   std::string prefix;  // empty, or ends in a slash
   std::string region = "us-east-1";
   std::string access_key, secret_key;
-  std::string ca_file;          // empty for the system's CAs
-  bool bucket_in_host = false;  // virtual-hosted style rather than path style
-  bool object_lock = false;     // retained files may be locked in the bucket, in compliance mode
+  std::string ca_file;             // empty for the system's CAs
+  bool bucket_in_host = false;     // virtual-hosted style rather than path style
+  bool object_lock = false;        // retained files may be locked in the bucket, in compliance mode
+  std::string session_token;       // empty unless the keys are temporary
+  std::string credential_process;  // a shell command that prints the keys; see CredentialProcess
+  std::string proxy;               // the URL of an HTTP proxy, which may have a password
+  std::string encryption, kms_key;  // the values of the server-side encryption headers
+  std::string storage_class;        // for file data
+
+  // Returns the headers of every upload, with lower-case names.
+  std::map<std::string, std::string> UploadHeaders() const;
+  // Returns those of an upload of file data. Catalogues keep the default storage class, because
+  // other classes charge for at least a month, and most catalogues live for two hours.
+  std::map<std::string, std::string> DataUploadHeaders() const;
 };
 
 // Errors are INVALID, and name `path` and the line. They never quote a value, which may be a key.

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -12,7 +14,8 @@
 
 namespace appendfs {
 
-// Sends HTTP requests, one at a time. It uses no proxy, and follows no redirect.
+// Sends HTTP requests, one at a time. It follows no redirect, and ignores the proxy variables of
+// the environment.
 class HttpTransport {
  public:
   struct Request {
@@ -21,7 +24,11 @@ class HttpTransport {
     std::map<std::string, std::string> headers;  // with lower-case names
     std::string_view body;
     size_t max_response_bytes = 64 << 20;
-    std::string_view ca_pem;  // replaces the transport's CAs unless it is empty
+    std::string_view ca_pem;                      // replaces the transport's CAs unless it is empty
+    std::string_view proxy;                       // a URL; empty for none
+    Duration response_timeout = Duration::max();  // until the response begins
+    // If it is set, it counts the bytes of a successful response as they arrive.
+    std::atomic<uint64_t>* received_bytes = nullptr;
   };
   struct Response {
     int status = 0;

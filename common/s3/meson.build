@@ -2,6 +2,7 @@
 s3_lib = static_library('appendfs_s3',
   'bucket.cc',
   'bucket_config.cc',
+  'credential_process.cc',
   'curl_transport.cc',
   'presigned_client.cc',
   'responses.cc',
@@ -9,5 +10,6 @@ s3_lib = static_library('appendfs_s3',
   'signer.cc',
   'xml_elements.cc',
   include_directories: root,
-  dependencies: [security, dependency('libcurl', version: '>=7.87'), dependency('expat')])
-s3 = declare_dependency(link_with: s3_lib, dependencies: security)
+  dependencies: [security, common_config, json, dependency('libcurl', version: '>=7.87'),
+    dependency('expat')])
+s3 = declare_dependency(link_with: s3_lib, dependencies: [security, common_config])

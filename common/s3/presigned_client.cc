@@ -1,6 +1,7 @@
 #include "common/s3/presigned_client.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "common/s3/responses.h"
@@ -24,14 +25,21 @@ std::unique_ptr<HttpTransport> PresignedClient::TakeTransport() {
   return connect_();
 }
 
-absl::StatusOr<HttpTransport::Response> PresignedClient::Send(
-    const HttpTransport::Request& request) {
+absl::StatusOr<HttpTransport::Response> PresignedClient::Send(HttpTransport::Request request) {
+  // A client waits for most downloads, and a repeated request usually takes a faster path.
+  constexpr std::array<Duration, 2> kFirstResponseTimeouts = {std::chrono::seconds(2),
+                                                              std::chrono::seconds(8)};
   std::unique_ptr<HttpTransport> transport = TakeTransport();
-  auto result = SendWithRetries(*transport, [&](int) -> absl::StatusOr<HttpTransport::Response> {
-    APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, transport->Send(request));
-    if (response.status / 100 != 2) return S3Error(response, clock_.WallNanos());
-    return response;
-  });
+  auto result =
+      SendWithRetries(*transport, [&](int attempt) -> absl::StatusOr<HttpTransport::Response> {
+        const auto index = static_cast<size_t>(attempt - 1);
+        request.response_timeout = request.method == "GET" && index < kFirstResponseTimeouts.size()
+                                       ? kFirstResponseTimeouts[index]
+                                       : Duration::max();
+        APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, transport->Send(request));
+        if (IsFailure(request, response)) return S3Error(response, clock_.WallNanos());
+        return response;
+      });
   absl::MutexLock lock(&mutex_);
   idle_.push_back(std::move(transport));
   if (result.ok()) return result;
@@ -40,23 +48,29 @@ absl::StatusOr<HttpTransport::Response> PresignedClient::Send(
 }
 
 absl::Status PresignedClient::Put(const Url& url, std::string_view bytes,
-                                  const std::string& content_md5) {
+                                  const std::string& content_md5,
+                                  std::map<std::string, std::string> headers) {
+  headers["content-md5"] = content_md5;
   return Send({.method = "PUT",
                .url = url.url,
-               .headers = {{"content-md5", content_md5}},
+               .headers = std::move(headers),
                .body = bytes,
-               .ca_pem = url.ca_pem})
+               .ca_pem = url.ca_pem,
+               .proxy = url.proxy})
       .status();
 }
 
 absl::StatusOr<std::string> PresignedClient::GetRange(const Url& url, uint64_t offset,
-                                                      uint64_t length) {
+                                                      uint64_t length,
+                                                      std::atomic<uint64_t>* received_bytes) {
   const HttpTransport::Request request{
       .method = "GET",
       .url = url.url,
       .headers = {{"range", StrCat("bytes=", offset, "-", offset + length - 1)}},
       .max_response_bytes = std::max(length, kMaxS3ErrorBytes),
-      .ca_pem = url.ca_pem};
+      .ca_pem = url.ca_pem,
+      .proxy = url.proxy,
+      .received_bytes = received_bytes};
   APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, Send(request));
   // Some servers send a range with the status 200, so only the header counts.
   if (response.content_range.empty()

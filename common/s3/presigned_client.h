@@ -1,7 +1,9 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -21,17 +23,21 @@ class PresignedClient {
   struct Url {
     std::string url;
     std::string ca_pem;  // the CAs to trust; empty for those of the transport
+    std::string proxy;
   };
   using Connect = std::function<std::unique_ptr<HttpTransport>()>;
   PresignedClient(Connect connect, const Clock& clock);
 
-  absl::Status Put(const Url& url, std::string_view bytes, const std::string& content_md5);
+  // `headers` are the other headers that the URL is signed for.
+  absl::Status Put(const Url& url, std::string_view bytes, const std::string& content_md5,
+                   std::map<std::string, std::string> headers = {});
   // Returns exactly the range, which must not be empty. Fails with NO_ENTRY if the object does not
-  // exist, and with CHECKSUM_MISMATCH if it is too short.
-  absl::StatusOr<std::string> GetRange(const Url& url, uint64_t offset, uint64_t length);
+  // exist, and with CHECKSUM_MISMATCH if it is too short. Adds to `received_bytes` as bytes arrive.
+  absl::StatusOr<std::string> GetRange(const Url& url, uint64_t offset, uint64_t length,
+                                       std::atomic<uint64_t>* received_bytes = nullptr);
 
  private:
-  absl::StatusOr<HttpTransport::Response> Send(const HttpTransport::Request& request);
+  absl::StatusOr<HttpTransport::Response> Send(HttpTransport::Request request);
   std::unique_ptr<HttpTransport> TakeTransport();
 
   const Connect connect_;

@@ -1,5 +1,6 @@
 #include "common/s3/responses.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -17,6 +18,16 @@ namespace {
 // Amazon S3 refuses a request whose time differs from its own by more than this.
 constexpr int64_t kMaxSkewSeconds = int64_t{15} * 60;
 constexpr size_t kMaxQuotedBytes = 200;
+
+// An object in an archive tier of INTELLIGENT_TIERING is offline too, but keeps its class. Only a
+// read shows that, and reading every object would keep it in the most expensive tier.
+constexpr std::string_view kOnlineClasses[] = {"",
+                                               "STANDARD",
+                                               "STANDARD_IA",
+                                               "ONEZONE_IA",
+                                               "GLACIER_IR",
+                                               "INTELLIGENT_TIERING",
+                                               "REDUCED_REDUNDANCY"};
 
 std::string UrlDecode(const std::string& text) {
   const auto is_hex = [&text](size_t at) {
@@ -46,11 +57,30 @@ constexpr std::string_view kWrongSecretKey = "the secret key is wrong: check sec
 constexpr std::string_view kWrongRegion =
     "the bucket is in another region: check region and endpoint";
 constexpr std::string_view kBucketFull = "the bucket is full: free space in it, or raise its quota";
+constexpr std::string_view kWrongToken =
+    "the session token is wrong or has expired: renew session-token, or use credential-process";
+constexpr std::string_view kExpiredUrl = "the signed URL has expired: check NTP on the leader";
+constexpr std::string_view kServerFailed = "the server is overloaded or has failed";
+constexpr std::string_view kLacksFeature = "the server lacks a feature";
 // The first match wins.
 constexpr KnownS3Error kKnownS3Errors[] = {
     {"InvalidAccessKeyId", "", v1::ACCESS_DENIED, kWrongAccessKey},
     {"AccessDenied", "No such key", v1::ACCESS_DENIED, kWrongAccessKey},
     {"SignatureDoesNotMatch", "", v1::ACCESS_DENIED, kWrongSecretKey},
+    {"Unauthorized", "", v1::ACCESS_DENIED,
+     "the keys are not accepted: check access-key and secret-key"},
+    {"ExpiredToken", "", v1::ACCESS_DENIED, kWrongToken},
+    {"InvalidToken", "", v1::ACCESS_DENIED, kWrongToken},
+    {"InvalidTokenId", "", v1::ACCESS_DENIED, kWrongToken},
+    {"ExpiredRequest", "", v1::ACCESS_DENIED, kExpiredUrl},
+    {"AccessDenied", "Request has expired", v1::ACCESS_DENIED, kExpiredUrl},
+    {"AccessDenied", "kms:", v1::ACCESS_DENIED,
+     "the encryption key cannot be used: allow kms:GenerateDataKey and kms:Decrypt"},
+    {"KMS.NotFoundException", "", v1::INVALID, "the encryption key does not exist: check kms-key"},
+    {"InvalidStorageClass", "", v1::INVALID,
+     "the server does not have the storage class: check storage-class"},
+    {"ObjectLockedByBucketPolicy", "", v1::ACCESS_DENIED,
+     "a lock rule of the bucket protects the object: remove that rule"},
     {"AccessDenied", "Invalid signature", v1::ACCESS_DENIED, kWrongSecretKey},
     {"QuotaExceeded", "", v1::NO_SPACE, kBucketFull},
     {"XMinioStorageFull", "", v1::NO_SPACE, kBucketFull},
@@ -72,6 +102,10 @@ constexpr KnownS3Error kKnownS3Errors[] = {
      "the object is in an offline storage class: restore it, and remove the lifecycle rule"},
     {"RequestTimeout", "", v1::UNREACHABLE, "the upload was too slow: check the network"},
     {"ConditionalRequestConflict", "", v1::UNREACHABLE, "an earlier attempt is still in progress"},
+    {"InternalError", "", v1::UNREACHABLE, kServerFailed},
+    {"ServiceUnavailable", "", v1::UNREACHABLE, kServerFailed},
+    {"SlowDown", "", v1::UNREACHABLE, kServerFailed},
+    {"NotImplemented", "", v1::NOT_SUPPORTED, kLacksFeature},
 };
 
 }  // namespace
@@ -91,6 +125,8 @@ absl::StatusOr<ListingPage> ParseListingPage(std::string_view body) {
     if (path == "/ListBucketResult/Contents/Key") object.key = text;
     if (path == "/ListBucketResult/Contents/Size" && !absl::SimpleAtoi(text, &object.bytes))
       return invalid("a size is not a number");
+    if (path == "/ListBucketResult/Contents/StorageClass")
+      object.may_be_offline = std::ranges::count(kOnlineClasses, text) == 0;
     if (path == "/ListBucketResult/Contents") page.objects.push_back(std::exchange(object, {}));
     if (path == "/ListBucketResult/CommonPrefixes/Prefix") page.objects.push_back({text, 0});
     if (path == "/ListBucketResult/IsTruncated") truncated = text;
@@ -131,6 +167,13 @@ std::string DescribeClockSkew(int64_t seconds) {
                 seconds > 0 ? " ahead of" : " behind", " the server's: check NTP on both");
 }
 
+bool IsFailure(const HttpTransport::Request& request, const HttpTransport::Response& response) {
+  if (response.status / 100 != 2) return true;
+  if (request.method == "GET" || response.body.empty()) return false;
+  const absl::StatusOr<std::vector<XmlElement>> elements = ParseXmlElements(response.body);
+  return elements.ok() && !elements->empty() && elements->back().path == "/Error";
+}
+
 absl::Status S3Error(const HttpTransport::Response& response, uint64_t now_ns) {
   std::string code, message;
   for (const auto& [path, text] :
@@ -153,10 +196,17 @@ absl::Status S3Error(const HttpTransport::Response& response, uint64_t now_ns) {
     if (code == known.code && message.find(known.phrase) != message.npos)
       return error(known.reason, known.text);
   if (response.status == 507) return error(v1::NO_SPACE, kBucketFull);
-  if (response.status == 501) return error(v1::NOT_SUPPORTED, "the server lacks a feature");
+  if (response.status == 501) return error(v1::NOT_SUPPORTED, kLacksFeature);
+  if (response.status == 407)
+    return error(v1::ACCESS_DENIED,
+                 "the proxy refuses the request: check the user and password in proxy");
+  // Amazon S3 redirects the requests for a new bucket until its name has spread through DNS.
+  if (response.status == 307)
+    return error(v1::UNREACHABLE,
+                 "the server redirects the request: use the endpoint of the bucket's region");
   if (response.status == 412) return error(v1::ENTRY_EXISTS, "the object already exists");
   if (response.status == 408 || response.status == 429 || response.status >= 500)
-    return error(v1::UNREACHABLE, "the server is overloaded or has failed");
+    return error(v1::UNREACHABLE, kServerFailed);
   return error(v1::INVALID, "the server refused the request: check the endpoint and the region");
 }
 

@@ -30,6 +30,8 @@ std::optional<int64_t> ClockSkewSeconds(const HttpTransport::Response& response,
 // Describes a difference from `ClockSkewSeconds`, with the remedy.
 std::string DescribeClockSkew(int64_t seconds);
 
+// Returns true unless the response is a success. The failure of a write can have the status 200.
+bool IsFailure(const HttpTransport::Request& request, const HttpTransport::Response& response);
 // Returns the error for a response that is not a success, with its cause and remedy. It is
 // transient (IsTransient) if the request should be retried, and NO_ENTRY only for a missing object.
 absl::Status S3Error(const HttpTransport::Response& response, uint64_t now_ns);

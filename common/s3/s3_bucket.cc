@@ -1,9 +1,11 @@
 #include "common/s3/s3_bucket.h"
 
+#include <algorithm>
 #include <chrono>
 #include <set>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/time/time.h"
 #include "common/s3/responses.h"
 #include "common/s3/retry.h"
@@ -19,15 +21,22 @@ constexpr int kMaxKeysPerPage = 1000;
 }  // namespace
 
 S3Bucket::S3Bucket(BucketConfig config, std::unique_ptr<HttpTransport> transport,
-                   const Clock& clock)
-    : config_(std::move(config)), transport_(std::move(transport)), clock_(clock) {}
+                   const Clock& clock, UpdateKeys update_keys)
+    : config_(std::move(config)),
+      transport_(std::move(transport)),
+      clock_(clock),
+      update_keys_(std::move(update_keys)) {}
 
-absl::StatusOr<std::unique_ptr<S3Bucket>> S3Bucket::Open(const std::string& path,
-                                                         const Clock& clock,
-                                                         std::function<bool()> is_cancelled) {
+absl::StatusOr<std::unique_ptr<S3Bucket>> S3Bucket::Open(
+    const std::string& path, const Clock& clock, CredentialProcess& credentials,
+    const std::function<bool()>& is_cancelled) {
   APPENDFS_ASSIGN_OR_RETURN(BucketConfig config, LoadBucketConfig(*MakePosixFileSystem(), path));
-  auto transport = MakeCurlTransport(config.ca_file, std::move(is_cancelled));
-  return std::make_unique<S3Bucket>(std::move(config), std::move(transport), clock);
+  auto transport = MakeCurlTransport(config.ca_file, is_cancelled);
+  const auto update_keys = [&credentials, is_cancelled](BucketConfig& current) {
+    credentials.Refresh(current, is_cancelled);
+    return credentials.FillKeys(current);
+  };
+  return std::make_unique<S3Bucket>(std::move(config), std::move(transport), clock, update_keys);
 }
 
 std::string S3Bucket::location() const {
@@ -40,13 +49,15 @@ absl::Status S3Bucket::WithLocation(const absl::Status& status) const {
 }
 
 absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& request) {
+  if (update_keys_) APPENDFS_RETURN_IF_ERROR(update_keys_(config_));
   HttpTransport::Request http = SignS3Request(config_, request, clock_.WallNanos());
   if (request.method == "GET" && !request.key.empty())
     http.max_response_bytes =
         request.headers.contains("range") ? kMaxS3ErrorBytes : kMaxObjectBytes;
   APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, transport_->Send(http));
   clock_skew_seconds_ = ClockSkewSeconds(response, clock_.WallNanos());
-  if (response.status / 100 != 2) return S3Error(response, clock_.WallNanos());
+  if (observer_) observer_(request, response);
+  if (IsFailure(http, response)) return S3Error(response, clock_.WallNanos());
   return response;
 }
 
@@ -71,20 +82,26 @@ absl::Status S3Bucket::PutWithMd5(const std::string& key, std::string_view bytes
                                   const std::string& md5) {
   S3Request request{.method = "PUT",
                     .key = config_.prefix + key,
-                    .headers = {{"content-md5", md5}},
+                    .headers = config_.UploadHeaders(),
                     .body = bytes};
+  request.headers["content-md5"] = md5;
   if (supports_conditional_put_) {
     request.headers["if-none-match"] = "*";
     absl::Status status = Send(request).status();
-    if (!HasReason(status, v1::NOT_SUPPORTED)) return status;
+    // Services have different errors for a header that they do not support.
+    if (!HasReason(status, v1::NOT_SUPPORTED) && !HasReason(status, v1::INVALID)) return status;
     supports_conditional_put_ = false;
     request.headers.erase("if-none-match");
   }
   return Send(request).status();
 }
 
-absl::StatusOr<std::string> S3Bucket::Get(const std::string& key) {
-  const S3Request request{.method = "GET", .key = config_.prefix + key};
+absl::StatusOr<std::string> S3Bucket::Get(const std::string& key) { return GetVersion(key, ""); }
+
+absl::StatusOr<std::string> S3Bucket::GetVersion(const std::string& key,
+                                                 const std::string& version) {
+  S3Request request{.method = "GET", .key = config_.prefix + key};
+  if (!version.empty()) request.query["versionId"] = version;
   APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, Send(request));
   return std::move(response.body);
 }
@@ -125,7 +142,8 @@ absl::Status S3Bucket::VisitListing(const std::string& directory, int page_size,
     for (const Object& object : page->objects) {
       if (!object.key.starts_with(prefix))
         return WithLocation(MakeError(v1::INPUT_OUTPUT, "the server lists keys of another prefix"));
-      if (object.key != prefix) visit({object.key.substr(config_.prefix.size()), object.bytes});
+      if (object.key != prefix)
+        visit({object.key.substr(config_.prefix.size()), object.bytes, object.may_be_offline});
     }
     if (page->next_token.empty()) return absl::OkStatus();
     if (!tokens.insert(page->next_token).second)
@@ -141,7 +159,7 @@ absl::Status S3Bucket::Delete(const std::string& key) {
 }
 
 absl::Status S3Bucket::DeleteMany(std::span<const std::string> keys) {
-  if (keys.empty()) return absl::OkStatus();
+  if (keys.empty() || !supports_batch_deletion_) return Bucket::DeleteMany(keys);
   // Neither the prefix nor any key of ours has a character that XML would have to escape.
   std::string body = StrCat("<Delete", kS3Namespace, "><Quiet>true</Quiet>");
   for (const std::string& key : keys)
@@ -151,10 +169,13 @@ absl::Status S3Bucket::DeleteMany(std::span<const std::string> keys) {
                               .query = {{"delete", ""}},
                               .headers = {{"content-md5", ContentMd5(body)}},
                               .body = body});
-  if (HasReason(response.status(), v1::NOT_SUPPORTED)) return Bucket::DeleteMany(keys);
-  if (!response.ok()) return response.status();
-  const absl::Status deleted = ParseDeleteResult(response->body);
-  return deleted.ok() ? deleted : WithLocation(deleted);
+  if (response.ok() && ParseDeleteResult(response->body).ok()) return absl::OkStatus();
+  if (IsTransient(response.status()) || HasReason(response.status(), v1::INTERRUPTED))
+    return response.status();
+  // Services refuse batches with different errors, and a batch can fail for some keys. Single
+  // deletions then either succeed, or show the cause.
+  supports_batch_deletion_ = response.ok();
+  return Bucket::DeleteMany(keys);
 }
 
 absl::Status S3Bucket::DeleteVersion(const std::string& key, const std::string& version) {
@@ -162,14 +183,60 @@ absl::Status S3Bucket::DeleteVersion(const std::string& key, const std::string& 
       .status();
 }
 
-absl::StatusOr<std::string> S3Bucket::FindVersion(const std::string& key,
-                                                  const std::string& version) {
+absl::StatusOr<Bucket::Version> S3Bucket::FindVersion(const std::string& key,
+                                                      const std::string& version) {
   // The response to a HEAD would not say whether the object or the bucket is missing.
   S3Request request{
       .method = "GET", .key = config_.prefix + key, .headers = {{"range", "bytes=0-0"}}};
   if (!version.empty()) request.query["versionId"] = version;
-  APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, Send(request));
-  return std::move(response.version);
+  const absl::StatusOr<HttpTransport::Response> response = Send(request);
+  if (HasReason(response.status(), v1::CHECKSUM_MISMATCH)) return Version{version, 0};  // no byte 0
+  if (!response.ok()) return response.status();
+  Version found{response->version, response->body.size()};
+  const std::string& range = response->content_range;
+  if (!range.empty() && !absl::SimpleAtoi(range.substr(range.rfind('/') + 1), &found.bytes))
+    return WithLocation(MakeError(v1::INPUT_OUTPUT, "the server does not report an object's size"));
+  return found;
+}
+
+absl::StatusOr<std::vector<XmlElement>> S3Bucket::GetXml(const S3Request& request) {
+  APPENDFS_ASSIGN_OR_RETURN(const HttpTransport::Response response, Send(request));
+  absl::StatusOr<std::vector<XmlElement>> elements = ParseXmlElements(response.body);
+  if (!elements.ok()) return WithLocation(elements.status());
+  return elements;
+}
+
+absl::StatusOr<bool> S3Bucket::ExpiresOldVersions() {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<XmlElement> elements,
+                            GetXml({.method = "GET", .query = {{"lifecycle", ""}}}));
+  bool is_enabled = false, expires = false, covers_prefix = true;
+  for (const auto& [path, text] : elements) {
+    if (path.ends_with("/Rule/Status")) is_enabled = text == "Enabled";
+    if (path.ends_with("/NoncurrentVersionExpiration/NoncurrentDays")) expires = true;
+    if (path.ends_with("/Prefix")) covers_prefix = config_.prefix.starts_with(text);
+    if (!path.ends_with("/Rule")) continue;
+    if (is_enabled && expires && covers_prefix) return true;
+    is_enabled = expires = false;
+    covers_prefix = true;
+  }
+  return false;
+}
+
+absl::StatusOr<S3Bucket::Retention> S3Bucket::GetRetention(const std::string& key,
+                                                           const std::string& version) {
+  const S3Request request{.method = "GET",
+                          .key = config_.prefix + key,
+                          .query = {{"retention", ""}, {"versionId", version}}};
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<XmlElement> elements, GetXml(request));
+  Retention retention;
+  for (const auto& [path, text] : elements) {
+    absl::Time until;
+    if (path.ends_with("/Mode")) retention.is_compliance = text == "COMPLIANCE";
+    if (path.ends_with("/RetainUntilDate") &&
+        absl::ParseTime(absl::RFC3339_full, text, &until, nullptr))
+      retention.until_ns = static_cast<uint64_t>(std::max<int64_t>(absl::ToUnixNanos(until), 0));
+  }
+  return retention;
 }
 
 absl::Status S3Bucket::Lock(const std::string& key, const std::string& version, uint64_t until_ns) {
@@ -177,6 +244,17 @@ absl::Status S3Bucket::Lock(const std::string& key, const std::string& version, 
     return WithLocation(MakeError(v1::NOT_SUPPORTED,
                                   "the bucket has no versions: create it with Object Lock, or "
                                   "remove object-lock from the archive file"));
+  absl::Status locked = PutRetention(key, version, until_ns);
+  if (locked.ok() || IsTransient(locked)) return locked;
+  // The bucket's default retention may last longer, and a retention cannot be shortened.
+  const absl::StatusOr<Retention> retention = GetRetention(key, version);
+  if (!retention.ok() || retention->until_ns < until_ns) return locked;
+  return retention->is_compliance ? absl::OkStatus()
+                                  : PutRetention(key, version, retention->until_ns);
+}
+
+absl::Status S3Bucket::PutRetention(const std::string& key, const std::string& version,
+                                    uint64_t until_ns) {
   const std::string until =
       absl::FormatTime("%Y-%m-%dT%H:%M:%SZ",
                        absl::FromUnixSeconds(static_cast<int64_t>(until_ns / 1'000'000'000 + 1)),

@@ -6,13 +6,16 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/clock.h"
 #include "common/s3/bucket.h"
 #include "common/s3/bucket_config.h"
+#include "common/s3/credential_process.h"
 #include "common/s3/http_transport.h"
 #include "common/s3/signer.h"
+#include "common/s3/xml_elements.h"
 
 namespace appendfs {
 
@@ -21,10 +24,18 @@ namespace appendfs {
 // thread-safe.
 class S3Bucket final : public Bucket {
  public:
-  S3Bucket(BucketConfig config, std::unique_ptr<HttpTransport> transport, const Clock& clock);
-  // Reads the configuration from the file at `path`, and connects with libcurl.
+  // Called before each request, to set the current keys.
+  using UpdateKeys = std::function<absl::Status(BucketConfig&)>;
+  S3Bucket(BucketConfig config, std::unique_ptr<HttpTransport> transport, const Clock& clock,
+           UpdateKeys update_keys = nullptr);
+  // Reads the configuration from the file at `path`, and connects with libcurl. `credentials` must
+  // outlive the result.
   static absl::StatusOr<std::unique_ptr<S3Bucket>> Open(const std::string& path, const Clock& clock,
-                                                        std::function<bool()> is_cancelled);
+                                                        CredentialProcess& credentials,
+                                                        const std::function<bool()>& is_cancelled);
+  // `observer` gets each request that has a response.
+  using Observer = std::function<void(const S3Request&, const HttpTransport::Response&)>;
+  void SetObserver(Observer observer) { observer_ = std::move(observer); }
 
   std::string location() const override;
   absl::Status Put(const std::string& key, std::string_view bytes) override;
@@ -34,8 +45,9 @@ class S3Bucket final : public Bucket {
   absl::Status ListTree(const std::string& directory,
                         const std::function<void(const Object&)>& visit) override;
   absl::Status DeleteMany(std::span<const std::string> keys) override;
-  absl::StatusOr<std::string> FindVersion(const std::string& key,
-                                          const std::string& version) override;
+  absl::StatusOr<std::string> GetVersion(const std::string& key,
+                                         const std::string& version) override;
+  absl::StatusOr<Version> FindVersion(const std::string& key, const std::string& version) override;
   bool has_object_lock() const override { return config_.object_lock; }
   absl::Status Lock(const std::string& key, const std::string& version, uint64_t until_ns) override;
 
@@ -43,6 +55,13 @@ class S3Bucket final : public Bucket {
   absl::Status PutWithMd5(const std::string& key, std::string_view bytes, const std::string& md5);
   absl::StatusOr<std::vector<Object>> ListInPages(const std::string& directory, int page_size);
   absl::Status DeleteVersion(const std::string& key, const std::string& version);
+  struct Retention {
+    bool is_compliance = false;
+    uint64_t until_ns = 0;
+  };
+  absl::StatusOr<Retention> GetRetention(const std::string& key, const std::string& version);
+  // Returns true if the bucket has an enabled lifecycle rule that deletes noncurrent versions.
+  absl::StatusOr<bool> ExpiresOldVersions();
   // Returns how far the local clock was ahead of the server's at the last response.
   std::optional<int64_t> clock_skew_seconds() const { return clock_skew_seconds_; }
   const BucketConfig& config() const { return config_; }
@@ -53,11 +72,16 @@ class S3Bucket final : public Bucket {
   absl::Status VisitListing(const std::string& directory, int page_size, bool recursive,
                             const std::function<void(const Object&)>& visit);
   absl::Status WithLocation(const absl::Status& status) const;
+  absl::Status PutRetention(const std::string& key, const std::string& version, uint64_t until_ns);
+  // Returns the elements of the response to a GET.
+  absl::StatusOr<std::vector<XmlElement>> GetXml(const S3Request& request);
 
-  const BucketConfig config_;
+  BucketConfig config_;
   const std::unique_ptr<HttpTransport> transport_;
   const Clock& clock_;
-  bool supports_conditional_put_ = true;
+  const UpdateKeys update_keys_;
+  Observer observer_;
+  bool supports_conditional_put_ = true, supports_batch_deletion_ = true;
   std::optional<int64_t> clock_skew_seconds_;
 };
 

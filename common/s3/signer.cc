@@ -91,10 +91,13 @@ HttpTransport::Request SignS3Request(const BucketConfig& config, const S3Request
   const std::string body_hash = absl::BytesToHexString(Sha256(request.body));
   signer.request.headers["x-amz-content-sha256"] = body_hash;
   signer.request.headers["x-amz-date"] = signer.time;
+  if (!config.session_token.empty())
+    signer.request.headers["x-amz-security-token"] = config.session_token;
   HttpTransport::Request http{.method = request.method,
                               .url = signer.Url(),
                               .headers = signer.request.headers,
-                              .body = request.body};
+                              .body = request.body,
+                              .proxy = config.proxy};
   http.headers["authorization"] =
       StrCat("AWS4-HMAC-SHA256 Credential=", signer.Credential(),
              ",SignedHeaders=", signer.HeaderNames(), ",Signature=", signer.Signature(body_hash));
@@ -109,15 +112,17 @@ std::string PresignS3Url(const BucketConfig& config, const S3Request& request, u
                                {"X-Amz-Date", signer.time},
                                {"X-Amz-Expires", StrCat(lifetime.count())},
                                {"X-Amz-SignedHeaders", signer.HeaderNames()}});
+  if (!config.session_token.empty())
+    signer.request.query["X-Amz-Security-Token"] = config.session_token;
   return StrCat(signer.Url(), "&X-Amz-Signature=", signer.Signature("UNSIGNED-PAYLOAD"));
 }
 
 std::string PresignUpload(const BucketConfig& config, const std::string& key,
                           const std::string& content_md5, uint64_t now_ns) {
-  return PresignS3Url(
-      config,
-      {.method = "PUT", .key = config.prefix + key, .headers = {{"content-md5", content_md5}}},
-      now_ns, kPresignedUrlLifetime);
+  S3Request request{
+      .method = "PUT", .key = config.prefix + key, .headers = config.DataUploadHeaders()};
+  request.headers["content-md5"] = content_md5;
+  return PresignS3Url(config, request, now_ns, kPresignedUrlLifetime);
 }
 
 std::string PresignDownload(const BucketConfig& config, const std::string& key,

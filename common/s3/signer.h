@@ -30,7 +30,8 @@ HttpTransport::Request SignS3Request(const BucketConfig& config, const S3Request
 std::string PresignS3Url(const BucketConfig& config, const S3Request& request, uint64_t now_ns,
                          std::chrono::seconds lifetime);
 
-// Return URLs for a PresignedClient. `key` is without the prefix, and `version` may be empty.
+// Return URLs for a PresignedClient. `key` is without the prefix, and `version` may be empty. An
+// upload must send the DataUploadHeaders of `config`.
 inline constexpr std::chrono::minutes kPresignedUrlLifetime{15};
 std::string PresignUpload(const BucketConfig& config, const std::string& key,
                           const std::string& content_md5, uint64_t now_ns);

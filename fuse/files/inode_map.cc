@@ -21,7 +21,8 @@ void InodeMap::Forget(InodeId inode, uint64_t count) {
 }
 
 std::shared_ptr<InodeWriteState> InodeMap::AddHandle(InodeId inode,
-                                                     const std::shared_ptr<File>& file) {
+                                                     const std::shared_ptr<File>& file,
+                                                     bool is_read_only) {
   absl::MutexLock lock(&mutex_);
   Node& node = nodes_[inode];
   ++node.handles;
@@ -29,7 +30,8 @@ std::shared_ptr<InodeWriteState> InodeMap::AddHandle(InodeId inode,
     node.write_state = std::make_shared<InodeWriteState>(last_response_);
     node.write_state->RaiseKernelSize(node.largest_size);
   }
-  node.file = file;
+  // A writer's reference would keep the file open for appending until its last reader has gone.
+  if (is_read_only || node.file != file) node.file = file;
   return node.write_state;
 }
 

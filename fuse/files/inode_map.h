@@ -33,7 +33,8 @@ class InodeMap {
 
   // Registers an open handle and returns the inode's shared write state. All handles of an inode
   // share one File, which is how a stat finds the queue that it must wait for.
-  std::shared_ptr<InodeWriteState> AddHandle(InodeId inode, const std::shared_ptr<File>& file);
+  std::shared_ptr<InodeWriteState> AddHandle(InodeId inode, const std::shared_ptr<File>& file,
+                                             bool is_read_only = false);
   void RemoveHandle(InodeId inode);
   // Sets what an earlier daemon knew about an open file. Call it after AddHandle.
   void Restore(InodeId inode, bool set_id, std::optional<uint64_t> cached_size);

@@ -13,12 +13,14 @@ absl::Status RestoreFile(MountState& state, const HandleJournal::Opened& opened)
   const auto access = static_cast<WriteAccess>(opened.access);
   APPENDFS_ASSIGN_OR_RETURN(
       const std::shared_ptr<File> file,
-      state.offline == nullptr
-          ? state.client.OpenInode(opened.inode)
-          : state.offline->Reopen(opened.file, opened.inode, access != WriteAccess::kNone));
+      state.offline != nullptr
+          ? state.offline->Reopen(opened.file, opened.inode, access != WriteAccess::kNone)
+      : access == WriteAccess::kNone ? state.client.OpenToRead(opened.inode)
+                                     : state.client.OpenInode(opened.inode));
   const HandleJournal journal(*state.journal, opened.id);
   const auto handle = std::make_shared<FileHandle>(
-      file, access, state.inodes.AddHandle(opened.inode, file), journal);
+      file, access, state.inodes.AddHandle(opened.inode, file, access == WriteAccess::kNone),
+      journal);
   if (state.offline != nullptr) handle->SetOpenedOffline(opened.file, opened.is_read_unchecked);
   state.inodes.Restore(opened.inode, opened.has_set_id, opened.cached_size);
   if (opened.cached_size) handle->UsePageCache(*opened.cached_size);

@@ -68,7 +68,8 @@ absl::StatusOr<WriteAccess> DecideAccess(File& file, int flags, bool created) {
 void AddHandle(fuse_req_t request, InodeId inode, std::shared_ptr<File> file, WriteAccess access,
                fuse_file_info* info) {
   MountState& state = StateOf(request);
-  std::shared_ptr<InodeWriteState> write_state = state.inodes.AddHandle(inode, file);
+  std::shared_ptr<InodeWriteState> write_state =
+      state.inodes.AddHandle(inode, file, access == WriteAccess::kNone);
   info->fh = state.next_handle++;
   std::optional<HandleJournal> journal;
   if (state.journal != nullptr) journal.emplace(*state.journal, info->fh);

@@ -35,6 +35,14 @@ absl::StatusOr<absl::flat_hash_set<uint64_t>> ArchiveCluster::CommitChanges(
   return changed;
 }
 
+ArchiveTransfer ReadingTransfer(const v1::ChunkRecord& record, ChunkTiers::Target target,
+                                v1::TransferRequest request) {
+  return {.target = std::move(target),
+          .request = std::move(request),
+          .objects_to_read = static_cast<uint64_t>(record.objects_size()),
+          .bytes_to_read = StoredBytes(record)};
+}
+
 v1::ArchiveChunksOp::Change TierChange(const v1::ChunkRecord& record, v1::ChunkTier tier) {
   v1::ArchiveChunksOp::Change change;
   change.set_handle(record.chunk().handle());

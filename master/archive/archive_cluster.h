@@ -18,9 +18,13 @@ namespace appendfs {
 // A request to one chunkserver.
 struct ArchiveTransfer {
   ChunkTiers::Target target;
-  v1::TransferRequest request;          // without its origin
-  Duration start_by = Duration::max();  // after this monotonic time it is skipped
+  v1::TransferRequest request;                      // without its origin
+  Duration start_by = Duration::max();              // after this monotonic time it is skipped
+  uint64_t objects_to_read = 0, bytes_to_read = 0;  // for the statistics
 };
+// Returns a transfer that reads all objects of the chunk.
+ArchiveTransfer ReadingTransfer(const v1::ChunkRecord& record, ChunkTiers::Target target,
+                                v1::TransferRequest request);
 // Gets the index of a transfer, and its outcome.
 using OnTransferDone = std::function<void(size_t, absl::StatusOr<v1::TransferResponse>)>;
 
@@ -41,6 +45,15 @@ class ArchiveCluster {
                             const OnTransferDone& on_done) = 0;
   virtual void Pause(Duration time) = 0;
   virtual bool IsCancelled() const = 0;
+  // Keeps the chunks of a file that is removed, as an open does, until ReleaseFiles.
+  virtual void HoldFile(InodeId inode) = 0;
+  virtual void ReleaseFiles() = 0;
+  // Chunks in which a check has just found damage.
+  struct NewDamage {
+    uint64_t repairable_chunks = 0, lost_chunks = 0, catalogues = 0;
+    v1::Chunk first_lost;
+  };
+  virtual void OnDamage(const NewDamage& damage) = 0;
 
   PrefixOwner::Log OwnerLog();
   // Commits the changes in as many operations as they need. Returns the chunks that were changed.

@@ -49,6 +49,7 @@ absl::StatusOr<std::vector<std::string>> ListNames(Bucket& bucket, std::string_v
 // The numbers in the key of a data object.
 struct ObjectName {
   uint64_t inode = 0, offset = 0, round = 0, id = 0;
+  bool operator==(const ObjectName&) const = default;
 };
 uint64_t NewObjectId();
 std::string DataDirectory(std::string_view cluster);

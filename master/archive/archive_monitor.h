@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "absl/synchronization/mutex.h"
 #include "master/archive/archive_round.h"
@@ -15,30 +16,39 @@ namespace appendfs {
 // Thread-safe.
 class ArchiveMonitor {
  public:
-  explicit ArchiveMonitor(const ArchiveContext& context);
+  ArchiveMonitor(const ArchiveContext& context, LeaderCluster& cluster);
 
   void SetLocation(const std::string& location);
-  void SetUsage(const v1::ArchiveUsage& usage);
+  // Scans the tables for the usage and the lost chunks.
+  void CountUsage();
+  // Compares the catalogues in the bucket with those of the last round. Returns false if the newest
+  // is gone or has changed.
+  bool OnListed(const std::vector<Catalogue>& listed, Duration keep);
+  void ForgetCatalogue(const std::string& key);  // it is deleted on purpose
   void OnUploadProgress(uint64_t left, uint64_t uploaded);
   void OnRecalled(uint64_t bytes);
   void OnRound(const absl::StatusOr<ArchiveRound::Result>& round);
   void OnTiering(const absl::StatusOr<TieringJob::Result>& tiering);
-  void OnAudit(const SweepJob::Audit& audit);
+  void OnCompared();
   void OnSweep(const absl::Status& status);
+  // `status` is the outcome of reading the chunks for which a client's read has failed.
+  void OnSuspectsRead(const absl::Status& status);
 
   absl::StatusOr<v1::GetArchiveResponse> Get(Duration period) const;
 
  private:
   void SetState(const std::string& state, const std::string& problem)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void ReportRepaired(uint64_t chunks) const;
 
   const ArchiveContext& context_;
+  LeaderCluster& cluster_;
+  absl::Mutex count_mutex_;  // keeps an older count from replacing a newer one
   mutable absl::Mutex mutex_;
   v1::GetArchiveResponse state_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Catalogue> catalogues_ ABSL_GUARDED_BY(mutex_);  // as of the last round
   // The end of the last complete round, or when this master became the leader.
   Duration completed_at_ ABSL_GUARDED_BY(mutex_);
-  std::string loss_problem_ ABSL_GUARDED_BY(mutex_);
+  std::string read_problem_ ABSL_GUARDED_BY(mutex_);
   std::string tiering_problem_ ABSL_GUARDED_BY(mutex_);
   std::string sweep_problem_ ABSL_GUARDED_BY(mutex_);
 };

@@ -7,9 +7,13 @@
 #include "common/escape.h"
 #include "common/util/units.h"
 #include "master/archive/catalogue_codec.h"
+#include "master/archive/damage.h"
 #include "master/state/archive_rules.h"
+#include "master/state/chunk_objects.h"
+#include "master/state/ops/operation.h"
 #include "master/storage/restore.h"
 #include "master/tables/layout.h"
+#include "master/tables/overlay.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -53,29 +57,104 @@ absl::StatusOr<Catalogue> ChooseCatalogue(Bucket& bucket, const std::string& clu
 
 absl::StatusOr<std::string> Download(Bucket& bucket, const std::string& cluster,
                                      const Catalogue& catalogue) {
-  APPENDFS_ASSIGN_OR_RETURN(std::string bytes, bucket.Get(catalogue.key));
-  const std::string name = StrCat("the catalogue from ", CatalogueTime(catalogue));
-  absl::StatusOr<v1::BackupHead> head =
-      DecodeCatalogue(name, bytes, [](const v1::BackupFrame&) { return absl::OkStatus(); });
-  if (head.ok() && head->cluster_uuid() != cluster)
-    head = MakeError(v1::WRONG_CLUSTER, StrCat(name, " belongs to another cluster"));
-  if (head.ok()) return bytes;
-  return MakeError(ReasonOf(head.status()), StrCat(FromAbsl(head.status().message()),
-                                                   "; --at selects an earlier catalogue"));
+  absl::StatusOr<std::string> bytes = bucket.Get(catalogue.key);
+  if (!bytes.ok() && !HasReason(bytes.status(), v1::NOT_PERMITTED)) return bytes;
+  const absl::Status status =
+      bytes.ok() ? ReadCatalogue(catalogue, cluster, *bytes,
+                                 [](const v1::BackupFrame&) { return absl::OkStatus(); })
+                 : bytes.status();
+  if (status.ok()) return bytes;
+  return MakeError(ReasonOf(status),
+                   StrCat(FromAbsl(status.message()), "; --at selects an earlier catalogue"));
+}
+
+// Marks the damaged objects in `meta`, so that the restored master knows them from its start.
+absl::Status CompareRestoredObjects(Bucket& bucket, const std::string& cluster,
+                                    const KeyValueReader& tables, KeyValueTransaction& meta,
+                                    uint64_t now_ns, RestoredData& data) {
+  const absl::StatusOr<ObjectComparison> comparison =
+      CompareObjects(tables, bucket, cluster, [] { return false; });
+  // The metadata is of use even if the bucket has just failed.
+  data.comparison = comparison.status();
+  if (!comparison.ok()) return absl::OkStatus();
+  data.objects = comparison->objects;
+  DamageReport report;
+  const auto no_replicas = [](ChunkHandle) { return ChunkTiers::Replicas::kNone; };
+  APPENDFS_ASSIGN_OR_RETURN(const DamageMarks marks,
+                            PlanDamageMarks(tables, comparison->findings, no_replicas, report));
+  for (const v1::ArchiveChunksOp::Change& change : marks.changes) {
+    v1::MetaOp op;
+    op.set_now_ns(now_ns);
+    *op.mutable_archive_chunks()->add_changes() = change;
+    v1::MetaResult result;
+    Operation operation{op, meta, result};
+    APPENDFS_RETURN_IF_ERROR(ApplyArchiveChunks(op.archive_chunks(), operation));
+  }
+  APPENDFS_ASSIGN_OR_RETURN(data.damaged_files, report.Files(tables));
+  return absl::OkStatus();
+}
+
+absl::Status AdoptObjectsOf(const v1::ChunkRecord& newer, KeyValueTransaction& tables) {
+  if (newer.objects().empty()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(auto record, FindChunk(tables, ChunkHandle(newer.chunk().handle())));
+  if (!record || record->chunk().inode() != newer.chunk().inode() ||
+      LastObjectId(*record) == LastObjectId(newer) ||
+      ArchivedLength(*record) > ArchivedLength(newer))
+    return absl::OkStatus();
+  *record->mutable_objects() = newer.objects();
+  record->set_locked_until_ns(newer.locked_until_ns());
+  if (HasWrongObjects(*record)) return absl::OkStatus();
+  if (IsFullyArchived(*record)) record->mutable_chunk()->set_tier(v1::TIER_ARCHIVED);
+  record->set_is_from_backup(record->chunk().state() != v1::SEALED);
+  PutChunk(tables, *record);
+  return absl::OkStatus();
 }
 
 }  // namespace
 
-absl::StatusOr<Catalogue> RestoreFromArchive(Bucket& bucket, const ArchiveRestoreOptions& options,
-                                             DurableTables& tables, uint64_t now_ns) {
-  APPENDFS_RETURN_IF_ERROR(CheckEmptyForRestore(tables));
-  std::string cluster = options.cluster;
+absl::StatusOr<DownloadedCatalogue> DownloadCatalogue(
+    Bucket& bucket, std::string cluster, uint64_t at_ns,
+    const std::function<void(std::string_view)>& on_progress) {
   if (cluster.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(cluster, FindOnlyCluster(bucket));
   }
-  APPENDFS_ASSIGN_OR_RETURN(Catalogue catalogue, ChooseCatalogue(bucket, cluster, options.at_ns));
-  options.on_progress(StrCat("downloading the catalogue (", BytesToString(catalogue.bytes), ")"));
+  APPENDFS_ASSIGN_OR_RETURN(Catalogue catalogue, ChooseCatalogue(bucket, cluster, at_ns));
+  on_progress(StrCat("downloading the catalogue (", BytesToString(catalogue.bytes), ")"));
   APPENDFS_ASSIGN_OR_RETURN(std::string bytes, Download(bucket, cluster, catalogue));
+  return DownloadedCatalogue{std::move(cluster), std::move(catalogue), std::move(bytes)};
+}
+
+absl::StatusOr<std::optional<Catalogue>> AdoptNewerObjects(Bucket& bucket,
+                                                           const std::string& cluster,
+                                                           uint64_t backup_index,
+                                                           DurableTables& tables) {
+  // Every restore advances the log index by twice as much, and starts another history.
+  constexpr uint64_t kMaxIndexDistance = 1ull << 31;
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<Catalogue> catalogues, ListCatalogues(bucket, cluster));
+  std::erase_if(catalogues, [backup_index](const Catalogue& one) {
+    return one.index < backup_index || one.index - backup_index > kMaxIndexDistance;
+  });
+  if (catalogues.empty()) return std::nullopt;
+  const Catalogue& newest = catalogues.back();
+  APPENDFS_ASSIGN_OR_RETURN(const std::string bytes, Download(bucket, cluster, newest));
+  APPENDFS_RETURN_IF_ERROR(ReadCatalogue(newest, cluster, bytes, [&](const v1::BackupFrame& frame) {
+    Overlay changes(&tables);
+    APPENDFS_RETURN_IF_ERROR(ForEachChunkIn(
+        frame, [&](const v1::ChunkRecord& record) { return AdoptObjectsOf(record, changes); }));
+    return changes.empty() ? absl::OkStatus() : tables.Commit(changes);
+  }));
+  return std::optional(newest);
+}
+
+absl::StatusOr<Catalogue> RestoreFromArchive(Bucket& bucket, const ArchiveRestoreOptions& options,
+                                             DurableTables& tables, uint64_t now_ns) {
+  APPENDFS_RETURN_IF_ERROR(CheckEmptyForRestore(tables));
+  APPENDFS_ASSIGN_OR_RETURN(
+      DownloadedCatalogue download,
+      DownloadCatalogue(bucket, options.cluster, options.at_ns, options.on_progress));
+  const std::string& cluster = download.cluster;
+  Catalogue& catalogue = download.catalogue;
+  std::string& bytes = download.bytes;
   v1::ArchiveRecord record;
   record.set_read_only(options.read_only);
   if (!options.read_only) {
@@ -108,12 +187,29 @@ absl::StatusOr<Catalogue> RestoreFromArchive(Bucket& bucket, const ArchiveRestor
   const auto finish = [&](KeyValueTransaction& meta) -> absl::Status {
     APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord original, GetArchiveRecord(meta));
     record.set_round(original.round());
-    record.set_data_ns(original.data_ns());
     record.set_restored_ns(now_ns);
     PutRecord(meta, Table::kMeta, layout::kArchiveKey, record);
-    if (!options.servers_lost) return absl::OkStatus();
-    options.on_progress("matching the files with their objects");
-    return ApplyServerLoss(tables, meta, options.on_cut);
+    RestoredData data{.last_complete_ns = original.last_complete_ns()};
+    APPENDFS_ASSIGN_OR_RETURN(data.has_rules, MayHaveArchivedData(meta));
+    APPENDFS_ASSIGN_OR_RETURN(data.data_ns, ValidDataTime(meta, original.data_ns()));
+    if (options.servers_lost) {
+      options.on_progress("matching the files with their objects");
+      APPENDFS_RETURN_IF_ERROR(ApplyServerLoss(tables, meta, options.on_cut));
+    } else if (data.has_rules && options.at_ns != UINT64_MAX) {
+      // --at is also the way around a damaged catalogue.
+      if (const auto newer = AdoptNewerObjects(bucket, cluster, catalogue.index, tables);
+          !newer.ok())
+        options.on_progress(
+            StrCat("warning: data that has become cold since that time may be missing: ",
+                   FromAbsl(newer.status().message())));
+    }
+    if (data.has_rules) {
+      options.on_progress("comparing the objects in the bucket with the metadata");
+      APPENDFS_RETURN_IF_ERROR(
+          CompareRestoredObjects(bucket, cluster, *tables.Snapshot(), meta, now_ns, data));
+    }
+    options.on_data(std::move(data));
+    return absl::OkStatus();
   };
   APPENDFS_RETURN_IF_ERROR(RestoreBackup(catalogue.key, read, tables, now_ns, finish).status());
   return catalogue;

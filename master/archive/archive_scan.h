@@ -9,7 +9,7 @@
 namespace appendfs {
 
 // Visits every chunk with the policy of its file, file by file and in file order, until `visit`
-// returns an error or the leadership ends.
+// returns an error or the leadership ends. A file is archived if any of its names is under a rule.
 using VisitChunkWithPolicy =
     std::function<absl::Status(const v1::ChunkRecord&, const FileArchivePolicy&)>;
 absl::Status ScanChunksWithPolicy(const ArchiveCluster& cluster, const KeyValueReader& tables,

@@ -10,12 +10,15 @@
 #include "common/util/units.h"
 #include "master/archive/archive_scan.h"
 #include "master/archive/bucket_check.h"
+#include "master/archive/damage.h"
+#include "master/archive/sweep_job.h"
 #include "master/base/problems.h"
 
 namespace appendfs {
 namespace {
 
 constexpr Duration kArchivePoll = std::chrono::milliseconds(100);
+constexpr Duration kKeyPoll = std::chrono::seconds(2);
 constexpr Duration kFirstRoundRetry = std::chrono::seconds(2);
 // The pause after a catalogue is at least this many times as long as its encoding took. Time spent
 // waiting for the bucket does not count, or one slow request would cost several periods.
@@ -36,20 +39,34 @@ absl::Status AsFinalError(const absl::Status& status) {
 Archiver::Archiver(Context context)
     : context_(std::move(context)),
       cluster_(context_),
-      monitor_(context_),
+      monitor_(context_, cluster_),
       has_data_(MayHaveArchivedData(*cluster_.Snapshot()).value_or(true)),
       created_(context_.clock.Monotonic()),
+      verifier_(context_, cluster_, monitor_),
       rounds_(MakeThreadExecutor("archive")),
       requests_(MakeThreadExecutor("archive-admin")) {}
 
 void Archiver::Start() {
-  if (!context_.file.empty()) rounds_->Post([this, &work = *rounds_] { Tick(work); });
+  // The losses that an earlier leader has found count before any round.
+  rounds_->Post([this] {
+    if (IsBucketInDoubt(*cluster_.Snapshot()).value_or(false)) monitor_.CountUsage();
+  });
+  if (context_.file.empty()) return;
+  rounds_->Post([this, &work = *rounds_] { Tick(work); });
+  requests_->Post([this, &work = *requests_] { RefreshKeys(work); });
+}
+
+void Archiver::RefreshKeys(Executor& executor) {
+  if (!cluster_.IsCancelled()) cluster_.RefreshKeys();
+  executor.PostAfter(kKeyPoll, [this, &executor] { RefreshKeys(executor); });
 }
 
 bool Archiver::IsRoundDue() {
   if (!context_.check_is_current().ok()) return false;
   const Duration now = context_.clock.Monotonic();
   if (has_data_ && now < created_ + kMaxReportWait && !cluster_.tiers().MayDelete()) return false;
+  // Damage is repaired at once, and may not be the only one.
+  if (cluster_.TakeNewDamage()) is_round_requested_ = is_sweep_requested_ = true;
   if (is_round_requested_.exchange(false)) {
     incomplete_rounds_ = 0;
     return true;
@@ -74,10 +91,14 @@ absl::StatusOr<ArchiveRound::Result> Archiver::TryRound(bool take_over) {
       .context = cluster_.JobContext(*bucket),
       .keep = keep_,
       .take_over = take_over,
+      .last_complete = last_complete_,
       .deadline = round_began_ + std::max(period_.load() * 9 / 10, kMinUploadTime),
-      .on_progress = [this](uint64_t left, uint64_t uploaded) {
-        monitor_.OnUploadProgress(left, uploaded);
-      }};
+      .on_progress = [this](uint64_t left,
+                            uint64_t uploaded) { monitor_.OnUploadProgress(left, uploaded); },
+      .on_listed =
+          [this](const std::vector<Catalogue>& listed) {
+            return monitor_.OnListed(listed, keep_);
+          }};
   return round.Run();
 }
 
@@ -85,23 +106,23 @@ absl::Status Archiver::RunRound(bool take_over) {
   const uint64_t number = ++begun_round_;
   round_began_ = context_.clock.Monotonic();
   const absl::StatusOr<ArchiveRound::Result> result = TryRound(take_over);
-  const bool is_complete = result.ok() && result->uploads.is_complete;
+  const bool is_complete = result.ok() && result->is_complete;
   incomplete_rounds_ = is_complete ? 0 : incomplete_rounds_ + 1;
-  if (result.ok())
+  if (result.ok()) {
     rests_until_ = context_.clock.Monotonic() + result->catalogue.encoding_time * kRoundRestFactor;
+    last_complete_ = result->last_complete;
+  }
   // To a deposed leader, the marks of its successor look like those of another cluster.
   if (cluster_.IsCancelled() || HasReason(result.status(), v1::INTERRUPTED)) {
     is_round_requested_ = true;  // the leader lease may have lapsed only for a moment
     return LeadershipEndedError();
   }
   monitor_.OnRound(result);
-  if (has_data_) {
-    if (!maintenance_)
-      maintenance_ = std::make_unique<MaintenanceDriver>(cluster_, monitor_, context_.clock);
-    if (is_sweep_requested_.exchange(false) || (result.ok() && result->audit))
-      maintenance_->SweepSoon();
-    maintenance_->OnRound(result.ok() ? &result->catalogue : nullptr);
-  }
+  if (!maintenance_)
+    maintenance_ =
+        std::make_unique<MaintenanceDriver>(cluster_, monitor_, context_.clock, sample_bytes_);
+  if (is_sweep_requested_.exchange(false)) maintenance_->SweepSoon();
+  maintenance_->OnRound(result.ok() ? &result->catalogue : nullptr);
   if (is_complete) complete_round_ = number;
   ended_round_ = number;
   return result.status();
@@ -132,8 +153,52 @@ absl::StatusOr<v1::SyncArchiveResponse> Archiver::Sync(const v1::SyncArchiveRequ
   const bool is_complete = complete_round_ >= ticket.round();
   APPENDFS_ASSIGN_OR_RETURN(const v1::GetArchiveResponse archive, Get());
   *response.mutable_status() = archive.status();
-  response.set_done(is_complete && archive.status().lost_chunks() == 0);
+  const v1::ArchiveStatus& status = archive.status();
+  response.set_done(is_complete && status.lost_chunks() == 0 && status.restorable_ns() != 0 &&
+                    (status.rules() == 0 || status.data_ns() != 0));
   return response;
+}
+
+absl::StatusOr<v1::VerifyArchiveResponse> Archiver::Verify(
+    const v1::VerifyArchiveRequest& request) {
+  if (context_.file.empty()) return NoArchiveFileError();
+  APPENDFS_RETURN_IF_ERROR(context_.check_is_current());
+  return verifier_.Poll(request);
+}
+
+absl::StatusOr<v1::AcceptArchiveLossResponse> Archiver::TryAcceptLoss(bool confirmed) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
+  auto accepted = appendfs::AcceptLoss(cluster_.JobContext(*bucket), confirmed);
+  if (!accepted.ok()) return AsFinalError(accepted.status());
+  if (!confirmed) return accepted;
+  for (const std::string& key : accepted->catalogues()) monitor_.ForgetCatalogue(key);
+  monitor_.CountUsage();
+  is_round_requested_ = true;
+  return accepted;
+}
+
+void Archiver::AcceptLoss(bool confirmed, Done<v1::AcceptArchiveLossResponse> done) {
+  requests_->Post([this, confirmed, done = std::move(done)]() mutable {
+    std::move(done)(TryAcceptLoss(confirmed));
+  });
+}
+
+bool Archiver::IsFailing() const {
+  const absl::StatusOr<v1::GetArchiveResponse> archive = Get();
+  if (!archive.ok() || archive->status().behind()) return true;
+  const std::string& state = archive->status().state();
+  return state != "ok" && state != "starting";
+}
+
+std::optional<v1::OrphanedObjects> Archiver::CountOrphans(const v1::RestoreRecord& restore) {
+  if (context_.file.empty() && !has_data_) return std::nullopt;
+  const absl::StatusOr<std::unique_ptr<S3Bucket>> bucket = cluster_.OpenBucket();
+  absl::StatusOr<v1::OrphanedObjects> orphans =
+      bucket.ok() ? CountOrphanedObjects(cluster_.JobContext(**bucket), restore) : bucket.status();
+  if (orphans.ok()) return *std::move(orphans);
+  v1::OrphanedObjects unknown;
+  unknown.set_error(std::string(orphans.status().message()));
+  return unknown;
 }
 
 void Archiver::Check(Done<v1::CheckArchiveResponse> done) {

@@ -66,12 +66,15 @@ class BucketChecker {
   absl::Status UsePresignedUrls() {
     const std::string key = directory_ + "presigned", md5 = ContentMd5(bytes_);
     const uint64_t now_ns = clock_.WallNanos();
+    const BucketConfig& config = bucket_.config();
     APPENDFS_RETURN_IF_ERROR(
-        presigned_.Put({PresignUpload(bucket_.config(), key, md5, now_ns)}, bytes_, md5));
+        presigned_.Put({PresignUpload(config, key, md5, now_ns), "", config.proxy}, bytes_, md5,
+                       config.DataUploadHeaders()));
     written_.insert(key);
     APPENDFS_ASSIGN_OR_RETURN(
         const std::string range,
-        presigned_.GetRange({PresignDownload(bucket_.config(), key, "", now_ns)}, 100, 200));
+        presigned_.GetRange({PresignDownload(config, key, "", now_ns), "", config.proxy}, 100,
+                            200));
     return Require(range == bytes_.substr(100, 200),
                    "a range of an object has the wrong bytes: use another server");
   }
@@ -79,8 +82,15 @@ class BucketChecker {
   absl::Status Lock() {
     constexpr uint64_t kLockNs = Duration(std::chrono::seconds(2 * kMaxCheckedSkewSeconds)).count();
     const std::string& key = *written_.begin();
-    APPENDFS_ASSIGN_OR_RETURN(const std::string version, bucket_.FindVersion(key, ""));
+    APPENDFS_ASSIGN_OR_RETURN(const Bucket::Version current, bucket_.FindVersion(key, ""));
+    const std::string& version = current.id;
     APPENDFS_RETURN_IF_ERROR(bucket_.Lock(key, version, clock_.WallNanos() + kLockNs));
+    // The refusal below could also mean that the key may not delete versions.
+    APPENDFS_ASSIGN_OR_RETURN(const S3Bucket::Retention retention,
+                              bucket_.GetRetention(key, version));
+    APPENDFS_RETURN_IF_ERROR(
+        Require(retention.is_compliance,
+                "the server does not store locks: remove object-lock from the archive file"));
     bucket_.DeleteVersion(key, version).IgnoreError();  // the bucket must refuse this
     const absl::Status found = bucket_.FindVersion(key, version).status();
     return HasReason(found, v1::NO_ENTRY)
@@ -89,6 +99,24 @@ class BucketChecker {
                      "the server deletes locked objects: remove object-lock from the archive file")
                : found;
   }
+
+  absl::Status LookForOldVersions() {
+    const std::string key = directory_ + "versioned";
+    APPENDFS_RETURN_IF_ERROR(bucket_.Put(key, "test"));
+    written_.insert(key);
+    APPENDFS_ASSIGN_OR_RETURN(const Bucket::Version version, bucket_.FindVersion(key, ""));
+    APPENDFS_RETURN_IF_ERROR(bucket_.Delete(key));
+    written_.erase(key);
+    if (version.id.empty() ||
+        HasReason(bucket_.FindVersion(key, version.id).status(), v1::NO_ENTRY) ||
+        bucket_.ExpiresOldVersions().value_or(false))
+      return absl::OkStatus();
+    warnings_.emplace_back(
+        "the bucket keeps deleted objects as old versions, and no lifecycle rule that expires them "
+        "was found, so it only grows: add a rule with NoncurrentVersionExpiration");
+    return absl::OkStatus();
+  }
+  const std::vector<std::string>& warnings() const { return warnings_; }
 
   absl::Status DeleteMany() {
     const std::vector<std::string> keys(std::next(written_.begin()), written_.end());
@@ -115,6 +143,7 @@ class BucketChecker {
   PresignedClient presigned_;
   const std::string bytes_ = RandomBytes(kCheckObjectBytes);
   std::set<std::string> written_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace
@@ -132,6 +161,7 @@ v1::CheckArchiveResponse CheckBucket(S3Bucket& bucket, std::string_view cluster,
       {"Object Lock", &BucketChecker::Lock},
       {"delete in a batch", &BucketChecker::DeleteMany},
       {"delete", &BucketChecker::Delete},
+      {"old versions", &BucketChecker::LookForOldVersions},
       {"list after deleting", &BucketChecker::List}};
   BucketChecker checker(bucket, StrCat(cluster, "/checks/", RandomKeyPart(), "/"), clock,
                         is_cancelled);
@@ -147,6 +177,7 @@ v1::CheckArchiveResponse CheckBucket(S3Bucket& bucket, std::string_view cluster,
     if (!status.ok()) break;
   }
   checker.Delete().IgnoreError();  // the failed test is the error to report
+  response.mutable_warnings()->Add(checker.warnings().begin(), checker.warnings().end());
   return response;
 }
 

@@ -6,6 +6,8 @@
 #include <memory>
 
 #include "common/str_cat.h"
+#include "common/util/crc32c.h"
+#include "master/tables/table_names.h"
 
 namespace appendfs {
 
@@ -61,6 +63,37 @@ absl::StatusOr<v1::BackupHead> DecodeCatalogue(const std::string& name, std::str
     APPENDFS_RETURN_IF_ERROR(parser.Add(std::string_view(buffer).substr(0, out.pos)));
   }
   return parser.Finish();
+}
+
+absl::Status ReadCatalogue(const Catalogue& catalogue, std::string_view cluster,
+                           std::string_view bytes, const BackupParser::Visit& visit) {
+  const std::string name = StrCat("the catalogue from ", CatalogueTime(catalogue));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::BackupHead head, DecodeCatalogue(name, bytes, visit));
+  if (head.cluster_uuid() != cluster)
+    return MakeError(v1::WRONG_CLUSTER, StrCat(name, " belongs to another cluster"));
+  if (head.applied_index() != catalogue.index)
+    return MakeError(v1::INPUT_OUTPUT, StrCat(name, " has the contents of another catalogue"));
+  return absl::OkStatus();
+}
+
+absl::Status ForEachChunkIn(const v1::BackupFrame& frame,
+                            const std::function<absl::Status(const v1::ChunkRecord&)>& visit) {
+  if (frame.table() != kTableNames[static_cast<size_t>(Table::kChunks)]) return absl::OkStatus();
+  v1::ChunkRecord record;
+  for (const std::string& value : frame.values()) {
+    if (!record.ParseFromString(value))
+      return MakeError(v1::INPUT_OUTPUT, "a catalogue has a chunk that does not parse");
+    APPENDFS_RETURN_IF_ERROR(visit(record));
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> DecodeObject(const v1::ArchiveObject& object, std::string_view stored) {
+  std::string bytes(object.length(), '\0');
+  const size_t length = ZSTD_decompress(bytes.data(), bytes.size(), stored.data(), stored.size());
+  if (length != bytes.size() || Crc32c(bytes) != object.crc32c())
+    return MakeError(v1::CHECKSUM_MISMATCH, "the object does not match its checksum");
+  return bytes;
 }
 
 }  // namespace appendfs

@@ -88,11 +88,20 @@ absl::StatusOr<CatalogueRound::Result> CatalogueRound::Run() const {
   std::shared_ptr<const KeyValueReader>& tables = result.tables = log.snapshot();
   APPENDFS_ASSIGN_OR_RETURN(Catalogue current, CatalogueOf(*tables));
   APPENDFS_ASSIGN_OR_RETURN(catalogues, ListCatalogues(bucket, cluster));
-  if (take_over || catalogues.empty() || catalogues.back().generation != current.generation ||
-      catalogues.back().index != current.index) {
-    APPENDFS_RETURN_IF_ERROR(owner.Renew(take_over, clock.WallNanos(), data_ns));
+  bool must_write = take_over || catalogues.empty() ||
+                    catalogues.back().generation != current.generation ||
+                    catalogues.back().index != current.index;
+  if (on_listed && !on_listed(catalogues)) must_write = true;
+  if (!must_write && has_work) {
+    APPENDFS_ASSIGN_OR_RETURN(must_write, has_work(*tables));
+  }
+  if (must_write) {
+    APPENDFS_RETURN_IF_ERROR(owner.Renew(take_over, clock.WallNanos()));
     result.restorable_ns = clock.WallNanos();
     tables = log.snapshot();
+    if (prepare) {
+      APPENDFS_ASSIGN_OR_RETURN(tables, prepare());
+    }
     APPENDFS_ASSIGN_OR_RETURN(current, CatalogueOf(*tables));
     const Duration began = clock.Monotonic();
     APPENDFS_RETURN_IF_ERROR(CheckRestorable(*tables, [this] {
@@ -115,7 +124,10 @@ absl::StatusOr<CatalogueRound::Result> CatalogueRound::Run() const {
 
   // Only a catalogue whose successor an earlier round has listed can be obsolete. A restore writes
   // its mark before it chooses a catalogue, so it stops every deletion that is chosen after that.
-  const std::vector<Catalogue> obsolete = ObsoleteCatalogues(catalogues, clock.WallNanos(), keep);
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_in_doubt, IsBucketInDoubt(*log.snapshot()));
+  const std::vector<Catalogue> obsolete =
+      is_in_doubt ? std::vector<Catalogue>()
+                  : ObsoleteCatalogues(catalogues, clock.WallNanos(), keep);
   APPENDFS_RETURN_IF_ERROR(owner.Verify().status());
   for (const Catalogue& old : obsolete) {
     APPENDFS_RETURN_IF_ERROR(bucket.Delete(old.key));

@@ -12,9 +12,8 @@
 
 namespace appendfs {
 
-// The last step of a round: uploads a catalogue unless the newest one is current, and deletes the
-// obsolete ones. It keeps no state, so a round may stop at any point, and any leader can run the
-// next.
+// Uploads a catalogue unless the newest one is current, and deletes the obsolete ones. It keeps no
+// state, so a round may stop at any point, and any leader can run the next.
 struct CatalogueRound {
   struct Result {
     uint64_t restorable_ns = 0;         // the newest catalogue has all changes up to this time
@@ -32,7 +31,12 @@ struct CatalogueRound {
   Duration keep{};  // see ObsoleteCatalogues
   bool take_over = false;
   std::function<bool()> is_cancelled = [] { return false; };
-  uint64_t data_ns = 0;  // see ArchiveRecord; 0 if the uploads were not complete
+  // Gets the catalogues in the bucket. Returns false if the newest one must not be relied on.
+  std::function<bool(const std::vector<Catalogue>&)> on_listed;
+  // Returns true if a catalogue is needed although the newest one has these tables.
+  std::function<absl::StatusOr<bool>(const KeyValueReader&)> has_work;
+  // Returns the tables to write, which must be newer than the call. The default is a snapshot.
+  std::function<absl::StatusOr<std::shared_ptr<const KeyValueReader>>()> prepare;
 };
 
 }  // namespace appendfs

@@ -16,7 +16,9 @@ namespace appendfs {
 // because either may take hours, and must not delay the uploads. Owned by the Archiver.
 class MaintenanceDriver {
  public:
-  MaintenanceDriver(LeaderCluster& cluster, ArchiveMonitor& monitor, const Clock& clock);
+  // `sample_bytes` is how much the sweeps may read back per day. It must outlive this object.
+  MaintenanceDriver(LeaderCluster& cluster, ArchiveMonitor& monitor, const Clock& clock,
+                    const std::atomic<uint64_t>& sample_bytes);
 
   // Called after each round, on the rounds' thread. `catalogue` is null if the round has failed.
   void OnRound(const CatalogueRound::Result* catalogue);
@@ -32,20 +34,24 @@ class MaintenanceDriver {
   };
   void PollTiering(Executor& executor);
   absl::StatusOr<TieringJob::Result> RunTiering(const TieringInput& input);
-  // Returns true if the bucket has all objects.
+  // Returns true unless the bucket is in doubt.
   absl::StatusOr<bool> RunSweep(const KeyValueReader& tables);
-  void CountUsage();
 
   LeaderCluster& cluster_;
   ArchiveMonitor& monitor_;
   const Clock& clock_;
+  const std::atomic<uint64_t>& sample_bytes_;
 
   std::atomic<int64_t> rounds_ = 0;            // that have written or confirmed a catalogue
   std::atomic<int64_t> next_sweep_round_ = 0;  // INT64_MAX while a sweep runs
   int good_rounds_ = 0;                        // in a row; used only by OnRound
   bool is_sweep_requested_ = false;            // used only on the rounds' thread
+  Duration swept_at_{};                        // likewise
+  // The sample budget is used up until this time. Used only by the sweeping thread.
+  Duration sampled_until_ = Duration::min();
   // Used only by the tiering thread.
   int64_t next_lock_round_ = 0;
+  Duration locked_at_{};
   Duration retry_at_ = Duration::max(), retry_pause_{};
 
   absl::Mutex mutex_;

@@ -5,6 +5,7 @@
 #include "common/s3/signer.h"
 #include "common/str_cat.h"
 #include "master/archive/archive_keys.h"
+#include "master/state/chunk_objects.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -28,6 +29,7 @@ absl::StatusOr<ObjectSigner::Keys> ObjectSigner::LoadKeys() const {
   if (file_.empty()) return NoArchiveFileError();
   const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
   absl::StatusOr<BucketConfig> config = LoadBucketConfig(*files, file_);
+  if (config.ok()) APPENDFS_RETURN_IF_ERROR(credentials_.FillKeys(*config));
   absl::StatusOr<std::string> ca_pem = std::string();
   if (config.ok() && !config->ca_file.empty()) ca_pem = ReadWholeFile(*files, config->ca_file);
   if (config.ok() && ca_pem.ok()) return Keys{*std::move(config), *std::move(ca_pem)};
@@ -53,6 +55,9 @@ absl::StatusOr<v1::SignUploadResponse> ObjectSigner::SignUpload(
   v1::SignUploadResponse response;
   response.set_url(PresignUpload(keys.config, key, absl::Base64Escape(md5), clock_.WallNanos()));
   response.set_ca_pem(std::move(keys.ca_pem));
+  response.set_proxy(keys.config.proxy);
+  for (const auto& [name, value] : keys.config.DataUploadHeaders())
+    (*response.mutable_headers())[name] = value;
   return response;
 }
 
@@ -60,7 +65,8 @@ absl::StatusOr<v1::LocateChunkResponse> ObjectSigner::LocateChunk(
     const v1::LocateChunkRequest& request, const KeyValueReader& tables, const ChunkTiers& tiers) {
   constexpr int kReadAheadChunks = 2;
   const ServerId reader(request.reader_id());
-  APPENDFS_ASSIGN_OR_RETURN(const auto record, FindChunk(tables, ChunkHandle(request.handle())));
+  APPENDFS_ASSIGN_OR_RETURN(auto record, FindChunk(tables, ChunkHandle(request.handle())));
+  if (record && !reader && !record->objects().empty()) SealAtArchivedLength(*record);
   if (!record || record->chunk().tier() == v1::TIER_LOCAL ||
       (reader && !tiers.IsBucketReader(record->chunk(), reader)))
     return MakeError(v1::UNKNOWN_CHUNK, StrCat("chunk=", request.handle(),
@@ -71,6 +77,7 @@ absl::StatusOr<v1::LocateChunkResponse> ObjectSigner::LocateChunk(
   *response.mutable_chunk() = chunk;
   *response.mutable_objects() = record->objects();
   response.set_sha256(record->sha256());
+  response.set_proxy(keys.config.proxy);
   response.set_ca_pem(std::move(keys.ca_pem));
   for (const v1::ArchiveObject& object : record->objects())
     response.add_urls(PresignDownload(keys.config, ObjectKey(cluster_, chunk.inode(), object),

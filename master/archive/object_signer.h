@@ -9,6 +9,7 @@
 #include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "common/s3/bucket_config.h"
+#include "common/s3/credential_process.h"
 #include "master/chunks/chunk_tiers.h"
 #include "master/tables/kv.h"
 #include "proto/archive_data.pb.h"
@@ -21,8 +22,13 @@ namespace appendfs {
 class ObjectSigner {
  public:
   // `file` is the archive file, or empty if this master has none.
-  ObjectSigner(std::string file, std::string cluster, const Clock& clock)
-      : file_(std::move(file)), cluster_(std::move(cluster)), clock_(clock) {}
+  // `credentials` must outlive this object.
+  ObjectSigner(std::string file, std::string cluster, const Clock& clock,
+               const CredentialProcess& credentials)
+      : file_(std::move(file)),
+        cluster_(std::move(cluster)),
+        clock_(clock),
+        credentials_(credentials) {}
 
   // Between these calls, the upload can be signed once.
   void BeginUpload(const v1::TransferRequest::Upload& upload);
@@ -43,6 +49,7 @@ class ObjectSigner {
 
   const std::string file_, cluster_;
   const Clock& clock_;
+  const CredentialProcess& credentials_;
   absl::Mutex mutex_;
   absl::flat_hash_map<uint64_t, std::string> uploads_ ABSL_GUARDED_BY(mutex_);  // keys by object id
 };

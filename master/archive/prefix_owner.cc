@@ -45,7 +45,7 @@ absl::StatusOr<std::vector<std::string>> PrefixOwner::Verify() {
   return marks;
 }
 
-absl::Status PrefixOwner::Renew(bool take_over, uint64_t now_ns, uint64_t data_ns) {
+absl::Status PrefixOwner::Renew(bool take_over, uint64_t now_ns) {
   // Verifying first keeps a cluster that has lost the prefix from stopping the new owner.
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> listed,
                             take_over ? ListOwnerMarks(bucket_, cluster_) : Verify());
@@ -58,7 +58,6 @@ absl::Status PrefixOwner::Renew(bool take_over, uint64_t now_ns, uint64_t data_n
   v1::ArchiveRecord record;
   record.set_restored_ns(restored_ns);
   record.set_round(std::max(before.round() + 1, now_ns));
-  record.set_data_ns(data_ns != 0 ? data_ns : before.data_ns());
   for (int i = std::max(0, before.marks_size() - kRememberedMarks); i < before.marks_size(); ++i)
     record.add_marks(before.marks(i));
   for (const std::string& mark : listed)

@@ -34,8 +34,8 @@ class PrefixOwner {
   absl::StatusOr<std::vector<std::string>> Verify();
   // Replaces the marks in the bucket with a new one, which no earlier copy of the cluster knows.
   // With `take_over`, the marks of other clusters are replaced too. This starts a new
-  // ArchiveRecord.round, and sets ArchiveRecord.data_ns unless `data_ns` is 0.
-  absl::Status Renew(bool take_over, uint64_t now_ns = 0, uint64_t data_ns = 0);
+  // ArchiveRecord.round.
+  absl::Status Renew(bool take_over, uint64_t now_ns = 0);
 
  private:
   Bucket& bucket_;

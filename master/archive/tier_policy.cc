@@ -19,9 +19,12 @@ TierStep NextTierStep(const v1::ChunkRecord& record, const FileArchivePolicy& po
     return policy.IsOld(record, now_ns) || replicas == Replicas::kNone ? TierStep::kSeal
                                                                        : TierStep::kNone;
 
+  // A damaged chunk is uploaded again, or else counts as lost.
+  if (FirstDamagedObject(record))
+    return chunk.tier() == v1::TIER_LOCAL && replicas == Replicas::kNone ? TierStep::kMarkArchived
+                                                                         : TierStep::kNone;
   // The digest needs replicas, and later proves that a recalled chunk has the sealed bytes.
-  if (may_lock && policy.retained_seconds > 0 && policy.is_sealed && policy.IsOld(record, now_ns) &&
-      !record.sha256().empty() &&
+  if (may_lock && policy.retained_seconds > 0 && policy.is_sealed && !record.sha256().empty() &&
       record.locked_until_ns() < policy.RetainedUntilNs(now_ns) + kObjectLockMargin.count() / 2)
     return TierStep::kLock;
   if (policy.MayBeCold(record, now_ns)) {

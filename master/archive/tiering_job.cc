@@ -5,6 +5,7 @@
 #include "common/planted.h"
 #include "master/archive/archive_keys.h"
 #include "master/archive/archive_scan.h"
+#include "master/archive/damage.h"
 #include "master/archive/tier_policy.h"
 #include "master/chunks/repair/replica_command.h"
 #include "master/state/chunk_objects.h"
@@ -27,9 +28,9 @@ absl::Status TieringJob::Lock(const v1::ChunkRecord& record, const FileArchivePo
       kStepNs;
   const auto lock = [&](const std::string& key,
                         const std::string& known) -> absl::StatusOr<std::string> {
-    APPENDFS_ASSIGN_OR_RETURN(std::string version, context_.bucket.FindVersion(key, known));
-    APPENDFS_RETURN_IF_ERROR(context_.bucket.Lock(key, version, until_ns));
-    return version;
+    APPENDFS_ASSIGN_OR_RETURN(Bucket::Version version, context_.bucket.FindVersion(key, known));
+    APPENDFS_RETURN_IF_ERROR(context_.bucket.Lock(key, version.id, until_ns));
+    return std::move(version.id);
   };
   // Objects are of little use without a catalogue that names them.
   if (until_ns > catalogue_locked_until_ns_) {
@@ -57,7 +58,7 @@ void TieringJob::AddTransfer(const v1::ChunkRecord& record,
   // The server can locate only an archived chunk, and the replicas of a cold one are deleted.
   if (record.chunk().tier() != v1::TIER_ARCHIVED)
     changes_.push_back(TierChange(record, v1::TIER_ARCHIVED));
-  transfers_.push_back({*std::move(target), std::move(request)});
+  transfers_.push_back(ReadingTransfer(record, *std::move(target), std::move(request)));
   records_.push_back(record);
 }
 
@@ -89,14 +90,14 @@ absl::Status TieringJob::Visit(const v1::ChunkRecord& record, const FileArchiveP
     case TierStep::kSeal: tiers.SealParked(ChunkHandle(chunk.handle())); break;
     case TierStep::kMarkArchived: changes_.push_back(TierChange(record, v1::TIER_ARCHIVED)); break;
     case TierStep::kMarkCold:
-      if (has_catalogue()) changes_.push_back(TierChange(record, v1::TIER_COLD));
+      if (may_make_cold_) changes_.push_back(TierChange(record, v1::TIER_COLD));
       break;
     case TierStep::kForgetObjects:
       if (has_catalogue()) changes_.push_back(TierChange(record, v1::TIER_LOCAL));
       break;
     case TierStep::kVerifyAndMarkCold:
       request.set_verify(chunk.handle());
-      if (has_catalogue()) AddTransfer(record, tiers.ChooseUploader(chunk, 0), std::move(request));
+      if (may_make_cold_) AddTransfer(record, tiers.ChooseUploader(chunk, 0), std::move(request));
       break;
     case TierStep::kRecall:
       *request.mutable_recall() = ReplicaCommand(record);
@@ -108,12 +109,19 @@ absl::Status TieringJob::Visit(const v1::ChunkRecord& record, const FileArchiveP
   return is_full ? Flush() : absl::OkStatus();
 }
 
-void TieringJob::OnVerified(const v1::ChunkRecord& record, const absl::Status& status) {
-  if (status.ok()) return changes_.push_back(TierChange(record, v1::TIER_COLD));
-  if (!HasReason(status, v1::NO_ENTRY) && !HasReason(status, v1::CHECKSUM_MISMATCH))
-    return result_.problem.Update(WithChunk(record.chunk(), status));
-  ++result_.damaged_chunks;
-  changes_.push_back(TierChange(record, v1::TIER_LOCAL));
+absl::Status TieringJob::OnFailed(const std::vector<std::pair<size_t, absl::Status>>& failures) {
+  ObjectFindings findings;
+  for (const auto& [i, error] : failures) {
+    const v1::Chunk& chunk = records_[i].chunk();
+    const absl::StatusOr<bool> is_damaged =
+        DiagnoseFailedRead(context_, ChunkHandle(chunk.handle()), error, findings);
+    if (is_damaged.value_or(false))
+      may_make_cold_ = false;
+    else
+      result_.problem.Update(WithChunk(chunk, error));
+  }
+  DamageReport report;
+  return RecordFindings(context_.cluster, findings, report);
 }
 
 absl::Status TieringJob::CommitChanges() {
@@ -134,17 +142,20 @@ absl::Status TieringJob::CommitChanges() {
 
 absl::Status TieringJob::Flush() {
   APPENDFS_RETURN_IF_ERROR(CommitChanges());
+  std::vector<std::pair<size_t, absl::Status>> failures;
   context_.cluster.RunTransfers(
-      transfers_, [this](size_t i, const absl::StatusOr<v1::TransferResponse>& response) {
+      transfers_, [&](size_t i, const absl::StatusOr<v1::TransferResponse>& response) {
         const v1::Chunk& chunk = records_[i].chunk();
         if (HasReason(response.status(), v1::UNKNOWN_CHUNK)) return;  // removed or merged meanwhile
-        if (transfers_[i].request.has_verify()) return OnVerified(records_[i], response.status());
-        if (!response.ok()) return result_.problem.Update(WithChunk(chunk, response.status()));
+        if (!response.ok()) return failures.push_back({i, response.status()});
+        if (transfers_[i].request.has_verify())
+          return changes_.push_back(TierChange(records_[i], v1::TIER_COLD));
         context_.cluster.tiers().OnRecalled(ChunkHandle(chunk.handle()),
                                             ServerId(transfers_[i].target.origin.server_id()));
         result_.has_changed = true;
         options_.on_recalled(chunk.length());
       });
+  APPENDFS_RETURN_IF_ERROR(OnFailed(failures));
   transfers_.clear();
   records_.clear();
   return CommitChanges();
@@ -154,6 +165,8 @@ absl::StatusOr<TieringJob::Result> TieringJob::Run(const KeyValueReader& tables)
   // During a count, a file may seem to be under another rule than its own.
   APPENDFS_ASSIGN_OR_RETURN(result_.has_postponed, IsCountingAny(tables));
   if (result_.has_postponed) return result_;
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_in_doubt, IsBucketInDoubt(*context_.cluster.Snapshot()));
+  may_make_cold_ = has_catalogue() && !is_in_doubt;
   APPENDFS_RETURN_IF_ERROR(ScanChunksWithPolicy(
       context_.cluster, tables,
       [this](const auto& record, const auto& policy) { return Visit(record, policy); }));

@@ -28,8 +28,6 @@ class TieringJob {
 
   struct Result {
     bool has_changed = false, has_locked = false, has_postponed = false;
-    uint64_t damaged_chunks =
-        0;                 // their objects failed the verification, and will be uploaded again
     absl::Status problem;  // why a step has failed, if one has
   };
   // Returns the errors of the tables, the log and PrefixOwner.
@@ -40,7 +38,8 @@ class TieringJob {
   absl::Status Lock(const v1::ChunkRecord& record, const FileArchivePolicy& policy);
   void AddTransfer(const v1::ChunkRecord& record, absl::StatusOr<ChunkTiers::Target> target,
                    v1::TransferRequest request);
-  void OnVerified(const v1::ChunkRecord& record, const absl::Status& status);
+  // Records the damage that explains the failed verifications and recalls.
+  absl::Status OnFailed(const std::vector<std::pair<size_t, absl::Status>>& failures);
   // Commits `changes_`, runs `transfers_`, and commits their results.
   absl::Status Flush();
   absl::Status CommitChanges();
@@ -53,6 +52,7 @@ class TieringJob {
   std::vector<ArchiveTransfer> transfers_;
   std::vector<v1::ChunkRecord> records_;  // of each transfer
   uint64_t catalogue_locked_until_ns_ = 0;
+  bool may_make_cold_ = false;
   Result result_;
 };
 

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "absl/cleanup/cleanup.h"
 #include "common/planted.h"
 #include "common/util/backoff.h"
 #include "master/archive/archive_keys.h"
 #include "master/archive/archive_scan.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/directory_policy.h"
+#include "master/tables/layout.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -21,10 +23,20 @@ constexpr Duration kMinRetryTime = std::chrono::seconds(5);  // for a retry afte
 constexpr size_t kMaxPlannedBacklog = 100'000;
 constexpr size_t kUploadsPerCommit = 64;
 
+struct OverlaidSnapshot {
+  explicit OverlaidSnapshot(std::unique_ptr<KeyValueReader> tables)
+      : snapshot(std::move(tables)), overlay(snapshot.get()) {}
+
+  const std::unique_ptr<KeyValueReader> snapshot;
+  Overlay overlay;
+};
+
 }  // namespace
 
 std::optional<uint64_t> NextUploadOffset(const v1::ChunkRecord& record) {
   const v1::Chunk& chunk = record.chunk();
+  // The other objects of a damaged chunk have not been read back.
+  if (FirstDamagedObject(record)) return chunk.base_offset();
   if (chunk.tier() == v1::TIER_COLD || record.locked_until_ns() != 0) return std::nullopt;
   const bool is_complete = IsFullyArchived(record);
   const int objects = record.objects_size() + !is_complete;
@@ -41,14 +53,23 @@ std::optional<uint64_t> NextUploadOffset(const v1::ChunkRecord& record) {
 
 void UploadJob::Plan(const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
   const v1::Chunk& chunk = record.chunk();
-  std::optional<uint64_t> offset = policy.is_archived ? NextUploadOffset(record) : std::nullopt;
+  const bool is_damaged = FirstDamagedObject(record) != nullptr;
+  std::optional<uint64_t> offset =
+      policy.is_archived || is_damaged ? NextUploadOffset(record) : std::nullopt;
   if (!offset) return;
+  // A loss is reported as such, and does not keep the other files from being complete.
+  if (IsLostInArchive(record) && context_.cluster.tiers().ReplicasOf(ChunkHandle(chunk.handle())) <
+                                     ChunkTiers::Replicas::kSome)
+    return;
   if (refused_chunks_.contains(chunk.handle())) offset = chunk.base_offset();
   if (std::exchange(planned_inode_, chunk.inode()) != chunk.inode()) file_backlog_ = 0;
   const uint64_t new_bytes = UnarchivedLength(record, policy);
   file_backlog_ += new_bytes;
-  plan_.push_back({chunk, *offset, new_bytes, file_backlog_, !IsFullyArchived(record)});
+  plan_.push_back({chunk, *offset, new_bytes, file_backlog_, !IsFullyArchived(record) || is_damaged,
+                   policy.is_removed});
   plan_.back().chunk.clear_replicas();
+  if (holds_files_ && plan_.back().is_needed && !policy.is_removed)
+    context_.cluster.HoldFile(InodeId(chunk.inode()));
 }
 
 void UploadJob::SortPlan() {
@@ -64,7 +85,7 @@ void UploadJob::SortPlan() {
   });
 }
 
-absl::Status UploadJob::PlanAllFiles() {
+absl::StatusOr<std::unique_ptr<KeyValueReader>> UploadJob::SnapshotAfterCounting() {
   std::unique_ptr<KeyValueReader> tables;
   // The files under a new rule are not known until the background count has reached them.
   for (int attempt = 0; attempt == 0 || (has_postponed_ && attempt < kMaxUploadAttempts);
@@ -73,8 +94,12 @@ absl::Status UploadJob::PlanAllFiles() {
     tables = context_.cluster.Snapshot();
     APPENDFS_ASSIGN_OR_RETURN(has_postponed_, IsCountingAny(*tables));
   }
+  return tables;
+}
+
+absl::Status UploadJob::PlanAllFiles(const KeyValueReader& tables) {
   size_t sort_at = 2 * kMaxPlannedBacklog;
-  return ScanChunksWithPolicy(context_.cluster, *tables,
+  return ScanChunksWithPolicy(context_.cluster, tables,
                               [&](const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
                                 Plan(record, policy);
                                 if (policy.is_archived)
@@ -92,8 +117,8 @@ absl::Status UploadJob::PlanFailedFiles() {
   problem_ = absl::OkStatus();
   const std::unique_ptr<KeyValueReader> tables = context_.cluster.Snapshot();
   for (const uint64_t inode : std::exchange(failed_files_, {})) {
-    APPENDFS_ASSIGN_OR_RETURN(const FileArchivePolicy policy,
-                              ArchivePolicyOf(*tables, InodeId(inode)));
+    APPENDFS_ASSIGN_OR_RETURN(FileArchivePolicy policy, ArchivePolicyOf(*tables, InodeId(inode)));
+    policy.is_archived = true;  // it was when the round began
     APPENDFS_RETURN_IF_ERROR(
         ScanChunksOf(*tables, InodeId(inode), 0, [&](const v1::ChunkRecord& record) {
           // Later chunks have only appends of later rounds. Chasing them would never end for a fast
@@ -185,12 +210,7 @@ absl::Status UploadJob::RunPlan(uint64_t round, int attempt) {
   return logged;
 }
 
-absl::StatusOr<UploadJob::Result> UploadJob::Run() {
-  APPENDFS_RETURN_IF_ERROR(PlanAllFiles());
-  on_progress_(left_bytes_, 0);
-  if (plan_.empty()) return Result{!has_postponed_};
-  // The new mark stops the sweep of any other copy of the cluster before it can list these objects.
-  APPENDFS_RETURN_IF_ERROR(context_.Owner().Renew(/*take_over=*/false, context_.clock.WallNanos()));
+absl::Status UploadJob::UploadPlanned() {
   APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord record,
                             GetArchiveRecord(*context_.cluster.Snapshot()));
   for (int attempt = 0;; ++attempt) {
@@ -201,7 +221,73 @@ absl::StatusOr<UploadJob::Result> UploadJob::Run() {
     context_.cluster.Pause(ExponentialBackoff(kFirstUploadPause, attempt));
     APPENDFS_RETURN_IF_ERROR(PlanFailedFiles());
   }
-  return Result{!has_postponed_ && failed_files_.empty(), problem_};
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> UploadJob::AddNewObjects(const v1::Chunk& chunk, const KeyValueReader& current,
+                                              Overlay& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(auto record, FindChunk(tables, ChunkHandle(chunk.handle())));
+  // This is the same chunk, the one into which it was merged, or the one that has taken its place.
+  v1::ChunkRecord now;
+  APPENDFS_RETURN_IF_ERROR(
+      ScanChunksOf(current, InodeId(chunk.inode()), chunk.index(), [&now](v1::ChunkRecord& first) {
+        now = std::move(first);
+        return false;
+      }));
+  const bool is_same = now.chunk().handle() == chunk.handle();
+  if (!is_same && chunk.state() != v1::SEALED) {
+    // A last chunk that turns out to be empty is dropped.
+    APPENDFS_ASSIGN_OR_RETURN(const auto file,
+                              current.Get(Table::kInodes, layout::IdKey(InodeId(chunk.inode()))));
+    return file && !HasKnownLength(chunk) && now.chunk().state() != v1::SEALED;
+  }
+  const uint64_t before = ArchivedLength(*record);
+  record->clear_objects();
+  for (const v1::ArchiveObject& object : now.objects())
+    if (is_same || object.offset() - chunk.base_offset() < chunk.length())
+      *record->add_objects() = object;
+  record->set_locked_until_ns(now.locked_until_ns());
+  if (chunk.state() == v1::PARKED && ArchivedLength(*record) > chunk.length()) {  // it has grown
+    record->mutable_chunk()->set_state(v1::RECOVERING);
+    record->mutable_chunk()->clear_length();
+    record->mutable_chunk()->clear_crc32c();
+  }
+  if (ArchivedLength(*record) < before || HasWrongObjects(*record) ||
+      (!record->objects().empty() && record->objects(0).offset() != chunk.base_offset()))
+    return false;
+  if (chunk.state() == v1::SEALED && IsFullyArchived(*record) && !FirstDamagedObject(*record))
+    record->mutable_chunk()->set_tier(v1::TIER_ARCHIVED);
+  PutChunk(tables, *record);
+  return ArchivedLength(*record) >= chunk.length();
+}
+
+absl::StatusOr<bool> UploadJob::HasWork(const KeyValueReader& tables) {
+  APPENDFS_RETURN_IF_ERROR(PlanAllFiles(tables));
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_counting, IsCountingAny(tables));
+  return is_counting || !plan_.empty();
+}
+
+absl::StatusOr<UploadJob::Result> UploadJob::Run() {
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<KeyValueReader> snapshot, SnapshotAfterCounting());
+  const auto moment = std::make_shared<OverlaidSnapshot>(std::move(snapshot));
+  Result result{.tables = {moment, &moment->overlay}};
+  holds_files_ = true;
+  const absl::Cleanup release = [this] { context_.cluster.ReleaseFiles(); };
+  APPENDFS_RETURN_IF_ERROR(PlanAllFiles(*moment->snapshot));
+  on_progress_(left_bytes_, 0);
+  SortPlan();
+  const std::vector<Upload> planned = plan_;
+  APPENDFS_RETURN_IF_ERROR(UploadPlanned());
+
+  result.is_complete = !has_postponed_ && failed_files_.empty();
+  result.problem = problem_;
+  const std::unique_ptr<KeyValueReader> current = context_.cluster.Snapshot();
+  for (const Upload& upload : planned) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool has_all,
+                              AddNewObjects(upload.chunk, *current, *result.tables));
+    result.is_complete &= has_all || !upload.is_needed || upload.is_removed;
+  }
+  return result;
 }
 
 }  // namespace appendfs

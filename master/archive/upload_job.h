@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "master/archive/archive_cluster.h"
+#include "master/tables/overlay.h"
 
 namespace appendfs {
 
@@ -33,12 +35,18 @@ class UploadJob {
       : context_(std::move(context)), deadline_(deadline), on_progress_(std::move(on_progress)) {}
 
   struct Result {
-    // The logged objects have all appends that were acknowledged before Run was called.
+    // `tables` has all appends that were acknowledged before Run was called.
     bool is_complete = false;
     absl::Status problem;  // why an upload has failed, if one has
+    // The tables as they were before the uploads, with the new objects. A later state would have
+    // files that were not uploaded, and might lack those from which their contents came.
+    std::shared_ptr<Overlay> tables;
   };
-  // Returns the errors of the log and of PrefixOwner.
+  // The cluster must have renewed its owner mark for this round. That stops the sweep of any other
+  // copy of the cluster before it can list these objects. Returns the errors of the log.
   absl::StatusOr<Result> Run();
+  // Returns true if Run would ask a chunkserver for any upload. Call it instead of Run.
+  absl::StatusOr<bool> HasWork(const KeyValueReader& tables);
 
  private:
   struct Upload {
@@ -46,11 +54,17 @@ class UploadJob {
     uint64_t offset = 0;
     uint64_t new_bytes = 0;     // as far as the master knows
     uint64_t file_backlog = 0;  // new bytes of the file up to and including this chunk
-    bool is_needed = true;      // false if it only replaces objects
+    bool is_needed = true;      // false if it only replaces intact objects
+    bool is_removed = false;    // its file has no name
   };
-  absl::Status PlanAllFiles();
+  absl::StatusOr<std::unique_ptr<KeyValueReader>> SnapshotAfterCounting();
+  absl::Status PlanAllFiles(const KeyValueReader& tables);
+  absl::Status UploadPlanned();
   absl::Status PlanFailedFiles();
   void Plan(const v1::ChunkRecord& record, const FileArchivePolicy& policy);
+  // Gives the chunk in `tables` its objects in `current`. Returns false if they lack bytes.
+  static absl::StatusOr<bool> AddNewObjects(const v1::Chunk& chunk, const KeyValueReader& current,
+                                            Overlay& tables);
   // Orders the plan by urgency, and leaves what exceeds its limit to the next round.
   void SortPlan();
   absl::Status RunPlan(uint64_t round, int attempt);
@@ -67,7 +81,7 @@ class UploadJob {
   std::set<uint64_t> failed_files_;
   absl::flat_hash_map<uint64_t, uint64_t> last_offsets_;  // of each file's last planned chunk
   absl::flat_hash_set<uint64_t> refused_chunks_;          // the log has refused their last object
-  bool has_postponed_ = false;
+  bool has_postponed_ = false, holds_files_ = false;
   absl::Status problem_;
 };
 

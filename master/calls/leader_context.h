@@ -42,7 +42,7 @@ struct LeaderContext {
   std::shared_ptr<Credentials> credentials;  // this process's TLS credentials; may be null
   // Background jobs that contribute to the cluster's status. Null if they do not run.
   const ExpiryDriver* expiry = nullptr;
-  const Archiver* archiver = nullptr;
+  Archiver* archiver = nullptr;
   Locks* locks = nullptr;  // null if there are no file locks
 };
 

@@ -252,6 +252,9 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
     context_.sessions.Remember(mutation, *result);
     if (result->has_error()) return std::move(reply)(FromProto(result->error()));
     if (!result->garbage().empty()) context_.chunks.AddGarbage(GarbageOf(*result));
+    if (!result->removed_rules().empty())
+      context_.events->Emit(
+          {"rules-removed", ClusterEvent::Level::kWarning, result->removed_rules()});
     std::move(reply)(take(*result));
   });
 }
@@ -349,6 +352,10 @@ absl::StatusOr<v1::ReleaseResponse> MasterCalls::DoRelease(const v1::ReleaseRequ
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   for (uint64_t inode : request.inodes())
     context_.open_inodes.Close(ClientId(request.client_id()), InodeId(inode));
+  for (const uint64_t inode : request.read_only())
+    context_.open_inodes.SetAppendable(ClientId(request.client_id()), InodeId(inode), false);
+  for (const uint64_t inode : request.appendable())
+    context_.open_inodes.SetAppendable(ClientId(request.client_id()), InodeId(inode), true);
   context_.sessions.PurgeOrphans();
   return v1::ReleaseResponse();
 }

@@ -43,6 +43,8 @@ class ChunkTiers {
   virtual absl::StatusOr<Target> ChooseUploader(const v1::Chunk& chunk, int attempt) = 0;
   // Returns a server with free space for the first replica of a recalled chunk.
   virtual absl::StatusOr<Target> ChooseRecallTarget(const v1::Chunk& chunk) const = 0;
+  // Returns a server that can read the chunk from the bucket.
+  virtual absl::StatusOr<Target> ChooseReader(const v1::Chunk& chunk, int attempt) const = 0;
   // Returns true if clients are directed to `server` to read the chunk from the bucket.
   virtual bool IsBucketReader(const v1::Chunk& chunk, ServerId server) const = 0;
   virtual bool IsAlive(ServerId server) const = 0;

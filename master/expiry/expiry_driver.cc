@@ -44,6 +44,8 @@ ExpiryDriver::ExpiryDriver(Context context, std::unique_ptr<Executor> executor)
       job_(context_.clock,
            {.snapshot = [this] { return context_.log.Snapshot(); },
             .is_open = [this](InodeId inode) { return context_.open_inodes.IsOpen(inode); },
+            .is_open_to_append =
+                [this](InodeId inode) { return context_.open_inodes.IsOpenToAppend(inode); },
             .may_remove =
                 [this] { return context_.open_inodes.IsComplete() && context_.may_delete(); }}),
       executor_(std::move(executor)) {
@@ -151,6 +153,10 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryDriver::Describe(const KeyValueReader& tabl
                 StrCat(" cannot meet its limit of ", BytesToString(rule.rule.above_bytes()), ": ",
                        DescribeTotal(report.open), " in use, ", DescribeTotal(report.retained),
                        " retained; rotate the open logs, or raise the limit"));
+  } else if (report.not_uploaded.files > 0 && context_.is_archive_failing()) {
+    set_problem(v1::ExpiryInfo::BLOCKED,
+                StrCat(" waits for the upload of ", DescribeTotal(report.not_uploaded),
+                       ": see 'appendfs archive status'"));
   } else if (report.clock_lag > kMaxClockLag) {
     const auto lag = std::chrono::duration_cast<std::chrono::seconds>(report.clock_lag);
     set_problem(v1::ExpiryInfo::CLOCK_BEHIND,

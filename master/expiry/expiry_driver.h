@@ -29,6 +29,8 @@ class ExpiryDriver {
     ClusterEvents& events;
     // Returns false in safe mode, in which the metadata may still turn out to be an old copy.
     std::function<bool()> may_delete;
+    // Returns true if uploads take longer than they should, so that waiting for them is a problem.
+    std::function<bool()> is_archive_failing = [] { return false; };
     // Called on the log's thread with the inodes to invalidate and the chunks to delete.
     std::function<void(const std::vector<InodeId>&, std::vector<ChunkHandle>)> on_removed;
   };

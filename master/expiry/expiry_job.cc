@@ -60,19 +60,36 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::StartPass() {
   if (!first || rules_.at(first->rule.id()).next_scan > now || !environment_.may_remove())
     return Action{.wait = kExpiryPoll};
 
+  std::erase_if(open_since_,
+                [this](const auto& file) { return !environment_.is_open_to_append(file.first); });
   Rule& rule = rules_.at(first->rule.id());
   rule.next_scan = now + kMinScanInterval;  // a scan that fails must not starve the other rules
   const uint64_t time_ns = rule.clock.Now();
-  pass_ = Pass{.rule = *first,
-               .time_ns = time_ns,
-               .scan = std::make_unique<ExpiryScan>(
-                   tables, *first,
-                   ExpiryScan::Options{.time_ns = time_ns,
-                                       .is_open = environment_.is_open,
-                                       .max_candidates = environment_.max_candidates}),
-               .must_save_time =
-                   time_ns >= first->rule.time_ns() + ExpiryClock::SaveIntervalNs(first->rule)};
+  pass_ = Pass{
+      .rule = *first,
+      .time_ns = time_ns,
+      .scan = std::make_unique<ExpiryScan>(
+          tables, *first,
+          ExpiryScan::Options{.time_ns = time_ns,
+                              .is_open = environment_.is_open,
+                              .is_kept_open = [this](InodeId inode) { return IsKeptOpen(inode); },
+                              .must_wait = [this](InodeId inode) { return MustWait(inode); },
+                              .max_candidates = environment_.max_candidates}),
+      .must_save_time =
+          time_ns >= first->rule.time_ns() + ExpiryClock::SaveIntervalNs(first->rule)};
   return Action{.wait = (clock_.Monotonic() - now) * kRestFactor};
+}
+
+bool ExpiryJob::IsKeptOpen(InodeId inode) const {
+  const auto found = open_since_.find(inode);
+  return found != open_since_.end() && clock_.Monotonic() - found->second >= kWaitForReaders &&
+         environment_.is_open_to_append(inode);
+}
+
+bool ExpiryJob::MustWait(InodeId inode) {
+  if (!environment_.is_open_to_append(inode)) return false;
+  open_since_.try_emplace(inode, clock_.Monotonic());
+  return true;
 }
 
 absl::StatusOr<ExpiryJob::Action> ExpiryJob::ContinueScan() {
@@ -80,7 +97,7 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::ContinueScan() {
   APPENDFS_ASSIGN_OR_RETURN(const bool is_complete, pass_->scan->Step());
   Action action;
   if (is_complete) {
-    pass_->plan = pass_->scan->Finish();
+    APPENDFS_ASSIGN_OR_RETURN(pass_->plan, pass_->scan->Finish());
     pass_->scan.reset();
     const ExpiryPlan& plan = pass_->plan;
     const v1::ExpiryRule& rule = pass_->rule.rule;
@@ -90,6 +107,7 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::ContinueScan() {
         .left = plan.left,
         .open = plan.open,
         .retained = plan.retained,
+        .not_uploaded = plan.not_uploaded,
         .is_blocked = plan.is_blocked,
         .clock_lag = rule.after_seconds() == 0 ? Duration() : rules_.at(rule.id()).clock.lag()};
   }

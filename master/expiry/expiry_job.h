@@ -23,7 +23,7 @@ class ExpiryJob {
  public:
   struct Environment {
     std::function<std::shared_ptr<const KeyValueReader>()> snapshot;
-    std::function<bool(InodeId)> is_open;
+    std::function<bool(InodeId)> is_open, is_open_to_append;
     // Returns false while the leader cannot be sure of its metadata or of the open files.
     std::function<bool()> may_remove;
     size_t max_candidates = ExpiryScan::Options().max_candidates;
@@ -32,7 +32,7 @@ class ExpiryJob {
   struct Report {
     InodeId directory;
     uint64_t rule_id = 0;
-    ExpiryPlan::Total left, open, retained;
+    ExpiryPlan::Total left, open, retained, not_uploaded;
     bool is_blocked = false;
     Duration clock_lag{};
   };
@@ -41,6 +41,10 @@ class ExpiryJob {
     std::optional<Report> report;
     Duration wait{};  // without an operation: the time until the next step
   };
+
+  // A client reports within seconds that it has a file open only for reading. Until then, the file
+  // counts as open for appending, and a size limit waits for it.
+  static constexpr Duration kWaitForReaders = std::chrono::seconds(15);
 
   ExpiryJob(const Clock& clock, Environment environment);
 
@@ -70,11 +74,16 @@ class ExpiryJob {
   absl::StatusOr<Action> StartPass();
   absl::StatusOr<Action> ContinueScan();
   Action ContinueRemoval();
+  // These two are as in ExpiryScan::Options.
+  bool IsKeptOpen(InodeId inode) const;
+  bool MustWait(InodeId inode);
 
   const Clock& clock_;
   const Environment environment_;
   std::map<uint64_t, Rule> rules_;  // by ExpiryRule.id
   std::optional<Pass> pass_;
+  // The files that were due by size but open for appending, and since when.
+  std::map<InodeId, Duration> open_since_;
   Duration proposed_at_{};
   v1::ExpiryStatus removed_;
 };

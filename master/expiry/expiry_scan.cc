@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/planted.h"
+#include "master/state/archive_rules.h"
 #include "master/state/directory_policy.h"
 #include "master/state/quotas.h"
 #include "master/state/reads.h"
@@ -73,6 +74,7 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
                             IsRetainedEntry(*tables_, directory, name, file));
   const bool is_first_link = file.attributes().nlink() <= 1 || linked_.insert(inode).second;
   const bool is_open = options_.is_open(inode);
+  const bool is_kept_open = is_open && options_.is_kept_open(inode);
   const bool is_old = !tail && !is_retained && IsDueByAge(file, rule_.rule, options_.time_ns);
   ExpiryCandidate entry{.parent = InodeId(directory.attributes().inode()),
                         .inode = inode,
@@ -80,6 +82,8 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
                         .bytes = BytesCharged(file),
                         .order_ns = ExpiryOrderNs(file)};
   if (is_old && !is_open) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool waits, WaitsForUpload(entry));
+    if (waits) return absl::OkStatus();
     if (is_first_link) AddFile(plan_.by_age, entry.bytes);
     plan_.more_by_age |= !KeepOldest(plan_.due, std::move(entry));
     return absl::OkStatus();
@@ -87,17 +91,24 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   if (is_first_link) {
     AddFile(plan_.left, entry.bytes);
     if (is_old) ++plan_.open_and_due;
-    if (is_retained || is_open || tail)
+    if (is_retained || is_kept_open || tail)
       AddFile(is_retained ? plan_.retained : plan_.open, entry.bytes);
   }
   if (rule_.rule.above_bytes() == 0) return absl::OkStatus();
-  const bool is_removable = !is_retained && !is_open;
+  const bool is_removable = !is_retained && !is_kept_open;
   if (!tail && is_removable && entry.bytes != 0) {
     has_all_oldest_ &= KeepOldest(oldest_, std::move(entry));
   } else if (tail && options_.tail_lengths && is_first_link && growing_.size() < kMaxGrowingFiles) {
     growing_.push_back({std::move(entry), *std::move(tail), is_removable});
   }
   return absl::OkStatus();
+}
+
+absl::StatusOr<bool> ExpiryScan::WaitsForUpload(const ExpiryCandidate& file) {
+  if (!options_.must_wait) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const bool awaits, AwaitsUpload(*tables_, file.parent, file.inode));
+  if (awaits) AddFile(plan_.not_uploaded, file.bytes);
+  return awaits;
 }
 
 bool ExpiryScan::KeepOldest(std::vector<ExpiryCandidate>& heap, ExpiryCandidate file) const {
@@ -126,7 +137,7 @@ void ExpiryScan::AddGrowingFiles() {
   }
 }
 
-ExpiryPlan ExpiryScan::Finish() {
+absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
   AddGrowingFiles();
   std::ranges::sort_heap(plan_.due, IsOlder);
   std::ranges::sort_heap(oldest_, IsOlder);
@@ -142,6 +153,8 @@ ExpiryPlan ExpiryScan::Finish() {
       plan_.left.bytes -= file.bytes;
     }
     previous = file.inode;
+    APPENDFS_ASSIGN_OR_RETURN(const bool waits, WaitsForUpload(file));
+    if (waits || (options_.must_wait && options_.must_wait(file.inode))) continue;
     file.by_size = true;
     plan_.due.push_back(std::move(file));
   }

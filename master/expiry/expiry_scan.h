@@ -33,7 +33,8 @@ struct ExpiryPlan {
   Total by_age, by_size;             // `by_age` includes files that did not fit into `due`
   Total left;                        // the files that stay
   Total open, retained;              // those among them that cannot be removed
-  uint64_t open_and_due = 0;         // files that are due by age, and stay only while they are open
+  Total not_uploaded;  // files that are due, and wait for the archive; they are not in `left`
+  uint64_t open_and_due = 0;  // files that are due by age, and stay only while they are open
   bool more_by_age = false, more_by_size = false;  // another scan will find more
   bool is_blocked = false;                         // `left` exceeds the size limit for good
 };
@@ -46,6 +47,11 @@ class ExpiryScan {
   struct Options {
     uint64_t time_ns = 0;  // the rule's clock
     std::function<bool(InodeId)> is_open;
+    // Returns true if the file is kept open for appending, so that younger files go in its place.
+    std::function<bool(InodeId)> is_kept_open;
+    // Returns true if a file that is due by size cannot be removed yet. No other file goes in its
+    // place. Without this function, as for previews, no file waits, not even for the archive.
+    std::function<bool(InodeId)> must_wait;
     size_t max_candidates = 200'000;  // bounds the memory, at about 100 bytes each
     // For previews: a directory whose own rule is ignored, and a source for the lengths of growing
     // chunks. With the latter, a file that is closed but not yet at rest can be due by size.
@@ -57,7 +63,7 @@ class ExpiryScan {
   // Examines a few hundred entries. Returns true when the scan is complete.
   absl::StatusOr<bool> Step();
   // Call once, when the scan is complete.
-  ExpiryPlan Finish();
+  absl::StatusOr<ExpiryPlan> Finish();
 
  private:
   struct PendingDirectory {
@@ -72,6 +78,8 @@ class ExpiryScan {
 
   absl::Status VisitDirectory(InodeId inode);
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
+  // Returns true if the file waits for the archive, and counts it then.
+  absl::StatusOr<bool> WaitsForUpload(const ExpiryCandidate& file);
   void AddGrowingFiles();
   // Adds `file` to a heap that keeps the oldest candidates. Returns false if one was dropped.
   bool KeepOldest(std::vector<ExpiryCandidate>& heap, ExpiryCandidate file) const;

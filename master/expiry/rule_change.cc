@@ -87,7 +87,8 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
     if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
     APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
   }
-  APPENDFS_ASSIGN_OR_RETURN(change.response, DescribePlan(*tables, scan.Finish()));
+  APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, scan.Finish());
+  APPENDFS_ASSIGN_OR_RETURN(change.response, DescribePlan(*tables, plan));
   const bool removes = !change.response.files().empty() || change.response.open_files() != 0;
   change.response.set_applied(!request.dry_run() && (request.confirmed() || !removes));
   return change;

@@ -27,6 +27,8 @@ constexpr SettingSpec kSettings[] = {
      "How often new data and the metadata are copied to the archive's bucket, if there is one"},
     {"archive-rate", Setting::BYTES_PER_SECOND, Home::kServers, kMiB, kTiB, 64 * kMiB,
      "Bandwidth limit for uploads, verifications and recalls, per chunkserver"},
+    {"archive-sample", Setting::BYTES, Home::kMaster, 0, kTiB, 1024 * kMiB,
+     "How much data is read back from the archive's bucket per day, to check it"},
     {"balance", Setting::WORD, Home::kFleet, 0, 1, 1,
      "Whether replicas move from full chunkservers to empty ones", kOffOrOn},
     {"balance-threshold", Setting::PERCENT, Home::kFleet, 1, 100, Balancer::kDefaultThreshold,

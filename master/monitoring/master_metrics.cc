@@ -121,11 +121,21 @@ void AddArchive(const v1::ArchiveStatus& archive, std::vector<MetricFamily>& all
                   "Time up to which archived files can be restored from the bucket; 0 if unknown.",
                   static_cast<double>(archive.data_ns()) / 1e9));
   all.push_back(GaugeFamily("appendfs_archive_lost_chunks",
-                            "Chunks that have no replica, and lack an object in the bucket.",
+                            "Chunks that have no replica, and a missing or damaged object.",
                             static_cast<double>(archive.lost_chunks())));
   all.push_back(CounterFamily("appendfs_archive_uploaded_bytes_total",
                               "Uncompressed file data that was uploaded.",
                               static_cast<double>(archive.uploaded_bytes())));
+  all.push_back(GaugeFamily("appendfs_archive_damaged_catalogues",
+                            "Metadata backups in the bucket that cannot be read.",
+                            static_cast<double>(archive.damaged_catalogues())));
+  const v1::ArchiveTraffic& traffic = archive.traffic();
+  all.push_back(CounterFamily("appendfs_archive_write_requests_total",
+                              "PUT, POST and LIST requests to the bucket.",
+                              static_cast<double>(traffic.write_requests())));
+  all.push_back(CounterFamily("appendfs_archive_received_bytes_total",
+                              "Bytes downloaded from the bucket, except for the reads of clients.",
+                              static_cast<double>(traffic.received_bytes())));
   const v1::ArchiveUsage& usage = archive.usage();
   all.push_back(GaugeFamily("appendfs_archive_object_bytes",
                             "Size of the objects that files refer to.",

@@ -60,10 +60,11 @@ bool IsEmptyFile(FileSystem& files, const std::string& path) {
 }  // namespace
 
 void AddOptions(Program& program, CommandLine& line) {
-  program
-      .Add("--data-dir", line.options.data_dir,
-           "Directory for the metadata; if it is empty or missing, a new cluster is created")
-      ->required();
+  CLI::Option* const data_dir =
+      program
+          .Add("--data-dir", line.options.data_dir,
+               "Directory for the metadata; if it is empty or missing, a new cluster is created")
+          ->required();
   program
       .Add("--cluster", line.options.cluster,
            "UUID of the cluster that --data-dir must hold (see 'appendfs admin status'); the "
@@ -159,7 +160,12 @@ void AddOptions(Program& program, CommandLine& line) {
                    "and exit"),
       app.add_flag("--restore-archive", line.restore_archive,
                    "Restore the metadata from the bucket of --archive into an empty --data-dir, "
-                   "check it, and exit. Add --servers-lost if the chunkservers are gone too")};
+                   "check it, and exit. Add --servers-lost if the chunkservers are gone too"),
+      app.add_option("--extract", line.extract,
+                     "Copy this file or directory from the bucket of --archive to --to, and exit. "
+                     "Needs no --data-dir and no running cluster")
+          ->type_name("PATH")
+          ->each([data_dir](const std::string&) { data_dir->required(false); })};
   for (CLI::Option* one : offline) {
     one->configurable(false);
     for (CLI::Option* other : offline)
@@ -171,13 +177,18 @@ void AddOptions(Program& program, CommandLine& line) {
       ->configurable(false)
       ->needs(offline[3]);
   app.add_option("--at", line.restore_at,
-                 "With --restore-archive: restore the newest backup up to this time, such as 2h or "
+                 "With --restore-archive or --extract: use the newest backup up to this time, such "
+                 "as 2h or "
                  "'2026-03-01 14:00'")
       ->configurable(false)
       ->check([](const std::string& time) {
         return std::string(ParseTimeNs(time, SystemClock().WallNanos()).status().message());
-      })
-      ->needs(offline[4]);
+      });
+  offline[5]->needs(
+      app.add_option("--to", line.extract_to, "With --extract: the local path to create")
+          ->type_name("PATH")
+          ->configurable(false)
+          ->needs(offline[5]));
   app.add_flag("--servers-lost", line.servers_lost,
                "With --restore-archive: forget all chunkservers, and cut each file to the bytes "
                "that are in the bucket")

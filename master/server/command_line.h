@@ -18,7 +18,8 @@ struct CommandLine {
   bool check = false, forget_unknown = false, alone = false, yes_lose_names = false;
   std::string backup;  // path of the backup to restore
   bool restore_archive = false, read_only = false, servers_lost = false;
-  std::string restore_at;  // the raw value of --at
+  std::string restore_at;           // the raw value of --at
+  std::string extract, extract_to;  // a path in the cluster, and a local one
 };
 
 // Registers the options with `program`. `line` must outlive Program::Parse(), which fills it.

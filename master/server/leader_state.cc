@@ -176,6 +176,7 @@ void LeaderState::StartExpiry() {
             const ChunkManager::Space space = chunks_->space();
             return space.is_reclaiming && space.total_bytes != 0;
           },
+      .is_archive_failing = [this] { return archiver_->IsFailing(); },
       .on_removed =
           [this](const std::vector<InodeId>& changed, std::vector<ChunkHandle> garbage) {
             if (!garbage.empty()) chunks_->AddGarbage(std::move(garbage));
@@ -196,7 +197,13 @@ absl::Status LeaderState::OpenServices() {
   archiver_ = std::make_unique<Archiver>(
       Archiver::Context{options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock,
                         events, chunks_->tiers(), opened_.incarnation, dependencies_.credentials,
-                        [this] { return chunks_->CheckMetadataIsCurrent(); }});
+                        [this] { return chunks_->CheckMetadataIsCurrent(); },
+                        // A file that is already gone makes the round incomplete.
+                        [this](InodeId inode) { open_inodes_.Hold(inode).IgnoreError(); },
+                        [this] {
+                          open_inodes_.CloseAll(OpenInodes::kMasterItself);
+                          sessions_->PurgeOrphans();
+                        }});
   context_->archiver = archiver_.get();
   settings_ =
       std::make_unique<Settings>(*opened_.log, *chunks_, *trash_, clock, events, LocalSettings());
@@ -251,6 +258,9 @@ std::map<std::string_view, Settings::MasterSetting> LeaderState::LocalSettings()
           {"archive-period",
            {Archiver::kDefaultPeriod / milliseconds(1),
             [this](uint64_t ms) { archiver_->SetPeriod(milliseconds(ms)); }}},
+          {"archive-sample",
+           {Archiver::kDefaultSampleBytes,
+            [this](uint64_t bytes) { archiver_->SetSampleBytes(bytes); }}},
           {"keep-merged",
            {options_.keep_merged_seconds * 1000,
             [this](uint64_t ms) { chunks_->fleet().SetKeepMerged(milliseconds(ms)); }}},

@@ -37,14 +37,18 @@ int MasterMain(int argc, char** argv) {
   umask(umask(0) | S_IRWXO);
   MasterOptions& options = line.options;
   options.must_be_closed = options.closed && line.closed->count() > 0;
+  if (!line.restore_at.empty() && !line.restore_archive && line.extract.empty()) {
+    PrintError(kName, "--at requires --restore-archive or --extract");
+    return 2;
+  }
   if (line.alone)
     return ToExitCode(ForceStandalone(options.data_dir, line.yes_lose_names, std::cout));
   if (line.forget_unknown) return ToExitCode(ForgetUnknownChunks(options.data_dir, std::cout));
   program.ExitOnSignals();
   if (line.check) return ToExitCode(CheckDataDirectory(options.data_dir, std::cout));
-  if (!line.backup.empty())
-    return ToExitCode(RestoreDataDirectory(options.data_dir, line.backup, std::cout));
+  if (!line.backup.empty()) return ToExitCode(RestoreDataDirectory(line, std::cout));
   if (line.restore_archive) return ToExitCode(RestoreDataDirectoryFromArchive(line, std::cout));
+  if (!line.extract.empty()) return ToExitCode(ExtractFiles(line, std::cout));
 
   // A follower would otherwise not notice a broken file until it leads. The master still starts,
   // because the cluster's availability must not depend on its backups.

@@ -24,9 +24,11 @@
 #include "common/str_cat.h"
 #include "common/util/time_parser.h"
 #include "master/archive/archive_restore.h"
+#include "master/archive/extraction.h"
 #include "master/archive/restore_report.h"
 #include "master/raft/consensus_log.h"
 #include "master/raft/forced_standalone.h"
+#include "master/state/archive_rules.h"
 #include "master/state/format.h"
 #include "master/storage/check_tables.h"
 #include "master/storage/data_directory.h"
@@ -112,7 +114,8 @@ absl::Status PrintLogRange(const ConsensusLog& log, const KeyValueReader& tables
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> Check(const KeyValueReader& tables, std::ostream& out) {
+// `has_data` is false if the file data is known to be damaged, or is in doubt.
+absl::StatusOr<bool> Check(const KeyValueReader& tables, std::ostream& out, bool has_data = true) {
   APPENDFS_ASSIGN_OR_RETURN(TablesId identity, ReadTablesId(tables));
   APPENDFS_ASSIGN_OR_RETURN(TablesReport report, CheckTables(tables));
   for (const std::string& fault : report.faults) out << fault << "\n";
@@ -121,30 +124,77 @@ absl::StatusOr<bool> Check(const KeyValueReader& tables, std::ostream& out) {
   out << "cluster " << identity.cluster_uuid << ": " << report.inodes << " inodes, " << report.names
       << " names, " << report.chunks << " chunks, " << report.garbage << " to delete, "
       << report.sessions << " sessions, " << report.servers << " chunkservers; "
-      << (report.fault_count == 0 ? "all is well" : StrCat(report.fault_count, " FAULTS")) << "\n";
+      << (report.fault_count > 0 ? StrCat(report.fault_count, " FAULTS")
+          : has_data             ? "all is well"
+                                 : "the metadata is intact")
+      << "\n";
   return report.fault_count == 0;
 }
 
+// `restore` returns false if the tables can be used, but some file data cannot.
 absl::StatusOr<bool> RestoreInto(
     const std::string& data_dir,
-    const std::function<absl::Status(FileSystem&, DurableTables&)>& restore, std::ostream& out) {
+    const std::function<absl::StatusOr<bool>(FileSystem&, DurableTables&)>& restore,
+    std::ostream& out) {
   const OwnershipRestorer restorer(data_dir);
   const std::unique_ptr<FileSystem> files = MakeServerFileSystem();
   APPENDFS_RETURN_IF_ERROR(HoldsMetadata(*files, data_dir).status());
   APPENDFS_RETURN_IF_ERROR(files->MakeDirectory(data_dir));
   APPENDFS_ASSIGN_OR_RETURN(auto lock, files->LockFile(LockOf(data_dir)));
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<DurableTables> tables, OpenRocksDbTables(data_dir));
-  APPENDFS_RETURN_IF_ERROR(restore(*files, *tables));
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_data, restore(*files, *tables));
   // A backup contains no CA, so an identity left in this directory is no longer valid.
   const std::string identity = data_dir + "/identity.pem";
   APPENDFS_ASSIGN_OR_RETURN(const bool had_identity, files->Exists(identity));
   if (had_identity) APPENDFS_RETURN_IF_ERROR(files->Remove(identity));
-  APPENDFS_ASSIGN_OR_RETURN(const bool healthy, Check(*tables, out));
+  APPENDFS_ASSIGN_OR_RETURN(const bool healthy, Check(*tables, out, has_data));
   // Write the cluster file last, because a launcher (packaging/kubernetes) may start the master as
   // soon as it exists.
   APPENDFS_ASSIGN_OR_RETURN(const TablesId id, ReadTablesId(*tables));
   if (healthy) APPENDFS_RETURN_IF_ERROR(WriteClusterFile(*files, data_dir, id.cluster_uuid));
-  return healthy;
+  return healthy && has_data;
+}
+
+// The bucket of --archive, for an offline operation.
+class OfflineBucket {
+ public:
+  absl::Status Open(const CommandLine& line, std::string_view option) {
+    if (line.options.archive_file.empty())
+      return MakeError(v1::INVALID,
+                       StrCat(option, " needs --archive FILE, which names the bucket"));
+    APPENDFS_ASSIGN_OR_RETURN(bucket_, S3Bucket::Open(line.options.archive_file, clock_,
+                                                      credentials_, [] { return false; }));
+    return absl::OkStatus();
+  }
+  S3Bucket& get() { return *bucket_; }
+
+ private:
+  const SystemClock clock_{};
+  CredentialProcess credentials_{clock_};
+  std::unique_ptr<S3Bucket> bucket_;
+};
+
+absl::StatusOr<uint64_t> CatalogueTimeLimit(const CommandLine& line) {
+  if (line.restore_at.empty()) return UINT64_MAX;
+  return ParseTimeNs(line.restore_at, SystemClock().WallNanos());
+}
+
+// A backup from a file does not depend on the bucket, so a failure here is only a warning.
+void AdoptObjectsAfterRestore(const CommandLine& line, const v1::BackupHead& head,
+                              DurableTables& tables, std::ostream& out) {
+  if (line.options.archive_file.empty() && !MayHaveArchivedData(tables).value_or(true)) return;
+  OfflineBucket bucket;
+  const absl::Status opened = bucket.Open(line, "finding it");
+  const absl::StatusOr<std::optional<Catalogue>> newer =
+      opened.ok()
+          ? AdoptNewerObjects(bucket.get(), head.cluster_uuid(), head.applied_index(), tables)
+          : opened;
+  if (!newer.ok())
+    out << "warning: data that has become cold since the backup is only in the archive; "
+        << newer.status().message() << "\n";
+  else if (*newer && (*newer)->index > head.applied_index())
+    out << "the archive has newer metadata, as of " << CatalogueTime(**newer)
+        << ", which --restore-archive would restore\n";
 }
 
 }  // namespace
@@ -173,6 +223,9 @@ absl::StatusOr<bool> ForgetUnknownChunks(const std::string& data_dir, std::ostre
   APPENDFS_RETURN_IF_ERROR(CheckNotEmpty(*tables, data_dir));
   APPENDFS_RETURN_IF_ERROR(ForgetUnknown(*tables));
   out << "orphaned chunks, which belong to no file, will be deleted once the master runs\n";
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord archive, GetArchiveRecord(*tables));
+  if (!archive.marks().empty())
+    out << "so will the orphaned objects in the archive, once no catalogue names them\n";
   return true;
 }
 
@@ -205,10 +258,13 @@ absl::StatusOr<bool> ForceStandalone(const std::string& data_dir, bool yes_lose_
   return true;
 }
 
-absl::StatusOr<bool> RestoreDataDirectory(const std::string& data_dir, const std::string& backup,
-                                          std::ostream& out) {
-  const auto restore = [&backup](FileSystem& files, DurableTables& tables) {
-    return RestoreBackup(files, backup, tables, SystemClock().WallNanos()).status();
+absl::StatusOr<bool> RestoreDataDirectory(const CommandLine& line, std::ostream& out) {
+  const std::string& data_dir = line.options.data_dir;
+  const auto restore = [&](FileSystem& files, DurableTables& tables) -> absl::StatusOr<bool> {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::BackupHead head,
+                              RestoreBackup(files, line.backup, tables, SystemClock().WallNanos()));
+    AdoptObjectsAfterRestore(line, head, tables, out);
+    return true;
   };
   APPENDFS_ASSIGN_OR_RETURN(const bool healthy, RestoreInto(data_dir, restore, out));
   out << "restored into " << data_dir << kAfterRestore;
@@ -217,29 +273,29 @@ absl::StatusOr<bool> RestoreDataDirectory(const std::string& data_dir, const std
 
 absl::StatusOr<bool> RestoreDataDirectoryFromArchive(const CommandLine& line, std::ostream& out) {
   const SystemClock clock;
-  if (line.options.archive_file.empty())
-    return MakeError(v1::INVALID, "--restore-archive needs --archive FILE, which names the bucket");
+  OfflineBucket bucket;
+  APPENDFS_RETURN_IF_ERROR(bucket.Open(line, "--restore-archive"));
   ArchiveRestoreOptions options{.cluster = line.options.cluster,
                                 .read_only = line.read_only,
                                 .servers_lost = line.servers_lost};
   std::vector<CutFile> cut_files;
   options.on_cut = [&](const CutFile& file) { cut_files.push_back(file); };
   options.on_progress = [&](std::string_view step) { out << step << "\n" << std::flush; };
-  if (!line.restore_at.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(options.at_ns, ParseTimeNs(line.restore_at, clock.WallNanos()));
-  }
-  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket,
-                            S3Bucket::Open(line.options.archive_file, clock, [] { return false; }));
-  const auto restore = [&](FileSystem& files, DurableTables& tables) -> absl::Status {
-    out << "restoring from " << bucket->location() << "\n" << std::flush;
+  RestoredData data;
+  options.on_data = [&](RestoredData found) { data = std::move(found); };
+  APPENDFS_ASSIGN_OR_RETURN(options.at_ns, CatalogueTimeLimit(line));
+  const auto restore = [&](FileSystem& files, DurableTables& tables) -> absl::StatusOr<bool> {
+    out << "restoring from " << bucket.get().location() << "\n" << std::flush;
     APPENDFS_ASSIGN_OR_RETURN(const Catalogue catalogue,
-                              RestoreFromArchive(*bucket, options, tables, clock.WallNanos()));
+                              RestoreFromArchive(bucket.get(), options, tables, clock.WallNanos()));
     out << "the metadata is as of " << CatalogueTime(catalogue) << "\n";
-    APPENDFS_RETURN_IF_ERROR(PrintRestoredData(tables, line.servers_lost, out));
+    APPENDFS_ASSIGN_OR_RETURN(
+        const bool has_data, ReportRestoredData(data, line.servers_lost, files,
+                                                line.options.data_dir + "/damaged-files.txt", out));
     APPENDFS_RETURN_IF_ERROR(
         ReportCutFiles(tables, cut_files, files, line.options.data_dir + "/cut-files.txt", out));
     options.on_progress("checking the metadata");
-    return absl::OkStatus();
+    return has_data;
   };
   APPENDFS_ASSIGN_OR_RETURN(const bool healthy, RestoreInto(line.options.data_dir, restore, out));
   out << "restored into " << line.options.data_dir
@@ -249,6 +305,24 @@ absl::StatusOr<bool> RestoreDataDirectoryFromArchive(const CommandLine& line, st
               ? "; start appendfs-master there, and chunkservers with empty directories\n"
               : kAfterRestore);
   return healthy;
+}
+
+absl::StatusOr<bool> ExtractFiles(const CommandLine& line, std::ostream& out) {
+  if (!line.extract.starts_with('/'))
+    return MakeError(v1::INVALID, "--extract needs a path in the cluster, which starts with '/'");
+  if (struct stat info; lstat(line.extract_to.c_str(), &info) == 0)
+    return MakeError(
+        v1::ENTRY_EXISTS,
+        StrCat(line.extract_to, " exists: --to names the file or directory to create"));
+  OfflineBucket bucket;
+  APPENDFS_RETURN_IF_ERROR(bucket.Open(line, "--extract"));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t at_ns, CatalogueTimeLimit(line));
+  APPENDFS_ASSIGN_OR_RETURN(
+      const DownloadedCatalogue catalogue,
+      DownloadCatalogue(bucket.get(), line.options.cluster, at_ns, [&out](std::string_view step) {
+        out << step << "\n" << std::flush;
+      }));
+  return ExtractFromArchive(bucket.get(), catalogue, line.extract, line.extract_to, out);
 }
 
 }  // namespace appendfs

@@ -17,12 +17,15 @@ namespace appendfs {
 absl::StatusOr<bool> CheckDataDirectory(const std::string& data_dir, std::ostream& out);
 
 // Restores a backup into an empty or missing directory (master/storage/restore.h), and checks the
-// result.
-absl::StatusOr<bool> RestoreDataDirectory(const std::string& data_dir, const std::string& backup,
-                                          std::ostream& out);
+// result. With --archive, it also records the objects that were uploaded after the backup.
+absl::StatusOr<bool> RestoreDataDirectory(const CommandLine& line, std::ostream& out);
 
 // Like RestoreDataDirectory, from the bucket of --archive (master/archive/archive_restore.h).
 absl::StatusOr<bool> RestoreDataDirectoryFromArchive(const CommandLine& line, std::ostream& out);
+
+// Copies the file or directory of --extract from the bucket (master/archive/extraction.h). Returns
+// false if any file is incomplete. It uses no data directory.
+absl::StatusOr<bool> ExtractFiles(const CommandLine& line, std::ostream& out);
 
 // Recovers from a permanent loss of quorum on the surviving master. Prints the age of its metadata
 // and what would be lost. With `yes_lose_names`, converts it to a standalone master by the rules of

@@ -11,8 +11,8 @@ namespace {
 
 class ArchiveAccessService final : public v1::ArchiveAccess::CallbackService {
  public:
-  ArchiveAccessService(const LeaderContext& leader_context, ObjectSigner& signer)
-      : context_(leader_context), signer_(signer) {}
+  ArchiveAccessService(const LeaderContext& leader_context, Archiver& archiver)
+      : context_(leader_context), archiver_(archiver), signer_(archiver.signer()) {}
 
   grpc::ServerUnaryReactor* SignUpload(grpc::CallbackServerContext* context,
                                        const v1::SignUploadRequest* request,
@@ -28,8 +28,17 @@ class ArchiveAccessService final : public v1::ArchiveAccess::CallbackService {
                                                                  *context_.chunks.tiers())));
   }
 
+  grpc::ServerUnaryReactor* ReportFailedRead(grpc::CallbackServerContext* context,
+                                             const v1::ReportFailedReadRequest* request,
+                                             v1::ReportFailedReadResponse* response) override {
+    archiver_.OnFailedRead(ChunkHandle(request->handle()));
+    return Answer(context, response,
+                  absl::StatusOr<v1::ReportFailedReadResponse>(v1::ReportFailedReadResponse()));
+  }
+
  private:
   const LeaderContext context_;
+  Archiver& archiver_;
   ObjectSigner& signer_;
 };
 
@@ -37,7 +46,7 @@ class ArchiveAccessService final : public v1::ArchiveAccess::CallbackService {
 
 std::unique_ptr<grpc::Service> MakeArchiveAccessService(const LeaderContext& leader_context,
                                                         Archiver& archiver) {
-  return std::make_unique<ArchiveAccessService>(leader_context, archiver.signer());
+  return std::make_unique<ArchiveAccessService>(leader_context, archiver);
 }
 
 }  // namespace appendfs

@@ -2,6 +2,7 @@
 
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
+#include "common/util/plural.h"
 #include "common/util/units.h"
 #include "master/archive/archiver.h"
 #include "master/archive/rule_requests.h"
@@ -81,6 +82,32 @@ class ArchiveService final : public v1::Archive::CallbackService {
                                         v1::SyncArchiveResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
       std::move(reply)(CheckLeaderLease(context_, archiver_.Sync(*request)));
+    });
+  }
+
+  grpc::ServerUnaryReactor* VerifyArchive(grpc::CallbackServerContext* context,
+                                          const v1::VerifyArchiveRequest* request,
+                                          v1::VerifyArchiveResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      std::move(reply)(CheckLeaderLease(context_, archiver_.Verify(*request)));
+    });
+  }
+
+  grpc::ServerUnaryReactor* AcceptArchiveLoss(grpc::CallbackServerContext* context,
+                                              const v1::AcceptArchiveLossRequest* request,
+                                              v1::AcceptArchiveLossResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      archiver_.AcceptLoss(
+          request->confirmed(),
+          [events = context_.events, confirmed = request->confirmed(), host = CallerOf(*context),
+           reply = std::move(reply)](absl::StatusOr<v1::AcceptArchiveLossResponse> result) mutable {
+            if (result.ok() && confirmed && result->file_count() + result->catalogues().size() > 0)
+              events->Emit({"archive-loss-accepted", ClusterEvent::Level::kWarning,
+                            StrCat("the damage in ", Counted(result->file_count(), "file"), " and ",
+                                   Counted(result->catalogues().size(), "catalogue"),
+                                   " was accepted by ", host)});
+            std::move(reply)(std::move(result));
+          });
     });
   }
 

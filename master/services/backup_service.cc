@@ -11,6 +11,7 @@
 #include "common/rpc/peer.h"
 #include "common/rpc/status.h"
 #include "common/str_cat.h"
+#include "master/archive/archiver.h"
 #include "master/calls/lease_check.h"
 #include "master/services/backup_sender.h"
 #include "master/services/reply.h"
@@ -109,6 +110,9 @@ class BackupService final : public v1::Backup::CallbackService {
       unresponsive.set_server_id(server.server_id());
       unresponsive.set_address(server.address());
     }
+    if (context_.archiver && request.after() == 0)
+      if (auto objects = context_.archiver->CountOrphans(*restore))
+        *response.mutable_objects() = *std::move(objects);
     response.set_chunk_count(unknown.size());
     absl::flat_hash_set<InodeId> files;
     for (auto& [handle, chunk] : unknown) {

@@ -73,6 +73,7 @@ class ExpiryService final : public v1::Expiry::CallbackService {
             context_.log.Snapshot(), context_.masters, request,
             {.time_ns = now_ns,
              .is_open = [&open](InodeId inode) { return open.IsComplete() && open.IsOpen(inode); },
+             .is_kept_open = [&open](InodeId inode) { return open.IsOpenToAppend(inode); },
              .tail_lengths = [this](const auto& tails) { return TailLengths(tails); }},
             [&call] { return call.IsCancelled(); }));
     if (!change.ok()) return std::move(reply)(change.status());

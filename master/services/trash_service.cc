@@ -59,6 +59,7 @@ class TrashService final : public v1::Trash::CallbackService {
         v1::RestoreTrashResponse answer;
         answer.set_inode(restored->inode());
         answer.set_path(restored->path());
+        *answer.mutable_notes() = restored->notes();
         watches_.Change(changed, 0, [reply = std::move(reply), answer]() mutable {
           std::move(reply)(std::move(answer));
         });

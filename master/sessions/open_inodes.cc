@@ -69,7 +69,7 @@ void OpenInodes::AddOrphan(InodeId inode) {
   AddOrphanLocked(inode);
 }
 
-absl::Status OpenInodes::Open(ClientId client, InodeId inode) {
+absl::Status OpenInodes::Register(ClientId client, InodeId inode, bool is_appendable) {
   absl::MutexLock lock(&mutex_);
   auto decided = [this, inode]()
                      ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return !deciding_.contains(inode); };
@@ -78,7 +78,7 @@ absl::Status OpenInodes::Open(ClientId client, InodeId inode) {
     contended_.OnOpenRefused(inode);
     return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, ": no such file or directory"));
   }
-  OpenLocked(client, inode);
+  OpenLocked(client, inode, is_appendable);
   return absl::OkStatus();
 }
 
@@ -93,12 +93,20 @@ void OpenInodes::Close(ClientId client, InodeId inode) {
   CloseLocked(client, inode);
 }
 
+void OpenInodes::SetAppendable(ClientId client, InodeId inode, bool is_appendable) {
+  absl::MutexLock lock(&mutex_);
+  if (const auto found = by_client_.find(client);
+      found != by_client_.end() && found->second.contains(inode))
+    OpenLocked(client, inode, is_appendable);
+}
+
 void OpenInodes::CloseAll(ClientId client) {
   absl::MutexLock lock(&mutex_);
   to_reclaim_.erase(client);
   auto found = by_client_.find(client);
   if (found == by_client_.end()) return;
-  std::vector<InodeId> inodes(found->second.begin(), found->second.end());
+  std::vector<InodeId> inodes;
+  for (const auto& [inode, is_appendable] : found->second) inodes.push_back(inode);
   for (InodeId inode : inodes) CloseLocked(client, inode);
 }
 
@@ -120,6 +128,11 @@ bool OpenInodes::IsOpen(InodeId inode) const {
   return IsOpenLocked(inode);
 }
 
+bool OpenInodes::IsOpenToAppend(InodeId inode) const {
+  absl::MutexLock lock(&mutex_);
+  return IsOpenToAppendLocked(inode);
+}
+
 bool OpenInodes::IsComplete() const {
   absl::MutexLock lock(&mutex_);
   return to_reclaim_.empty();
@@ -131,17 +144,26 @@ size_t OpenInodes::CountOpen(ClientId client) const {
   return found == by_client_.end() ? 0 : found->second.size();
 }
 
+// Expiry skips open files. But a size limit would remove a younger file in place of one that is
+// being read, so such a file becomes an orphan.
+void OpenInodes::PrepareExpiry(v1::MetaOp& op) {
+  absl::MutexLock lock(&mutex_);
+  for (v1::ExpireOp::File& file : *op.mutable_expire()->mutable_files()) {
+    const InodeId inode(file.inode());
+    file.set_has_reader(IsOpenLocked(inode) && file.by_size() && !IsOpenToAppendLocked(inode));
+    if (file.has_reader())
+      AddOrphanLocked(inode);
+    else if (IsOpenLocked(inode))
+      op.add_open_inodes(file.inode());
+    else
+      deciding_.insert(inode);
+  }
+}
+
 absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
   op.clear_open_inodes();
   if (op.has_expire()) {
-    // Expiry skips open files, so none of them becomes an orphan.
-    absl::MutexLock lock(&mutex_);
-    for (const v1::ExpireOp::File& file : op.expire().files()) {
-      if (IsOpenLocked(InodeId(file.inode())))
-        op.add_open_inodes(file.inode());
-      else
-        deciding_.emplace(file.inode());
-    }
+    PrepareExpiry(op);
     return absl::OkStatus();
   }
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> losing, InodesLosingLastName(op, tables));
@@ -198,16 +220,28 @@ bool OpenInodes::IsOpenLocked(InodeId inode) const {
   return !to_reclaim_.empty() || clients_.contains(inode);
 }
 
-void OpenInodes::OpenLocked(ClientId client, InodeId inode) {
-  if (!by_client_[client].insert(inode).second) return;
-  if (++clients_[inode] == 1 && closed_orphans_.erase(inode) != 0) open_orphans_.insert(inode);
+bool OpenInodes::IsOpenToAppendLocked(InodeId inode) const {
+  const auto found = clients_.find(inode);
+  return !to_reclaim_.empty() || (found != clients_.end() && found->second.appending > 0);
+}
+
+void OpenInodes::OpenLocked(ClientId client, InodeId inode, bool is_appendable) {
+  const auto [open, is_new] = by_client_[client].try_emplace(inode, false);
+  Clients& clients = clients_[inode];
+  clients.appending += int{is_appendable} - int{std::exchange(open->second, is_appendable)};
+  if (is_new && ++clients.all == 1 && closed_orphans_.erase(inode) != 0)
+    open_orphans_.insert(inode);
 }
 
 void OpenInodes::CloseLocked(ClientId client, InodeId inode) {
   auto found = by_client_.find(client);
-  if (found == by_client_.end() || found->second.erase(inode) == 0) return;
+  if (found == by_client_.end()) return;
+  const auto open = found->second.extract(inode);
+  if (open.empty()) return;
   if (found->second.empty()) by_client_.erase(found);
-  if (--clients_[inode] != 0) return;
+  Clients& clients = clients_[inode];
+  clients.appending -= int{open.mapped()};
+  if (--clients.all != 0) return;
   clients_.erase(inode);
   if (open_orphans_.erase(inode) != 0) closed_orphans_.insert(inode);
 }

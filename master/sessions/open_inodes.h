@@ -66,11 +66,20 @@ class OpenInodes final : public MetaLogGate {
   // --- opens -----------------------------------------------------------------
   // Registers an open. Returns NO_ENTRY if the inode is being purged. OK does not mean that the
   // inode exists: look it up afterwards, and call `Close` if it does not.
-  absl::Status Open(ClientId client, InodeId inode);
+  absl::Status Open(ClientId client, InodeId inode) {
+    return Register(client, inode, /*is_appendable=*/true);
+  }
+  // Like Open, for a reader within the master. It is released with CloseAll(kMasterItself).
+  static constexpr ClientId kMasterItself{UINT64_MAX};
+  absl::Status Hold(InodeId inode) {
+    return Register(kMasterItself, inode, /*is_appendable=*/false);
+  }
   // Registers the inodes that `client` had open before the restart or failover. Inodes that it has
   // opened since stay open.
   void Reclaim(ClientId client, const std::vector<InodeId>& inodes);
   void Close(ClientId client, InodeId inode);
+  // Records whether the client may append to an inode that it has open. Open and Reclaim set that.
+  void SetAppendable(ClientId client, InodeId inode, bool is_appendable);
   // Closes all inodes of a client when its session has ended.
   void CloseAll(ClientId client);
 
@@ -78,6 +87,7 @@ class OpenInodes final : public MetaLogGate {
   // only once, unless it is opened and closed again, or its purge is incomplete.
   std::vector<InodeId> TakeOrphans(size_t limit = SIZE_MAX);
   bool IsOpen(InodeId inode) const;
+  bool IsOpenToAppend(InodeId inode) const;
   // Returns false until each earlier session has reclaimed its open inodes or has ended.
   bool IsComplete() const;
   // Returns the number of inodes that `client` has open.
@@ -89,15 +99,24 @@ class OpenInodes final : public MetaLogGate {
   void Committed() override;
 
  private:
+  absl::Status Register(ClientId client, InodeId inode, bool is_appendable);
+  void PrepareExpiry(v1::MetaOp& op);
+  bool IsOpenToAppendLocked(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   bool IsOpenLocked(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
-  void OpenLocked(ClientId client, InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void OpenLocked(ClientId client, InodeId inode, bool is_appendable = true)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void CloseLocked(ClientId client, InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void AddOrphanLocked(InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable absl::Mutex mutex_;
-  absl::flat_hash_map<ClientId, absl::flat_hash_set<InodeId>> by_client_ ABSL_GUARDED_BY(mutex_);
+  // For each inode of a client, whether the client may append to it.
+  absl::flat_hash_map<ClientId, absl::flat_hash_map<InodeId, bool>> by_client_
+      ABSL_GUARDED_BY(mutex_);
   // For each open inode, the number of clients that have it open.
-  absl::flat_hash_map<InodeId, int> clients_ ABSL_GUARDED_BY(mutex_);
+  struct Clients {
+    int all = 0, appending = 0;
+  };
+  absl::flat_hash_map<InodeId, Clients> clients_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);
   // Inodes that have, or may have, lost their last link while open: those that are still open, and
   // those that can be purged. There can be many of the former, for days.

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "master/state/chunk_objects.h"
 #include "master/state/directory_policy.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -11,6 +12,18 @@
 #include "master/tables/records.h"
 
 namespace appendfs {
+namespace {
+
+// Returns the nearest rule, or null if there is none or it is an exemption.
+const v1::ArchiveRule* NearestArchiveRule(const std::vector<Quota>& quotas) {
+  const auto nearest = std::ranges::find_if(quotas, [](const Quota& quota) {
+    return !quota.record.removed() && quota.record.has_archive();
+  });
+  return nearest == quotas.end() || nearest->record.archive().exempt() ? nullptr
+                                                                       : &nearest->record.archive();
+}
+
+}  // namespace
 
 absl::StatusOr<v1::ArchiveRecord> GetArchiveRecord(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(
@@ -28,6 +41,56 @@ absl::StatusOr<uint64_t> ValidDataTime(const KeyValueReader& tables, uint64_t da
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> since,
                             tables.Get(Table::kMeta, layout::kArchiveDataKey));
   return since && data_ns >= layout::DecodeNumber(*since) ? data_ns : 0;
+}
+
+absl::StatusOr<v1::ArchiveDamageRecord> GetArchiveDamage(const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(auto record, GetRecord<v1::ArchiveDamageRecord>(
+                                             tables, Table::kMeta, layout::kArchiveDamageKey));
+  return std::move(record).value_or(v1::ArchiveDamageRecord());
+}
+
+absl::StatusOr<bool> IsBucketInDoubt(const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveDamageRecord damage, GetArchiveDamage(tables));
+  return damage.marks() != 0 || !damage.catalogues().empty();
+}
+
+absl::Status NoteDamagedObject(KeyValueTransaction& tables, uint64_t now_ns) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::ArchiveDamageRecord damage, GetArchiveDamage(tables));
+  damage.set_marks(damage.marks() + 1);
+  PutRecord(tables, Table::kMeta, layout::kArchiveDamageKey, damage);
+  PutNumber(tables, layout::kArchiveDataKey, now_ns);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<uint64_t> CountArchivedRemovals(const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> count,
+                            tables.Get(Table::kMeta, layout::kArchiveRemovalsKey));
+  return count ? layout::DecodeNumber(*count).value_or(0) : 0;
+}
+
+absl::StatusOr<bool> IsArchivedQuota(const KeyValueReader& tables, uint64_t quota) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> quotas, QuotasFrom(tables, quota));
+  return NearestArchiveRule(quotas) != nullptr;
+}
+
+absl::StatusOr<bool> AwaitsUpload(const KeyValueReader& tables, InodeId directory, InodeId inode) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_data, MayHaveArchivedData(tables));
+  if (!has_data) return false;
+  // Follows the parents, because the quota records lag behind a new rule and a moved directory.
+  for (InodeId at = directory;;) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, at));
+    APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> own, QuotasFrom(tables, record.own_quota()));
+    const bool has_rule = !own.empty() && own.front().record.has_archive();
+    if (has_rule && !own.front().record.archive().exempt()) break;
+    if (has_rule || at == kRootInode) return false;
+    at = InodeId(record.attributes().parent());
+  }
+  bool awaits = false;
+  APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, 0, [&](const v1::ChunkRecord& record) {
+    awaits = !IsFullyArchived(record) || (FirstDamagedObject(record) && !IsLostInArchive(record));
+    return !awaits;
+  }));
+  return awaits;
 }
 
 absl::StatusOr<std::vector<v1::QuotaRecord>> AllArchivePolicies(const KeyValueReader& tables) {
@@ -61,12 +124,10 @@ absl::StatusOr<FileArchivePolicy> ArchivePolicyOf(const KeyValueReader& tables, 
   FileArchivePolicy policy{.is_removed = file->attributes().nlink() == 0,
                            .tail_bytes = file->tail_bytes()};
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> quotas, QuotasFrom(tables, file->quota()));
-  const auto nearest = std::ranges::find_if(quotas, [](const Quota& quota) {
-    return !quota.record.removed() && quota.record.has_archive();
-  });
-  if (nearest == quotas.end() || nearest->record.archive().exempt()) return policy;
+  const v1::ArchiveRule* const rule = NearestArchiveRule(quotas);
+  if (!rule) return policy;
   policy.is_archived = true;
-  policy.cold_after_seconds = nearest->record.archive().cold_after_seconds();
+  policy.cold_after_seconds = rule->cold_after_seconds();
   if (std::ranges::all_of(quotas,
                           [](const Quota& quota) { return quota.record.keep_seconds() == 0; }))
     return policy;

@@ -38,6 +38,7 @@ absl::StatusOr<std::string> ToRecover(const std::string& value) {
     return record.SerializeAsString();
   }
   if (chunk.state() == v1::SEALED) return value;
+  record.set_is_from_backup(!record.objects().empty());
   chunk.set_state(v1::RECOVERING);
   chunk.set_epoch(chunk.epoch() + kEpochSkip);
   chunk.clear_length();

@@ -73,6 +73,8 @@
 //   archive          ArchiveRecord; absent: the cluster has never written to a bucket
 //   archive_data     number: when data that is not in the bucket last came under an archive rule,
 //                    in ns since the epoch; absent: there has never been a rule
+//   archive_damage   ArchiveDamageRecord; absent: no damage in the bucket is unresolved
+//   archive_removals number: how many archived files clients have removed; absent: 0
 //   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0
@@ -141,6 +143,8 @@ inline constexpr std::string_view kDigestsKey = "digests";
 inline constexpr std::string_view kExpiryKey = "expiry";
 inline constexpr std::string_view kArchiveKey = "archive";
 inline constexpr std::string_view kArchiveDataKey = "archive_data";
+inline constexpr std::string_view kArchiveDamageKey = "archive_damage";
+inline constexpr std::string_view kArchiveRemovalsKey = "archive_removals";
 
 // Encodes a number for a key, or for a value of the meta table: 8 bytes, big-endian.
 std::string EncodeNumber(uint64_t number);

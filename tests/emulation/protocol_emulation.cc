@@ -145,6 +145,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.RegisterRequest.disks", 12},
     {"appendfs.v1.RegisterResponse.skip_to", 12},
     {"appendfs.v1.RegisterResponse.time", 12},
+    {"appendfs.v1.ReleaseRequest.appendable", 12},
+    {"appendfs.v1.ReleaseRequest.read_only", 12},
     {"appendfs.v1.SecurityState.ended_ranges", 12},
     {"appendfs.v1.SetLockRequest.has_in_doubt", 12},
 };

@@ -69,6 +69,14 @@ bool ChunkRecovery::lacks_data() const {
          replicas_.LacksData(logged_.final_crc32c ? 1 : NeededAnswers());
 }
 
+bool ChunkRecovery::has_become_cold() const {
+  return state_ == State::kFencing && logged_.may_be_cold && logged_.archived > 0 &&
+         logged_.archived >= logged_.at_least &&
+         std::ranges::all_of(replicas_, [](const Replica& r) {
+           return r.fence == Fence::kUnusable && r.is_missing;
+         });
+}
+
 std::vector<ServerId> ChunkRecovery::ServersInDoubt() const {
   std::vector<ServerId> servers;
   for (const Replica& replica : replicas_)
@@ -207,6 +215,7 @@ bool ChunkRecovery::OnFenceAnswer(ServerId server, Epoch epoch, absl::StatusOr<F
     if (state_ == State::kCopying || state_ == State::kSealing) replicas_.MarkHolders(agreed_);
   } else if (IsUnusable(answer.status())) {
     replica->fence = Fence::kUnusable;
+    replica->is_missing = HasReason(answer.status(), v1::UNKNOWN_CHUNK);
   } else {
     replica->fence = Fence::kFailed;
     replica->fence_retry = Retry(*replica, now);

@@ -166,7 +166,8 @@ class ChunkRecovery {
     uint64_t at_least = 0;
     // Set if the chunk has had no primary since that length was logged, with its checksum.
     std::optional<uint32_t> final_crc32c;
-    uint64_t archived = 0;  // the bytes that the archive has
+    uint64_t archived = 0;     // the bytes that the archive has
+    bool may_be_cold = false;  // see ChunkRecord.is_from_backup
   };
   void OnBeginLogged(const absl::Status& status, Duration now) { OnBeginLogged(status, {}, now); }
   void OnBeginLogged(const absl::Status& status, const LoggedLength& logged, Duration now);
@@ -202,6 +203,9 @@ class ChunkRecovery {
   bool forced() const { return forced_; }
   // Returns true if waiting for the members cannot help, because too many have lost their data.
   bool lacks_data() const;
+  // Returns true if the chunk has evidently become cold after the backup that was restored: every
+  // member says that it has no replica, and the archive has all bytes that are known to exist.
+  bool has_become_cold() const;
   // Returns the servers whose answers do not count, because they have lost writes.
   std::vector<ServerId> ServersInDoubt() const;
   Epoch epoch() const { return epoch_; }

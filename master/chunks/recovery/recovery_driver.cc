@@ -25,6 +25,8 @@ constexpr uint64_t kMinFreeDivisor = 16;
 constexpr Duration kReloadDelay = std::chrono::seconds(1);
 // A recovery counts as stuck after waiting this long for servers. A server restart is much quicker.
 constexpr Duration kStuckAfter = std::chrono::seconds(10);
+// How long no server must have registered before a chunk counts as being on none of them.
+constexpr Duration kWaitForOtherServers = std::chrono::seconds(5);
 // After this long, a recovery no longer counts against the limit for background recoveries. It is
 // waiting for a server or a copy, and must not hold up the chunks of other servers.
 constexpr Duration kSlotTimeout = std::chrono::seconds(2);
@@ -306,9 +308,25 @@ void RecoveryDriver::OnLinksChanged(const ServerState& server) {
 
 void RecoveryDriver::OnTick(Duration now) {
   ForEachRecovery([now](ChunkRecovery& recovery) { recovery.OnTick(now); });
+  SealColdChunks(now);
   for (auto& [handle, running] : running_)
     ReportIfStuck(*cluster_.chunks.FindOpen(handle), *running, now);
   StartQueued(now);
+}
+
+void RecoveryDriver::SealColdChunks(Duration now) {
+  std::vector<ChunkHandle> cold;
+  for (const auto& [handle, running] : running_)
+    if (running->recovery.has_become_cold() && !running->recovery.forced()) cold.push_back(handle);
+  // The chunk may instead have moved since the backup, to any server.
+  if (cold.empty() || cluster_.safe_mode || now - last_server_up_ < kWaitForOtherServers ||
+      !cluster_.servers.LiveReported())
+    return;
+  for (const ServerState& server : cluster_.servers.all())
+    if (!server.alive) return;
+  for (const ChunkHandle handle : cold)
+    if (OpenChunk* chunk = cluster_.chunks.FindOpen(handle))
+      Force(*chunk, "the master, because the chunk has become cold since the backup");
 }
 
 void RecoveryDriver::AddProblems(v1::GetStatusResponse& status) const {
@@ -326,6 +344,7 @@ void RecoveryDriver::AddProblems(v1::GetStatusResponse& status) const {
 
 void RecoveryDriver::ReportIfStuck(const OpenChunk& chunk, Running& running, Duration now) {
   if (running.stuck_reported || !running.IsStuck(now)) return;
+  if (running.recovery.has_become_cold() && now - running.since < kStuckAfter) return;
   running.stuck_reported = true;
   cluster_.events().Emit(
       {"recovery-stuck", ClusterEvent::Level::kError,

@@ -125,6 +125,8 @@ class RecoveryDriver {
                     absl::FunctionRef<void(OpenChunk&, ChunkRecovery&)> action) CLUSTER_LOCKED;
   void ForEachRecovery(absl::FunctionRef<void(ChunkRecovery&)> action) CLUSTER_LOCKED;
   void ReportIfStuck(const OpenChunk& chunk, Running& running, Duration now) CLUSTER_LOCKED;
+  // Seals the chunks that ChunkRecovery::has_become_cold with the bytes in the archive.
+  void SealColdChunks(Duration now) CLUSTER_LOCKED;
   // Executes the pending actions of the chunk's recovery. This may end the recovery and destroy the
   // OpenChunk.
   void Drive(ChunkHandle handle) CLUSTER_LOCKED;

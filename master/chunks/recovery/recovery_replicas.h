@@ -40,6 +40,8 @@ class RecoveryReplicas {
     bool responsive = true;
     std::vector<ServerId> cut_from;  // the servers with which this one cannot communicate
     Fence fence = Fence::kNone;
+    bool is_missing =
+        false;         // with kUnusable: the server has no replica, rather than a damaged one
     int failures = 0;  // consecutive failed commands
     Duration fence_retry{};
     std::optional<FenceAnswer> answer;

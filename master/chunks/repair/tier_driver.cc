@@ -102,6 +102,19 @@ absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseRecallTarget(const v1::Chun
   return ChooseAmong(std::move(placement.members), chunk.handle());
 }
 
+absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseReader(const v1::Chunk& chunk,
+                                                            int attempt) const {
+  absl::MutexLock lock(&cluster_.mutex);
+  // The first choice is the server that clients use, whose path to the bucket matters most.
+  const ServerState* const usual = ChooseBucketReader(cluster_.chunks, cluster_.servers, chunk);
+  if (usual && attempt == 0) return ChooseAmong({usual->id}, 0);
+  std::vector<ServerId> servers;
+  for (const ServerState& server : cluster_.servers.all())
+    if (server.alive) servers.push_back(server.id);
+  if (servers.empty()) return MakeError(v1::NOT_READY, "no chunkserver is running");
+  return ChooseAmong(std::move(servers), chunk.handle() + static_cast<uint64_t>(attempt));
+}
+
 bool TierDriver::IsBucketReader(const v1::Chunk& chunk, ServerId server) const {
   absl::MutexLock lock(&cluster_.mutex);
   if (!IsReadFromBucket(cluster_.chunks, cluster_.servers, chunk)) return false;

@@ -20,6 +20,7 @@ class TierDriver final : public ChunkTiers {
   Replicas ReplicasOf(ChunkHandle handle) const override;
   absl::StatusOr<Target> ChooseUploader(const v1::Chunk& chunk, int attempt) override;
   absl::StatusOr<Target> ChooseRecallTarget(const v1::Chunk& chunk) const override;
+  absl::StatusOr<Target> ChooseReader(const v1::Chunk& chunk, int attempt) const override;
   bool IsBucketReader(const v1::Chunk& chunk, ServerId server) const override;
   bool IsAlive(ServerId server) const override;
   void OnRecalled(ChunkHandle handle, ServerId server) override;

@@ -83,7 +83,9 @@ Html CapacityTile(const StatusView& view) {
 Html ArchiveTiles(const v1::ArchiveStatus& archive) {
   Html restorable = HtmlOf("no catalogue from this leader"_html);
   if (archive.data_ns() != 0)
-    restorable = HtmlOf("restorable up to "_html, FormatTimestamp(archive.data_ns()));
+    restorable = HtmlOf(
+        "restorable up to "_html, FormatTimestamp(archive.data_ns()),
+        archive.usage().accepted_chunks() > 0 ? ", except for accepted losses"_html : ""_html);
   else if (archive.restorable_ns() != 0)
     restorable = HtmlOf(archive.rules() == 0 ? "metadata, without file data, as of "_html
                                              : "file data is incomplete; metadata as of "_html,

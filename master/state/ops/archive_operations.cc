@@ -1,6 +1,8 @@
 // The operations that set archive rules, and record what is in the bucket.
 #include <algorithm>
 #include <optional>
+#include <set>
+#include <string>
 
 #include "common/planted.h"
 #include "master/state/archive_rules.h"
@@ -14,7 +16,7 @@
 namespace appendfs {
 namespace {
 
-// The next three functions return false if the change does not fit. `record` is then discarded.
+// The next four functions return false if the change does not fit. `record` is then discarded.
 
 bool AddArchiveObject(const v1::ArchiveObject& object, uint64_t round, v1::ChunkRecord& record) {
   if (object.round() != round && !PLANTED(kAddOldObject)) return false;
@@ -26,7 +28,8 @@ bool AddArchiveObject(const v1::ArchiveObject& object, uint64_t round, v1::Chunk
   if (record.chunk().base_offset() + ArchivedLength(record) != object.offset()) return false;
   *objects.Add() = object;
   record.clear_locked_until_ns();
-  if (record.chunk().state() == v1::SEALED && IsFullyArchived(record))
+  if (record.chunk().state() == v1::SEALED && IsFullyArchived(record) &&
+      !FirstDamagedObject(record))
     record.mutable_chunk()->set_tier(v1::TIER_ARCHIVED);
   return ArchivedLength(record) >= before && !HasWrongObjects(record);
 }
@@ -50,7 +53,9 @@ absl::StatusOr<bool> SetChunkTier(v1::ChunkTier tier, Operation& operation,
   // Until a count has reached the file, a new retention period or rule may be missing from its
   // policy.
   APPENDFS_ASSIGN_OR_RETURN(const bool is_counting, IsCountingAny(operation.tables));
-  return !is_counting && policy.MayBeCold(record, operation.now_ns());
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_in_doubt, IsBucketInDoubt(operation.tables));
+  return !is_counting && !is_in_doubt && !FirstDamagedObject(record) &&
+         policy.MayBeCold(record, operation.now_ns());
 }
 
 bool RecordObjectLock(const v1::ArchiveChunksOp::Lock& lock, v1::ChunkRecord& record) {
@@ -61,9 +66,38 @@ bool RecordObjectLock(const v1::ArchiveChunksOp::Lock& lock, v1::ChunkRecord& re
   return true;
 }
 
+absl::StatusOr<bool> MarkArchiveObject(const v1::ArchiveChunksOp::Mark& mark, Operation& operation,
+                                       v1::ChunkRecord& record) {
+  const auto object =
+      std::ranges::find(*record.mutable_objects(), mark.object(), &v1::ArchiveObject::id);
+  if (object == record.mutable_objects()->end()) return false;
+  const bool was_damaged = object->damage() != v1::ArchiveObject::NO_DAMAGE;
+  if (mark.accepts_loss()) {
+    object->set_is_loss_accepted(true);
+    return was_damaged;
+  }
+  if (mark.is_version_gone()) {
+    object->clear_version();
+    record.clear_locked_until_ns();
+  }
+  object->set_damage(mark.damage());
+  if (mark.damage() == v1::ArchiveObject::NO_DAMAGE) object->clear_is_loss_accepted();
+  if (was_damaged || mark.damage() == v1::ArchiveObject::NO_DAMAGE) return true;
+  // A chunk without replicas is still read from the bucket, where its other bytes may be intact.
+  // The deletion of a cold chunk's replicas may already be on its way.
+  v1::Chunk& chunk = *record.mutable_chunk();
+  if (chunk.tier() == v1::TIER_COLD)
+    chunk.set_tier(v1::TIER_ARCHIVED);
+  else if (mark.may_have_replica())
+    chunk.set_tier(v1::TIER_LOCAL);
+  APPENDFS_RETURN_IF_ERROR(NoteDamagedObject(operation.tables, operation.now_ns()));
+  return true;
+}
+
 absl::StatusOr<bool> ApplyArchiveChange(const v1::ArchiveChunksOp::Change& change, uint64_t round,
                                         Operation& operation, v1::ChunkRecord& record) {
   if (change.has_add()) return AddArchiveObject(change.add(), round, record);
+  if (change.has_mark()) return MarkArchiveObject(change.mark(), operation, record);
   if (change.last_object() != LastObjectId(record)) return false;
   if (change.has_tier()) return SetChunkTier(change.tier(), operation, record);
   return change.has_lock() && RecordObjectLock(change.lock(), record);
@@ -109,6 +143,20 @@ absl::Status ApplyArchiveChunks(const v1::ArchiveChunksOp& request, Operation& o
     applied.set_handle(change.handle());
     applied.set_tier(record->chunk().tier());
   }
+  return absl::OkStatus();
+}
+
+absl::Status ApplyNoteArchiveDamage(const v1::NoteArchiveDamageOp& request, Operation& operation) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::ArchiveDamageRecord damage, GetArchiveDamage(operation.tables));
+  std::set<std::string> catalogues(damage.catalogues().begin(), damage.catalogues().end());
+  catalogues.insert(request.damaged_catalogues().begin(), request.damaged_catalogues().end());
+  for (const std::string& key : request.other_catalogues()) catalogues.erase(key);
+  damage.mutable_catalogues()->Assign(catalogues.begin(), catalogues.end());
+  if (damage.marks() == request.resolved_marks()) damage.clear_marks();
+  if (damage.marks() == 0 && catalogues.empty())
+    operation.tables.Delete(Table::kMeta, layout::kArchiveDamageKey);
+  else
+    PutRecord(operation.tables, Table::kMeta, layout::kArchiveDamageKey, damage);
   return absl::OkStatus();
 }
 

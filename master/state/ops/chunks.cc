@@ -208,6 +208,7 @@ absl::Status ApplyReopenChunk(const v1::ReopenChunkOp& request, Operation& opera
   chunk.set_state(v1::OPEN);
   chunk.set_primary_id(request.primary_id());
   record.clear_memory();
+  record.clear_is_from_backup();
   APPENDFS_RETURN_IF_ERROR(RecordOpening(record, operation));
   APPENDFS_RETURN_IF_ERROR(RecordAppends(chunk, request, record, operation));
   *operation.result.mutable_chunk() = std::move(record);
@@ -219,6 +220,7 @@ absl::Status ApplyParkChunk(const v1::ParkChunkOp& request, Operation& operation
   APPENDFS_ASSIGN_OR_RETURN(v1::ChunkRecord record, GetUnsealed(operation.tables, handle));
   v1::Chunk& chunk = *record.mutable_chunk();
   APPENDFS_RETURN_IF_ERROR(CheckRecovery(chunk, request.epoch(), request.length()));
+  record.clear_is_from_backup();
   chunk.set_state(v1::PARKED);
   chunk.set_length(request.length());
   chunk.set_crc32c(request.crc32c());
@@ -245,6 +247,7 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
   chunk.set_crc32c(request.crc32c());
   record.clear_memory();
   record.clear_history();
+  record.clear_is_from_backup();
   // Objects have only committed bytes, so they win over replicas that were lost or rolled back.
   if (HasWrongObjects(record)) SealAtArchivedLength(record);
   APPENDFS_RETURN_IF_ERROR(RecordGrowth(tables, chunk.length(), file));

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/planted.h"
+#include "master/state/archive_rules.h"
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/format.h"
@@ -43,6 +44,9 @@ absl::StatusOr<std::optional<v1::InodeRecord>> FindStillDue(Operation& operation
   if ((tail || BytesCharged(file) != entry.bytes() || !is_due) && !PLANTED(kExpireGrown))
     return std::nullopt;
 
+  APPENDFS_ASSIGN_OR_RETURN(const bool awaits_upload, AwaitsUpload(tables, parent, inode));
+  if (awaits_upload) return std::nullopt;
+
   // Retention must apply immediately, even if the background count has not reached this directory.
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t retained_time, RetentionTime(tables));
   if (retained_time == 0) return std::optional(std::move(file));
@@ -55,14 +59,19 @@ absl::StatusOr<std::optional<v1::InodeRecord>> FindStillDue(Operation& operation
 }
 
 absl::Status RemoveExpiredEntry(Operation& operation, const v1::ExpireOp::File& entry,
-                                const v1::InodeRecord& file) {
+                                v1::InodeRecord file) {
   const InodeId parent(entry.parent()), inode(entry.inode());
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, entry.name(), {inode, v1::REGULAR}));
   if (file.attributes().nlink() > 1) return DropLink(operation, inode, parent, entry.name());
   operation.result.mutable_expired()->add_unlinked(inode.value());
+  if (!entry.by_size()) return DropLink(operation, inode, parent, entry.name());
   // A size limit is meant to free space, which the trash would not do.
-  return entry.by_size() ? Purge(operation, file)
-                         : DropLink(operation, inode, parent, entry.name());
+  if (!entry.has_reader()) return Purge(operation, file);
+  file.mutable_attributes()->set_nlink(0);
+  file.mutable_attributes()->set_ctime_ns(operation.now_ns());
+  PutInode(operation.tables, file);
+  operation.tables.Put(Table::kOrphans, layout::IdKey(inode), "");
+  return absl::OkStatus();
 }
 
 }  // namespace

@@ -78,6 +78,8 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kExpire: return ApplyExpire(op.expire(), operation);
     case v1::MetaOp::kSetArchiveRule: return ApplySetArchiveRule(op.set_archive_rule(), operation);
     case v1::MetaOp::kArchiveChunks: return ApplyArchiveChunks(op.archive_chunks(), operation);
+    case v1::MetaOp::kNoteArchiveDamage:
+      return ApplyNoteArchiveDamage(op.note_archive_damage(), operation);
     case v1::MetaOp::kSetArchive:
       PutRecord(operation.tables, Table::kMeta, layout::kArchiveKey, op.set_archive().record());
       return absl::OkStatus();

@@ -112,5 +112,6 @@ absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation);
 // The archive (archive_operations.cc).
 absl::Status ApplySetArchiveRule(const v1::SetArchiveRuleOp& request, Operation& operation);
 absl::Status ApplyArchiveChunks(const v1::ArchiveChunksOp& request, Operation& operation);
+absl::Status ApplyNoteArchiveDamage(const v1::NoteArchiveDamageOp& request, Operation& operation);
 
 }  // namespace appendfs

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "master/state/archive_rules.h"
+#include "master/state/ops/directory_rules.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -88,6 +90,17 @@ absl::StatusOr<uint64_t> OrphanKeepSeconds(const KeyValueReader& tables,
   return std::max(orphan.keep_seconds(), file_status.left_seconds());
 }
 
+// See CountArchivedRemovals. Expiry moves no contents into another file.
+absl::Status CountIfArchived(Operation& operation, const v1::InodeRecord& record) {
+  if (record.tail_handle() == 0 || operation.op.has_expire()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_archived,
+                            IsArchivedQuota(operation.tables, record.quota()));
+  if (!is_archived) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t count, CountArchivedRemovals(operation.tables));
+  PutNumber(operation.tables, layout::kArchiveRemovalsKey, count + 1);
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 bool IsOpen(const Operation& operation, InodeId inode) {
@@ -109,13 +122,17 @@ absl::Status Purge(Operation& operation, const v1::InodeRecord& inode_record) {
 absl::Status DropLink(Operation& operation, InodeId inode, InodeId parent, std::string_view name) {
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord record, GetInode(operation.tables, inode));
   v1::Attributes& attributes = *record.mutable_attributes();
-  if (attributes.type() == v1::DIRECTORY) return Purge(operation, record);
+  if (attributes.type() == v1::DIRECTORY) {
+    APPENDFS_RETURN_IF_ERROR(NoteRemovedRules(operation, record, parent, name));
+    return Purge(operation, record);
+  }
   std::optional<v1::TrashRecord> trash;
   if (attributes.nlink() <= 1) {
     // The file may still be charged to the quota of another link, which has been removed.
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory,
                               GetDirectory(operation.tables, parent));
     APPENDFS_RETURN_IF_ERROR(ChargeByName(operation.tables, record, QuotaBelow(directory)));
+    APPENDFS_RETURN_IF_ERROR(CountIfArchived(operation, record));
     APPENDFS_ASSIGN_OR_RETURN(trash, DescribeRemoval(operation, record, parent, name));
     if (!IsOpen(operation, inode))
       return trash ? MoveToTrash(operation, record, *trash) : Purge(operation, record);

@@ -3,9 +3,12 @@
 #include <utility>
 #include <vector>
 
+#include "common/escape.h"
+#include "common/utf8.h"
 #include "master/state/directory_policy.h"
 #include "master/state/names.h"
 #include "master/state/ops/directories.h"
+#include "master/state/ops/directory_rules.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
 #include "master/state/ops/trash_table.h"
@@ -39,17 +42,21 @@ absl::StatusOr<std::vector<std::string>> SplitPath(std::string_view path) {
 // Walks down to the directory into which a file is restored, and creates missing directories.
 class RestorePath {
  public:
-  RestorePath(Operation& operation, const v1::Attributes& file)
-      : operation_(operation), file_(file) {}
+  // The rules of a removed directory return only if `is_original_path`.
+  RestorePath(Operation& operation, const v1::InodeRecord& file, const v1::TrashRecord& trash,
+              bool is_original_path)
+      : operation_(operation), file_(file), trash_(trash), is_original_path_(is_original_path) {}
 
   InodeId at() const { return at_; }
   const std::string& path() const { return path_; }
   const std::vector<InodeId>& changed() const { return changed_; }
+  const std::vector<std::string>& notes() const { return notes_; }
 
   absl::StatusOr<std::optional<v1::DentryRecord>> Find(const std::string& name) const {
     return FindDentry(operation_.tables, at_, name);
   }
-  absl::Status Enter(const std::string& name) {
+  // `height` is the number of directories between this one and the file.
+  absl::Status Enter(const std::string& name, size_t height) {
     APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::DentryRecord> there, Find(name));
     if (there && there->type() != v1::DIRECTORY)
       return MakeError(v1::NOT_DIRECTORY, StrCat("'", path_, "/", name,
@@ -58,31 +65,52 @@ class RestorePath {
     if (there) {
       at_ = InodeId(there->inode());
     } else {
-      APPENDFS_RETURN_IF_ERROR(Make(name));
+      APPENDFS_RETURN_IF_ERROR(Make(name, height));
     }
     path_ += StrCat("/", name);
     return absl::OkStatus();
   }
 
  private:
-  // Creates a directory that belongs to the file's owner.
-  absl::Status Make(const std::string& name) {
+  // Creates a directory like the one that was as far above the file. If there was none, it belongs
+  // to the file's owner.
+  absl::Status Make(const std::string& name, size_t height) {
+    const bool is_known = height < static_cast<size_t>(trash_.directories_size());
     v1::MakeNodeRequest request;
     request.set_parent(at_.value());
     request.set_name(name);
     request.set_type(v1::DIRECTORY);
     request.set_mode(0755);
-    request.set_uid(file_.uid());
-    request.set_gid(file_.gid());
+    request.set_uid(file_.attributes().uid());
+    request.set_gid(file_.attributes().gid());
     request.set_exclusive(true);
     APPENDFS_RETURN_IF_ERROR(ApplyMakeNode(request, operation_));
     changed_.push_back(at_);
     at_ = InodeId(operation_.result.make_node().entry().attributes().inode());
+    return is_known ? Imitate(trash_.directories(static_cast<int>(height)), name)
+                    : absl::OkStatus();
+  }
+
+  absl::Status Imitate(const v1::TrashRecord::Directory& original, const std::string& name) {
+    APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord record, GetDirectory(operation_.tables, at_));
+    record.mutable_attributes()->set_mode(original.mode());
+    record.mutable_attributes()->set_uid(original.uid());
+    record.mutable_attributes()->set_gid(original.gid());
+    PutInode(operation_.tables, record);
+    if (!is_original_path_) return absl::OkStatus();
+    APPENDFS_ASSIGN_OR_RETURN(const std::string rules,
+                              RestoreRules(operation_, file_, InodeId(original.inode()), at_));
+    if (!rules.empty())
+      notes_.push_back(
+          StrCat(EscapeControls(StrCat(path_, "/", name)), " has its ", rules, " again"));
     return absl::OkStatus();
   }
 
   Operation& operation_;
-  const v1::Attributes& file_;
+  const v1::InodeRecord& file_;
+  const v1::TrashRecord& trash_;
+  const bool is_original_path_;
+  std::vector<std::string> notes_;
   InodeId at_ = kRootInode;
   std::string path_;
   std::vector<InodeId> changed_;
@@ -124,16 +152,17 @@ absl::Status ApplyRestoreTrash(const v1::RestoreTrashOp& request, Operation& ope
 
   APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> parts,
                             SplitPath(request.path().empty() ? trash->path() : request.path()));
-  RestorePath destination(operation, record.attributes());
+  RestorePath destination(operation, record, *trash,
+                          request.path().empty() || request.path() == trash->path());
   for (size_t i = 0; i + 1 < parts.size(); ++i)
-    APPENDFS_RETURN_IF_ERROR(destination.Enter(parts[i]));
+    APPENDFS_RETURN_IF_ERROR(destination.Enter(parts[i], parts.size() - 2 - i));
   std::string name = parts.empty() ? "" : parts.back();
   if (!request.path().empty()) {
     bool into = parts.empty();
     if (!into) {
       APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::DentryRecord> there, destination.Find(name));
       into = there && there->type() == v1::DIRECTORY;
-      if (into) APPENDFS_RETURN_IF_ERROR(destination.Enter(name));
+      if (into) APPENDFS_RETURN_IF_ERROR(destination.Enter(name, 0));
     }
     if (into) name = trash->path().substr(trash->path().rfind('/') + 1);
   }
@@ -146,6 +175,8 @@ absl::Status ApplyRestoreTrash(const v1::RestoreTrashOp& request, Operation& ope
   // The policies of ancestors apply immediately, even while their subtree is still being counted.
   APPENDFS_RETURN_IF_ERROR(SettleQuotas(tables, destination.at()));
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord directory, GetDirectory(tables, destination.at()));
+  APPENDFS_ASSIGN_OR_RETURN(const std::string lost,
+                            DescribeLostProtection(tables, record.quota(), destination.at()));
   if (const uint64_t quota = QuotaBelow(directory); record.quota() != quota) {
     APPENDFS_RETURN_IF_ERROR(CheckRestoredWithin(tables, trash->path(), record.quota(), quota));
     APPENDFS_RETURN_IF_ERROR(CheckMayLeave(tables, inode, name, record.quota(), quota));
@@ -166,6 +197,11 @@ absl::Status ApplyRestoreTrash(const v1::RestoreTrashOp& request, Operation& ope
   restored.add_changed(inode.value());
   restored.add_changed(destination.at().value());
   for (InodeId directory : destination.changed()) restored.add_changed(directory.value());
+  for (const std::string& note : destination.notes()) restored.add_notes(ToValidUtf8(note));
+  if (!lost.empty())
+    restored.add_notes(ToValidUtf8(
+        StrCat("the files restored into ",
+               destination.path().empty() ? "/" : EscapeControls(destination.path()), " ", lost)));
   return absl::OkStatus();
 }
 

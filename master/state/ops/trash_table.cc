@@ -39,6 +39,15 @@ absl::StatusOr<v1::TrashRecord> DescribeForTrash(Operation& operation, InodeId p
   APPENDFS_ASSIGN_OR_RETURN(*trash.mutable_deleted_by(), DescribeClient(operation));
   trash.set_deleted_ns(operation.now_ns());
   trash.set_keep_seconds(keep_seconds);
+  for (InodeId at = parent; at != kRootInode;) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(operation.tables, at));
+    v1::TrashRecord::Directory& directory = *trash.add_directories();
+    directory.set_inode(at.value());
+    directory.set_mode(record.attributes().mode());
+    directory.set_uid(record.attributes().uid());
+    directory.set_gid(record.attributes().gid());
+    at = InodeId(record.attributes().parent());
+  }
   return trash;
 }
 

@@ -2,6 +2,8 @@
 
 #include <deque>
 
+#include "absl/time/time.h"
+#include "common/s3/credential_process.h"
 #include "common/s3/responses.h"
 #include "common/s3/s3_bucket.h"
 #include "common/str_cat.h"
@@ -73,6 +75,17 @@ TEST(BucketConfig, Valid_IsNormalised) {
   EXPECT_EQ(config.prefix, "a/b/");
 }
 
+TEST(BucketConfig, CommentsQuotesAndNames_AreAsInTheOtherFiles) {
+  const BucketConfig config = ParseBucketConfig(
+                                  "endpoint = http://s3.test  # local\nBucket = b\n"
+                                  "access_key = 'A'\nsecret-key = a#b= # rotated in May\n",
+                                  "f")
+                                  .value();
+  EXPECT_EQ(config.host, "s3.test");
+  EXPECT_EQ(config.access_key, "A");
+  EXPECT_EQ(config.secret_key, "a#b=");
+}
+
 TEST(BucketConfig, Invalid_NamesTheCauseButNoValue) {
   for (const auto& [text, cause] :
        {std::pair("bucket = b\n", "endpoint = "),
@@ -81,8 +94,69 @@ TEST(BucketConfig, Invalid_NamesTheCauseButNoValue) {
         {"bucket = b/c\nendpoint = http://s3.test\n", "prefix"},
         {"bucket = b\nendpoint = http://s3.test\nprefix = a/../b\n", "prefix"},
         {"hush\n", "f:1:"},
-        {"secret-key = hush\n", "twice"}}) {
+        {"secret-key = hush\n", "twice"},
+        {"bucket = b\nendpoint = http://s3.test\ncredential-process = hush\n", "either"},
+        {"bucket = b\nendpoint = http://s3.test\nproxy = socks5://a:hush@p\n", "proxy"},
+        {"bucket = b\nendpoint = http://s3.test\nkms-key = hush\n", "aws:kms"},
+        {"bucket = b\nendpoint = http://s3.test\nstorage-class = GLACIER\n", "at once"}}) {
     const std::string error(ParseBucketConfig(StrCat(text, kKeys), "f").status().message());
+    EXPECT_THAT(error, HasSubstr(cause));
+    EXPECT_THAT(error, Not(HasSubstr("hush")));
+  }
+}
+
+TEST(Signer, SessionToken_IsSignedInHeadersAndUrls) {
+  BucketConfig config = kExampleBucket;
+  config.session_token = "to/ken";
+  const S3Request request{.method = "GET", .key = "k"};
+  EXPECT_THAT(SignS3Request(config, request, kExampleNs).headers["authorization"],
+              HasSubstr(";x-amz-security-token,"));
+  EXPECT_THAT(PresignS3Url(config, request, kExampleNs, std::chrono::hours(1)),
+              HasSubstr("&X-Amz-Security-Token=to%2Fken&"));
+}
+
+class CredentialProcessTest : public testing::Test {
+ protected:
+  absl::Status Update() {
+    process_.Refresh(config_, [] { return false; });
+    return process_.FillKeys(config_);
+  }
+
+  FakeClock clock_;
+  CredentialProcess process_{clock_};
+  BucketConfig config_;
+};
+
+TEST_F(CredentialProcessTest, Keys_AreRenewedAfterHalfOfTheirLifetime_AndNeverUsedAfterIt) {
+  const absl::Time now = absl::FromUnixNanos(static_cast<int64_t>(clock_.WallNanos()));
+  const std::string expires = absl::FormatTime(now + absl::Minutes(10), absl::UTCTimeZone());
+  // The access key is the shell's process id.
+  config_.credential_process = StrCat(
+      R"(printf '{"Version": 1, "AccessKeyId": "%s", "SecretAccessKey": "s", "Expiration": "%s"}' $$ )",
+      expires);
+  ASSERT_TRUE(Update().ok());
+  const std::string first = config_.access_key;
+  clock_.Advance(std::chrono::minutes(4));
+  ASSERT_TRUE(Update().ok());
+  EXPECT_EQ(config_.access_key, first);
+  clock_.Advance(std::chrono::minutes(2));
+  ASSERT_TRUE(Update().ok());
+  EXPECT_NE(config_.access_key, first);
+  clock_.Advance(std::chrono::minutes(5));
+  EXPECT_THAT(std::string(Update().message()), HasSubstr("have expired"));
+}
+
+TEST_F(CredentialProcessTest, Failure_NamesTheCauseButNotTheOutput) {
+  for (const auto& [command, cause] :
+       {std::pair("echo hush; exit 3", "exit code 3"),
+        {"echo hush", "must print a JSON object"},
+        {"echo '[\"hush\"]'", "must print a JSON object"},
+        {R"(printf %s '{"Version": 1, "AccessKeyId": "a\nb", "SecretAccessKey": "hush"}')",
+         "must print"},
+        {"yes hush", "more than 64 KiB"},
+        {"kill -9 $$", "signal 9"}}) {
+    config_.credential_process = command;
+    const std::string error(Update().message());
     EXPECT_THAT(error, HasSubstr(cause));
     EXPECT_THAT(error, Not(HasSubstr("hush")));
   }
@@ -149,6 +223,34 @@ TEST_F(S3BucketTest, Put_ConditionNotImplemented_IsRepeatedWithout) {
   EXPECT_TRUE(bucket_.Put("k", "bytes").ok());
   EXPECT_TRUE(http_->requests[0].headers.contains("if-none-match"));
   EXPECT_FALSE(http_->requests[1].headers.contains("if-none-match"));
+}
+
+TEST_F(S3BucketTest, Put_ErrorInsideASuccessfulResponse_IsRetried) {
+  Respond(200, Error("InternalError"));
+  Respond(200);
+  EXPECT_TRUE(bucket_.Put("k", "bytes").ok());
+  EXPECT_EQ(http_->requests.size(), 2u);
+}
+
+TEST_F(S3BucketTest, DeleteMany_WithoutBatchDeletion_DeletesEachKey_AndDoesNotAskAgain) {
+  const std::vector<std::string> keys = {"a", "b"};
+  Respond(400, Error("InvalidArgument"));
+  for (int i = 0; i < 4; ++i) Respond(204);
+  EXPECT_TRUE(bucket_.DeleteMany(keys).ok());
+  EXPECT_TRUE(bucket_.DeleteMany(keys).ok());
+  ASSERT_EQ(http_->requests.size(), 5u);
+  EXPECT_EQ(http_->requests[3].method, "DELETE");
+}
+
+TEST_F(S3BucketTest, Lock_RefusedBecauseALongerOneExists_Succeeds) {
+  const std::string until_2001 =
+      "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>2001-01-01T00:00:00.000Z"
+      "</RetainUntilDate></Retention>";
+  for (const uint64_t until_ns : {uint64_t{1}, kExampleNs}) {
+    Respond(403, Error("AccessDenied"));
+    Respond(200, until_2001);
+    EXPECT_EQ(bucket_.Lock("k", "v", until_ns).ok(), until_ns == 1);
+  }
 }
 
 TEST_F(S3BucketTest, List_FollowsTokens_AndDecodesKeys) {

@@ -78,9 +78,9 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                 "ChunkControl/Inspect", "ChunkControl/OpenChunks", "Masters/CopyTables",
                 "Masters/Join", "Masters/List", "Presence/Ask", "ReplicaOwners/List"}));
   EXPECT_EQ(MayCallAs(v1::ROLE_SERVER),
-            (std::set<std::string>{"ArchiveAccess/LocateChunk", "ArchiveAccess/SignUpload",
-                                   "ServerRegistry/Heartbeat", "ServerRegistry/Register",
-                                   "ServerRegistry/ReportChunks"}));
+            (std::set<std::string>{"ArchiveAccess/LocateChunk", "ArchiveAccess/ReportFailedRead",
+                                   "ArchiveAccess/SignUpload", "ServerRegistry/Heartbeat",
+                                   "ServerRegistry/Register", "ServerRegistry/ReportChunks"}));
   EXPECT_EQ(
       MayCallAs(v1::ROLE_MOUNT),
       (std::set<std::string>{"Compression/ListCompression", "Expiry/ListExpiry",
@@ -124,11 +124,13 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
   EXPECT_EQ(MayCallAs(v1::ROLE_VIEWER), seen);
 
   std::set<std::string> done = {"Admin/ForceSeal",
+                                "Archive/AcceptArchiveLoss",
                                 "Archive/CheckArchive",
                                 "Archive/ForgetArchive",
                                 "Archive/SetArchiveRule",
                                 "Archive/SyncArchive",
                                 "Archive/TakeOverArchive",
+                                "Archive/VerifyArchive",
                                 "Backup/Save",
                                 "Compression/SetCompression",
                                 "Expiry/SetExpiry",

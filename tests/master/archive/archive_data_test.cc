@@ -1,7 +1,9 @@
 #include <gtest/gtest.h>
 
 #include "master/archive/archive_restore.h"
+#include "master/archive/damage.h"
 #include "master/archive/tier_policy.h"
+#include "master/expiry/expiry_job.h"
 #include "master/storage/check_tables.h"
 #include "master/tables/restore_keys.h"
 #include "tests/master/archive/fake_site.h"
@@ -25,6 +27,24 @@ class ArchiveDataTest : public testing::Test {
     site_.Seal(file_);
   }
   v1::ChunkRecord Tail() { return site_.ChunksOf(file_).back(); }
+  std::string KeyOf(const v1::ChunkRecord& record) const {
+    return ObjectKey(site_.uuid, file_, record.objects(0));
+  }
+  // Restores the newest catalogue without any chunkserver, and returns the file's bytes.
+  std::string RestoredBytes(uint64_t inode) {
+    const std::unique_ptr<DurableTables> tables = MakeMemoryTables();
+    EXPECT_TRUE(
+        RestoreFromArchive(bucket_,
+                           {.read_only = true,
+                            .servers_lost = true,
+                            .on_data = [this](RestoredData data) { restored_ = std::move(data); }},
+                           *tables, clock_.WallNanos())
+            .ok());
+    std::string bytes;
+    for (const v1::ChunkRecord& record : FakeSite::ChunksOf(*tables, inode))
+      bytes += site_.ObjectBytesOf(record);
+    return bytes;
+  }
 
   static constexpr std::chrono::hours kTwoDays{48};
   FakeClock clock_;
@@ -32,6 +52,7 @@ class ArchiveDataTest : public testing::Test {
   FakeSite site_{bucket_, clock_};
   const uint64_t directory_ = site_.ns.Make(kRoot, "web", v1::DIRECTORY);
   uint64_t file_ = 0;
+  RestoredData restored_;
 };
 
 TEST_F(ArchiveDataTest, SlowLog_KeepsOneChunkAndFewObjects_AndUploadsEachByteAFewTimes) {
@@ -50,7 +71,7 @@ TEST_F(ArchiveDataTest, BacklogAfterTheDeadline_CatalogueIsWritten_ButPromisesNo
   site_.Append(file_, "new\n");
   const auto round =
       ArchiveRound{.context = site_.context(), .deadline = Duration::zero()}.Run().value();
-  EXPECT_TRUE(!round.uploads.is_complete && round.uploads.problem.ok());
+  EXPECT_TRUE(!round.is_complete && round.problem.ok());
   EXPECT_EQ(round.data_ns, 0u);
   std::vector<CutFile> cut;
   ASSERT_TRUE(RestoreFromArchive(bucket_,
@@ -82,9 +103,10 @@ TEST_F(ArchiveDataTest, EmptiedBucket_GetsLocalChunksAgain_AndColdOnesKeepTheirR
   WriteChunk("local\n");
   RoundAfter({});
   auto lost = std::exchange(bucket_.objects, {});
-  const SweepJob::Audit audit = site_.Round()->audit.value();
-  EXPECT_EQ(audit.lost_chunks, 1u);
-  EXPECT_EQ(audit.repaired_chunks, 1u);
+  RoundAfter({});
+  EXPECT_TRUE(site_.IsInDoubt());
+  EXPECT_EQ(site_.lost_chunks, 1u);
+  EXPECT_EQ(site_.repairable_chunks, 1u);
   EXPECT_EQ(site_.ObjectBytesOf(Tail()), "local\n");
   bucket_.objects.merge(lost);
   EXPECT_EQ(site_.ObjectBytesOf(site_.ChunksOf(file_).front()), "cold\n");
@@ -162,6 +184,134 @@ TEST_F(ArchiveDataTest, RestoredColdChunk_DoesNotLoseReplicasThatItHasGainedSinc
   const std::unique_ptr<DurableTables> tables = MakeMemoryTables();
   ASSERT_TRUE(RestoreFromArchive(bucket_, {}, *tables, clock_.WallNanos()).ok());
   EXPECT_EQ(FakeSite::ChunksOf(*tables, file_).back().chunk().tier(), v1::TIER_ARCHIVED);
+}
+
+TEST_F(ArchiveDataTest, ColdObjectIsLost_NothingIsDeletedOrMadeCold_UntilTheLossIsAccepted) {
+  WriteChunk("cold\n");
+  ASSERT_TRUE(site_.Tier(RoundAfter(kTwoDays)).ok());
+  bucket_.objects.erase(KeyOf(Tail()));
+  bucket_.objects[ObjectKey(site_.uuid, {.round = 1})] = "unused";
+  WriteChunk("local\n");
+  EXPECT_EQ(site_.Sweep(RoundAfter({})).value(), 0u);
+  EXPECT_EQ(site_.lost_chunks, 1u);
+
+  const auto before = bucket_.objects;
+  const CatalogueRound::Result later = RoundAfter(kTwoDays);
+  EXPECT_EQ(site_.Sweep(later).value(), 0u);
+  site_.Tier(later).IgnoreError();
+  EXPECT_EQ(Tail().chunk().tier(), v1::TIER_ARCHIVED);
+  for (const auto& [key, bytes] : before)
+    EXPECT_TRUE(bucket_.objects.contains(key) || key.find("/owners/") != key.npos) << key;
+
+  EXPECT_EQ(AcceptLoss(site_.context(), /*confirmed=*/false)->files(0).path(), "/web/log");
+  EXPECT_TRUE(site_.IsInDoubt());
+  EXPECT_EQ(AcceptLoss(site_.context(), /*confirmed=*/true)->file_count(), 1u);
+  EXPECT_FALSE(site_.IsInDoubt());
+  EXPECT_EQ(site_.Sweep(RoundAfter({})).value(), 1u);
+  ASSERT_TRUE(site_.Tier(RoundAfter({})).ok());
+  EXPECT_EQ(Tail().chunk().tier(), v1::TIER_COLD);
+}
+
+TEST_F(ArchiveDataTest, ColdObjectIsFlipped_OnlyAReadFindsIt_AndOnlyAReadClearsIt) {
+  WriteChunk("cold\n");
+  ASSERT_TRUE(site_.Tier(RoundAfter(kTwoDays)).ok());
+  std::string& object = bucket_.objects[KeyOf(Tail())];
+  object[0] ^= 1;
+  ASSERT_TRUE(site_.Sweep(RoundAfter({})).ok());
+  EXPECT_FALSE(site_.IsInDoubt());
+  ASSERT_TRUE(site_.Sweep(RoundAfter({}), /*sample_bytes=*/100).ok());
+  ASSERT_TRUE(site_.Sweep(RoundAfter({})).ok());
+  RoundAfter({});
+  EXPECT_TRUE(site_.IsInDoubt());
+  object[0] ^= 1;
+  ASSERT_TRUE(site_.Sweep(RoundAfter({}), /*sample_bytes=*/100).ok());
+  RoundAfter({});
+  EXPECT_FALSE(site_.IsInDoubt());
+}
+
+TEST_F(ArchiveDataTest, ObjectIsTruncated_ARestoreNamesTheFile_AndTheSweepHasItUploadedAgain) {
+  site_.Append(file_, "a line\n");
+  const CatalogueRound::Result catalogue = RoundAfter({});
+  bucket_.objects[KeyOf(Tail())].pop_back();
+  RestoredBytes(file_);
+  ASSERT_EQ(restored_.damaged_files.size(), 1u);
+  EXPECT_EQ(restored_.damaged_files[0].path(), "/web/log");
+  EXPECT_EQ(restored_.damaged_files[0].damage(), v1::ArchiveObject::WRONG_SIZE);
+
+  ASSERT_TRUE(site_.Sweep(catalogue).ok());
+  RoundAfter({});
+  EXPECT_EQ(RestoredBytes(file_), "a line\n");
+  EXPECT_TRUE(restored_.damaged_files.empty());
+  EXPECT_FALSE(site_.IsInDoubt());
+}
+
+TEST_F(ArchiveDataTest, LogIsCompressedDuringARound_TheCatalogueHasItUnderOneOfItsNames) {
+  const uint64_t other = site_.ns.Make(directory_, "other");
+  WriteChunk("yesterday\n");
+  RoundAfter({});
+  site_.Append(file_, "today\n");
+  site_.Append(other, "a line\n");
+  uint64_t compressed = 0;
+  site_.damage = [&](std::string&) {
+    if (compressed != 0) return;
+    compressed = site_.ns.Make(directory_, "log.gz");
+    site_.Append(compressed, "compressed\n");
+    EXPECT_FALSE(site_.Apply(site_.ns.UnlinkOp(directory_, "log")).has_error());
+  };
+  EXPECT_TRUE(site_.Round()->is_complete);
+  EXPECT_EQ(RestoredBytes(file_), "yesterday\ntoday\n");
+  EXPECT_TRUE(site_.Round()->is_complete);
+  EXPECT_EQ(RestoredBytes(compressed), "compressed\n");
+  EXPECT_EQ(RestoredBytes(file_), "");
+}
+
+TEST_F(ArchiveDataTest, LogIsReplacedByOneThatIsNotUploaded_TheEarlierPromiseEnds) {
+  WriteChunk("yesterday\n");
+  const uint64_t promised_ns = site_.Round()->data_ns;
+  const uint64_t compressed = site_.ns.Make(directory_, "log.gz");
+  site_.Append(compressed, "compressed\n");
+  site_.unreachable.insert(site_.ChunksOf(compressed).back().chunk().handle());
+  EXPECT_EQ(site_.Round()->data_ns, promised_ns);
+  site_.Apply(site_.ns.UnlinkOp(directory_, "log"));
+  EXPECT_EQ(site_.Round()->data_ns, 0u);
+  RestoredBytes(compressed);
+  EXPECT_EQ(restored_.last_complete_ns, promised_ns);
+}
+
+TEST_F(ArchiveDataTest, FileWithAnyNameUnderARule_IsArchived) {
+  for (const bool keeps_first_name : {true, false}) {
+    const std::string name = keeps_first_name ? "linked" : "moved";
+    const uint64_t file = site_.ns.Make(kRoot, name);
+    site_.Append(file, "a line\n");
+    site_.Apply(site_.ns.LinkOp(file, directory_, name));
+    if (!keeps_first_name) site_.Apply(site_.ns.UnlinkOp(kRoot, name));
+    RoundAfter({});
+    EXPECT_EQ(RestoredBytes(file), "a line\n") << name;
+  }
+}
+
+TEST_F(ArchiveDataTest, SizeLimit_WaitsForTheUpload_AndRemovesNoOtherFileMeanwhile) {
+  WriteChunk("oldest\n");
+  const uint64_t newest = site_.ns.Make(directory_, "newest");
+  site_.Append(newest, "newest\n");
+  site_.Seal(newest);
+  v1::MetaOp op;
+  op.mutable_set_expiry()->set_inode(directory_);
+  op.mutable_set_expiry()->mutable_rule()->set_above_bytes(10);
+  ASSERT_FALSE(site_.Apply(op).has_error());
+  const auto run_expiry = [this] {
+    const auto never = [](InodeId) { return false; };
+    ExpiryJob job(clock_, {.snapshot = [this] { return site_.Snapshot(); },
+                           .is_open = never,
+                           .is_open_to_append = never,
+                           .may_remove = [] { return true; }});
+    for (int step = 0; step < 10; ++step)
+      if (const auto expire = job.Step().value().op) job.OnResult(site_.Apply(*expire));
+    return site_.ns.List(directory_);
+  };
+  EXPECT_EQ(run_expiry(), (std::vector<std::string>{"log", "newest"}));
+  RoundAfter({});
+  EXPECT_EQ(run_expiry(), std::vector<std::string>{"newest"});
 }
 
 }  // namespace

@@ -121,7 +121,7 @@ class ArchiveModelTest : public testing::TestWithParam<int> {
     site_.unreachable.clear();
     ASSERT_FALSE(HasReason(round.status(), v1::WRONG_CLUSTER)) << round.status();
     if (!round.ok()) return;
-    if (round->uploads.is_complete) promised_ = at_round_start_;
+    if (round->is_complete) promised_ = at_round_start_;
     if (round->data_ns == 0) promised_.clear();
     std::map<uint64_t, size_t> sizes = CheckRestoresToPrefixes(UINT64_MAX);
     for (const auto& [inode, size] : promised_) EXPECT_GE(sizes[inode], size) << "inode " << inode;
@@ -129,7 +129,7 @@ class ArchiveModelTest : public testing::TestWithParam<int> {
     if (!OneIn(3)) catalogue_ = round->catalogue;
     if (!catalogue_.tables) return;
     site_.Tier(catalogue_).IgnoreError();
-    if (OneIn(2) || site_.Sweep(catalogue_).value_or(0) == 0) return;
+    if (OneIn(2) || site_.Sweep(catalogue_, OneIn(2) ? 100 : 0).value_or(0) == 0) return;
     for (const Catalogue& catalogue : round->catalogue.catalogues)
       CheckRestoresToPrefixes(catalogue.made_ns);
     for (const v1::MetaOp& op : std::exchange(late_ops_, {})) site_.Apply(op);

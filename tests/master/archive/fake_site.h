@@ -10,7 +10,9 @@
 
 #include "common/util/crc32c.h"
 #include "master/archive/archive_round.h"
+#include "master/archive/sweep_job.h"
 #include "master/archive/tiering_job.h"
+#include "master/sessions/open_inodes.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/directory_policy.h"
 #include "master/tables/layout.h"
@@ -27,10 +29,13 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
  public:
   FakeSite(FakeBucket& bucket, FakeClock& clock) : bucket_(bucket), clock_(clock) {}
 
-  v1::MetaResult Apply(const v1::MetaOp& op) {
+  v1::MetaResult Apply(v1::MetaOp op) {
     clock_.Advance(std::chrono::milliseconds(1));
     ns.SetTime(clock_.WallNanos() - 1);
+    EXPECT_TRUE(open_.Prepare(op, ns.tables()).ok());
     v1::MetaResult result = ns.Run(op);
+    open_.Applied(op, result);
+    open_.Committed();
     ns.Change([](auto& tables) { TakeNumbers(tables, layout::kAppliedIndexKey, 1).IgnoreError(); });
     for (const auto& chunk : result.archived().applied())
       if (chunk.tier() == v1::TIER_COLD) replicated.erase(chunk.handle());
@@ -105,17 +110,24 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
 
   ArchiveJobContext context() { return {*this, bucket_, uuid, clock_}; }
   absl::StatusOr<ArchiveRound::Result> Round() {
-    return ArchiveRound{.context = context(), .keep = std::chrono::hours(24)}.Run();
+    const ArchiveRound round{
+        .context = context(), .keep = std::chrono::hours(24), .last_complete = last_complete_};
+    APPENDFS_ASSIGN_OR_RETURN(ArchiveRound::Result result, round.Run());
+    last_complete_ = result.last_complete;
+    return result;
   }
   absl::StatusOr<TieringJob::Result> Tier(const CatalogueRound::Result& catalogue) {
     return TieringJob(context(), {.catalogue = catalogue.catalogues.back().key})
         .Run(*catalogue.tables);
   }
-  absl::StatusOr<uint64_t> Sweep(const CatalogueRound::Result& catalogue) {
-    SweepJob job(context());
-    APPENDFS_RETURN_IF_ERROR(job.FindMissing(*catalogue.tables).status());
-    return job.DeleteUnused();
+  // Returns the number of deleted objects.
+  absl::StatusOr<uint64_t> Sweep(const CatalogueRound::Result& catalogue,
+                                 uint64_t sample_bytes = 0) {
+    APPENDFS_ASSIGN_OR_RETURN(const SweepJob::Result result,
+                              SweepJob(context()).Run(*catalogue.tables, sample_bytes));
+    return result.deleted;
   }
+  bool IsInDoubt() const { return IsBucketInDoubt(ns.tables()).value(); }
 
   // --- ArchiveCluster
   std::unique_ptr<KeyValueReader> Snapshot() const override {
@@ -133,6 +145,18 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
   }
   void Pause(Duration time) override { clock_.Advance(time); }
   bool IsCancelled() const override { return false; }
+  void HoldFile(InodeId inode) override { open_.Hold(inode).IgnoreError(); }
+  void ReleaseFiles() override {
+    open_.CloseAll(OpenInodes::kMasterItself);
+    v1::MetaOp op;
+    for (const InodeId inode : open_.TakeOrphans())
+      op.mutable_purge_orphans()->add_inodes(inode.value());
+    if (op.has_purge_orphans()) Apply(op);
+  }
+  void OnDamage(const NewDamage& found) override {
+    repairable_chunks += found.repairable_chunks;
+    lost_chunks += found.lost_chunks;
+  }
 
   // --- ChunkTiers
   void Propose(v1::ArchiveChunksOp, Done) override { ADD_FAILURE() << "jobs use Commit"; }
@@ -146,6 +170,7 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
     return MakeError(v1::NOT_READY, "no replica");
   }
   absl::StatusOr<Target> ChooseRecallTarget(const v1::Chunk&) const override { return Target(); }
+  absl::StatusOr<Target> ChooseReader(const v1::Chunk&, int) const override { return Target(); }
   bool IsBucketReader(const v1::Chunk&, ServerId) const override { return true; }
   bool IsAlive(ServerId) const override { return true; }
   void OnRecalled(ChunkHandle handle, ServerId) override { replicated.insert(handle.value()); }
@@ -155,7 +180,7 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
   const std::string uuid = ReadTablesId(ns.tables())->cluster_uuid;
   std::map<uint64_t, std::string> contents;    // the committed bytes of each inode
   std::set<uint64_t> replicated, unreachable;  // handles
-  uint64_t uploaded_bytes = 0;
+  uint64_t uploaded_bytes = 0, repairable_chunks = 0, lost_chunks = 0;
   std::function<bool(const v1::MetaOp&)> may_commit = [](const v1::MetaOp&) { return true; };
   std::function<void(std::string&)> damage = [](std::string&) {};  // gets each object
 
@@ -169,7 +194,8 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
     const v1::Chunk& chunk = record->chunk();
     v1::TransferResponse response;
     if (!request.has_upload()) {
-      const bool is_intact = ObjectBytesOf(*record) == BytesOf(chunk);
+      const bool is_intact =
+          ObjectBytesOf(*record) == BytesOf(chunk).substr(0, ArchivedLength(*record));
       APPENDFS_RETURN_IF_ERROR(bucket_.Run([] {}));
       if (!is_intact) return MakeError(v1::CHECKSUM_MISMATCH, "damaged");
       return response;
@@ -180,6 +206,7 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
         BytesOf(chunk).substr(request.upload().object().offset() - chunk.base_offset());
     if (bytes.empty()) return response;
     response.mutable_object()->set_length(bytes.size());
+    response.mutable_object()->set_stored_bytes(bytes.size());
     response.mutable_object()->set_crc32c(Crc32c(bytes));
     uploaded_bytes += bytes.size();
     damage(bytes);
@@ -190,6 +217,8 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
 
   FakeBucket& bucket_;
   FakeClock& clock_;
+  OpenInodes open_;
+  ArchiveRound::LastComplete last_complete_;
 };
 
 }  // namespace appendfs

@@ -38,6 +38,8 @@ class ExpiryFixture : public testing::Test {
     job_.emplace(clock_, ExpiryJob::Environment{
                              .snapshot = [this] { return Snapshot(); },
                              .is_open = [this](InodeId inode) { return open_->IsOpen(inode); },
+                             .is_open_to_append =
+                                 [this](InodeId inode) { return open_->IsOpenToAppend(inode); },
                              .may_remove = [this] { return open_->IsComplete(); },
                              .max_candidates = 8});
   }

@@ -160,7 +160,8 @@ TEST_P(ExpiryModelTest, RemovesOnlyWhatIsDue_AndAllOfItInTheEnd) {
 
   clock_.error = {};
   ReportOpenFiles();
-  RunAfter(std::chrono::seconds(2));
+  // Each open file may be waited for, one after the other.
+  for (size_t waits = files_.size() + 1; waits > 0; --waits) RunAfter(ExpiryJob::kWaitForReaders);
   EXPECT_TRUE(BytesUnderRule(files_) <= kAboveBytes || report_.is_blocked);
   RunAfter(std::chrono::hours(48));
   for (const auto& [inode, file] : files_) {

@@ -30,6 +30,7 @@ class ExpiryTest : public ExpiryFixture {
         Snapshot(), masters, request,
         {.time_ns = clock_.WallNanos(),
          .is_open = [this](InodeId inode) { return open_->IsOpen(inode); },
+         .is_kept_open = [this](InodeId inode) { return open_->IsOpenToAppend(inode); },
          .tail_lengths =
              [](const auto& tails) { return std::vector<uint64_t>(tails.size(), 900); }},
         [] { return false; });
@@ -92,11 +93,26 @@ TEST_F(ExpiryTest, BySize_OnlyOpenAndRetainedFilesLeft_IsBlocked) {
   Write(web_, "closed", 200);
   Retain(audit);
   SetRule(web_, 0, 300);
-  RunAfter(seconds(1));
+  RunAfter(ExpiryJob::kWaitForReaders);
   EXPECT_THAT(ns_.List(web_), ElementsAre("audit", "open"));
   EXPECT_TRUE(report_.is_blocked);
   EXPECT_EQ(report_.open.bytes, 200u);
   EXPECT_EQ(report_.retained.bytes, 200u);
+}
+
+TEST_F(ExpiryTest, BySize_AReaderOfTheOldestFile_DoesNotChangeWhichFileGoes) {
+  const InodeId oldest(Write(web_, "oldest", 200));
+  Write(web_, "newest", 200);
+  ASSERT_TRUE(open_->Open(kClient, oldest).ok());
+  SetRule(web_, 0, 300);
+  RunAfter(seconds(5));
+  EXPECT_THAT(ns_.List(web_), ElementsAre("newest", "oldest")) << "the client may be a writer";
+  open_->SetAppendable(kClient, oldest, false);
+  RunAfter(seconds(1));
+  EXPECT_THAT(ns_.List(web_), ElementsAre("newest"));
+  EXPECT_EQ(ns_.CountPairs(Table::kGarbage), 0) << "the reader keeps its data";
+  open_->Close(kClient, oldest);
+  EXPECT_THAT(open_->TakeOrphans(), ElementsAre(oldest));
 }
 
 TEST_F(ExpiryTest, HardLinks_CountOnce_AndALinkOutsideKeepsTheData) {

@@ -2,7 +2,10 @@
 
 #include "master/state/ops/trash_table.h"
 
+#include <gmock/gmock.h>
+
 #include "master/state/directory_policy.h"
+#include "master/state/expiry_rules.h"
 #include "master/state/paths.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -338,6 +341,36 @@ TEST_F(TrashTest, Path_FollowsRenamedAndOldDirectories) {
   PutInode(changes, record);
   EXPECT_EQ(PathOfDirectory(changes, InodeId(top), &changes).value(), "/moved");
   EXPECT_EQ(GetInode(changes, InodeId(top))->name(), "moved");
+}
+
+TEST_F(TrashTest, Restore_DirectoriesWereRemoved_TheyReturnWithTheirModesAndRules) {
+  const uint64_t outer = ns_.Make(kRoot, "outer", v1::DIRECTORY);
+  v1::MetaOp make = ns_.MakeOp(outer, "keep", v1::DIRECTORY);
+  make.mutable_make_node()->set_mode(0700);
+  make.mutable_make_node()->set_uid(17);
+  const uint64_t keep = ns_.Run(make).make_node().entry().attributes().inode();
+  v1::MetaOp rule;
+  rule.mutable_set_expiry()->set_inode(outer);
+  rule.mutable_set_expiry()->mutable_rule()->set_above_bytes(100);
+  ASSERT_FALSE(ns_.Run(rule).has_error());
+  rule.mutable_set_expiry()->set_inode(keep);
+  rule.mutable_set_expiry()->mutable_rule()->Clear();
+  ASSERT_FALSE(ns_.Run(rule).has_error());
+  const uint64_t first = ns_.Make(keep, "first"), second = ns_.Make(keep, "second");
+  for (const uint64_t file : {first, second}) ns_.Seal(ns_.Allocate(file), 500);
+  for (const char* name : {"first", "second"}) Unlink(keep, name);
+  EXPECT_THAT(ns_.Run(ns_.UnlinkOp(outer, "keep", true)).removed_rules(),
+              testing::HasSubstr("/outer/keep was removed with its expiry exemption"));
+
+  EXPECT_THAT(Restore(first).restored().notes(),
+              testing::ElementsAre("/outer/keep has its expiry exemption again"));
+  const uint64_t restored = ns_.Find(outer, "keep");
+  EXPECT_EQ(ns_.AttributesOf(restored).mode() & 07777, 0700u);
+  EXPECT_EQ(ns_.AttributesOf(restored).uid(), 17u);
+  EXPECT_EQ(NearestExpiryRule(ns_.tables(), InodeId(restored)).value()->directory,
+            InodeId(restored));
+  EXPECT_THAT(Restore(second, "/outer").restored().notes(),
+              testing::ElementsAre(testing::HasSubstr("stricter expiry rule of /outer")));
 }
 
 }  // namespace

@@ -1,0 +1,221 @@
+#include "master/archive/extraction.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "common/escape.h"
+#include "common/os/unique_fd.h"
+#include "common/util/plural.h"
+#include "common/util/units.h"
+#include "master/archive/catalogue_codec.h"
+#include "master/state/archive_rules.h"
+#include "master/state/chunk_objects.h"
+#include "master/state/names.h"
+#include "master/state/reads.h"
+#include "master/state/tree_walk.h"
+#include "master/tables/overlay.h"
+#include "master/tables/records.h"
+#include "master/tables/table_names.h"
+
+namespace appendfs {
+namespace {
+
+class EmptyTables final : public KeyValueReader {
+ public:
+  absl::StatusOr<std::optional<std::string>> Get(Table, std::string_view) const override {
+    return std::nullopt;
+  }
+  absl::Status Scan(Table, std::string_view, std::string_view,
+                    const std::function<bool(std::string_view, std::string_view)>&) const override {
+    return absl::OkStatus();
+  }
+};
+
+absl::Status LoadTables(const DownloadedCatalogue& download, Overlay& tables) {
+  return ReadCatalogue(
+      download.catalogue, download.cluster, download.bytes, [&](const v1::BackupFrame& frame) {
+        APPENDFS_ASSIGN_OR_RETURN(const Table table, TableNamed(frame.table()));
+        if (table == Table::kResults || table == Table::kHandles || table == Table::kXattrs)
+          return absl::OkStatus();
+        for (int i = 0; i < frame.keys_size(); ++i)
+          tables.Put(table, frame.keys(i), frame.values(i));
+        return absl::OkStatus();
+      });
+}
+
+absl::Status WriteAllBytes(int fd, std::string_view bytes, const std::string& path) {
+  while (!bytes.empty()) {
+    const ssize_t written = Retry([&] { return write(fd, bytes.data(), bytes.size()); });
+    if (written < 0) return ErrnoError("write", path, errno);
+    bytes.remove_prefix(static_cast<size_t>(written));
+  }
+  return absl::OkStatus();
+}
+
+// Only root can keep the owner. The set-id bits of files are dropped.
+absl::Status SetLocalAttributes(int fd, const v1::Attributes& attributes, const std::string& path) {
+  constexpr uint64_t kSecondNs = 1'000'000'000;
+  const timespec mtime{static_cast<time_t>(attributes.mtime_ns() / kSecondNs),
+                       static_cast<long>(attributes.mtime_ns() % kSecondNs)};
+  const std::array<timespec, 2> times = {mtime, mtime};
+  const mode_t mode = attributes.mode() & (attributes.type() == v1::DIRECTORY ? 07777 : 0777);
+  if (geteuid() == 0 && fchown(fd, attributes.uid(), attributes.gid()) != 0)
+    return ErrnoError("chown", path, errno);
+  if (fchmod(fd, mode) != 0) return ErrnoError("chmod", path, errno);
+  if (futimens(fd, times.data()) != 0) return ErrnoError("utimens", path, errno);
+  return fsync(fd) == 0 ? absl::OkStatus() : ErrnoError("fsync", path, errno);
+}
+
+class Extractor {
+ public:
+  Extractor(Bucket& bucket, const std::string& cluster, const KeyValueReader& tables,
+            bool is_complete, std::ostream& out)
+      : bucket_(bucket), cluster_(cluster), tables_(tables), is_complete_(is_complete), out_(out) {}
+
+  absl::Status Add(InodeId inode, const std::string& path, const std::string& local) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(tables_, inode));
+    switch (record.attributes().type()) {
+      case v1::REGULAR: return AddFile(record, path, local);
+      case v1::DIRECTORY:
+        // Other users must not be able to replace a part of the tree before it is complete.
+        if (mkdir(local.c_str(), 0700) != 0) return ErrnoError("mkdir", local, errno);
+        directories_.emplace_back(local, record.attributes());
+        return absl::OkStatus();
+      case v1::SYMLINK:
+        if (symlink(record.symlink_target().c_str(), local.c_str()) != 0)
+          return ErrnoError("symlink", local, errno);
+        return absl::OkStatus();
+      default: return absl::OkStatus();  // FIFOs and sockets have no contents
+    }
+  }
+
+  // Returns true if all files are complete.
+  absl::StatusOr<bool> Finish(const std::string& target) {
+    for (auto last = directories_.rbegin(); last != directories_.rend(); ++last) {
+      const UniqueFd fd(open(last->first.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+      if (fd.get() < 0) return ErrnoError("open", last->first, errno);
+      APPENDFS_RETURN_IF_ERROR(SetLocalAttributes(fd.get(), last->second, last->first));
+    }
+    out_ << "extracted " << Counted(files_, "file") << " of " << BytesToString(bytes_) << " to "
+         << EscapeControls(target);
+    if (incomplete_ > 0)
+      out_ << "; " << Counted(incomplete_, "file is", "files are") << " INCOMPLETE or missing";
+    out_ << "\n";
+    return incomplete_ == 0;
+  }
+
+ private:
+  absl::Status AddFile(const v1::InodeRecord& file, const std::string& path,
+                       const std::string& local) {
+    const InodeId inode(file.attributes().inode());
+    std::vector<v1::ArchiveObject> objects;
+    bool has_all = true;
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_archived, IsArchivedQuota(tables_, file.quota()));
+    APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables_, inode, 0, [&](const v1::ChunkRecord& record) {
+      objects.insert(objects.end(), record.objects().begin(), record.objects().end());
+      // Only a complete round says that a growing chunk had no more bytes.
+      has_all = HasKnownLength(record.chunk())
+                    ? IsFullyArchived(record)
+                    : is_complete_ && (is_archived || !record.objects().empty());
+      return has_all;
+    }));
+    if (objects.empty() && !has_all) {
+      Report(path, is_archived ? "it had not been uploaded yet" : "it was under no archive rule");
+      return absl::OkStatus();
+    }
+
+    const UniqueFd fd(open(local.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    if (fd.get() < 0) return ErrnoError("create", local, errno);
+    std::string problem = has_all ? "" : "the rest had not been uploaded yet";
+    uint64_t written = 0;
+    for (const v1::ArchiveObject& object : objects) {
+      const absl::StatusOr<std::string> bytes = Download(inode, object);
+      if (!bytes.ok() && !IsDamage(bytes.status())) return bytes.status();
+      if (!bytes.ok()) {
+        problem = FromAbsl(bytes.status().message());
+        break;
+      }
+      APPENDFS_RETURN_IF_ERROR(WriteAllBytes(fd.get(), *bytes, local));
+      written += bytes->size();
+    }
+    ++files_;
+    bytes_ += written;
+    if (!problem.empty()) Report(path, StrCat("only its first ", written, " bytes: ", problem));
+    return SetLocalAttributes(fd.get(), file.attributes(), local);
+  }
+
+  absl::StatusOr<std::string> Download(InodeId inode, const v1::ArchiveObject& object) {
+    const std::string key = ObjectKey(cluster_, inode.value(), object);
+    absl::StatusOr<std::string> stored = bucket_.GetVersion(key, object.version());
+    // A copy of the bucket has other versions.
+    if (!stored.ok() && !object.version().empty()) stored = bucket_.Get(key);
+    if (!stored.ok()) return stored;
+    return DecodeObject(object, *stored);
+  }
+
+  static bool IsDamage(const absl::Status& status) {
+    return HasReason(status, v1::NO_ENTRY) || HasReason(status, v1::CHECKSUM_MISMATCH) ||
+           HasReason(status, v1::NOT_PERMITTED);
+  }
+
+  void Report(const std::string& path, std::string_view problem) {
+    ++incomplete_;
+    out_ << EscapeControls(path) << ": " << problem << "\n" << std::flush;
+  }
+
+  Bucket& bucket_;
+  const std::string& cluster_;
+  const KeyValueReader& tables_;
+  const bool is_complete_;  // the catalogue's round has uploaded everything
+  std::ostream& out_;
+  std::vector<std::pair<std::string, v1::Attributes>> directories_;  // parents first
+  uint64_t files_ = 0, bytes_ = 0, incomplete_ = 0;
+};
+
+}  // namespace
+
+absl::StatusOr<bool> ExtractFromArchive(Bucket& bucket, const DownloadedCatalogue& catalogue,
+                                        const std::string& path, const std::string& target,
+                                        std::ostream& out) {
+  const EmptyTables empty;
+  Overlay tables(&empty);
+  APPENDFS_RETURN_IF_ERROR(LoadTables(catalogue, tables));
+  const absl::StatusOr<InodeId> top = ResolvePath(tables, path);
+  if (HasReason(top.status(), v1::NO_ENTRY))
+    return MakeError(v1::NO_ENTRY, StrCat(EscapeControls(path), " did not exist at ",
+                                          CatalogueTime(catalogue.catalogue),
+                                          ": --at selects another catalogue"));
+  APPENDFS_RETURN_IF_ERROR(top.status());
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord record, GetArchiveRecord(tables));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t data_ns, ValidDataTime(tables, record.data_ns()));
+  out << "the files are as of " << CatalogueTime(catalogue.catalogue) << "\n" << std::flush;
+  const bool is_complete = data_ns != 0 && !record.is_incomplete();
+  Extractor extractor(bucket, catalogue.cluster, tables, is_complete, out);
+  APPENDFS_RETURN_IF_ERROR(extractor.Add(*top, path, target));
+  if (!GetDirectory(tables, *top).ok()) return extractor.Finish(target);
+
+  const auto add = [&](const TreeEntry& entry) {
+    // The name becomes part of a local path.
+    APPENDFS_RETURN_IF_ERROR(CheckName(entry.names.back()));
+    std::string below;
+    for (const std::string& name : entry.names) below += StrCat("/", name);
+    return extractor.Add(entry.inode, path.substr(0, path.find_last_not_of('/') + 1) + below,
+                         target + below);
+  };
+  absl::Status status;
+  APPENDFS_RETURN_IF_ERROR(WalkTree(tables, *top, {}, [&](const TreeEntry& entry) {
+    status = add(entry);
+    return status.ok();
+  }));
+  APPENDFS_RETURN_IF_ERROR(status);
+  return extractor.Finish(target);
+}
+
+}  // namespace appendfs
