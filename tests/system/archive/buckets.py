@@ -14,7 +14,7 @@ import ssl
 import subprocess
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -49,7 +49,7 @@ class Handler(BaseHTTPRequestHandler):
         if isinstance(answer, Range):
             self.send_header("Content-Range", answer.content_range)
         self.end_headers()
-        self.wfile.write(answer)
+        self.server.transmit(self.wfile.write, answer)
 
     do_GET = do_PUT = do_POST = do_DELETE = serve
 
@@ -60,6 +60,18 @@ class Server(ThreadingHTTPServer):
     def __init__(self, address: tuple[str, int] | None = None) -> None:
         super().__init__(address or ("127.0.0.1", free_port()), Handler)
         self.skew = 0
+        self.bytes_per_second = 0.0  # of all responses together; 0 for no limit
+        self.link = threading.Lock()
+
+    def transmit(self, write: Callable[[bytes], object], body: bytes) -> None:
+        if not self.bytes_per_second:
+            write(body)
+            return
+        for start in range(0, len(body), 32768):
+            part = body[start:start + 32768]
+            with self.link:
+                time.sleep(len(part) / self.bytes_per_second)
+            write(part)
 
     def answer(
         self, method: str, path: str, headers: dict[str, str], body: bytes
@@ -128,6 +140,8 @@ class FakeBucket(Server):
             return 404, b"<Error><Code>NoSuchKey</Code></Error>"
         if method == "GET" and "range" in headers:
             first, last = map(int, headers["range"].removeprefix("bytes=").split("-"))
+            if first >= len(self.objects[key]):
+                return 416, b"<Error><Code>InvalidRange</Code></Error>"
             part = Range(memoryview(self.objects[key])[first:last + 1])
             part.content_range = f"bytes {first}-{first + len(part) - 1}/{len(self.objects[key])}"
             self.fetched_bytes += len(part)
@@ -159,6 +173,19 @@ class FakeBucket(Server):
         return f"<ListBucketResult>{xml}</ListBucketResult>".encode()
 
 
+def forward(
+    port: int, method: str, path: str, headers: dict[str, str], body: bytes
+) -> tuple[int, bytes]:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
+        connection.request(method, path, body, headers)
+        response = connection.getresponse()
+        if response.status != 206:
+            return response.status, response.read()
+        part = Range(response.read())
+        part.content_range = response.headers["Content-Range"]
+        return 206, part
+
+
 class TlsProxy(Server):
     """Serves HTTPS with a self-signed certificate, and forwards to a port of this machine."""
 
@@ -178,14 +205,59 @@ class TlsProxy(Server):
     def answer(
         self, method: str, path: str, headers: dict[str, str], body: bytes
     ) -> tuple[int, bytes]:
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
-            connection.request(method, path, body, headers)
-            response = connection.getresponse()
-            if response.status != 206:
-                return response.status, response.read()
-            part = Range(response.read())
-            part.content_range = response.headers["Content-Range"]
-            return 206, part
+        return forward(self.port, method, path, headers, body)
+
+
+class HttpProxy(Server):
+    """A forward proxy for plain HTTP that sends every request to one port of this machine."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__()
+        self.port = port
+
+    def answer(
+        self, method: str, path: str, headers: dict[str, str], body: bytes
+    ) -> tuple[int, bytes]:
+        if headers.pop("Proxy-Authorization", "") != "Basic " + base64.b64encode(b"a:b").decode():
+            return 407, b""
+        return forward(self.port, method, "/" + path.split("/", 3)[3], headers, body)
+
+
+class S3Objects(MutableMapping[str, bytes]):
+    """The objects of a real server, as its owner sees them with curl."""
+
+    def __init__(self, settings: dict[str, str]) -> None:
+        self.settings = settings
+
+    def request(self, path: str, *options: str, body: bytes = b"") -> bytes:
+        settings = self.settings
+        return bytes(run(
+            "curl", "-fsS", "--noproxy", "*", *options,
+            "--aws-sigv4", f"aws:amz:{settings.get('region', 'us-east-1')}:s3",
+            "--user", f"{settings['access-key']}:{settings['secret-key']}",
+            "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+            f"{settings['endpoint']}/{settings['bucket']}{path}", input=body, text=False,
+        ).stdout)
+
+    def __getitem__(self, key: str) -> bytes:
+        return self.request(f"/{key}")
+
+    def __setitem__(self, key: str, value: bytes) -> None:
+        self.request(f"/{key}", "-X", "PUT", "--data-binary", "@-", body=value)
+
+    def __delitem__(self, key: str) -> None:
+        self.request(f"/{key}", "-X", "DELETE")
+
+    def __iter__(self) -> Iterator[str]:
+        listing = self.request("?list-type=2").decode()
+        assert "<IsTruncated>false" in listing
+        return iter(re.findall("<Key>(.*?)</Key>", listing))
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+    def below(self, directory: str) -> list[str]:
+        return sorted(key for key in self if f"/{directory}/" in key)
 
 
 class Garage:
@@ -262,6 +334,7 @@ class Minio:
             "HOME": str(self.directory), "MINIO_ROOT_USER": "tester",
             "MINIO_ROOT_PASSWORD": self.secret, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
             "MINIO_CALLHOME_ENABLE": "off",
+            "MINIO_KMS_SECRET_KEY": "local:" + base64.b64encode(secrets.token_bytes(32)).decode(),
         }
         with open(self.directory / "minio.log", "wb") as log, subprocess.Popen(
             [MINIO, "server", "--quiet", "--address", f"127.0.0.1:{self.port}",

@@ -115,7 +115,7 @@ def test_sweep_deletes_only_unused_objects_and_finds_lost_ones(
         lambda: cluster.cli("admin", "events", "--kind", "archive-object-lost").stdout
     )
     assert "/web/kept" in event
-    assert "cannot find the objects" in cluster.cli("archive", "sync", check=False).stderr
+    assert "cannot find or read the objects" in cluster.cli("archive", "sync", check=False).stderr
     bucket.objects[kept] = stored
     sweep(cluster)
     assert cluster.cli("cat", "/web/kept").stdout == "kept\n"

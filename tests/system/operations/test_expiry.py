@@ -3,11 +3,12 @@
 import json
 import os
 import shutil
+import subprocess
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from cluster import Cluster
+from cluster import APPENDFS, Cluster, environment
 from operations.scrape import get
 from operations.test_backup import master, write
 from operations.test_events import events
@@ -49,7 +50,7 @@ def test_size_limit_needs_confirmation_and_spares_open_files(
     assert [file["path"] for file in change["files"]] == ["/web/d", "/web/c"]
     assert cluster.json("expire")["directories"] == []
 
-    with open(web / "d", "rb") as reader:
+    with open(web / "d", "ab+") as log:
         cluster.cli("expire", "/web", "--above", "25K", "--yes")
         await_names(web, "a", "d")
         assert "/web/" not in cluster.cli("trash", "ls").stdout
@@ -58,7 +59,8 @@ def test_size_limit_needs_confirmation_and_spares_open_files(
         [warning] = wait_until(lambda: events(cluster, "--kind", "expiry-blocked"))
         assert "/web" in warning["text"] and warning["text"] in cluster.admin_status()["reasons"]
         assert "\nappendfs_expiry_blocked_rules 1\n" in get(cluster.master, "/metrics")[1]
-        assert len(reader.read()) == 10 * KIB
+        log.seek(0)
+        assert len(log.read()) == 10 * KIB
     await_names(web)
     wait_until(lambda: cluster.admin_status()["expiry"]["removed_files"] == 4)
     assert state_of(cluster, "/web") == "active"
@@ -67,6 +69,24 @@ def test_size_limit_needs_confirmation_and_spares_open_files(
     assert "Expiry/SetExpiry" in [json.loads(line)["act"] for line in audit.open()]
     cluster.cli("expire", "/web", "--lift")
     assert cluster.json("expire")["directories"] == []
+
+
+def test_readers_do_not_change_which_files_go(make_cluster: Callable[..., Cluster]) -> None:
+    cluster, web = start(make_cluster, closed=False)
+    for name in ("mounted", "followed", "newest"):
+        write(web / name, b"x" * (10 * KIB - 1) + b"\n")
+    wait_until(lambda: cluster.admin_status()["open_chunks"] == 0)
+    command = [APPENDFS, "--master", cluster.master, "tail", "-F", "-n", "1", "/web/followed"]
+    with open(web / "mounted", "rb") as reader, subprocess.Popen(
+        command, stdout=subprocess.PIPE, env=environment()
+    ) as follower:
+        try:
+            assert follower.stdout and follower.stdout.readline()
+            cluster.cli("expire", "/web", "--above", "15K", "--yes")
+            await_names(web, "newest")
+            assert len(reader.read()) == 10 * KIB
+        finally:
+            follower.kill()
 
 
 def test_age_limit_across_a_restart_and_a_restore(
