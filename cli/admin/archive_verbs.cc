@@ -209,7 +209,10 @@ absl::StatusOr<ExitCode> SyncArchive(const MasterAdminClient& master, const Cont
       const v1::ArchiveStatus status,
       AwaitSync(master, master.options().timeout, !output.json && Progress::IsTerminal()));
   if (status.rules() == 0)
-    context.Warn("no directory has an archive rule, so only the metadata is in the bucket");
+    context.Warn(status.usage().objects() == 0
+                     ? "no directory has an archive rule, so only the metadata is in the bucket"
+                     : "no directory has an archive rule, but the bucket still has data of files "
+                       "that are being recalled or are in the trash");
   output.out << (output.json ? ToPrettyText({{"archive", ArchiveStatusToJson(status)}})
                              : DescribeArchive(status))
              << "\n";
@@ -293,10 +296,11 @@ std::string DescribeArchive(const v1::ArchiveStatus& status) {
     return StrCat(state, "; restorable up to ", LocalTime(status.data_ns()), " from ",
                   status.location(),
                   status.usage().accepted_chunks() > 0 ? ", except for accepted losses" : "");
-  return StrCat(
-      state,
-      status.rules() == 0 ? "; metadata (no file data)" : "; file data is incomplete; metadata",
-      " as of ", LocalTime(status.restorable_ns()), " in ", status.location());
+  return StrCat(state,
+                status.rules() == 0 && status.usage().objects() == 0
+                    ? "; metadata (no file data)"
+                    : "; file data is incomplete; metadata",
+                " as of ", LocalTime(status.restorable_ns()), " in ", status.location());
 }
 
 std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage) {
@@ -313,8 +317,7 @@ std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage) {
 void AddArchiveVerbs(CLI::App& app, Context& context) {
   CLI::App* const archive = AddArchiveRuleVerb(app, context);
   AddVerb(*archive, context, "sync",
-          "Wait until everything that was acknowledged so far can be restored from the bucket",
-          [&context] {
+          "Wait until everything that the chunkservers have so far is in the bucket", [&context] {
             return RunMutatingCommand(context,
                                       [&](const MasterAdminClient& master, Output& output) {
                                         return SyncArchive(master, context, output);

@@ -136,14 +136,16 @@ absl::StatusOr<ExitCode> VerifyArchive(const MasterAdminClient& master, double p
   // The round repairs what it can, and its catalogue names no object that was not checked or just
   // uploaded. The status then has its outcome.
   APPENDFS_ASSIGN_OR_RETURN(v1::GetArchiveResponse archive, master.Call(v1::GetArchiveRequest()));
-  const bool is_drill = archive.status().state() == "read-only";
   absl::Status synced;
-  if (!is_drill && check.problem().empty()) {
+  if (archive.status().state() != "read-only" && check.problem().empty()) {
     synced = AwaitSync(master, master.options().timeout, !output.json && Progress::IsTerminal())
                  .status();
     APPENDFS_ASSIGN_OR_RETURN(archive, master.Call(v1::GetArchiveRequest()));
   }
   const v1::ArchiveStatus& status = archive.status();
+  // The leader of a drill reports this state only after its first round.
+  const bool is_drill = status.state() == "read-only";
+  if (is_drill) synced = absl::OkStatus();
   if (output.json) {
     Json files = Json::array();
     for (const v1::DamagedFile& file : check.files()) files.push_back(DamagedFileToJson(file));

@@ -186,7 +186,8 @@ class MasterAdminClient::Connection {
       return MakeError(
           v1::UNREACHABLE,
           StrCat(address, " cannot be reached: run the command as root on the leader's machine ",
-                 "(see 'appendfs admin masters')"));
+                 "(see 'appendfs admin masters'); for another data directory, use --master "
+                 "unix:DIR/admin.sock"));
     const bool is_explained =
         !refused.error_details().empty() || DetailOf(status) == v1::Error::HANDSHAKE_TIMEOUT;
     if (HasReason(status, v1::UNREACHABLE) && !is_explained)

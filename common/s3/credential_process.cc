@@ -156,6 +156,11 @@ void CredentialProcess::Refresh(const BucketConfig& config,
   next_run_ = clock_.Monotonic() + std::max(pause, kCommandRetry);
 }
 
+void CredentialProcess::OnAccessDenied() {
+  absl::MutexLock lock(&mutex_);
+  if (last_run_.ok()) next_run_ = std::min(next_run_, clock_.Monotonic() + kCommandRetry);
+}
+
 absl::Status CredentialProcess::FillKeys(BucketConfig& config) const {
   if (config.credential_process.empty()) return absl::OkStatus();
   absl::MutexLock lock(&mutex_);

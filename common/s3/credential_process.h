@@ -28,6 +28,8 @@ class CredentialProcess {
   void Refresh(const BucketConfig& config, const std::function<bool()>& is_cancelled);
   // Sets the keys in `config`, if it has a command. Never waits for that command.
   absl::Status FillKeys(BucketConfig& config) const;
+  // Makes new keys due within seconds, because the service may have revoked these.
+  void OnAccessDenied();
 
  private:
   const Clock& clock_;

@@ -21,22 +21,21 @@ constexpr int kMaxKeysPerPage = 1000;
 }  // namespace
 
 S3Bucket::S3Bucket(BucketConfig config, std::unique_ptr<HttpTransport> transport,
-                   const Clock& clock, UpdateKeys update_keys)
+                   const Clock& clock, CredentialProcess* credentials,
+                   std::function<bool()> is_cancelled)
     : config_(std::move(config)),
       transport_(std::move(transport)),
       clock_(clock),
-      update_keys_(std::move(update_keys)) {}
+      credentials_(credentials),
+      is_cancelled_(std::move(is_cancelled)) {}
 
 absl::StatusOr<std::unique_ptr<S3Bucket>> S3Bucket::Open(
     const std::string& path, const Clock& clock, CredentialProcess& credentials,
     const std::function<bool()>& is_cancelled) {
   APPENDFS_ASSIGN_OR_RETURN(BucketConfig config, LoadBucketConfig(*MakePosixFileSystem(), path));
   auto transport = MakeCurlTransport(config.ca_file, is_cancelled);
-  const auto update_keys = [&credentials, is_cancelled](BucketConfig& current) {
-    credentials.Refresh(current, is_cancelled);
-    return credentials.FillKeys(current);
-  };
-  return std::make_unique<S3Bucket>(std::move(config), std::move(transport), clock, update_keys);
+  return std::make_unique<S3Bucket>(std::move(config), std::move(transport), clock, &credentials,
+                                    is_cancelled);
 }
 
 std::string S3Bucket::location() const {
@@ -49,7 +48,11 @@ absl::Status S3Bucket::WithLocation(const absl::Status& status) const {
 }
 
 absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& request) {
-  if (update_keys_) APPENDFS_RETURN_IF_ERROR(update_keys_(config_));
+  const bool has_process = credentials_ && !config_.credential_process.empty();
+  if (has_process) {
+    credentials_->Refresh(config_, is_cancelled_);
+    APPENDFS_RETURN_IF_ERROR(credentials_->FillKeys(config_));
+  }
   HttpTransport::Request http = SignS3Request(config_, request, clock_.WallNanos());
   if (request.method == "GET" && !request.key.empty())
     http.max_response_bytes =
@@ -57,8 +60,12 @@ absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& requ
   APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, transport_->Send(http));
   clock_skew_seconds_ = ClockSkewSeconds(response, clock_.WallNanos());
   if (observer_) observer_(request, response);
-  if (IsFailure(http, response)) return S3Error(response, clock_.WallNanos());
-  return response;
+  if (!IsFailure(http, response)) return response;
+  const absl::Status error = S3Error(response, clock_.WallNanos());
+  if (!has_process || !HasReason(error, v1::ACCESS_DENIED)) return error;
+  credentials_->OnAccessDenied();
+  return MakeError(v1::ACCESS_DENIED, StrCat("with the keys that credential-process has printed, ",
+                                             FromAbsl(error.message())));
 }
 
 absl::StatusOr<HttpTransport::Response> S3Bucket::Send(const S3Request& request) {

@@ -24,10 +24,9 @@ namespace appendfs {
 // thread-safe.
 class S3Bucket final : public Bucket {
  public:
-  // Called before each request, to set the current keys.
-  using UpdateKeys = std::function<absl::Status(BucketConfig&)>;
+  // Without `credentials`, the keys are those in `config`.
   S3Bucket(BucketConfig config, std::unique_ptr<HttpTransport> transport, const Clock& clock,
-           UpdateKeys update_keys = nullptr);
+           CredentialProcess* credentials = nullptr, std::function<bool()> is_cancelled = nullptr);
   // Reads the configuration from the file at `path`, and connects with libcurl. `credentials` must
   // outlive the result.
   static absl::StatusOr<std::unique_ptr<S3Bucket>> Open(const std::string& path, const Clock& clock,
@@ -79,7 +78,8 @@ class S3Bucket final : public Bucket {
   BucketConfig config_;
   const std::unique_ptr<HttpTransport> transport_;
   const Clock& clock_;
-  const UpdateKeys update_keys_;
+  CredentialProcess* const credentials_;
+  const std::function<bool()> is_cancelled_;
   Observer observer_;
   bool supports_conditional_put_ = true, supports_batch_deletion_ = true;
   std::optional<int64_t> clock_skew_seconds_;

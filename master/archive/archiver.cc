@@ -204,6 +204,10 @@ std::optional<v1::OrphanedObjects> Archiver::CountOrphans(const v1::RestoreRecor
 void Archiver::Check(Done<v1::CheckArchiveResponse> done) {
   is_sweep_requested_ = true;
   requests_->Post([this, done = std::move(done)]() mutable {
+    if (GetArchiveRecord(*cluster_.Snapshot()).value_or(v1::ArchiveRecord()).read_only())
+      return std::move(done)(MakeError(v1::READ_ONLY,
+                                       "the check writes to the bucket, but the metadata was "
+                                       "restored with --read-only: use 'appendfs archive verify'"));
     const auto bucket = cluster_.OpenBucket();
     if (!bucket.ok()) return std::move(done)(bucket.status());
     std::move(done)(CheckBucket(**bucket, context_.cluster, context_.clock,
@@ -255,9 +259,10 @@ absl::Status Archiver::TryForget() {
                               CountArchiveUsage(cluster_, context_.clock.WallNanos()));
     if (!policies.empty() || usage.objects() > 0)
       return MakeError(v1::INVALID,
-                       StrCat("the cluster still has ", Counted(policies.size(), "archive rule"),
+                       StrCat("the cluster has ", Counted(policies.size(), "archive rule"),
                               ", and files refer to ", BytesToString(usage.object_bytes()),
                               " in the bucket: start the masters with --archive, lift all rules, "
+                              "restore or purge the archived files in the trash, "
                               "and wait until 'appendfs archive status' shows only local data"));
   }
   return cluster_.OwnerLog().commit({});

@@ -4,12 +4,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdio>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "common/escape.h"
 #include "common/os/unique_fd.h"
 #include "common/util/plural.h"
@@ -18,6 +21,7 @@
 #include "master/state/archive_rules.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/names.h"
+#include "master/state/quotas.h"
 #include "master/state/reads.h"
 #include "master/state/tree_walk.h"
 #include "master/tables/overlay.h"
@@ -92,7 +96,10 @@ class Extractor {
         if (symlink(record.symlink_target().c_str(), local.c_str()) != 0)
           return ErrnoError("symlink", local, errno);
         return absl::OkStatus();
-      default: return absl::OkStatus();  // FIFOs and sockets have no contents
+      default:  // FIFOs and sockets have no contents
+        if (!directories_.empty()) return absl::OkStatus();
+        return MakeError(v1::INVALID,
+                         StrCat(EscapeControls(path), " is neither a file nor a directory"));
     }
   }
 
@@ -105,6 +112,8 @@ class Extractor {
     }
     out_ << "extracted " << Counted(files_, "file") << " of " << BytesToString(bytes_) << " to "
          << EscapeControls(target);
+    if (exempt_ > 0)
+      out_ << "; " << Counted(exempt_, "file was", "files were") << " exempt from the archive";
     if (incomplete_ > 0)
       out_ << "; " << Counted(incomplete_, "file is", "files are") << " INCOMPLETE or missing";
     out_ << "\n";
@@ -126,29 +135,52 @@ class Extractor {
                     : is_complete_ && (is_archived || !record.objects().empty());
       return has_all;
     }));
-    if (objects.empty() && !has_all) {
-      Report(path, is_archived ? "it had not been uploaded yet" : "it was under no archive rule");
+    if (!objects.empty() || has_all) {
+      APPENDFS_ASSIGN_OR_RETURN(std::string gaps, WriteFile(file.attributes(), objects, local));
+      if (!has_all) gaps += "; its end had not been uploaded yet";
+      if (!gaps.empty()) Report(path, gaps.substr(2));
       return absl::OkStatus();
     }
+    APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> policies, QuotasFrom(tables_, file.quota()));
+    const bool is_exempt = !is_archived && std::ranges::any_of(policies, [](const Quota& one) {
+      return one.record.has_archive();
+    });
+    if (is_exempt && !directories_.empty())
+      ++exempt_;
+    else
+      Report(path, is_archived ? "it had not been uploaded yet" : "it was under no archive rule");
+    return absl::OkStatus();
+  }
 
-    const UniqueFd fd(open(local.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-    if (fd.get() < 0) return ErrnoError("create", local, errno);
-    std::string problem = has_all ? "" : "the rest had not been uploaded yet";
-    uint64_t written = 0;
+  // Leaves damaged objects out, and returns a clause about each that starts with "; ".
+  absl::StatusOr<std::string> WriteFile(const v1::Attributes& attributes,
+                                        const std::vector<v1::ArchiveObject>& objects,
+                                        const std::string& local) {
+    // An interrupted copy must not look like the file.
+    const std::string partial =
+        StrCat(local.substr(0, local.rfind('/') + 1), "appendfs-partial-", getpid());
+    const UniqueFd fd(open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    if (fd.get() < 0) return ErrnoError("create", partial, errno);
+    const absl::Cleanup remove_partial = [&partial] { unlink(partial.c_str()); };
+    std::string gaps;
     for (const v1::ArchiveObject& object : objects) {
-      const absl::StatusOr<std::string> bytes = Download(inode, object);
+      const absl::StatusOr<std::string> bytes = Download(InodeId(attributes.inode()), object);
       if (!bytes.ok() && !IsDamage(bytes.status())) return bytes.status();
       if (!bytes.ok()) {
-        problem = FromAbsl(bytes.status().message());
-        break;
+        gaps += StrCat("; ", object.length(), " bytes from offset ", object.offset(),
+                       " on are left out: ", FromAbsl(bytes.status().message()));
+        continue;
       }
       APPENDFS_RETURN_IF_ERROR(WriteAllBytes(fd.get(), *bytes, local));
-      written += bytes->size();
+      bytes_ += bytes->size();
     }
+    APPENDFS_RETURN_IF_ERROR(SetLocalAttributes(fd.get(), attributes, local));
+    // Not every file system can refuse to replace a name in rename(2).
+    if (struct stat info; lstat(local.c_str(), &info) == 0)
+      return ErrnoError("create", local, EEXIST);
+    if (rename(partial.c_str(), local.c_str()) != 0) return ErrnoError("create", local, errno);
     ++files_;
-    bytes_ += written;
-    if (!problem.empty()) Report(path, StrCat("only its first ", written, " bytes: ", problem));
-    return SetLocalAttributes(fd.get(), file.attributes(), local);
+    return gaps;
   }
 
   absl::StatusOr<std::string> Download(InodeId inode, const v1::ArchiveObject& object) {
@@ -176,7 +208,7 @@ class Extractor {
   const bool is_complete_;  // the catalogue's round has uploaded everything
   std::ostream& out_;
   std::vector<std::pair<std::string, v1::Attributes>> directories_;  // parents first
-  uint64_t files_ = 0, bytes_ = 0, incomplete_ = 0;
+  uint64_t files_ = 0, bytes_ = 0, incomplete_ = 0, exempt_ = 0;
 };
 
 }  // namespace

@@ -164,8 +164,8 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryDriver::Describe(const KeyValueReader& tabl
                        " behind the leader's clock, after an outage or a clock jump: if that "
                        "clock is right, run 'appendfs expire --resume'"));
   }
-  info.set_files(report.left.files);
-  info.set_bytes(report.left.bytes);
+  info.set_files(report.left.files + report.not_uploaded.files);
+  info.set_bytes(report.left.bytes + report.not_uploaded.bytes);
   return info;
 }
 

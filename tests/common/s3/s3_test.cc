@@ -225,6 +225,24 @@ TEST_F(S3BucketTest, Put_ConditionNotImplemented_IsRepeatedWithout) {
   EXPECT_FALSE(http_->requests[1].headers.contains("if-none-match"));
 }
 
+TEST_F(S3BucketTest, KeysOfACredentialProcessAreRefused_ItRunsAgain) {
+  CredentialProcess credentials(clock_);
+  http_ = new FakeTransport;
+  S3Bucket bucket(
+      {.host = "s3.test",
+       .bucket = "b",
+       .credential_process =
+           R"(printf '{"Version": 1, "AccessKeyId": "%s", "SecretAccessKey": "s"}' $$)"},
+      std::unique_ptr<HttpTransport>(http_), clock_, &credentials, [] { return false; });
+  Respond(403, Error("InvalidAccessKeyId"));
+  EXPECT_THAT(std::string(bucket.Delete("k").message()), HasSubstr("credential-process"));
+  const std::string refused = bucket.config().access_key;
+  clock_.Advance(std::chrono::seconds(2));
+  Respond(204);
+  EXPECT_TRUE(bucket.Delete("k").ok());
+  EXPECT_NE(bucket.config().access_key, refused);
+}
+
 TEST_F(S3BucketTest, Put_ErrorInsideASuccessfulResponse_IsRetried) {
   Respond(200, Error("InternalError"));
   Respond(200);

@@ -139,6 +139,8 @@ def test_drill_of_a_closed_cluster_with_garage_over_https(
         cluster.cli("archive", "sync")
 
         drill, _ = restore_site(make_cluster, file, "--read-only", closed=True)
+        assert "no damage" in drill.cli("archive", "verify", "--read", "100").stdout
+        assert "--read-only" in drill.cli("archive", "check", check=False).stderr
         assert (drill.m / "web" / "log").read_bytes() == TEXT
         await_tier(drill, "/web/log", "archived")  # the rule wants replicas
         assert archive_of(drill)["state"] == "read-only"

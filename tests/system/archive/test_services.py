@@ -117,7 +117,7 @@ def test_move_to_another_service(make_cluster: MakeCluster, tmp_path: Path) -> N
 
         write_archive_file(file, garage.settings() | {"prefix": ""})
         wait_until(lambda: archive_of(cluster)["lost_chunks"] == 1)
-        new.update({key: old[key] for key in old.below("data")})
+        new.update({key: old[key] for key in old.below("catalogues") + old.below("data")})
         cluster.cli("archive", "check")
         assert "restorable up to" in cluster.cli("archive", "verify", "--read", "100").stdout
         old.clear()

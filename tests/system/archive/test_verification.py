@@ -100,7 +100,7 @@ def test_restorable_is_said_only_if_a_restore_matches(
             is_complete, extracted = extract(file, copy)
             assert target == "cold" or (is_complete and extracted == files)
             assert is_complete == (extracted == files)
-            assert all(files[path].startswith(data) for path, data in extracted.items())
+            assert all(data in files[path] for path, data in extracted.items())
 
             if target != "warm":
                 objects[key] = intact
@@ -206,3 +206,20 @@ def test_extract_gets_files_back_as_of_a_time(
     code, output = attempt("/", "--to", str(tmp_path / "all"))
     assert code == 1 and "/unarchived: it was under no archive rule" in output
     assert bucket.objects == before
+
+
+def test_extract_leaves_out_only_the_damaged_range_and_exempt_files(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
+) -> None:
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    cluster.cli("mkdir", "/web/tmp")
+    cluster.cli("archive", "/web")
+    cluster.cli("archive", "/web/tmp", "--never")
+    write(cluster.m / "web" / "tmp" / "scratch", b"exempt\n")
+    for line in (b"first\n", b"second\n"):
+        write(cluster.m / "web" / "log", line)
+        cluster.cli("archive", "sync")
+    cluster.stop()
+    assert extract(archive_file, tmp_path / "copy") == (True, {"/web/log": b"first\nsecond\n"})
+    del bucket.objects[bucket.keys("data")[0]]
+    assert extract(archive_file, tmp_path / "copy") == (False, {"/web/log": b"second\n"})
