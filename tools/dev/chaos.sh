@@ -41,3 +41,26 @@ verb_chaos() {
 run_chaos() {
   APPENDFS_STAGE=$1 PYTHONPATH=$PWD/tests/system PYTHONDONTWRITEBYTECODE=1 $PYTHON -m chaos "${@:2}"
 }
+
+# With --stage, it explores the programs of another installed tree, and builds nothing.
+verb_explore() {
+  local options=() stage=''
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --stage)
+        stage=${2:?explore: --stage needs a directory}
+        shift
+        ;;
+      --stage=*) stage=${1#*=} ;;
+      *) options+=("$1") ;;
+    esac
+    shift
+  done
+  if [ -z "$stage" ]; then
+    prepare
+    stage=$STAGE
+  fi
+  [ -x "$stage/bin/appendfs" ] || die "explore: $stage is not an installed tree: it has no bin/appendfs"
+  APPENDFS_STAGE=$(realpath "$stage") PYTHONPATH=$PWD/tests/system PYTHONDONTWRITEBYTECODE=1 \
+    $PYTHON -m explore "${options[@]}"
+}

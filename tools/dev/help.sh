@@ -19,6 +19,7 @@ usage: ./dev COMMAND [OPTION...]          `./dev COMMAND --help` describes the o
   check           run the static checks
   sim             simulate clusters under faults
   chaos           inject faults into a cluster of real processes
+  explore         try random combinations of features, actions and faults against a model
   soak            run log software while servers restart
   asan, tsan      run the unit tests under sanitizers
   fuzz            fuzz the parsers
@@ -95,6 +96,21 @@ Injects faults into a cluster while clients write and read, and verifies all ack
   --power-loss       make killed servers lose unsynced data
   --plant BUG        with --power-loss: enable a known bug (common/planted.h)
   --sanitizer NAME   run programs built with asan or tsan; any report fails the run
+TEXT
+      ;;
+    explore)
+      cat <<'TEXT'
+usage: ./dev explore [--seed S] [--minutes N] [--jobs N] [--stage DIR] [--shrink-minutes N]
+       ./dev explore --replay FILE [--stage DIR]
+
+Runs short episodes with random features, actions and faults on real processes and mounts, and
+checks them against a model of the documented promises. A failure is shrunk to a list of steps.
+  --seed S             the first seed; without --minutes, run only that episode
+  --minutes N          start episodes for this long (default: 10)
+  --jobs N             episodes at a time (default: 4)
+  --stage DIR          test the programs of this installed tree, such as an older release
+  --shrink-minutes N   the time for shrinking all failures (default: 5)
+  --replay FILE        run the steps in this file, and show each
 TEXT
       ;;
     soak)

@@ -53,15 +53,15 @@ class Injector:
         start = time.monotonic()
         while waiting or self._undo:
             while waiting and start + waiting[0].at <= time.monotonic():
-                self._inject(waiting.popleft())
+                self.begin(waiting.popleft())
             for host in self._resetting:
                 self.counts["connections reset"] += self.cluster.network.reset_connections(host)
             for fault, (due, _, _) in sorted(self._undo.items(), key=lambda item: item[1][0]):
                 if due <= time.monotonic():
-                    self._end(fault)
+                    self.end(fault)
             time.sleep(TICK_SECONDS)
 
-    def _inject(self, fault):
+    def begin(self, fault):
         begin = time.monotonic()
         undo = {
             "kill": self._kill,
@@ -83,7 +83,7 @@ class Injector:
         self.counts[self._kind(fault)] += 1
         self._undo[fault] = (begin + fault.lasts, begin, undo)
 
-    def _end(self, fault):
+    def end(self, fault):
         _, begin, undo = self._undo.pop(fault)
         undo()
         self.spans.append(Span(self._kind(fault), begin, time.monotonic()))
@@ -223,4 +223,4 @@ class Injector:
     def end_all(self):
         """Whatever was interrupted: nothing stays paused, cut off or full."""
         for fault in list(self._undo):
-            self._end(fault)
+            self.end(fault)

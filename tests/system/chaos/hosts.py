@@ -57,11 +57,13 @@ class Hosts(Questions):
     more of their environment. `prepare(dir)` runs before the first start. `network(names)`
     makes what joins them. `closed`: who has no identity is refused, and the last mount is a guest,
     who has one directory and may only append. `spool`, `keeper`: each mount has one. `racks`:
-    the number of racks over which the chunkservers are spread."""
+    the number of racks over which the chunkservers are spread. Without `has_guest`, no mount is a
+    guest. `on_network(namespace)` runs before the first start, with the file of the switch's."""
 
     def __init__(
         self, chunkservers, mounts, chunk_bytes, programs=None, variables=None, prepare=None,
         network=Network, masters=1, closed=False, spool=False, keeper=True, racks=0,
+        has_guest=True, mount_options=(), on_network=None,
     ):
         remove_leftovers()
         self.dir = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY}-{os.getpid()}-")).resolve()
@@ -71,9 +73,10 @@ class Hosts(Questions):
         self.servers = [f"cs{i + 1}" for i in range(chunkservers)]
         self.racks = [self.servers[first::racks] for first in range(min(racks, chunkservers))]
         self.mounts = [f"mount{i + 1}" for i in range(mounts)]
-        self.guest = self.mounts[-1] if closed and len(self.mounts) > 1 else None
+        self.guest = self.mounts[-1] if closed and has_guest and len(self.mounts) > 1 else None
         self.spool = spool
         self.keeper = keeper
+        self._mount_options = mount_options
         self._top = GUESTS_DIRECTORY if self.guest else ""
         self.network = network([*self.masters, *self.servers, *self.mounts])
         self.hosts = {}
@@ -83,6 +86,8 @@ class Hosts(Questions):
                 prepare(self.dir)
             self.network.make()
             self.enter = self.network.enter()
+            if on_network:
+                on_network(self.network.switch_file)
             self._plan(programs or STAGE / "sbin", chunk_bytes)
             if closed:
                 self._let_all_in()
@@ -120,7 +125,7 @@ class Hosts(Questions):
                 [
                     STAGE / "sbin" / "mount.appendfs", source, point, "--foreground",
                     *(["-o", f"spool={self.dir}/spool-{name}"] if self.spool else []),
-                    "-o", "keeper" if self.keeper else "nokeeper",
+                    "-o", ",".join(["keeper" if self.keeper else "nokeeper", *self._mount_options]),
                 ],
             )
 

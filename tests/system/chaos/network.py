@@ -91,6 +91,10 @@ class Network:
         for path in sorted(NAMESPACES.glob(f"{self._prefix}-*")):
             run("ip", "netns", "del", path.name)
 
+    @property
+    def switch_file(self) -> Path:
+        return NAMESPACES / self._switch
+
     def enter(self, host=None):
         """What goes before a command that is to run on that host; default: the observer.
         Only the network is another there: mounts are the caller's."""
