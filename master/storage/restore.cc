@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "master/state/chunk_objects.h"
 #include "master/state/format.h"
 #include "master/state/grant_key_table.h"
 #include "master/state/identity_table.h"
@@ -37,7 +38,13 @@ absl::StatusOr<std::string> ToRecover(const std::string& value) {
     chunk.set_tier(v1::TIER_ARCHIVED);
     return record.SerializeAsString();
   }
-  if (chunk.state() == v1::SEALED) return value;
+  if (chunk.state() == v1::SEALED) {
+    if (record.objects().empty() || !IsFullyArchived(record) || FirstDamagedObject(record))
+      return value;
+    // A chunk that was sealed after its upload is still local, but may have become cold since.
+    chunk.set_tier(v1::TIER_ARCHIVED);
+    return record.SerializeAsString();
+  }
   record.set_is_from_backup(!record.objects().empty());
   chunk.set_state(v1::RECOVERING);
   chunk.set_epoch(chunk.epoch() + kEpochSkip);

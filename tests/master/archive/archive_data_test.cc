@@ -186,6 +186,17 @@ TEST_F(ArchiveDataTest, RestoredColdChunk_DoesNotLoseReplicasThatItHasGainedSinc
   EXPECT_EQ(FakeSite::ChunksOf(*tables, file_).back().chunk().tier(), v1::TIER_ARCHIVED);
 }
 
+TEST_F(ArchiveDataTest, RestoredChunk_WasSealedAfterItsUpload_CanBeReadFromTheBucket) {
+  site_.Append(file_, "line\n");
+  RoundAfter({});
+  site_.Seal(file_);
+  RoundAfter({});
+  ASSERT_EQ(Tail().chunk().tier(), v1::TIER_LOCAL);
+  const std::unique_ptr<DurableTables> tables = MakeMemoryTables();
+  ASSERT_TRUE(RestoreFromArchive(bucket_, {}, *tables, clock_.WallNanos()).ok());
+  EXPECT_EQ(FakeSite::ChunksOf(*tables, file_).back().chunk().tier(), v1::TIER_ARCHIVED);
+}
+
 TEST_F(ArchiveDataTest, ColdObjectIsLost_NothingIsDeletedOrMadeCold_UntilTheLossIsAccepted) {
   WriteChunk("cold\n");
   ASSERT_TRUE(site_.Tier(RoundAfter(kTwoDays)).ok());
