@@ -34,6 +34,9 @@ def run_step(world: World, step: Step) -> bool:
     try:
         if action.needs not in ("", *world.features):
             raise NotApplicable(f"needs {action.needs}")
+        is_fault = action.run.__module__ == fault_actions.__name__
+        if is_fault and world.faults and "lone_faults" in world.features:
+            verify(world)
         action.run(world, **dict(step.arguments))
     except NotApplicable as reason:
         world.say(f"    not applicable: {reason}")

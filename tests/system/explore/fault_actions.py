@@ -1,5 +1,6 @@
 """What goes wrong. The chaos injector does most of it; a fault lasts while the next steps run."""
 
+import json
 import random
 import shutil
 import signal
@@ -24,18 +25,33 @@ def faults(kind: str, names: list[str], seconds: int, other: str = "") -> list[F
             for name in names]
 
 
+def server_of(world: World, path: str, server: int) -> str:
+    """The primary of the file if it has one, because a fault matters most there."""
+    said = "" if world.faults else world.cluster.cli(
+        "admin", "file", "--json", world.path(path), check=False
+    ).stdout
+    chunks = json.loads(said)["chunks"] if said else []
+    primaries = [one["address"] for chunk in chunks[-1:] for one in chunk["replicas"]
+                 if one["primary"]]
+    names = [name for name, host in world.cluster.hosts.items() if host.address in primaries]
+    return str(names[0]) if names else f"cs{server}"
+
+
 @action(weight=0.7)
-def server_down(world: World, server: int, seconds: int, variant: int) -> None:
+def server_down(world: World, path: str, server: int, seconds: int, variant: int) -> None:
     kind = ("kill", "pause", "unplug", "slow disk")[variant % 4]
-    world.inject(faults(kind, [f"cs{server}"], seconds), is_tolerated=True)
+    world.inject(faults(kind, [server_of(world, path, server)], seconds), is_tolerated=True)
 
 
-@action(weight=1.5)
-def broken_link(world: World, host: int, server: int, seconds: int, variant: int) -> None:
-    peers = [name for name in world.cluster.servers if name != f"cs{server}"]
+@action(weight=2)
+def broken_link(
+    world: World, host: int, path: str, server: int, seconds: int, variant: int
+) -> None:
+    target = server_of(world, path, server)
+    peers = [name for name in world.cluster.servers if name != target]
     names = ([world.mount_of(host)], peers[:1], peers)[variant % 3]
     kind = "partition" if variant < 9 else "one-way partition"
-    world.inject(faults(kind, names, seconds, other=f"cs{server}"), is_tolerated=True)
+    world.inject(faults(kind, names, seconds, other=target), is_tolerated=True)
 
 
 @action(weight=0.7)

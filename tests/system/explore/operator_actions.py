@@ -92,7 +92,8 @@ def archive_sync(world: World) -> None:
 
 @action(needs="archive", weight=2)
 def drill(world: World) -> None:
-    shown = world.cluster.admin_status()["archive"]["data_as_of"]
+    status = world.cluster.cli("admin", "status", "--json", check=False).stdout
+    shown = status and json.loads(status)["archive"]["data_as_of"]
     objects = dict(world.objects)
     lists = [key.replace("/names/", "/catalogues/") for key in objects if "/names/" in key]
     if not lists:

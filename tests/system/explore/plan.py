@@ -16,6 +16,7 @@ FEATURES = {
     "ack_commit": "", "ack_spool": "spool", "short_timeout": "", "trash": "", "quota": "",
     "retention": "", "expiry": "", "archive": "", "cold": "archive", "compression": "",
     "small_chunks": "",
+    "lone_faults": "",  # a check precedes each fault, so that more is promised during it
 }
 DIRECTORIES = {"web": 0o1777, "web/keep": 0o1777, "tmp": 0o1777, "audit": 0o1777, "private": 0o700}
 STEPS = 50
