@@ -85,7 +85,9 @@ void AdviseInvitingServers(const LeaderContext& context, const v1::ListIdentitie
           StrCat("chunkserver ", server.server_id(), " (", server.address(),
                  ") is down and has no identity in this closed cluster (backups do not "
                  "include identities): invite it again with 'appendfs admin invite server', "
-                 "put the token in its join file and restart it; it keeps its data"),
+                 "put the token in its join file and restart it; it keeps its data. If it was "
+                 "replaced since, run 'appendfs admin forget ",
+                 server.server_id(), "'"),
           ServerId(server.server_id()));
     }
   }
