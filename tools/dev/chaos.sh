@@ -44,23 +44,29 @@ run_chaos() {
 
 # With --stage, it explores the programs of another installed tree, and builds nothing.
 verb_explore() {
-  local options=() stage=''
+  local options=() stage='' top=$PWD
   while [ $# -gt 0 ]; do
     case $1 in
       --stage)
-        stage=${2:?explore: --stage needs a directory}
+        [ $# -gt 1 ] || die "explore: --stage needs a directory"
+        stage=$2
         shift
         ;;
       --stage=*) stage=${1#*=} ;;
+      -h | --help)
+        verb_help explore
+        return
+        ;;
       *) options+=("$1") ;;
     esac
     shift
   done
   if [ -z "$stage" ]; then
     prepare
-    stage=$STAGE
+    stage=$top/$STAGE
   fi
+  cd "$CALLER" || return
   [ -x "$stage/bin/appendfs" ] || die "explore: $stage is not an installed tree: it has no bin/appendfs"
-  APPENDFS_STAGE=$(realpath "$stage") PYTHONPATH=$PWD/tests/system PYTHONDONTWRITEBYTECODE=1 \
-    $PYTHON -m explore "${options[@]}"
+  APPENDFS_STAGE=$(realpath "$stage") PYTHONPATH=$top/tests/system PYTHONDONTWRITEBYTECODE=1 \
+    exec "$PYTHON" -m explore "${options[@]}"
 }

@@ -111,6 +111,9 @@ checks them against a model of the documented promises. A failure is shrunk to a
   --stage DIR          test the programs of this installed tree, such as an older release
   --shrink-minutes N   the time for shrinking all failures (default: 5)
   --replay FILE        run the steps in this file, and show each
+
+A seed means the same steps only until an action is added. The format of FILE is as in
+tests/system/explore/regressions; each step calls the function of its name.
 TEXT
       ;;
     soak)

@@ -2,6 +2,7 @@
 
 import argparse
 import itertools
+import multiprocessing
 import random
 import signal
 import sys
@@ -13,8 +14,11 @@ from pathlib import Path
 
 import own_mounts
 from chaos import network
+from cluster import STAGE
 from explore.episode import Outcome, run_episode
 from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan, smaller_plans
+
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
 class Runner:
@@ -36,20 +40,23 @@ class Runner:
             for future in wait(running, return_when=FIRST_COMPLETED).done:
                 yield running.pop(future), future.result()
 
-    def shrink(self, failed: Outcome, deadline: float) -> Plan:
+    def shrink(self, failed: Outcome, deadline: float) -> Outcome:
         """Removes ever shorter runs of steps, as long as the same promise is broken."""
-        plan, size = failed.plan, max(len(failed.plan.steps) // 3, 1)
+        size = max(len(failed.plan.steps) // 3, 1)
         while size > 0 and time.monotonic() < deadline:
-            smaller = self._first_failing(smaller_plans(plan, size), failed.kind, deadline)
-            plan, size = smaller or plan, size if smaller else size // 2
-        return plan
+            print(f"shrinking '{failed.kind}': {len(failed.plan.steps)} steps", flush=True)
+            smaller = self._first_failing(smaller_plans(failed.plan, size), failed.kind, deadline)
+            failed, size = smaller or failed, size if smaller else size // 2
+        if time.monotonic() >= deadline:
+            print("the time for shrinking is over, so the list may not be the shortest")
+        return failed
 
-    def _first_failing(self, plans: Iterable[Plan], kind: str, deadline: float) -> Plan | None:
+    def _first_failing(self, plans: Iterable[Plan], kind: str, deadline: float) -> Outcome | None:
         left = iter(plans)
         while time.monotonic() < deadline and (batch := list(itertools.islice(left, self.jobs))):
-            failing = [one.plan for one in self.pool.map(run_episode, batch) if one.kind == kind]
+            failing = [one for one in self.pool.map(run_episode, batch) if one.kind == kind]
             if failing:
-                return min(failing, key=lambda plan: len(plan.steps))
+                return min(failing, key=lambda one: len(one.plan.steps))
         return None
 
 
@@ -65,35 +72,40 @@ def print_coverage(outcomes: list[Outcome]) -> None:
 
 
 def parse_arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="./dev explore", description=__doc__)
-    parser.add_argument("--minutes", type=float, help="start episodes for this long (default: 10)")
-    parser.add_argument("--seed", type=int, help="the first one; without --minutes, the only one")
-    parser.add_argument("--jobs", type=int, default=4, choices=range(1, 65), metavar="N")
-    parser.add_argument("--shrink-minutes", type=float, default=5, help="for all failures together")
-    parser.add_argument("--replay", type=Path, metavar="FILE", help="run the steps in this file")
-    return parser.parse_args()
+    parser = argparse.ArgumentParser(prog="./dev explore", usage="see './dev help explore'")
+    parser.add_argument("--minutes", type=float)
+    parser.add_argument("--seed", type=int)
+    parser.add_argument("--jobs", type=int, default=4)
+    parser.add_argument("--shrink-minutes", type=float, default=5)
+    parser.add_argument("--replay", type=Path)
+    arguments = parser.parse_args()
+    if arguments.jobs < 1 or arguments.minutes is not None and not arguments.minutes > 0:
+        parser.error("--jobs and --minutes must be positive")
+    return arguments
 
 
-def replay(file: Path, evidence: Path) -> int:
+def stop(*_: object) -> None:
+    """Each process removes its cluster while it exits, which a second signal must not interrupt."""
+    for number in STOP_SIGNALS:
+        signal.signal(number, lambda *_: None)
+    for worker in multiprocessing.active_children():
+        worker.terminate()
+    sys.exit("explore: stopped")
+
+
+def replay(file: Path, evidence: Path) -> bool:
     try:
-        plan = parse_plan(file.read_text())
+        plan = parse_plan(file.read_text(encoding="utf-8-sig"))
     except (OSError, ValueError) as error:
         sys.exit(f"explore: {file}: {error}")
     own_mounts.enter()
     outcome = run_episode(plan, evidence / "replay", is_verbose=True)
-    print(f"FAILED: {outcome.failure}\nlogs: {evidence}/replay" if outcome.failure else "passed")
-    return 1 if outcome.failure else 0
+    print(f"FAILED: {outcome.failure}" if outcome.failure else
+          f"passed; {outcome.idle_steps} of {len(plan.steps)} steps were refused or did not apply")
+    return not outcome.failure
 
 
-def main() -> int:
-    arguments = parse_arguments()
-    if missing := network.available():
-        sys.exit(f"explore: {missing}")
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: sys.exit("explore: stopped"))  # and clean up
-    evidence = Path(tempfile.mkdtemp(prefix="appendfs-explore-"))
-    if arguments.replay:
-        return replay(arguments.replay, evidence)
+def explore(arguments: argparse.Namespace, evidence: Path) -> bool:
     first = random.SystemRandom().getrandbits(32) if arguments.seed is None else arguments.seed
     is_single = arguments.seed is not None and arguments.minutes is None
     seeds = iter([first]) if is_single else itertools.count(first)
@@ -107,18 +119,35 @@ def main() -> int:
               flush=True)
         if outcome.failure:
             failures.setdefault(outcome.kind, (seed, outcome))
-    print_coverage(outcomes)
+    if not is_single:
+        print_coverage(outcomes)
     print(f"{len(outcomes)} episodes of {sum(one.seconds for one in outcomes) / 60:.0f} minutes in "
           f"total; {sum(bool(one.failure) for one in outcomes)} failed", flush=True)
     for seed, outcome in failures.values():
         deadline = time.monotonic() + 60 * arguments.shrink_minutes / len(failures)
-        plan, file = runner.shrink(outcome, deadline), evidence / str(seed) / "shrunk"
-        file.write_text(f"{plan}\n")
-        print(f"\nseed {seed}: {outcome.failure}\n{plan}\nreplay: ./dev explore --replay {file}",
-              flush=True)
-    if not failures:
-        evidence.rmdir()
-    return 1 if failures else 0
+        shrunk, file = runner.shrink(outcome, deadline), evidence / str(seed) / "shrunk.txt"
+        file.write_text(f"{shrunk.plan}\n")
+        print(f"\nseed {seed}: {shrunk.failure}\n{shrunk.plan}\n"
+              f"replay: ./dev explore --stage {STAGE} --replay {file}", flush=True)
+    return not failures
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    if missing := network.available():
+        sys.exit(f"explore: {missing}")
+    for number in STOP_SIGNALS:
+        signal.signal(number, stop)
+    evidence = Path(tempfile.mkdtemp(prefix="appendfs-explore-"))
+    try:
+        passed = (replay(arguments.replay, evidence) if arguments.replay
+                  else explore(arguments, evidence))
+    finally:
+        if any(evidence.iterdir()):
+            print(f"the plan, the transcript and the logs of each failure: {evidence}")
+        else:
+            evidence.rmdir()
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@ class Outcome:
     plan: Plan  # up to the step that has failed
     failure: str = ""
     seconds: float = 0
+    idle_steps: int = 0  # they did not apply, or were refused
     covered: set[str] = field(default_factory=set)  # the features, and the actions that applied
     transcript: list[str] = field(default_factory=list)
 
@@ -32,8 +33,6 @@ def run_step(world: World, step: Step) -> bool:
     action = ACTIONS[step.name]
     world.say(str(step))
     try:
-        if action.needs not in ("", *world.features):
-            raise NotApplicable(f"needs {action.needs}")
         is_fault = action.run.__module__ == fault_actions.__name__
         if is_fault and world.faults and "lone_faults" in world.features:
             verify(world)
@@ -92,6 +91,8 @@ def run_episode(plan: Plan, evidence: Path | None = None, is_verbose: bool = Fal
         for done, step in enumerate(plan.steps, 1):
             if run_step(world, step):
                 outcome.covered.add(step.name)
+            else:
+                outcome.idle_steps += 1
             if world.is_in_doubt:
                 resolve_doubt(world)
         finish(world)
@@ -99,7 +100,7 @@ def run_episode(plan: Plan, evidence: Path | None = None, is_verbose: bool = Fal
         is_promise = isinstance(error, AssertionError) and str(error)[:1].islower()
         outcome.failure = str(error) if is_promise else f"unexpected error: {error}"
         outcome.plan = Plan(plan.features, plan.steps[:done])
-        say(traceback.format_exc())
+        outcome.transcript.append(traceback.format_exc())
         if evidence:
             shutil.rmtree(evidence, ignore_errors=True)
             evidence.mkdir(parents=True)

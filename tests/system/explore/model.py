@@ -18,7 +18,7 @@ Rules = dict[tuple[str, str], tuple[int, ...]]
 
 
 def require(condition: object, promise: str, details: object) -> None:
-    """Failures with the same text before the colon count as one kind."""
+    """`promise` starts in lower case. Failures with the same one count as one kind."""
     if not condition:
         raise AssertionError(f"{promise}: {details}")
 
@@ -211,7 +211,7 @@ class Model:
                 log = current[file.inode] = previous.get(file.inode) or self._match(path, file)
                 self._account_file(path, file, log, found)
         lost = [record for record in self.due() if record not in found]
-        require(not lost, "acknowledged record is lost", f"{len(lost)}, first {lost[:1]}")
+        require(not lost, "acknowledged record is lost", f"{lost[:1]}, {len(lost)} in all")
 
         now = time.time()
         for record in list(self.records.values()):

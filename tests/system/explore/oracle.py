@@ -268,4 +268,4 @@ def require_archived(due: list[Record], objects: dict[str, bytes], claim: str) -
     there = {line for path, content in files.items() for line in lines_of(path, content)}
     missing = [record for record in due if record.line not in there]
     require(not missing, f"{claim} says restorable, but the bucket lacks a record",
-            f"{len(missing)}, first {missing[:1]}")
+            f"{missing[:1]}, {len(missing)} in all")

@@ -6,6 +6,7 @@ subsequence of a plan is a plan, which is all that shrinking needs.
 
 import inspect
 import random
+import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import TypeVar
@@ -19,6 +20,11 @@ FEATURES = {
     "lone_faults": "",  # a check precedes each fault, so that more is promised during it
 }
 DIRECTORIES = {"web": 0o1777, "web/keep": 0o1777, "tmp": 0o1777, "audit": 0o1777, "private": 0o700}
+# What a written step may give for each parameter. The others are numbers.
+VALUES = {
+    **dict.fromkeys(("path", "target"), f"({'|'.join(DIRECTORIES)})/[a-z]"),
+    "directory": "|".join(DIRECTORIES), "host": "[1-3]", "server": "[1-4]", "mode": "[0-7]{3}",
+}
 STEPS = 50
 # Steps that share a host, a user or a file interact more often than independent ones.
 REUSE = 0.6
@@ -71,19 +77,38 @@ class Plan:
         return "\n".join([" ".join(["features", *sorted(self.features)]), *map(str, self.steps)])
 
 
+def parse_step(words: list[str], features: frozenset[str]) -> Step:
+    name, given = words[0], dict(word.partition("=")[::2] for word in words[1:])
+    if name not in ACTIONS:
+        raise ValueError(f"no such action; there are {', '.join(ACTIONS)}")
+    keys = ACTIONS[name].parameters
+    if set(given) != set(keys):
+        raise ValueError(f"its parameters are: {', '.join(keys) or 'none'}")
+    if ACTIONS[name].needs not in ("", *features):
+        raise ValueError(f"it needs the feature {ACTIONS[name].needs}")
+    for key, value in given.items():
+        if not re.fullmatch(pattern := VALUES.get(key, "[0-9]+"), value):
+            raise ValueError(f"{key} must match {pattern}")
+    return Step(name, tuple((key, int(given[key]) if given[key].isdigit() else given[key])
+                            for key in keys))
+
+
 def parse_plan(text: str) -> Plan:
     rows = [words for line in text.splitlines() if (words := line.partition("#")[0].split())]
-    if not rows or rows[0][0] != "features" or not set(rows[0][1:]) <= set(FEATURES):
-        raise ValueError(f"the first line must be 'features' and any of {', '.join(FEATURES)}")
-    steps = []
-    for name, *words in rows[1:]:
-        given = dict(word.partition("=")[::2] for word in words)
-        if name not in ACTIONS or list(given) != ACTIONS[name].parameters:
-            raise ValueError(f"no such step: {' '.join([name, *words])}")
-        steps.append(Step(name, tuple(
-            (key, int(value) if value.isdigit() else value) for key, value in given.items()
-        )))
-    return Plan(frozenset(rows[0][1:]), tuple(steps))
+    if not rows or rows[0][0] != "features":
+        raise ValueError("the first line must be 'features' and their names")
+    features, steps = frozenset(rows[0][1:]), []
+    for name in features:
+        if name not in FEATURES:
+            raise ValueError(f"no feature {name}; there are {', '.join(FEATURES)}")
+        if FEATURES[name] not in ("", *features):
+            raise ValueError(f"the feature {name} needs {FEATURES[name]}")
+    for words in rows[1:]:
+        try:
+            steps.append(parse_step(words, features))
+        except ValueError as error:
+            raise ValueError(f"'{' '.join(words)}': {error}") from None
+    return Plan(features, tuple(steps))
 
 
 def choices(features: frozenset[str], draw: random.Random) -> dict[str, list[int] | list[str]]:
@@ -133,8 +158,9 @@ def draw_plan(seed: int) -> Plan:
 
 def smaller_plans(plan: Plan, size: int) -> Iterable[Plan]:
     """The plan without each run of `size` steps, and for single steps also without each feature."""
-    for end in range(len(plan.steps), 0, -size):
-        yield Plan(plan.features, plan.steps[:max(end - size, 0)] + plan.steps[end:])
     for feature in sorted(plan.features) if size == 1 else ():
         left = frozenset(one for one in plan.features if feature not in (one, FEATURES[one]))
-        yield Plan(left, plan.steps)
+        steps = (step for step in plan.steps if ACTIONS[step.name].needs in ("", *left))
+        yield Plan(left, tuple(steps))
+    for end in range(len(plan.steps), 0, -size):
+        yield Plan(plan.features, plan.steps[:max(end - size, 0)] + plan.steps[end:])

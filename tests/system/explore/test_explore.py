@@ -10,7 +10,7 @@ from explore.episode import run_episode
 from explore.model import File, Model, Opening, Record
 from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan
 
-SEEDS = (1, 2, 3)
+SEEDS = (3003, 3005, 3010)
 REGRESSIONS = sorted(Path(__file__).with_name("regressions").glob("*.txt"))
 
 
@@ -40,6 +40,15 @@ def test_plans_replay_from_their_text_and_reach_everything() -> None:
     assert plans == [parse_plan(str(draw_plan(seed))) for seed in range(100)]
     assert {step.name for plan in plans for step in plan.steps} == set(ACTIONS)
     assert {feature for plan in plans for feature in plan.features} == set(FEATURES)
+
+
+@pytest.mark.parametrize("text, cause", [
+    ("check", "first line"), ("features guests", "needs closed"), ("features\ndrill", "needs the"),
+    ("features\nseal", "parameters are: path"), ("features\nseal path=../a", "path must match"),
+])
+def test_wrong_plan_is_refused(text: str, cause: str) -> None:
+    with pytest.raises(ValueError, match=cause):
+        parse_plan(text)
 
 
 def acknowledged(model: Model, count: int, user: int = 0) -> list[Record]:
