@@ -61,7 +61,7 @@ absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& requ
   clock_skew_seconds_ = ClockSkewSeconds(response, clock_.WallNanos());
   if (observer_) observer_(request, response);
   if (!IsFailure(http, response)) return response;
-  const absl::Status error = S3Error(response, clock_.WallNanos());
+  absl::Status error = S3Error(response, clock_.WallNanos());
   if (!has_process || !HasReason(error, v1::ACCESS_DENIED)) return error;
   credentials_->OnAccessDenied();
   return MakeError(v1::ACCESS_DENIED, StrCat("with the keys that credential-process has printed, ",
