@@ -76,6 +76,12 @@ void AdviseInvitingServers(const LeaderContext& context, const v1::ListIdentitie
       return !identity.ended() && identity.server_id() == server.server_id();
     });
     if (has_identity) continue;
+    // Just after a restore all servers are in this state, and none must be given up for it.
+    const std::string if_replaced =
+        status.servers_alive() == 0
+            ? ""
+            : StrCat(". If it was replaced since the backup, run 'appendfs admin forget ",
+                     server.server_id(), "'");
     for (v1::Problem& problem : *status.mutable_problems()) {
       const bool is_silent = problems::Is(problem, problems::kServerDown) ||
                              problems::Is(problem, problems::kServerCutOff);
@@ -85,9 +91,8 @@ void AdviseInvitingServers(const LeaderContext& context, const v1::ListIdentitie
           StrCat("chunkserver ", server.server_id(), " (", server.address(),
                  ") is down and has no identity in this closed cluster (backups do not "
                  "include identities): invite it again with 'appendfs admin invite server', "
-                 "put the token in its join file and restart it; it keeps its data. If it was "
-                 "replaced since, run 'appendfs admin forget ",
-                 server.server_id(), "'"),
+                 "put the token in its join file and restart it; it keeps its data",
+                 if_replaced),
           ServerId(server.server_id()));
     }
   }
