@@ -76,6 +76,11 @@
   X(kJoinSpooled, 0, "change the boundaries of spooled batches when sending them") \
   X(kMarkUnanswered, 0, "mark spooled data as shipped before it is acknowledged") \
   X(kSpoolUnderNewName, 0, "ship a spool under another client id after a restart") \
+  X(kRotateForgetsBatches, 0, "give a successor an empty dedup table") \
+  X(kRotateCopiesOffsets, 0, "give a successor the offsets of its predecessor's batches") \
+  X(kPreparedSuccessor, 0, "give a successor a first chunk that was prepared for a new file") \
+  X(kAppenderPerFile, 0, "append to a successor with an appender of its own") \
+  X(kRotateBeforeSeal, 0, "rotate a file before its last chunk is at rest") \
   X(kIgnoreRollback, 0, "serve from an old copy of the metadata")
 
 // Bugs in code that the simulator replaces with fakes, or that its busy clients hide. Unit tests
@@ -91,6 +96,7 @@
   X(kExpireGrown, 0, "expire a file that has grown since the scan") \
   X(kExpireOpen, 0, "expire a file that was opened since the scan") \
   X(kExpireCountsTrash, 0, "count the trash for an expiry rule's size limit") \
+  X(kGuestOfExpiredLog, 0, "let a guest name any log whose first file is gone") \
   X(kLogFailedUpload, 0, "log an object although its upload has failed") \
   X(kColdUnverified, 0, "make a chunk cold without reading its objects back") \
   X(kSweepNamedObject, 0, "delete an object that an older catalogue names") \

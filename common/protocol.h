@@ -33,6 +33,7 @@ inline constexpr uint32_t kProtocolWithArchive = 11;
 // Probes of links, positions of disks, and salvage of damaged replicas.
 inline constexpr uint32_t kProtocolWithProbes = 12;
 inline constexpr uint32_t kProtocolWithEndedRanges = 12;  // SecurityState.ended_ranges
+inline constexpr uint32_t kProtocolWithRotation = 12;
 
 // Lets a test program speak another protocol version (tests/emulation).
 struct ProtocolEmulator {

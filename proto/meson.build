@@ -11,7 +11,7 @@ core_protos = ['types', 'master', 'master_calls', 'registry', 'chunkserver', 'me
 message_sources = []
 core_sources = []
 admin_sources = []
-foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkserver', 'meta_log', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'consensus', 'security', 'search', 'retention', 'compression', 'sessions', 'position', 'console', 'expiry', 'archive', 'archive_object', 'archive_data']
+foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkserver', 'meta_log', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'consensus', 'security', 'search', 'retention', 'compression', 'sessions', 'position', 'console', 'expiry', 'rotation', 'archive', 'archive_object', 'archive_data']
   message_sources += custom_target(name + '_pb',
     input: name + '.proto',
     output: [name + '.pb.h', name + '.pb.cc'],
@@ -26,7 +26,7 @@ foreach name : ['types', 'master', 'master_calls', 'registry', 'admin', 'chunkse
   endif
 endforeach
 service_sources = []
-foreach name : ['registry', 'admin', 'chunkserver', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'security', 'retention', 'compression', 'sessions', 'console', 'expiry', 'archive', 'archive_data']
+foreach name : ['registry', 'admin', 'chunkserver', 'mount', 'locks', 'fleet', 'events', 'pressure', 'scrub', 'fsck', 'trash', 'quota', 'backup', 'owners', 'presence', 'settings', 'trace', 'masters', 'security', 'retention', 'compression', 'sessions', 'console', 'expiry', 'rotation', 'archive', 'archive_data']
   service_sources += custom_target(name + '_grpc',
     input: name + '.proto',
     output: [name + '.grpc.pb.h', name + '.grpc.pb.cc'],

@@ -12,6 +12,7 @@ DedupTable::DedupTable(const v1::DedupMemory& from) {
       outcomes.push_back(
           {Sequence(outcome.sequence()), FileOffset(outcome.offset()), outcome.length()});
       if (outcome.has_crc32c()) outcomes.back().crc32c = outcome.crc32c();
+      if (outcome.has_log_offset()) outcomes.back().log_offset = outcome.log_offset();
     }
     while (outcomes.size() > kOutcomesPerClient) outcomes.pop_front();
   }
@@ -32,6 +33,7 @@ v1::DedupMemory DedupTable::ToProto() const {
       out->set_offset(outcome.offset.bytes());
       out->set_length(outcome.length);
       if (outcome.crc32c) out->set_crc32c(*outcome.crc32c);
+      if (outcome.log_offset) out->set_log_offset(*outcome.log_offset);
     }
   }
   return to;
@@ -61,7 +63,8 @@ void DedupTable::Add(ClientId client, const Outcome& outcome) {
 
 size_t DedupTable::ClientsSince(FileOffset offset) const {
   return std::count_if(clients_.begin(), clients_.end(), [offset](const auto& client) {
-    return !client.second.empty() && client.second.front().offset >= offset;
+    return !client.second.empty() && !client.second.front().log_offset &&
+           client.second.front().offset >= offset;
   });
 }
 

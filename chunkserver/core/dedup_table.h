@@ -25,6 +25,8 @@ class DedupTable {
     uint32_t length = 0;
     // The checksum of the batch; absent if an older release recorded the outcome.
     std::optional<uint32_t> crc32c = std::nullopt;
+    // Set if the batch is in an earlier file of the log. `offset` and `length` are then 0.
+    std::optional<uint64_t> log_offset = std::nullopt;
     friend bool operator==(const Outcome&, const Outcome&) = default;
   };
 

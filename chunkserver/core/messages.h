@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "common/buffer.h"
@@ -47,6 +48,7 @@ struct ClientOutcome {
   uint32_t bytes = 0;           // length of the batch, if `status` is OK
   bool ending = false;          // asks the client to close the chunk with a later batch
   bool repeated = false;        // the batch was a retry of one that had already been committed
+  std::optional<uint64_t> log_offset = std::nullopt;  // see v1::AppendOutcome
 };
 
 // READY: a batch with the offset that the primary assigned to it.

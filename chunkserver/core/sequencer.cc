@@ -131,7 +131,8 @@ void Sequencer::Refuse(const ClientBatch& batch, absl::Status why) {
 
 void Sequencer::AnswerDuplicate(const ClientBatch& batch, const DedupTable::Outcome& known) {
   // A retry has the same bytes. Acknowledging anything else would lose the second batch.
-  if (known.length != batch.payload.size() || known.crc32c.value_or(batch.crc32c) != batch.crc32c)
+  if ((!known.log_offset && known.length != batch.payload.size()) ||
+      known.crc32c.value_or(batch.crc32c) != batch.crc32c)
     return Refuse(
         batch,
         MakeError(
@@ -144,7 +145,7 @@ void Sequencer::AnswerDuplicate(const ClientBatch& batch, const DedupTable::Outc
     return output_.AnswerClient(batch.stream,
                                 {batch.handle, batch.epoch, batch.sequence, known.offset, mtime_ns,
                                  absl::OkStatus(), batch.payload.size(), known.length, ending_,
-                                 /*repeated=*/true});
+                                 /*repeated=*/true, known.log_offset});
   }
   uint64_t offset = known.offset - base_offset_;
   auto waiting = std::lower_bound(

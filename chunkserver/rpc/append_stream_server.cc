@@ -12,7 +12,8 @@ namespace appendfs {
 // lease on the chunk later therefore gets a length that includes this batch.
 void AppendStreamServer::Queue(const ClientOutcome& outcome) {
   Release(outcome.released_bytes);
-  if (!outcome.status.ok() || !server_.leases.IsWatched(outcome.handle)) return Answer(outcome);
+  const bool is_in_chunk = outcome.status.ok() && !outcome.log_offset;
+  if (!is_in_chunk || !server_.leases.IsWatched(outcome.handle)) return Answer(outcome);
   absl::MutexLock lock(&mutex_);
   leased_.push_back(outcome);
 }
@@ -77,6 +78,7 @@ void AppendStreamServer::Answer(const ClientOutcome& outcome) {
     to.set_mtime_ns(outcome.mtime_ns);
     to.set_ending(outcome.ending);
     to.set_bytes(outcome.bytes);
+    if (outcome.log_offset) to.set_log_offset(*outcome.log_offset);
   });
 }
 

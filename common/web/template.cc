@@ -15,6 +15,7 @@ constexpr MenuEntry kMenu[] = {
     {MenuItem::kGrep, "href=\"grep\">Search</a>"_html},
     {MenuItem::kClients, "href=\"clients\">Clients</a>"_html},
     {MenuItem::kQuotas, "href=\"quotas\">Quotas</a>"_html},
+    {MenuItem::kRules, "href=\"rules\">Rules</a>"_html},
     {MenuItem::kTrash, "href=\"trash\">Trash</a>"_html},
     {MenuItem::kSettings, "href=\"settings\">Settings</a>"_html},
 };

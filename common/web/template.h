@@ -8,7 +8,17 @@
 namespace appendfs {
 
 // The entries of the web console's menu.
-enum class MenuItem { kNone, kCluster, kFiles, kGrep, kClients, kQuotas, kTrash, kSettings };
+enum class MenuItem {
+  kNone,
+  kCluster,
+  kFiles,
+  kGrep,
+  kClients,
+  kQuotas,
+  kTrash,
+  kSettings,
+  kRules
+};
 
 struct Heading {
   std::string_view title;

@@ -149,6 +149,20 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.ReleaseRequest.read_only", 12},
     {"appendfs.v1.SecurityState.ended_ranges", 12},
     {"appendfs.v1.SetLockRequest.has_in_doubt", 12},
+    {"appendfs.v1.AppendOutcome.log_offset", 12},
+    {"appendfs.v1.Attributes.log_id", 12},
+    {"appendfs.v1.Attributes.log_offset", 12},
+    {"appendfs.v1.Attributes.rotated", 12},
+    {"appendfs.v1.Chunk.log_offset", 12},
+    {"appendfs.v1.GetAttributesRequest.of_log", 12},
+    {"appendfs.v1.KeepAliveRequest.follows_logs", 12},
+    {"appendfs.v1.KeepAliveRequest.open_successors", 12},
+    {"appendfs.v1.KeepAliveResponse.removed", 12},
+    {"appendfs.v1.OpenSessionRequest.follows_logs", 12},
+    {"appendfs.v1.OpenSessionRequest.keeps_removed", 12},
+    {"appendfs.v1.OpenTailRequest.follows_log", 12},
+    {"appendfs.v1.OpenTailResponse.inode", 12},
+    {"appendfs.v1.ReleaseResponse.removed", 12},
 };
 constexpr int kUnknownField = 15'000;
 

@@ -141,6 +141,17 @@ TEST_F(SequencerTest, Duplicate_InheritedFromThePreviousChunk_IsAnswered) {
   EXPECT_EQ(ready_[kSelf].size(), 1u);
 }
 
+TEST_F(SequencerTest, Duplicate_InAnEarlierFileOfTheLog_IsAnsweredWithItsOffsetInTheLog) {
+  DedupTable memory;
+  memory.Add(kClient, {.sequence = Sequence(4), .offset = FileOffset(0), .log_offset = 70'000});
+  Start({kSelf, kSecond, kThird}, 1000, memory);
+  Append(4, "0123456789");
+  ASSERT_EQ(outcomes_.size(), 1u);
+  EXPECT_TRUE(outcomes_[0].second.status.ok());
+  EXPECT_EQ(outcomes_[0].second.log_offset, 70'000u);
+  EXPECT_TRUE(ready_[kSelf].empty());
+}
+
 TEST_F(SequencerTest, Duplicate_RecordedBeyondTheEnd_IsForgotten) {
   DedupTable memory;
   memory.Add(kClient, {Sequence(4), FileOffset(5300), 10});

@@ -83,10 +83,10 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                    "ServerRegistry/Register", "ServerRegistry/ReportChunks"}));
   EXPECT_EQ(
       MayCallAs(v1::ROLE_MOUNT),
-      (std::set<std::string>{"Compression/ListCompression", "Expiry/ListExpiry",
-                             "FileLocks/Reclaim", "FileLocks/Set", "FileLocks/Test",
-                             "FileLocks/Withdraw", "Quotas/ListQuotas", "Retention/GetRetention",
-                             "Retention/SealFile", "Trash/ListTrash", "Trash/RestoreTrash"}));
+      (std::set<std::string>{
+          "Compression/ListCompression", "Expiry/ListExpiry", "FileLocks/Reclaim", "FileLocks/Set",
+          "FileLocks/Test", "FileLocks/Withdraw", "Quotas/ListQuotas", "Retention/GetRetention",
+          "Retention/SealFile", "Rotation/ListRotation", "Trash/ListTrash", "Trash/RestoreTrash"}));
   EXPECT_EQ(MayCallAs(v1::ROLE_GUEST),
             (std::set<std::string>{"FileLocks/Reclaim", "FileLocks/Set", "FileLocks/Test",
                                    "FileLocks/Withdraw"}));
@@ -115,6 +115,7 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                       "Pressure/GetClusterPressure",
                                       "Quotas/ListQuotas",
                                       "Retention/GetRetention",
+                                      "Rotation/ListRotation",
                                       "Scrub/GetScrub",
                                       "Scrub/VerifyChunk",
                                       "Sessions/ListSessions",
@@ -134,6 +135,8 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                 "Backup/Save",
                                 "Compression/SetCompression",
                                 "Expiry/SetExpiry",
+                                "Rotation/RotateFile",
+                                "Rotation/SetRotation",
                                 "FileLocks/Reclaim",
                                 "FileLocks/Set",
                                 "FileLocks/Test",
