@@ -52,6 +52,7 @@ master_state_sources = files(
   'state/ops/removal.cc',
   'state/ops/rename.cc',
   'state/ops/retention_operations.cc',
+  'state/ops/rotation_operations.cc',
   'state/ops/trash_operations.cc',
   'state/ops/trash_table.cc',
   'state/ops/xattrs.cc',
@@ -63,6 +64,8 @@ master_state_sources = files(
   'state/retention.cc',
   'state/retention_list.cc',
   'state/root_only.cc',
+  'state/rotation_rules.cc',
+  'state/rule_walk.cc',
   'state/sealed_paths.cc',
   'state/spool_records.cc',
   'state/tree_walk.cc')
@@ -123,6 +126,13 @@ master_expiry_sources = files(
   'expiry/expiry_scan.cc',
   'expiry/rule_change.cc')
 
+# Continues logs in new files, by time and by size.
+master_rotation_sources = files(
+  'rotation/rotate_file.cc',
+  'rotation/rotation_driver.cc',
+  'rotation/rotation_job.cc',
+  'rotation/rotation_scan.cc')
+
 # The metadata and the file data in an S3-compatible bucket.
 master_archive_sources = files(
   'archive/archive_cluster.cc',
@@ -168,7 +178,7 @@ master_calls_sources = files(
   'calls/peer_registry.cc')
 
 master_calls_lib = static_library('appendfs_master_calls',
-  master_auth_sources, master_calls_sources,
+  master_auth_sources, master_rotation_sources, master_calls_sources,
   dependencies: master_chunks)
 master_calls = declare_dependency(link_with: master_calls_lib, dependencies: master_chunks)
 
@@ -195,6 +205,7 @@ master_services_sources = files(
   'services/quota_service.cc',
   'services/registry_service.cc',
   'services/retention_service.cc',
+  'services/rotation_service.cc',
   'services/sessions_service.cc',
   'services/settings_service.cc',
   'services/trash_service.cc')

@@ -67,6 +67,7 @@ inline constexpr Kind kMetadataRestored{"metadata-restored", kDegraded, "admin r
 
 inline constexpr Kind kCredentials{"credentials", kDegraded, "admin events -n 20"};
 inline constexpr Kind kExpiry{"expiry", kDegraded, "expire"};
+inline constexpr Kind kRotation{"rotation", kDegraded, "rotate"};
 inline constexpr Kind kArchive{"archive", kDegraded, "archive status"};
 inline constexpr Kind kArchiveLostData{"archive-lost-data", kCritical, "archive status"};
 

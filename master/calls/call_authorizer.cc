@@ -116,7 +116,8 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
     case Is::kPlan: return FilterPlan(*answer.mutable_plan());
     case Is::kOpenTail:
       if (!answer.open_tail().has_tail()) return;  // a sealed file has no tail chunk
-      return answer.mutable_open_tail()->mutable_tail()->set_grant(GrantFor(requested));
+      return answer.mutable_open_tail()->mutable_tail()->set_grant(
+          GrantFor(InodeId(answer.open_tail().tail().inode())));
     case Is::kKeepAlive:
       return answer.mutable_keep_alive()->set_rights(guest_.guest_export.rights());
     // The following response types contain no entries and no chunks, so they need no filtering.

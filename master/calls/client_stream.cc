@@ -4,6 +4,7 @@
 #include <chrono>
 #include <vector>
 
+#include "common/log_chain.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/calls/call_visitor.h"
@@ -25,6 +26,14 @@ constexpr Duration kFirstChunkTimeout = std::chrono::milliseconds(300);
 bool MayOpenInLookup(const v1::LookupRequest& request, const v1::Entry& entry) {
   if (entry.has_tail()) return request.has_page() || entry.tail().index() < kMaxChunksInLookup;
   return entry.attributes().type() == v1::REGULAR && entry.attributes().sealed_bytes() == 0;
+}
+
+// An older client cannot append to a successor. This makes its open for writing fail, rather than a
+// write that it has already acknowledged.
+void RefuseSuccessor(v1::FilePlan& plan) {
+  if (!IsSuccessor(plan.attributes())) return;
+  plan.set_sealed(true);
+  plan.set_appendable(false);
 }
 
 // Returns a function that maps the response of a mutation to the inodes that the mutation changed.
@@ -111,6 +120,10 @@ Reply<Response> ClientStream::Answer(CallContext call_context,
       *answer.mutable_error() = ToProto(result.status());
     if (self->protocol_ < kProtocolWithLeaders && answer.error().reason() == v1::NOT_LEADER)
       answer.mutable_error()->set_reason(v1::NOT_READY);
+    if (self->protocol_ < kProtocolWithRotation) {
+      if (answer.has_plan()) RefuseSuccessor(*answer.mutable_plan());
+      if (answer.entry().has_opened()) RefuseSuccessor(*answer.mutable_entry()->mutable_opened());
+    }
     self->calls_.authorizer().FilterResponse(call_context.authorization, answer);
     self->observer_.OnAnswered(call_context.call, call_context.began);
     self->Answer(std::move(answer));
@@ -308,7 +321,8 @@ void ClientStream::Serve(CallContext call_context, const v1::LookupRequest& requ
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::GetAttributesRequest& request) {
-  if (call_context.watched) leases_.Watch(watcher_, {InodeId(request.inode())});
+  if (call_context.watched && !request.of_log())
+    leases_.Watch(watcher_, {InodeId(request.inode())});
   AnswerTo(call_context, request)(calls_.Read(request));
 }
 
@@ -334,26 +348,28 @@ void ClientStream::Serve(CallContext call_context, const v1::ReportLinkRequest& 
 // the response need not wait for its acknowledgement. Other clients that request the same tail do
 // wait for it.
 void ClientStream::Serve(CallContext call_context, const v1::OpenTailRequest& request) {
-  calls_.OpenTail(
-      request, std::chrono::milliseconds(call_context.timeout_ms),
-      [self = Self(), inode = InodeId(request.inode()), answer = AnswerTo(call_context, request)](
-          absl::StatusOr<v1::OpenTailResponse> opened) mutable {
-        if (!opened.ok() ||
-            (opened->has_tail() && self->calls_.announced_tails().Has(opened->tail())))
-          return std::move(answer)(std::move(opened));
-        // A reply without a tail acknowledges the last batches of a sealed file. It needs the
-        // invalidation too, because recovery may have committed them without any primary announcing
-        // the new length.
-        self->leases_.Change({inode}, 0,
-                             [self, handle = ChunkHandle(opened->tail().handle()),
-                              epoch = Epoch(opened->tail().epoch())] {
-                               if (handle) self->calls_.announced_tails().Add(handle, epoch);
-                             });
-        self->leases_.Change({inode}, self->invalidates_first_ ? self->watcher_ : 0,
-                             [answer = std::move(answer), opened = std::move(opened)]() mutable {
-                               std::move(answer)(std::move(opened));
-                             });
-      });
+  calls_.OpenTail(request, std::chrono::milliseconds(call_context.timeout_ms),
+                  [self = Self(), answer = AnswerTo(call_context, request)](
+                      absl::StatusOr<v1::OpenTailResponse> opened) mutable {
+                    if (!opened.ok() ||
+                        (opened->has_tail() && self->calls_.announced_tails().Has(opened->tail())))
+                      return std::move(answer)(std::move(opened));
+                    const InodeId inode(opened->inode());
+                    // A reply without a tail acknowledges the last batches of a sealed file. It
+                    // needs the invalidation too, because recovery may have committed them without
+                    // any primary announcing the new length.
+                    self->leases_.Change({inode}, 0,
+                                         [self, handle = ChunkHandle(opened->tail().handle()),
+                                          epoch = Epoch(opened->tail().epoch())] {
+                                           if (handle)
+                                             self->calls_.announced_tails().Add(handle, epoch);
+                                         });
+                    self->leases_.Change(
+                        {inode}, self->invalidates_first_ ? self->watcher_ : 0,
+                        [answer = std::move(answer), opened = std::move(opened)]() mutable {
+                          std::move(answer)(std::move(opened));
+                        });
+                  });
 }
 
 absl::StatusOr<v1::FilePlan> ClientStream::Open(const v1::OpenRequest& request) {

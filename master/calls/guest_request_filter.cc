@@ -5,12 +5,14 @@
 #include <optional>
 #include <vector>
 
+#include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/calls/call_visitor.h"
 #include "master/calls/guest_mode.h"
 #include "master/state/directory_policy.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"
+#include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -42,6 +44,15 @@ absl::Status GuestRequestFilter::CheckInode(InodeId inode) const {
   return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, ": no such file or directory"));
 }
 
+// The first file of a log may be gone, and CheckInode alone would then let any guest pass.
+absl::Status GuestRequestFilter::CheckLog(InodeId log) const {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId current, CurrentFileOf(tables_, log));
+  if (current == log || PLANTED(kGuestOfExpiredLog)) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_in_root, IsInGuestRoot(guest_, current, tables_));
+  if (is_in_root) return absl::OkStatus();
+  return MakeError(v1::NO_ENTRY, StrCat("inode ", log, ": no such file or directory"));
+}
+
 absl::Status GuestRequestFilter::RequireRights(v1::Rights rights, const char* action) const {
   const v1::Rights has = guest_.guest_export.rights();
   if (has >= rights) return absl::OkStatus();
@@ -63,11 +74,20 @@ absl::Status GuestRequestFilter::LimitRequest(v1::OpenSessionRequest&) const {
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::KeepAliveRequest& request) const {
   if (guest_.guest_export.rights() < v1::RIGHTS_APPEND) request.clear_path_claim();
+  const auto is_own_log = [this](uint64_t log) -> absl::StatusOr<bool> {
+    APPENDFS_ASSIGN_OR_RETURN(const InodeId current, CurrentFileOf(tables_, InodeId(log)));
+    return IsInGuestRoot(guest_, current, tables_);
+  };
+  std::vector<v1::OpenSuccessor> successors;
+  for (const v1::OpenSuccessor& file : request.open_successors()) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_own, is_own_log(file.log_id()));
+    if (is_own && CheckInode(InodeId(file.inode())).ok()) successors.push_back(file);
+  }
+  request.mutable_open_successors()->Assign(successors.begin(), successors.end());
   std::vector<uint64_t> open;
   for (const uint64_t inode : request.open_inodes()) {
-    APPENDFS_ASSIGN_OR_RETURN(const bool is_in_root,
-                              IsInGuestRoot(guest_, InodeId(inode), tables_));
-    if (is_in_root) open.push_back(inode);
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_own, is_own_log(inode));
+    if (is_own) open.push_back(inode);
   }
   request.mutable_open_inodes()->Assign(open.begin(), open.end());
   return absl::OkStatus();
@@ -170,10 +190,13 @@ absl::Status GuestRequestFilter::LimitRequest(v1::RemoveXattrRequest&) const {
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::OpenTailRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(RequireRights(v1::RIGHTS_APPEND, "append"));
+  APPENDFS_RETURN_IF_ERROR(CheckLog(InodeId(request.inode())));
   if (request.failed_handle() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::ChunkRecord> failed,
                             GetChunk(tables_, ChunkHandle(request.failed_handle())));
-  if (failed && failed->chunk().inode() == request.inode()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId current,
+                            CurrentFileOf(tables_, InodeId(request.inode())));
+  if (failed && InodeId(failed->chunk().inode()) == current) return absl::OkStatus();
   // A guest must not trigger the recovery of another file's chunk, or learn anything about it.
   request.clear_failed_handle();
   request.clear_failed_epoch();
@@ -203,8 +226,8 @@ absl::Status GuestRequestFilter::LimitRequest(v1::ReportLinkRequest&) const {
   return absl::OkStatus();
 }
 template <>
-absl::Status GuestRequestFilter::LimitRequest(v1::GetAttributesRequest&) const {
-  return absl::OkStatus();
+absl::Status GuestRequestFilter::LimitRequest(v1::GetAttributesRequest& request) const {
+  return request.of_log() ? CheckLog(InodeId(request.inode())) : absl::OkStatus();
 }
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::ReadLinkRequest&) const {
@@ -252,6 +275,7 @@ absl::Status GuestRequestFilter::Limit(v1::MasterCall& call) const {
 
 absl::Status GuestRequestFilter::CheckLock(const v1::FileLockSpec& lock, bool is_taken) const {
   APPENDFS_RETURN_IF_ERROR(CheckInode(InodeId(lock.inode())));
+  APPENDFS_RETURN_IF_ERROR(CheckLog(InodeId(lock.inode())));
   // An exclusive lock can block other clients' appends, so it needs the append right.
   if (!is_taken || !lock.exclusive()) return absl::OkStatus();
   return RequireRights(v1::RIGHTS_APPEND, "lock files exclusively");

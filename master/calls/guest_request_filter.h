@@ -23,6 +23,7 @@ class GuestRequestFilter {
 
  private:
   absl::Status CheckInode(InodeId inode) const;
+  absl::Status CheckLog(InodeId log) const;
   absl::Status RequireRights(v1::Rights rights, const char* action) const;
   absl::Status CheckTimes(const v1::SetAttributesRequest& request) const;
 

@@ -21,6 +21,7 @@ class ExpiryDriver;
 class Identities;
 class Locks;
 class PeerRegistry;
+class RotationDriver;
 
 // The dependencies of the leader's request handlers. All of them must outlive the handlers.
 struct LeaderContext {
@@ -43,7 +44,8 @@ struct LeaderContext {
   // Background jobs that contribute to the cluster's status. Null if they do not run.
   const ExpiryDriver* expiry = nullptr;
   Archiver* archiver = nullptr;
-  Locks* locks = nullptr;  // null if there are no file locks
+  Locks* locks = nullptr;              // null if there are no file locks
+  RotationDriver* rotation = nullptr;  // null if logs are not rotated
 };
 
 }  // namespace appendfs

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/log_chain.h"
 #include "common/planted.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
@@ -19,6 +20,7 @@
 #include "master/state/chunk_pages.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
+#include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -156,6 +158,7 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
     if (!client.ok()) return std::move(reply)(client.status());
     client = DeduplicateSession(request, caller, *client);
     context_.sessions.RecordVersion(*client, PeerVersion(request.program_version()));
+    if (!request.spool()) context_.open_inodes.SetOlder(*client, !request.follows_logs());
     v1::OpenSessionResponse response;
     *response.mutable_version() = OurProtocol();
     response.set_client_id(client->value());
@@ -170,15 +173,17 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
     ExchangeSecurityState(*client, caller, 0, "", response);
     std::move(reply)(std::move(response));
   };
-  if (!request.spool())
-    return context_.sessions.Open(request.description(), caller.identity, std::move(opened));
-  v1::OpenSessionOp spool;
-  spool.set_description(request.description());
-  spool.set_identity(caller.identity);
-  spool.set_spool_owner(request.spool_owner());
-  spool.set_resume_client_id(request.resume_client_id());
-  spool.set_previous_owner(request.previous_owner());
-  context_.sessions.OpenSpool(std::move(spool), std::move(opened));
+  v1::OpenSessionOp op;
+  op.set_description(request.description());
+  op.set_identity(caller.identity);
+  if (!request.spool()) {
+    op.set_keeps_removed(request.keeps_removed());
+    return context_.sessions.Open(op, std::move(opened));
+  }
+  op.set_spool_owner(request.spool_owner());
+  op.set_resume_client_id(request.resume_client_id());
+  op.set_previous_owner(request.previous_owner());
+  context_.sessions.OpenSpool(std::move(op), std::move(opened));
 }
 
 // Runs after the commit, because a retry usually arrives while the first attempt is in the log.
@@ -211,6 +216,13 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
                               context_.sessions.RecordInherited(client, request.inherited()));
     return response;
   }
+  // Before the reclaim, which lets rotation and expiry act on what is known about this client.
+  APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
+  if (!context_.sessions.IsSpool(client))
+    context_.open_inodes.SetOlder(client, !request.follows_logs());
+  if (request.reclaim())
+    for (const v1::OpenSuccessor& file : request.open_successors())
+      context_.open_inodes.OpenSuccessor(client, InodeId(file.inode()), InodeId(file.log_id()));
   APPENDFS_RETURN_IF_ERROR(request.reclaim()
                                ? context_.sessions.Reclaim(client, ToInodes(request.open_inodes()))
                                : context_.sessions.KeepAlive(client, caller.identity));
@@ -219,7 +231,31 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
   if (!request.has_path_claim())
     context_.sessions.RecordVersion(client, PeerVersion(request.program_version()));
   ExchangeSecurityState(client, caller, request.security_number(), request.next_key(), response);
+  if (request.follows_logs())
+    for (v1::RemovedLog& log : FindRemovedLogs(client)) *response.add_removed() = std::move(log);
   return response;
+}
+
+std::vector<v1::RemovedLog> MasterCalls::FindRemovedLogs(ClientId client) const {
+  std::vector<v1::RemovedLog> removed;
+  const std::vector<InodeId> logs = context_.open_inodes.OrphanedLogs(client);
+  if (logs.empty()) return removed;
+  const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+  const uint64_t now_ns = context_.clock.WallNanos();
+  for (const InodeId log : logs) {
+    const absl::StatusOr<v1::InodeRecord> file = GetCurrentFile(*tables, log);
+    if (!file.ok() || file->attributes().nlink() != 0 || !file->has_removal() ||
+        ClientId(file->removal().client_id()) == client)
+      continue;
+    v1::RemovedLog& one = removed.emplace_back();
+    one.set_log_id(log.value());
+    one.set_name(file->removal().name());
+    one.set_removed_ms_ago((now_ns - std::min(now_ns, file->removal().time_ns())) / 1'000'000);
+    const auto trash = GetRecord<v1::TrashRecord>(
+        *tables, Table::kOrphans, layout::IdKey(InodeId(file->attributes().inode())));
+    one.set_is_kept(trash.ok() && *trash && !(*trash)->path().empty());
+  }
+  return removed;
 }
 
 void MasterCalls::CloseSession(const v1::CloseSessionRequest& request,
@@ -318,6 +354,8 @@ absl::StatusOr<v1::FilePlan> MasterCalls::DoOpen(const v1::OpenRequest& request)
       reads_.ReadPlan(inode, request.has_page() ? &request.page() : nullptr);
   if (!plan.ok() && !HasReason(plan.status(), v1::INPUT_OUTPUT))
     context_.open_inodes.Close(client, inode);
+  if (plan.ok() && IsSuccessor(plan->attributes()))
+    context_.open_inodes.OpenSuccessor(client, inode, LogIdOf(plan->attributes()));
   return plan;
 }
 
@@ -350,6 +388,9 @@ void MasterCalls::AwaitChanges(absl::AnyInvocable<void(absl::Status) &&> then) {
 
 absl::StatusOr<v1::ReleaseResponse> MasterCalls::DoRelease(const v1::ReleaseRequest& request) {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
+  v1::ReleaseResponse response;
+  for (v1::RemovedLog& log : FindRemovedLogs(ClientId(request.client_id())))
+    *response.add_removed() = std::move(log);
   for (uint64_t inode : request.inodes())
     context_.open_inodes.Close(ClientId(request.client_id()), InodeId(inode));
   for (const uint64_t inode : request.read_only())
@@ -357,7 +398,7 @@ absl::StatusOr<v1::ReleaseResponse> MasterCalls::DoRelease(const v1::ReleaseRequ
   for (const uint64_t inode : request.appendable())
     context_.open_inodes.SetAppendable(ClientId(request.client_id()), InodeId(inode), true);
   context_.sessions.PurgeOrphans();
-  return v1::ReleaseResponse();
+  return response;
 }
 
 void MasterCalls::OpenTail(const v1::OpenTailRequest& request, Duration timeout,
@@ -366,42 +407,71 @@ void MasterCalls::OpenTail(const v1::OpenTailRequest& request, Duration timeout,
     return std::move(reply)(CheckLeaderLease<v1::OpenTailResponse>(context_, live));
   const Duration margin = std::clamp(timeout / 4, kMinResponseMargin, kMaxResponseMargin);
   Duration wait = std::min(timeout - margin, kMaxTailWait);
-  Duration deadline = context_.clock.Monotonic() + std::max(wait, Duration(0));
+  OpenCurrentTail(request, context_.clock.Monotonic() + std::max(wait, Duration(0)),
+                  std::move(reply));
+}
+
+absl::StatusOr<v1::Attributes> MasterCalls::FindFileToAppend(
+    const KeyValueReader& tables, const v1::OpenTailRequest& request) const {
+  const InodeId inode(request.inode());
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, request.follows_log()
+                                                            ? GetCurrentFile(tables, inode)
+                                                            : GetInode(tables, inode));
+  // With one queue for the log and another for this file, a client's batches could overtake each
+  // other.
+  if (LogIdOf(file.attributes()) != inode && !PLANTED(kAppenderPerFile))
+    return MakeError(v1::NOT_PERMITTED, StrCat("inode ", inode,
+                                               " continues a rotated log, and this client is too "
+                                               "old to append to it: upgrade the client"));
+  return file.attributes();
+}
+
+void MasterCalls::OpenCurrentTail(const v1::OpenTailRequest& request, Duration deadline,
+                                  Reply<v1::OpenTailResponse> reply) {
+  const absl::StatusOr<v1::Attributes> file = FindFileToAppend(*context_.log.Snapshot(), request);
+  if (!file.ok())
+    return std::move(reply)(CheckLeaderLease<v1::OpenTailResponse>(context_, file.status()));
+  v1::OpenTailRequest of_file = request;
+  of_file.set_inode(file->inode());
   context_.chunks.OpenTail(
-      request, deadline,
-      [this, request, reply = std::move(reply)](absl::StatusOr<v1::Chunk> chunk) mutable {
-        if (request.asks_accepted() && HasReason(chunk.status(), v1::NOT_PERMITTED))
-          return std::move(reply)(CheckLeaderLease(context_, GetAcceptedBatches(request)));
-        if (request.has_in_doubt() && (HasReason(chunk.status(), v1::QUOTA_EXCEEDED) ||
-                                       HasReason(chunk.status(), v1::NO_SPACE))) {
-          absl::StatusOr<v1::OpenTailResponse> accepted = GetAcceptedBatches(request);
-          if (accepted.ok()) {
-            *accepted->mutable_refusal() = ToProto(chunk.status());
-            return std::move(reply)(CheckLeaderLease(context_, std::move(accepted)));
-          }
+      of_file, deadline,
+      [this, request, deadline, file = *file,
+       reply = std::move(reply)](absl::StatusOr<v1::Chunk> chunk) mutable {
+        // A refusal, and the batches that come with it, are final only if the file is still
+        // current.
+        const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+        if (!chunk.ok() && request.follows_log()) {
+          const absl::StatusOr<v1::Attributes> now = FindFileToAppend(*tables, request);
+          if (!now.ok() || now->inode() != file.inode())
+            return OpenCurrentTail(request, deadline, std::move(reply));
         }
-        // Only now, because the lock may have passed on while the request waited for this epoch.
-        if (const ClientId holder(request.lock_client_id()); holder && chunk.ok() && context_.locks)
-          if (auto may = context_.locks->CheckMayAppend(holder, InodeId(request.inode()));
-              !may.ok())
-            chunk = std::move(may);
-        chunk = CheckLeaderLease(context_, std::move(chunk));
-        if (!chunk.ok()) return std::move(reply)(chunk.status());
-        v1::OpenTailResponse response;
-        *response.mutable_tail() = *std::move(chunk);
-        context_.chunks.FillLocations(*response.mutable_tail());
-        std::move(reply)(std::move(response));
+        std::move(reply)(
+            CheckLeaderLease(context_, MakeTailResponse(*tables, request, file, std::move(chunk))));
       });
 }
 
-// Returns the client's last batches in a file that cannot grow, because it is sealed or gets no new
-// chunk. The client may not know which of its appends succeeded.
-absl::StatusOr<v1::OpenTailResponse> MasterCalls::GetAcceptedBatches(
-    const v1::OpenTailRequest& request) const {
+absl::StatusOr<v1::OpenTailResponse> MasterCalls::MakeTailResponse(
+    const KeyValueReader& tables, const v1::OpenTailRequest& request, const v1::Attributes& file,
+    absl::StatusOr<v1::Chunk> chunk) const {
   v1::OpenTailResponse response;
-  APPENDFS_ASSIGN_OR_RETURN(*response.mutable_accepted(),
-                            AcceptedBatches(*context_.log.Snapshot(), InodeId(request.inode()),
-                                            ClientId(request.client_id())));
+  response.set_inode(file.inode());
+  // If the file cannot grow, the client may not know which of its appends have succeeded.
+  const bool is_sealed = request.asks_accepted() && HasReason(chunk.status(), v1::NOT_PERMITTED);
+  if (is_sealed || (request.has_in_doubt() && (HasReason(chunk.status(), v1::QUOTA_EXCEEDED) ||
+                                               HasReason(chunk.status(), v1::NO_SPACE)))) {
+    absl::StatusOr<v1::ClientMemory> accepted =
+        AcceptedBatches(tables, InodeId(file.inode()), ClientId(request.client_id()));
+    if (!accepted.ok()) return is_sealed ? accepted.status() : chunk.status();
+    *response.mutable_accepted() = *std::move(accepted);
+    if (!is_sealed) *response.mutable_refusal() = ToProto(chunk.status());
+    return response;
+  }
+  APPENDFS_ASSIGN_OR_RETURN(*response.mutable_tail(), std::move(chunk));
+  // Only now, because the lock may have passed on while the request waited for this epoch.
+  if (const ClientId holder(request.lock_client_id()); holder && context_.locks)
+    APPENDFS_RETURN_IF_ERROR(context_.locks->CheckMayAppend(holder, InodeId(request.inode())));
+  response.mutable_tail()->set_log_offset(file.log_offset());
+  context_.chunks.FillLocations(*response.mutable_tail());
   return response;
 }
 

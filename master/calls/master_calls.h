@@ -179,7 +179,17 @@ class MasterCalls {
                              const std::string& next_key, Response& response) const;
   absl::StatusOr<v1::FilePlan> DoOpen(const v1::OpenRequest& request);
   absl::StatusOr<v1::ReleaseResponse> DoRelease(const v1::ReleaseRequest& request);
-  absl::StatusOr<v1::OpenTailResponse> GetAcceptedBatches(const v1::OpenTailRequest& request) const;
+  // Returns the attributes of the file that takes the request's appends.
+  absl::StatusOr<v1::Attributes> FindFileToAppend(const KeyValueReader& tables,
+                                                  const v1::OpenTailRequest& request) const;
+  void OpenCurrentTail(const v1::OpenTailRequest& request, Duration deadline,
+                       Reply<v1::OpenTailResponse> reply);
+  absl::StatusOr<v1::OpenTailResponse> MakeTailResponse(const KeyValueReader& tables,
+                                                        const v1::OpenTailRequest& request,
+                                                        const v1::Attributes& file,
+                                                        absl::StatusOr<v1::Chunk> chunk) const;
+  // Returns the logs that `client` appends to although another client has removed them.
+  std::vector<v1::RemovedLog> FindRemovedLogs(ClientId client) const;
   absl::StatusOr<v1::ReportReplicaResponse> DoReportReplica(
       const v1::ReportReplicaRequest& request);
   absl::Status CheckSession(uint64_t client) const;

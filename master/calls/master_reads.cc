@@ -5,6 +5,8 @@
 
 #include "master/state/chunk_pages.h"
 #include "master/state/reads.h"
+#include "master/state/rotation_rules.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
 
@@ -24,8 +26,12 @@ absl::StatusOr<v1::Entry> MasterReads::Read(const v1::LookupRequest& request) co
 
 absl::StatusOr<v1::Entry> MasterReads::Read(const v1::GetAttributesRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
-  APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry,
-                            GetEntry(*context_.log.Snapshot(), InodeId(request.inode())));
+  const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+  const InodeId inode(request.inode());
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, request.of_log()
+                                                              ? GetCurrentFile(*tables, inode)
+                                                              : GetInode(*tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, EntryOf(*tables, record));
   FillTail(entry);
   return entry;
 }

@@ -109,6 +109,11 @@ class ChunkManager {
   // servers; lists the missing ones), NO_ENTRY, NO_SPACE, QUOTA_EXCEEDED, TIMED_OUT, or
   // NOT_PERMITTED (the file is sealed).
   virtual void OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) = 0;
+  // Brings the file's last chunk to rest for a rotation, and then calls `done` with an empty chunk.
+  // After that success, OpenTail requests for the file wait until ReleaseTail, for one second in
+  // all.
+  virtual void HoldTail(InodeId, TailDone done) { std::move(done)(v1::Chunk()); }
+  virtual void ReleaseTail(InodeId) {}
   // Ends the current epoch of the file's tail, and returns true once no append can be committed in
   // it any more. Call it repeatedly with the same `ending`, which is initially empty.
   virtual bool FenceTail(InodeId, TailEpoch& /*ending*/) { return true; }

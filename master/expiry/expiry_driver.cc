@@ -29,14 +29,6 @@ std::string DescribeTotal(const ExpiryPlan::Total& total) {
   return StrCat(Counted(total.files, "file"), " (", BytesToString(total.bytes), ")");
 }
 
-// Returns the directory that `path` is or is in.
-absl::StatusOr<InodeId> DirectoryAt(const KeyValueReader& tables, std::string_view path) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(tables, path));
-  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(tables, inode));
-  if (record.attributes().type() == v1::DIRECTORY) return inode;
-  return ResolvePath(tables, path.substr(0, path.rfind('/') + 1));
-}
-
 }  // namespace
 
 ExpiryDriver::ExpiryDriver(Context context, std::unique_ptr<Executor> executor)
@@ -152,7 +144,7 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryDriver::Describe(const KeyValueReader& tabl
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" cannot meet its limit of ", BytesToString(rule.rule.above_bytes()), ": ",
                        DescribeTotal(report.open), " in use, ", DescribeTotal(report.retained),
-                       " retained; rotate the open logs, or raise the limit"));
+                       " retained; rotate the open logs (appendfs rotate), or raise the limit"));
   } else if (report.not_uploaded.files > 0 && context_.is_archive_failing()) {
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" waits for the upload of ", DescribeTotal(report.not_uploaded),

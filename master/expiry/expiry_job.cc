@@ -72,6 +72,7 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::StartPass() {
           tables, *first,
           ExpiryScan::Options{.time_ns = time_ns,
                               .is_open = environment_.is_open,
+                              .is_open_to_append = environment_.is_open_to_append,
                               .is_kept_open = [this](InodeId inode) { return IsKeptOpen(inode); },
                               .must_wait = [this](InodeId inode) { return MustWait(inode); },
                               .max_candidates = environment_.max_candidates}),

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "common/log_chain.h"
 #include "common/planted.h"
 #include "master/state/archive_rules.h"
 #include "master/state/directory_policy.h"
@@ -14,7 +15,6 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kEntriesPerStep = 256;
 constexpr size_t kMaxGrowingFiles = 10'000;
 
 // The links of a file are adjacent in this order.
@@ -31,39 +31,19 @@ void AddFile(ExpiryPlan::Total& total, uint64_t bytes) {
 
 ExpiryScan::ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryExpiry rule,
                        Options options)
-    : tables_(std::move(tables)), rule_(std::move(rule)), options_(std::move(options)) {
-  if (rule_.rule.after_seconds() != 0 || rule_.rule.above_bytes() != 0)
-    pending_.push_back({rule_.directory, ""});
-}
+    : tables_(std::move(tables)),
+      rule_(std::move(rule)),
+      options_(std::move(options)),
+      walk_(*tables_,
+            rule_.rule.after_seconds() != 0 || rule_.rule.above_bytes() != 0 ? rule_.directory
+                                                                             : InodeId(),
+            [this](const v1::InodeRecord& directory) -> absl::StatusOr<bool> {
+              APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
+              return own_rule && InodeId(directory.attributes().inode()) != options_.lifted;
+            }) {}
 
 absl::StatusOr<bool> ExpiryScan::Step() {
-  for (uint32_t examined = 0; examined < kEntriesPerStep && !pending_.empty(); ++examined) {
-    const PendingDirectory next = std::move(pending_.back());
-    pending_.pop_back();
-    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables_, next.inode));
-    v1::ReadDirectoryRequest request;
-    request.set_inode(next.inode.value());
-    request.set_after(next.after);
-    request.set_limit(kEntriesPerStep);
-    APPENDFS_ASSIGN_OR_RETURN(const auto page, ReadDirectoryPage(*tables_, request));
-    if (!page.end() && !page.entries().empty())
-      pending_.push_back({next.inode, page.entries().rbegin()->name()});
-    for (const v1::DirectoryEntry& entry : page.entries()) {
-      ++examined;
-      if (entry.type() == v1::DIRECTORY)
-        APPENDFS_RETURN_IF_ERROR(VisitDirectory(InodeId(entry.inode())));
-      if (entry.type() == v1::REGULAR)
-        APPENDFS_RETURN_IF_ERROR(VisitFile(directory, entry.name(), InodeId(entry.inode())));
-    }
-  }
-  return pending_.empty();
-}
-
-absl::Status ExpiryScan::VisitDirectory(InodeId inode) {
-  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables_, inode));
-  APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
-  if (!own_rule || inode == options_.lifted) pending_.push_back({inode, ""});
-  return absl::OkStatus();
+  return walk_.Step(std::bind_front(&ExpiryScan::VisitFile, this));
 }
 
 absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::string& name,
@@ -73,11 +53,16 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   APPENDFS_ASSIGN_OR_RETURN(const bool is_retained,
                             IsRetainedEntry(*tables_, directory, name, file));
   const bool is_first_link = file.attributes().nlink() <= 1 || linked_.insert(inode).second;
-  const bool is_open = options_.is_open(inode);
-  const bool is_kept_open = is_open && options_.is_kept_open(inode);
+  // A service can keep a rotated file open for years, and its appends go to the current file.
+  const InodeId log = file.attributes().rotated() ? InodeId() : LogIdOf(file.attributes());
+  const bool is_open =
+      log && (options_.is_open(inode) ||
+              (log != inode && options_.is_open_to_append && options_.is_open_to_append(log)));
+  const bool is_kept_open = is_open && options_.is_kept_open(log);
   const bool is_old = !tail && !is_retained && IsDueByAge(file, rule_.rule, options_.time_ns);
   ExpiryCandidate entry{.parent = InodeId(directory.attributes().inode()),
                         .inode = inode,
+                        .log = log,
                         .name = name,
                         .bytes = BytesCharged(file),
                         .order_ns = ExpiryOrderNs(file)};
@@ -154,7 +139,7 @@ absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
     }
     previous = file.inode;
     APPENDFS_ASSIGN_OR_RETURN(const bool waits, WaitsForUpload(file));
-    if (waits || (options_.must_wait && options_.must_wait(file.inode))) continue;
+    if (waits || (options_.must_wait && file.log && options_.must_wait(file.log))) continue;
     file.by_size = true;
     plan_.due.push_back(std::move(file));
   }

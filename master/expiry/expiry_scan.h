@@ -10,6 +10,7 @@
 #include "common/ids.h"
 #include "common/status.h"
 #include "master/state/expiry_rules.h"
+#include "master/state/rule_walk.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
 
@@ -18,6 +19,7 @@ namespace appendfs {
 // A directory entry that expiry may remove.
 struct ExpiryCandidate {
   InodeId parent, inode;
+  InodeId log;  // the log whose current file this is; unset for a rotated file
   std::string name;
   uint64_t bytes = 0;
   uint64_t order_ns = 0;  // see ExpiryOrderNs
@@ -47,6 +49,9 @@ class ExpiryScan {
   struct Options {
     uint64_t time_ns = 0;  // the rule's clock
     std::function<bool(InodeId)> is_open;
+    // The next three functions take the id of a log, and are not called for its rotated files.
+    // Returns true if a client appends to the log. Optional; only needed for successors.
+    std::function<bool(InodeId)> is_open_to_append;
     // Returns true if the file is kept open for appending, so that younger files go in its place.
     std::function<bool(InodeId)> is_kept_open;
     // Returns true if a file that is due by size cannot be removed yet. No other file goes in its
@@ -66,17 +71,12 @@ class ExpiryScan {
   absl::StatusOr<ExpiryPlan> Finish();
 
  private:
-  struct PendingDirectory {
-    InodeId inode;
-    std::string after;  // the last name examined
-  };
   struct GrowingFile {
     ExpiryCandidate file;
     v1::Chunk tail;
     bool is_removable = false;
   };
 
-  absl::Status VisitDirectory(InodeId inode);
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
   // Returns true if the file waits for the archive, and counts it then.
   absl::StatusOr<bool> WaitsForUpload(const ExpiryCandidate& file);
@@ -87,7 +87,7 @@ class ExpiryScan {
   const std::shared_ptr<const KeyValueReader> tables_;
   const DirectoryExpiry rule_;
   const Options options_;
-  std::vector<PendingDirectory> pending_;
+  RuleWalk walk_;
   absl::flat_hash_set<InodeId> linked_;  // the files with several links that were counted
   std::vector<ExpiryCandidate> oldest_;  // removable files that are not due by age
   bool has_all_oldest_ = true;

@@ -12,6 +12,7 @@
 #include "master/base/problems.h"
 #include "master/expiry/expiry_driver.h"
 #include "master/monitoring/masters_health.h"
+#include "master/rotation/rotation_driver.h"
 #include "master/state/reads.h"
 #include "master/tables/records.h"
 #include "master/tables/restore_keys.h"
@@ -126,6 +127,7 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   AddVersions(context, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));
+  if (context.rotation) APPENDFS_RETURN_IF_ERROR(context.rotation->FillStatus(status));
   if (context.archiver) APPENDFS_RETURN_IF_ERROR(context.archiver->FillStatus(status));
   APPENDFS_ASSIGN_OR_RETURN(
       std::optional<v1::RestoreRecord> restored,

@@ -99,6 +99,19 @@ void AddExpiry(const v1::ExpiryStatus& expiry, std::vector<MetricFamily>& all) {
            expiry.bytes_by_age(), expiry.bytes_by_size());
 }
 
+void AddRotation(const v1::RotationStatus& rotation, std::vector<MetricFamily>& all) {
+  all.push_back(GaugeFamily("appendfs_rotation_rules", "Directories with a rotation rule.",
+                            rotation.rules()));
+  all.push_back(GaugeFamily("appendfs_rotation_blocked_logs",
+                            "Logs that are due and cannot be rotated.",
+                            static_cast<double>(rotation.blocked_logs())));
+  all.push_back(GaugeFamily("appendfs_rotation_paused_rules",
+                            "Rotation rules that wait for an operator after a restore.",
+                            rotation.paused_rules()));
+  all.push_back(CounterFamily("appendfs_rotations_total", "Files that this leader has rotated.",
+                              static_cast<double>(rotation.rotations())));
+}
+
 void AddArchive(const v1::ArchiveStatus& archive, std::vector<MetricFamily>& all) {
   all.push_back(
       GaugeFamily("appendfs_archive_metadata_timestamp_seconds",
@@ -215,6 +228,7 @@ std::vector<MetricFamily> MasterMetrics::Collect() const {
   const auto status = status_();
   if (status.ok()) AddCluster(*status, all);
   if (status.ok()) AddExpiry(status->expiry(), all);
+  if (status.ok()) AddRotation(status->rotation(), all);
   if (status.ok()) AddArchive(status->archive(), all);
   AddServers(servers_(), all);
   const v1::ListMastersResponse masters = masters_();

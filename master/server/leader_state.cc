@@ -22,10 +22,12 @@
 #include "master/jobs/retention_clock.h"
 #include "master/jobs/trash.h"
 #include "master/monitoring/event_log.h"
+#include "master/rotation/rotation_driver.h"
 #include "master/services/services.h"
 #include "master/sessions/locks.h"
 #include "master/sessions/sessions.h"
 #include "master/state/format.h"
+#include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "proto/masters.pb.h"
@@ -56,6 +58,7 @@ LeaderState::LeaderState(const LeaderDependencies& dependencies, const LeaderOpt
 LeaderState::~LeaderState() {
   if (opened_.log) opened_.log->Abandon();
   if (archiver_) archiver_->Stop();
+  if (rotation_) rotation_->Stop();
   if (server_) server_->Shutdown(Duration::zero());
   if (clients_) clients_->End();
   if (inode_leases_) inode_leases_->Stop();
@@ -106,7 +109,9 @@ absl::Status LeaderState::OpenChunks() {
   locks_ = std::make_unique<Locks>(
       *sessions_, sessions_->MayHaveLocks(), dependencies_.clock,
       FormerHolders::Options{InodeId(next_inode), [this](InodeId inode, TailEpoch& ending) {
-                               return chunks_->FenceTail(inode, ending);
+                               const absl::StatusOr<InodeId> current =
+                                   CurrentFileOf(*opened_.log->Snapshot(), inode);
+                               return current.ok() && chunks_->FenceTail(*current, ending);
                              }});
   sessions_->OnEnd([this](ClientId client) {
     locks_->EndClient(client);
@@ -186,6 +191,17 @@ void LeaderState::StartExpiry() {
   context_->expiry = expiry_.get();
 }
 
+void LeaderState::StartRotation() {
+  RotationContext context{
+      *opened_.log, *chunks_, dependencies_.clock,
+      [this](const std::vector<InodeId>& changed, absl::AnyInvocable<void() &&> then) {
+        inode_leases_->Change(changed, 0, std::move(then));
+      }};
+  rotation_ = std::make_unique<RotationDriver>(
+      std::move(context), open_inodes_, dependencies_.events, MakeThreadExecutor("rotation"));
+  context_->rotation = rotation_.get();
+}
+
 absl::Status LeaderState::OpenServices() {
   const Clock& clock = dependencies_.clock;
   EventLog& events = dependencies_.events;
@@ -212,6 +228,7 @@ absl::Status LeaderState::OpenServices() {
   retention_ =
       std::make_unique<RetentionClock>(*opened_.log, clock, MakeThreadExecutor("retention"));
   StartExpiry();
+  StartRotation();
   archiver_->Start();
   services_.push_back(MakeAdminService(*context_));
   services_.push_back(MakeEventsService(events));
@@ -229,6 +246,7 @@ absl::Status LeaderState::OpenServices() {
   services_.push_back(MakeRetentionService(*context_));
   services_.push_back(MakeCompressionService(*context_));
   services_.push_back(MakeExpiryService(*context_));
+  services_.push_back(MakeRotationService(*context_));
   services_.push_back(MakeSessionsService(*context_));
   if (identities_) services_.push_back(MakeIdentitiesService(*context_, *identities_));
   std::vector<grpc::Service*> services = dependencies_.services;

@@ -44,6 +44,7 @@ class DedupTrimmer;
 class PeerRegistry;
 class QuotaCounter;
 class RetentionClock;
+class RotationDriver;
 class RpcObserver;
 class RpcServer;
 class Trash;
@@ -143,6 +144,7 @@ class LeaderState {
   absl::Status OpenChunks();
   void OpenIdentities();
   void StartExpiry();
+  void StartRotation();
   absl::Status OpenServices();
   std::unique_ptr<InodeLeases> MakeInodeLeases() const;
   std::map<std::string_view, Settings::MasterSetting> LocalSettings();
@@ -168,6 +170,7 @@ class LeaderState {
   std::unique_ptr<DedupTrimmer> trimmer_;
   std::unique_ptr<RetentionClock> retention_;
   std::unique_ptr<ExpiryDriver> expiry_;
+  std::unique_ptr<RotationDriver> rotation_;
   std::vector<std::unique_ptr<grpc::Service>> services_;
   std::unique_ptr<RpcServer> server_;
   std::unique_ptr<ClientStreams> clients_;

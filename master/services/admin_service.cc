@@ -1,6 +1,7 @@
 #include <utility>
 
 #include "common/executor.h"
+#include "common/log_chain.h"
 #include "common/protocol.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
@@ -12,6 +13,8 @@
 #include "master/state/chunk_pages.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
 #include "proto/admin.grpc.pb.h"
 
 namespace appendfs {
@@ -81,6 +84,20 @@ class AdminService final : public v1::Admin::CallbackService {
     return request;
   }
 
+  void AddOpeners(const KeyValueReader& tables, v1::GetFileResponse& response) const {
+    const v1::Attributes& file = response.attributes();
+    response.set_openers_incomplete(!context_.open_inodes.IsComplete());
+    for (const auto& [client, appends] : context_.open_inodes.Openers(
+             InodeId(file.inode()), file.rotated() ? InodeId() : LogIdOf(file))) {
+      const auto session =
+          GetRecord<v1::SessionRecord>(tables, Table::kSessions, layout::IdKey(client));
+      v1::FileOpener& opener = *response.add_openers();
+      opener.set_client_id(client.value());
+      opener.set_appends(appends);
+      if (session.ok() && *session) opener.set_description((*session)->description());
+    }
+  }
+
   absl::StatusOr<v1::GetFileResponse> DoGetFile(const v1::GetFileRequest& request) {
     APPENDFS_RETURN_IF_ERROR(CheckProtocol(request.version(), "the client"));
     std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
@@ -93,6 +110,7 @@ class AdminService final : public v1::Admin::CallbackService {
                                                      ? GetPlanPage(*tables, inode, request.page())
                                                      : GetPlan(*tables, inode, 0));
     response.set_more(plan.has_last_chunk());
+    AddOpeners(*tables, response);
     tables.reset();  // do not hold the snapshot while waiting for chunkservers
     const std::vector<v1::Chunk> chunks(plan.chunks().begin(), plan.chunks().end());
     for (v1::ChunkInfo& info : context_.chunks.InspectChunks(chunks))

@@ -1,4 +1,3 @@
-#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,6 +9,7 @@
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "master/calls/lease_check.h"
+#include "master/chunks/tail_lengths.h"
 #include "master/expiry/expiry_driver.h"
 #include "master/expiry/rule_change.h"
 #include "master/services/change_rule.h"
@@ -51,16 +51,6 @@ class ExpiryService final : public v1::Expiry::CallbackService {
                   bytes == 0 ? "" : StrCat(" above ", BytesToString(bytes)));
   }
 
-  std::vector<uint64_t> TailLengths(const std::vector<v1::Chunk>& tails) const {
-    std::vector<uint64_t> lengths;
-    for (const v1::ChunkInfo& chunk : context_.chunks.InspectChunks(tails)) {
-      uint64_t& longest = lengths.emplace_back(0);
-      for (const v1::ReplicaInfo& replica : chunk.replicas())
-        if (replica.reachable()) longest = std::max(longest, replica.length());
-    }
-    return lengths;
-  }
-
   void Set(grpc::CallbackServerContext& call, const v1::SetExpiryRequest& request,
            Reply<v1::SetExpiryResponse> reply) {
     // While clients are still reporting their open files, the preview lists too many files rather
@@ -73,8 +63,11 @@ class ExpiryService final : public v1::Expiry::CallbackService {
             context_.log.Snapshot(), context_.masters, request,
             {.time_ns = now_ns,
              .is_open = [&open](InodeId inode) { return open.IsComplete() && open.IsOpen(inode); },
+             .is_open_to_append =
+                 [&open](InodeId log) { return open.IsComplete() && open.IsOpenToAppend(log); },
              .is_kept_open = [&open](InodeId inode) { return open.IsOpenToAppend(inode); },
-             .tail_lengths = [this](const auto& tails) { return TailLengths(tails); }},
+             .tail_lengths =
+                 [this](const auto& tails) { return QueryTailLengths(context_.chunks, tails); }},
             [&call] { return call.IsCancelled(); }));
     if (!change.ok()) return std::move(reply)(change.status());
     if (!change->response.applied()) return std::move(reply)(std::move(change->response));

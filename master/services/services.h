@@ -55,6 +55,9 @@ std::unique_ptr<grpc::Service> MakeIdentitiesService(const LeaderContext& leader
 std::unique_ptr<grpc::Service> MakeCompressionService(const LeaderContext& leader_context);
 // Manages expiry rules. Scans directories for previews on a dedicated thread.
 std::unique_ptr<grpc::Service> MakeExpiryService(const LeaderContext& leader_context);
+
+// Manages rotation rules, and rotates single files. Works on a dedicated thread.
+std::unique_ptr<grpc::Service> MakeRotationService(const LeaderContext& leader_context);
 // Manages retention (WORM) policies and seals files.
 std::unique_ptr<grpc::Service> MakeRetentionService(const LeaderContext& leader_context);
 // Manages membership. Runs on followers as well as on the leader.

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include "common/log_chain.h"
 #include "common/str_cat.h"
+#include "master/state/ops/mutations.h"
 #include "master/state/ops/removal.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
@@ -26,6 +29,19 @@ bool RemovedLastLink(const v1::MetaOp& op, const v1::MetaResult& result, InodeId
   if (op.has_rename()) return InodeId(result.rename().replaced_inode()) == inode;
   if (op.has_expire()) return std::ranges::count(result.expired().unlinked(), inode.value()) != 0;
   return true;
+}
+
+// Returns the log of each of `inodes`, or no id for a rotated file, which takes no appends.
+absl::StatusOr<std::vector<InodeId>> LogsContinuingIn(const KeyValueReader& tables,
+                                                      const std::vector<InodeId>& inodes) {
+  std::vector<InodeId> logs;
+  for (const InodeId inode : inodes) {
+    APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::InodeRecord> file, FindInode(tables, inode));
+    logs.push_back(!file                          ? inode
+                   : file->attributes().rotated() ? InodeId()
+                                                  : LogIdOf(file->attributes()));
+  }
+  return logs;
 }
 
 }  // namespace
@@ -69,6 +85,26 @@ void OpenInodes::AddOrphan(InodeId inode) {
   AddOrphanLocked(inode);
 }
 
+void OpenInodes::SetKeepsRemoved(ClientId client) {
+  absl::MutexLock lock(&mutex_);
+  keeping_.insert(client);
+}
+
+void OpenInodes::SetOlder(ClientId client, bool is_older) {
+  absl::MutexLock lock(&mutex_);
+  if (is_older)
+    older_.insert(client);
+  else
+    older_.erase(client);
+}
+
+std::vector<ClientId> OpenInodes::OlderClients() const {
+  absl::MutexLock lock(&mutex_);
+  std::vector<ClientId> clients(older_.begin(), older_.end());
+  std::sort(clients.begin(), clients.end());
+  return clients;
+}
+
 absl::Status OpenInodes::Register(ClientId client, InodeId inode, bool is_appendable) {
   absl::MutexLock lock(&mutex_);
   auto decided = [this, inode]()
@@ -88,6 +124,11 @@ void OpenInodes::Reclaim(ClientId client, const std::vector<InodeId>& inodes) {
   to_reclaim_.erase(client);
 }
 
+void OpenInodes::OpenSuccessor(ClientId client, InodeId inode, InodeId log) {
+  absl::MutexLock lock(&mutex_);
+  OpenLocked(client, inode, /*is_appendable=*/true, log);
+}
+
 void OpenInodes::Close(ClientId client, InodeId inode) {
   absl::MutexLock lock(&mutex_);
   CloseLocked(client, inode);
@@ -103,10 +144,12 @@ void OpenInodes::SetAppendable(ClientId client, InodeId inode, bool is_appendabl
 void OpenInodes::CloseAll(ClientId client) {
   absl::MutexLock lock(&mutex_);
   to_reclaim_.erase(client);
+  keeping_.erase(client);
+  older_.erase(client);
   auto found = by_client_.find(client);
   if (found == by_client_.end()) return;
   std::vector<InodeId> inodes;
-  for (const auto& [inode, is_appendable] : found->second) inodes.push_back(inode);
+  for (const auto& [inode, file] : found->second) inodes.push_back(inode);
   for (InodeId inode : inodes) CloseLocked(client, inode);
 }
 
@@ -128,9 +171,37 @@ bool OpenInodes::IsOpen(InodeId inode) const {
   return IsOpenLocked(inode);
 }
 
-bool OpenInodes::IsOpenToAppend(InodeId inode) const {
+bool OpenInodes::IsOpenToAppend(InodeId log) const {
   absl::MutexLock lock(&mutex_);
-  return IsOpenToAppendLocked(inode);
+  return IsOpenToAppendLocked(log);
+}
+
+bool OpenInodes::HasOlderWriter(InodeId log) const {
+  absl::MutexLock lock(&mutex_);
+  return HasWriterAmong(older_, log);
+}
+
+std::map<ClientId, bool> OpenInodes::Openers(InodeId inode, InodeId log) const {
+  absl::MutexLock lock(&mutex_);
+  std::map<ClientId, bool> openers;
+  for (const auto& [client, files] : by_client_)
+    if (client != kMasterItself && files.contains(inode)) openers[client] = false;
+  if (const auto found = writers_.find(log); found != writers_.end())
+    for (const auto& [client, count] : found->second) openers[client] = true;
+  return openers;
+}
+
+std::vector<InodeId> OpenInodes::OrphanedLogs(ClientId client) const {
+  absl::MutexLock lock(&mutex_);
+  std::vector<InodeId> logs;
+  const auto found = by_client_.find(client);
+  if (open_orphans_.empty() || found == by_client_.end()) return logs;
+  for (const auto& [inode, file] : found->second)
+    if (file.is_appendable && (open_orphans_.contains(inode) || orphans_by_log_.contains(file.log)))
+      logs.push_back(file.log);
+  std::sort(logs.begin(), logs.end());
+  logs.erase(std::unique(logs.begin(), logs.end()), logs.end());
+  return logs;
 }
 
 bool OpenInodes::IsComplete() const {
@@ -145,38 +216,63 @@ size_t OpenInodes::CountOpen(ClientId client) const {
 }
 
 // Expiry skips open files. But a size limit would remove a younger file in place of one that is
-// being read, so such a file becomes an orphan.
-void OpenInodes::PrepareExpiry(v1::MetaOp& op) {
+// being read, so such a file becomes an orphan. Clients' opens of a rotated file do not count,
+// because a service may never close it.
+absl::Status OpenInodes::PrepareExpiry(v1::MetaOp& op, const KeyValueReader& tables) {
+  std::vector<InodeId> inodes;
+  for (const v1::ExpireOp::File& file : op.expire().files()) inodes.emplace_back(file.inode());
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> logs, LogsContinuingIn(tables, inodes));
   absl::MutexLock lock(&mutex_);
-  for (v1::ExpireOp::File& file : *op.mutable_expire()->mutable_files()) {
-    const InodeId inode(file.inode());
-    file.set_has_reader(IsOpenLocked(inode) && file.by_size() && !IsOpenToAppendLocked(inode));
+  const auto held = by_client_.find(kMasterItself);
+  for (size_t i = 0; i < inodes.size(); ++i) {
+    v1::ExpireOp::File& file = *op.mutable_expire()->mutable_files(static_cast<int>(i));
+    const InodeId inode = inodes[i], log = logs[i];
+    // A successor that is being opened is briefly registered as a log of its own.
+    const bool has_writer = log && (IsOpenToAppendLocked(log) || IsOpenToAppendLocked(inode));
+    const bool is_open = log ? has_writer || IsOpenLocked(inode)
+                             : held != by_client_.end() && held->second.contains(inode);
+    file.set_has_reader(is_open && file.by_size() && !has_writer);
     if (file.has_reader())
       AddOrphanLocked(inode);
-    else if (IsOpenLocked(inode))
+    else if (is_open)
       op.add_open_inodes(file.inode());
     else
       deciding_.insert(inode);
   }
+  return absl::OkStatus();
+}
+
+absl::Status OpenInodes::PrepareRotation(v1::MetaOp& op, const KeyValueReader& tables) const {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> logs,
+                            LogsContinuingIn(tables, {InodeId(op.rotate().inode())}));
+  if (HasOlderWriter(logs.front())) op.add_open_inodes(op.rotate().inode());
+  return absl::OkStatus();
 }
 
 absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
   op.clear_open_inodes();
-  if (op.has_expire()) {
-    PrepareExpiry(op);
-    return absl::OkStatus();
-  }
+  op.clear_kept_inodes();
+  if (op.has_expire()) return PrepareExpiry(op, tables);
+  if (op.has_rotate()) return PrepareRotation(op, tables);
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> losing, InodesLosingLastName(op, tables));
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> checked, FilesCheckedByRetention(op, tables));
   if (losing.empty() && checked.empty()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const auto losing_logs, LogsContinuingIn(tables, losing));
+  APPENDFS_ASSIGN_OR_RETURN(const auto checked_logs, LogsContinuingIn(tables, checked));
+  const v1::MutationId* const mutation = MutationOf(op);
   absl::MutexLock lock(&mutex_);
-  for (InodeId inode : checked)
-    if (IsOpenLocked(inode) && std::ranges::find(losing, inode) == losing.end())
+  for (size_t i = 0; i < checked.size(); ++i)
+    if ((IsOpenLocked(checked[i]) || writers_.contains(checked_logs[i])) &&
+        std::ranges::find(losing, checked[i]) == losing.end())
+      op.add_open_inodes(checked[i].value());
+  for (size_t i = 0; i < losing.size(); ++i) {
+    const InodeId inode = losing[i], log = losing_logs[i];
+    if (IsOpenLocked(inode) || writers_.contains(log) || contended_.IsContended(op)) {
       op.add_open_inodes(inode.value());
-  for (InodeId inode : losing) {
-    if (IsOpenLocked(inode) || contended_.IsContended(op)) {
-      op.add_open_inodes(inode.value());
-      AddOrphanLocked(inode);
+      if (mutation != nullptr && log &&
+          HasWriterAmong(keeping_, log, ClientId(mutation->client_id())))
+        op.add_kept_inodes(inode.value());
+      AddOrphanLocked(inode, log);
     } else {
       deciding_.insert(inode);
     }
@@ -207,7 +303,8 @@ void OpenInodes::Applied(const v1::MetaOp& op, const v1::MetaResult& result) {
   deciding_.clear();
   if (op.make_node().open() && !result.has_error())
     OpenLocked(ClientId(op.make_node().mutation().client_id()),
-               InodeId(result.make_node().entry().attributes().inode()));
+               InodeId(result.make_node().entry().attributes().inode()), /*is_appendable=*/true,
+               LogIdOf(result.make_node().entry().attributes()));
 }
 
 void OpenInodes::Committed() {
@@ -220,16 +317,27 @@ bool OpenInodes::IsOpenLocked(InodeId inode) const {
   return !to_reclaim_.empty() || clients_.contains(inode);
 }
 
-bool OpenInodes::IsOpenToAppendLocked(InodeId inode) const {
-  const auto found = clients_.find(inode);
-  return !to_reclaim_.empty() || (found != clients_.end() && found->second.appending > 0);
+bool OpenInodes::IsOpenToAppendLocked(InodeId log) const {
+  return !to_reclaim_.empty() || writers_.contains(log);
 }
 
-void OpenInodes::OpenLocked(ClientId client, InodeId inode, bool is_appendable) {
-  const auto [open, is_new] = by_client_[client].try_emplace(inode, false);
-  Clients& clients = clients_[inode];
-  clients.appending += int{is_appendable} - int{std::exchange(open->second, is_appendable)};
-  if (is_new && ++clients.all == 1 && closed_orphans_.erase(inode) != 0)
+bool OpenInodes::HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, InodeId log,
+                                ClientId except) const {
+  const auto found = writers_.find(log);
+  return std::any_of(
+      clients.begin(), clients.end(), [&](ClientId client) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+        return client != except && (to_reclaim_.contains(client) ||
+                                    (found != writers_.end() && found->second.contains(client)));
+      });
+}
+
+void OpenInodes::OpenLocked(ClientId client, InodeId inode, bool is_appendable, InodeId log) {
+  const auto [open, is_new] = by_client_[client].try_emplace(inode, OpenFile{.log = inode});
+  const OpenFile before = open->second, now{log ? log : before.log, is_appendable};
+  open->second = now;
+  CountWriter(client, now, 1);
+  CountWriter(client, before, -1);
+  if (is_new && ++clients_[inode] == 1 && closed_orphans_.erase(inode) != 0)
     open_orphans_.insert(inode);
 }
 
@@ -239,15 +347,29 @@ void OpenInodes::CloseLocked(ClientId client, InodeId inode) {
   const auto open = found->second.extract(inode);
   if (open.empty()) return;
   if (found->second.empty()) by_client_.erase(found);
-  Clients& clients = clients_[inode];
-  clients.appending -= int{open.mapped()};
-  if (--clients.all != 0) return;
+  CountWriter(client, open.mapped(), -1);
+  if (--clients_[inode] != 0) return;
   clients_.erase(inode);
+  // If the orphan's log still has writers, Prepare finds that out and adds it again.
   if (open_orphans_.erase(inode) != 0) closed_orphans_.insert(inode);
 }
 
-void OpenInodes::AddOrphanLocked(InodeId inode) {
-  (clients_.contains(inode) ? open_orphans_ : closed_orphans_).insert(inode);
+void OpenInodes::CountWriter(ClientId client, const OpenFile& file, int change) {
+  if (!file.is_appendable) return;
+  absl::flat_hash_map<ClientId, int>& writers = writers_[file.log];
+  if ((writers[client] += change) == 0) writers.erase(client);
+  if (!writers.empty()) return;
+  writers_.erase(file.log);
+  const auto orphan = orphans_by_log_.extract(file.log);
+  if (!orphan.empty() && !clients_.contains(orphan.mapped()) &&
+      open_orphans_.erase(orphan.mapped()) != 0)
+    closed_orphans_.insert(orphan.mapped());
+}
+
+void OpenInodes::AddOrphanLocked(InodeId inode, InodeId log) {
+  const bool has_writers = writers_.contains(log);
+  if (has_writers) orphans_by_log_[log] = inode;
+  (has_writers || clients_.contains(inode) ? open_orphans_ : closed_orphans_).insert(inode);
 }
 
 }  // namespace appendfs

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -53,6 +54,9 @@ class ContendedNames {
 // link is purged or becomes an orphan. The decision is made on the log's thread when the operation
 // is ordered: an earlier `Open` protects the inode, and a later one finds it gone.
 //
+// A client that may append to a file is a writer of the file's log. That counts as an open of the
+// log's current file, which may be a successor of the file that the client has opened.
+//
 // The state is in memory only. After a restart or failover, every inode counts as open until each
 // earlier session has reclaimed its open inodes or has ended.
 //
@@ -62,6 +66,13 @@ class OpenInodes final : public MetaLogGate {
   // --- setup, before the log accepts operations ------------------------------
   void ExpectReclaim(ClientId client);
   void AddOrphan(InodeId inode);
+
+  // --- properties of clients, which CloseAll forgets ---------------------------
+  // Records OpenSessionRequest.keeps_removed.
+  void SetKeepsRemoved(ClientId client);
+  // Records whether the client is too old to continue in the successor of a rotated file.
+  void SetOlder(ClientId client, bool is_older);
+  std::vector<ClientId> OlderClients() const;
 
   // --- opens -----------------------------------------------------------------
   // Registers an open. Returns NO_ENTRY if the inode is being purged. OK does not mean that the
@@ -77,6 +88,9 @@ class OpenInodes final : public MetaLogGate {
   // Registers the inodes that `client` had open before the restart or failover. Inodes that it has
   // opened since stay open.
   void Reclaim(ClientId client, const std::vector<InodeId>& inodes);
+  // Registers `inode`, a successor, as open and as a file of `log`. During a reclaim, call it
+  // first.
+  void OpenSuccessor(ClientId client, InodeId inode, InodeId log);
   void Close(ClientId client, InodeId inode);
   // Records whether the client may append to an inode that it has open. Open and Reclaim set that.
   void SetAppendable(ClientId client, InodeId inode, bool is_appendable);
@@ -87,7 +101,12 @@ class OpenInodes final : public MetaLogGate {
   // only once, unless it is opened and closed again, or its purge is incomplete.
   std::vector<InodeId> TakeOrphans(size_t limit = SIZE_MAX);
   bool IsOpen(InodeId inode) const;
-  bool IsOpenToAppend(InodeId inode) const;
+  bool IsOpenToAppend(InodeId log) const;
+  bool HasOlderWriter(InodeId log) const;
+  // Returns the clients that have `inode` open or append to `log`, and whether they append.
+  std::map<ClientId, bool> Openers(InodeId inode, InodeId log) const;
+  // Returns the logs that `client` appends to, and whose current file may be an orphan.
+  std::vector<InodeId> OrphanedLogs(ClientId client) const;
   // Returns false until each earlier session has reclaimed its open inodes or has ended.
   bool IsComplete() const;
   // Returns the number of inodes that `client` has open.
@@ -100,28 +119,43 @@ class OpenInodes final : public MetaLogGate {
 
  private:
   absl::Status Register(ClientId client, InodeId inode, bool is_appendable);
-  void PrepareExpiry(v1::MetaOp& op);
-  bool IsOpenToAppendLocked(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  absl::Status PrepareExpiry(v1::MetaOp& op, const KeyValueReader& tables);
+  absl::Status PrepareRotation(v1::MetaOp& op, const KeyValueReader& tables) const;
+  // Returns true if one of `clients` but `except` may append to `log`.
+  bool HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, InodeId log,
+                      ClientId except = ClientId()) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  bool IsOpenToAppendLocked(InodeId log) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   bool IsOpenLocked(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
-  void OpenLocked(ClientId client, InodeId inode, bool is_appendable = true)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void OpenLocked(ClientId client, InodeId inode, bool is_appendable = true,
+                  InodeId log = InodeId()) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void CloseLocked(ClientId client, InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void AddOrphanLocked(InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  struct OpenFile {
+    InodeId log;
+    bool is_appendable = false;
+  };
+  // Adds `change`, 1 or -1, to the client's opens of the file's log for appending.
+  void CountWriter(ClientId client, const OpenFile& file, int change)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // `log` is the log whose current file the inode is, if that is known.
+  void AddOrphanLocked(InodeId inode, InodeId log = InodeId())
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable absl::Mutex mutex_;
-  // For each inode of a client, whether the client may append to it.
-  absl::flat_hash_map<ClientId, absl::flat_hash_map<InodeId, bool>> by_client_
+  absl::flat_hash_map<ClientId, absl::flat_hash_map<InodeId, OpenFile>> by_client_
       ABSL_GUARDED_BY(mutex_);
   // For each open inode, the number of clients that have it open.
-  struct Clients {
-    int all = 0, appending = 0;
-  };
-  absl::flat_hash_map<InodeId, Clients> clients_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_map<InodeId, int> clients_ ABSL_GUARDED_BY(mutex_);
+  // For each log with writers, how many of its files each of them has open for appending.
+  absl::flat_hash_map<InodeId, absl::flat_hash_map<ClientId, int>> writers_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_set<ClientId> keeping_ ABSL_GUARDED_BY(mutex_);  // see SetKeepsRemoved
+  absl::flat_hash_set<ClientId> older_ ABSL_GUARDED_BY(mutex_);    // see SetOlder
   absl::flat_hash_set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);
   // Inodes that have, or may have, lost their last link while open: those that are still open, and
   // those that can be purged. There can be many of the former, for days.
   absl::flat_hash_set<InodeId> open_orphans_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_set<InodeId> closed_orphans_ ABSL_GUARDED_BY(mutex_);
+  // The open orphans that are the current file of a log with writers, by log.
+  absl::flat_hash_map<InodeId, InodeId> orphans_by_log_ ABSL_GUARDED_BY(mutex_);
   // Inodes that the operation being applied may purge. `Open` waits for the outcome.
   absl::flat_hash_set<InodeId> deciding_ ABSL_GUARDED_BY(mutex_);
   // Inodes purged by operations that are not visible in snapshots yet.

@@ -145,6 +145,7 @@ class LoggedSessions final : public Sessions {
                      .identity = record.identity(),
                      .copied_through = record.copied_through(),
                      .superseded = record.superseded()};
+          if (record.keeps_removed()) open_inodes_.SetKeepsRemoved(*client);
           if (session.is_spool)
             ++spools_;
           else
@@ -212,10 +213,7 @@ class LoggedSessions final : public Sessions {
     return found == sessions_.end() ? Duration::zero() : found->second.IdleTime(clock_);
   }
 
-  void Open(const std::string& description, uint64_t identity, OpenDone done) override {
-    v1::OpenSessionOp request;
-    request.set_description(description);
-    request.set_identity(identity);
+  void Open(const v1::OpenSessionOp& request, OpenDone done) override {
     DoOpen(request, std::move(done));
   }
 
@@ -454,6 +452,7 @@ class LoggedSessions final : public Sessions {
         session->second.fill.clear_refused_records();
         spools_ += is_new && request.spool() ? 1 : 0;
       }
+      if (request.keeps_removed()) open_inodes_.SetKeepsRemoved(client);
       std::move(done)(client);
     });
   }

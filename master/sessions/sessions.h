@@ -70,9 +70,15 @@ class Sessions : public SessionTable {
   virtual void Start(GarbageSink garbage, std::unique_ptr<Executor> executor) = 0;
   void Start(GarbageSink garbage) { Start(std::move(garbage), MakeThreadExecutor("sessions")); }
 
-  // Opens a session. `identity` is the client's identity number, or 0 if it has none.
   using OpenDone = absl::AnyInvocable<void(absl::StatusOr<ClientId>) &&>;
-  virtual void Open(const std::string& description, uint64_t identity, OpenDone done) = 0;
+  virtual void Open(const v1::OpenSessionOp& request, OpenDone done) = 0;
+  // Opens a session. `identity` is the client's identity number, or 0 if it has none.
+  void Open(const std::string& description, uint64_t identity, OpenDone done) {
+    v1::OpenSessionOp request;
+    request.set_description(description);
+    request.set_identity(identity);
+    Open(request, std::move(done));
+  }
   // Opens a session for a spool (docs/design/spool.md). Such a session does not time out unless it
   // is superseded, and has neither locks nor open files. If `request` names an existing session and
   // its owner has not changed, resumes that one instead. Fails with NO_SPACE if there are too many

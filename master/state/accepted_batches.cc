@@ -19,8 +19,13 @@ absl::StatusOr<v1::ClientMemory> AcceptedBatches(const KeyValueReader& tables, I
       return MakeError(v1::NOT_READY, StrCat("inode ", sealed, " is being sealed"));
     dedup = tail->memory();
   }
-  for (const v1::ClientMemory& of : dedup.clients())
-    if (ClientId(of.client_id()) == client) return of;
+  for (v1::ClientMemory& of : *dedup.mutable_clients()) {
+    if (ClientId(of.client_id()) != client) continue;
+    for (v1::ClientMemory::Outcome& one : *of.mutable_outcomes())
+      one.set_offset(one.has_log_offset() ? one.log_offset()
+                                          : file.attributes().log_offset() + one.offset());
+    return of;
+  }
   v1::ClientMemory nothing;
   nothing.set_client_id(client.value());
   return nothing;

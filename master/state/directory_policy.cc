@@ -15,7 +15,7 @@ namespace {
 bool IsEmptyPolicy(const v1::QuotaRecord& rules) {
   return rules.only_rules() && rules.keep_seconds() == 0 && rules.seal_after_seconds() == 0 &&
          !rules.has_compression() && !rules.exported() && !rules.has_expiry() &&
-         !rules.has_archive();
+         !rules.has_archive() && !rules.has_rotation();
 }
 
 void ScheduleCount(KeyValueTransaction& tables, const v1::InodeRecord& directory) {

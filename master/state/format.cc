@@ -48,7 +48,8 @@ absl::Status PutFormat(KeyValueTransaction& tables, uint64_t version) {
         std::pair(layout::kDigestsKey, layout::kFormatWithDigests),
         std::pair(layout::kExpiryKey, layout::kFormatWithExpiry),
         std::pair(layout::kArchiveDataKey, layout::kFormatWithArchive),
-        std::pair(layout::kForgottenIdentitiesKey, layout::kFormatWithForgottenIdentities)}) {
+        std::pair(layout::kForgottenIdentitiesKey, layout::kFormatWithForgottenIdentities),
+        std::pair(layout::kRotationKey, layout::kFormatWithRotation)}) {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> there,
                               tables.Get(Table::kMeta, key));
     if (there) version = with;
@@ -150,6 +151,11 @@ void FormatForForgottenIdentities(KeyValueTransaction& tables) {
 
 void FormatForArchive(KeyValueTransaction& tables) {
   RaiseFormat(tables, layout::kFormatWithArchive);
+}
+
+void FormatForRotation(KeyValueTransaction& tables) {
+  tables.Put(Table::kMeta, layout::kRotationKey, "");
+  RaiseFormat(tables, layout::kFormatWithRotation);
 }
 
 absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules) {

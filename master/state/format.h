@@ -38,6 +38,8 @@ void FormatForForgottenIdentities(KeyValueTransaction& tables);
 absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules);
 // Raises the format when the first archive rule is set.
 void FormatForArchive(KeyValueTransaction& tables);
+// Raises the format for good, at the first rotation rule or rotation.
+void FormatForRotation(KeyValueTransaction& tables);
 // Removes the CA with all identities and invitations. Their numbers are not reused. If the cluster
 // was closed, records that it must be closed again with a new CA.
 absl::Status RemoveAuthority(KeyValueTransaction& tables);

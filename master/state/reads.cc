@@ -128,6 +128,13 @@ absl::StatusOr<InodeId> ResolvePath(const KeyValueReader& tables, std::string_vi
   return at;
 }
 
+absl::StatusOr<InodeId> DirectoryAt(const KeyValueReader& tables, std::string_view path) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(tables, path));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(tables, inode));
+  if (record.attributes().type() == v1::DIRECTORY) return inode;
+  return ResolvePath(tables, path.substr(0, path.rfind('/') + 1));
+}
+
 absl::StatusOr<std::optional<v1::ChunkRecord>> GetChunk(const KeyValueReader& tables,
                                                         ChunkHandle handle) {
   return FindChunk(tables, handle);

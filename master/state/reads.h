@@ -49,6 +49,8 @@ absl::StatusOr<v1::FilePlan> GetPlan(const KeyValueReader& tables, InodeId inode
 
 // Returns the inode at an absolute path. Symlinks are not followed.
 absl::StatusOr<InodeId> ResolvePath(const KeyValueReader& tables, std::string_view path);
+// Returns the directory that `path` is or is in.
+absl::StatusOr<InodeId> DirectoryAt(const KeyValueReader& tables, std::string_view path);
 
 // GetChunk returns nullopt if no file has the chunk. FindInode returns nullopt if the inode does
 // not exist.

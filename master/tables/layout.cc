@@ -69,6 +69,8 @@ std::string ChunkKey(InodeId inode, uint32_t index) {
   return key;
 }
 
+std::string LogKey(InodeId log) { return "log." + IdKey(log); }
+
 std::string ResultKey(ClientId client, uint64_t sequence) {
   std::string key = EncodeNumber(client.value());
   AppendBigEndian(key, sequence);

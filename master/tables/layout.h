@@ -31,7 +31,8 @@
 //                    kFormatWithDigests once SHA-256 digests are stored;
 //                    kFormatWithExpiry while there is an expiry rule;
 //                    kFormatWithArchive once there has been an archive rule;
-//                    kFormatWithForgottenIdentities while there is `forgotten_identities`
+//                    kFormatWithForgottenIdentities while there is `forgotten_identities`;
+//                    kFormatWithRotation once there is `rotation`
 //   cluster_uuid     text, 36 characters, generated at the first start
 //   applied_index    number: index of the last operation applied
 //   incarnation      number: increases each time a master becomes the leader
@@ -75,6 +76,9 @@
 //                    in ns since the epoch; absent: there has never been a rule
 //   archive_damage   ArchiveDamageRecord; absent: no damage in the bucket is unresolved
 //   archive_removals number: how many archived files clients have removed; absent: 0
+//   rotation         empty: there has been a rotation rule or a rotation
+//   log.N            number: the current file of the rotated log with the id N, a binary number;
+//                    deleted with that file
 //   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0
@@ -93,7 +97,7 @@ namespace appendfs::layout {
 
 // The newest format that this master can read. It is raised when an older master could misread the
 // tables; a master refuses tables with a newer format.
-inline constexpr uint64_t kFormatVersion = 8;
+inline constexpr uint64_t kFormatVersion = 9;
 // The tables of a replicated master are complete only together with its Raft log, so they have
 // their own format.
 inline constexpr uint64_t kFormatStandalone = 1, kFormatReplicated = 2;
@@ -109,6 +113,8 @@ inline constexpr uint64_t kFormatWithExpiry = 6;
 inline constexpr uint64_t kFormatWithArchive = 7;
 // A release that knows revoked identities only by their records would accept forgotten ones.
 inline constexpr uint64_t kFormatWithForgottenIdentities = 8;
+// A release that does not know rotation would refuse the writers of rotated files.
+inline constexpr uint64_t kFormatWithRotation = 9;
 
 inline constexpr std::string_view kFormatVersionKey = "format_version";
 inline constexpr std::string_view kClusterUuidKey = "cluster_uuid";
@@ -145,6 +151,7 @@ inline constexpr std::string_view kArchiveKey = "archive";
 inline constexpr std::string_view kArchiveDataKey = "archive_data";
 inline constexpr std::string_view kArchiveDamageKey = "archive_damage";
 inline constexpr std::string_view kArchiveRemovalsKey = "archive_removals";
+inline constexpr std::string_view kRotationKey = "rotation";
 
 // Encodes a number for a key, or for a value of the meta table: 8 bytes, big-endian.
 std::string EncodeNumber(uint64_t number);
@@ -179,6 +186,9 @@ std::string XattrKey(InodeId inode, std::string_view name);
 std::string_view XattrName(std::string_view key);
 
 std::string ChunkKey(InodeId inode, uint32_t index);
+
+// Returns the key in the meta table that maps a log to its current file.
+std::string LogKey(InodeId log);
 
 std::string ResultKey(ClientId client, uint64_t sequence);
 std::optional<uint64_t> ResultSequence(std::string_view key);

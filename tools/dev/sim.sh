@@ -13,6 +13,7 @@ PLANTED_IN_DRIVERS=(
   'kExpireGrown tests/master/master_jobs_test Seeds/ExpiryModelTest.*'
   'kExpireOpen tests/master/master_jobs_test Seeds/ExpiryModelTest.*'
   'kExpireCountsTrash tests/master/master_jobs_test Seeds/ExpiryModelTest.*'
+  'kGuestOfExpiredLog tests/master/master_calls_test GuestLimitsTest.LogWhoseFirstFileIsGone_*'
   'kIgnoreForeignMark tests/master/master_jobs_test ArchiveTest.Twin_*'
   'kLogFailedUpload tests/master/master_jobs_test Seeds/ArchiveModelTest.*'
   'kColdUnverified tests/master/master_jobs_test Seeds/ArchiveModelTest.*'

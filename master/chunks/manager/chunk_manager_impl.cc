@@ -153,6 +153,16 @@ void ChunkManagerImpl::OpenTail(const v1::OpenTailRequest& request, Duration dea
   tail_driver_.Open(request, deadline, std::move(done));
 }
 
+void ChunkManagerImpl::HoldTail(InodeId inode, TailDone done) {
+  absl::MutexLock lock(&cluster_.mutex);
+  tail_driver_.Hold(inode, std::move(done));
+}
+
+void ChunkManagerImpl::ReleaseTail(InodeId inode) {
+  absl::MutexLock lock(&cluster_.mutex);
+  tail_driver_.Release(inode);
+}
+
 bool ChunkManagerImpl::FenceTail(InodeId inode, TailEpoch& ending) {
   absl::MutexLock lock(&cluster_.mutex);
   return tail_driver_.Fence(inode, ending);

@@ -52,6 +52,8 @@ class ChunkManagerImpl final : public ChunkManager {
   void ExpediteRecovery(ChunkHandle handle) override;
   void PrepareFirstChunk(InodeId inode, ClientId writer) override;
   void OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) override;
+  void HoldTail(InodeId inode, TailDone done) override;
+  void ReleaseTail(InodeId inode) override;
   bool FenceTail(InodeId inode, TailEpoch& ending) override;
   void EndFile(const v1::Chunk& tail) override;
   void SealParked(ChunkHandle handle) override;

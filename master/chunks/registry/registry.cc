@@ -11,6 +11,7 @@
 #include "common/str_cat.h"
 #include "common/util/failure_domain.h"
 #include "master/chunks/registry/superseded_error.h"
+#include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "master/tables/restore_keys.h"
@@ -83,6 +84,12 @@ absl::Status Registry::Admit(const v1::RegisterRequest& request) const {
                      StrCat("chunkserver ", request.address(),
                             ": its version does not support master failover, and this cluster has "
                             "several masters: upgrade it"));
+  if (request.version().current() < kProtocolWithRotation &&
+      UsesRotation(*cluster_.Snapshot()).value_or(true))
+    return MakeError(
+        v1::VERSION_MISMATCH,
+        StrCat("chunkserver ", request.address(),
+               ": its version does not support rotation, which this cluster uses: upgrade it"));
   if (request.server_id() != 0 && request.server_id() < servers_end_ &&
       !IsMember(request.server_id()))
     return MakeError(v1::WRONG_SERVER,

@@ -19,6 +19,9 @@ namespace {
 // How long the primary of a full chunk has to commit everything that it accepted.
 constexpr Duration kFinalCommitTimeout = std::chrono::milliseconds(500);
 
+// The longest time for which a rotation keeps a file's writers waiting.
+constexpr Duration kMaxHold = std::chrono::seconds(1);
+
 // Running servers register within this time after the master's start. Waiting for them avoids
 // chunks with two replicas that would soon need a third.
 constexpr Duration kRegistrationWindow = std::chrono::milliseconds(300);
@@ -52,6 +55,19 @@ void TailDriver::Open(const v1::OpenTailRequest& request, Duration deadline,
       (request.failed_reason() == v1::UNREACHABLE || request.failed_reason() == v1::TIMED_OUT))
     cluster_.servers.Suspect(failed->primary(), now, false);
   opener_.Open(request, deadline, std::move(done), now);
+}
+
+void TailDriver::Hold(InodeId inode, ChunkManager::TailDone done) {
+  if (const OpenChunk* chunk = OpenChunkOf(inode)) {
+    // Sealing a chunk that works would stop its writers if there can be no next one.
+    if (const auto placement = Place({chunk->writer, chunk->primary()}); !placement.ok())
+      return Answer(std::move(done), placement.status());
+    if (const ChunkRecovery* recovery = RecoveryOf(*chunk); recovery && recovery->stuck())
+      return Answer(std::move(done),
+                    MakeError(v1::QUORUM_LOST,
+                              StrCat("its last chunk is being recovered: ", recovery->Describe())));
+  }
+  opener_.Hold(inode, cluster_.Now() + kMaxHold, std::move(done), cluster_.Now());
 }
 
 bool TailDriver::Fence(InodeId inode, TailEpoch& ending) {

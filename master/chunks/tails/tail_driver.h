@@ -31,6 +31,9 @@ class TailDriver final : private TailOpener::Host {
   void PrepareFirstChunk(InodeId inode, ClientId writer) CLUSTER_LOCKED {
     opener_.OnEnding(inode, v1::InodeRecord(), {.writer = writer}, cluster_.Now());
   }
+  // Implement ChunkManager::HoldTail and ReleaseTail.
+  void Hold(InodeId inode, ChunkManager::TailDone done) CLUSTER_LOCKED;
+  void Release(InodeId inode) CLUSTER_LOCKED { opener_.Release(inode, cluster_.Now()); }
   // Implements ChunkManager::FenceTail.
   bool Fence(InodeId inode, TailEpoch& ending) CLUSTER_LOCKED;
   // Implements ChunkManager::EndFile for a chunk that is open. Otherwise does nothing.

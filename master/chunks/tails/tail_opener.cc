@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/log_chain.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 #include "master/state/append_time.h"
@@ -30,7 +32,7 @@ TailOpener::Run* TailOpener::Find(InodeId inode) {
 
 void TailOpener::EraseIfDone(InodeId inode) {
   Run* run = Find(inode);
-  if (!run || !run->waiters.empty() || run->preallocated) return;
+  if (!run || !run->waiters.empty() || run->preallocated || run->hold) return;
   // A chunk may be partly created, so let the run finish.
   if (run->state == State::kCreating || run->state == State::kAllocating) return;
   runs_.erase(inode);
@@ -49,6 +51,44 @@ void TailOpener::Open(const v1::OpenTailRequest& request, Duration deadline, Don
                           std::move(done)});
   if (run->state == State::kIdle) Advance(*run, now);
   EraseIfDone(inode);
+}
+
+void TailOpener::Hold(InodeId inode, Duration deadline, Done done, Duration now) {
+  auto& slot = runs_[inode];
+  if (!slot) slot = std::make_unique<Run>(Run{.inode = inode});
+  Run& run = *slot;
+  if (run.hold)
+    return host_.Answer(std::move(done), MakeError(v1::NOT_READY, "it is being rotated already"));
+  run.hold = HeldTail{deadline, std::move(done)};
+  // A chunk that is being created is completed first, and then dropped like any empty chunk.
+  if (run.state == State::kPlacing) run.state = State::kIdle;
+  if (run.state == State::kIdle) Advance(run, now);
+}
+
+void TailOpener::Release(InodeId inode, Duration now) {
+  Run* run = Find(inode);
+  if (!run || !run->hold) return;
+  EndHold(*run);
+  if (run->state == State::kIdle) Advance(*run, now);
+  EraseIfDone(inode);
+}
+
+void TailOpener::AdvanceHold(Run& run) {
+  run.state = State::kIdle;
+  if (!run.hold->done) return;
+  OpenChunk* chunk = host_.OpenChunkOf(run.inode);
+  if (chunk && !PLANTED(kRotateBeforeSeal))
+    return host_.Recover(*chunk, "its file is being rotated", /*full=*/true);
+  DropPreallocated(run);
+  host_.Answer(std::exchange(run.hold->done, nullptr), v1::Chunk());
+}
+
+void TailOpener::EndHold(Run& run) {
+  if (run.hold->done)
+    host_.Answer(std::move(run.hold->done),
+                 MakeError(v1::TIMED_OUT,
+                           "its last chunk was not sealed in time: see 'appendfs admin status'"));
+  run.hold.reset();
 }
 
 void TailOpener::OnChunkSettled(InodeId inode, Duration now) {
@@ -86,6 +126,7 @@ void TailOpener::DropPreallocated(Run& run) {
 }
 
 void TailOpener::Advance(Run& run, Duration now) {
+  if (run.hold) return AdvanceHold(run);
   OpenChunk* chunk = host_.OpenChunkOf(run.inode);
   if (chunk) {
     run.state = State::kIdle;
@@ -130,11 +171,17 @@ void TailOpener::OnInode(InodeId inode, absl::StatusOr<std::optional<v1::InodeRe
     Fail(*run, MakeError(v1::NO_ENTRY, StrCat("inode ", inode, ": no such file")));
   } else if ((*record)->attributes().type() != v1::REGULAR) {
     Fail(*run, MakeError(v1::INVALID, StrCat("inode ", inode, ": not a regular file")));
+  } else if (run->hold) {
+    AdvanceHold(*run);
   } else if (OpenChunk* chunk = host_.OpenChunkOf(inode)) {
     AnswerOpen(*run, *chunk);
   } else {
     run->record = *std::move(*record);
     run->capacity = std::min(host_.chunk_bytes(), std::max(bytes_left, kMinCapacity));
+    // A chunk that was prepared for a new file lacks the dedup table that a successor inherits.
+    if (run->record.chunk_count() == 0 && IsSuccessor(run->record.attributes()) &&
+        !PLANTED(kPreparedSuccessor))
+      DropPreallocated(*run);
     if (run->preallocated &&
         run->preallocated->begins_at == run->record.attributes().sealed_bytes() &&
         run->preallocated->capacity == run->capacity) {
@@ -174,6 +221,7 @@ void TailOpener::OnHandles(Duration now) {
 }
 
 void TailOpener::Place(Run& run, Duration now) {
+  if (run.hold) return AdvanceHold(run);
   if (run.waiters.empty()) return;
   run.retry = now + kPlaceRetry;
   absl::StatusOr<ChunkPlacement> placement = host_.Place({.writer = run.waiters.front().client});
@@ -270,6 +318,7 @@ void TailOpener::OnTick(Duration now) {
   for (InodeId inode : inodes) {
     Run* run = Find(inode);
     Expire(*run, now);
+    if (run->hold && now >= run->hold->deadline) EndHold(*run);
     if (run->preallocated && now >= run->preallocated->until) DropPreallocated(*run);
     if (run->state == State::kCreating)
       EvaluateCreation(*run, now);

@@ -57,6 +57,11 @@ class TailOpener {
   // Requests a chunk to append to. Calls `done` by `deadline`, which is in monotonic time.
   void Open(const v1::OpenTailRequest& request, Duration deadline, Done done, Duration now);
 
+  // Keeps the inode's requests waiting until Release or `deadline`, and has its open chunk sealed.
+  // Calls `done`, with an empty chunk, once the inode has no open chunk.
+  void Hold(InodeId inode, Duration deadline, Done done, Duration now);
+  void Release(InodeId inode, Duration now);
+
   // Called when the inode's open chunk was sealed, parked, dropped or reopened.
   void OnChunkSettled(InodeId inode, Duration now);
   // Takes the result of ReadInode; `record` is nullopt if the inode does not exist. `bytes_left` is
@@ -102,6 +107,10 @@ class TailOpener {
     std::unique_ptr<ChunkCreation> creation;
     Duration until{};
   };
+  struct HeldTail {
+    Duration deadline{};
+    Done done;  // null once it has been called
+  };
   struct Run {
     InodeId inode;
     State state = State::kIdle;
@@ -110,6 +119,7 @@ class TailOpener {
     uint64_t capacity = 0;  // capacity of the chunk to create, in bytes
     std::unique_ptr<ChunkCreation> creation;
     std::optional<PreallocatedChunk> preallocated;
+    std::optional<HeldTail> hold;
     Duration retry{};         // when to retry the placement
     absl::Status last_error;  // why the run is not making progress
   };
@@ -117,6 +127,8 @@ class TailOpener {
   // Any of the following methods may finish the run. The caller then erases the run with
   // EraseIfDone.
   void Advance(Run& run, Duration now);
+  void AdvanceHold(Run& run);
+  void EndHold(Run& run);
   void AnswerOpen(Run& run, OpenChunk& chunk);
   void Place(Run& run, Duration now);
   std::unique_ptr<ChunkCreation> Create(InodeId inode, const v1::InodeRecord& file,

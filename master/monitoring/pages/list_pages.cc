@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_join.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 #include "common/util/units.h"
@@ -27,6 +28,17 @@ Html UseOf(uint64_t used, uint64_t limit, std::string (*show)(uint64_t)) {
   return HtmlOf(FillBar(limit, limit - std::min(limit, used)), " "_html, show(used), " of "_html,
                 show(limit));
 }
+
+Html RulePath(const std::string& path, const std::string& problem) {
+  Html html = PathLink(path, HtmlOf("<bdi>"_html, path, "</bdi>"_html));
+  if (!problem.empty()) html << "<br><i class=\"odd\"><bdi>"_html << problem << "</bdi></i>"_html;
+  return html;
+}
+
+Html RulePeriod(uint64_t seconds) {
+  return HtmlOf(seconds == 0 ? "never" : FormatTimeSpan(seconds * 1000));
+}
+Html RuleSize(uint64_t bytes) { return HtmlOf(bytes == 0 ? "no limit" : Bytes(bytes)); }
 
 std::string ShowSetting(const v1::Setting& setting, uint64_t value) {
   switch (setting.kind()) {
@@ -77,6 +89,33 @@ Html QuotasPage(const v1::ListQuotasResponse& quotas) {
       HtmlOf(Heading1("Quotas"_html, HtmlOf("Directory limits. To set one: <code>appendfs quota "
                                             "set /web --bytes 500G</code>"_html)),
              table.Done(HtmlOf("No quotas are set."_html))));
+}
+
+Html RulesPage(const v1::ListRotationResponse& rotation, const v1::ListExpiryResponse& expiry) {
+  CardTable rotating(
+      "Rotation"_html,
+      {{"Directory"_html, true}, {"Every"_html}, {"Above"_html}, {"Names"_html}, {"Logs"_html}});
+  for (const v1::RotationInfo& rule : rotation.directories())
+    rotating.Row({RulePath(rule.path(), rule.problem()), RulePeriod(rule.every_seconds()),
+                  RuleSize(rule.above_bytes()),
+                  HtmlOf("<bdi>"_html, absl::StrJoin(rule.match(), " "), "</bdi>"_html),
+                  HtmlOf(FormatCount(rule.logs()))});
+  CardTable expiring(
+      "Expiry"_html,
+      {{"Directory"_html, true}, {"After"_html}, {"Above"_html}, {"Files"_html}, {"Size"_html}});
+  for (const v1::ExpiryInfo& rule : expiry.directories())
+    expiring.Row({RulePath(rule.path(), rule.problem()), RulePeriod(rule.after_seconds()),
+                  RuleSize(rule.above_bytes()), HtmlOf(FormatCount(rule.files())),
+                  HtmlOf(Bytes(rule.bytes()))});
+  return RenderPage(
+      {"rules", MenuItem::kRules, /*auto_refresh=*/true},
+      HtmlOf(
+          Heading1(
+              "Rules"_html,
+              HtmlOf(
+                  "The nearest rule above a file applies. To set them: <code>appendfs rotate /web --every 1d</code> and <code>appendfs expire /web --after 30d</code>"_html)),
+          "<h2>Rotation</h2>"_html, rotating.Done(HtmlOf("No logs are rotated."_html)),
+          "<h2>Expiry</h2>"_html, expiring.Done(HtmlOf("No files expire."_html))));
 }
 
 Html TrashPage(const v1::ListTrashResponse& trash, uint64_t now_ns) {

@@ -6,12 +6,14 @@
 #include "absl/strings/numbers.h"
 #include "common/web/responses.h"
 #include "common/web/template.h"
+#include "master/expiry/expiry_driver.h"
 #include "master/monitoring/cluster_status.h"
 #include "master/monitoring/pages/list_pages.h"
 #include "master/monitoring/pages/path_answers.h"
 #include "master/monitoring/pages/search_answer.h"
 #include "master/monitoring/pages/server_pages.h"
 #include "master/monitoring/pages/status_page.h"
+#include "master/rotation/rotation_driver.h"
 #include "master/sessions/client_list.h"
 #include "master/state/quota_list.h"
 
@@ -63,6 +65,16 @@ Page Clients(const PageContext& context) {
                     });
 }
 
+Page Rules(const PageContext& context, const Query&) {
+  const LeaderContext& master = context.master;
+  const absl::StatusOr<v1::ListExpiryResponse> expiry =
+      master.expiry ? master.expiry->List("") : v1::ListExpiryResponse();
+  const absl::StatusOr<v1::ListRotationResponse> rotation =
+      master.rotation ? master.rotation->List("") : v1::ListRotationResponse();
+  if (!expiry.ok()) return ToPage(FailurePage(expiry.status()), 503);
+  return AnswerWith(rotation, [&](const auto& rules) { return RulesPage(rules, *expiry); });
+}
+
 Page Trashed(const PageContext& context, const Query& query) {
   v1::ListTrashRequest request;
   request.set_after(ValueOf(query, "after"));
@@ -102,6 +114,7 @@ HttpServer::Pages ClusterPages(const PageSource& source) {
       {"/quotas", of([](const PageContext& context, const Query&) {
          return AnswerWith(ListQuotas(*context.master.log.Snapshot(), ""), QuotasPage);
        })},
+      {"/rules", of(Rules)},
       {"/trash", of(Trashed)},
       {"/settings", of([](const PageContext& context, const Query&) {
          return AnswerWith(context.settings(), SettingsPage);

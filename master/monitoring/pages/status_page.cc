@@ -119,6 +119,10 @@ Html Tiles(const StatusView& view) {
         HtmlOf(expiry.rules() == 1 ? "rule; "_html : "rules; "_html,
                FormatSize(static_cast<double>(expiry.bytes_by_age() + expiry.bytes_by_size())),
                " removed by this leader"_html));
+  if (const v1::RotationStatus& rotation = status.rotation(); rotation.rules() != 0)
+    html << Tile("Rotation", HtmlOf(FormatCount(rotation.rules())),
+                 HtmlOf(rotation.rules() == 1 ? "rule; "_html : "rules; "_html,
+                        FormatCount(rotation.rotations()), " rotated by this leader"_html));
   if (status.has_archive()) html << ArchiveTiles(status.archive());
   return html << "</section>"_html;
 }

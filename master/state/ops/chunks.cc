@@ -117,7 +117,10 @@ absl::Status DropTail(v1::InodeRecord& file, const v1::Chunk& chunk, const v1::S
   file.set_chunk_count(chunk.index());
   file.set_tail_handle(0);
   file.set_tail_sealed(false);
-  if (chunk.index() == 0) return absl::OkStatus();
+  if (chunk.index() == 0) {
+    file.clear_first_chunk_ns();
+    return absl::OkStatus();
+  }
   APPENDFS_RETURN_IF_ERROR(ScanChunksOf(operation.tables, InodeId(chunk.inode()), chunk.index() - 1,
                                         [&](v1::ChunkRecord& previous) {
                                           file.set_tail_handle(previous.chunk().handle());
@@ -167,6 +170,7 @@ absl::Status ApplyAllocateChunk(const v1::AllocateChunkOp& request, Operation& o
   PutRecord(tables, Table::kHandles, layout::IdKey(handle), location);
 
   file.clear_memory();
+  if (chunk.index() == 0) file.set_first_chunk_ns(operation.now_ns());
   file.set_chunk_count(chunk.index() + 1);
   file.set_tail_handle(handle.value());
   file.set_tail_sealed(false);

@@ -56,6 +56,7 @@ absl::Status ApplyOpenSession(const v1::OpenSessionOp& request, Operation& opera
   record.set_identity(request.identity());
   record.set_spool(request.spool());
   record.set_spool_owner(request.spool_owner());
+  record.set_keeps_removed(request.keeps_removed());
   PutRecord(operation.tables, Table::kSessions, layout::IdKey(ClientId(client)), record);
   operation.result.set_id(client);
   return absl::OkStatus();

@@ -12,6 +12,7 @@
 #include "master/state/format.h"
 #include "master/state/paths.h"
 #include "master/state/quotas.h"
+#include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -28,6 +29,9 @@ std::string ListRules(const v1::QuotaRecord& rules) {
     names.emplace_back(rules.archive().exempt() ? "archive exemption" : "archive rule");
   if (rules.has_expiry())
     names.emplace_back(HasLimits(rules.expiry()) ? "expiry rule" : "expiry exemption");
+  if (rules.has_rotation())
+    names.emplace_back(HasRotationLimits(rules.rotation()) ? "rotation rule"
+                                                           : "rotation exemption");
   if (!rules.only_rules()) names.emplace_back("quota");
   if (rules.seal_after_seconds() != 0) names.emplace_back("sealing rule");
   if (rules.has_compression()) names.emplace_back("compression setting");
@@ -49,7 +53,8 @@ absl::Status NoteRemovedRules(Operation& operation, const v1::InodeRecord& direc
                               InodeId parent, std::string_view name) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> own,
                             QuotasFrom(operation.tables, directory.own_quota()));
-  if (own.empty() || (!own.front().record.has_archive() && !own.front().record.has_expiry()))
+  if (own.empty() || (!own.front().record.has_archive() && !own.front().record.has_expiry() &&
+                      !own.front().record.has_rotation()))
     return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(operation.tables, parent));
   operation.result.set_removed_rules(StrCat("the directory ",
@@ -78,6 +83,10 @@ absl::StatusOr<std::string> RestoreRules(Operation& operation, const v1::InodeRe
     rules.mutable_expiry()->set_time_ns(operation.now_ns());
     APPENDFS_RETURN_IF_ERROR(FormatForExpiry(tables, /*has_rules=*/true));
   }
+  if (rules.has_rotation()) {
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t id, TakeNumbers(tables, layout::kNextInodeKey, 1));
+    rules.mutable_rotation()->set_id(id);
+  }
   if (rules.has_archive()) PutNumber(tables, layout::kArchiveDataKey, operation.now_ns());
   APPENDFS_RETURN_IF_ERROR(ChangePolicy(tables, directory, [&rules](v1::QuotaRecord& policy) {
     policy.set_only_rules(rules.only_rules());
@@ -86,6 +95,7 @@ absl::StatusOr<std::string> RestoreRules(Operation& operation, const v1::InodeRe
     policy.set_seal_after_seconds(rules.seal_after_seconds());
     if (rules.has_compression()) policy.set_compression(rules.compression());
     if (rules.has_expiry()) *policy.mutable_expiry() = rules.expiry();
+    if (rules.has_rotation()) *policy.mutable_rotation() = rules.rotation();
     if (rules.has_archive()) *policy.mutable_archive() = rules.archive();
   }));
   return ListRules(rules);

@@ -76,6 +76,8 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kReleaseExports: return ApplyReleaseExports(operation);
     case v1::MetaOp::kSetExpiry: return ApplySetExpiry(op.set_expiry(), operation);
     case v1::MetaOp::kExpire: return ApplyExpire(op.expire(), operation);
+    case v1::MetaOp::kSetRotation: return ApplySetRotation(op.set_rotation(), operation);
+    case v1::MetaOp::kRotate: return ApplyRotate(op.rotate(), operation);
     case v1::MetaOp::kSetArchiveRule: return ApplySetArchiveRule(op.set_archive_rule(), operation);
     case v1::MetaOp::kArchiveChunks: return ApplyArchiveChunks(op.archive_chunks(), operation);
     case v1::MetaOp::kNoteArchiveDamage:

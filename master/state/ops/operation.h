@@ -109,6 +109,10 @@ absl::Status ApplySetCompression(const v1::SetCompressionOp& request, Operation&
 absl::Status ApplySetExpiry(const v1::SetExpiryOp& request, Operation& operation);
 absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation);
 
+// Rotation (rotation_operations.cc). An empty file is left as it is, with an empty result.
+absl::Status ApplySetRotation(const v1::SetRotationOp& request, Operation& operation);
+absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation);
+
 // The archive (archive_operations.cc).
 absl::Status ApplySetArchiveRule(const v1::SetArchiveRuleOp& request, Operation& operation);
 absl::Status ApplyArchiveChunks(const v1::ArchiveChunksOp& request, Operation& operation);

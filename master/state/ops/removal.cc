@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "common/log_chain.h"
 #include "master/state/archive_rules.h"
 #include "master/state/ops/directory_rules.h"
+#include "master/state/ops/mutations.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -12,6 +14,9 @@
 
 namespace appendfs {
 namespace {
+
+// The least time for which the trash keeps MetaOp.kept_inodes, counted from their last close.
+constexpr uint64_t kKeepRemovedSeconds = 7 * 24 * 3600;
 
 // Returns the inode that loses its last link if (parent, name) is removed or replaced, if there is
 // one.
@@ -67,6 +72,9 @@ absl::StatusOr<std::optional<v1::TrashRecord>> DescribeRemoval(Operation& operat
   if (record.attributes().type() != v1::REGULAR) return std::nullopt;
   APPENDFS_ASSIGN_OR_RETURN(uint64_t keep_seconds, TrashKeepSeconds(operation.tables));
   if (record.unfinished_name() == name) keep_seconds = 0;  // an aborted copy is not worth restoring
+  if (std::ranges::count(operation.op.kept_inodes(), record.attributes().inode()) != 0 &&
+      record.unfinished_name() != name)
+    keep_seconds = std::max(keep_seconds, kKeepRemovedSeconds);
   if (keep_seconds == 0) {
     if (!IsOpen(operation, InodeId(record.attributes().inode())) || IsPartialUpload(record, name))
       return std::nullopt;
@@ -114,6 +122,8 @@ absl::Status Purge(Operation& operation, const v1::InodeRecord& inode_record) {
   APPENDFS_RETURN_IF_ERROR(DiscardXattrs(operation, inode_record));
   APPENDFS_RETURN_IF_ERROR(ReleaseQuota(operation.tables, inode_record));
   operation.tables.Delete(Table::kInodes, layout::IdKey(inode));
+  if (const v1::Attributes& file = inode_record.attributes(); IsSuccessor(file) && !file.rotated())
+    operation.tables.Delete(Table::kMeta, layout::LogKey(LogIdOf(file)));
   APPENDFS_ASSIGN_OR_RETURN(uint64_t count, GetNumber(operation.tables, layout::kInodeCountKey));
   PutNumber(operation.tables, layout::kInodeCountKey, count - 1);
   return absl::OkStatus();
@@ -136,6 +146,11 @@ absl::Status DropLink(Operation& operation, InodeId inode, InodeId parent, std::
     APPENDFS_ASSIGN_OR_RETURN(trash, DescribeRemoval(operation, record, parent, name));
     if (!IsOpen(operation, inode))
       return trash ? MoveToTrash(operation, record, *trash) : Purge(operation, record);
+    v1::Removal& removal = *record.mutable_removal();
+    if (const v1::MutationId* mutation = MutationOf(operation.op))
+      removal.set_client_id(mutation->client_id());
+    removal.set_time_ns(operation.now_ns());
+    removal.set_name(std::string(name));
   }
   attributes.set_nlink(attributes.nlink() - 1);
   attributes.set_ctime_ns(operation.now_ns());

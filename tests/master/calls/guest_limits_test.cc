@@ -152,5 +152,36 @@ TEST_F(GuestLimitsTest, QuotaAboveTheRoot_ShowsFreeSpaceButNotOthersUse) {
   EXPECT_EQ(FilesShown(), Files(5, 1));
 }
 
+TEST_F(GuestLimitsTest, LogWhoseFirstFileIsGone_IsStillOutsideTheRoot) {
+  Mount(v1::RIGHTS_APPEND);
+  const auto open_tail_of_log_in = [this](InodeId directory) {
+    const uint64_t first = Make(directory, "app.log").inode(), handle = Allocate(first);
+    v1::MetaOp op;
+    op.mutable_begin_recovery()->set_handle(handle);
+    op.mutable_begin_recovery()->set_epoch(2);
+    Propose(op);
+    op.mutable_seal_chunk()->set_handle(handle);
+    op.mutable_seal_chunk()->set_epoch(2);
+    op.mutable_seal_chunk()->set_length(10);
+    Propose(op);
+    op.mutable_rotate()->set_parent(directory.value());
+    op.mutable_rotate()->set_name("app.log");
+    op.mutable_rotate()->set_inode(first);
+    const std::string rotated = Propose(op).rotated().name();
+    op.mutable_unlink()->mutable_mutation()->set_client_id(mount_.value());
+    op.mutable_unlink()->mutable_mutation()->set_sequence(++sequence_);
+    op.mutable_unlink()->set_parent(directory.value());
+    op.mutable_unlink()->set_name(rotated);
+    Propose(op);
+    v1::MasterCall call;
+    call.mutable_open_tail()->set_client_id(client_.value());
+    call.mutable_open_tail()->set_inode(first);
+    call.mutable_open_tail()->set_follows_log(true);
+    return authorizer_->Authorize(guest_, call).status();
+  };
+  EXPECT_TRUE(open_tail_of_log_in(root_).ok());
+  EXPECT_TRUE(HasReason(open_tail_of_log_in(web_), v1::NO_ENTRY));
+}
+
 }  // namespace
 }  // namespace appendfs

@@ -1,0 +1,77 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/container/flat_hash_map.h"
+#include "master/state/rotation_rules.h"
+#include "master/state/rule_walk.h"
+
+namespace appendfs {
+
+// The logs that are due, but cannot be rotated.
+struct BlockedLogs {
+  uint64_t count = 0;
+  v1::RotateOp first;  // one of them
+  absl::Status why;    // the obstacle for `first`
+
+  void Add(const v1::RotateOp& log, const absl::Status& obstacle) {
+    if (count++ != 0) return;
+    first = log;
+    why = obstacle;
+  }
+};
+
+// The result of a scan.
+struct RotationPlan {
+  uint64_t logs = 0;  // the files that match the rule
+  std::vector<v1::RotateOp> due;
+  BlockedLogs blocked;
+  // The sizes of the files that are due if they grow; pass them to the rule's next scan.
+  absl::flat_hash_map<InodeId, uint64_t> watched_sizes;
+};
+
+// Finds the logs that are due under one rule, in small steps and in a single snapshot. Not
+// thread-safe.
+class RotationScan {
+ public:
+  struct Options {
+    uint64_t time_ns = 0;
+    // These two take the id of a log.
+    std::function<bool(InodeId)> is_open_to_append, has_older_writer;
+    // Returns the current lengths of chunks that are not at rest, or 0 for those that are unknown.
+    std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
+    absl::flat_hash_map<InodeId, uint64_t> watched_sizes;  // from the previous scan
+  };
+  RotationScan(std::shared_ptr<const KeyValueReader> tables, DirectoryRotation rule,
+               Options options);
+
+  // Examines a few hundred entries. Returns true when the scan is complete.
+  absl::StatusOr<bool> Step();
+  // Call once, when the scan is complete.
+  RotationPlan Finish() { return std::move(plan_); }
+
+ private:
+  // A file for which only the chunkservers know whether it is due.
+  struct GrowingLog {
+    v1::RotateOp op;
+    v1::Chunk tail;
+    bool is_due_if_growing = false;
+  };
+
+  absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
+  absl::Status CheckGrowingLogs();
+  absl::Status AddDue(v1::RotateOp op);
+
+  const std::shared_ptr<const KeyValueReader> tables_;
+  const DirectoryRotation rule_;
+  const Options options_;
+  RuleWalk walk_;
+  std::vector<GrowingLog> growing_;  // those that the current step has found
+  RotationPlan plan_;
+};
+
+}  // namespace appendfs

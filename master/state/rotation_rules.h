@@ -1,0 +1,69 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/ids.h"
+#include "common/status.h"
+#include "master/tables/kv.h"
+#include "proto/meta_log.pb.h"
+
+namespace appendfs {
+
+// Queries on logs and on rotation rules (docs/design/rotation.md). The scan and the operation that
+// rotates a file both use them, so that they agree on what is possible.
+
+// Returns the file that takes the appends to `log`. That is `log` itself if it was never rotated,
+// or if its current file has been deleted.
+absl::StatusOr<InodeId> CurrentFileOf(const KeyValueReader& tables, InodeId log);
+// Returns the record of that file, or NO_ENTRY if it has been deleted or is in the trash.
+absl::StatusOr<v1::InodeRecord> GetCurrentFile(const KeyValueReader& tables, InodeId log);
+
+struct DirectoryRotation {
+  InodeId directory;
+  v1::RotationRule rule;
+};
+
+// Returns false if there has never been a rule or a rotation, with a single lookup.
+absl::StatusOr<bool> UsesRotation(const KeyValueReader& tables);
+absl::StatusOr<std::vector<DirectoryRotation>> AllRotationRules(const KeyValueReader& tables);
+absl::StatusOr<std::optional<v1::RotationRule>> OwnRotationRule(const KeyValueReader& tables,
+                                                                const v1::InodeRecord& directory);
+// Returns the rule of `directory` or of its nearest ancestor that has one.
+absl::StatusOr<std::optional<DirectoryRotation>> NearestRotationRule(const KeyValueReader& tables,
+                                                                     InodeId directory);
+inline bool HasRotationLimits(const v1::RotationRule& rule) {
+  return rule.every_seconds() != 0 || rule.above_bytes() != 0;
+}
+// Returns true if the metadata was restored since the rule was set. The operator may still be
+// comparing the files with what they should be, so only an operator can resume the rule.
+absl::StatusOr<bool> IsRotationPaused(const KeyValueReader& tables, const v1::RotationRule& rule);
+
+// Returns true if `name` matches one of the rule's patterns.
+bool MatchesRotationRule(const v1::RotationRule& rule, const std::string& name);
+// Returns the start of the period that contains `time_ns`. Periods are aligned to midnight UTC on a
+// Thursday in 1970, or on a Monday if they are whole weeks. `every_seconds` must not be 0.
+uint64_t PeriodStartNs(uint64_t every_seconds, uint64_t time_ns);
+
+// Returns NOT_PERMITTED for a file that is not a log: it is sealed, has several links, or is a copy
+// in progress.
+absl::Status CheckIsLog(const KeyValueReader& tables, const v1::InodeRecord& file,
+                        std::string_view name);
+
+struct RotatedName {
+  std::string name;
+  uint64_t stamp = 0;  // the time in `name`, in seconds since the epoch
+};
+// Returns the name that the entry `name` of `directory` would get if it were rotated at `now_ns`.
+// Errors: NAME_TOO_LONG, ENTRY_EXISTS, and QUOTA_EXCEEDED if there is no room for a successor.
+absl::StatusOr<RotatedName> PlanRotatedName(const KeyValueReader& tables,
+                                            const v1::InodeRecord& directory, std::string_view name,
+                                            const v1::InodeRecord& file, uint64_t now_ns);
+
+// Returns the error for a file that cannot be rotated because an older client appends to it.
+absl::Status OlderWriterError();
+
+}  // namespace appendfs

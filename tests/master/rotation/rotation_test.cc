@@ -1,0 +1,160 @@
+// The rotation of a file, its effect on expiry and removal, and the job that applies the rules.
+
+#include <gmock/gmock.h>
+
+#include "master/rotation/rotation_job.h"
+#include "master/state/reads.h"
+#include "master/tables/layout.h"
+#include "tests/master/expiry/expiry_fixture.h"
+
+namespace appendfs {
+namespace {
+
+class RotationTest : public ExpiryFixture {
+ protected:
+  v1::MetaResult Rotate(const std::string& name = "app.log") {
+    v1::MetaOp op;
+    op.mutable_rotate()->set_parent(web_);
+    op.mutable_rotate()->set_name(name);
+    op.mutable_rotate()->set_inode(ns_.Find(web_, name));
+    return Apply(op);
+  }
+  void Append(uint64_t file, uint64_t bytes) {
+    FinishAppend(StartAppend(file), bytes, clock_.WallNanos());
+  }
+  void SetRotation(uint64_t every_seconds, uint64_t above_bytes) {
+    v1::MetaOp op;
+    op.mutable_set_rotation()->set_inode(web_);
+    v1::RotationRule& rule = *op.mutable_set_rotation()->mutable_rule();
+    rule.set_every_seconds(every_seconds);
+    rule.set_above_bytes(above_bytes);
+    rule.add_match("*.log");
+    EXPECT_FALSE(Apply(op).has_error());
+  }
+  // Runs the job for `time`, and returns the operations that it has asked for.
+  std::vector<v1::RotateOp> RunRotation(Duration time) {
+    std::vector<v1::RotateOp> asked;
+    for (const Duration end = clock_.now + time; clock_.now < end;) {
+      const RotationJob::Action action = rotation_.Step().value();
+      if (action.report) rotation_report_ = *action.report;
+      for (const v1::RotateOp& rotate : action.rotations) {
+        v1::MetaOp op;
+        *op.mutable_rotate() = asked.emplace_back(rotate);
+        EXPECT_FALSE(Apply(op).has_error());
+      }
+      clock_.now += action.wait;
+    }
+    return asked;
+  }
+  RotationScan::Options ScanOptions() {
+    return {.time_ns = clock_.WallNanos(),
+            .is_open_to_append = [this](InodeId log) { return open_->IsOpenToAppend(log); },
+            .has_older_writer = [this](InodeId log) { return open_->HasOlderWriter(log); },
+            .tail_lengths = [](const auto& tails) { return std::vector<uint64_t>(tails.size()); }};
+  }
+
+  const uint64_t web_ = Make(kRoot, "web", v1::DIRECTORY);
+  const uint64_t first_ = Write(web_, "app.log", 10);
+  RotationJob rotation_{clock_,
+                        {.snapshot = [this] { return Snapshot(); },
+                         .scan_options = [this] { return ScanOptions(); },
+                         .may_rotate = [this] { return open_->IsComplete(); }}};
+  RotationJob::Report rotation_report_;
+};
+
+TEST_F(RotationTest, Rotations_FormAChainWhoseNamesIncreaseAgainstTheClock) {
+  EXPECT_EQ(*GetNumber(ns_.tables(), layout::kFormatVersionKey), 1u);
+  const v1::RotatedFile one = Rotate().rotated();
+  EXPECT_EQ(*GetNumber(ns_.tables(), layout::kFormatVersionKey), layout::kFormatWithRotation);
+  EXPECT_EQ(Rotate().rotated().successor(), 0u) << "an empty file stays";
+  Append(one.successor(), 5);
+  clock_.error = -std::chrono::hours(1);
+  const v1::RotatedFile two = Rotate().rotated();
+
+  EXPECT_LT(one.name(), two.name());
+  EXPECT_EQ(ns_.Find(web_, one.name()), first_);
+  EXPECT_EQ(ns_.Find(web_, "app.log"), two.successor());
+  EXPECT_EQ(ns_.AttributesOf(two.successor()).log_id(), first_);
+  EXPECT_EQ(ns_.AttributesOf(two.successor()).log_offset(), 15u);
+  EXPECT_EQ(*CurrentFileOf(ns_.tables(), InodeId(first_)), InodeId(two.successor()));
+  EXPECT_EQ(Rotate(one.name()).error().reason(), v1::NOT_PERMITTED);
+}
+
+TEST_F(RotationTest, ChunkAllocatedBeforeTheOperation_KeepsTheFile) {
+  StartAppend(first_);
+  EXPECT_EQ(Rotate().error().reason(), v1::STALE_COMMAND);
+  EXPECT_THAT(ns_.List(web_), testing::ElementsAre("app.log"));
+}
+
+TEST_F(RotationTest, IdleWriterOfTheFirstFile_KeepsOnlyTheCurrentOneFromExpiry) {
+  ASSERT_TRUE(open_->Open(kClient, InodeId(first_)).ok());
+  const uint64_t successor = Rotate().rotated().successor();
+  SetRule(web_, 60, 0);
+  for (int i = 0; i < 5; ++i) RunAfter(std::chrono::minutes(1));
+  EXPECT_THAT(ns_.List(web_), testing::ElementsAre("app.log"));
+  EXPECT_EQ(GetCurrentFile(ns_.tables(), InodeId(first_))->attributes().inode(), successor);
+
+  open_->Close(kClient, InodeId(first_));
+  for (int i = 0; i < 5; ++i) RunAfter(std::chrono::minutes(1));
+  EXPECT_THAT(ns_.List(web_), testing::IsEmpty());
+  EXPECT_FALSE(ns_.tables().Get(Table::kMeta, layout::LogKey(InodeId(first_)))->has_value());
+}
+
+TEST_F(RotationTest, RemovedSuccessor_IsAnOrphanUntilTheWriterOfTheFirstFileCloses) {
+  ASSERT_TRUE(open_->Open(kClient, InodeId(first_)).ok());
+  const uint64_t successor = Rotate().rotated().successor();
+  ASSERT_FALSE(Apply(ns_.UnlinkOp(web_, "app.log")).has_error());
+  EXPECT_TRUE(ns_.Exists(successor));
+  EXPECT_THAT(open_->TakeOrphans(), testing::IsEmpty());
+  EXPECT_THAT(open_->OrphanedLogs(kClient), testing::ElementsAre(InodeId(first_)));
+  open_->Close(kClient, InodeId(first_));
+  EXPECT_THAT(open_->TakeOrphans(), testing::ElementsAre(InodeId(successor)));
+}
+
+TEST_F(RotationTest, OlderWriter_BlocksTheScanAndTheOperation) {
+  open_->SetOlder(kClient, true);
+  ASSERT_TRUE(open_->Open(kClient, InodeId(first_)).ok());
+  SetRotation(0, 1);
+  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::IsEmpty());
+  EXPECT_EQ(rotation_report_.blocked.count, 1u);
+  EXPECT_EQ(Rotate().error().reason(), v1::VERSION_MISMATCH);
+  open_->CloseAll(kClient);
+  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::SizeIs(1));
+}
+
+TEST_F(RotationTest, Period_RotatesOpenAndGrownLogsOnceEach) {
+  const uint64_t grown = Write(web_, "grown.log", 10);
+  Write(web_, "finished.log", 10);
+  ASSERT_TRUE(open_->Open(kClient, InodeId(first_)).ok());
+  SetRotation(60, 0);
+  EXPECT_THAT(RunRotation(std::chrono::seconds(50)), testing::IsEmpty());
+  const auto named = [](const char* name) {
+    return testing::ElementsAre(testing::Property(&v1::RotateOp::name, name));
+  };
+  EXPECT_THAT(RunRotation(std::chrono::seconds(11)), named("app.log"));
+  Append(grown, 10);
+  Append(ns_.Find(web_, "app.log"), 10);
+  EXPECT_THAT(RunRotation(std::chrono::seconds(50)), named("grown.log"));
+}
+
+TEST_F(RotationTest, NewLeader_WaitsForTheOpenFilesAndThenPacesTheRotations) {
+  for (int i = 0; i < 299; ++i) Write(web_, StrCat(i, ".log"), 10);
+  SetRotation(0, 1);
+  open_->ExpectReclaim(kClient);
+  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::IsEmpty());
+  open_->Reclaim(kClient, {});
+  const size_t early = RunRotation(std::chrono::seconds(1)).size();
+  EXPECT_LT(early, 150u);
+  EXPECT_EQ(early + RunRotation(std::chrono::seconds(2)).size(), 300u);
+}
+
+TEST(RotationPeriod, DaysStartAtMidnightAndWeeksOnMonday) {
+  constexpr uint64_t kNanos = 1'000'000'000, kDaySeconds = 86'400;
+  constexpr uint64_t kMonday = 1'740'960'000 * kNanos;  // 2025-03-03
+  const uint64_t friday_noon = kMonday + (4 * kDaySeconds + kDaySeconds / 2) * kNanos;
+  EXPECT_EQ(PeriodStartNs(kDaySeconds, friday_noon), kMonday + 4 * kDaySeconds * kNanos);
+  EXPECT_EQ(PeriodStartNs(7 * kDaySeconds, friday_noon), kMonday);
+}
+
+}  // namespace
+}  // namespace appendfs
