@@ -13,7 +13,8 @@
 
 namespace appendfs {
 
-// The chunk that appends currently go to, as described by the master.
+// The chunk that appends currently go to, as described by the master. An appender counts all
+// offsets from the start of the log, so that a rotation is an ordinary rollover for it.
 struct AppendTail {
   ChunkHandle handle;
   Epoch epoch;
@@ -21,8 +22,9 @@ struct AppendTail {
   std::string address;  // host:port of the primary
   // The size that the file has when this chunk is full.
   uint64_t file_bytes = std::numeric_limits<uint64_t>::max();
-  uint64_t begins_at = 0;  // file offset of the chunk's first byte
-  std::string grant;       // capability token (v1::Chunk); empty unless the client is a guest
+  uint64_t begins_at = 0;   // file offset of the chunk's first byte
+  std::string grant;        // capability token (v1::Chunk); empty unless the client is a guest
+  uint64_t log_offset = 0;  // offset of the file's first byte, from which the primary counts
 
   bool Same(const AppendTail& other) const {
     return handle == other.handle && epoch == other.epoch;

@@ -67,6 +67,9 @@ struct ClientOptions {
   // `appendfs join`. If the file does not exist, the client creates it when the cluster is switched
   // to closed while the client is running.
   std::string identity;
+  // If another client removes a file that this one has open for appending, the file goes to the
+  // trash for at least a week once it is closed, even if the trash is off.
+  bool keep_removed = false;
 };
 
 // The attributes that stat(2) reports. The size is up to date: it includes every append that was
@@ -83,6 +86,8 @@ struct FileStatus {
   // `size` is the largest size that this client has seen, but a server has since reported a smaller
   // one. Call Stat to get the true size.
   bool doubtful_size = false;
+  bool rotated = false;  // the file is final, and its log continues in another file
+  InodeId log;           // for a file of a rotated log, File::log(); otherwise unset
 };
 
 struct AttributeChange {
@@ -146,10 +151,19 @@ inline namespace sdk {
 
 // An open file. A client has one File object per inode, however often it is opened, so all of the
 // client's appends to a file are in one order.
+//
+// If the cluster rotates the file (`appendfs rotate`), appends and locks continue in its
+// successors. The offsets of appends keep counting from the start of this file, as if it were still
+// growing. Everything else stays with this file. A file that was rotated before it was opened is
+// sealed.
 class File {
  public:
   virtual ~File() = default;
   virtual InodeId inode() const = 0;
+  // Returns the id that all files of a rotated log share, which is the inode of the first.
+  virtual InodeId log() const { return inode(); }
+  // Returns the bytes in all earlier files of the log.
+  virtual uint64_t log_offset() const { return 0; }
 
   // --- appending ---------------------------------------------------------
   // Completion callback of one record. It is called once, on a library thread, in record order,
@@ -229,6 +243,8 @@ class File {
   // that can be read; the file may be longer.
   virtual absl::StatusOr<uint64_t> SizeAtLeast() { return Size(); }
   virtual absl::StatusOr<FileStatus> Stat() = 0;
+  // Returns the status of the file that takes this one's appends. The size is as in Client::Lookup.
+  virtual absl::StatusOr<FileStatus> StatCurrent() { return Stat(); }
   // Returns the file's size if this client knows that the file can never grow again.
   virtual std::optional<uint64_t> final_size() const { return std::nullopt; }
 
@@ -431,6 +447,9 @@ class Client {
   virtual std::vector<AppendQueueReport> AppendQueues() const = 0;
   virtual ReadCacheReport ReadCache() const { return {}; }
   virtual SpoolReport Spool() const { return {}; }
+  // Returns how many files this client has appended to after another client had removed them. Each
+  // is counted, and logged as a warning, within seconds.
+  virtual uint64_t RemovedFilesWritten() const { return 0; }
   // Aborts the queued appends of all files. Records that were sent complete with IN_DOUBT, and the
   // others fail with `why`. The client remains usable.
   virtual AppendsGivenUp GiveUpAppends(const absl::Status& why) = 0;

@@ -12,8 +12,9 @@ inline absl::StatusOr<AppendTail> ToTail(const v1::Chunk& chunk) {
   AppendTail tail{ChunkHandle(chunk.handle()), Epoch(chunk.epoch()), ServerId(chunk.primary_id())};
   for (const v1::ServerAddress& replica : chunk.replicas())
     if (replica.server_id() == chunk.primary_id()) tail.address = replica.address();
-  if (chunk.capacity() > 0) tail.file_bytes = chunk.base_offset() + chunk.capacity();
-  tail.begins_at = chunk.base_offset();
+  tail.log_offset = chunk.log_offset();
+  tail.begins_at = chunk.log_offset() + chunk.base_offset();
+  if (chunk.capacity() > 0) tail.file_bytes = tail.begins_at + chunk.capacity();
   tail.grant = chunk.grant();
   if (tail.address.empty())
     return MakeError(v1::NOT_READY, StrCat("the primary of chunk=", tail.handle, ", server ",

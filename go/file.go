@@ -77,6 +77,16 @@ func (f *File) Append(ctx context.Context, record []byte) (int64, error) {
 	return int64(offset), err
 }
 
+// AppendAt is like Append, but appends only if the file ends at offset at that moment. Otherwise its
+// error matches ErrNotAtEnd. It is not for a client with the option spool.
+func (f *File) AppendAt(ctx context.Context, record []byte, offset int64) error {
+	return f.on(ctx, func() (bool, error) {
+		result, errno := C.appendfs_append_at(
+			f.handle, unsafe.Pointer(&some(record)[0]), C.size_t(len(record)), C.uint64_t(offset))
+		return result == 0, errno
+	})
+}
+
 // Write queues p as one record, or as several if it exceeds the maximum record size. Sync and Close
 // report failures. Write blocks only while more is queued than the option queue allows.
 func (f *File) Write(p []byte) (int, error) { return f.write(context.Background(), p) }

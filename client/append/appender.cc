@@ -111,33 +111,67 @@ bool QueueSpaceWaiter::Await(absl::FunctionRef<bool(Duration)> wait) const {
   return wait(deadline_ - shared_.clock.Monotonic());
 }
 
-Appender::Appender(InodeId inode, Shared& shared, std::shared_ptr<KnownSize> known,
-                   const v1::FilePlan* plan)
-    : inode_(inode),
+Appender::Appender(InodeId log, Shared& shared, const v1::FilePlan* plan)
+    : inode_(log),
       shared_(shared),
-      known_(std::move(known)),
+      is_rotated_(plan != nullptr && plan->attributes().rotated()),
       core_(shared.options, AppendsAs(shared),
-            IsProvisional(inode) ? provisional_sequences_ : shared.sequences, shared.spool_session),
+            IsProvisional(log) ? provisional_sequences_ : shared.sequences, shared.spool_session),
       waiters_(shared.spool == nullptr ? nullptr
                                        : std::make_unique<SpoolWaiters>(shared.options.timeout)) {
   absl::MutexLock lock(&mutex_);
-  if (shared.journal != nullptr) core_.UseJournal(*shared.journal, inode);
-  if (shared.journal != nullptr && IsProvisional(inode))
-    provisional_sequences_.SkipTo(shared.journal->LastBatch(inode).Next());
+  if (is_rotated_) {
+    refusal_ = WithDetail(
+        v1::Error::ROTATED,
+        MakeError(v1::NOT_PERMITTED, "the file has been rotated: append to its successor"));
+    return;
+  }
+  if (shared.journal != nullptr) core_.UseJournal(*shared.journal, log);
+  if (shared.journal != nullptr && IsProvisional(log))
+    provisional_sequences_.SkipTo(shared.journal->LastBatch(log).Next());
   if (plan == nullptr) return;
   if (plan->sealed())  // log no warning, because the caller may only want to read
     refusal_ = MakeError(v1::NOT_PERMITTED, "the file is sealed (appendfs seal)");
   if (plan->chunks().empty()) return;
-  const v1::Chunk& last = *plan->chunks().rbegin();
+  v1::Chunk last = *plan->chunks().rbegin();
+  last.set_log_offset(plan->attributes().log_offset());
   const bool at_rest = last.state() == v1::SEALED || last.state() == v1::PARKED;
-  core_.BeginAt(at_rest ? std::optional(last.base_offset() + last.length()) : std::nullopt);
+  core_.BeginAt(at_rest ? std::optional(last.log_offset() + last.base_offset() + last.length())
+                        : std::nullopt);
   if (!plan->appendable() || core_.client() == SpoolSession::kNoSessionYet) return;
   if (const absl::StatusOr<AppendTail> tail = ToTail(last); tail.ok())
     core_.OnTail(core_.client(), *tail, shared_.clock.Monotonic());
 }
 
+void Appender::AddFile(uint64_t log_offset, const std::shared_ptr<KnownSize>& known) {
+  absl::MutexLock lock(&mutex_);
+  std::erase_if(known_, [](const auto& file) { return file.second.expired(); });
+  known_[log_offset] = known;
+}
+
+std::shared_ptr<KnownSize> Appender::KnownSizeOfTail() const {
+  const auto found = known_.find(core_.tail() ? core_.tail()->log_offset : last_tail_.log_offset);
+  return found == known_.end() ? nullptr : found->second.lock();
+}
+
+// The size of an earlier file is final, and its readers get it from the master.
+void Appender::OnAppended(FileOffset offset, uint64_t bytes) {
+  last_append_ = shared_.clock.Monotonic();
+  if (!last_tail_.handle || offset.bytes() < last_tail_.log_offset) return;
+  if (const std::shared_ptr<KnownSize> known = KnownSizeOfTail())
+    known->Raise(offset.bytes() - last_tail_.log_offset + bytes);
+}
+
+bool Appender::OnRemoved(Duration time) {
+  absl::MutexLock lock(&mutex_);
+  // Successive reports of one removal differ slightly. A later removal follows a restore.
+  if (last_append_ < time || time < reported_removal_) return false;
+  reported_removal_ = shared_.clock.Monotonic();
+  return true;
+}
+
 void Appender::Append(std::string_view record, std::optional<FileOffset> expected, Appended done) {
-  bool refused = record.empty() || record.size() > shared_.options.batch_bytes;
+  bool refused = is_rotated_ || record.empty() || record.size() > shared_.options.batch_bytes;
   bool has_space = refused || ReserveSpace(record.size());
   Interruption* const interruption = Interruption::OfWorkHandedOn();
   uint64_t id = 0;
@@ -145,8 +179,8 @@ void Appender::Append(std::string_view record, std::optional<FileOffset> expecte
     absl::MutexLock lock(&mutex_);
     Duration now = shared_.clock.Monotonic();
     UseTail();  // the constructor may have taken a tail from the chunk list
-    if (!has_space) {
-      core_.Refuse(QueueSpaceWaiter::Failure(), std::move(done), now);
+    if (is_rotated_ || !has_space) {
+      core_.Refuse(is_rotated_ ? refusal_ : QueueSpaceWaiter::Failure(), std::move(done), now);
       Step();
     } else if (core_.Queue(record, expected, std::move(done), now)) {
       Step();
@@ -246,7 +280,10 @@ void Appender::AfterDelivery(absl::AnyInvocable<void() &&> done) {
 
 uint64_t Appender::RoomInChunk() const {
   absl::MutexLock lock(&mutex_);
-  return core_.RoomInChunk(known_->get(), shared_.last_recovery.load());
+  const std::shared_ptr<KnownSize> known = KnownSizeOfTail();
+  const uint64_t log_offset = core_.tail() ? core_.tail()->log_offset : last_tail_.log_offset;
+  return core_.RoomInChunk(known == nullptr ? 0 : log_offset + known->get(),
+                           shared_.last_recovery.load());
 }
 
 bool Appender::in_doubt() const {
@@ -327,7 +364,7 @@ void Appender::GiveToSpool() {
 
 void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
   spooled_bytes_ -= shipped.bytes;
-  if (shipped.outcome.ok()) known_->Raise((*shipped.outcome + shipped.bytes).bytes());
+  if (shipped.outcome.ok()) OnAppended(*shipped.outcome, shipped.bytes);
   waiters_->OnShipped(shipped, due_);
   if (shared_.verifier != nullptr)
     return shared_.verifier->Add(
@@ -393,9 +430,13 @@ AppendQueueReport Appender::Fail(const absl::Status& status) {
 
 void Appender::OnOutcome(const v1::AppendOutcome& outcome) {
   {
-    absl::StatusOr<FileOffset> result(FileOffset(outcome.offset()));
-    if (outcome.has_error()) result = FromProto(outcome.error());
     absl::MutexLock lock(&mutex_);
+    // A late outcome of an older tail may count from another file. Its batch is resent anyway.
+    if (last_tail_.log_offset != 0 && ChunkHandle(outcome.handle()) != last_tail_.handle) return;
+    absl::StatusOr<FileOffset> result(FileOffset(outcome.has_log_offset()
+                                                     ? outcome.log_offset()
+                                                     : last_tail_.log_offset + outcome.offset()));
+    if (outcome.has_error()) result = FromProto(outcome.error());
     core_.OnOutcome(ChunkHandle(outcome.handle()), Epoch(outcome.epoch()),
                     Sequence(outcome.sequence()), result, shared_.clock.Monotonic());
     if (outcome.ending()) core_.OnEnding(ChunkHandle(outcome.handle()), Epoch(outcome.epoch()));
@@ -459,6 +500,7 @@ void Appender::RequestTail(const OpenTailParams& params) {
   request.set_failed_epoch(params.failed_epoch.value());
   request.set_failed_reason(params.failed_reason);
   request.set_asks_accepted(true);
+  request.set_follows_log(true);
   request.set_has_in_doubt(core_.in_doubt());
   const AppendGuards::Guard guard = CurrentGuard();
   request.set_lock_client_id(guard.session.value());
@@ -525,6 +567,7 @@ void Appender::UseTail() {
   if (!core_.tail() || (attached_ && attached_->Same(*core_.tail()) && stream_ != nullptr)) return;
   DropStream();
   attached_ = core_.tail();
+  last_tail_ = *attached_;
   attached_as_ = core_.client();
   stream_ = shared_.spool == nullptr || attached_as_ == AppendsAs(shared_)
                 ? shared_.streams.Get(attached_->address, attached_as_)
@@ -596,13 +639,13 @@ void Appender::Deliver() {
   delivering_ = true;
   while (!due_.empty()) {
     std::vector<AppenderCore::Completion> answers = std::exchange(due_, {});
-    for (const AppenderCore::Completion& answer : answers)
+    for (const AppenderCore::Completion& answer : answers) {
       if (!answer.outcome.ok() && !answer.records.empty() && failure_.ok())
         failure_ = answer.outcome.status();
+      if (answer.outcome.ok() && answer.bytes > 0) OnAppended(*answer.outcome, answer.bytes);
+    }
     mutex_.Unlock();
     for (AppenderCore::Completion& answer : answers) {
-      if (answer.outcome.ok() && answer.bytes > 0)
-        known_->Raise((*answer.outcome + answer.bytes).bytes());
       if (shared_.guards != nullptr && HasReason(answer.outcome.status(), v1::IN_DOUBT))
         shared_.guards->OnInDoubt(inode_);
       shared_.budget.Release(answer.bytes);

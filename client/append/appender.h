@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -27,9 +28,9 @@ namespace appendfs {
 
 class QueueSpaceWaiter;
 
-// Drives the AppenderCore of one file: feeds it the time and incoming messages, and carries out its
-// output. Thread-safe. Callbacks run in order, with no lock held, on link, gRPC or executor
-// threads.
+// Drives the AppenderCore of one log, whose offsets count from the start of its first file: feeds
+// it the time and incoming messages, and carries out its output. Thread-safe. Callbacks run in
+// order, with no lock held, on link, gRPC or executor threads.
 class Appender final : public AppendSink,
                        public Spool::File,
                        public std::enable_shared_from_this<Appender> {
@@ -72,10 +73,12 @@ class Appender final : public AppendSink,
     std::function<void(InodeId)> on_lock_lost;
   };
 
-  // `plan` is the master's chunk list from when the file was opened, or null for a new file.
-  Appender(InodeId inode, Shared& shared, std::shared_ptr<KnownSize> known,
-           const v1::FilePlan* plan = nullptr);
+  // `log` is the log's id. `plan` is the master's chunk list from when a file of it was opened, or
+  // null. If that file was rotated by then, the appender refuses all records.
+  Appender(InodeId log, Shared& shared, const v1::FilePlan* plan = nullptr);
 
+  // Makes appends to the file that begins at `log_offset` raise `known`.
+  void AddFile(uint64_t log_offset, const std::shared_ptr<KnownSize>& known);
   // Queues a record. If the caller's Interruption fires before the record completes, `done` is
   // called immediately: with the interruption's status if the record was never sent and never will
   // be, otherwise with IN_DOUBT.
@@ -137,7 +140,6 @@ class Appender final : public AppendSink,
     return core_.spill_policy().spooled();
   }
   InodeId inode() const { return inode_; }
-  const std::shared_ptr<KnownSize>& known() const { return known_; }
   uint64_t queued_bytes() const {
     absl::MutexLock lock(&mutex_);
     return core_.queued_bytes();
@@ -153,6 +155,9 @@ class Appender final : public AppendSink,
     absl::MutexLock lock(&mutex_);
     return spooled_bytes_ > 0 ? core_.retry_cause() : absl::OkStatus();
   }
+  // Called when the log's file was removed at `time`. Returns true, once, if it was appended to
+  // since.
+  bool OnRemoved(Duration time);
   // Returns and clears the first append failure since the last call.
   absl::Status TakeFailure();
 
@@ -194,6 +199,9 @@ class Appender final : public AppendSink,
     return shared_.guards == nullptr ? AppendGuards::Guard() : shared_.guards->Find(inode_);
   }
   void RecordIfSealed(const absl::Status& answer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns the known size of the last tail's file, or null if that file is not open.
+  std::shared_ptr<KnownSize> KnownSizeOfTail() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void OnAppended(FileOffset offset, uint64_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UseTail() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void DropStream() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Arm() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -206,7 +214,7 @@ class Appender final : public AppendSink,
 
   const InodeId inode_;
   Shared& shared_;
-  const std::shared_ptr<KnownSize> known_;
+  const bool is_rotated_;
   SequenceSource provisional_sequences_;  // used only if the inode is provisional
 
   mutable absl::Mutex mutex_;
@@ -219,6 +227,11 @@ class Appender final : public AppendSink,
   std::shared_ptr<AppendStream> unflushed_ ABSL_GUARDED_BY(mutex_);
   bool awaited_ ABSL_GUARDED_BY(mutex_) = false;  // a caller waits for the batches in unflushed_
   std::optional<AppendTail> attached_ ABSL_GUARDED_BY(mutex_);
+  // The last value of `attached_`; its handle is unset before the first tail.
+  AppendTail last_tail_ ABSL_GUARDED_BY(mutex_);
+  std::map<uint64_t, std::weak_ptr<KnownSize>> known_ ABSL_GUARDED_BY(mutex_);  // by log offset
+  Duration last_append_ ABSL_GUARDED_BY(mutex_) = Duration::min();  // of the last acknowledgement
+  Duration reported_removal_ ABSL_GUARDED_BY(mutex_) = Duration::min();
   ClientId attached_as_ ABSL_GUARDED_BY(mutex_);  // the client id of stream_
   // The lock session that the master has checked when it gave the current tail, if any.
   ClientId tail_guard_ ABSL_GUARDED_BY(mutex_);

@@ -33,6 +33,13 @@ absl::StatusOr<FileOffset> OutcomeInSealedFile(const AppendBatches::Batch& batch
   return sealed;
 }
 
+// Converts an expected offset for the tail's primary. One in an earlier file can never match.
+std::optional<FileOffset> InFileOf(const AppendTail& tail, std::optional<FileOffset> expected) {
+  if (!expected) return std::nullopt;
+  return FileOffset(expected->bytes() < tail.log_offset ? UINT64_MAX
+                                                        : expected->bytes() - tail.log_offset);
+}
+
 // Returns the delay before the next OpenTail request, which grows exponentially with `failures`.
 Duration RetryDelay(int failures) {
   return std::chrono::milliseconds(failures <= 1 ? 0 : std::min(10 << std::min(failures, 8), 1000));
@@ -473,7 +480,7 @@ void AppenderCore::SendBatches(Output& output, Duration now) {
     newest_sent_ = std::max(newest_sent_, batch.sequence);
     const bool closes = ClosesChunk();
     output.send.push_back({tail_->handle, tail_->epoch, batch.sequence, batch.predecessor,
-                           batch.expected, batch.payload(), batch.crc32c,
+                           InFileOf(*tail_, batch.expected), batch.payload(), batch.crc32c,
                            batch.spooled ? now : batch.deadline - options_.timeout, closes,
                            tail_->grant});
     if (!closes) continue;

@@ -53,6 +53,9 @@ struct Calls {
   // Functions added in version 3.
   appendfs_follower* (*follow_name)(appendfs_client*, const char*, uint64_t, char);
   int64_t (*offset_at_time)(appendfs_file*, int64_t, uint64_t*);
+
+  // Functions added in version 4.
+  int (*append_at)(appendfs_file*, const void*, size_t, uint64_t);
 };
 
 // Stores an error for appendfs_error() and appendfs_reason(), and sets errno.

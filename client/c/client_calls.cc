@@ -47,6 +47,7 @@ constexpr Calls kCalls = {
     .free_interruption = [](appendfs_interruption* interruption) { delete interruption; },
     .follow_name = Exported<FollowName>::Call,
     .offset_at_time = Exported<OffsetAtTime>::Call,
+    .append_at = Exported<AppendAt>::Call,
 };
 
 }  // namespace

@@ -77,6 +77,25 @@ absl::Status Append(appendfs_file* file, const void* record, size_t size, uint64
   return at.status();
 }
 
+absl::Status AppendAt(appendfs_file* file, const void* record, size_t size, uint64_t offset) {
+  APPENDFS_RETURN_IF_ERROR(file->CheckAppending());
+  // A spool would decide the condition long after the call has returned.
+  if (!file->client->options().spool_directory.empty())
+    return MakeError(
+        v1::NOT_SUPPORTED,
+        StrCat("'", file->path, "': a conditional append needs a client without the option spool"));
+  const auto answer = std::make_shared<PendingAnswer<FileOffset>>();
+  file->file->AppendAtAsync(
+      FileOffset(offset), Bytes(record, size),
+      [answer](absl::StatusOr<FileOffset> at) { answer->Set(std::move(at)); });
+  file->file->FlushAsync([] {});
+  // An interruption completes the record, with an error that says whether it may be stored.
+  const InterruptionScope uninterrupted(nullptr);
+  absl::Status outcome = answer->Take().status();
+  if (!HasReason(outcome, v1::EOF_MISMATCH)) file->failure->Record(outcome);
+  return outcome;
+}
+
 absl::Status AppendAsync(appendfs_file* file, const void* record, size_t size,
                          appendfs_appended* done, void* context) {
   APPENDFS_RETURN_IF_ERROR(file->CheckAppending());

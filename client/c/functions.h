@@ -14,6 +14,7 @@ absl::StatusOr<appendfs_file*> Open(appendfs_client* client, const char* path, i
                                     mode_t mode);
 absl::Status Close(appendfs_file* file);
 absl::Status Append(appendfs_file* file, const void* record, size_t size, uint64_t* offset);
+absl::Status AppendAt(appendfs_file* file, const void* record, size_t size, uint64_t offset);
 absl::Status AppendAsync(appendfs_file* file, const void* record, size_t size,
                          appendfs_appended* done, void* context);
 absl::Status Flush(appendfs_file* file);

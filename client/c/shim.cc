@@ -35,6 +35,10 @@ int appendfs_append(appendfs_file* file, const void* record, size_t size, uint64
   const auto* calls = LoadedClient(file);
   return calls ? calls->append(file, record, size, offset) : -1;
 }
+int appendfs_append_at(appendfs_file* file, const void* record, size_t size, uint64_t offset) {
+  const auto* calls = LoadedClient(file);
+  return calls ? calls->append_at(file, record, size, offset) : -1;
+}
 int appendfs_append_async(appendfs_file* file, const void* record, size_t size,
                           appendfs_appended* done, void* context) {
   const auto* calls = LoadedClient(file);

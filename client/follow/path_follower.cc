@@ -131,7 +131,7 @@ absl::StatusOr<OptionalRecord> PathFollower::ReadRecord() {
   for (auto source = sources_.begin(); source != sources_.end();) {
     absl::StatusOr<OptionalRecord> record = ReadFrom(*source);
     // The master purges a removed file, although it is open, when this client's session expires.
-    if (HasReason(record.status(), v1::NO_ENTRY))
+    if (HasReason(record.status(), v1::NO_ENTRY) || (record.ok() && !*record && source->is_final))
       source = Close(source);
     else if (record.ok() && !*record)
       ++source;
@@ -144,12 +144,29 @@ absl::StatusOr<OptionalRecord> PathFollower::ReadRecord() {
 absl::StatusOr<OptionalRecord> PathFollower::ReadFrom(Source& source) {
   const FileOffset start = source.reader->position();
   if (!source.is_drained && start.bytes() < source.size) {
+    if (!std::exchange(source.has_begun, true) && source.file->log() == closed_log_ &&
+        source.file->log_offset() > closed_log_offset_)
+      Notify(Event::kSkipped);
     APPENDFS_ASSIGN_OR_RETURN(OptionalRecord record,
                               source.reader->Next(std::chrono::milliseconds(0)));
+    if (record && !source.prefix.empty()) record->bytes.insert(0, std::exchange(source.prefix, {}));
     if (record) return record;
   }
   source.is_drained = true;
-  if (!std::exchange(source.ends_record, false)) return OptionalRecord();
+  if (!source.ends_record && !source.is_final) return OptionalRecord();
+  APPENDFS_ASSIGN_OR_RETURN(std::string rest, TakeRest(source));
+  source.ends_record = false;
+  if (rest.empty()) return OptionalRecord();
+  Source* const next = source.is_final ? NextInLog(source) : nullptr;
+  if (next == nullptr || next->file->log_offset() != source.file->log_offset() + source.size ||
+      rest.size() > options_.records.max_record_bytes)
+    return OptionalRecord({rest + options_.records.delimiter, start});
+  next->prefix = std::move(rest);
+  return OptionalRecord();
+}
+
+absl::StatusOr<std::string> PathFollower::TakeRest(Source& source) {
+  const FileOffset start = source.reader->position();
   std::string rest;
   while (start.bytes() + rest.size() < source.size) {
     const FileOffset at = start + rest.size();
@@ -157,9 +174,15 @@ absl::StatusOr<OptionalRecord> PathFollower::ReadFrom(Source& source) {
     if (part.empty()) break;
     rest.append(part.view());
   }
-  if (rest.empty()) return OptionalRecord();
-  SeekTo(source, start + rest.size());
-  return OptionalRecord({rest + options_.records.delimiter, start});
+  if (!rest.empty()) SeekTo(source, start + rest.size());
+  return std::exchange(source.prefix, {}) + rest;
+}
+
+PathFollower::Source* PathFollower::NextInLog(const Source& source) {
+  const auto next = std::ranges::find_if(sources_, [&file = *source.file](const Source& other) {
+    return other.file->log() == file.log() && other.file->log_offset() > file.log_offset();
+  });
+  return next == sources_.end() ? nullptr : &*next;
 }
 
 absl::StatusOr<bool> PathFollower::RefreshSizes() {
@@ -184,10 +207,12 @@ absl::StatusOr<bool> PathFollower::RefreshSizes() {
       source.is_drained = false;
       source.idle_since = clock_.Monotonic();
     }
+    source.is_final = NextInLog(source) != nullptr;
     sizes.pop_back();
   }
   if (std::exchange(rotated_are_due_, false)) APPENDFS_RETURN_IF_ERROR(CloseIdleFiles());
-  return has_grown || std::ranges::any_of(sources_, &Source::ends_record);
+  return has_grown || std::ranges::any_of(sources_, &Source::ends_record) ||
+         std::ranges::any_of(sources_, &Source::is_final);
 }
 
 absl::Status PathFollower::CloseIdleFiles() {
@@ -195,7 +220,8 @@ absl::Status PathFollower::CloseIdleFiles() {
   for (auto next = sources_.begin(); next != sources_.end() && !IsCurrent(*next);) {
     const auto source = next++;
     --newer;
-    if (!source->is_drained || clock_.Monotonic() - source->idle_since < options_.idle_timeout)
+    if (source->is_final || !source->is_drained ||
+        clock_.Monotonic() - source->idle_since < options_.idle_timeout)
       continue;
     if (source->reader->position().bytes() < source->size) {
       source->ends_record = true;
@@ -215,6 +241,8 @@ absl::Status PathFollower::CloseIdleFiles() {
 std::list<PathFollower::Source>::iterator PathFollower::Close(std::list<Source>::iterator source) {
   if (IsCurrent(*source)) current_ = InodeId();
   closed_[source->file->inode()] = source->reader->position();
+  closed_log_ = source->file->log();
+  closed_log_offset_ = source->file->log_offset() + source->reader->position().bytes();
   if (closed_.size() > kMaxClosedPositions) closed_.erase(closed_.begin());
   return sources_.erase(source);
 }

@@ -22,7 +22,8 @@ namespace appendfs {
 //
 // A rotated file stays open, because writers append to it until they reopen the path. A record that
 // was committed to a rotated file before another was committed to a newer file is returned first,
-// so the records of each writer keep their order.
+// so the records of each writer keep their order. A file that the cluster has rotated is closed at
+// its end instead, and a record that it leaves unfinished continues in its successor.
 class PathFollower {
  public:
   enum class Event {
@@ -30,6 +31,7 @@ class PathFollower {
     kAppeared,    // a file has the path after it was missing
     kReplaced,    // another file has the path
     kUnreadable,  // Options::check_access refused a file
+    kSkipped,     // a file that the cluster has rotated was removed before it was read completely
   };
   struct Options {
     // Applies to every file. `start` is ignored.
@@ -66,6 +68,9 @@ class PathFollower {
     bool is_drained = true;              // no complete record remains below `size`
     bool ends_record = false;            // return the unterminated record at the end, too
     Duration idle_since{};
+    bool is_final = false;   // `size` is final, because a later file of the log exists
+    bool has_begun = false;  // reading has begun
+    std::string prefix;      // the start of the first record, from earlier files
   };
 
   PathFollower(Client& client, std::string path, Options options);
@@ -81,6 +86,10 @@ class PathFollower {
   // Returns the next record below the known sizes, from the oldest file that has one.
   absl::StatusOr<std::optional<RecordReader::Record>> ReadRecord();
   absl::StatusOr<std::optional<RecordReader::Record>> ReadFrom(Source& source);
+  // Returns the unterminated record at the end of a drained file, and skips it.
+  absl::StatusOr<std::string> TakeRest(Source& source);
+  // Returns the next open file of the same log, or null.
+  Source* NextInLog(const Source& source);
   // Fetches the sizes of the files, and returns true if there may be more to read.
   absl::StatusOr<bool> RefreshSizes();
   absl::Status CloseIdleFiles();
@@ -98,6 +107,8 @@ class PathFollower {
   // The positions in closed files. A file that gets the path again, for example from the trash,
   // continues there.
   std::map<InodeId, FileOffset> closed_;
+  InodeId closed_log_;              // the log of the file that was closed last
+  uint64_t closed_log_offset_ = 0;  // how far that log had been read then
   Duration next_path_check_{};
   bool rotated_are_due_ = false;  // the rotated files have not been polled since the last check
 };

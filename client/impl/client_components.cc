@@ -11,7 +11,10 @@
 #include <utility>
 
 #include "client/local_host.h"
+#include "common/escape.h"
+#include "common/log_chain.h"
 #include "common/os/available_memory.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
 
@@ -77,7 +80,8 @@ absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
   const bool may_defer =
       known && (options.cluster_uuid.empty() || options.cluster_uuid == known->uuid);
   const bool is_successor = journal != nullptr && journal->restarts > 0;
-  const Session::Options session_options{options.cluster_uuid, options.description, journal};
+  const Session::Options session_options{options.cluster_uuid, options.description, journal,
+                                         options.keep_removed};
   // Programs are blocked while a successor starts, so it must not wait for a master.
   absl::StatusOr<std::unique_ptr<Session>> session =
       may_defer && is_successor && !journal->records.Get({RecordKind::kSession})
@@ -202,8 +206,14 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
   readers_.reset(new Reader::Shared{clock_, *this, *chunks_, *replicas_, readahead_budget_, cache_,
                                     options_.readahead_bytes});
   files_ = std::make_unique<OpenFiles>(MakeHooks(), *background_);
-  handles_.reset(
-      new FileImpl::Shared{clock_, *files_, *statuses_, options_.timeout, appending.batch_bytes});
+  log_locks_ = std::make_unique<LogLocks>(*locks_, *files_);
+  handles_.reset(new FileImpl::Shared{clock_, *files_, *statuses_, options_.timeout,
+                                      appending.batch_bytes, [this](InodeId log) {
+                                        v1::GetAttributesRequest request;
+                                        request.set_inode(log.value());
+                                        request.set_of_log(true);
+                                        return session_->Call(std::move(request), Deadline());
+                                      }});
   if (journal_ != nullptr) {
     appenders_->journal = &journal_->queue;
     journal_->queue.Recover();
@@ -254,32 +264,48 @@ Sequence ClientComponents::FirstSequence() const {
 void ClientComponents::Restore() {
   SharedRecords& records = journal_->records;
   const std::vector<InodeId> queued = journal_->queue.QueuedFiles();
-  std::set<InodeId> in_use(queued.begin(), queued.end());
+  const std::set<InodeId> queued_logs(queued.begin(), queued.end());
+  // A queue needs an open file of its log, which keeps the log registered until it is empty.
+  std::set<InodeId> in_use, without_file = queued_logs;
+  for (const SharedRecords::Record& file : records.List(RecordKind::kOpenFile)) {
+    const InodeId log(file.number(2) != 0 ? file.number(2) : file.key.id);
+    if (!queued_logs.contains(log) || file.number(4) != 0) continue;
+    in_use.emplace(file.key.id);
+    without_file.erase(log);
+  }
+  in_use.merge(without_file);
   for (const SharedRecords::Record& handle : records.List(RecordKind::kFileHandle)) {
     const InodeId file(FileOfHandle(handle));
     const auto outcome = records.Get({RecordKind::kPathOutcome, file.value()});
     in_use.insert(outcome && outcome->number(0) != 0 ? InodeId(outcome->number(0)) : file);
   }
 
+  std::set<InodeId> restored_logs;
   for (const InodeId inode : in_use) {
     if (IsProvisional(inode)) continue;  // OfflineNamespace restores these
-    const auto saved = records.Get({RecordKind::kOpenFile, inode.value()});
-    const std::shared_ptr<FileState> state = MakeState(inode, /*plan=*/nullptr);
-    state->made_here = false;
-    if (saved && saved->number(0) != 0) {
-      state->final_size = saved->number(1);
-      state->known->Raise(*state->final_size);
-    }
+    const std::shared_ptr<FileState> state = RestoreState(inode);
     restored_files_.push_back(files_->Adopt(state));
-    state->appender->Restore();
+    if (!state->is_rotated && restored_logs.insert(state->log).second) state->appender->Restore();
   }
   for (const SharedRecords::Record& file : records.List(RecordKind::kOpenFile))
     files_->EndUnknown(InodeId(file.key.id));
 }
 
-void ClientComponents::AfterDelivery(InodeId inode, absl::AnyInvocable<void() &&> done) {
-  std::shared_ptr<Appender> appender = has_spool() ? spooled_.Find(inode) : nullptr;
-  if (const std::shared_ptr<FileState> state = files_->Find(inode)) appender = state->appender;
+std::shared_ptr<FileState> ClientComponents::RestoreState(InodeId inode) {
+  const SharedRecords::Record saved = journal_->records.Get({RecordKind::kOpenFile, inode.value()})
+                                          .value_or(SharedRecords::Record());
+  auto state = std::make_shared<FileState>();
+  state->inode = inode;
+  if (saved.number(0) != 0) state->final_size = saved.number(1);
+  state->log = saved.number(2) != 0 ? InodeId(saved.number(2)) : inode;
+  state->log_offset = saved.number(3);
+  state->is_rotated = saved.number(4) != 0;
+  AddParts(*state, /*plan=*/nullptr);
+  return state;
+}
+
+void ClientComponents::AfterDelivery(InodeId log, absl::AnyInvocable<void() &&> done) {
+  const std::shared_ptr<Appender> appender = registry_.Find(log);
   appender ? appender->AfterDelivery(std::move(done)) : std::move(done)();
 }
 
@@ -290,7 +316,7 @@ void ClientComponents::BeginSpool() {
   appenders_->spool_session = &spool_->session();
   appenders_->verifier = &spool_->verifier();
   appenders_->spill_all = [this] {
-    for (const auto& appender : spooled_.All()) appender->Spill();
+    for (const auto& appender : registry_.All()) appender->Spill();
   };
   appenders_->on_spool_expired = [this] { spool_->OnExpired(); };
   spool_->spool().Begin({.make_file =
@@ -298,40 +324,40 @@ void ClientComponents::BeginSpool() {
                                // A keeper's memory has the guards of its later daemons.
                                if (left.lock_session && (!journal_ || journal_->restarts == 0))
                                  guards_.Add(left.inode, left.lock_session);
-                               auto appender = MakeAppender(
-                                   left.inode, std::make_shared<KnownSize>(), /*plan=*/nullptr);
+                               auto appender =
+                                   FindOrMakeAppender(left.inode, left.inode, /*plan=*/nullptr);
                                appender->BeginSpooled(left.newest, left.bytes);
                                return appender;
                              },
                          .release = [this](uint64_t bytes) { queue_budget_.Release(bytes); },
-                         .path_of = [this](InodeId inode) { return spooled_.PathOf(inode); }});
+                         .path_of = [this](InodeId inode) { return registry_.PathOf(inode); }});
   spool_->KeepAlive(*background_, [this](ClientId client) {
     sequences_.SkipTo(spool_->first_sequence());
-    for (const auto& appender : spooled_.All()) appender->OnSession(client);
+    for (const auto& appender : registry_.All()) appender->OnSession(client);
   });
 }
 
 // Leaves all unacknowledged appends in the spool for the next client.
 void ClientComponents::CloseSpool() {
-  for (const auto& appender : spooled_.All()) appender->Spill();
+  for (const auto& appender : registry_.All()) appender->Spill();
   spool_->Close();
 }
 
-std::shared_ptr<Appender> ClientComponents::MakeAppender(InodeId inode,
-                                                         std::shared_ptr<KnownSize> known,
-                                                         const v1::FilePlan* plan) {
-  auto appender = std::make_shared<Appender>(inode, *appenders_, std::move(known), plan);
-  if (has_spool()) spooled_.Add(inode, appender, paths_.PathOf(inode, session_->root()));
+std::shared_ptr<Appender> ClientComponents::FindOrMakeAppender(InodeId log, InodeId inode,
+                                                               const v1::FilePlan* plan) {
+  if (std::shared_ptr<Appender> existing = registry_.Find(log)) return existing;
+  auto appender = std::make_shared<Appender>(log, *appenders_, plan);
+  registry_.Add(log, appender, has_spool() ? paths_.PathOf(inode, session_->root()) : "");
   return appender;
 }
 
 std::shared_ptr<Appender> ClientComponents::ProvisionalAppender(InodeId inode, std::string path) {
-  std::shared_ptr<Appender> appender = spooled_.Find(inode);
+  std::shared_ptr<Appender> appender = registry_.Find(inode);
   if (appender == nullptr) {
-    appender = std::make_shared<Appender>(inode, *appenders_, std::make_shared<KnownSize>());
+    appender = std::make_shared<Appender>(inode, *appenders_);
     appender->BeginSpooled(Sequence(), 0);
   }
-  spooled_.Add(inode, appender, std::move(path));
+  registry_.Add(inode, appender, std::move(path));
   return appender;
 }
 
@@ -344,6 +370,11 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
     request.mutable_page()->set_limit(last_chunks);
     absl::StatusOr<v1::FilePlan> plan = session_->Call(std::move(request), Deadline());
     ForgetIfGone(inode, plan.status());
+    // The caller repeats its lookup, and may be faster than the invalidation.
+    if (meta_cache_ && plan.ok() && plan->attributes().rotated())
+      if (const auto cached = meta_cache_->FindEntry(inode);
+          cached && !cached->attributes().rotated())
+        meta_cache_->OnLocalChange({inode});
     return plan;
   };
   hooks.release = [this](const std::vector<InodeId>& inodes) {
@@ -351,8 +382,11 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
     request.set_client_id(session_->id().value());
     for (InodeId inode : inodes) request.add_inodes(inode.value());
     // No retry under a new session is needed, because an expired session has no open files.
-    absl::Status released =
-        master_->Call(request, clock_.Monotonic() + std::chrono::seconds(2)).status();
+    const Duration now = clock_.Monotonic();
+    const absl::StatusOr<v1::ReleaseResponse> response =
+        master_->Call(request, now + std::chrono::seconds(2));
+    if (response.ok()) OnRemovedLogs(response->removed(), now);
+    absl::Status released = response.status();
     if (journal_ != nullptr && !IsTransient(released))
       for (InodeId inode : inodes) journal_->records.Erase({RecordKind::kOpenFile, inode.value()});
     return released;
@@ -367,10 +401,11 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
   };
   hooks.make_state = [this](InodeId inode, const v1::FilePlan* plan) {
     std::shared_ptr<FileState> state = MakeState(inode, plan);
-    if (journal_ != nullptr)
-      journal_->records.Put(
-          {RecordKind::kOpenFile, inode.value()},
-          {uint64_t{state->final_size.has_value()}, state->final_size.value_or(0)});
+    if (journal_ == nullptr) return state;
+    if (state->log != inode) journal_->records.RaiseVersion(SharedRecords::kVersionWithLogs);
+    journal_->records.Put({RecordKind::kOpenFile, inode.value()},
+                          {uint64_t{state->final_size.has_value()}, state->final_size.value_or(0),
+                           state->log.value(), state->log_offset, uint64_t{state->is_rotated}});
     return state;
   };
   hooks.when_idle = [this](FileState& state, absl::AnyInvocable<void() &&> done) {
@@ -384,33 +419,48 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
 }
 
 ClientComponents::PrefetchedHead ClientComponents::MakeReader(InodeId inode) {
-  const std::shared_ptr<Appender> spooled = has_spool() ? spooled_.Find(inode) : nullptr;
-  auto known = spooled == nullptr ? std::make_shared<KnownSize>() : spooled->known();
+  auto known = std::make_shared<KnownSize>();
   return {known, std::make_shared<Reader>(inode, *readers_, known)};
 }
 
 std::shared_ptr<FileState> ClientComponents::MakeState(InodeId inode, const v1::FilePlan* plan) {
-  PrefetchedHead head;
-  {
-    absl::MutexLock lock(&opening_mutex_);
-    if (auto begun = opening_.extract(inode); !begun.empty()) head = begun.mapped();
-  }
-  if (head.reader == nullptr) head = MakeReader(inode);
-  if (plan != nullptr) head.reader->SetPlan(*plan);
   auto state = std::make_shared<FileState>();
-  state->inode = inode;
-  state->known = head.known;
+  state->inode = state->log = inode;
   state->made_here = plan == nullptr;
+  if (plan != nullptr && plan->attributes().log_id() != 0) {
+    state->log = LogIdOf(plan->attributes());
+    state->log_offset = plan->attributes().log_offset();
+    state->is_rotated = plan->attributes().rotated();
+  }
   if (plan != nullptr && plan->is_final()) {
     const auto& chunks = plan->chunks();
     state->final_size =
         chunks.empty() ? 0 : chunks.rbegin()->base_offset() + chunks.rbegin()->length();
-    state->known->Raise(*state->final_size);
   }
-  if (has_spool()) state->appender = spooled_.Find(inode);
-  if (state->appender == nullptr) state->appender = MakeAppender(inode, state->known, plan);
-  state->reader = head.reader;
+  AddParts(*state, plan);
   return state;
+}
+
+void ClientComponents::AddParts(FileState& state, const v1::FilePlan* plan) {
+  PrefetchedHead head;
+  {
+    absl::MutexLock lock(&opening_mutex_);
+    if (auto begun = opening_.extract(state.inode); !begun.empty()) head = begun.mapped();
+  }
+  if (head.reader == nullptr) head = MakeReader(state.inode);
+  if (plan != nullptr) head.reader->SetPlan(*plan);
+  state.reader = head.reader;
+  state.known = head.known;
+  if (state.final_size) state.known->Raise(*state.final_size);
+  if (state.is_rotated) {
+    v1::FilePlan rotated;
+    rotated.mutable_attributes()->set_rotated(true);
+    state.appender = std::make_shared<Appender>(state.inode, *appenders_, &rotated);
+    return;
+  }
+  state.appender =
+      FindOrMakeAppender(PLANTED(kAppenderPerFile) ? state.inode : state.log, state.inode, plan);
+  state.appender->AddFile(state.log_offset, state.known);
 }
 
 // Schedules the periodic eviction of idle blocks, and the report of files without writers. Takes
@@ -440,7 +490,28 @@ void ClientComponents::OnNewSession(ClientId client) {
     if (spool_->session().id() == SpoolSession::kNoSessionYet) spool_->OnExpired();
     return;
   }
-  for (const auto& state : files_->States()) state->appender->OnSession(client);
+  for (const auto& appender : registry_.All()) appender->OnSession(client);
+}
+
+InodeId ClientComponents::LogOf(InodeId inode) {
+  const std::shared_ptr<FileState> state = files_->Find(inode);
+  return state == nullptr ? inode : state->log;
+}
+
+void ClientComponents::OnRemovedLogs(const Session::RemovedLogs& logs, Duration requested_at) {
+  for (const v1::RemovedLog& log : logs) {
+    const std::shared_ptr<Appender> appender = registry_.Find(InodeId(log.log_id()));
+    // This errs on the early side, so that no append after the removal goes unnoticed.
+    const Duration removed_at = requested_at - std::chrono::milliseconds(log.removed_ms_ago() + 1);
+    if (appender == nullptr || !appender->OnRemoved(removed_at)) continue;
+    ++removed_files_written_;
+    LOG(WARNING)
+        << "appending to '" << EscapeControls(log.name()) << "' (inode=" << log.log_id()
+        << "), which another host has removed: "
+        << (log.is_kept() ? "'appendfs trash restore' brings it back"
+                          : "its records are lost when it is closed")
+        << "; make its writer reopen it, and use 'appendfs rotate' instead of removing open logs";
+  }
 }
 
 absl::StatusOr<v1::Entry> ClientComponents::GetEntry(InodeId inode, Duration deadline) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,10 +11,11 @@
 #include "absl/synchronization/mutex.h"
 #include "client/append/append_stream.h"
 #include "client/append/appender.h"
+#include "client/append/appender_registry.h"
 #include "client/append/queue_budget.h"
-#include "client/append/spooled_appenders.h"
 #include "client/appendfs.h"
 #include "client/impl/file_impl.h"
+#include "client/impl/log_locks.h"
 #include "client/impl/open_files.h"
 #include "client/known_size.h"
 #include "client/meta/append_predictor.h"
@@ -63,13 +65,14 @@ class ClientComponents final : Session::Listener, PlanSource {
   ChunkClient& chunks() { return *chunks_; }
   StatusResolver& statuses() { return *statuses_; }
   OpenFiles& files() { return *files_; }
-  MasterLocks& locks() { return *locks_; }
+  FileLocks& locks() { return *log_locks_; }
   const BlockCache& cache() const { return cache_; }
   const AppendPredictor& append_predictor() const { return append_predictor_; }
   // Returns the spool, or null if the options did not request one.
   ClientSpool* spool() const { return spool_.get(); }
-  const SpooledAppenders& spooled_appenders() const { return spooled_; }
+  const AppenderRegistry& appender_registry() const { return registry_; }
 
+  uint64_t removed_files_written() const { return removed_files_written_; }
   uint64_t max_record_bytes() const { return handles_->max_record_bytes; }
 
   // Returns, once, the files that were taken over from an earlier process.
@@ -115,6 +118,8 @@ class ClientComponents final : Session::Listener, PlanSource {
     return locks_->Reclaim(client);
   }
   void OnNewSession(ClientId client) override;
+  InodeId LogOf(InodeId inode) override;
+  void OnRemovedLogs(const Session::RemovedLogs& logs, Duration requested_at) override;
   // Implementation of PlanSource.
   std::optional<uint64_t> SizeNow(InodeId inode, const v1::Chunk* last) override {
     return statuses_->SizeNow(inode, last);
@@ -125,14 +130,15 @@ class ClientComponents final : Session::Listener, PlanSource {
 
   bool has_spool() const { return spool_ != nullptr && spool_->unavailable().ok(); }
   Sequence FirstSequence() const;
-  // Like Appender::AfterDelivery, for a file that may have no appender.
-  void AfterDelivery(InodeId inode, absl::AnyInvocable<void() &&> done);
+  // Like Appender::AfterDelivery, for a log that may have no appender.
+  void AfterDelivery(InodeId log, absl::AnyInvocable<void() &&> done);
   // Takes over the open files and queues in the journal.
   void Restore();
   void BeginSpool();
   void CloseSpool();
-  std::shared_ptr<Appender> MakeAppender(InodeId inode, std::shared_ptr<KnownSize> known,
-                                         const v1::FilePlan* plan);
+  // `inode` is the file of `log` that is being opened, and `plan` its chunk list or null.
+  std::shared_ptr<Appender> FindOrMakeAppender(InodeId log, InodeId inode,
+                                               const v1::FilePlan* plan);
   // A reader that may already be prefetching while its file is being opened.
   struct PrefetchedHead {
     std::shared_ptr<KnownSize> known;
@@ -140,6 +146,9 @@ class ClientComponents final : Session::Listener, PlanSource {
   };
   PrefetchedHead MakeReader(InodeId inode);
   std::shared_ptr<FileState> MakeState(InodeId inode, const v1::FilePlan* plan);
+  std::shared_ptr<FileState> RestoreState(InodeId inode);
+  // Completes `state`, which has its place in the log, with a reader and an appender.
+  void AddParts(FileState& state, const v1::FilePlan* plan);
   OpenFiles::Hooks MakeHooks();
   void CheckIdleFilesLater(Executor& on);
   void FitCacheLater(Executor& on);
@@ -151,8 +160,8 @@ class ClientComponents final : Session::Listener, PlanSource {
   ReadaheadBudget readahead_budget_;
   BlockCache cache_;
   std::unique_ptr<ClientSpool> spool_;
-  SpooledAppenders spooled_;  // each file's appender; used only with a spool
-  PathCache paths_;           // paths to label refused records; used only with a spool
+  AppenderRegistry registry_;
+  PathCache paths_;  // paths to label refused records; used only with a spool
   AppendGuards guards_;
   SequenceSource sequences_;
   AppendPredictor append_predictor_;
@@ -174,6 +183,8 @@ class ClientComponents final : Session::Listener, PlanSource {
   std::unique_ptr<Reader::Shared> readers_;
   std::unique_ptr<FileImpl::Shared> handles_;
   std::unique_ptr<OpenFiles> files_;
+  std::unique_ptr<LogLocks> log_locks_;
+  std::atomic<uint64_t> removed_files_written_ = 0;
   std::vector<std::shared_ptr<File>> restored_files_;
 
   absl::Mutex opening_mutex_;

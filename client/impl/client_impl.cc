@@ -3,11 +3,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "client/impl/journaled_client.h"
 #include "client/spool/spool_diagnosis.h"
 #include "common/interruption.h"
+#include "common/log_chain.h"
 #include "common/open_file_refusal.h"
 #include "common/os/boot_clock.h"
 #include "common/str_cat.h"
@@ -42,6 +44,13 @@ absl::Status CheckNoUnresolvedPaths(ClientSpool* spool) {
   return MakeError(v1::INVALID, StrCat("spool ", spool->directory(),
                                        " has records of files that were opened during an outage: "
                                        "mount it with the option offline until it is empty"));
+}
+
+// Returns the appenders of the open files. The files of a log share one.
+std::set<std::shared_ptr<Appender>> AppendersOf(const OpenFiles& files) {
+  std::set<std::shared_ptr<Appender>> appenders;
+  for (const auto& state : files.States()) appenders.insert(state->appender);
+  return appenders;
 }
 
 }  // namespace
@@ -104,8 +113,11 @@ absl::StatusOr<std::shared_ptr<File>> ClientImpl::Open(std::string_view path,
     if (!found.entry && !options.create)
       return MakeError(v1::NO_ENTRY, StrCat("'", path, "': no such file or directory"));
     absl::StatusOr<std::shared_ptr<File>> file = OpenResolved(path, found, options);
-    const bool lost_race = HasReason(file.status(), v1::NO_ENTRY) ||
-                           (!must_make && HasReason(file.status(), v1::ENTRY_EXISTS));
+    const bool was_rotated = found.entry && found.entry->attributes().rotated();
+    const bool lost_race =
+        HasReason(file.status(), v1::NO_ENTRY) ||
+        (file.ok() && !was_rotated && IsRotatedError((*file)->CheckAppendable())) ||
+        (!must_make && HasReason(file.status(), v1::ENTRY_EXISTS));
     if (!lost_race || attempt == kMaxLookupAttempts) return file;
   }
 }
@@ -221,9 +233,12 @@ absl::StatusOr<Client::Made> ClientImpl::MakeNode(InodeId parent, std::string_vi
   if (response.ok()) components_->RecordName(parent, name, response->entry().attributes().inode());
   const bool planned = response.ok() && response->entry().has_opened();
   if (spec.open) {
-    files_.EndRegistering(
-        begun, response.ok() ? InodeId(response->entry().attributes().inode()) : InodeId(),
-        planned ? &response->entry().opened() : nullptr);
+    const InodeId inode(response.ok() ? response->entry().attributes().inode() : 0);
+    // Only an Open tells where an existing file of a rotated log belongs.
+    const bool needs_open = response.ok() && response->entry().attributes().log_id() != 0;
+    files_.EndRegistering(begun, needs_open ? InodeId() : inode,
+                          planned ? &response->entry().opened() : nullptr);
+    if (needs_open) files_.EndUnknown(inode);
     components_->ReleaseUnknown(response.status(), parent, name);
   }
   if (planned) response->mutable_entry()->clear_opened();
@@ -416,8 +431,8 @@ absl::StatusOr<std::shared_ptr<File>> ClientImpl::OpenInode(InodeId inode,
 
 std::vector<AppendQueueReport> ClientImpl::AppendQueues() const {
   std::vector<AppendQueueReport> reports;
-  for (const auto& state : files_.States()) {
-    AppendQueueReport report = state->appender->Report();
+  for (const auto& appender : AppendersOf(files_)) {
+    AppendQueueReport report = appender->Report();
     if (report.records > 0) reports.push_back(std::move(report));
   }
   std::sort(reports.begin(), reports.end(),
@@ -450,15 +465,15 @@ SpoolReport ClientImpl::Spool() const {
   report.refused_files = contents.refused_files;
   report.refused_records = contents.refused_records;
   report.perhaps_twice = spool->perhaps_twice();
-  report.trouble = DiagnoseSpool(contents, components_->spooled_appenders().Blocked(),
+  report.trouble = DiagnoseSpool(contents, components_->appender_registry().Blocked(),
                                  spool->verifier().last_error());
   return report;
 }
 
 AppendsGivenUp ClientImpl::GiveUpAppends(const absl::Status& why) {
   AppendsGivenUp all;
-  for (const auto& state : files_.States()) {
-    const AppendQueueReport had = state->appender->Fail(why);
+  for (const auto& appender : AppendersOf(files_)) {
+    const AppendQueueReport had = appender->Fail(why);
     if (had.records > 0) ++all.files;
     all.records += had.records;
     all.bytes += had.bytes;

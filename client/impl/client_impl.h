@@ -81,6 +81,7 @@ class ClientImpl final : public Client, PathNodes {
   std::vector<AppendQueueReport> AppendQueues() const override;
   ReadCacheReport ReadCache() const override { return components_->cache().Report(); }
   SpoolReport Spool() const override;
+  uint64_t RemovedFilesWritten() const override { return components_->removed_files_written(); }
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
 
  private:

@@ -1,10 +1,32 @@
 #include "client/impl/file_impl.h"
 
+#include <algorithm>
 #include "absl/synchronization/notification.h"
 #include "client/read/time_index_reader.h"
 #include "common/interruption.h"
 
 namespace appendfs {
+
+File::Appended FileImpl::FromThisFile(Appended done) const {
+  if (state_->log_offset == 0) return done;
+  return
+      [start = state_->log_offset, done = std::move(done)](absl::StatusOr<FileOffset> at) mutable {
+        if (at.ok()) at = FileOffset(at->bytes() - std::min(at->bytes(), start));
+        std::move(done)(std::move(at));
+      };
+}
+
+void FileImpl::AppendAtAsync(FileOffset expected, std::string_view record, Appended done) {
+  const uint64_t start = state_->log_offset;
+  state_->appender->Append(record,
+                           FileOffset(std::min(expected.bytes(), UINT64_MAX - start) + start),
+                           FromThisFile(std::move(done)));
+}
+
+absl::StatusOr<FileStatus> FileImpl::StatCurrent() {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::Entry entry, shared_.get_current(state_->log));
+  return shared_.statuses.AsKnown(entry);
+}
 
 absl::StatusOr<FileOffset> FileImpl::Append(std::string_view record) {
   struct Answer {

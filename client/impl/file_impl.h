@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "client/appendfs.h"
@@ -18,6 +19,7 @@ class FileImpl final : public File {
     StatusResolver& statuses;
     Duration timeout;
     uint64_t max_record_bytes;
+    std::function<absl::StatusOr<v1::Entry>(InodeId log)> get_current;
   };
 
   FileImpl(std::shared_ptr<FileState> state, Shared& shared)
@@ -25,13 +27,13 @@ class FileImpl final : public File {
   ~FileImpl() override { shared_.files.OnFileGone(state_->inode); }
 
   InodeId inode() const override { return state_->inode; }
+  InodeId log() const override { return state_->log; }
+  uint64_t log_offset() const override { return state_->log_offset; }
 
   void AppendAsync(std::string_view record, Appended done) override {
-    state_->appender->Append(record, std::nullopt, std::move(done));
+    state_->appender->Append(record, std::nullopt, FromThisFile(std::move(done)));
   }
-  void AppendAtAsync(FileOffset expected, std::string_view record, Appended done) override {
-    state_->appender->Append(record, expected, std::move(done));
-  }
+  void AppendAtAsync(FileOffset expected, std::string_view record, Appended done) override;
   void FlushAsync(absl::AnyInvocable<void() &&> done) override {
     state_->appender->Flush(std::move(done));
   }
@@ -61,10 +63,13 @@ class FileImpl final : public File {
   absl::StatusOr<FileStatus> Stat() override {
     return shared_.statuses.Get(state_->inode, state_->reader->Tail(), Deadline());
   }
+  absl::StatusOr<FileStatus> StatCurrent() override;
   absl::StatusOr<OffsetBounds> OffsetAtTime(uint64_t time_ns) override;
   absl::StatusOr<std::vector<AppendTime>> AppendTimes(FileOffset begin, FileOffset end) override;
 
  private:
+  // Returns a callback that takes an offset in the log, and passes `done` the one in this file.
+  Appended FromThisFile(Appended done) const;
   Duration Deadline() const { return shared_.clock.Monotonic() + shared_.timeout; }
 
   const std::shared_ptr<FileState> state_;

@@ -23,6 +23,9 @@ namespace appendfs {
 // The state of one open file, shared by all its users in this client.
 struct FileState {
   InodeId inode;
+  InodeId log;  // as in File
+  uint64_t log_offset = 0;
+  bool is_rotated = false;  // the file had been rotated when it was opened
   // This client created the file, and AppendPredictor has not counted it yet.
   std::atomic<bool> made_here = false;
   // Set if the master reported the file as final when it was opened. It never changes afterwards,

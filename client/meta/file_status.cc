@@ -44,6 +44,8 @@ FileStatus ToFileStatus(const v1::Entry& entry, const std::optional<TailLength>&
   status.mtime_ns = attributes.mtime_ns();
   status.ctime_ns = attributes.ctime_ns();
   status.growing = entry.has_tail();
+  status.rotated = attributes.rotated();
+  status.log = InodeId(attributes.log_id());
   if (!tail) return status;
   status.size = std::max(status.size, entry.tail().base_offset() + tail->length);
   bool was_set = attributes.mtime_set_ns() != 0;

@@ -133,6 +133,7 @@ class OfflineClient final : public Client, public OfflineAccess {
   std::vector<AppendQueueReport> AppendQueues() const override;
   ReadCacheReport ReadCache() const override { return cluster_->ReadCache(); }
   SpoolReport Spool() const override;
+  uint64_t RemovedFilesWritten() const override { return cluster_->RemovedFilesWritten(); }
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
 
  private:

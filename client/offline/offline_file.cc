@@ -153,4 +153,9 @@ absl::StatusOr<FileStatus> OfflineFile::Stat() {
   return file->Stat();
 }
 
+absl::StatusOr<FileStatus> OfflineFile::StatCurrent() {
+  APPENDFS_ASSIGN_OR_RETURN(const auto file, TargetOrError());
+  return file->StatCurrent();
+}
+
 }  // namespace appendfs

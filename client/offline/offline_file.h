@@ -49,6 +49,7 @@ class OfflineFile final : public File {
   absl::StatusOr<Buffer> Read(FileOffset offset, uint64_t length) override;
   absl::StatusOr<uint64_t> Size() override;
   absl::StatusOr<FileStatus> Stat() override;
+  absl::StatusOr<FileStatus> StatCurrent() override;
 
  private:
   absl::Status refusal() const;

@@ -91,7 +91,7 @@ void OfflineNamespace::ApplyOutcomes() {
     if (!inode) continue;
     if (!*inode)
       pending_.OnRefused(number);
-    else if (components_.spooled_appenders().Find(number) != nullptr)
+    else if (components_.appender_registry().Find(number) != nullptr)
       journal_.EraseOutcome(number);  // the spool still has the batches, so the move was lost
     else
       MarkResolved(number, *inode);
@@ -104,7 +104,7 @@ void OfflineNamespace::RestoreQueues() {
   for (const InodeId number : components_.journal()->queue.QueuedFiles()) {
     if (!IsProvisional(number)) continue;
     const std::shared_ptr<Appender> appender =
-        components_.ProvisionalAppender(number, components_.spooled_appenders().PathOf(number));
+        components_.ProvisionalAppender(number, components_.appender_registry().PathOf(number));
     appender->Restore();
     appender->Spill();
   }
@@ -130,7 +130,7 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::Reopen(
     return pending;
   }
   auto file = std::make_shared<OfflineFile>(
-      node, components_.ProvisionalAppender(number, components_.spooled_appenders().PathOf(number)),
+      node, components_.ProvisionalAppender(number, components_.appender_registry().PathOf(number)),
       components_.max_record_bytes());
   const absl::StatusOr<InodeId> inode = RealInode(number);
   if (!inode.ok()) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/escape.h"
+#include "common/log_chain.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -50,7 +51,7 @@ std::string Reconciler::trouble() const {
 // Batches have no pending entry if an earlier client ended while it was refusing them, or if the
 // spool directory is damaged.
 void Reconciler::RefuseOrphans() {
-  for (const std::shared_ptr<Appender>& appender : components_.spooled_appenders().All())
+  for (const std::shared_ptr<Appender>& appender : components_.appender_registry().All())
     if (IsProvisional(appender->inode()) && local_.FileOf(appender->inode()) == nullptr)
       components_.spool()->spool().RefuseAll(
           appender->inode(),
@@ -135,6 +136,11 @@ absl::Status Reconciler::Deliver(const PendingPath& entry) {
   if (file->target() == nullptr) {
     APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePendingPath(*this, entry));
     APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> target, cluster_.OpenInode(inode));
+    // If the file was rotated since its lookup, the next round finds the successor.
+    if (IsRotatedError(target->CheckAppendable())) {
+      APPENDFS_ASSIGN_OR_RETURN(const InodeId now, ResolvePendingPath(*this, entry));
+      if (now != inode) return MakeError(v1::STALE_COMMAND, "the file has just been rotated");
+    }
     APPENDFS_RETURN_IF_ERROR(target->CheckAppendable());
     // The claim comes last, because a reboot between it and the move makes this host look like a
     // copy of itself.

@@ -11,12 +11,13 @@ namespace appendfs {
 // fails to start. A release may therefore add kinds, and numbers at the end of a record, only if
 // the other release may ignore them. Any other change needs a new SharedRecords::kVersion.
 enum class RecordKind : uint64_t {
-  kCounter = 1,   // (Counter): the last value that was used
-  kSession = 2,   // (): ; v1::OpenSessionResponse, with the incarnation that has the client's locks
-  kOpenFile = 3,  // (inode): is final, final size. The file is registered at the master.
+  kCounter = 1,  // (Counter): the last value that was used
+  kSession = 2,  // (): ; v1::OpenSessionResponse, with the incarnation that has the client's locks
+  // The file is registered at the master.
+  kOpenFile = 3,  // (inode): is final, final size, log id, log offset, is rotated
 
-  kQueuedRecord = 4,  // (inode, entry): request, handle, has offset, expected offset; the record
-  kBatch = 5,         // (inode, first entry): last entry, sequence, client, is done, reason; error
+  kQueuedRecord = 4,  // (log id, entry): request, handle, has offset, expected offset; the record
+  kBatch = 5,         // (log id, first entry): last entry, sequence, client, is done, reason; error
   kWriteError = 6,    // (handle): reason; error. A record failed after its write had returned.
 
   kHeldFlock = 7,       // (inode, owner): client, pid, range count, (first, last, mode)..., handles
@@ -56,6 +57,10 @@ enum class RecordKind : uint64_t {
   kHiddenError = 32,   // (handle): reason; error. A short count may have hidden it.
   kReportedEnd = 33,   // (handle): the size that lseek(2) with SEEK_END has last returned
   kRequestBegun = 34,  // (request): when it was first read, in monotonic nanoseconds. A note.
+
+  // Only with the option `lines`.
+  kLineRemainder =
+      35,  // (handle): request, size before it, owner before, owner after; both remainders
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

@@ -141,6 +141,11 @@ void SharedRecords::Free(Block& block) {
   free_[std::countr_zero(block.size)].push_back(&block);
 }
 
+void SharedRecords::RaiseVersion(uint64_t version) {
+  absl::MutexLock lock(&mutex_);
+  if (header().version < version) Publish(header().version, version);
+}
+
 void SharedRecords::Put(Key key, Numbers numbers, std::string_view bytes) {
   absl::MutexLock lock(&mutex_);
   Write(key, numbers, bytes, bytes.size());

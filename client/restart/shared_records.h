@@ -33,9 +33,11 @@ namespace appendfs {
 // both exist, the higher serial is valid. The index and the free lists are rebuilt by Open.
 class SharedRecords {
  public:
-  // Both versions have the same layout. A mount with the option `offline` or `inotify` uses version
-  // 2, so that a release that would serve its pending requests wrongly refuses to take it over.
-  static constexpr uint64_t kBaseVersion = 1, kVersion = 2;
+  // All versions have the same layout. A higher one makes a release that would serve the mount
+  // wrongly refuse to take it over. Version 2 is for the options `offline` and `inotify`. Version 3
+  // is for the option `lines`, and for a mount that has opened the successor of a rotated file.
+  static constexpr uint64_t kBaseVersion = 1, kVersionWithOffline = 2, kVersionWithLogs = 3;
+  static constexpr uint64_t kVersion = kVersionWithLogs;
 
   struct Key {
     RecordKind kind{};
@@ -57,6 +59,8 @@ class SharedRecords {
   // `version` applies only to zeroed memory.
   static absl::StatusOr<std::unique_ptr<SharedRecords>> Open(std::span<char> memory,
                                                              uint64_t version = kBaseVersion);
+
+  void RaiseVersion(uint64_t version);
 
   void Put(Key key, Numbers numbers, std::string_view bytes = {});
   // Adds a record and returns its bytes, which the caller may overwrite until it erases the record.

@@ -17,6 +17,7 @@
 #include "common/os/boot_clock.h"
 #include "common/str_cat.h"
 #include "common/util/backoff.h"
+#include "common/version.h"
 
 namespace appendfs {
 namespace {
@@ -162,6 +163,8 @@ class LinkMasterClient final : public MasterClient {
     CallMessage call;
     call.mutable_keep_alive()->set_client_id(client_);
     call.mutable_keep_alive()->set_incarnation(connection_->incarnation());
+    call.mutable_keep_alive()->set_program_version(ProgramVersion());
+    call.mutable_keep_alive()->set_follows_logs(true);
     Send(connection_->Current(), std::move(call), clock_.Monotonic() + kAttempt,
          [this](const auto&) { renews_ = false; });
   }

@@ -18,6 +18,7 @@ inline v1::OpenSessionRequest NewOpenSessionRequest(const std::string& cluster_u
   *request.mutable_version() = OurProtocol();
   request.set_program_version(ProgramVersion());
   request.set_cluster_uuid(cluster_uuid);
+  request.set_follows_logs(true);
   request.set_description(ToValidUtf8(description));
   std::random_device random;
   request.set_request_id(uint64_t{random()} << 32 | random());

@@ -87,8 +87,9 @@ void Session::Close() {
 }
 
 absl::Status Session::OpenNew(Duration deadline) {
-  const v1::OpenSessionRequest request = NewOpenSessionRequest(
+  v1::OpenSessionRequest request = NewOpenSessionRequest(
       cluster_uuid_.empty() ? options_.cluster_uuid : cluster_uuid_, options_.description);
+  request.set_keeps_removed(options_.keep_removed);
   APPENDFS_ASSIGN_OR_RETURN(v1::OpenSessionResponse response, master_.Call(request, deadline));
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(response.version(), "the master"));
   const InodeId root = RootOf(response);
@@ -197,6 +198,8 @@ void Session::Run(Listener& listener) {
 void Session::KeepAlive() {
   v1::KeepAliveRequest request;
   request.set_program_version(ProgramVersion());
+  request.set_follows_logs(true);
+  const Duration began = clock_.Monotonic();
   uint64_t known;
   {
     absl::MutexLock lock(&mutex_);
@@ -212,6 +215,7 @@ void Session::KeepAlive() {
   if (request.incarnation() != known) response = Reclaim(request);
   if (HasReason(response.status(), v1::SESSION_EXPIRED)) OnExpired(ClientId(request.client_id()));
   if (!response.ok()) return;
+  listener_->OnRemovedLogs(response->removed(), began);
   absl::MutexLock lock(&mutex_);
   if (response->rights() != v1::RIGHTS_UNSPECIFIED) rights_ = response->rights();
   saved_.set_rights(rights_);
@@ -223,8 +227,7 @@ void Session::KeepAlive() {
 absl::StatusOr<v1::KeepAliveResponse> Session::Reclaim(v1::KeepAliveRequest request) {
   LOG(INFO) << "master failover or restart, reclaiming open files and locks: client="
             << request.client_id() << " incarnation=" << request.incarnation();
-  request.set_reclaim(true);
-  for (InodeId inode : listener_->OpenInodes()) request.add_open_inodes(inode.value());
+  AddOpenFiles(request);
   absl::StatusOr<v1::KeepAliveResponse> response =
       master_.Call(request, clock_.Monotonic() + MasterClient::kAttempt);
   const bool reclaimed =
@@ -237,6 +240,18 @@ absl::StatusOr<v1::KeepAliveResponse> Session::Reclaim(v1::KeepAliveRequest requ
     Await(mutex_, absl::Condition(&stopping_), kReclaimRetryDelay);
   }
   return response;
+}
+
+void Session::AddOpenFiles(v1::KeepAliveRequest& request) {
+  request.set_reclaim(true);
+  for (const InodeId inode : listener_->OpenInodes()) {
+    request.add_open_inodes(inode.value());
+    const InodeId log = listener_->LogOf(inode);
+    if (log == inode) continue;
+    v1::OpenSuccessor& successor = *request.add_open_successors();
+    successor.set_inode(inode.value());
+    successor.set_log_id(log.value());
+  }
 }
 
 void Session::OnOpenFailed(const absl::Status& why) {
@@ -271,8 +286,8 @@ void Session::Renew() {
     reclaim.set_client_id(id_.value());
     reclaim.set_incarnation(incarnation_);
   }
-  reclaim.set_reclaim(true);
-  for (InodeId inode : listener_->OpenInodes()) reclaim.add_open_inodes(inode.value());
+  reclaim.set_follows_logs(true);
+  AddOpenFiles(reclaim);
   if (master_.Call(reclaim, clock_.Monotonic() + MasterClient::kAttempt).ok()) return;
   absl::MutexLock lock(&mutex_);
   incarnation_ = 0;  // forces a reclaim, which is retried until it succeeds

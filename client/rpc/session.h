@@ -26,12 +26,17 @@ class Session {
     std::string description;
     // If set, the session is saved here, and Open adopts a session that is already there.
     RestartJournal* journal = nullptr;
+    bool keep_removed = false;  // as in ClientOptions
   };
+  using RemovedLogs = google::protobuf::RepeatedPtrField<v1::RemovedLog>;
   // Callbacks to the session's owner. Called on the session's thread, with no lock held.
   class Listener {
    public:
     virtual ~Listener() = default;
     virtual std::vector<InodeId> OpenInodes() = 0;
+    virtual InodeId LogOf(InodeId open) { return open; }
+    // Takes a response of the master to a request that was sent at `requested_at`.
+    virtual void OnRemovedLogs(const RemovedLogs&, Duration /*requested_at*/) {}
     // Called after a master restart or failover, once the open files are registered again. An error
     // causes a retry.
     virtual absl::Status OnMasterRestarted(ClientId) { return absl::OkStatus(); }
@@ -112,6 +117,7 @@ class Session {
   void KeepAlive();
   // Registers the open files and locks with a new or restarted master.
   absl::StatusOr<v1::KeepAliveResponse> Reclaim(v1::KeepAliveRequest request);
+  void AddOpenFiles(v1::KeepAliveRequest& request);
   void Renew();
   // Returns true if a call failed because its session expired, and a new session is ready for a
   // retry. Waits for that until `deadline`.

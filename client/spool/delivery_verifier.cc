@@ -109,6 +109,7 @@ absl::StatusOr<bool> DeliveryVerifier::HasName(InodeId inode, Duration deadline)
   v1::GetAttributesRequest request;
   request.set_client_id(session_.id().value());
   request.set_inode(inode.value());
+  request.set_of_log(true);
   const absl::StatusOr<v1::Entry> entry = master_.Call(request, deadline);
   if (entry.ok()) return entry->attributes().nlink() > 0;
   if (HasReason(entry.status(), v1::NO_ENTRY)) return false;

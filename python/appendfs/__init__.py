@@ -22,10 +22,10 @@ The package needs libappendfs.so.1, which the wheel includes.
 
 from appendfs._client import Client, DirEntry, connect
 from appendfs._file import File, Follower
-from appendfs._library import InDoubtError, SpooledError, version
+from appendfs._library import InDoubtError, NotAtEndError, SpooledError, version
 from appendfs._logging import LogHandler
 
 __all__ = [
-    "Client", "DirEntry", "File", "Follower", "InDoubtError", "LogHandler", "SpooledError",
-    "connect", "version",
+    "Client", "DirEntry", "File", "Follower", "InDoubtError", "LogHandler", "NotAtEndError",
+    "SpooledError", "connect", "version",
 ]

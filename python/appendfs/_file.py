@@ -111,6 +111,13 @@ class File(io.RawIOBase):
         """Bytes that are durable."""
         return int(call("size", self._open))
 
+    def append_at(self, offset: int, data: "ReadableBuffer") -> None:
+        """Appends one record if the file ends at `offset` at that moment, and waits until it is
+        durable. Raises NotAtEndError otherwise. Not for a client with a spool."""
+        if not 0 <= offset < 2**64:
+            raise ValueError(f"offset {offset} is out of range")
+        call("append_at", self._open, *view(data), offset)
+
     def offset_at_time(self, when: datetime | float) -> int:
         """Returns the offset of the first record that was appended at `when` or later, or the size
         of the file if there is none. A number is seconds since the Unix epoch. The resolution is

@@ -20,6 +20,10 @@ class SpooledError(OSError):
     be appended later, so do not append it again."""
 
 
+class NotAtEndError(PermissionError):
+    """File.append_at has appended nothing, because the file does not end at the given offset."""
+
+
 class Status(ctypes.Structure):
     """struct appendfs_status"""
 
@@ -49,6 +53,7 @@ FUNCTIONS: dict[str, tuple[Any, list[Any]]] = {
     "open": (c_void_p, [c_void_p, c_char_p, c_int, c_uint32]),
     "close": (c_int, [c_void_p]),
     "append": (c_int, [c_void_p, c_void_p, c_size_t, POINTER(c_uint64)]),
+    "append_at": (c_int, [c_void_p, c_void_p, c_size_t, c_uint64]),
     "append_async": (c_int, [c_void_p, c_void_p, c_size_t, c_void_p, c_void_p]),
     "flush": (c_int, [c_void_p]),
     "record_limit": (c_uint64, [c_void_p]),
@@ -115,6 +120,8 @@ def call(function: str, *arguments: Any) -> Any:
         raise InDoubtError(number, words)
     if _functions["reason"]() == b"spooled":
         raise SpooledError(number, words)
+    if _functions["reason"]() == b"not at end of file":
+        raise NotAtEndError(number, words)
     raise OSError(number, words)  # Python makes it a FileNotFoundError and so on
 
 

@@ -8,7 +8,10 @@
 #include "client/meta/master_locks.h"
 #include "client/rpc/unreachable_servers.h"
 #include "client/spool/spool_identity.h"
+#include "common/log_chain.h"
+#include "common/planted.h"
 #include "common/util/crc32c.h"
+#include "tests/sim/invariant_checker.h"
 #include "tests/sim/namespace_workload.h"
 #include "tests/sim/server_node.h"
 #include "tests/sim/sim_length_client.h"
@@ -178,7 +181,7 @@ class ClientNode::Process final : private Session::Listener {
 
  private:
   struct File {
-    InodeId inode;
+    InodeId inode;  // the id of its log
     std::shared_ptr<Appender> appender;
     uint32_t next = 0;
     uint64_t end = 0;                             // end offset of this client's last record
@@ -201,7 +204,7 @@ class ClientNode::Process final : private Session::Listener {
     if (locks_) locks_->OnNewSession(client);
     world_.kernel.counts["sessions lost"]++;
     if (spool_) return;
-    for (const File& file : files_) file.appender->OnSession(client);
+    for (const auto& [log, appender] : spooled_) appender->OnSession(client);
   }
   // Returns false if the spool cannot be opened yet.
   bool OpenSpool();
@@ -215,6 +218,7 @@ class ClientNode::Process final : private Session::Listener {
   void LockLoop();
   void ReadLoop();
   void StatLoop();
+  void ReopenLoop();
   void ReadSome(uint32_t file);
   absl::StatusOr<uint64_t> ReadChunk(uint32_t file, const v1::Chunk& chunk, uint64_t from,
                                      bool fresh);
@@ -255,6 +259,7 @@ void ClientNode::Process::Run() {
   for (int i = 0; i < node_.workload_.readers; ++i)
     world_.kernel.StartFiber(node_.host, [this] { ReadLoop(); });
   world_.kernel.StartFiber(node_.host, [this] { StatLoop(); });
+  if (world_.rotates) world_.kernel.StartFiber(node_.host, [this] { ReopenLoop(); });
   world_.kernel.StartFiber(node_.host, [this] {
     NamespaceWorkload(world_, master_, *session_, clock_, StrCat("p", number_)).Run();
   });
@@ -279,7 +284,7 @@ bool ClientNode::Process::Begin() {
     if (HasReason(made.status(), v1::SESSION_EXPIRED)) return false;
     if (!made.ok()) continue;
     File& file = files_.emplace_back();
-    file.inode = InodeId(made->entry().attributes().inode());
+    file.inode = LogIdOf(made->entry().attributes());
     world_.history->SetInode(static_cast<uint32_t>(files_.size() - 1), file.inode);
   }
   AppenderOptions options;
@@ -319,8 +324,7 @@ void ClientNode::Process::BeginSpool() {
 
 std::shared_ptr<Appender> ClientNode::Process::AppenderOf(InodeId inode) {
   std::shared_ptr<Appender>& appender = spooled_[inode];
-  if (appender == nullptr)
-    appender = std::make_shared<Appender>(inode, *shared_, std::make_shared<KnownSize>());
+  if (appender == nullptr) appender = std::make_shared<Appender>(inode, *shared_);
   return appender;
 }
 
@@ -381,6 +385,26 @@ void ClientNode::Process::LockLoop() {
       locks_->Unlock(lock, [](const auto&) {});
     }
     kernel.Wait([] { return false; }, kernel.Between(milliseconds(1), milliseconds(50)));
+  }
+}
+
+// Continues through the file that has the name now, while earlier records may still be queued.
+void ClientNode::Process::ReopenLoop() {
+  while (true) {
+    world_.kernel.Wait([] { return false; },
+                       world_.kernel.Between(milliseconds(5), milliseconds(300)));
+    const uint64_t number = world_.kernel.Random(files_.size());
+    v1::LookupRequest request;
+    request.set_client_id(session_->id().value());
+    request.set_parent(kRootInode.value());
+    request.set_name(StrCat("file", number));
+    const auto entry = master_.Call(request, clock_.Monotonic() + seconds(1));
+    if (HasReason(entry.status(), v1::NO_ENTRY))
+      world_.kernel.Fail(StrCat("a rotation has left the name ", request.name(), " missing"));
+    if (!entry.ok()) continue;
+    const v1::Attributes& file = entry->attributes();
+    files_[number].appender =
+        AppenderOf(PLANTED(kAppenderPerFile) ? InodeId(file.inode()) : LogIdOf(file));
   }
 }
 
@@ -478,7 +502,7 @@ void ClientNode::Process::ReadSome(uint32_t file) {
   const uint64_t known = std::max(history.acknowledged(file), history.fresh(file));
   v1::GetPlanRequest request;
   request.set_client_id(session_->id().value());
-  request.set_inode(files_[file].inode.value());
+  request.set_inode(world_.checker->FileAt(files_[file].inode, history.seen(file)).value());
   // Like a real client, often use the cached plan until a server rejects it. This exercises reads
   // from an old primary.
   std::optional<v1::FilePlan> plan = files_[file].plan;
@@ -487,10 +511,12 @@ void ClientNode::Process::ReadSome(uint32_t file) {
     auto now = master_.Call(request, clock_.Monotonic() + seconds(1));
     if (!now.ok()) return;
     plan = *std::move(now);
+    for (v1::Chunk& chunk : *plan->mutable_chunks())
+      chunk.set_base_offset(plan->attributes().log_offset() + chunk.base_offset());
   }
   const uint64_t seen = history.seen(file);
   for (const v1::Chunk& chunk : plan->chunks()) {
-    const bool last = &chunk == &*plan->chunks().rbegin();
+    const bool last = &chunk == &*plan->chunks().rbegin() && !plan->attributes().rotated();
     Duration& unreadable_since = files_[file].unreadable_since;
     // The master gives the length of a chunk at rest.
     if (chunk.handle() == files_[file].unreadable_chunk &&
@@ -541,7 +567,7 @@ void ClientNode::Process::StatLoop() {
     const uint64_t known = world_.history->acknowledged(file);
     v1::GetPlanRequest request;
     request.set_client_id(session_->id().value());
-    request.set_inode(files_[file].inode.value());
+    request.set_inode(world_.checker->FileAt(files_[file].inode, UINT64_MAX).value());
     const auto plan = master_.Call(request, clock_.Monotonic() + seconds(1));
     if (!plan.ok() || plan->chunks().empty()) continue;
     const v1::Chunk& last = *plan->chunks().rbegin();
@@ -551,7 +577,9 @@ void ClientNode::Process::StatLoop() {
       if (const auto length = lengths_.Lookup(
               replica.address(),
               {ChunkHandle(last.handle()), Epoch(last.epoch()), last.base_offset()}))
-        world_.history->SawSize(file, last.base_offset() + *length, known, node_.host.name);
+        world_.history->SawSize(file,
+                                plan->attributes().log_offset() + last.base_offset() + *length,
+                                known, node_.host.name);
     }
   }
 }

@@ -97,8 +97,9 @@ void History::Spooled(const RecordId& id) {
 // run.
 void History::CheckDurable(const RecordId& id, uint64_t offset) {
   const std::string& bytes = records_.at(id).bytes;
-  auto plan = GetPlan(world_.Tables(), files_.at(id.file).inode, 0);
+  auto plan = GetPlan(world_.Tables(), world_.checker->FileAt(files_.at(id.file).inode, offset), 0);
   if (!plan.ok()) return world_.kernel.Fail(StrCat("no plan: ", plan.status().message()));
+  offset -= plan->attributes().log_offset();
   const v1::Chunk* chunk = nullptr;
   for (const v1::Chunk& candidate : plan->chunks())
     if (candidate.base_offset() <= offset) chunk = &candidate;

@@ -2,7 +2,11 @@
 
 #include <algorithm>
 
+#include "common/log_chain.h"
 #include "master/state/reads.h"
+#include "master/state/retention.h"
+#include "master/state/rotation_rules.h"
+#include "master/tables/records.h"
 #include "tests/sim/history.h"
 #include "tests/sim/master_node.h"
 #include "tests/sim/server_node.h"
@@ -276,10 +280,12 @@ void InvariantChecker::Commits(ServerNode& server, const Commit& commit) {
 void InvariantChecker::Answers(ServerNode& server, ClientId client, const ClientOutcome& outcome) {
   if (!outcome.status.ok()) return;
   const Chunk& chunk = chunks_[outcome.handle];
-  auto [at, first] = answers_.try_emplace({chunk.inode, client, outcome.sequence}, outcome.offset);
-  if (!first && at->second != outcome.offset)
+  const FileOffset offset(outcome.log_offset.value_or(chunk.log_offset + outcome.offset.bytes()));
+  if (outcome.log_offset) world_.kernel.counts["duplicates in earlier files"]++;
+  auto [at, first] = answers_.try_emplace({chunk.inode, client, outcome.sequence}, offset);
+  if (!first && at->second != offset)
     Fail(outcome.handle, "inode=", chunk.inode, " client=", client, " sequence=", outcome.sequence,
-         ": ", server.host.name, " answers offset ", outcome.offset, ", and it was ", at->second);
+         ": ", server.host.name, " answers offset ", offset, ", and it was ", at->second);
   if (!first) world_.kernel.counts["duplicates answered"]++;
 }
 
@@ -289,10 +295,8 @@ void InvariantChecker::Logged(const v1::MetaOp& op) {
   const auto* field = v1::MetaOp::descriptor()->FindFieldByNumber(op.op_case());
   if (field != nullptr) world_.kernel.counts[StrCat("logged ", field->name())]++;
   switch (op.op_case()) {
-    case v1::MetaOp::kAllocateChunk:
-      chunks_[ChunkHandle(op.allocate_chunk().handle())].epoch = Epoch(1);
-      owners_[ChunkHandle(op.allocate_chunk().handle())] = InodeId(op.allocate_chunk().inode());
-      return;
+    case v1::MetaOp::kAllocateChunk: return Allocated(op.allocate_chunk());
+    case v1::MetaOp::kRotate: return Rotated(InodeId(op.rotate().inode()));
     case v1::MetaOp::kBeginRecovery: {
       const ChunkHandle handle(op.begin_recovery().handle());
       chunks_[handle].epoch = Epoch(op.begin_recovery().epoch());
@@ -312,6 +316,36 @@ void InvariantChecker::Logged(const v1::MetaOp& op) {
     }
     default: return;
   }
+}
+
+void InvariantChecker::Allocated(const v1::AllocateChunkOp& op) {
+  const ChunkHandle handle(op.handle());
+  Chunk& chunk = chunks_[handle];
+  chunk.epoch = Epoch(1);
+  owners_[handle] = InodeId(op.inode());
+  const absl::StatusOr<v1::InodeRecord> file = GetInode(world_.Tables(), InodeId(op.inode()));
+  const auto record = FindChunk(world_.Tables(), handle);
+  if (!file.ok() || !IsSuccessor(file->attributes()) || !record.ok() || !*record) return;
+  owners_[handle] = chunk.inode = LogIdOf(file->attributes());
+  chunk.log_offset = file->attributes().log_offset();
+  chunk.base_offset = chunk.log_offset + (*record)->chunk().base_offset();
+}
+
+void InvariantChecker::Rotated(InodeId inode) {
+  const v1::InodeRecord file = *GetInode(world_.Tables(), inode);
+  if (!file.attributes().rotated()) return;
+  const InodeId log = LogIdOf(file.attributes());
+  const v1::Attributes successor = GetCurrentFile(world_.Tables(), log)->attributes();
+  successors_[log][successor.log_offset()] = InodeId(successor.inode());
+  if (!FinalSize(world_.Tables(), file)->has_value())
+    world_.kernel.Fail(StrCat("inode=", log, " has a successor while its predecessor can grow"));
+}
+
+InodeId InvariantChecker::FileAt(InodeId log, uint64_t offset) const {
+  const auto files = successors_.find(log);
+  if (files == successors_.end()) return log;
+  const auto next = files->second.upper_bound(offset);
+  return next == files->second.begin() ? log : std::prev(next)->second;
 }
 
 void InvariantChecker::Resumed(ChunkHandle handle, Epoch epoch, uint64_t length, bool reopened) {

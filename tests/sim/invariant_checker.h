@@ -22,6 +22,8 @@ namespace appendfs::sim {
 // each chunk, and derives from that what is committed. After every event it checks the chunks that
 // the event touched. Its only inputs are store completions, messages of primaries and operations in
 // the master's log. A violation fails the run through Kernel::Fail.
+//
+// The files of a rotated log count as one: inodes are log ids, and offsets are those in the log.
 class InvariantChecker {
  public:
   explicit InvariantChecker(World& world) : world_(world) {}
@@ -56,6 +58,8 @@ class InvariantChecker {
   // Returns the number of recoveries of the file's chunks in the master's log so far.
   uint64_t Recoveries(InodeId inode) const;
   InodeId InodeOf(ChunkHandle handle) const;
+  // Returns the file of the log that has the byte at `offset`, or else its current file.
+  InodeId FileAt(InodeId log, uint64_t offset) const;
   // Returns the chunk in which the byte at `offset` is committed, if there is one.
   std::optional<Committed> Find(InodeId inode, uint64_t offset) const;
   // Bytes can be committed or agreed on while no server that has them is up: two replicas may vote
@@ -84,6 +88,7 @@ class InvariantChecker {
   struct Chunk {
     InodeId inode;
     uint64_t base_offset = 0;
+    uint64_t log_offset = 0;  // of the chunk's file
     std::string committed;
     std::vector<uint64_t> seconds;  // the append time of each committed byte that was compared
     uint64_t claimed = 0;           // durable on a quorum and committed by a primary
@@ -110,6 +115,8 @@ class InvariantChecker {
   // corrupted disks always count, because they may have lost the bytes afterwards.
   int Holders(const Chunk& chunk, uint64_t length) const;
   std::string Describe(const Chunk& chunk) const;
+  void Allocated(const v1::AllocateChunkOp& op);
+  void Rotated(InodeId file);
   void Sealed(const v1::SealChunkOp& op);
   void Merged(const v1::MergeChunksOp& op);
   // Handles a chunk that was reopened or parked, and so continues in `epoch` from `length`.
@@ -125,6 +132,7 @@ class InvariantChecker {
   std::map<ChunkHandle, Chunk> chunks_;
   std::map<InodeId, std::map<uint64_t, ChunkHandle>> files_;  // by base offset
   std::map<ChunkHandle, InodeId> owners_;
+  std::map<InodeId, std::map<uint64_t, InodeId>> successors_;  // by log and log offset
   std::map<InodeId, uint64_t> recoveries_;
   std::set<std::pair<ServerNode*, ChunkHandle>> touched_;
   std::map<std::tuple<InodeId, ClientId, Sequence>, FileOffset> answers_;

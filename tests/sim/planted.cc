@@ -18,6 +18,7 @@ namespace {
 struct BestScenario {
   const char* bug;
   const char* scenario;
+  bool needs_rotation = false;
 };
 constexpr BestScenario kBestScenarios[] = {
     {"kOldConfirm", "cut-off primaries"},
@@ -64,11 +65,16 @@ constexpr BestScenario kBestScenarios[] = {
     {"kGrantUnfenced", "locks"},
     {"kTailAfterLockLost", "locks"},
     {"kUnlockUndelivered", kLocksAndSpools},
+    {"kRotateForgetsBatches", "lost replies", true},
+    {"kRotateCopiesOffsets", "lost replies", true},
+    {"kPreparedSuccessor", "lost replies", true},
+    {"kAppenderPerFile", "lost replies", true},
+    {"kRotateBeforeSeal", "lost replies", true},
 };
 
-const char* BestScenarioFor(const PlantedBug& bug) {
+const BestScenario* BestScenarioFor(const PlantedBug& bug) {
   for (const BestScenario& best : kBestScenarios)
-    if (std::strcmp(best.bug, bug.name) == 0) return best.scenario;
+    if (std::strcmp(best.bug, bug.name) == 0) return &best;
   return nullptr;
 }
 
@@ -87,8 +93,10 @@ Summary Hunt(const PlantedHunt& hunt, const PlantedBug& bug) {
   batch.stop_after = hunt.catches;
   Summary summary;
   batch.from = hunt.from;
-  if (const char* best = BestScenarioFor(bug)) {
-    batch.wanted = [best](uint64_t seed) { return ScenarioOf(seed).Is(best); };
+  if (const BestScenario* best = BestScenarioFor(bug)) {
+    batch.wanted = [best](uint64_t seed) {
+      return ScenarioOf(seed).Is(best->scenario) && (!best->needs_rotation || RotatesFiles(seed));
+    };
     batch.seeds = (hunt.seeds + 1) / 2;
     summary = RunSeeds(batch);
     if (summary.failed() >= hunt.catches) return summary;

@@ -80,4 +80,10 @@ inline constexpr char kBrokenLinks[] = "broken links";
 // The scenario in which all clients are guests of a closed cluster (guests.h).
 inline constexpr char kChangingKeys[] = "changing keys";
 
+// True for the seeds in which the leader rotates the files. A rotation would end the faults of the
+// liveness check by moving the file to another chunk.
+inline bool RotatesFiles(uint64_t seed) {
+  return seed % 7 < 2 && !ScenarioOf(seed).Is(kBrokenLinks);
+}
+
 }  // namespace appendfs::sim

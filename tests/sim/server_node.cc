@@ -58,7 +58,8 @@ class ServerNode::Process::Client final : public ClientSink,
   }
   void Queue(const ClientOutcome& outcome) override {
     owner_.world_.checker->Answers(owner_.node_, client_, outcome);
-    const bool leased = outcome.status.ok() && owner_.leases_.IsWatched(outcome.handle);
+    const bool leased =
+        outcome.status.ok() && !outcome.log_offset && owner_.leases_.IsWatched(outcome.handle);
     if (leased)
       changes_.push_back(
           {outcome.handle, outcome.epoch, outcome.offset + outcome.bytes, outcome.mtime_ns});
@@ -69,6 +70,7 @@ class ServerNode::Process::Client final : public ClientSink,
     to.set_offset(outcome.offset.bytes());
     to.set_ending(outcome.ending);
     to.set_bytes(outcome.bytes);
+    if (outcome.log_offset) to.set_log_offset(*outcome.log_offset);
     if (!outcome.status.ok()) *to.mutable_error() = ToProto(outcome.status);
   }
   void Release(uint64_t) override {}

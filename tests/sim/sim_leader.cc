@@ -4,7 +4,9 @@
 
 #include "master/chunks/manager/chunk_manager_impl.h"
 #include "master/jobs/trash.h"
+#include "master/rotation/rotate_file.h"
 #include "master/state/format.h"
+#include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "tests/sim/invariant_checker.h"
@@ -166,7 +168,8 @@ absl::Status SimLeader::StartComponents() {
   locks_ = std::make_unique<Locks>(
       *sessions_, sessions_->MayHaveLocks(), clock,
       FormerHolders::Options{InodeId(next_inode), [this](InodeId inode, TailEpoch& ending) {
-                               return chunks_->FenceTail(inode, ending);
+                               return chunks_->FenceTail(*CurrentFileOf(*log_->Snapshot(), inode),
+                                                         ending);
                              }});
   sessions_->OnEnd([this](ClientId client) { locks_->EndClient(client); });
   ChunkManagerOptions options;
@@ -213,7 +216,40 @@ absl::Status SimLeader::StartComponents() {
                                                        .lease = deps_.lease,
                                                        .masters = deps_.masters,
                                                        .locks = locks_.get()});
+  if (world.rotates && !deps_.is_old_copy) {
+    rotations_ = std::make_unique<SimExecutor>(world.kernel, deps_.host);
+    RotateLater();
+  }
   return absl::OkStatus();
+}
+
+void SimLeader::RotateLater() {
+  Kernel& kernel = deps_.world.kernel;
+  rotations_->PostAfter(kernel.Between(milliseconds(10), milliseconds(600)), [this, &kernel] {
+    RotateLater();
+    const std::unique_ptr<KeyValueReader> tables = log_->Snapshot();
+    v1::RotateOp op;
+    op.set_parent(kRootInode.value());
+    op.set_name(StrCat("file", kernel.Random(3)));
+    const absl::StatusOr<v1::DentryRecord> entry = GetDentry(*tables, kRootInode, op.name());
+    if (!entry.ok() || !chunks_->CheckMetadataIsCurrent().ok()) return;
+    op.set_inode(entry->inode());
+    // As if another host had just looked up a name that it will create.
+    if (kernel.Chance(0.5))
+      chunks_->PrepareFirstChunk(InodeId(*GetNumber(*tables, layout::kNextInodeKey)), ClientId());
+    const auto invalidate = [this, &kernel](const std::vector<InodeId>&,
+                                            absl::AnyInvocable<void() &&> then) {
+      rotations_->PostAfter(kernel.Between(microseconds(100), milliseconds(20)), std::move(then));
+    };
+    RotateFile({*log_, *chunks_, deps_.clock, invalidate}, std::move(op),
+               [&kernel](const absl::StatusOr<v1::RotatedFile>& rotated) {
+                 if (!rotated.ok())
+                   kernel.counts["rotations refused"]++;
+                 else if (rotated->successor() != 0)
+                   kernel.counts[rotated->parked_handle() != 0 ? "rotations of parked files"
+                                                               : "rotations"]++;
+               });
+  });
 }
 
 absl::Status FormatTables(DurableTables& tables, const Clock& clock) {

@@ -73,6 +73,7 @@ class SimLeader {
   void CheckNotRolledBack(std::string_view action) const;
   absl::Status OpenLog();
   absl::Status StartComponents();
+  void RotateLater();
   v1::MetaOp StartMaster() const;
   // Every second incarnation enables the trash. Files that are left in it are purged by the next
   // leader.
@@ -91,6 +92,7 @@ class SimLeader {
   std::unique_ptr<ChunkManager> chunks_;
   std::unique_ptr<Trash> trash_;
   std::unique_ptr<MasterCalls> calls_;
+  std::unique_ptr<Executor> rotations_;  // null unless World::rotates is set
 };
 
 // Initializes empty tables, with the same contents in every run.

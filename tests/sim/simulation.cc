@@ -35,6 +35,7 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   // A full chunk would stop a holder that is cut from the master, without any fence.
   if (scenario.has_locks()) world_.chunk_bytes *= 50;
   world_.readers_retry = scenario.Is(kBrokenLinks);
+  world_.rotates = RotatesFiles(seed);
   if (scenario.Is(kChangingKeys)) world_.guests = std::make_unique<Guests>(world_);
   uint64_t servers = 3 + kernel.Random(3);
   if (scenario.Is("asleep across a park") || scenario.Is("busy operators"))

@@ -27,7 +27,7 @@ extern "C" {
 
 /* The interface version of this header. It increases when something is added. Nothing is ever
  * removed. */
-#define APPENDFS_INTERFACE 3
+#define APPENDFS_INTERFACE 4
 /* Returns the interface version of the library loaded at run time, which may be newer. */
 int appendfs_interface(void);
 /* Returns the library's release, such as "0.1.0". */
@@ -201,6 +201,12 @@ appendfs_follower* appendfs_follow_name(appendfs_client* client, const char* pat
  * not NULL, it receives the highest offset that the record may have; that equals the result if the
  * result is exact. */
 int64_t appendfs_offset_at_time(appendfs_file* file, int64_t time_ns, uint64_t* latest);
+
+/* --- since interface 4 ----------------------------------------------------------------------- */
+/* Like appendfs_append, but appends only if the file ends at `offset` at that moment. Otherwise it
+ * fails with EPERM and the reason "not at end of file", which appendfs_flush does not repeat. Fails
+ * with EOPNOTSUPP on a client with the option "spool". */
+int appendfs_append_at(appendfs_file* file, const void* record, size_t size, uint64_t offset);
 
 #ifdef __cplusplus
 }

@@ -23,8 +23,7 @@ class Writer {
       : number_(number), master_(master) {
     // The identity is valid.
     if (identity) credentials_->SetIdentity(std::move(identity)).IgnoreError();
-    appender_ = std::make_shared<Appender>(InodeId(FakeMaster::kInode), shared_,
-                                           std::make_shared<KnownSize>());
+    appender_ = std::make_shared<Appender>(InodeId(FakeMaster::kInode), shared_);
     thread_ = std::thread([this] { Run(); });
   }
   ~Writer() { Stop(); }

@@ -138,7 +138,8 @@ class AppenderTest : public testing::Test {
     session_ = *Session::Open(master_, clock_, {}, clock_.Monotonic() + seconds(5));
     shared_.reset(new Appender::Shared{clock_, *executor_, master_, streams_, *session_, sequences_,
                                        budget_, options_});
-    appender_ = std::make_shared<Appender>(InodeId(5), *shared_, known_);
+    appender_ = std::make_shared<Appender>(InodeId(5), *shared_);
+    appender_->AddFile(0, known_);
   }
   ~AppenderTest() override {
     appender_->Fail(MakeError(v1::SHUTTING_DOWN, "end of test"));
@@ -194,7 +195,7 @@ TEST_F(AppenderTest, TailFromTheOpenResponse_IsUsedWithoutAskingTheMaster) {
   v1::FilePlan plan;
   *plan.add_chunks() = FakeMaster::Tail(100);
   plan.set_appendable(true);
-  appender_ = std::make_shared<Appender>(InodeId(5), *shared_, known_, &plan);
+  appender_ = std::make_shared<Appender>(InodeId(5), *shared_, &plan);
   Append("one\n");
   std::shared_ptr<FakeStream> stream = streams_.Await(1);
   ASSERT_NE(stream, nullptr);
@@ -207,7 +208,7 @@ TEST_F(AppenderTest, TailFromTheOpenResponse_IsUsedWithoutAskingTheMaster) {
 TEST_F(AppenderTest, TailNotMarkedAppendable_IsRequestedFromTheMaster) {
   v1::FilePlan plan;
   *plan.add_chunks() = FakeMaster::Tail(100);
-  appender_ = std::make_shared<Appender>(InodeId(5), *shared_, known_, &plan);
+  appender_ = std::make_shared<Appender>(InodeId(5), *shared_, &plan);
   Append("one\n");
   std::shared_ptr<FakeStream> stream = streams_.Await(1);
   ASSERT_NE(stream, nullptr);
@@ -219,7 +220,7 @@ TEST_F(AppenderTest, SealedFile_CheckAppendableFails) {
   EXPECT_TRUE(appender_->CheckAppendable().ok());
   v1::FilePlan plan;
   plan.set_sealed(true);
-  appender_ = std::make_shared<Appender>(InodeId(5), *shared_, known_, &plan);
+  appender_ = std::make_shared<Appender>(InodeId(5), *shared_, &plan);
   EXPECT_TRUE(HasReason(appender_->CheckAppendable(), v1::NOT_PERMITTED));
 }
 

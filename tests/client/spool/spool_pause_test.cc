@@ -85,7 +85,7 @@ class SpoolPauseTest : public testing::Test {
     shared_->spool = spool_.get();
     shared_->spool_session = spool_session_.get();
     shared_->spill_all = [this] { appender_->Spill(); };
-    appender_ = std::make_shared<Appender>(InodeId(5), *shared_, std::make_shared<KnownSize>());
+    appender_ = std::make_shared<Appender>(InodeId(5), *shared_);
   }
   ~SpoolPauseTest() override { spool_->Stop(); }
 

@@ -73,7 +73,7 @@ class SpooledAppenderTest : public testing::Test {
                                        budget_, options});
     shared_->spool = spool_.get();
     shared_->spool_session = spool_session_.get();
-    appender_ = std::make_shared<Appender>(InodeId(5), *shared_, std::make_shared<KnownSize>());
+    appender_ = std::make_shared<Appender>(InodeId(5), *shared_);
   }
   ~SpooledAppenderTest() override { spool_->Stop(); }
 
@@ -134,8 +134,7 @@ TEST_F(SpooledAppenderTest, SpoolIsFull_WhatWasAcceptedGoesThereAllTheSame) {
 }
 
 TEST_F(SpooledAppenderTest, SpoolIsFull_OnlySpoolingFilesBlock) {
-  const auto other =
-      std::make_shared<Appender>(InodeId(6), *shared_, std::make_shared<KnownSize>());
+  const auto other = std::make_shared<Appender>(InodeId(6), *shared_);
   EXPECT_TRUE(CanWrite(*appender_));
   Append(kLimit);
   Pass(seconds(2));

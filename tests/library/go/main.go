@@ -41,6 +41,7 @@ func main() {
 		compressed(ctx, client, name+".gz")
 		appendAndFollow(ctx, client, name)
 		followName(ctx, client, name+"-rotated")
+		conditional(ctx, client, name+"-wal")
 		giveUp(ctx, client, name)
 	case "stalled":
 		stalled(ctx, client, name)
@@ -64,6 +65,18 @@ func wholeFiles(ctx context.Context, client *appendfs.Client, name string) {
 	_, err = client.Open(ctx, name+".old")
 	var errno syscall.Errno
 	mustBe(errors.Is(err, fs.ErrNotExist) && errors.As(err, &errno) && errno == syscall.ENOENT, err)
+}
+
+func conditional(ctx context.Context, client *appendfs.Client, name string) {
+	file, err := client.OpenFile(ctx, name, os.O_WRONLY|os.O_CREATE, 0o644)
+	must(err)
+	must(file.AppendAt(ctx, []byte("one\n"), 0))
+	err = file.AppendAt(ctx, []byte("stale\n"), 0)
+	mustBe(errors.Is(err, appendfs.ErrNotAtEnd), err)
+	must(file.AppendAt(ctx, []byte("two\n"), 4))
+	must(file.Close())
+	read, err := client.ReadFile(ctx, name)
+	mustBe(err == nil && string(read) == "one\ntwo\n", string(read), err)
 }
 
 // compressed uses gzip and tar, which pass buffers that are fields of structs with Go pointers.

@@ -13,12 +13,12 @@
 
 namespace appendfs {
 
-// The appenders of a client that has a spool, one per file. An appender may outlive all open
-// handles of its file, because the spool references it until the file's batches are delivered.
-// Thread-safe.
-class SpooledAppenders {
+// The appenders of a client, one per log. All open files of a log share it, because two queues
+// under one client id could overtake each other. An appender may outlive them all, because a spool
+// references it until its batches are delivered. Thread-safe.
+class AppenderRegistry {
  public:
-  // Returns the file's appender, or null.
+  // Returns the appender of the log with this id, or null.
   std::shared_ptr<Appender> Find(InodeId inode) const {
     absl::MutexLock lock(&mutex_);
     const auto found = appenders_.find(inode);
