@@ -22,6 +22,7 @@ fuse_files_sources = files(
   'files/inode_map.cc',
   'files/kernel_leases.cc',
   'files/kernel_names.cc',
+  'files/line_buffer.cc',
   'files/local_changes.cc',
   'files/lookup_pins.cc',
   'files/page_cache_read.cc',
@@ -32,6 +33,7 @@ fuse_files_sources = files(
 # The options and the shared state of one mount.
 fuse_state_sources = files(
   'state/inherited_descriptors.cc',
+  'state/logger_option.cc',
   'state/mount_state.cc',
   'state/options.cc',
   'state/spool_logger.cc')

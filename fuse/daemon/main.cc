@@ -44,6 +44,7 @@
 #include "fuse/inotify/notifier.h"
 #include "fuse/keeper/keeper.h"
 #include "fuse/kernel/kernel_flags.h"
+#include "fuse/state/logger_option.h"
 #include "fuse/state/options.h"
 
 namespace appendfs::fuse {
@@ -160,6 +161,7 @@ struct CommandLine {
   std::string source, mountpoint, mount_namespace;
   std::vector<std::string> lists;  // the comma-separated option lists given with -o
   std::vector<NamedOption> named;
+  bool logger = false, lines = false;
   bool allow_other = false, read_only = false, inotify = false, keeper = false, sloppy = false;
   bool ignored = false;
   std::string ignored_type;
@@ -205,6 +207,11 @@ void AddOptions(Program& program, CommandLine& line) {
   };
   for (CommandLine::NamedOption& option : line.named)
     program.Add(std::string("--") + option.name, option.value, option.help);
+  program.AddFlag("--logger", line.logger,
+                  "Use the options for hosts that write logs: lines, a spool, offline, ack=spool "
+                  "and keep_removed");
+  program.AddFlag("--lines", line.lines,
+                  "End records at newlines, so that hosts never tear each other's lines");
   program.AddFlag("--allow-other", line.allow_other,
                   "Allow access by other users (default for root)");
   program.AddFlag("--read-only", line.read_only, "Mount read-only");
@@ -222,7 +229,8 @@ absl::StatusOr<MountOptions> OptionsOf(const CommandLine& line) {
   options.sloppy = line.sloppy;
   for (const auto& [is_set, name] :
        {std::pair(line.allow_other, "allow_other"), std::pair(line.read_only, "ro"),
-        std::pair(line.inotify, "inotify"), std::pair(line.keeper, "keeper")})
+        std::pair(line.inotify, "inotify"), std::pair(line.keeper, "keeper"),
+        std::pair(line.logger, "logger"), std::pair(line.lines, "lines")})
     if (is_set) APPENDFS_RETURN_IF_ERROR(ApplyOption(name, std::nullopt, options));
   APPENDFS_RETURN_IF_ERROR(ParseSource(line.source, options));
   for (const CommandLine::NamedOption& option : line.named) {
@@ -231,7 +239,8 @@ absl::StatusOr<MountOptions> OptionsOf(const CommandLine& line) {
     if (!option.value.empty()) APPENDFS_RETURN_IF_ERROR(ApplyOption(name, option.value, options));
   }
   for (const std::string& list : line.lists) APPENDFS_RETURN_IF_ERROR(ApplyOptions(list, options));
-  APPENDFS_RETURN_IF_ERROR(CheckConsistency(options));
+  // The option logger may still add a spool, which depends on the mount point.
+  if (!options.logger) APPENDFS_RETURN_IF_ERROR(CheckConsistency(options));
   if (line.debug) APPENDFS_RETURN_IF_ERROR(ApplyOption("debug", std::nullopt, options));
   options.foreground = options.foreground || line.foreground || options.debug;
   return options;
@@ -394,6 +403,10 @@ int Run(const CommandLine& line) {
   absl::Status status;
   if (!line.mount_namespace.empty()) status = EnterMountNamespace(line.mount_namespace);
   if (status.ok()) status = ResolveMountpoint(*options);
+  if (status.ok() && options->logger && !options->remount) {
+    status = ExpandLoggerOption(*options);
+    if (status.ok()) status = CheckConsistency(*options);
+  }
   if (status.ok()) status = CheckLogDirectory(*options);
   if (!status.ok()) return Refuse(status, kExitUsage);
   if (!options->remount) status = RefuseSecondMount(*options);

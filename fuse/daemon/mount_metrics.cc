@@ -80,6 +80,9 @@ class MountMetrics final : public prometheus::Collectable {
     all.push_back(GaugeFamily("appendfs_mount_failing_files",
                               "Files with appends that are being retried.",
                               static_cast<double>(failing)));
+    all.push_back(CounterFamily("appendfs_mount_removed_files_written_total",
+                                "Files that were appended to after another host had removed them.",
+                                static_cast<double>(state_.client.RemovedFilesWritten())));
   }
 
   void AddCache(std::vector<MetricFamily>& all) const {

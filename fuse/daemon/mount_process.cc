@@ -43,6 +43,7 @@
 #include "fuse/keeper/restore_handles.h"
 #include "fuse/kernel/kernel_flags.h"
 #include "fuse/kernel/request_timeout_guard.h"
+#include "fuse/state/logger_option.h"
 #include "fuse/state/mount_state.h"
 #include "fuse/state/options.h"
 
@@ -93,6 +94,13 @@ absl::Status CheckSuitable(const MountOptions& options) {
 // directory's contents.
 absl::Status PrepareSpoolDirectory(const MountOptions& options) {
   const char* const directory = options.spool.c_str();
+  if (options.spool == DefaultSpoolDirectory(options.mountpoint)) {
+    // The check below reports a failure. The mode must not depend on the umask, as it would fail
+    // that check.
+    std::filesystem::path parent;
+    for (const auto& part : std::filesystem::path(options.spool).parent_path())
+      mkdir((parent /= part).c_str(), 0755);
+  }
   // Check before creating anything. The client library checks again, on the descriptor that it
   // uses.
   absl::Status parents;
@@ -163,6 +171,7 @@ ClientOptions ToClientOptions(const MountOptions& options) {
   result.cache_bytes = options.cache_bytes.value_or(kCacheBytes);
   result.cache_grows = !options.cache_bytes;
   result.spool_directory = options.spool;
+  result.keep_removed = options.keep_removed;
   if (options.spool_size) result.spool_bytes = *options.spool_size;
   return result;
 }

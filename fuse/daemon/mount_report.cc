@@ -138,6 +138,8 @@ std::string DescribeOptions(const MountOptions& options) {
   if (!options.cluster_uuid.empty()) list += StrCat(",cluster=", options.cluster_uuid);
   if (!options.metrics.empty()) list += StrCat(",metrics=", options.metrics);
   if (options.offline) list += ",offline";
+  if (options.lines) list += ",lines";
+  if (options.keep_removed) list += ",keep_removed";
   list += options.keeper ? ",keeper" : ",nokeeper";
   if (options.allow_other) list += *options.allow_other ? ",allow_other" : ",noallow_other";
   for (const std::string& option : options.kernel_options) list += StrCat(",", option);
@@ -154,6 +156,7 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   report.set_daemon_pid(getpid());
   report.set_restarts(state.journal == nullptr ? 0 : state.journal->restarts);
   report.set_upgrade_failed(state.upgrade_failed);
+  report.set_removed_files_written(state.client.RemovedFilesWritten());
   report.set_program_version(ProgramVersion());
   report.set_cluster_uuid(state.client.cluster_uuid());
   report.set_client_id(state.client.id().value());

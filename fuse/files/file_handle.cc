@@ -88,6 +88,11 @@ FileHandle::FileHandle(std::shared_ptr<File> file, WriteAccess access,
   if (journal) {
     absl::MutexLock lock(&state_->mutex);
     state_->for_write = journal->LoadHiddenError();
+    if (std::optional<LineBuffer::Remainder> saved = journal->LoadRemainder()) {
+      journal->SaveRemainder(*saved, *saved);  // as in InitialPosition
+      state_->lines.Replace(*std::move(saved));
+      uses_lines_ = true;
+    }
   }
   if (!WritesAtOffsets(access)) return;
   ++state_->write_state->offset_writers;
@@ -154,8 +159,7 @@ std::vector<FileLock> FileHandle::TrackedLocks() const {
 void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, Written done) {
   if (state_->BeginWrite()) mode.is_whole_call = nullptr;  // a first part's error is never hidden
   if (journal() && journal()->shared().queue.FindWrite(RequestJournal::Current()))
-    return ResumeWrite(offset, std::min<uint64_t>(bytes.size(), file_->max_record_bytes()), mode,
-                       std::move(done));
+    return ResumeWrite(offset, Truncate(bytes, mode).size(), mode, std::move(done));
   ++lock_user_->writes;
   const absl::Cleanup end_write = [user = lock_user_] { --user->writes; };
   if (absl::Status locks_status = CheckLocks(); !locks_status.ok())
@@ -163,7 +167,14 @@ void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, 
   if (absl::Status late = state_->TakeForWrite(); !late.ok())
     return state_->Fail(late, mode, std::move(done));
   if (bytes.empty()) return std::move(done)(size_t{0});
-  bytes = bytes.substr(0, file_->max_record_bytes());
+  if (mode.max_held_bytes != 0) uses_lines_.store(true, std::memory_order_relaxed);
+  bytes = Truncate(bytes, mode);
+  // After a remainder, or in a successor, no offset that the program knows can be the right one.
+  if (!mode.append && uses_lines_) {
+    absl::MutexLock lock(&state_->mutex);
+    mode.append = !state_->lines.remainder().bytes.empty();
+  }
+  if (offset >= state_->write_state->rotated_size) mode.append = true;
   if (absl::Status queue_space = file_->AwaitRoom(bytes.size()); !queue_space.ok())
     return std::move(done)(queue_space);
   // Check again: the queue may have space because its records failed.
@@ -202,6 +213,54 @@ void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, 
                                                   " before the record was on the local disk"));
         state->Fail(stored, mode, std::move(done));
       });
+}
+
+uint64_t FileHandle::MaxRemainder() const {
+  return std::min<uint64_t>(LineBuffer::kMaxRemainderBytes, file_->max_record_bytes() / 4);
+}
+
+std::string_view FileHandle::Truncate(std::string_view bytes, const WriteMode& mode) const {
+  return bytes.substr(0, file_->max_record_bytes() -
+                             (uses_lines_ || mode.max_held_bytes != 0 ? MaxRemainder() : 0));
+}
+
+size_t FileHandle::HoldRemainder(std::string_view bytes, const WriteMode& mode,
+                                 LineBuffer::Remainder& before) {
+  absl::MutexLock lock(&state_->mutex);
+  LineBuffer& lines = state_->lines;
+  const size_t end = mode.max_held_bytes == 0
+                         ? bytes.size()
+                         : lines.FindRecordEnd(bytes, {MaxRemainder(), mode.max_held_bytes});
+  if (end == bytes.size() && lines.remainder().bytes.empty()) return end;
+  before = lines.Replace(
+      {StrCat(end == 0 ? std::string_view(lines.remainder().bytes) : "", bytes.substr(end)),
+       mode.owner});
+  if (journal()) journal()->SaveRemainder(before, lines.remainder());
+  return end;
+}
+
+void FileHandle::QueueRemainder(std::optional<uint64_t> owner) {
+  if (!uses_lines_.load(std::memory_order_relaxed)) return;
+  absl::MutexLock order(&order_);
+  LineBuffer::Remainder held;
+  {
+    absl::MutexLock lock(&state_->mutex);
+    const LineBuffer::Remainder& now = state_->lines.remainder();
+    if (now.bytes.empty() || owner.value_or(now.owner) != now.owner) return;
+    held = state_->lines.Replace({});
+    if (journal()) journal()->SaveRemainder(held, {});
+  }
+  ++lock_user_->writes;
+  const absl::Cleanup end_write = [this] { --lock_user_->writes; };
+  if (absl::Status locks_status = CheckLocks(); !locks_status.ok())
+    return state_->Lose(locks_status);
+  const UnattendedScope unattended;
+  const QueueJournal::WriteScope write(RequestJournal::Current(), journal() ? journal()->id() : 0);
+  state_->write_state->early_ack.OnQueued(Now());
+  file_->AppendAsync(held.bytes, [state = state_](const absl::StatusOr<FileOffset>& at) {
+    state->write_state->early_ack.OnCompleted(at.status(), Now());
+    if (IsLost(at.status())) state->Lose(at.status());
+  });
 }
 
 void FileHandle::ResumeWrite(uint64_t offset, size_t size, WriteMode mode, Written done) {
@@ -270,10 +329,21 @@ std::optional<absl::StatusOr<size_t>> FileHandle::Queue(uint64_t offset, std::st
   }
   has_sought_.store(false, std::memory_order_relaxed);
   write_state.RaiseKernelSize(offset + bytes.size());
+  std::string_view record = bytes;
+  LineBuffer::Remainder before;
+  std::string joined;
+  if (mode.append && uses_lines_) {
+    record = bytes.substr(0, HoldRemainder(bytes, mode, before));
+    if (record.empty()) return bytes.size();
+    if (!before.bytes.empty()) record = joined = StrCat(before.bytes, record);
+  }
+  const bool has_changed_remainder = record.data() != bytes.data() || record.size() != bytes.size();
   // Wait for the result, because another writer may have appended since the size was queried.
   const bool durable = mode.durable || (kind == WriteKind::kAppendAt && end);
   auto outcome = [state = state_, done = durable ? std::move(done) : Written(), durable, offset,
-                  mode, size = bytes.size()](absl::StatusOr<FileOffset> at) mutable {
+                  mode, size = bytes.size(), has_changed_remainder,
+                  before = durable ? std::move(before) : LineBuffer::Remainder()](
+                     absl::StatusOr<FileOffset> at) mutable {
     state->write_state->early_ack.OnCompleted(at.status(), Now());
     if (!durable) {
       if (IsLost(at.status())) state->Lose(at.status());
@@ -283,6 +353,7 @@ std::optional<absl::StatusOr<size_t>> FileHandle::Queue(uint64_t offset, std::st
       // Revert even if the spool has the record: after an error, the kernel does not advance the
       // file position.
       state->Refuse(offset, size);
+      if (has_changed_remainder) state->RestoreRemainder(std::move(before), at.status());
       state->FailQueued(at.status(), mode, std::move(done));
     }
   };
@@ -294,7 +365,7 @@ std::optional<absl::StatusOr<size_t>> FileHandle::Queue(uint64_t offset, std::st
   const QueueJournal::WriteScope write(RequestJournal::Current(),
                                        journal() && !durable ? journal()->id() : 0);
   if (kind == WriteKind::kAppend)
-    file_->AppendAsync(bytes, std::move(outcome));
+    file_->AppendAsync(record, std::move(outcome));
   else
     file_->AppendAtAsync(FileOffset(offset), bytes, std::move(outcome));
   if (!durable) return bytes.size();
@@ -342,6 +413,7 @@ absl::Status FileHandle::SetSize(uint64_t size) {
 }
 
 void FileHandle::Sync(Done done, DurabilityLevel durability) {
+  QueueRemainder();
   if (journal())
     done = [state = state_, done = std::move(done)](absl::Status result) mutable {
       const bool has_failed = !result.ok();
@@ -409,6 +481,14 @@ void FileHandle::State::Refuse(uint64_t offset, uint64_t size) {
   absl::MutexLock lock(&mutex);
   position.OnRefused(offset, size);
   if (journal) journal->SavePosition(position);
+}
+
+void FileHandle::State::RestoreRemainder(LineBuffer::Remainder before, const absl::Status& why) {
+  // If the record may reach the file, its error is EIO, and `before` must not be appended twice.
+  if (HasReason(why, v1::IN_DOUBT) || HasReason(why, v1::SPOOLED)) before = {};
+  absl::MutexLock lock(&mutex);
+  if (journal) journal->SaveRemainder(before, before);
+  lines.Replace(std::move(before));
 }
 
 void FileHandle::State::AfterErrorReply() {

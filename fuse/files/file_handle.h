@@ -15,6 +15,7 @@
 #include "client/appendfs.h"
 #include "fuse/files/handle_journal.h"
 #include "fuse/files/inode_write_state.h"
+#include "fuse/files/line_buffer.h"
 #include "fuse/files/write_position.h"
 
 namespace appendfs::fuse {
@@ -69,6 +70,10 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
     // Returns true if the request is known to be all of the program's call. It is called only
     // after a failure. Null means true.
     std::function<bool()> is_whole_call = nullptr;
+    // With the option `lines`, the limit on all remainders of the mount. If 0, the record ends with
+    // this write.
+    uint64_t max_held_bytes = 0;
+    uint64_t owner = 0;  // the lock owner of the writing process
   };
   // Copies `bytes` and queues them as one record. Calls `done` with the number of bytes accepted,
   // which is smaller if the record would exceed the maximum size, or with IN_DOUBT if this thread
@@ -76,6 +81,10 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // waits for durability whenever the append may well fail (MayAckEarly). Blocks while the client's
   // queue and the spool are full.
   void Write(uint64_t offset, std::string_view bytes, WriteMode mode, Written done);
+
+  // Queues the bytes that the option `lines` has held back, or with `owner`, only if that process
+  // has written last. Failures become writeback errors. Blocks while the client's queue is full.
+  void QueueRemainder(std::optional<uint64_t> owner = std::nullopt);
 
   // Reports the failure of a record that an earlier daemon had accepted through this handle.
   void OnLost(const absl::Status& why) { state_->Lose(why); }
@@ -153,6 +162,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
     const std::optional<HandleJournal> journal;
     absl::Mutex mutex;
     WritePosition position ABSL_GUARDED_BY(mutex);
+    LineBuffer lines ABSL_GUARDED_BY(mutex);
     // Writeback errors of this handle. `for_write` is cleared when the next write reports it, and
     // both are cleared by the next fsync.
     absl::Status for_write ABSL_GUARDED_BY(mutex);
@@ -167,6 +177,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
     // failure that the write(2) reports itself.
     void Lose(const absl::Status& why) ABSL_LOCKS_EXCLUDED(mutex);
     void Refuse(uint64_t offset, uint64_t size) ABSL_LOCKS_EXCLUDED(mutex);
+    // Undoes the effect on `lines` of a write that has failed. `before` was acknowledged earlier.
+    void RestoreRemainder(LineBuffer::Remainder before, const absl::Status& why)
+        ABSL_LOCKS_EXCLUDED(mutex);
     absl::Status TakeForWrite() ABSL_LOCKS_EXCLUDED(mutex);
     // Called at the start of each write. Returns true if it is certainly the first part of a call.
     bool BeginWrite() ABSL_LOCKS_EXCLUDED(mutex);
@@ -182,6 +195,13 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
     void AfterErrorReply() ABSL_LOCKS_EXCLUDED(mutex);
   };
 
+  uint64_t MaxRemainder() const;
+  // Returns the part of a write that fits into one record.
+  std::string_view Truncate(std::string_view bytes, const WriteMode& mode) const;
+  // Moves the unfinished line at the end of `bytes` to the remainder. Returns the length of the
+  // part before it, and sets `before` to the previous remainder.
+  size_t HoldRemainder(std::string_view bytes, const WriteMode& mode, LineBuffer::Remainder& before)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(order_);
   // Answers the current request, whose record an earlier daemon has already queued.
   void ResumeWrite(uint64_t offset, size_t size, WriteMode mode, Written done);
   // Returns the end of the file as the program that writes at `offset` may have learned it.
@@ -211,7 +231,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::atomic<bool> has_sought_ = false;    // an end was reported since the last write
   // A descriptor was closed, so later use is through a duplicate.
   std::atomic<bool> is_duplicated_ = false;
-  std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write
+  std::atomic<bool> closed_ = false;      // a descriptor was closed since the last write
+  std::atomic<bool> uses_lines_ = false;  // there may be a remainder
   const std::shared_ptr<LockUser> lock_user_;
   mutable absl::Mutex locks_mutex_;
   HandleJournal::LockOwners lock_owners_ ABSL_GUARDED_BY(locks_mutex_);

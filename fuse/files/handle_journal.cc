@@ -1,8 +1,18 @@
 #include "fuse/files/handle_journal.h"
 
+#include <algorithm>
 #include "common/str_cat.h"
 
 namespace appendfs::fuse {
+
+namespace {
+
+// Returns true if this daemon serves the request from its beginning.
+bool StartsOver(const RestartJournal& journal, uint64_t request) {
+  return journal.requests.IsPending(request) && !journal.queue.FindWrite(request);
+}
+
+}  // namespace
 
 void HandleJournal::SaveOpened(const Opened& opened) const {
   journal_->records.Put(
@@ -37,11 +47,24 @@ void HandleJournal::SavePosition(const WritePosition& before, const WritePositio
 std::optional<WritePosition> HandleJournal::LoadPosition() const {
   const auto record = journal_->records.Get({RecordKind::kWritePosition, id_});
   if (!record) return std::nullopt;
-  const uint64_t request = record->number(0);
-  const bool starts_over =
-      journal_->requests.IsPending(request) && !journal_->queue.FindWrite(request);
-  const size_t at = starts_over ? 1 : 3;
+  const size_t at = StartsOver(*journal_, record->number(0)) ? 1 : 3;
   return WritePosition::Decode({record->number(at), record->number(at + 1)});
+}
+
+void HandleJournal::SaveRemainder(const LineBuffer::Remainder& before,
+                                  const LineBuffer::Remainder& after) const {
+  journal_->records.Put({RecordKind::kLineRemainder, id_},
+                        {RequestJournal::Current(), before.bytes.size(), before.owner, after.owner},
+                        before.bytes + after.bytes);
+}
+
+std::optional<LineBuffer::Remainder> HandleJournal::LoadRemainder() const {
+  const auto record = journal_->records.Get({RecordKind::kLineRemainder, id_});
+  if (!record) return std::nullopt;
+  const size_t split = std::min<size_t>(record->number(1), record->bytes.size());
+  if (StartsOver(*journal_, record->number(0)))
+    return LineBuffer::Remainder{record->bytes.substr(0, split), record->number(2)};
+  return LineBuffer::Remainder{record->bytes.substr(split), record->number(3)};
 }
 
 void HandleJournal::SaveLockOwners(const LockOwners& owners) const {
@@ -102,6 +125,7 @@ void HandleJournal::Erase() const {
   records.Erase({RecordKind::kFollower, id_});
   records.Erase({RecordKind::kHiddenError, id_});
   records.Erase({RecordKind::kReportedEnd, id_});
+  records.Erase({RecordKind::kLineRemainder, id_});
   journal_->queue.ClearWriteError(id_);
   journal_->locks.OnHandleReleased(id_);
 }
@@ -120,7 +144,7 @@ void HandleJournal::EraseUnused(RestartJournal& journal) {
   for (const RecordKind kind :
        {RecordKind::kWritePosition, RecordKind::kLockOwners, RecordKind::kWriteError,
         RecordKind::kLostLocks, RecordKind::kFollower, RecordKind::kHiddenError,
-        RecordKind::kReportedEnd})
+        RecordKind::kReportedEnd, RecordKind::kLineRemainder})
     for (const SharedRecords::Record& record : records.List(kind))
       if (!open.contains(record.key.id)) records.Erase(record.key);
 }

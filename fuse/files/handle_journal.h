@@ -10,6 +10,7 @@
 
 #include "client/restart/restart_journal.h"
 #include "common/ids.h"
+#include "fuse/files/line_buffer.h"
 #include "fuse/files/write_position.h"
 
 namespace appendfs::fuse {
@@ -46,6 +47,10 @@ class HandleJournal {
   void SavePosition(const WritePosition& before, const WritePosition& after) const;
   void SavePosition(const WritePosition& position) const { SavePosition(position, position); }
   std::optional<WritePosition> LoadPosition() const;
+
+  // Like SavePosition, for the option `lines`. A request that has queued nothing is served again.
+  void SaveRemainder(const LineBuffer::Remainder& before, const LineBuffer::Remainder& after) const;
+  std::optional<LineBuffer::Remainder> LoadRemainder() const;
 
   void SaveLockOwners(const LockOwners& owners) const;
   LockOwners LoadLockOwners() const;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
@@ -29,6 +30,12 @@ class HandleSet {
     absl::MutexLock lock(&mutex_);
     auto node = handles_.extract(id);
     return node.empty() ? nullptr : std::move(node.mapped());
+  }
+  std::vector<std::shared_ptr<Handle>> All() const {
+    absl::MutexLock lock(&mutex_);
+    std::vector<std::shared_ptr<Handle>> all;
+    for (const auto& [id, handle] : handles_) all.push_back(handle);
+    return all;
   }
   template <class Predicate>
   bool AnyOf(Predicate matches) const {

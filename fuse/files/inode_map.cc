@@ -88,7 +88,10 @@ FileStatus InodeMap::Observe(FileStatus status, uint64_t seen) {
     node.largest_size = status.size;
   status.doubtful_size |= node.largest_size > status.size;
   status.size = node.largest_size;
-  if (node.write_state != nullptr) node.write_state->RaiseKernelSize(status.size);
+  if (node.write_state != nullptr) {
+    node.write_state->RaiseKernelSize(status.size);
+    if (status.rotated) node.write_state->rotated_size = status.size;
+  }
   if (keeps_status_) node.last_status = std::make_unique<FileStatus>(status);
   if (node.cached != nullptr) node.cached->last_status = status;
   return status;

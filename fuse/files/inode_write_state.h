@@ -21,6 +21,9 @@ struct InodeWriteState {
   // The writable handles without O_APPEND. While there is one, the kernel must not cache the size,
   // so that the handle learns what lseek(2) with SEEK_END returns.
   std::atomic<int> offset_writers = 0;
+  // The final size, once the file is known to have been rotated. The kernel's size then falls back
+  // to it after each stat(2), while the writes go to a successor.
+  std::atomic<uint64_t> rotated_size = UINT64_MAX;
 
   // Records a size that was reported to the kernel, or that the kernel derived from a write's
   // offset and length.

@@ -20,13 +20,18 @@
 namespace appendfs::fuse {
 namespace {
 
+// A file can be gone although it is open: expiry ignores the opens of rotated files.
+void ReplyReadError(fuse_req_t request, const absl::Status& status) {
+  fuse_reply_err(request, HasReason(status, v1::NO_ENTRY) ? ESTALE : ToErrno(status));
+}
+
 // Serves a read of a handle that uses the page cache.
 void FillPages(fuse_req_t request, File& file, uint64_t final_size, size_t size, off_t offset) {
   if (!StateOf(request).inodes.BeginCachedRead(file.inode(), final_size))
     return ReplyStatus(request, MakeError(v1::INPUT_OUTPUT, "the size of a sealed file changed"));
   const absl::StatusOr<Buffer> bytes =
       ReadForPageCache(file, final_size, static_cast<uint64_t>(offset), size);
-  if (!bytes.ok()) return ReplyStatus(request, bytes.status());
+  if (!bytes.ok()) return ReplyReadError(request, bytes.status());
   fuse_reply_buf(request, bytes->data(), bytes->size());
 }
 
@@ -54,7 +59,7 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
                                      : ReadAfterQueue(handle->file(), FileOffset(begin), size);
       },
       [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
-  if (!bytes.ok()) return ReplyStatus(request, bytes.status());
+  if (!bytes.ok()) return ReplyReadError(request, bytes.status());
   if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
   if (state.offline != nullptr && !bytes->empty())
     state.offline->OnSizeReported(handle->target(), begin + bytes->size());
@@ -91,7 +96,7 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
   }
   // `flags` are the descriptor's current flags, not those of the open. The offset of an O_APPEND
   // write comes from a possibly stale size, and is ignored.
-  const FileHandle::WriteMode mode = {
+  FileHandle::WriteMode mode = {
       .append = (info->flags & O_APPEND) != 0,
       .durable = state.options.ack == Ack::kCommit || (info->flags & (O_DSYNC | O_SYNC)) != 0,
       .spooled = state.spool.active(),
@@ -99,6 +104,11 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       .is_whole_call = [caller = fuse_req_ctx(request)->pid, size] {
         return IsInWriteOf(caller, size);
       }};
+  if (state.options.lines && mode.append && !mode.durable &&
+      (info->flags & O_ACCMODE) == O_WRONLY) {
+    mode.max_held_bytes = state.client.options().queue_bytes / 2;
+    mode.owner = info->lock_owner;
+  }
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))
@@ -124,6 +134,8 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   MountState& state = StateOf(request);
   FileLocks& locks = state.client.locks();
   const bool had_locks = locks.HasAny(locked);
+  // Every child that exits closes an inherited descriptor, which must not end its parent's line.
+  handle->QueueRemainder(had_locks ? std::nullopt : std::optional(info->lock_owner));
   if (!had_locks && handle->access() == WriteAccess::kNone) {
     fuse_reply_err(request, 0);
     return;

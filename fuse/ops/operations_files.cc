@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/spool/provisional_inode.h"
+#include "common/log_chain.h"
 #include "common/str_cat.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/ops/operations.h"
@@ -133,6 +134,7 @@ void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info)
 void RemoveHandle(MountState& state, InodeId inode, fuse_file_info* info) {
   std::shared_ptr<FileHandle> handle = state.files.Remove(info->fh);
   if (handle == nullptr) return;
+  handle->QueueRemainder();
   if (state.inherited != nullptr) state.inherited->OnRelease(*handle);
   state.followers.OnRelease(inode, info->fh);
   // Each process released its record locks when it closed the file. The remaining locks belong to
@@ -156,6 +158,17 @@ void Touch(MountState& state, InodeId inode) {
   if (touched.ok()) state.inodes.Observe(*touched);
 }
 
+// Replies to an open that DecideAccess has refused. If the file was rotated since the kernel's
+// lookup, ESTALE makes the kernel find the successor. It retries only once.
+void RefuseOpen(fuse_req_t request, const absl::Status& why) {
+  if (!IsRotatedError(why)) return ReplyInodeStatus(request, why);
+  LookupPins& pins = StateOf(request).pins;
+  const pid_t caller = fuse_req_ctx(request)->pid;
+  if (!pins.IsRetrying(caller)) return ReplyStale(request);
+  pins.EndRetry(caller);
+  ReplyStatus(request, why);
+}
+
 void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node);
@@ -171,7 +184,7 @@ void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
                                               : state.client.OpenToRead(inode);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);
-  if (!access.ok()) return ReplyInodeStatus(request, access.status());
+  if (!access.ok()) return RefuseOpen(request, access.status());
   if (info->flags & O_TRUNC) Touch(state, inode);
   AddHandle(request, inode, *std::move(file), *access, info);
   if (absl::Status cached = UsePageCacheIfFinal(state, info); !cached.ok()) {
@@ -243,7 +256,7 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   if (!made->created && !CheckOpenOfExisting(request, status, info->flags)) return;
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, made->created);
-  if (!access.ok()) return ReplyStatus(request, access.status());
+  if (!access.ok()) return RefuseOpen(request, access.status());
 
   AddHandle(request, status.inode, *std::move(file), *access, info);
   state.pins.EndRetry(caller->pid);

@@ -63,7 +63,8 @@ void GetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock*
   fuse_reply_lock(request, &answer);
 }
 
-void Unlock(fuse_req_t request, const FileHandle& handle, const FileLock& lock) {
+void Unlock(fuse_req_t request, FileHandle& handle, const FileLock& lock) {
+  handle.QueueRemainder();
   MountState::WaitToUnlock(handle.file(), DurabilityLevel::kOnServers, /*killed=*/false);
   StateOf(request).client.locks().Unlock(
       lock, [reply = DeferredReply(request)](const absl::StatusOr<LockOutcome>& outcome) {

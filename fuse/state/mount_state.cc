@@ -9,6 +9,7 @@
 
 #include "absl/synchronization/notification.h"
 #include "absl/time/clock.h"
+#include "common/str_cat.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -80,7 +81,7 @@ bool MountState::IsBlocked(pid_t thread) const {
 FileStatus MountState::ObserveKnown(const FileStatus& status) {
   FileStatus reported = inodes.Observe(status);
   const std::shared_ptr<File> file = inodes.OpenFile(reported.inode);
-  if (file == nullptr || file->queued_bytes() == 0) return reported;
+  if (file == nullptr || file->queued_bytes() == 0 || status.rotated) return reported;
   reported.size = std::max(reported.size, inodes.KernelSize(reported.inode));
   reported.doubtful_size = true;
   return reported;
@@ -89,13 +90,27 @@ FileStatus MountState::ObserveKnown(const FileStatus& status) {
 absl::StatusOr<FileStatus> MountState::Stat(InodeId inode) {
   const std::shared_ptr<File> file = inodes.OpenFile(inode);
   if (file != nullptr) APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file, DurabilityLevel::kInSpool));
-  if (offline == nullptr) return file == nullptr ? client.Stat(inode) : file->Stat();
-  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, client.Stat(inode));
+  absl::StatusOr<FileStatus> found =
+      offline == nullptr && file != nullptr ? file->Stat() : client.Stat(inode);
+  if (file != nullptr && HasReason(found.status(), v1::NO_ENTRY)) return StatExpired(inode, *file);
+  if (offline == nullptr) return found;
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, std::move(found));
   // A follower would take a remembered size that is too small for a truncation.
   if (status.doubtful_size && file != nullptr && file->inode() == inode)
     status.size = std::max(status.size, file->known_size());
   if (status.doubtful_size) status.size = std::max(status.size, inodes.LargestSize(inode));
   if (status.type == v1::REGULAR) offline->OnSizeReported(inode, status.size);
+  return status;
+}
+
+absl::StatusOr<FileStatus> MountState::StatExpired(InodeId inode, File& file) const {
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, file.StatCurrent());
+  if (!status.log) return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, ": no such file"));
+  status.inode = inode;
+  status.nlink = 0;
+  status.size = inodes.LargestSize(inode);
+  status.growing = false;
+  status.rotated = true;
   return status;
 }
 
@@ -108,6 +123,7 @@ void MountState::WaitToUnlock(File& file, DurabilityLevel durability, bool kille
 
 bool MountState::FlushAll(std::chrono::milliseconds timeout) {
   const Duration deadline = clock.Monotonic() + timeout;
+  for (const std::shared_ptr<FileHandle>& handle : files.All()) handle->QueueRemainder();
   // Skip the linger time. Files that were last used by a killed program are not in this list.
   for (const std::shared_ptr<File>& file : inodes.OpenFiles()) file->FlushAsync([] {});
   while (!client.AppendQueues().empty()) {

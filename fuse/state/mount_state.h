@@ -194,6 +194,9 @@ struct MountState {
   // Returns a fresh status. If the file is open on this mount, first waits for its queued appends.
   // Spooled data is not included in the size, because waiting for it could take hours. Blocks.
   absl::StatusOr<FileStatus> Stat(InodeId inode);
+  // Returns a status for an open file that was rotated and has expired since. Its descriptors still
+  // take appends, and programs call fstat(2) before they write to them.
+  absl::StatusOr<FileStatus> StatExpired(InodeId inode, File& file) const;
   // Flushes the file before one of its locks is released, so that the next holder sees what was
   // written under the lock. If the program was `killed`, or is killed meanwhile, waits only as long
   // as a healthy cluster needs to respond. Blocks.

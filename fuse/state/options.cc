@@ -87,6 +87,15 @@ bool IsSkipped(std::string_view name) {
          name.starts_with("x-") || name.starts_with("X-") || name == "comment";
 }
 
+// Returns the field of an option that is switched on by its name, and off by "no" and its name.
+bool* FindFeature(std::string_view name, MountOptions& options) {
+  if (name.starts_with("no")) name.remove_prefix(2);
+  if (name == "offline") return &options.offline;
+  if (name == "lines") return &options.lines;
+  if (name == "keep_removed") return &options.keep_removed;
+  return name == "logger" ? &options.logger : nullptr;
+}
+
 absl::StatusOr<std::string> FindMasters(std::string_view text, const SavedClusters& saved) {
   // An address with a port is not a cluster name, so it works even if the saved cluster files are
   // broken.
@@ -159,7 +168,8 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
   const bool is_switch = name == "ro" || name == "rw" || name == "allow_other" ||
                          name == "noallow_other" || name == "debug" || name == "foreground" ||
                          name == "remount" || name == "inotify" || name == "keeper" ||
-                         name == "nokeeper" || name == "offline" || Contains(kKernelOptions, name);
+                         name == "nokeeper" || FindFeature(name, options) != nullptr ||
+                         Contains(kKernelOptions, name);
   if (!is_switch && options.sloppy) return absl::OkStatus();
   if (!is_switch)
     return MakeError(v1::INVALID, StrCat("unknown mount option \"", name,
@@ -175,8 +185,8 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
     options.inotify = true;
   } else if (name == "keeper" || name == "nokeeper") {
     options.keeper = options.requires_keeper = name == "keeper";
-  } else if (name == "offline") {
-    options.offline = true;
+  } else if (bool* const feature = FindFeature(name, options)) {
+    *feature = !name.starts_with("no");
   } else if (name == "remount") {
     options.remount = true;
   } else if (name == "debug") {
@@ -195,6 +205,10 @@ absl::Status ApplyOptions(std::string_view list, MountOptions& options) {
 }
 
 absl::Status CheckConsistency(const MountOptions& options) {
+  if (options.lines && options.ack == Ack::kCommit)
+    return MakeError(v1::INVALID,
+                     "option lines holds unfinished lines back, which ack=commit and sync forbid: "
+                     "remove one of them");
   if (!options.spool.empty()) return absl::OkStatus();
   if (options.ack == Ack::kSpool)
     return MakeError(v1::INVALID, "option ack=spool needs a spool: add spool=DIR");

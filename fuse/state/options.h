@@ -36,9 +36,12 @@ struct MountOptions {
   std::string spool;  // spool directory; empty disables the spool
   std::optional<uint64_t> spool_size;
   bool offline = false;  // mount, and open files for appending, while the cluster is unreachable
-  std::string cluster_uuid;  // the UUID of the required cluster; empty accepts any cluster
-  std::string identity;      // the identity file, or "none"; see ClientOptions::identity
-  std::string metrics;       // host:port of the metrics server; empty disables it
+  bool lines = false;    // a record ends at a newline; see LineBuffer
+  bool keep_removed = false;  // as in ClientOptions
+  bool logger = false;        // stands for other options; see ExpandLoggerOption
+  std::string cluster_uuid;   // the UUID of the required cluster; empty accepts any cluster
+  std::string identity;       // the identity file, or "none"; see ClientOptions::identity
+  std::string metrics;        // host:port of the metrics server; empty disables it
   // Whether other users may access the mount; default true for root.
   std::optional<bool> allow_other;
   bool read_only = false;

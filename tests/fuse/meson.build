@@ -9,7 +9,7 @@ test('fuse', executable('fuse_test',
     'files/local_changes_test.cc', 'inotify/event_queue_test.cc', 'inotify/listing_diff_test.cc',
     'inotify/notifier_filter_test.cc', 'inotify/watch_scanner_test.cc',
     'state/inherited_descriptors_test.cc', 'files/follower_tracker_test.cc',
-    'keeper/pending_requests_test.cc', 'keeper/restart_policy_test.cc',
+    'keeper/pending_requests_test.cc', 'keeper/restart_policy_test.cc', 'files/line_buffer_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [fuse, fuse_core, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

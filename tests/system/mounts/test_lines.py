@@ -1,0 +1,130 @@
+"""The mount options `lines` and `logger`."""
+
+import contextlib
+import errno
+import fcntl
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster import STAGE, Cluster, environment
+from here import Here
+from mounts.keeper_load import APPEND, kill_daemon, opened
+from tools import bash, fails_with, run, wait_until
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    one = Cluster(mount_options="lines")
+    yield one
+    one.close()
+
+
+def test_buffered_jobs_of_two_hosts_tear_no_line(here: Here) -> None:
+    job = "seq -f '%080g' 20000 | sed 's/.*/{} & end/' >> {}/jobs.log"
+    bash(f"{job.format('a', here.m)} & {job.format('b', here.m2)}; wait $!")
+    lines = (here.m / "jobs.log").read_text().splitlines()
+    for host in "ab":
+        own = [line for line in lines if line.startswith(host)]
+        assert own == [f"{host} {number:080} end" for number in range(1, 20001)]
+    assert len(lines) == 40000
+
+
+def test_stat_and_exiting_children_do_not_end_a_line(here: Here) -> None:
+    with opened(here.m / "log", APPEND) as log:
+        os.write(log, b"one\ntwo ")
+        assert os.fstat(log).st_size == 4
+        subprocess.run(["true"], stdout=log, check=True)
+        bash(f"echo other >> {here.m2}/log")
+        subprocess.run(["echo", "ends"], stdout=log, check=True)
+    assert (here.m2 / "log").read_bytes() == b"one\nother\ntwo ends\n"
+
+
+@pytest.mark.parametrize("event", ["fsync", "close", "unlock"])
+def test_event_stores_an_unfinished_line(here: Here, event: str) -> None:
+    with opened(here.m / "log", APPEND) as log:
+        if event == "unlock":
+            fcntl.flock(log, fcntl.LOCK_EX)
+        os.write(log, b"unfinished")
+        assert (here.m2 / "log").read_bytes() == b""
+        if event == "fsync":
+            os.fsync(log)
+        elif event == "close":
+            os.close(os.dup(log))
+        else:
+            fcntl.flock(log, fcntl.LOCK_UN)
+        assert (here.m2 / "log").read_bytes() == b"unfinished"
+
+
+def test_data_without_newlines_keeps_its_bytes(here: Here) -> None:
+    data = os.urandom(3 << 20).replace(b"\n", b" ")
+    with opened(here.m / "log", APPEND) as log:
+        for start in range(0, 1 << 20, 4096):
+            os.write(log, data[start:start + 4096])
+        assert os.fstat(log).st_size >= (1 << 20) - (256 << 10)
+        assert os.write(log, data[1 << 20:]) == 2 << 20
+    assert (here.m2 / "log").read_bytes() == data
+
+
+def test_unfinished_line_of_a_sealed_file_fails_the_sync(here: Here) -> None:
+    log = os.open(here.m / "log", APPEND)
+    os.write(log, b"line\nunfinished")
+    assert os.fstat(log).st_size == 5
+    here.cluster.cli("seal", f"{here.name}/log")
+    with fails_with(errno.EPERM):
+        os.fsync(log)
+    with contextlib.suppress(PermissionError):
+        os.close(log)
+    assert (here.m2 / "log").read_bytes() == b"line\n"
+
+
+def test_killed_daemons_keep_unfinished_lines(here: Here) -> None:
+    text = b"".join(b"line %d\n" % number for number in range(20000))
+    script = f"head -c -3 | dd obs=5 status=none >> $0/{here.m.name}/log"
+    with here.cluster.mounted("lines") as point:
+        keeper = here.cluster.json("mount-stats", point)["pid"]
+        with subprocess.Popen(["bash", "-c", script, point], stdin=subprocess.PIPE) as writer:
+            assert writer.stdin
+            for start in range(0, len(text), 30000):
+                writer.stdin.write(text[start:start + 30000])
+                writer.stdin.flush()
+                kill_daemon(keeper)
+                wait_until(lambda: here.cluster.json("mount-stats", point))
+        assert writer.returncode == 0
+    assert (here.m2 / "log").read_bytes() == text[:-3]
+
+
+@pytest.fixture
+def var_spool() -> Iterator[Path]:
+    """The tests have a mount namespace of their own."""
+    run("mount", "-t", "tmpfs", "-o", "size=256M,mode=755", "tmpfs", "/var/spool")
+    yield Path("/var/spool")
+    run("umount", "-l", "/var/spool")
+
+
+def options_of(cluster: Cluster, point: Path) -> set[str]:
+    return set(cluster.json("mount-stats", point)["options"].split(","))
+
+
+def test_logger_gives_each_mount_a_spool_and_yields_to_other_options(
+    here: Here, var_spool: Path
+) -> None:
+    cluster = here.cluster
+    with cluster.mounted("logger") as plain, cluster.mounted("nooffline,logger,ack=commit") as own:
+        implied = {"lines", "offline", "keep_removed", "ack=spool"}
+        assert implied <= options_of(cluster, plain)
+        assert implied & options_of(cluster, own) == {"keep_removed"}
+        assert len(os.listdir(var_spool / "appendfs-logger")) == 2
+        bash(f"echo one >> {plain}{here.name}/log")
+    with cluster.mounted("logger,ro") as reader:
+        assert not implied & options_of(cluster, reader)
+    assert (here.m / "log").read_bytes() == b"one\n"
+
+
+def test_lines_with_ack_commit_is_refused(here: Here, tmp_path: Path) -> None:
+    result = run(STAGE / "sbin" / "mount.appendfs", here.cluster.master, tmp_path, "-o",
+                 "lines,ack=commit", check=False, env=environment())
+    assert result.returncode != 0 and "ack=commit" in result.stderr
