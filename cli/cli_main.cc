@@ -36,7 +36,7 @@ void GroupAllSubcommands(CLI::App& app) {
                    {"ls", "stat", "df", "du", "put", "get", "getrange", "cat", "append", "tail",
                     "grep", "rm", "mv", "mkdir"});
   GroupSubcommands(app, "the rules of directories",
-                   {"trash", "quota", "retain", "seal", "expire", "compress", "archive"});
+                   {"trash", "quota", "retain", "seal", "rotate", "expire", "compress", "archive"});
   GroupSubcommands(app, "this machine's mounts",
                    {"mounts", "mount-stats", "abort", "mount-restart", "umount", "spool"});
   GroupSubcommands(app, "clusters", {"console", "join", "admin", "cluster", "cluster-name"});
@@ -86,6 +86,7 @@ int CliMain(int argc, char** argv) {
   cli::AddTrashVerbs(program.app(), context);
   cli::AddQuotaVerbs(program.app(), context);
   cli::AddRetentionVerbs(program.app(), context);
+  cli::AddRotateVerb(program.app(), context);
   cli::AddExpireVerb(program.app(), context);
   cli::AddCompressVerb(program.app(), context);
   cli::AddMountVerbs(program.app(), context);

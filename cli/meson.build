@@ -20,17 +20,19 @@ cli_copy_sources = files(
   'copy/tree.cc',
   'copy/tree_transfer.cc')
 
-# Subcommands for quotas, retention, expiry, compression and the trash.
+# Subcommands for quotas, retention, rotation, expiry, compression and the trash.
 cli_policy_sources = files(
   'policy/compress_verb.cc',
   'policy/expire_verb.cc',
   'policy/quota_verbs.cc',
   'policy/retention_verbs.cc',
+  'policy/rotate_verb.cc',
   'policy/trash_verbs.cc')
 
 # Subcommands that list, read, search and append to files.
 cli_files_sources = files(
   'files/append_verb.cc',
+  'files/append_target.cc',
   'files/cat_filter.cc',
   'files/grep.cc',
   'files/grep_targets.cc',

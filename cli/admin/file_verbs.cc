@@ -12,7 +12,9 @@
 #include "cli/support/paths.h"
 #include "cli/support/run_command.h"
 #include "common/chunk_state.h"
+#include "common/escape.h"
 #include "common/str_cat.h"
+#include "common/utf8.h"
 #include "common/util/plural.h"
 
 namespace appendfs::cli {
@@ -113,6 +115,8 @@ absl::StatusOr<v1::GetFileResponse> GetWholeFile(const MasterAdminClient& master
     if (page.offset() > 0 && part.attributes().inode() != file.attributes().inode())
       return MakeError(v1::NOT_READY, "was replaced while its chunks were listed; try again");
     *file.mutable_attributes() = part.attributes();
+    *file.mutable_openers() = part.openers();
+    file.set_openers_incomplete(part.openers_incomplete());
     // After a merge, the page may start with a chunk that replaces some of the previous page.
     const uint64_t begin = part.chunks().empty() ? 0 : part.chunks(0).chunk().base_offset();
     while (!chunks.empty() && chunks.rbegin()->chunk().base_offset() >= begin) chunks.RemoveLast();
@@ -151,6 +155,13 @@ void PrintFile(const std::string& path, const v1::GetFileResponse& file,
     json["sealed_bytes"] = attributes.sealed_bytes();
     json["sealed"] = retention.sealed();
     json["kept_seconds"] = retention.left_seconds();
+    json["rotated"] = attributes.rotated();
+    json["openers_complete"] = !file.openers_incomplete();
+    json["openers"] = Json::array();
+    for (const v1::FileOpener& opener : file.openers())
+      json["openers"].push_back({{"client_id", opener.client_id()},
+                                 {"description", ToValidUtf8(opener.description())},
+                                 {"appends", opener.appends()}});
     json["chunks"] = Json::array();
     for (const v1::ChunkInfo& info : file.chunks()) json["chunks"].push_back(ToJson(info));
     output.out << ToPrettyText(json) << "\n";
@@ -160,9 +171,15 @@ void PrintFile(const std::string& path, const v1::GetFileResponse& file,
              << TypeName(attributes.type());
   if (attributes.type() == v1::REGULAR)
     output.out << ", " << SizeOf(file) << " bytes, " << Counted(file.chunks_size(), "chunk")
+               << (attributes.rotated() ? ", rotated" : "")
                << (retention.sealed() ? ", sealed" : "");
   output.out << "\n";
   if (const std::string why = RetentionReason(retention); !why.empty()) output.out << why << "\n";
+  for (const v1::FileOpener& opener : file.openers())
+    output.out << "open for " << (opener.appends() ? "appending" : "reading") << " by client "
+               << opener.client_id() << ", " << EscapeControls(opener.description()) << "\n";
+  if (file.openers_incomplete())
+    output.out << "more clients may have it open: some have not reported to the new leader yet\n";
   const bool is_compressed = IsCompressed(file);
   Table table("rrrlrrllrr");
   table.Add({"CHUNK", "HANDLE", "EPOCH", "STATE", "OFFSET", "LENGTH", "REPLICA", "STATE", "LENGTH",

@@ -118,6 +118,11 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
                     {"paused_rules", expiry.paused_rules()},
                     {"removed_files", expiry.files_by_age() + expiry.files_by_size()},
                     {"removed_bytes", expiry.bytes_by_age() + expiry.bytes_by_size()}};
+  const v1::RotationStatus& rotation = status.rotation();
+  json["rotation"] = {{"rules", rotation.rules()},
+                      {"blocked_logs", rotation.blocked_logs()},
+                      {"paused_rules", rotation.paused_rules()},
+                      {"rotations", rotation.rotations()}};
   json["archive"] = ArchiveStatusToJson(status.archive());
   json["next_commands"] = Json::array();
   json["problems"] = Json::array();
@@ -213,6 +218,9 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
   line("scrub", status.checked_ns()
                     ? StrCat("all disks verified since ", LocalTime(status.checked_ns()))
                     : "not all disks verified yet");
+  if (const v1::RotationStatus& rotation = status.rotation(); rotation.rules() != 0)
+    line("rotation", StrCat(Counted(rotation.rules(), "rule"), "; ",
+                            Counted(rotation.rotations(), "file"), " rotated by this leader"));
   if (const v1::ExpiryStatus& expiry = status.expiry(); expiry.rules() != 0)
     line("expiry", StrCat(Counted(expiry.rules(), "rule"), "; ",
                           Counted(expiry.files_by_age() + expiry.files_by_size(), "file"),

@@ -7,6 +7,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "cli/files/append_target.h"
 #include "cli/files/verbs.h"
 #include "cli/support/access.h"
 #include "cli/support/format.h"
@@ -120,85 +121,90 @@ class Receipts {
 // Splits the input into records and queues each as soon as it is complete.
 class Splitter {
  public:
-  Splitter(File& file, bool whole, Receipts& receipts)
-      : file_(file), whole_(whole), receipts_(receipts) {}
+  Splitter(AppendTarget& target, const AppendOptions& options, Receipts& receipts)
+      : target_(target), options_(options), receipts_(receipts) {}
 
   absl::Status Take(std::string_view bytes) {
+    const uint64_t limit = target_.file().max_record_bytes();
     while (!bytes.empty()) {
-      size_t end = whole_ ? bytes.npos : bytes.find('\n');
-      size_t length = end == bytes.npos ? bytes.size() : end + 1;
-      record_.append(bytes.substr(0, length));
+      if (record_.size() == limit) APPENDFS_RETURN_IF_ERROR(SplitLine());
+      const std::string_view part = bytes.substr(0, limit - record_.size());
+      const size_t end = options_.whole ? part.npos : part.find('\n');
+      const size_t length = end == part.npos ? part.size() : end + 1;
+      record_.append(part.substr(0, length));
       bytes.remove_prefix(length);
-      if (record_.size() > file_.max_record_bytes())
-        return MakeError(v1::TOO_LARGE, StrCat("record ", count_ + 1, " is longer than ",
-                                               BytesWithUnit(file_.max_record_bytes()),
-                                               ", the maximum size of one append"));
-      if (end != bytes.npos) Send();
+      if (end == part.npos) continue;
+      Send();
+      is_splitting_ = false;
     }
     return absl::OkStatus();
   }
+  // Returns the error for the first line that was split, or OK.
+  const absl::Status& split() const { return split_; }
   // Sends the remaining input, which does not end in a newline.
   void End() {
     if (!record_.empty()) Send();
   }
 
  private:
+  // Sends a full record that is only part of its line. Its last byte makes room for a newline, so
+  // that the lines of other writers stay whole.
+  absl::Status SplitLine() {
+    const std::string problem =
+        StrCat("record ", count_ + 1, " is longer than ", BytesWithUnit(record_.size()),
+               ", the maximum size of one append");
+    if (options_.whole) return MakeError(v1::TOO_LARGE, problem);
+    const absl::Status error =
+        MakeError(v1::TOO_LARGE, StrCat(problem, ", and was split into several lines"));
+    split_.Update(error);
+    if (!std::exchange(is_splitting_, true) && options_.warn)
+      options_.warn(std::string(error.message()));
+    const char last = std::exchange(record_.back(), '\n');
+    Send();
+    record_ = last;
+    return absl::OkStatus();
+  }
+
   void Send() {
     uint64_t number = ++count_, bytes = record_.size();
-    file_.AppendAsync(record_, [this, number, bytes](absl::StatusOr<FileOffset> offset) {
+    File::Appended done = [this, number, bytes](absl::StatusOr<FileOffset> offset) {
       receipts_.Add(number, bytes, std::move(offset));
-    });
+    };
+    if (options_.at)
+      target_.file().AppendAtAsync(FileOffset(*options_.at), record_, std::move(done));
+    else
+      target_.file().AppendAsync(record_, std::move(done));
     record_.clear();
   }
 
-  File& file_;
-  const bool whole_;
+  AppendTarget& target_;
+  const AppendOptions& options_;
   Receipts& receipts_;
+  absl::Status split_;
+  bool is_splitting_ = false;  // `record_` continues a line that was split
   std::string record_;
   uint64_t count_ = 0;
 };
-
-absl::StatusOr<std::shared_ptr<File>> OpenForAppend(Client& client, const std::string& path,
-                                                    bool create) {
-  for (int attempt = 1;; ++attempt) {
-    const absl::StatusOr<Resolved> there = FollowWithoutSize(client, path);
-    if (create && HasReason(there.status(), v1::NO_ENTRY)) break;
-    if (!there.ok()) return there.status();
-    if (there->status.type == v1::DIRECTORY)
-      return MakeError(v1::IS_DIRECTORY, StrCat(PrintableName(path), ": is a directory"));
-    APPENDFS_RETURN_IF_ERROR(MayOpen(there->status, Access::kWrite, path));
-    absl::StatusOr<std::shared_ptr<File>> file = client.OpenToAppend(there->status.inode);
-    if (!HasReason(file.status(), v1::NO_ENTRY) || attempt == kMaxLookupAttempts) return file;
-  }
-  APPENDFS_ASSIGN_OR_RETURN(ParentEntry entry, ResolveFileParent(client, path));
-  APPENDFS_RETURN_IF_ERROR(MayCreate(client, entry));
-  NodeSpec spec{.mode = 0666 & ~Umask(),
-                .uid = geteuid(),
-                .gid = getegid(),
-                .exclusive = false,
-                .open = true,
-                .appends = true};
-  APPENDFS_ASSIGN_OR_RETURN(Client::Made made, client.MakeNode(entry.parent, entry.name, spec));
-  return client.OpenInode(made.status.inode, true);
-}
 
 }  // namespace
 
 absl::Status AppendAll(Client& client, int fd, const std::string& path,
                        const AppendOptions& options, Output& output) {
-  auto file = OpenForAppend(client, path, !options.no_create);
-  if (!file.ok()) return WithPath(path, file.status());
+  const auto target = AppendTarget::Open(client, path, options);
+  if (!target.ok()) return WithPath(path, target.status());
   Receipts receipts(options, output);
-  Splitter splitter(**file, options.whole, receipts);
+  Splitter splitter(**target, options, receipts);
   absl::Status input;
   while (input.ok() && !receipts.failed()) {
     absl::StatusOr<std::string> bytes = ReadSome(fd, kInputBytes, "standard input");
     if (!bytes.ok()) input = bytes.status();
     if (!bytes.ok() || bytes->empty()) break;
-    input = splitter.Take(*bytes);
+    input = (*target)->BeforeAppends();
+    if (input.ok()) input = splitter.Take(*bytes);
   }
   if (input.ok()) splitter.End();
-  absl::Status flushed = (*file)->Flush();
+  input.Update(splitter.split());
+  absl::Status flushed = (*target)->Finish();
   receipts.Finish();
   absl::Status appended = receipts.Summary(path);
   if (appended.ok()) appended = flushed;
@@ -214,11 +220,27 @@ void AddAppendVerb(CLI::App& app, Context& context) {
   CLI::App* verb =
       AddVerb(app, context, "append", "Append standard input to a file, each line as one record",
               [&context, append] {
+                append->options.warn = [&context](const std::string& text) { context.Warn(text); };
+                context.keep_removed = append->options.follow_name;
                 return context.Run([append](Client& client, Output& output) {
                   return AppendAll(client, STDIN_FILENO, append->path, append->options, output);
                 });
               });
-  verb->add_flag("--whole", append->options.whole, "Append the whole input as one record");
+  CLI::Option* const whole =
+      verb->add_flag("--whole", append->options.whole, "Append the whole input as one record");
+  CLI::Option* const at =
+      verb->add_option("--at", append->options.at,
+                       "With --whole: append only if the file has exactly this many bytes")
+          ->needs(whole)
+          ->check(CLI::Validator(
+              [](const std::string& text) {
+                return text.find_first_not_of("0123456789") == text.npos ? ""
+                                                                         : "not a number of bytes";
+              },
+              ""));
+  verb->add_flag("-F,--follow-name", append->options.follow_name,
+                 "Open PATH again when the file is renamed or removed")
+      ->excludes(at);
   verb->add_flag("--no-create", append->options.no_create, "Fail if the file does not exist");
   verb->add_flag("-v,--verbose", append->options.verbose,
                  "Print number, offset and length of each record once it is durable");

@@ -81,6 +81,8 @@ std::string_view DescribeRotation(PathFollower::Event event) {
     case PathFollower::Event::kAppeared: return "has appeared; following it";
     case PathFollower::Event::kReplaced: return "has been replaced; following the new file";
     case PathFollower::Event::kUnreadable: return "permission denied; waiting for a readable file";
+    case PathFollower::Event::kSkipped:
+      return "some lines are missing: a rotated file was removed before it was read";
   }
   return "";
 }

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -59,14 +60,18 @@ void AddPrintVerbs(CLI::App& app, Context& context);
 void AddAppendVerb(CLI::App& app, Context& context);
 
 struct AppendOptions {
-  bool whole = false;      // append all input as one record, not one per line
-  bool no_create = false;  // if true, a missing file is an error instead of being created
-  bool verbose = false;    // print each record's offset once it is durable
+  bool whole = false;          // append all input as one record, not one per line
+  bool no_create = false;      // if true, a missing file is an error instead of being created
+  bool verbose = false;        // print each record's offset once it is durable
+  bool follow_name = false;    // reopen the path when it leads to another file
+  std::optional<uint64_t> at;  // with `whole`: append only if the file has this size
+  std::function<void(const std::string&)> warn;  // optional
 };
 
 // Appends everything from `fd` and returns when all records are durable. Each record is appended
 // atomically, exactly once and in order. On an error, the records before the one that it names are
-// in the file.
+// in the file. A line that exceeds the size of a record is split. That, and appending to a removed
+// file, cause a warning at once and an error at the end.
 absl::Status AppendAll(Client& client, int fd, const std::string& path,
                        const AppendOptions& options, Output& output);
 

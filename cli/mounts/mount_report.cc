@@ -80,6 +80,7 @@ Json ToJson(const v1::GetMountStatsResponse& stats) {
                {"directory_handles", stats.directory_handles()},
                {"queued_records", stats.queued_records()},
                {"queued_bytes", stats.queued_bytes()},
+               {"removed_files_written", stats.removed_files_written()},
                {"cached_bytes", stats.cached_bytes()},
                {"cache_hits", stats.cache_hits()},
                {"cache_misses", stats.cache_misses()}});
@@ -211,6 +212,9 @@ void PrintMountStats(const v1::GetMountStatsResponse& stats, bool one_line, Outp
   if (HasKeeper(stats))
     output.out << "keeper:  pid " << stats.pid() << ", " << Counted(stats.restarts(), "restart")
                << "\n";
+  if (stats.removed_files_written() != 0)
+    output.out << "removed: appended to " << Counted(stats.removed_files_written(), "file")
+               << " that another host had removed; the mount's log has the names\n";
   if (stats.has_spool()) PrintSpool(stats.spool(), output);
   PrintTables(stats, output);
 }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/policy/rule_limits.h"
 #include "cli/policy/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
@@ -29,36 +30,20 @@ struct ExpireArguments {
   bool changes() const { return !after.empty() || !above.empty() || never || lift || resume; }
 };
 
-// A number without a unit is refused: "--after 30" would mean seconds, and empty the directory.
-absl::Status CheckHasUnit(std::string_view flag, const std::string& text,
-                          std::string_view example) {
-  if (text.find_first_not_of("0123456789. ") != text.npos) return absl::OkStatus();
-  return MakeError(v1::INVALID, StrCat(flag, " ", text, ": give a unit, as in ", example,
-                                       ", or 'off' for no limit"));
-}
-
 absl::StatusOr<v1::SetExpiryRequest> ToExpiryRequest(const ExpireArguments& arguments) {
   v1::SetExpiryRequest request;
   request.set_lift(arguments.lift);
   request.set_exempt(arguments.never);
   request.set_confirmed(arguments.confirmed);
   request.set_dry_run(arguments.dry_run);
-  if (arguments.after == "off") {
-    request.set_after_seconds(0);
-  } else if (!arguments.after.empty()) {
-    APPENDFS_RETURN_IF_ERROR(CheckHasUnit("--after", arguments.after, "30d"));
-    APPENDFS_ASSIGN_OR_RETURN(const std::chrono::milliseconds age, ParseDuration(arguments.after));
-    if (age < std::chrono::seconds(1))
-      return MakeError(v1::INVALID, "--after must be at least 1s, or 'off' for no limit");
-    request.set_after_seconds(static_cast<uint64_t>(age.count()) / 1000);
+  if (!arguments.after.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t seconds,
+                              ParseLimitSeconds("--after", arguments.after, "30d"));
+    request.set_after_seconds(seconds);
   }
-  if (arguments.above == "off") {
-    request.set_above_bytes(0);
-  } else if (!arguments.above.empty()) {
-    APPENDFS_RETURN_IF_ERROR(CheckHasUnit("--above", arguments.above, "500G"));
-    APPENDFS_ASSIGN_OR_RETURN(const uint64_t bytes, ParseBytes(arguments.above));
-    if (bytes == 0)
-      return MakeError(v1::INVALID, "--above must be at least 1B, or 'off' for no limit");
+  if (!arguments.above.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t bytes,
+                              ParseLimitBytes("--above", arguments.above, "500G"));
     request.set_above_bytes(bytes);
   }
   return request;

@@ -41,6 +41,12 @@ void AddRetentionVerbs(CLI::App& app, Context& context);
 // Prints the retention policies and, if a file was queried, its state.
 void PrintRetention(const v1::GetRetentionResponse& retention, Output& output);
 
+// --- rotate_verb.cc ---
+
+// Adds `appendfs rotate`, which shows and sets the rules that rotate logs, and rotates single
+// files.
+void AddRotateVerb(CLI::App& app, Context& context);
+
 // --- expire_verb.cc ---
 
 // Adds `appendfs expire`, which shows and sets the rules that remove old files.

@@ -52,6 +52,7 @@ absl::StatusOr<ClientOptions> Context::Options() const {
     options.master = std::move(saved.master);
   }
   options.identity = identity;
+  options.keep_removed = keep_removed;
   options.timeout = *bound;
   options.connect_timeout = std::min(options.connect_timeout, options.timeout);
   return options;

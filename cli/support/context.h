@@ -32,6 +32,7 @@ struct Context {
   std::string identity;  // identity file or "none"; empty for the cluster's saved identity
   std::string timeout = "30s";
   bool json = false;
+  bool keep_removed = false;  // as in ClientOptions; set by a subcommand
   // The selected subcommand's action. It is set during parsing, and `main` runs it afterwards.
   std::function<ExitCode()> action;
 

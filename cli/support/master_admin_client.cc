@@ -28,6 +28,7 @@
 #include "proto/pressure.grpc.pb.h"
 #include "proto/quota.grpc.pb.h"
 #include "proto/retention.grpc.pb.h"
+#include "proto/rotation.grpc.pb.h"
 #include "proto/security.grpc.pb.h"
 #include "proto/sessions.grpc.pb.h"
 #include "proto/settings.grpc.pb.h"

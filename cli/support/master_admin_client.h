@@ -19,6 +19,7 @@
 #include "proto/pressure.pb.h"
 #include "proto/quota.pb.h"
 #include "proto/retention.pb.h"
+#include "proto/rotation.pb.h"
 #include "proto/security.pb.h"
 #include "proto/sessions.pb.h"
 #include "proto/settings.pb.h"
@@ -73,6 +74,9 @@
   X(Compression, ListCompression, ListCompressionRequest, ListCompressionResponse)       \
   X(Expiry, SetExpiry, SetExpiryRequest, SetExpiryResponse)                              \
   X(Expiry, ListExpiry, ListExpiryRequest, ListExpiryResponse)                           \
+  X(Rotation, SetRotation, SetRotationRequest, SetRotationResponse)                      \
+  X(Rotation, ListRotation, ListRotationRequest, ListRotationResponse)                   \
+  X(Rotation, RotateFile, RotateFileRequest, RotateFileResponse)                         \
   X(Archive, GetArchive, GetArchiveRequest, GetArchiveResponse)                          \
   X(Archive, CheckArchive, CheckArchiveRequest, CheckArchiveResponse)                    \
   X(Archive, TakeOverArchive, TakeOverArchiveRequest, GetArchiveResponse)                \

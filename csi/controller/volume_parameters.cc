@@ -22,15 +22,28 @@ absl::Status ReadSeconds(const std::string& text, uint64_t& seconds) {
   return seconds > 0 ? absl::OkStatus() : absl::InvalidArgumentError("use at least 1s, or omit it");
 }
 
+absl::Status ReadQuantity(const std::string& text, uint64_t& bytes) {
+  // Kubernetes writes GiB as Gi.
+  bytes = ParseBytes(text.ends_with('i') ? text + "B" : text).value_or(0);
+  return bytes >= 1 << 20 ? absl::OkStatus()
+                          : absl::InvalidArgumentError("use a size of at least 1Mi");
+}
+
+absl::Status ReadPatterns(const std::string& text, std::vector<std::string>& patterns) {
+  patterns = absl::StrSplit(text, absl::ByAnyChar(", "), absl::SkipEmpty());
+  // The volume's record separates its parameters with the last two.
+  if (!patterns.empty() && text.find_first_of("/;=") == text.npos) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "use patterns for file names without '/', ';' and '=', as in *.log,*.out");
+}
+
 absl::Status ReadExpireAbove(const std::string& text, VolumeParameters& into) {
   if (text.ends_with('%')) {
     uint64_t& percent = into.expire_above_percent;
     if (absl::SimpleAtoi(text.substr(0, text.size() - 1), &percent) && percent > 0 && percent < 100)
       return absl::OkStatus();
   } else {
-    // Kubernetes writes GiB as Gi.
-    into.expire_above_bytes = ParseBytes(text.ends_with('i') ? text + "B" : text).value_or(0);
-    if (into.expire_above_bytes >= 1 << 20) return absl::OkStatus();
+    if (ReadQuantity(text, into.expire_above_bytes).ok()) return absl::OkStatus();
   }
   return absl::InvalidArgumentError("use 1% to 99% of the volume, or a size of at least 1Mi");
 }
@@ -60,6 +73,9 @@ absl::Status ReadParameter(const std::string& name, const std::string& text,
                            VolumeParameters& into) {
   if (name == "rights") return ReadRights(text, into.rights);
   if (name == "owner") return ReadOwner(text, into.owner.emplace());
+  if (name == "rotateEvery") return ReadSeconds(text, into.rotate_every_seconds);
+  if (name == "rotateAbove") return ReadQuantity(text, into.rotate_above_bytes);
+  if (name == "rotateMatch") return ReadPatterns(text, into.rotate_match);
   if (name == "expireAfter") return ReadSeconds(text, into.expire_after_seconds);
   if (name == "expireAbove") return ReadExpireAbove(text, into);
   if (name == "retainFor") return ReadSeconds(text, into.retain_seconds);
@@ -75,7 +91,8 @@ absl::Status ReadParameter(const std::string& name, const std::string& text,
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
-      "unknown name: use rights, owner, maxFiles, expireAfter, expireAbove, retainFor, sealAfter, "
+      "unknown name: use rights, owner, maxFiles, rotateEvery, rotateAbove, rotateMatch, "
+      "expireAfter, expireAbove, retainFor, sealAfter, "
       "archive or coldAfter");
 }
 
@@ -94,6 +111,9 @@ absl::StatusOr<VolumeParameters> ParseParameters(const ParameterMap& parameters)
           StrCat("parameter ", name, "='", text, "': ", status.message()));
   if (parsed.cold_after_seconds != 0 && !parsed.archive.value_or(false))
     return absl::InvalidArgumentError("parameter coldAfter needs the archive: add archive=true");
+  if (!parsed.rotate_match.empty() && parsed.rotate_every_seconds == 0 &&
+      parsed.rotate_above_bytes == 0)
+    return absl::InvalidArgumentError("parameter rotateMatch needs rotateEvery or rotateAbove");
   return parsed;
 }
 

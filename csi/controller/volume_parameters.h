@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/status.h"
 #include "proto/security.pb.h"
@@ -17,6 +18,8 @@ struct VolumeParameters {
   v1::Rights rights = v1::RIGHTS_WRITE;
   std::optional<v1::Export::Owner> owner;
   uint64_t max_files = 0;
+  uint64_t rotate_every_seconds = 0, rotate_above_bytes = 0;
+  std::vector<std::string> rotate_match;  // empty for the default
   uint64_t expire_after_seconds = 0;
   uint64_t expire_above_bytes = 0, expire_above_percent = 0;  // at most one is set
   uint64_t retain_seconds = 0, seal_after_seconds = 0;

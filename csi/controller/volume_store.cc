@@ -81,6 +81,16 @@ absl::Status ApplyRules(const cli::MasterAdminClient& admin, const std::string& 
                         const VolumeParameters& parameters, uint64_t capacity_bytes) {
   APPENDFS_RETURN_IF_ERROR(ApplyExpiry(admin, path, parameters.expire_after_seconds,
                                        parameters.ExpireAboveBytes(capacity_bytes)));
+  if (parameters.rotate_every_seconds != 0 || parameters.rotate_above_bytes != 0) {
+    v1::SetRotationRequest rotation;
+    rotation.set_path(path);
+    rotation.set_every_seconds(parameters.rotate_every_seconds);
+    rotation.set_above_bytes(parameters.rotate_above_bytes);
+    rotation.mutable_match()->Assign(parameters.rotate_match.begin(),
+                                     parameters.rotate_match.end());
+    rotation.set_confirmed(true);  // the volume's writers are this driver's mounts
+    APPENDFS_RETURN_IF_ERROR(admin.Call(rotation).status());
+  }
   if (parameters.archive.has_value()) {
     v1::SetArchiveRuleRequest archive;
     archive.set_exempt(!*parameters.archive);

@@ -137,6 +137,15 @@ groups:
           summary: "expiry waits for an operator after a restore or a clock jump"
           description: "Check the rules with `appendfs expire` and the leader's clock, then run `appendfs expire --resume`."
 
+      - alert: AppendfsRotationStopped
+        expr: appendfs_rotation_blocked_logs + appendfs_rotation_paused_rules > 0
+        for: 30m
+        labels:
+          severity: warn
+        annotations:
+          summary: "logs are due for rotation, and keep growing"
+          description: "`appendfs rotate` shows the directory, the cause and the remedy."
+
       - alert: AppendfsClusterDegraded
         expr: appendfs_cluster_health{health="degraded"} == 1
         for: 1h

@@ -171,6 +171,16 @@ def test_expiry_limit_grows_with_the_volume_unless_changed(driver: Driver) -> No
     assert limits() == (30 * 86400, 1024 * MIB)
 
 
+def test_storage_class_rotates_the_logs_of_a_pod(driver: Driver, node: Node) -> None:
+    volume = driver.create("rotated", rotateEvery="1d", rotateAbove="1Mi", rotateMatch="*.out,a*")
+    (rule,) = driver.cluster.json("rotate", volume)["directories"]
+    assert (rule["every_seconds"], rule["match"]) == (86400, ["*.out", "a*"])
+    pod = driver.start_pod(volume, node)
+    (pod / "job.out").write_bytes(b"x" * 2 * MIB)
+    wait_until(lambda: list(pod.glob("job.out.*Z")))
+    driver.stop_pod(volume, node)
+
+
 def test_volume_with_a_retained_file_loses_nothing(driver: Driver, node: Node) -> None:
     cluster = driver.cluster
     volume = driver.create("audit", retainFor="1d", sealAfter="1h")
@@ -234,6 +244,7 @@ def test_bad_parameters_leave_no_volume(driver: Driver) -> None:
         ("rights", "all", "read, append or write"), ("owner", "www", "UID:GID"),
         ("retainFor", "40000d", "years"), ("coldAfter", "7d", "archive=true"),
         ("archive", "yes", "true or false"), ("archive", "true", "--archive"),
+        ("rotateAbove", "80%", "at least 1Mi"), ("rotateMatch", "*.log", "needs rotateEvery"),
     ):
         with refused("INVALID_ARGUMENT", message):
             driver.create("bad", **{name: value})

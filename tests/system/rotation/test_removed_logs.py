@@ -1,0 +1,93 @@
+"""Writing to a log that another host has removed is never silent."""
+
+import contextlib
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from cluster import APPENDFS, environment
+from here import Here
+from rotation.logs import opened, rotate, write_synced
+from tools import daemon, wait_until
+
+MIB = 1 << 20
+
+
+def count_removed(here: Here, point: Path) -> int:
+    return int(here.cluster.json("mount-stats", point)["removed_files_written"])
+
+
+def test_mount_warns_and_counts_only_for_the_removal_by_another_host(here: Here) -> None:
+    cluster = here.cluster
+    with opened(here.m / "own") as own, opened(here.m / "idle") as idle, \
+            opened(here.m / "app.log") as log:
+        write_synced(idle, b"line\n")
+        write_synced(log, b"one\n")
+        assert str(cluster.m) in cluster.cli("admin", "file", f"{here.name}/app.log").stdout
+        rotate(cluster, f"{here.name}/app.log")
+        for path in (here.m / "own", here.m2 / "idle", here.m2 / "app.log"):
+            path.unlink()
+        write_synced(own, b"line\n")
+        write_synced(log, b"two\n")
+        wait_until(lambda: count_removed(here, cluster.m) > 0)
+    assert count_removed(here, cluster.m) == 1
+    assert "appending to 'app.log'" in (cluster.dir / "log" / "mount1.log").read_text()
+
+
+def test_lines_of_a_logger_mount_return_from_the_trash(here: Here, tmp_path: Path) -> None:
+    cluster = here.cluster
+    cluster.cli("trash", "keep", "off")
+    with cluster.mounted(f"logger,spool={tmp_path}/spool,spool_size=64M", here.name) as point:
+        with opened(point / "app.log") as log:
+            os.write(log, b"one\n")
+            wait_until(lambda: (here.m2 / "app.log").read_bytes() == b"one\n")
+            (here.m2 / "app.log").unlink()
+            write_synced(log, b"two\n")
+        wait_until(lambda: count_removed(here, point) == 1)
+        wait_until(lambda: cluster.cli("trash", "restore", f"{here.name}/app.log"))
+    assert (here.m / "app.log").read_bytes() == b"one\ntwo\n"
+
+
+@contextlib.contextmanager
+def appending(here: Here, *options: str) -> Iterator["subprocess.Popen[bytes]"]:
+    """`appendfs append`, once it has stored a first line."""
+    with daemon(
+        APPENDFS, "append", *options, f"{here.name}/app.log", stdin=subprocess.PIPE,
+        stderr=subprocess.PIPE, bufsize=0, env=environment(APPENDFS_MASTER=here.cluster.master),
+    ) as process:
+        assert process.stdin
+        process.stdin.write(b"first\n")
+        wait_until(lambda: (here.m / "app.log").read_bytes() == b"first\n")
+        yield process
+
+
+def test_append_command_fails_for_a_removed_file(here: Here) -> None:
+    with appending(here) as process:
+        (here.m / "app.log").unlink()
+        _, errors = process.communicate(b"lost\n", timeout=60)
+    assert process.returncode != 0 and b"--follow-name" in errors
+
+
+def test_append_command_follows_the_name(here: Here) -> None:
+    def has_reopened() -> bool:
+        assert process.stdin
+        sent.append(b"line %d\n" % len(sent))
+        process.stdin.write(sent[-1])
+        return (here.m / "app.log").exists()
+
+    sent = [b"first\n"]
+    with appending(here, "-F") as process:
+        (here.m / "app.log").rename(here.m / "app.log.1")
+        wait_until(has_reopened)
+        assert process.communicate(timeout=60) == (None, b"") and process.returncode == 0
+    files = [(here.m / name).read_bytes() for name in ("app.log.1", "app.log")]
+    assert files[1] and b"".join(files) == b"".join(sent)
+
+
+def test_overlong_line_is_split_and_the_stream_goes_on(here: Here) -> None:
+    with appending(here) as process:
+        _, errors = process.communicate(b"x" * 3 * MIB + b"\nlast\n", timeout=60)
+    assert process.returncode != 0 and b"was split" in errors
+    first, *parts, last = (here.m / "app.log").read_bytes().splitlines()
+    assert (first, b"".join(parts), last) == (b"first", b"x" * 3 * MIB, b"last")
