@@ -178,6 +178,7 @@ open one, or N chunkservers with three.
   master       a master with a million files: memory, restart, chunk reports
   masters      a failover among three masters
   reads        first and repeated reads of sealed and unsealed files
+  rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
   spool        logging to a mount with a spool while the cluster is down
   stream       a large stream over links of limited speed
   tails        appends to a very large file, to slow logs, and after all servers were killed

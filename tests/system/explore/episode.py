@@ -7,7 +7,9 @@ import traceback
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from explore import fault_actions, operator_actions, user_actions  # noqa: F401 (they register)
+from explore import (  # noqa: F401 (they register)
+    fault_actions, operator_actions, rotation_actions, user_actions,
+)
 from explore.model import require
 from explore.oracle import apply_rules, verify
 from explore.plan import ACTIONS, Plan, Step

@@ -6,6 +6,7 @@ the episode checks the cluster at once, and the model adopts the names that it f
 
 import itertools
 import math
+import threading
 import time
 import zlib
 from collections.abc import Iterable, Iterator
@@ -38,6 +39,12 @@ class Log:
     is_in_trash: bool = False
     is_sealed: bool = False
     archived_since: float = NEVER
+    successor: "Log | None" = None  # the cluster has rotated this file
+
+    @property
+    def chain(self) -> list["Log"]:
+        """This file and its successors."""
+        return [self, *self.successor.chain] if self.successor else [self]
 
     @property
     def may_be_gone(self) -> bool:
@@ -58,6 +65,7 @@ class Opening:
     # Opened offline: its records go to the file that has the path when the cluster is back.
     is_unresolved: bool
     opened_at: float = field(default_factory=time.time)
+    earlier_logs: list[Log] = field(default_factory=list)  # they were rotated since
 
 
 @dataclass(eq=False)
@@ -101,6 +109,7 @@ class Model:
         self.rules: Rules = {}
         self.are_rules_known = True
         self._numbers = itertools.count(1)
+        self._writing = threading.Lock()  # streams write during a cut
 
     # --- what users do ---------------------------------------------------------------------------
 
@@ -113,8 +122,9 @@ class Model:
     def write(self, opening: Opening, size: int) -> Record:
         number = next(self._numbers)
         line = f"{number:06d} {f'{number * 7919:x}' * size:.{size}}\n".encode()
-        log = None if opening.is_unresolved else opening.log
-        record = self.records[line] = Record(line, opening, log, time.time())
+        with self._writing:
+            log = None if opening.is_unresolved else opening.log
+            record = self.records[line] = Record(line, opening, log, time.time())
         return record
 
     def link(self, source: str, target: str) -> None:
@@ -128,6 +138,23 @@ class Model:
         if self.log(source) is not self.log(target):
             self.link(source, target)
             self.log(source).names.discard(source)
+
+    def cut(self, path: str, rotated: str, began: float, openings: list[Opening]) -> list[Record]:
+        """The cluster has rotated a file since `began`. Returns the records known to be in it."""
+        log = self.log(path)
+        self.rename(path, rotated)
+        successor = log.successor = self.log(path)
+        successor.former_names |= log.former_names
+        log.is_sealed = True
+        with self._writing:
+            for opening in openings:
+                if opening.log is log:
+                    opening.log = successor
+                    opening.earlier_logs.append(log)
+            for record in self.records.values():
+                if record.log is log and record.stored_at > began:
+                    record.log = None
+        return self.stored(log)
 
     def remove(self, path: str, has_trash: bool) -> None:
         log = self.log(path)
@@ -210,6 +237,10 @@ class Model:
             if file.inode not in current:
                 log = current[file.inode] = previous.get(file.inode) or self._match(path, file)
                 self._account_file(path, file, log, found)
+        for log in current.values():
+            there = [one.content for one in log.chain if one in current.values()]
+            if len(there) > 1:
+                self.parse(f"the log of {log.former_names}", lines_of("", b"".join(there)))
         lost = [record for record in self.due() if record not in found]
         require(not lost, "acknowledged record is lost", f"{lost[:1]}, {len(lost)} in all")
 
@@ -257,5 +288,5 @@ class Model:
                 record.stored_at = NEVER
         for log in self.logs:
             log.names, log.inode, log.content, log.archived_since = set(), 0, b"", NEVER
-            log.is_in_trash = False
+            log.is_in_trash, log.successor = False, None
         self.are_rules_known = False

@@ -75,6 +75,8 @@ def follow_advice(world: World, reason: str) -> None:
         forget_unknown(world)
     elif "expire --resume" in reason:
         cli("expire", "--resume", "--yes")
+    elif paused := re.search(r"rotation of (/\S+) is paused", reason):
+        cli("rotate", paused[1], "--lift")
     elif "archive take-over" in reason:
         world.operate_as_root("archive", "take-over")
     elif limited := re.search(r"(/\S+) cannot meet its limit", reason):
@@ -172,7 +174,8 @@ def check_trash(world: World) -> None:
     """A removed file reaches the trash when its last descriptor is closed."""
     if "trash" not in world.features or world.followers or world.has_dead_session:
         return
-    held = {writer.opening.log for writer in world.writers.values()}
+    openings = [writer.opening for writer in world.writers.values()]
+    held = {log for opening in openings for log in (opening.log, *opening.earlier_logs)}
     listed = {file["id"] for file in world.cluster.json("trash", "ls")["files"]}
     for log in world.model.logs:
         require(not log.is_in_trash or log in held or log.inode in listed,
@@ -188,7 +191,7 @@ def check_followers(world: World, files: dict[str, File]) -> None:
             world.model.parse(f"the output of tail -F {path}", lines, is_one_file=False)
         due = world.model.stored(world.model.log(path)) + [
             record for record in follower.rotated if record.log and not record.log.may_be_gone
-            and any(re.fullmatch(rf"{path}\.\d+", name) for name in record.log.names)
+            and any(re.fullmatch(rf"{path}\.\d+(T\d+Z)?", name) for name in record.log.names)
         ]
         missed = set(due) - {world.model.records.get(line) for line in lines}
         require(not missed, "follower misses a record", f"{len(missed)} of {path}")
@@ -206,7 +209,9 @@ def resolve_writers(world: World) -> None:
         known = next((log for log in world.model.logs if log.inode == inode), None)
         if known is None and writer.opening.is_unresolved:
             known = Log(set(), removed_at=time.time())
-        writer.opening.log, writer.opening.is_unresolved = known or writer.opening.log, False
+        *earlier, writer.opening.log = (known or writer.opening.log).chain
+        writer.opening.earlier_logs += earlier
+        writer.opening.is_unresolved = False
 
 
 def apply_rules(world: World) -> None:

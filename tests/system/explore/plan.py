@@ -16,7 +16,7 @@ FEATURES = {
     "three_masters": "", "closed": "", "guests": "closed", "spool": "", "offline": "spool",
     "ack_commit": "", "ack_spool": "spool", "short_timeout": "", "trash": "", "quota": "",
     "retention": "", "expiry": "", "archive": "", "cold": "archive", "compression": "",
-    "small_chunks": "",
+    "small_chunks": "", "rotation": "", "lines": "",
     "lone_faults": "",  # a check precedes each fault, so that more is promised during it
 }
 DIRECTORIES = {"web": 0o1777, "web/keep": 0o1777, "tmp": 0o1777, "audit": 0o1777, "private": 0o700}
@@ -133,7 +133,7 @@ def draw_plan(seed: int) -> Plan:
     for name, needed in FEATURES.items():
         if (not needed or needed in drawn) and draw.random() < (0.7 if needed else 0.5):
             drawn.add(name)
-    features = frozenset(drawn - {"ack_commit"} if "ack_spool" in drawn else drawn)
+    features = frozenset(drawn - {"ack_commit"} if drawn & {"ack_spool", "lines"} else drawn)
     values = choices(features, draw)
     allowed = [name for name in sorted(ACTIONS) if ACTIONS[name].needs in ("", *features)]
     # With fewer actions, each of them is repeated more often. Features bring their own.

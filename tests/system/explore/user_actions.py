@@ -42,8 +42,11 @@ def write_records(world: World, writer: Writer, count: int, size: int) -> None:
     for _ in range(count):
         record, was_sealed = world.model.write(writer.opening, size), log.is_sealed
         record.is_under_lock = writer.has_lock
+        # A fault may end a record inside a line, as a stop of the host does.
+        is_split = "lines" in world.features and world.promises_service and not writer.is_streaming
+        parts = (record.line[:9], record.line[9:]) if is_split else (record.line,)
         try:
-            written = writer.program.call("write", writer.descriptor, record.line)
+            written = sum(writer.program.call("write", writer.descriptor, part) for part in parts)
         except OSError as error:
             record.is_refused = error.errno in REFUSALS and "spool" not in world.features
             writer.unsynced.clear()  # the error may be theirs

@@ -98,7 +98,7 @@ class World:
         has = self.features.__contains__
         options = [option for feature, option in (
             ("offline", "offline"), ("ack_commit", "ack=commit"), ("ack_spool", "ack=spool"),
-            ("short_timeout", "timeout=4s"),
+            ("short_timeout", "timeout=4s"), ("lines", "lines,keep_removed"),
         ) if has(feature)]
         archive = {"APPENDFS_ARCHIVE": str(self.archive_file)} if has("archive") else {}
         write_archive_file(self.archive_file, self.bucket_settings(ADDRESS))
