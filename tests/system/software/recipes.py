@@ -3,13 +3,15 @@
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "log-software.md"
+DOCS = Path(__file__).resolve().parents[3] / "docs"
+PAGES = (DOCS / "log-software.md", DOCS / "libraries.md")
 BLOCK = re.compile(r"^```\S+ (?P<name>\S+)\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
 def blocks():
     return {
-        found["name"]: found["text"] for found in BLOCK.finditer(PAGE.read_text(encoding="utf-8"))
+        found["name"]: found["text"]
+        for page in PAGES for found in BLOCK.finditer(page.read_text(encoding="utf-8"))
     }
 
 
