@@ -13,7 +13,8 @@ constinit std::atomic<uint64_t> bytes_in_remainders = 0;
 
 size_t LineBuffer::FindRecordEnd(std::string_view bytes, Limits limits) const {
   const size_t end = bytes.rfind('\n') + 1;  // 0 without a newline
-  if (end == bytes.size()) return end;
+  // Binary records, such as the gzip members that nginx writes, have newlines at any place.
+  if (end == bytes.size() || bytes.find('\0') != bytes.npos) return bytes.size();
   const uint64_t rest = bytes.size() - end + (end == 0 ? remainder_.bytes.size() : 0);
   const uint64_t others =
       bytes_in_remainders.load(std::memory_order_relaxed) - remainder_.bytes.size();

@@ -22,6 +22,10 @@ TEST(LineBuffer, RemainderAboveTheFilesLimit_JoinsTheRecord) {
   EXPECT_EQ(lines.FindRecordEnd("\n789", kLineLimits), 1u);
 }
 
+TEST(LineBuffer, BinaryWrite_StaysWhole) {
+  EXPECT_EQ(LineBuffer().FindRecordEnd(std::string("\x1f\x8b\b\0\nab", 7), kLineLimits), 7u);
+}
+
 TEST(LineBuffer, RemaindersOfOtherFiles_CountUntilTheyAreGone) {
   const LineBuffer lines;
   {
