@@ -26,9 +26,10 @@ absl::StatusOr<std::shared_ptr<File>> OpenFiles::Open(InodeId inode, bool alread
   const auto found = slots_.find(inode);
   if (found == slots_.end()) return file;  // the client has stopped
   Slot& slot = found->second;
-  slot.had_writer = true;
+  slot.had_writer = slot.was_opened_to_append = true;
   if (std::shared_ptr<File> writers = slot.writers.lock()) return writers;
-  if (slot.reported != Slot::Reported::kAppendable) executor_.Post([this] { ReportAccess({}); });
+  if (slot.reported == Slot::Reported::kUnknown || slot.reported == Slot::Reported::kReadOnly)
+    executor_.Post([this] { ReportAccess({}); });
   std::shared_ptr<File> writers(std::make_shared<std::shared_ptr<File>>(file), file.get());
   slot.writers = writers;
   return writers;
@@ -221,12 +222,16 @@ void OpenFiles::ReportAccess(const std::vector<InodeId>& candidates) {
   {
     absl::MutexLock lock(&mutex_);
     for (auto& [inode, slot] : slots_)
-      if (slot.had_writer && slot.reported != Slot::Reported::kAppendable)
+      if (slot.reported == Slot::Reported::kNothing
+              ? !slot.writers.expired()
+              : slot.had_writer && slot.was_opened_to_append &&
+                    slot.reported != Slot::Reported::kAppendable)
         appendable.push_back(inode);
     for (const InodeId inode : candidates)
       if (const auto found = slots_.find(inode);
           found != slots_.end() && !found->second.had_writer) {
         found->second.reported = Slot::Reported::kReadOnly;
+        found->second.was_opened_to_append = false;
         read_only.push_back(inode);
       }
   }
@@ -242,6 +247,7 @@ void OpenFiles::OnReclaimed() {
   absl::MutexLock lock(&mutex_);
   for (auto& [inode, slot] : slots_) {
     slot.had_writer = true;  // delays the report until after the registration
+    if (slot.reported == Slot::Reported::kAppendable) slot.reported = Slot::Reported::kNothing;
     if (slot.reported == Slot::Reported::kReadOnly) slot.reported = Slot::Reported::kUnknown;
   }
 }

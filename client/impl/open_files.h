@@ -45,7 +45,8 @@ struct FileState {
 // request.
 //
 // The master takes a registered file as open for appending, which protects it from a size limit.
-// Files that have had only readers for a while are reported as read-only.
+// Files that have had only readers for a while are reported as read-only. Files with a writer are
+// reported too, because only that lets a rule rotate a log that does not grow.
 class OpenFiles {
  public:
   // Callbacks that reach the master and create the per-file objects.
@@ -113,7 +114,13 @@ class OpenFiles {
     std::weak_ptr<File> writers;
     bool had_writer = true;  // since the last ReportReaders
     // What the master knows. It is unknown after a report that has failed.
-    enum class Reported { kAppendable, kUnknown, kReadOnly } reported = Reported::kAppendable;
+    enum class Reported {
+      kNothing,
+      kAppendable,
+      kUnknown,
+      kReadOnly
+    } reported = Reported::kNothing;
+    bool was_opened_to_append = false;  // since it was last reported as read-only
     std::shared_ptr<FileState> state;
     int unfinished = 0;         // File objects that are in use or still have queued records
     uint64_t reservation = 0;   // nonzero while the inode is pre-registered and awaits Open

@@ -45,7 +45,10 @@ RotationDriver::RotationDriver(RotationContext context, const OpenInodes& open_i
 
 RotationScan::Options RotationDriver::ScanOptions() const {
   return {.time_ns = RotationTimeNs(context_),
-          .is_open_to_append = [this](InodeId log) { return open_inodes_.IsOpenToAppend(log); },
+          .is_open_to_append =
+              [this](InodeId log) {
+                return open_inodes_.HasReportedWriter(log) || open_inodes_.HasOlderWriter(log);
+              },
           .has_older_writer = [this](InodeId log) { return open_inodes_.HasOlderWriter(log); },
           .tail_lengths =
               [this](const auto& tails) { return QueryTailLengths(context_.chunks, tails); }};

@@ -49,10 +49,11 @@ absl::Status RotationScan::VisitFile(const v1::InodeRecord& directory, const std
       rule.every_seconds() == 0 ? 0 : PeriodStartNs(rule.every_seconds(), options_.time_ns);
   const bool is_old = file.first_chunk_ns() < period_ns;
   const uint64_t limit = rule.above_bytes() == 0 ? UINT64_MAX : rule.above_bytes();
-  if (BytesCharged(file) > limit ||
-      (is_old &&
-       (LastAppendNs(file) >= period_ns || options_.is_open_to_append(LogIdOf(file.attributes())))))
-    return AddDue(std::move(op));
+  // A file that is idle and closed may be a finished log with a date in its name, but a successor
+  // is not. Waiting for its next append would put two periods into the file of a daily job.
+  const bool is_in_use = LogIdOf(file.attributes()) != inode || LastAppendNs(file) >= period_ns ||
+                         options_.is_open_to_append(inode);
+  if (BytesCharged(file) > limit || (is_old && is_in_use)) return AddDue(std::move(op));
   if (tail && (is_old || tail->base_offset() + tail->capacity() > limit))
     growing_.push_back({std::move(op), *std::move(tail), is_old});
   return absl::OkStatus();

@@ -138,7 +138,7 @@ void OpenInodes::SetAppendable(ClientId client, InodeId inode, bool is_appendabl
   absl::MutexLock lock(&mutex_);
   if (const auto found = by_client_.find(client);
       found != by_client_.end() && found->second.contains(inode))
-    OpenLocked(client, inode, is_appendable);
+    OpenLocked(client, inode, is_appendable, InodeId(), /*is_reported=*/true);
 }
 
 void OpenInodes::CloseAll(ClientId client) {
@@ -179,6 +179,11 @@ bool OpenInodes::IsOpenToAppend(InodeId log) const {
 bool OpenInodes::HasOlderWriter(InodeId log) const {
   absl::MutexLock lock(&mutex_);
   return HasWriterAmong(older_, log);
+}
+
+bool OpenInodes::HasReportedWriter(InodeId log) const {
+  absl::MutexLock lock(&mutex_);
+  return reported_writers_.contains(log);
 }
 
 std::map<ClientId, bool> OpenInodes::Openers(InodeId inode, InodeId log) const {
@@ -331,9 +336,11 @@ bool OpenInodes::HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, In
       });
 }
 
-void OpenInodes::OpenLocked(ClientId client, InodeId inode, bool is_appendable, InodeId log) {
+void OpenInodes::OpenLocked(ClientId client, InodeId inode, bool is_appendable, InodeId log,
+                            bool is_reported) {
   const auto [open, is_new] = by_client_[client].try_emplace(inode, OpenFile{.log = inode});
-  const OpenFile before = open->second, now{log ? log : before.log, is_appendable};
+  const OpenFile before = open->second, now{log ? log : before.log, is_appendable,
+                                            is_appendable && (is_reported || before.is_reported)};
   open->second = now;
   CountWriter(client, now, 1);
   CountWriter(client, before, -1);
@@ -356,6 +363,8 @@ void OpenInodes::CloseLocked(ClientId client, InodeId inode) {
 
 void OpenInodes::CountWriter(ClientId client, const OpenFile& file, int change) {
   if (!file.is_appendable) return;
+  if (file.is_reported && (reported_writers_[file.log] += change) == 0)
+    reported_writers_.erase(file.log);
   absl::flat_hash_map<ClientId, int>& writers = writers_[file.log];
   if ((writers[client] += change) == 0) writers.erase(client);
   if (!writers.empty()) return;

@@ -92,7 +92,8 @@ class OpenInodes final : public MetaLogGate {
   // first.
   void OpenSuccessor(ClientId client, InodeId inode, InodeId log);
   void Close(ClientId client, InodeId inode);
-  // Records whether the client may append to an inode that it has open. Open and Reclaim set that.
+  // Records whether the client may append to an inode that it has open. Open and Reclaim assume
+  // that it may.
   void SetAppendable(ClientId client, InodeId inode, bool is_appendable);
   // Closes all inodes of a client when its session has ended.
   void CloseAll(ClientId client);
@@ -103,6 +104,8 @@ class OpenInodes final : public MetaLogGate {
   bool IsOpen(InodeId inode) const;
   bool IsOpenToAppend(InodeId log) const;
   bool HasOlderWriter(InodeId log) const;
+  // Unlike IsOpenToAppend, returns true only if a client has said so with SetAppendable.
+  bool HasReportedWriter(InodeId log) const;
   // Returns the clients that have `inode` open or append to `log`, and whether they append.
   std::map<ClientId, bool> Openers(InodeId inode, InodeId log) const;
   // Returns the logs that `client` appends to, and whose current file may be an orphan.
@@ -127,11 +130,13 @@ class OpenInodes final : public MetaLogGate {
   bool IsOpenToAppendLocked(InodeId log) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   bool IsOpenLocked(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   void OpenLocked(ClientId client, InodeId inode, bool is_appendable = true,
-                  InodeId log = InodeId()) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+                  InodeId log = InodeId(), bool is_reported = false)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void CloseLocked(ClientId client, InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   struct OpenFile {
     InodeId log;
     bool is_appendable = false;
+    bool is_reported = false;  // `is_appendable` is more than an assumption
   };
   // Adds `change`, 1 or -1, to the client's opens of the file's log for appending.
   void CountWriter(ClientId client, const OpenFile& file, int change)
@@ -147,6 +152,7 @@ class OpenInodes final : public MetaLogGate {
   absl::flat_hash_map<InodeId, int> clients_ ABSL_GUARDED_BY(mutex_);
   // For each log with writers, how many of its files each of them has open for appending.
   absl::flat_hash_map<InodeId, absl::flat_hash_map<ClientId, int>> writers_ ABSL_GUARDED_BY(mutex_);
+  absl::flat_hash_map<InodeId, int> reported_writers_ ABSL_GUARDED_BY(mutex_);  // by log
   absl::flat_hash_set<ClientId> keeping_ ABSL_GUARDED_BY(mutex_);  // see SetKeepsRemoved
   absl::flat_hash_set<ClientId> older_ ABSL_GUARDED_BY(mutex_);    // see SetOlder
   absl::flat_hash_set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);

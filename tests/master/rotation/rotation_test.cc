@@ -48,7 +48,7 @@ class RotationTest : public ExpiryFixture {
   }
   RotationScan::Options ScanOptions() {
     return {.time_ns = clock_.WallNanos(),
-            .is_open_to_append = [this](InodeId log) { return open_->IsOpenToAppend(log); },
+            .is_open_to_append = [this](InodeId log) { return open_->HasReportedWriter(log); },
             .has_older_writer = [this](InodeId log) { return open_->HasOlderWriter(log); },
             .tail_lengths = [](const auto& tails) { return std::vector<uint64_t>(tails.size()); }};
   }
@@ -126,6 +126,8 @@ TEST_F(RotationTest, Period_RotatesOpenAndGrownLogsOnceEach) {
   const uint64_t grown = Write(web_, "grown.log", 10);
   Write(web_, "finished.log", 10);
   ASSERT_TRUE(open_->Open(kClient, InodeId(first_)).ok());
+  open_->SetAppendable(kClient, InodeId(first_), true);
+  ASSERT_TRUE(open_->Open(kClient, InodeId(Write(web_, "just_opened_to_read.log", 10))).ok());
   SetRotation(60, 0);
   EXPECT_THAT(RunRotation(std::chrono::seconds(50)), testing::IsEmpty());
   const auto named = [](const char* name) {

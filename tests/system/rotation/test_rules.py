@@ -1,6 +1,7 @@
 """Rotation rules: the command, and their meeting with other features."""
 
 import errno
+import contextlib
 import os
 import shutil
 from collections.abc import Callable
@@ -55,14 +56,16 @@ def test_size_rule_takes_matching_files_below_the_nearest_rule(here: Here) -> No
 
 def test_period_rule_leaves_finished_logs_alone(here: Here) -> None:
     (here.m / "finished.log").write_bytes(b"done\n")
-    with opened(here.m / "open.log") as log:
+    with opened(here.m / "open.log") as log, contextlib.ExitStack() as readers:
         write_synced(log, b"one\n")
         wait_until(lambda: here.cluster.json("rotate", here.name, "--every", "1s", "--dry-run")[
             "changes"][0]["due_paths"] == [f"{here.name}/open.log"])
+        readers.enter_context((here.m2 / "finished.log").open("rb"))
         here.cluster.cli("rotate", here.name, "--every", "1s")
         await_rotations(here.m2 / "open.log", 1)
         write_synced(log, b"two\n")
-        await_rotations(here.m2 / "open.log", 2)
+    # A successor is due even if its writer, such as a daily job, has closed it.
+    await_rotations(here.m2 / "open.log", 2)
     assert contents(here.m2 / "open.log") == [b"one\n", b"two\n", b""]
     assert not rotated_files(here.m2 / "finished.log")
 
