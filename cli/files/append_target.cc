@@ -111,7 +111,14 @@ absl::Status AppendTarget::BeforeAppends() {
     options_.warn(StrCat(PrintableName(path_), ": ", FromAbsl(removed_.message())));
   if (!finding.is_replaced) return absl::OkStatus();
   APPENDFS_RETURN_IF_ERROR(file_->Flush());
-  APPENDFS_ASSIGN_OR_RETURN(file_, OpenForAppend(client_, path_, !options_.no_create));
+  absl::StatusOr<std::shared_ptr<File>> next = OpenForAppend(client_, path_, !options_.no_create);
+  if (next.ok()) file_ = *std::move(next);
+  // The producer would die of SIGPIPE, so keep the old file until the path can be opened.
+  if (!next.ok() && !has_failed_to_reopen_ && options_.warn)
+    options_.warn(StrCat(FromAbsl(next.status().message()), "; appending to the old file until ",
+                         PrintableName(path_), " can be opened"));
+  has_failed_to_reopen_ = !next.ok();
+  if (!next.ok() && finding.is_removed) ReportRemoved();
   return absl::OkStatus();
 }
 

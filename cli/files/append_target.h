@@ -51,6 +51,7 @@ class AppendTarget {
   const SystemClock clock_{};
   std::shared_ptr<File> file_;
   Duration next_check_{};
+  bool has_failed_to_reopen_ = false;
   bool has_records_ = false;  // records were queued before
   absl::Status removed_;      // the error for Finish
   Interruption stop_;

@@ -85,11 +85,13 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
     return ExitCode::kDone;
   }
   if (count > 0) output.out << table.Render();
-  output.out << Counted(count, "file") << ", " << HumanBytes(bytes) << "; "
-             << (keep_seconds == 0
-                     ? "removed files are not kept: enable the trash with 'appendfs trash keep 7d'"
-                     : StrCat("removed files are kept for ", KeepText(keep_seconds)))
-             << "\n";
+  output.out
+      << Counted(count, "file") << ", " << HumanBytes(bytes) << "; "
+      << (keep_seconds == 0
+              ? StrCat(count > 0 ? "other " : "",
+                       "removed files are not kept: enable the trash with 'appendfs trash keep 7d'")
+              : StrCat("removed files are kept for ", KeepText(keep_seconds)))
+      << "\n";
   return ExitCode::kDone;
 }
 

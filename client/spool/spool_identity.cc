@@ -45,7 +45,8 @@ absl::StatusOr<std::unique_ptr<SpoolIdentity>> SpoolIdentity::Take(FileSystem& d
     return MakeError(
         v1::WRONG_CLUSTER,
         StrCat(directory, " is the spool of cluster ", identity->cluster_uuid_, ", not of ",
-               cluster_uuid, ": use a separate spool directory for each cluster"));
+               cluster_uuid,
+               ": use a separate spool directory for each cluster (option spool=DIR)"));
   APPENDFS_RETURN_IF_ERROR(identity->BeginGeneration(MinutesSince2025(clock)));
   return identity;
 }

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import select
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -83,6 +84,22 @@ def test_append_command_follows_the_name(here: Here) -> None:
         assert process.communicate(timeout=60) == (None, b"") and process.returncode == 0
     files = [(here.m / name).read_bytes() for name in ("app.log.1", "app.log")]
     assert files[1] and b"".join(files) == b"".join(sent)
+
+
+def test_append_command_outlasts_a_missing_directory(here: Here) -> None:
+    def has_warned() -> bool:
+        assert process.stdin and process.stderr
+        process.stdin.write(b"line\n")
+        return bool(select.select([process.stderr], [], [], 0)[0])
+
+    moved = here.m.with_name(f"{here.m.name}.old")
+    with appending(here, "-F") as process:
+        here.m.rename(moved)
+        wait_until(has_warned)
+        moved.rename(here.m)
+        _, errors = process.communicate(b"last\n", timeout=60)
+    assert process.returncode == 0 and b"appending to the old file" in errors
+    assert (here.m / "app.log").read_bytes().endswith(b"line\nlast\n")
 
 
 def test_overlong_line_is_split_and_the_stream_goes_on(here: Here) -> None:

@@ -109,7 +109,8 @@ def test_syslog_ng(here: Here, hosts: list[Host]) -> None:
         for host in hosts:
             places = {"/run/appendfs-log.sock": host.work / "log.sock", "/mnt/logs": host.m,
                       "/var/log/collected.log": host.work / "collected.log"}
-            stack.enter_context(syslog_ng(write_recipe(host.work, "syslog-ng.conf", places), host.work))
+            recipe = write_recipe(host.work, "syslog-ng.conf", places)
+            stack.enter_context(syslog_ng(recipe, host.work))
             wait_until((host.work / "log.sock").exists)
         share_numbered_log(here, hosts, "messages", send_burst)
 
@@ -135,7 +136,8 @@ def test_python(here: Here, hosts: list[Host]) -> None:
 def test_nginx(here: Here, hosts: list[Host]) -> None:
     with contextlib.ExitStack() as stack:
         ports = [stack.enter_context(nginx(host.m, host.work))[1] for host in hosts]
-        share_log(here, hosts, "access.log", r'127\.0\.0\.1 - - \S+ \S+ "GET /a \S+" 200 2 "-" "\S+"',
+        share_log(here, hosts, "access.log",
+                  r'127\.0\.0\.1 - - \S+ \S+ "GET /a \S+" 200 2 "-" "\S+"',
                   lambda host, _: load(ports[host.number], BURST, "a"))
 
 
