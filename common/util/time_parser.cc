@@ -2,43 +2,73 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/civil_time.h"
 #include "absl/time/time.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
+#include "common/util/local_time.h"
 #include "common/util/units.h"
 
 namespace appendfs {
 namespace {
 
-// Removes a trailing time zone name from `text` and returns that zone, or else the local one.
-absl::TimeZone TakeZone(std::string_view& text) {
-  const size_t space = text.rfind(' ');
-  if (space == text.npos) return absl::LocalTimeZone();
-  const std::string name(text.substr(space + 1));
+// The common abbreviations that stand for only one offset, in minutes. CST and IST do not.
+constexpr std::pair<std::string_view, int> kZoneAbbreviations[] = {
+    {"AKST", -540}, {"AKDT", -480}, {"PST", -480}, {"PDT", -420}, {"MDT", -360},
+    {"CDT", -300},  {"EDT", -240},  {"WEST", 60},  {"BST", 60},   {"CEST", 120},
+    {"EEST", 180},  {"MSK", 180},   {"HKT", 480},  {"JST", 540},  {"KST", 540},
+    {"AEST", 600},  {"AEDT", 660},  {"NZST", 720}, {"NZDT", 780}};
+
+std::optional<absl::TimeZone> FindZone(const std::string& name, absl::Time now) {
   absl::TimeZone zone = absl::UTCTimeZone();
+  if (absl::EqualsIgnoreCase(name, "UTC")) return zone;
   // The name selects a file of the time zone database, so it must not lead out of that.
-  const bool is_name = !name.empty() && absl::ascii_isupper(static_cast<uint8_t>(name[0])) &&
-                       name.find_first_of(".:") == name.npos;
-  if (!absl::EqualsIgnoreCase(name, "UTC") && !(is_name && absl::LoadTimeZone(name, &zone)))
-    return absl::LocalTimeZone();
-  text = text.substr(0, space);
+  if (name.empty() || !absl::ascii_isupper(static_cast<uint8_t>(name[0])) ||
+      name.find_first_of(".:") != name.npos)
+    return std::nullopt;
+  if (absl::LoadTimeZone(name, &zone)) return zone;
+  for (const int months : {0, 3, 6, 9}) {
+    const std::tm local = LocalTimeParts(now - absl::Hours(24 * 30) * months);
+    if (local.tm_zone != nullptr && name == local.tm_zone)
+      return absl::FixedTimeZone(static_cast<int>(local.tm_gmtoff));
+  }
+  for (const auto& [abbreviation, minutes] : kZoneAbbreviations)
+    if (abbreviation == name) return absl::FixedTimeZone(minutes * 60);
+  return std::nullopt;
+}
+
+// Removes the name of a time zone from `text`, where it is last or, as date(1) prints it, before
+// the year. Also reduces each run of spaces to one.
+std::optional<absl::TimeZone> TakeZone(std::string& text, absl::Time now) {
+  std::vector<std::string> words = absl::StrSplit(text, ' ', absl::SkipEmpty());
+  std::optional<absl::TimeZone> zone;
+  for (size_t back = 1; !zone && back <= 2 && back < words.size(); ++back) {
+    const auto word = words.end() - static_cast<int>(back);
+    zone = FindZone(*word, now);
+    if (zone) words.erase(word);
+  }
+  text = absl::StrJoin(words, " ");
   return zone;
 }
 
 // Removes a leading weekday from `text`, and returns its abbreviation or an empty string.
 std::string TakeWeekday(std::string_view& text) {
-  const absl::string_view word = ToAbsl(text.substr(0, text.find(' ')));
+  const absl::string_view word = ToAbsl(text.substr(0, text.find_first_of(", ")));
   for (const absl::string_view day :
        {"Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"}) {
     if (!absl::EqualsIgnoreCase(word, day) && !absl::EqualsIgnoreCase(word, day.substr(0, 3)))
       continue;
-    text.remove_prefix(std::min(text.size(), word.size() + 1));
+    text.remove_prefix(std::min(text.size(), text.find_first_not_of(", ", word.size())));
     return std::string(day.substr(0, 3));
   }
   return "";
@@ -56,24 +86,78 @@ std::optional<absl::Time> ParseDateAndTime(const std::string& text, absl::TimeZo
   return std::nullopt;
 }
 
-std::optional<absl::Time> ParseCalendarTime(std::string_view text, absl::Time now) {
-  const absl::TimeZone zone = TakeZone(text);
-  const absl::CivilDay today = absl::ToCivilDay(now, zone);
-  if (text == "today") return absl::FromCivil(today, zone);
-  if (text == "yesterday") return absl::FromCivil(today - 1, zone);
-  if (text == "tomorrow") return absl::FromCivil(today + 1, zone);
+// Parses the forms in which other programs print a time.
+std::optional<absl::Time> ParsePrintedTime(const std::string& text, absl::TimeZone zone,
+                                           absl::CivilDay today) {
+  absl::Time time;
+  if (absl::StartsWith(text, "infinite")) return std::nullopt;
+  for (const char* format : {"%b %d %H:%M:%E*S %E4Y", "%b %d %I:%M:%S %p %E4Y",
+                             "%d %b %E4Y %H:%M:%S", "%d/%b/%E4Y:%H:%M:%S", "%E4Y%m%dT%H%M%S"})
+    for (const char* offset : {"", " %Ez"})
+      if (absl::ParseTime(StrCat(format, offset), text, zone, &time, nullptr)) return time;
+  // Without a year, it is the latest such day that is not far in the future.
+  for (const absl::civil_year_t year : {today.year(), today.year() - 1})
+    for (const char* clock : {"", " %H:%M", " %H:%M:%E*S"})
+      if (absl::ParseTime(StrCat("%Y %b %d", clock), StrCat(year, " ", text), zone, &time,
+                          nullptr) &&
+          absl::ToCivilDay(time, zone) <= today + 1)
+        return time;
+  return std::nullopt;
+}
+
+std::optional<absl::Time> ParseInZone(std::string_view text, absl::TimeZone zone,
+                                      absl::CivilDay today) {
+  for (const auto& [name, days] :
+       {std::pair<std::string_view, int>("today", 0), {"yesterday", -1}, {"tomorrow", 1}})
+    if (text.substr(0, text.find(' ')) == name)
+      return ParseDateAndTime(StrCat(absl::FormatCivilTime(today + days), text.substr(name.size())),
+                              zone);
   const std::string weekday = TakeWeekday(text);
   if (text.empty()) return std::nullopt;
   const bool has_date = text.find('-') < text.find(':');
-  const std::optional<absl::Time> time = ParseDateAndTime(
+  std::optional<absl::Time> time = ParseDateAndTime(
       has_date ? std::string(text) : StrCat(absl::FormatCivilTime(today), " ", text), zone);
+  if (!time) time = ParsePrintedTime(std::string(text), zone, today);
   if (time && !weekday.empty() && absl::FormatTime("%a", *time, zone) != weekday)
     return std::nullopt;
   return time;
 }
 
+std::optional<absl::Time> ParseCalendarTime(std::string text, absl::Time now) {
+  if (const std::optional<absl::TimeZone> zone = TakeZone(text, now))
+    return ParseInZone(text, *zone, absl::ToCivilDay(now, *zone));
+  const absl::CivilDay today = absl::ToCivilDay(now, LocalZoneAt(now));
+  const std::optional<absl::Time> near = ParseInZone(text, LocalZoneAt(now), today);
+  return near ? ParseInZone(text, LocalZoneAt(*near), today) : std::nullopt;
+}
+
+// Parses a duration that may start with years and months, which have systemd's average lengths.
+std::optional<absl::Duration> ParseLongDuration(std::string_view text) {
+  constexpr std::pair<std::string_view, double> kLongUnits[] = {
+      {"y", 365.25},  {"year", 365.25},   {"years", 365.25},
+      {"M", 30.4375}, {"month", 30.4375}, {"months", 30.4375}};
+  absl::Duration sum;
+  while (true) {
+    const size_t number_end = std::min(text.find_first_not_of("0123456789. "), text.size());
+    const size_t unit_end = std::min(text.find_first_of("0123456789. ", number_end), text.size());
+    const auto* const unit =
+        std::ranges::find(kLongUnits, text.substr(number_end, unit_end - number_end),
+                          [](auto& one) { return one.first; });
+    double number = 0;
+    if (unit == std::end(kLongUnits) ||
+        !absl::SimpleAtod(ToAbsl(text.substr(0, number_end)), &number))
+      break;
+    sum += absl::Hours(24) * number * unit->second;
+    text.remove_prefix(unit_end);
+    if (text.empty()) return sum;
+  }
+  const auto rest = ParseDuration(text);
+  return rest.ok() ? std::optional(sum + absl::FromChrono(*rest)) : std::nullopt;
+}
+
 std::optional<absl::Time> ParseRelativeTime(std::string_view text, absl::Time now) {
   if (text == "now") return now;
+  if (text == "epoch") return absl::UnixEpoch();
   int direction = -1;
   if (text.starts_with('@')) now = absl::UnixEpoch();
   if (text.starts_with('@') || text.starts_with('+') || text.ends_with(" left")) direction = 1;
@@ -81,9 +165,8 @@ std::optional<absl::Time> ParseRelativeTime(std::string_view text, absl::Time no
     text.remove_prefix(1);
   else if (text.ends_with(" ago") || text.ends_with(" left"))
     text = text.substr(0, text.rfind(' '));
-  const auto duration = ParseDuration(text);
-  if (!duration.ok()) return std::nullopt;
-  return now + direction * absl::FromChrono(*duration);
+  const std::optional<absl::Duration> duration = ParseLongDuration(text);
+  return duration ? std::optional(now + direction * *duration) : std::nullopt;
 }
 
 }  // namespace
@@ -92,7 +175,12 @@ absl::StatusOr<uint64_t> ParseTimeNs(std::string_view text, uint64_t now_ns) {
   const absl::Time now = absl::FromUnixNanos(static_cast<int64_t>(now_ns));
   const std::string_view stripped = FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
   std::optional<absl::Time> time = ParseRelativeTime(stripped, now);
-  if (!time) time = ParseCalendarTime(stripped, now);
+  if (!time) time = ParseCalendarTime(std::string(stripped), now);
+  for (const std::string_view name : {" CST", " IST"})
+    if (!time && stripped.find(name) != stripped.npos)
+      return MakeError(v1::INVALID, StrCat("'", EscapeControls(text), "':", name,
+                                           " names several time zones; write an offset such as "
+                                           "+08:00, or a zone such as America/Chicago"));
   if (!time)
     return MakeError(
         v1::INVALID,
@@ -100,6 +188,28 @@ absl::StatusOr<uint64_t> ParseTimeNs(std::string_view text, uint64_t now_ns) {
                "' is not a time; write 10m, 14:02, yesterday or '2026-03-01 14:02:30'"));
   // ToUnixNanos saturates after the year 2262.
   return static_cast<uint64_t>(std::max<int64_t>(absl::ToUnixNanos(*time), 1));
+}
+
+std::string DoubtAboutTime(std::string_view text) {
+  text = FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
+  const auto count_digits = [](std::string_view number) {
+    const bool is_number = number.find_first_not_of("0123456789.") == number.npos;
+    return is_number ? std::min(number.find('.'), number.size()) : 0;
+  };
+  if (count_digits(text) >= 4)
+    return StrCat("'", text, "' means ", text,
+                  " seconds ago; write a date as 2026-03-01, and Unix time as @1772373720");
+  if (text.starts_with('@') && count_digits(text.substr(1)) >= 12)
+    return StrCat("'", text, "' is in the far future, because @ takes seconds, not milliseconds");
+  // libc takes a name that it does not know for UTC.
+  const char* const variable = std::getenv("TZ");
+  const std::string zone = variable == nullptr ? "" : variable + (variable[0] == ':' ? 1 : 0);
+  absl::TimeZone loaded;
+  if (!zone.empty() && zone.find_first_of("0123456789") == zone.npos && zone != "localtime" &&
+      !absl::LoadTimeZone(zone, &loaded) && text.find_first_of(":-") != text.npos)
+    return StrCat("TZ=", EscapeControls(zone),
+                  " is not a known time zone, so local times are in UTC");
+  return "";
 }
 
 }  // namespace appendfs

@@ -8,6 +8,7 @@
 
 #include <cerrno>
 #include <functional>
+#include <iostream>
 #include <memory>
 #include <ostream>
 #include <string>
@@ -176,6 +177,8 @@ class OfflineBucket {
 
 absl::StatusOr<uint64_t> CatalogueTimeLimit(const CommandLine& line) {
   if (line.restore_at.empty()) return UINT64_MAX;
+  if (const std::string doubt = DoubtAboutTime(line.restore_at); !doubt.empty())
+    std::cerr << "warning: --at: " << doubt << "\n";
   return ParseTimeNs(line.restore_at, SystemClock().WallNanos());
 }
 

@@ -39,12 +39,29 @@ TEST(TimeParserTest, DatesAndTimes) {
   EXPECT_EQ(ParsedTime("tomorrow UTC"), "2026-03-02 00:00:00");
 }
 
+TEST(TimeParserTest, FormsOfOtherPrograms) {
+  for (const char* text :
+       {"Feb 28 11:00:00 UTC", "Sat Feb 28 11:00:00 UTC 2026", "yesterday 11:00 UTC",
+        "28/Feb/2026:12:00:00 +0100", "2026-02-28 03:00 PST", "2026-02-28 13:00 CEST"})
+    EXPECT_EQ(ParsedTime(text), "2026-02-28 11:00:00") << text;
+  EXPECT_EQ(ParsedTime("Dec 30 11:00:00 UTC"), "2025-12-30 11:00:00") << "not in the future";
+  EXPECT_EQ(ParsedTime("1 month ago"), "2026-01-30 03:32:30") << "as in systemd: 30.4375 days";
+  EXPECT_NE(ParsedTime("09:05 IST").find("IST"), std::string::npos);
+}
+
+TEST(TimeParserTest, DateWithoutDashes_KeepsItsMeaningButIsDoubted) {
+  EXPECT_EQ(ParsedTime("20261231"), ParsedTime("20261231 seconds ago"));
+  EXPECT_NE(DoubtAboutTime("20261231").find("seconds ago"), std::string::npos);
+  for (const char* text : {"600", "10m", "2026-12-31", "@1772373750"})
+    EXPECT_EQ(DoubtAboutTime(text), "") << text;
+}
+
 TEST(TimeParserTest, BeforeTheEpoch_IsStillABound) {
   EXPECT_EQ(ParsedTime("100000 days"), "1970-01-01 00:00:00.000000001");
 }
 
 TEST(TimeParserTest, Malformed_IsRefusedWithExamples) {
-  for (const char* text : {"", "soon", "25:00", "2026-02-30", "Mon 2026-03-01", "6M", "03/01/2026",
+  for (const char* text : {"", "soon", "25:00", "2026-02-30", "Mon 2026-03-01", "03/01/2026",
                            "infinite-past", "09:05 Nowhere/City", "09:05 ../UTC"})
     EXPECT_EQ(ParsedTime(text), std::string("'") + text +
                                     "' is not a time; write 10m, 14:02, yesterday or "
