@@ -98,8 +98,8 @@ int CliMain(int argc, char** argv) {
   cli::AddClusterVerbs(program.app(), context);
   cli::AddClusterNameVerbs(program.app(), context);
   GroupAllSubcommands(program.app());
-  const std::vector<std::string> arguments =
-      cli::WithLineCountAsOption(std::vector<std::string>(argv + 1, argv + argc));
+  const std::vector<std::string> arguments = cli::WithContextAsOption(
+      cli::WithLineCountAsOption(std::vector<std::string>(argv + 1, argv + argc)), program.app());
   program.SetUsageErrorHandler([&](const std::string& why) {
     // Parsing may have failed before it reached --json.
     context.json |= std::ranges::find(arguments, "--json") != arguments.end();

@@ -41,6 +41,8 @@ class SearchRequest;
 class SearchResponse;
 }  // namespace v1
 
+class ChangeWatcher;
+
 struct ClientOptions {
   std::string master = "localhost:9400";  // host:port of each master, comma-separated
   std::string cluster_uuid;               // UUID of the expected cluster; empty accepts any cluster
@@ -438,6 +440,9 @@ class Client {
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppend(InodeId inode) {
     return OpenInode(inode);
   }
+
+  // Returns a new watcher (client/change_watcher.h), or null if this client cannot watch.
+  virtual std::shared_ptr<ChangeWatcher> WatchChanges() { return nullptr; }
 
   // Advisory locks, as in flock(2) and fcntl(2).
   virtual FileLocks& locks() = 0;

@@ -64,6 +64,7 @@ client_read_sources = files(
 # The metadata cache, paths and file locks.
 client_meta_sources = files(
   'meta/file_status.cc',
+  'meta/invalidation_watcher.cc',
   'meta/length_prefetcher.cc',
   'meta/master_locks.cc',
   'meta/meta_cache.cc',
@@ -91,9 +92,14 @@ client_offline_sources = files(
   'offline/pending_paths.cc',
   'offline/reconciler.cc')
 
-# Follows a log by its name, across rotations. It uses only the interfaces of client/appendfs.h.
+# Selects logs by path or pattern, and follows them across rotations. It uses only the interfaces of
+# client/appendfs.h and client/change_watcher.h.
 client_follow_sources = files(
+  'follow/follow_cursor.cc',
+  'follow/log_follower.cc',
+  'follow/name_cache.cc',
   'follow/path_follower.cc',
+  'follow/path_pattern.cc',
   'follow/rotation_tracker.cc')
 
 client_lib = static_library('appendfs_client',

@@ -27,6 +27,8 @@ type Follower struct {
 	handle *C.appendfs_follower // nil once the Follower is closed
 	ended  int64                // offset of the next line at the time of Close
 	line   []byte
+	path   string
+	gaps   int
 	err    error
 }
 
@@ -72,6 +74,26 @@ func (c *Client) FollowName(ctx context.Context, name string, from int64) (*Foll
 	return f, nil
 }
 
+// FollowLogs is like FollowName, for a path or all files that match a pattern, including later ones.
+// With a cursor from [Follower.Cursor], it continues where that Follower was. With an empty one,
+// the files that exist now start at from, which must be 0 or End.
+func (c *Client) FollowLogs(ctx context.Context, pattern, cursor string, from int64) (*Follower, error) {
+	f := &Follower{}
+	saved := append([]byte(cursor), 0)
+	err := c.on(ctx, pattern, func(pattern *C.char) (bool, error) {
+		handle, errno := C.appendfs_follow_logs(
+			c.handle, pattern, (*C.char)(unsafe.Pointer(&saved[0])), startOffset(from), '\n')
+		f.handle = handle
+		return handle != nil, errno
+	})
+	if err != nil {
+		return nil, err
+	}
+	f.ctx, f.cancel = context.WithCancel(ctx)
+	f.interruption = watch(f.ctx)
+	return f, nil
+}
+
 func startOffset(from int64) C.uint64_t {
 	if from < 0 {
 		return C.APPENDFS_END
@@ -93,7 +115,9 @@ func (f *Follower) Scan() bool {
 		size, errno := C.appendfs_next(f.handle, &record, -1)
 		if size > 0 {
 			f.line = C.GoBytes(unsafe.Pointer(record), C.int(size))
+			f.path = C.GoString(C.appendfs_record_path(f.handle))
 		}
+		f.gaps = int(C.appendfs_gaps(f.handle))
 		return size > 0, errno
 	})
 	return f.err == nil
@@ -119,6 +143,31 @@ func (f *Follower) Offset() int64 {
 		return f.ended
 	}
 	return int64(C.appendfs_position(f.handle))
+}
+
+// Path returns the log of the line from the last Scan. It is empty after Follow.
+func (f *Follower) Path() string { return f.path }
+
+// Gaps returns how often lines may have been skipped, because a file was removed before it was read
+// to its end, or repeated, because a restore has cut a file before the cursor.
+func (f *Follower) Gaps() int { return f.gaps }
+
+// Cursor returns the position after the last line, for FollowLogs. It also works after the
+// Follower's own context is done, but not after Close or for a Follower from Follow.
+func (f *Follower) Cursor(ctx context.Context) (cursor string, err error) {
+	f.mutex.Lock()
+	defer f.mutex.Unlock()
+	if f.handle == nil {
+		return "", fs.ErrClosed
+	}
+	interruption := watch(ctx)
+	defer interruption.free()
+	err = interruption.call(ctx, func() (bool, error) {
+		text, errno := C.appendfs_cursor(f.handle)
+		cursor = C.GoString(text)
+		return text != nil, errno
+	})
+	return cursor, err
 }
 
 // Err returns the error that made Scan return false.

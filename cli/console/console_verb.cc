@@ -1,9 +1,6 @@
-#include <semaphore.h>
 #include <CLI/CLI.hpp>
 
 #include <atomic>
-#include <cerrno>
-#include <csignal>
 #include <ctime>
 #include <filesystem>
 #include <iostream>
@@ -23,6 +20,7 @@
 #include "cli/console/verbs.h"
 #include "cli/support/json.h"
 #include "cli/support/renew_key.h"
+#include "cli/support/stop_signals.h"
 #include "common/clock.h"
 #include "common/config/user_config.h"
 #include "common/http/loopback_server.h"
@@ -148,28 +146,6 @@ HttpServer::Page ConsoleRouter::ShowLeaderPage(const std::string& path,
   if (HasReason(page.status(), v1::NOT_SUPPORTED) || HasReason(page.status(), v1::ACCESS_DENIED))
     return ShowRefusal(page.status(), MenuItem::kNone);
   return ToPage(FailurePage(page.status(), /*is_local=*/true), 503);
-}
-
-sem_t stop_signals;  // a semaphore, because a signal handler may post it
-
-// Catches the first SIGINT or SIGTERM, so that the console can close its session. A second one ends
-// the process at once, in case a request is still waiting for a master.
-void CatchStopSignals() {
-  sem_init(&stop_signals, 0, 0);
-  struct sigaction action {};
-  action.sa_handler = [](int) { sem_post(&stop_signals); };
-  action.sa_flags = SA_RESTART | SA_RESETHAND;
-  for (const int number : {SIGINT, SIGTERM}) sigaction(number, &action, nullptr);
-}
-
-// Returns false after the timeout.
-bool AwaitStopSignal(time_t timeout_seconds) {
-  timespec deadline{};
-  clock_gettime(CLOCK_MONOTONIC, &deadline);
-  deadline.tv_sec += timeout_seconds;
-  while (sem_clockwait(&stop_signals, CLOCK_MONOTONIC, &deadline) != 0)
-    if (errno != EINTR) return false;
-  return true;
 }
 
 // Returns the file in which `appendfs join` saved an identity, or "" if there is none.

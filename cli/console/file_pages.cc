@@ -4,6 +4,7 @@
 
 #include "cli/console/file_excerpt.h"
 #include "cli/console/grep_page.h"
+#include "cli/files/follow_setup.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
 #include "cli/support/paths.h"
@@ -16,10 +17,57 @@
 namespace appendfs::cli {
 namespace {
 
-absl::StatusOr<FileEnd> TailOf(LazyClient& files, const std::string& path, uint64_t after) {
+// Returns the last lines that were appended to any file of the log since `cursor`.
+absl::StatusOr<FileEnd> TailSince(Client& client, const std::string& path,
+                                  const std::string& cursor) {
+  FileEnd tail{.skipped = 0};
+  FollowOptions options =
+      FollowLinesOptions([&tail](const std::string& text) { tail.note = text; });
+  options.cursor = cursor;
+  options.range_bytes = FileEnd::kMaxBytes;
+  options.on_event = [warn = options.on_event](const std::string& log, FollowEvent event) {
+    if (event != FollowEvent::kMissing) warn(log, event);
+  };
+  APPENDFS_ASSIGN_OR_RETURN(const auto follower,
+                            LogFollower::Create(client, {{path}}, std::move(options)));
+  while (true) {
+    APPENDFS_ASSIGN_OR_RETURN(const std::optional<FollowedRecord> record, follower->NextKnown());
+    if (!record) break;
+    tail.bytes += record->bytes;
+    if (record->range_bytes == 0) continue;
+    const uint64_t begin = record->offset.bytes();
+    APPENDFS_ASSIGN_OR_RETURN(const FileEnd last,
+                              ReadTail(*record->file, begin + record->range_bytes, begin));
+    *tail.skipped += tail.bytes.size() + last.begin - begin;
+    tail.bytes = last.bytes;
+  }
+  tail.begin = tail.end = follower->position().bytes();
+  APPENDFS_ASSIGN_OR_RETURN(tail.cursor, follower->Cursor());
+  return tail;
+}
+
+absl::StatusOr<FileEnd> TailOf(LazyClient& files, const std::string& path,
+                               const HttpServer::Query& query) {
   APPENDFS_ASSIGN_OR_RETURN(Client* const client, files.Get());
-  APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, OpenReadSource(*client, path));
-  return ReadTail(*source.file, source.size, after);
+  if (const std::string cursor = ValueOf(query, "cursor"); !cursor.empty())
+    return TailSince(*client, path, cursor);
+  APPENDFS_ASSIGN_OR_RETURN(ReadSource source, OpenReadSource(*client, path));
+  std::string cursor;
+  if (source.end_unknown.ok()) {
+    FollowOptions options = FollowLinesOptions(/*warn=*/nullptr);
+    options.find_start = [&](const std::string&, const FileStatus&,
+                             const std::shared_ptr<File>& file) -> absl::StatusOr<ByteRange> {
+      APPENDFS_ASSIGN_OR_RETURN(source, MakeReadSource(path, file));
+      return ByteRange{source.size, source.size};
+    };
+    APPENDFS_ASSIGN_OR_RETURN(const auto follower,
+                              LogFollower::Create(*client, {{path}}, std::move(options)));
+    APPENDFS_ASSIGN_OR_RETURN(cursor, follower->Cursor());
+  }
+  APPENDFS_ASSIGN_OR_RETURN(FileEnd tail,
+                            ReadTail(*source.file, source.size, NumberOf(query, "after")));
+  tail.cursor = std::move(cursor);
+  return tail;
 }
 
 // Opens the file `inode`, which had the name `path`. It is looked up by name, so that the
@@ -77,7 +125,7 @@ absl::StatusOr<Html> RenderLines(LazyClient& files, const std::string& path, Ino
 
 HttpServer::Page ShowTail(LazyClient& files, const HttpServer::Query& query) {
   const std::string path = PathOf(query);
-  const TextView view{path, TailOf(files, path, NumberOf(query, "after"))};
+  const TextView view{path, TailOf(files, path, query), /*is_update=*/query.contains("after")};
   return ToPage(TextPart(view), HttpStatusOf(view.end.status()));
 }
 

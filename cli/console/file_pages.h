@@ -9,7 +9,7 @@
 
 namespace appendfs::cli {
 
-// Handles /text?path=&after=: the tail section of a file's page.
+// Handles /text?path=&after=&cursor=: the tail section of a file's page.
 HttpServer::Page ShowTail(LazyClient& files, const HttpServer::Query& query);
 
 // Handles /lines?path=&inode=&offset=: the line at that offset and its context. If the file was

@@ -1,6 +1,7 @@
 #include "cli/console/grep_form.h"
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
 #include "common/str_cat.h"
 #include "common/util/time_parser.h"
 #include "common/web/responses.h"
@@ -32,18 +33,30 @@ GrepForm GrepForm::FromQuery(const HttpServer::Query& query) {
           .since = TrimmedValueOf(query, "since"),
           .until = TrimmedValueOf(query, "until"),
           .is_regex = query.contains("regex"),
-          .ignore_case = query.contains("icase")};
+          .ignore_case = query.contains("icase"),
+          .is_live = query.contains("live"),
+          .before = ValueOf(query, "before")};
 }
 
 std::string GrepForm::ToQuery() const {
   return StrCat("q=", QueryValue(pattern), "&path=", QueryValue(path), "&names=", QueryValue(names),
                 "&since=", QueryValue(since), "&until=", QueryValue(until),
-                is_regex ? "&regex=on" : "", ignore_case ? "&icase=on" : "");
+                is_regex ? "&regex=on" : "", ignore_case ? "&icase=on" : "",
+                is_live ? "&live=on" : "", before.empty() ? "" : "&before=", QueryValue(before));
 }
 
 absl::StatusOr<GrepRequest> GrepForm::ToRequest(uint64_t now_ns) const {
   GrepRequest request;
-  request.path = path;
+  request.form = *this;
+  if (!before.empty()) {
+    const std::vector<std::string> numbers = absl::StrSplit(before, '-');
+    MatchKey& key = request.before.emplace();
+    for (size_t i = 0; i < key.size(); ++i)
+      if (numbers.size() != key.size() || !absl::SimpleAtoi(numbers[i], &key[i]))
+        return MakeError(v1::INVALID, "The address of this page is damaged: search again");
+  }
+  if (is_live && !until.empty())
+    return MakeError(v1::INVALID, "A live search has no end: clear Until, or turn Live off");
   request.files.recursive = true;
   if (!names.empty()) request.files.rules.push_back({names, /*include=*/true});
   LineSearch& search = request.search;

@@ -1,9 +1,10 @@
 #include "cli/console/grep_page.h"
 
-#include "absl/time/time.h"
 #include "cli/console/grep_stream.h"
 #include "cli/console/line_snippet.h"
+#include "cli/files/time_options.h"
 #include "common/str_cat.h"
+#include "common/util/local_time.h"
 #include "common/util/units.h"
 #include "common/web/template.h"
 
@@ -27,14 +28,15 @@ Html RenderForm(const GrepForm& form) {
       "<form class=\"grep\" action=\"grep\">"_html,
       TextField("Text"_html, form.IsFilledIn() ? "name=\"q\""_html : "name=\"q\" autofocus"_html,
                 form.pattern, /*is_wide=*/true),
-      TextField("Directory or file"_html, "name=\"path\""_html, form.path),
+      TextField("Directory, file or pattern"_html, "name=\"path\""_html, form.path),
       TextField("File names"_html, "name=\"names\" placeholder=\"*.log\""_html, form.names),
       TextField("Since"_html, "name=\"since\" placeholder=\"10m, 14:02, yesterday\""_html,
                 form.since),
       TextField("Until"_html, "name=\"until\" placeholder=\"now\""_html, form.until),
       "<div class=\"wide\"><button type=\"submit\">Search</button>"_html,
       Checkbox("Ignore case"_html, "icase"_html, form.ignore_case),
-      Checkbox("Regular expression"_html, "regex"_html, form.is_regex), "</div></form>"_html);
+      Checkbox("Regular expression"_html, "regex"_html, form.is_regex),
+      Checkbox("Live"_html, "live"_html, form.is_live), "</div></form>"_html);
 }
 
 Html RenderRange(const LineSearch& search) {
@@ -46,26 +48,35 @@ Html RenderRange(const LineSearch& search) {
   return html << ".</p>"_html;
 }
 
-Html RenderResults(GrepForm form, const LineSearch& search) {
+Html RenderResults(GrepForm form, const LineSearch& search, uint64_t now_ns) {
+  Html warnings;
+  for (const std::string& doubt : DoubtsAboutRange(form.since, form.until, search.since_ns, now_ns))
+    warnings << "<li>"_html << doubt << "</li>"_html;
   // The search starts in a second request, in which "10m" would mean a later time than shown.
   constexpr uint64_t kNanosPerSecond = 1'000'000'000;
-  if (search.since_ns != 0) form.since = StrCat("@", search.since_ns / kNanosPerSecond);
+  if (search.since_ns != 0)
+    form.since = StrCat("@", std::max<uint64_t>(search.since_ns / kNanosPerSecond, 1));
   if (search.until_ns != 0) form.until = StrCat("@", search.until_ns / kNanosPerSecond);
   return HtmlOf(RenderRange(search),
                 "<div id=\"progress\"><output>Searching…</output>"
-                "<button type=\"button\">Stop</button></div><ul id=\"warnings\"></ul>"
-                "<div id=\"results\" data-url=\"matches?"_html,
-                form.ToQuery(), "\"></div>"_html);
+                "<button type=\"button\">Stop</button></div><ul id=\"warnings\">"_html,
+                warnings,
+                "</ul><figure id=\"histogram\" hidden><nav aria-label=\"Matches over time\"></nav>"
+                "<figcaption></figcaption></figure><div id=\"found\" hidden><div>"
+                "<ol id=\"results\" data-lines=\""_html,
+                GrepStream::kPageLines, "\" data-url=\"matches?"_html, form.ToQuery(),
+                "\"></ol><nav id=\"pages\" class=\"more\"></nav></div>"
+                "<aside id=\"counts\"><h2></h2><ul></ul></aside></div>"_html);
 }
 
 Html RenderLimits(uint64_t now_ns) {
-  return HtmlOf("<footer>A search shows the first "_html, FormatCount(GrepStream::kMaxLines),
-                " matching lines in the order of the file names, and "_html,
-                FormatCount(kMaxSnippetBytes),
-                " bytes of each line. <code>appendfs grep</code> has no limits. Regular "
-                "expressions are those of <code>grep -E</code>. Since and Until refer to when a "
-                "line was appended, not to timestamps in its text; it is now "_html,
-                TimeWithZone(now_ns), ".</footer>"_html);
+  return HtmlOf(
+      "<footer>A page shows "_html, FormatCount(GrepStream::kPageLines),
+      " matching lines, newest first, and "_html, FormatCount(kMaxSnippetBytes),
+      " bytes of each. The chart and the counts include all matches; click a bar or a "
+      "file to narrow the search. Regular expressions are those of <code>grep -E</code>. "
+      "Times say when a line was appended, whatever timestamp its text has; it is now "_html,
+      TimeWithZone(now_ns), ".</footer>"_html);
 }
 
 }  // namespace
@@ -77,15 +88,13 @@ Html GrepPage(const GrepForm& form, uint64_t now_ns) {
   if (!request.ok())
     html << "<p class=\"error\">"_html << FromAbsl(request.status().message()) << "</p>"_html;
   else if (form.IsFilledIn())
-    html << RenderResults(form, request->search);
+    html << RenderResults(form, request->search, now_ns);
   return RenderPage({.title = "search in files", .menu_item = MenuItem::kGrep, .is_local = true},
                     html << RenderLimits(now_ns));
 }
 
 std::string TimeWithZone(uint64_t time_ns) {
-  return absl::FormatTime("%Y-%m-%d %H:%M:%S %Z",
-                          absl::FromUnixSeconds(static_cast<int64_t>(time_ns / 1'000'000'000)),
-                          absl::LocalTimeZone());
+  return FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", time_ns / 1'000'000'000);
 }
 
 }  // namespace appendfs::cli

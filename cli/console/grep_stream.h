@@ -1,34 +1,45 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "cli/console/grep_form.h"
+#include "cli/console/match_histogram.h"
 #include "client/appendfs.h"
+#include "client/search/file_search.h"
 #include "common/http/loopback_server.h"
 #include "common/interruption.h"
 
 namespace appendfs::cli {
 
+class MatchFollower;
+
 // Runs one search on its own threads, and returns its results while it is running. The stream has
 // one JSON object per line, which grep.js displays according to its "type":
 //
-//   match      "path" and "path_link" of the file; "label" and "link" of the line's context;
-//              "parts" of the line (LineSnippet)
+//   match      "key" (MatchKey) and "time", which is null if it is unknown; "path" and "path_link"
+//              of the file; "label" and "link" of the line's context; "parts" (LineSnippet)
+//   summary    "bars" of the histogram and "files" with the most matches, each with a "label", a
+//              "count" and a "link" that narrows the search; "note"; links "newest" and "older"
 //   warning    "text": a file could not be searched, or not exactly in the time range
 //   progress   "text"; sent at least every 200 ms
-//   end        "text", and "failed"; the last object
+//   end        "text", and "failed"; the last object, which a live search does not reach
 //
-// Matches come in the order of file names and offsets. Next is called by one thread at a time.
+// Matches come in any order, and the page keeps the kPageLines with the highest keys. The summary
+// counts all matches. Next is called by one thread at a time.
 class GrepStream final : public ResponseStream {
  public:
   // These limits keep the page responsive, and bound the memory of a stream that is not read.
-  static constexpr uint64_t kMaxLines = 1000;
+  static constexpr uint64_t kPageLines = 200;
   static constexpr uint64_t kMaxWarnings = 20;
+  static constexpr size_t kMaxListedFiles = 50;
 
   // Starts the search. `client` must outlive this object.
   GrepStream(Client& client, GrepRequest request);
@@ -38,26 +49,44 @@ class GrepStream final : public ResponseStream {
   std::optional<std::string> Next() override;
 
  private:
+  class MatchCollector;
+  struct Match;
+  // Some consecutive matches of one file.
+  struct Findings;
+
   absl::Status Search();
-  // Returns false if the line exceeds the limit.
-  bool AddMatch(const std::string& event);
+  void SearchFiles(std::vector<SelectedFile> files, FileSearch& search);
+  absl::Status SearchFile(const SelectedFile& file, FileSearch& search);
+  absl::Status Follow(MatchFollower& follower, const LineMatcher& matcher);
+  void Add(const std::string& path, const Findings& findings, const LineMatcher& matcher);
   void AddWarning(const absl::Status& warning, bool is_failure);
+  std::string ResultEvents() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::string SummaryEvent() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   std::string ProgressEvent() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   std::string EndEvent(const absl::Status& result) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  std::string DescribeResult() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
 
   Client& client_;
   const GrepRequest request_;
   Interruption cancellation_;
 
   mutable absl::Mutex mutex_;
-  std::string unsent_ ABSL_GUARDED_BY(mutex_);
+  // The newest matches of this page, each with its event unless that has been sent.
+  std::map<MatchKey, std::string> page_ ABSL_GUARDED_BY(mutex_);
+  bool has_older_ ABSL_GUARDED_BY(mutex_) = false;    // a match did not fit into `page_`
+  bool has_changed_ ABSL_GUARDED_BY(mutex_) = false;  // since the last summary
+  MatchHistogram histogram_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, uint64_t> counts_ ABSL_GUARDED_BY(mutex_);  // by path
+  std::string unsent_warnings_ ABSL_GUARDED_BY(mutex_);
   uint64_t lines_ ABSL_GUARDED_BY(mutex_) = 0;
-  uint64_t files_ ABSL_GUARDED_BY(mutex_) = 0;  // 0 while the directories are being listed
+  uint64_t untimed_lines_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<uint64_t> files_ ABSL_GUARDED_BY(mutex_);  // unset while they are being listed
   uint64_t searched_files_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t warnings_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t failures_ ABSL_GUARDED_BY(mutex_) = 0;  // files and directories not searched completely
-  bool has_more_lines_ ABSL_GUARDED_BY(mutex_) = false;
-  bool has_ended_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_following_ ABSL_GUARDED_BY(mutex_) = false;
+  std::optional<absl::Status> result_ ABSL_GUARDED_BY(mutex_);
+  bool has_ended_ ABSL_GUARDED_BY(mutex_) = false;  // the last event has been returned
   std::thread thread_;  // declared last, because it uses the other members
 };
 

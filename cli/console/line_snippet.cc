@@ -21,6 +21,7 @@ size_t CharacterStart(std::string_view line, size_t at) {
 
 std::vector<std::string> LineSnippet(std::string_view line, const LineMatcher& matcher) {
   line = StripNewline(line);
+  if (line.ends_with('\r')) line.remove_suffix(1);
   const std::vector<std::string_view> matches =
       matcher.FindMatches(line.substr(0, kMaxHighlightedBytes));
   const auto offset_of = [line](std::string_view match) {

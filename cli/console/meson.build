@@ -14,4 +14,5 @@ cli_console_sources = files(
   'grep_stream.cc',
   'lazy_client.cc',
   'leader_page_client.cc',
-  'line_snippet.cc')
+  'line_snippet.cc',
+  'match_histogram.cc')

@@ -218,6 +218,7 @@ ExitCode RunGet(const Context& context, const CopyArguments& get) {
     return context.Report(NoLocalDirectoryError(get.target()));
   const absl::StatusOr<std::unique_ptr<Client>> client = context.Connect();
   if (!client.ok()) return context.Report(client.status());
+  context.WarnOfDoubleStar(typed);
   const absl::StatusOr<std::vector<std::string>> sources = ExpandGlobs(**client, typed);
   if (!sources.ok()) return context.Report(sources.status());
   const bool prints = get.is_single_file() && IsStandardOutput(get.target());

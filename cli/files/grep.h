@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/files/grep_targets.h"
+#include "cli/files/file_selector.h"
 #include "cli/support/local_io.h"
 #include "client/appendfs.h"
 #include "client/search/search_lines.h"
@@ -22,6 +22,9 @@ struct GrepOptions {
   bool only_matching = false;    // print the matches instead of their lines
   bool separators = false;       // print "--" between lines that are not adjacent
   bool hide_unreadable = false;  // do not report files that are missing or may not be read
+  bool timestamps = false;       // start each line with its append time, in the local time zone
+  bool merge = false;            // print the lines of all files in the order of their append times
+  bool follow = false;           // with `merge`: go on with the lines that are appended later
   bool json = false;             // print a JSON object for each line, count or file
   bool colors = false;
   bool escape_names = false;  // escape file names for a terminal; scripts get the raw names
@@ -32,11 +35,13 @@ struct GrepResult {
   bool failed = false;  // some input could not be searched
 };
 
-// Searches several files concurrently and prints the matches in file order. Warnings, and files
+// Searches several files concurrently and prints the matches in file order, unless they
+// are merged. `paths` may have patterns. Warnings, and files
 // that cannot be searched, are passed to `report`. Returns INVALID for a bad pattern, and any error
-// from `sink`.
+// from `sink`. Following ends when `stop`, polled about once a second, returns true.
 absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& paths,
                                 const GrepOptions& options, Sink sink,
-                                const std::function<void(const absl::Status&)>& report);
+                                const std::function<void(const absl::Status&)>& report,
+                                const std::function<bool()>& stop = nullptr);
 
 }  // namespace appendfs::cli

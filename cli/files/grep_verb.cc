@@ -9,11 +9,13 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "cli/files/grep.h"
 #include "cli/files/time_options.h"
 #include "cli/files/verbs.h"
-#include "cli/support/globs.h"
+#include "cli/support/format.h"
 #include "cli/support/local_io.h"
+#include "client/search/decompressor.h"
 #include "client/search/search_patterns.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
@@ -35,7 +37,8 @@ struct GrepArguments {
 };
 
 // Adds the lines of a local file, or of standard input for "-", to `patterns`.
-absl::Status ReadPatternFile(const std::string& path, std::vector<std::string>& patterns) {
+absl::Status ReadPatternFile(const std::string& path, std::vector<std::string>& patterns,
+                             const Context& context) {
   APPENDFS_ASSIGN_OR_RETURN(const LocalSource source, LocalSource::Open(path));
   std::string lines;
   while (true) {
@@ -44,6 +47,21 @@ absl::Status ReadPatternFile(const std::string& path, std::vector<std::string>& 
     if (more.empty()) break;
     lines += more;
   }
+  if (const auto decoder = Decompressor::For(lines)) {
+    absl::Status decoded =
+        decoder->Decompress(std::exchange(lines, {}), [&lines](std::string_view text) {
+          lines += text;
+          return absl::OkStatus();
+        });
+    if (decoded.ok()) decoded = decoder->Finish();
+    if (!decoded.ok())
+      return MakeError(v1::INVALID, StrCat(PrintableName(source.name()), ": ", decoded.message()));
+  }
+  if (lines.starts_with("\xef\xbb\xbf")) lines.erase(0, 3);  // a byte order mark
+  if (lines.find("\r\n") != lines.npos)
+    context.Warn(StrCat(PrintableName(source.name()),
+                        ": its lines end in CRLF, so these patterns match only before a carriage "
+                        "return; remove those with tr -d '\\r'"));
   if (!lines.empty()) patterns.emplace_back(StripNewline(lines));
   return absl::OkStatus();
 }
@@ -56,7 +74,7 @@ bool LocaleAsksForBytes() {
   return false;
 }
 
-absl::Status CompletePatterns(GrepArguments& grep) {
+absl::Status CompletePatterns(GrepArguments& grep, const Context& context) {
   if (grep.patterns.empty() && grep.pattern_files.empty())
     grep.patterns = {grep.first};
   else
@@ -75,7 +93,7 @@ absl::Status CompletePatterns(GrepArguments& grep) {
   search.syntax.bytes = LocaleAsksForBytes();
   search.patterns = grep.patterns;
   for (const std::string& path : grep.pattern_files)
-    APPENDFS_RETURN_IF_ERROR(ReadPatternFile(path, search.patterns));
+    APPENDFS_RETURN_IF_ERROR(ReadPatternFile(path, search.patterns, context));
   return absl::OkStatus();
 }
 
@@ -109,8 +127,23 @@ absl::StatusOr<bool> UsesColors(const std::string& when) {
   return isatty(STDOUT_FILENO) != 0 && std::getenv("NO_COLOR") == nullptr;
 }
 
-absl::Status Complete(GrepArguments& grep, bool json) {
-  APPENDFS_RETURN_IF_ERROR(CompletePatterns(grep));
+absl::Status CheckMerge(const GrepArguments& grep) {
+  const GrepOptions& options = grep.options;
+  const std::string_view flag = options.follow ? "--follow" : "--merge";
+  if (options.merge &&
+      (options.search.only_count || options.separators || options.numbers || grep.max_count))
+    return MakeError(v1::INVALID,
+                     StrCat("grep: ", flag,
+                            " prints single lines, and cannot be combined with -c, -l, "
+                            "-L, -q, -m, -n, -A, -B or -C"));
+  if (options.follow && (options.search.until_ns > 0 || options.files.follow_symlinks))
+    return MakeError(v1::INVALID, "grep: --follow cannot be combined with --until or -R");
+  return absl::OkStatus();
+}
+
+absl::Status Complete(GrepArguments& grep, const Context& context) {
+  const bool json = context.json;
+  APPENDFS_RETURN_IF_ERROR(CompletePatterns(grep, context));
   APPENDFS_RETURN_IF_ERROR(CompleteContext(grep));
   GrepOptions& options = grep.options;
   LineSearch& search = options.search;
@@ -127,20 +160,22 @@ absl::Status Complete(GrepArguments& grep, bool json) {
   if (grep.with_name) options.names = GrepOptions::Names::kAlways;
   if (grep.without_name) options.names = GrepOptions::Names::kNever;
   options.json = json;
+  options.merge |= options.follow;
   const bool counts_lines = !search.only_count && (options.numbers || json);
   search.positions =
-      counts_lines || (!search.only_count && (options.offsets || options.separators));
+      counts_lines || (!search.only_count && (options.offsets || options.separators ||
+                                              options.timestamps || options.merge));
   APPENDFS_ASSIGN_OR_RETURN(const bool colors, UsesColors(grep.color));
   options.colors = colors && !json;
   options.escape_names = isatty(STDOUT_FILENO) != 0;
-  APPENDFS_ASSIGN_OR_RETURN(const TimeRange times, grep.times.Parse());
+  APPENDFS_ASSIGN_OR_RETURN(const TimeRange times, grep.times.Parse(context));
   if (times.since_ns > 0 && !search.only_count && options.numbers)
     return MakeError(v1::INVALID,
                      "grep: --since cannot be combined with -n, because the skipped lines are not "
                      "counted; use -b for byte offsets");
   search.since_ns = times.since_ns;
   search.until_ns = times.until_ns;
-  return absl::OkStatus();
+  return CheckMerge(grep);
 }
 
 // Returns the exit code that grep(1) would: 0 if a line matched, 1 if none did, 2 after an error.
@@ -153,6 +188,40 @@ ExitCode ToExitCode(const absl::StatusOr<GrepResult>& result, bool quiet) {
 
 }  // namespace
 
+std::vector<std::string> WithContextAsOption(std::vector<std::string> arguments,
+                                             const CLI::App& app) {
+  const CLI::App* scope = &app;
+  const auto takes_value = [&scope](const std::string& name) {
+    const CLI::Option* const option = scope->get_option_no_throw(name);
+    return option != nullptr && option->get_items_expected_max() > 0;
+  };
+  for (size_t i = 0; i < arguments.size() && arguments[i] != "--"; ++i) {
+    const std::string argument = arguments[i];
+    if (!argument.starts_with('-')) {
+      if (scope == &app && argument != "grep") break;
+      scope = app.get_subcommand("grep");
+    } else if (argument.starts_with("--")) {
+      const CLI::App* const own = std::exchange(scope, &app);
+      const bool is_global = takes_value(argument);
+      scope = own;
+      if (is_global || takes_value(argument)) ++i;
+    } else {
+      size_t at = 1;
+      while (at < argument.size() && !absl::ascii_isdigit(argument[at]) &&
+             !takes_value({'-', argument[at]}))
+        ++at;
+      const size_t end = std::min(argument.find_first_not_of("0123456789", at), argument.size());
+      if (at + 1 == argument.size() && end == at) ++i;  // the next argument is this option's value
+      if (end == at || scope == &app) continue;
+      // The other flags of this argument are examined next.
+      const std::string others = argument.substr(0, at) + argument.substr(end);
+      arguments[i] = "-C" + argument.substr(at, end - at);
+      if (others != "-") arguments.insert(arguments.begin() + static_cast<int>(i) + 1, others);
+    }
+  }
+  return arguments;
+}
+
 void AddGrepVerb(CLI::App& app, Context& context) {
   auto grep = std::make_shared<GrepArguments>();
   CLI::App* verb = AddVerb(
@@ -160,16 +229,15 @@ void AddGrepVerb(CLI::App& app, Context& context) {
       [&app, &context, grep] {
         CompleteNameRules(*grep, *app.get_subcommand("grep"));
         const auto run = [&]() -> absl::StatusOr<GrepResult> {
-          APPENDFS_RETURN_IF_ERROR(Complete(*grep, context.json));
+          APPENDFS_RETURN_IF_ERROR(Complete(*grep, context));
           if (grep->max_count == 0) return GrepResult();
           APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, context.Connect());
-          APPENDFS_ASSIGN_OR_RETURN(grep->paths, ExpandGlobs(*client, grep->paths));
           return Grep(
               *client, grep->paths, grep->options,
               [](std::string_view text) {
                 return WriteAll(STDOUT_FILENO, text, "standard output");
               },
-              [&context](const absl::Status& status) { context.Report(status); });
+              [&context](const absl::Status& status) { context.Report(status); }, HasLostReader);
         };
         const absl::StatusOr<GrepResult> result = run();
         context.Report(result.status());
@@ -202,7 +270,8 @@ void AddGrepVerb(CLI::App& app, Context& context) {
       ->take_last();
   verb->add_option("-B,--before-context", grep->before, "Print this many lines before each match")
       ->take_last();
-  verb->add_option("-C,--context", grep->around, "Print this many lines around each match")
+  verb->add_option("-C,--context", grep->around,
+                   "Print this many lines around each match; also as in -3")
       ->take_last();
   verb->add_flag("-o,--only-matching", grep->options.only_matching,
                  "Print only the matching parts, each on its own line");
@@ -230,12 +299,18 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   add_list("--exclude", grep->excludes, "Skip files whose name matches this glob");
   add_list("--exclude-dir", grep->options.files.excluded_directories,
            "Skip directories whose name matches this glob");
+  verb->add_flag("--line-buffered")->description("Print lines as they are found (always on)");
+  verb->add_flag("--timestamps", grep->options.timestamps, "Print each line's append time");
+  verb->add_flag("--merge", grep->options.merge,
+                 "Interleave the lines of all files by append time");
+  verb->add_flag("--follow", grep->options.follow,
+                 "Like --merge, and then keep printing the matching lines that are appended");
   grep->times.AddTo(*verb);
   verb->add_option("PATTERN", grep->first,
                    "Pattern to search for, by default in RE2 syntax; with -e or -f, the first path")
       ->required();
   verb->add_option("PATH", grep->paths,
-                   "Files to search; gzip, zstd, xz, bzip2 and lz4 files are decompressed");
+                   "Files or patterns; gzip, zstd, xz, bzip2, lz4 and UTF-16 are decoded");
 }
 
 }  // namespace appendfs::cli

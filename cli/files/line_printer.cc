@@ -6,6 +6,7 @@
 #include "cli/support/json.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
+#include "common/util/local_time.h"
 
 namespace appendfs::cli {
 namespace {
@@ -37,7 +38,19 @@ std::string_view LinePrinter::Separator(const GrepOptions& options) {
   return options.separators && !options.json ? "--\n" : "";
 }
 
+void LinePrinter::SetTime(const AppendTime& time) {
+  const std::optional<uint64_t> second = time.exact ? std::optional(time.second) : std::nullopt;
+  if (std::exchange(second_, second) != second && second && (options_.timestamps || options_.json))
+    time_ = FormatLocalTime(absl::RFC3339_sec, *second);
+}
+
 absl::Status LinePrinter::OnLine(const FoundLine& line) {
+  if (timed_file_ != nullptr) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        const AppendTime time,
+        times_.At(*timed_file_, line.offset + line.bytes.size() - 1, timed_size_));
+    SetTime(time);
+  }
   if (end_ && *end_ != line.offset) text_ += Separator(options_);
   end_ = line.offset + line.bytes.size();
   const std::string_view text = StripNewline(line.bytes);
@@ -67,7 +80,8 @@ void LinePrinter::Print(const FoundLine& line, std::string_view text, bool highl
     Json json;
     AddBytes(json, "path", path_);
     json["offset"] = offset;
-    if (options_.search.since_ns == 0) json["line"] = line.number;
+    if (options_.timestamps || options_.merge) json["time"] = second_ ? Json(time_) : Json(nullptr);
+    if (options_.search.since_ns == 0 && !options_.merge) json["line"] = line.number;
     AddBytes(json, "text", text);
     if (line.is_context) json["context"] = true;
     text_ += ToText(json) + "\n";
@@ -77,6 +91,7 @@ void LinePrinter::Print(const FoundLine& line, std::string_view text, bool highl
     text_ += field;
     text_ += line.is_context ? '-' : ':';
   };
+  if (options_.timestamps) text_.append(second_ ? std::string_view(time_) : "-").append(" ");
   if (!name_.empty()) add_field(name_);
   if (options_.numbers) add_field(Colored(kNumberColor, StrCat(line.number), options_.colors));
   if (options_.offsets) add_field(Colored(kNumberColor, StrCat(offset), options_.colors));

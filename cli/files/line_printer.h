@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "cli/files/grep.h"
+#include "client/read/timed_line_reader.h"
 #include "client/search/line_matcher.h"
 
 namespace appendfs::cli {
@@ -24,6 +25,15 @@ class LinePrinter final : public LineListener {
   absl::Status Flush() override;
   absl::Status OnDamage(const absl::Status& damage) override;
   void OnInexactTimes() override { has_inexact_times_ = true; }
+  void OnEncoded() override { timed_file_ = nullptr; }
+
+  // Sets the append time of the next lines. Without either call it is unknown.
+  void SetTime(const AppendTime& time);
+  // Looks up the time of each line among the first `size` bytes of `file`.
+  void TakeTimesFrom(File& file, uint64_t size) {
+    timed_file_ = &file;
+    timed_size_ = size;
+  }
 
   // Returns the output that is still buffered.
   std::string Take() { return std::exchange(text_, {}); }
@@ -48,6 +58,11 @@ class LinePrinter final : public LineListener {
   std::string name_;  // the file's name as a prefix of each line, or empty
   std::string text_;
   std::optional<uint64_t> end_;  // file offset after the previous line
+  File* timed_file_ = nullptr;
+  uint64_t timed_size_ = 0;
+  AppendTimeCursor times_;
+  std::optional<uint64_t> second_;  // the append time, if it is known
+  std::string time_;                // that time in RFC 3339 format
   absl::Status damage_;
   bool has_inexact_times_ = false;
 };

@@ -1,19 +1,21 @@
 #include "cli/files/merge_by_time.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <utility>
 
-#include "absl/time/time.h"
+#include "cli/files/line_printer.h"
 #include "cli/support/format.h"
-#include "cli/support/json.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
-#include "client/read/timed_line_reader.h"
+#include "client/follow/rotation_tracker.h"
+#include "client/meta/path.h"
 #include "client/search/ordered_jobs.h"
-#include "common/escape.h"
+#include "client/search/timed_match_reader.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -23,106 +25,159 @@ constexpr uint64_t kMergeBufferBytes = 64 << 20;  // shared by the readers of al
 constexpr size_t kMergeOutputBytes = 64 << 10;
 constexpr size_t kMergeOpenThreads = 8;  // opening a file takes several round trips
 
-// One file that still has lines. `lines` is at the next line to print.
+// One file that still has lines.
 struct MergeInput {
-  std::string path, name;
-  std::unique_ptr<TimedLineReader> lines;  // null if the range has no lines
-  absl::Status end_unknown;
+  std::string path;
+  ReadSource source;
+  std::unique_ptr<TimedLines> lines;       // at the next line to print; null if there is none
+  std::optional<uint64_t> encoded_second;  // the mtime of a compressed file, which has no `lines`
   bool warned = false;
 };
 
-absl::StatusOr<MergeInput> OpenMergeInput(Client& client, const std::string& path,
-                                          const MergeOptions& options, uint64_t read_bytes) {
-  APPENDFS_ASSIGN_OR_RETURN(const ReadSource from, OpenReadSource(client, path));
-  const absl::StatusOr<ByteRange> range = FindLineRange(*from.file, from.size, options.times);
-  if (!range.ok()) return WithPath(path, range.status());
-  MergeInput input{.path = path,
-                   .name = options.escape_names ? EscapeControls(PrintableName(path)) : path,
-                   .lines = std::make_unique<TimedLineReader>(from.file, *range, read_bytes),
-                   .end_unknown = from.end_unknown};
-  const absl::StatusOr<bool> has_line = input.lines->Next();
-  if (!has_line.ok()) return WithPath(path, has_line.status());
-  if (!*has_line) input.lines.reset();
+class Merger {
+ public:
+  Merger(FileSearch& search, const MergeOptions& options, Sink sink)
+      : search_(search), options_(options), sink_(sink) {}
+
+  absl::StatusOr<MergeInput> Open(Client& client, const SelectedFile& file,
+                                  uint64_t read_bytes) const;
+  // Prints the input's lines of its current span, and returns true if it has more lines after them.
+  absl::StatusOr<bool> PrintSpan(MergeInput& input);
+  absl::StatusOr<bool> Finish() {
+    APPENDFS_RETURN_IF_ERROR(sink_(out_));
+    return has_printed_;
+  }
+
+ private:
+  // Takes output, and returns false if the sink has failed.
+  bool Emit(const std::string& text);
+
+  FileSearch& search_;
+  const MergeOptions& options_;
+  const Sink sink_;
+  std::string out_;
+  absl::Status broken_;
+  bool has_printed_ = false;
+};
+
+absl::StatusOr<MergeInput> Merger::Open(Client& client, const SelectedFile& file,
+                                        uint64_t read_bytes) const {
+  MergeInput input{.path = file.path};
+  APPENDFS_ASSIGN_OR_RETURN(input.source, OpenSelectedFile(client, file));
+  const auto& [path, opened, size, end_unknown] = input.source;
+  const LineSearch& search = options_.format.search;
+  APPENDFS_ASSIGN_OR_RETURN(ByteRange range,
+                            FindRecordRange(*opened, size, {search.since_ns, search.until_ns}));
+  if (range.begin == size) return input;
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(*opened, size));
+  if (is_encoded) {
+    APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, opened->Stat());
+    input.encoded_second = status.mtime_ns / 1'000'000'000;
+    return input;
+  }
+  APPENDFS_ASSIGN_OR_RETURN(range, AlignToLines(*opened, size, range));
+  if (options_.selects_all)
+    input.lines = std::make_unique<TimedLineReader>(opened, range, read_bytes);
+  else
+    input.lines = std::make_unique<TimedMatchReader>(opened, search_, range, read_bytes);
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_line, input.lines->Next());
+  if (!has_line) input.lines.reset();
   return input;
 }
 
-// Returns the time in RFC 3339 format, or nullopt if it is not known to the second.
-std::optional<std::string> FormatAppendTime(const AppendTime& time) {
-  if (!time.exact) return std::nullopt;
-  return absl::FormatTime(absl::RFC3339_sec,
-                          absl::FromUnixSeconds(static_cast<int64_t>(time.second)),
-                          absl::LocalTimeZone());
+bool Merger::Emit(const std::string& text) {
+  has_printed_ |= !text.empty();
+  out_ += text;
+  if (out_.size() >= kMergeOutputBytes && broken_.ok()) broken_ = sink_(std::exchange(out_, {}));
+  return broken_.ok();
 }
 
-void FormatMergedLine(const MergeInput& input, const std::optional<std::string>& time,
-                      const MergeOptions& options, std::string& out) {
-  std::string_view text = input.lines->line();
-  if (text.ends_with('\n')) text.remove_suffix(1);
-  if (options.json) {
-    Json json;
-    AddBytes(json, "path", input.path);
-    json["offset"] = input.lines->offset();
-    json["time"] = time ? Json(*time) : Json(nullptr);
-    AddBytes(json, "text", text);
-    out += ToText(json);
+absl::StatusOr<bool> Merger::PrintSpan(MergeInput& input) {
+  LinePrinter printer(input.path, options_.format, options_.with_names, search_.matcher(),
+                      [this](const std::string& text) { return Emit(text); });
+  absl::StatusOr<bool> has_line = false;
+  if (input.encoded_second) {
+    const absl::Status searched =
+        search_.Run(*input.source.file, input.source.size, printer).status();
+    if (!searched.ok() || !printer.damage().ok())
+      has_line = searched.ok() ? printer.damage() : searched;
+    if (printer.has_lines())
+      options_.warn(StrCat(PrintableName(input.path),
+                           ": is compressed or in UTF-16, so the append times of its lines are "
+                           "unknown; all of them are printed at the file's modification time"));
   } else {
-    if (options.timestamps) out.append(time.value_or("-")).append(" ");
-    out.append(input.name).append(":").append(text);
+    const AppendTime span = input.lines->time();
+    if (!span.exact && !std::exchange(input.warned, true))
+      options_.warn(StrCat(PrintableName(input.path),
+                           ": some lines are in a chunk without a time index, so they may be out "
+                           "of order or from outside the time range"));
+    printer.SetTime(span);
+    do {
+      if (!printer.OnLine({input.lines->line(), input.lines->offset()}).ok()) break;
+      has_line = input.lines->Next();
+    } while (has_line.value_or(false) && input.lines->time().second == span.second &&
+             input.lines->time().exact == span.exact);
   }
-  out += '\n';
+  if (!Emit(printer.Take())) return broken_;
+  if (!has_line.ok()) options_.fail(WithPath(input.path, has_line.status()));
+  return has_line.value_or(false);
 }
 
-// Prints the input's lines of its current span, and returns true if it has more lines after them.
-absl::StatusOr<bool> PrintSpan(MergeInput& input, const MergeOptions& options, std::string& out,
-                               Sink sink) {
-  const AppendTime span = input.lines->time();
-  if (!span.exact && !std::exchange(input.warned, true))
-    options.warn(StrCat(PrintableName(input.path),
-                        ": some lines are in a chunk without a time index, so they may be out of "
-                        "order or from outside the time range"));
-  const std::optional<std::string> time =
-      options.json || options.timestamps ? FormatAppendTime(span) : std::nullopt;
-  while (input.lines->time().end == span.end) {
-    FormatMergedLine(input, time, options, out);
-    if (out.size() >= kMergeOutputBytes) APPENDFS_RETURN_IF_ERROR(sink(std::exchange(out, {})));
-    const absl::StatusOr<bool> has_line = input.lines->Next();
-    if (!has_line.ok()) options.fail(WithPath(input.path, has_line.status()));
-    if (!has_line.value_or(false)) return false;
+// Puts the files of each log together, at the place of the first, and oldest first. Inode numbers
+// increase with time, but a compressed copy is newer than the files that follow it.
+void OrderRotatedFiles(std::vector<MergeInput>& inputs) {
+  std::map<std::string, size_t> places;
+  std::multimap<std::tuple<size_t, bool, uint64_t, InodeId>, MergeInput> ordered;
+  for (MergeInput& input : inputs) {
+    const std::string_view name = LastComponent(input.path);
+    const std::vector<std::string> logs = LogNamesOf(name);
+    const std::string log =
+        logs.empty() ? input.path : input.path.substr(0, input.path.size() - name.size()) + logs[0];
+    const size_t place = places.try_emplace(log, places.size()).first->second;
+    const std::tuple key(place, !input.encoded_second, input.encoded_second.value_or(0),
+                         input.source.file->inode());
+    ordered.emplace(key, std::move(input));
   }
-  return true;
+  inputs.clear();
+  for (auto& [key, input] : ordered) inputs.push_back(std::move(input));
 }
 
 }  // namespace
 
-absl::Status MergeByTime(Client& client, const std::vector<std::string>& paths,
-                         const MergeOptions& options, Sink sink) {
+absl::StatusOr<bool> MergeByTime(Client& client, std::vector<SelectedFile> files,
+                                 FileSearch& search, const MergeOptions& options, Sink sink) {
+  std::erase_if(files, [&options](const SelectedFile& file) {
+    return IsOlderThan(file, options.format.search.since_ns);
+  });
   const uint64_t read_bytes =
-      std::clamp<uint64_t>(kMergeBufferBytes / std::max<size_t>(paths.size(), 1), 4 << 10, 1 << 20);
+      std::clamp<uint64_t>(kMergeBufferBytes / std::max<size_t>(files.size(), 1), 4 << 10, 1 << 20);
+  Merger merger(search, options, sink);
   std::vector<MergeInput> inputs;
-  std::set<std::pair<uint64_t, size_t>>
-      next;  // the second of each input's next line, and its index
   using Opened = absl::StatusOr<MergeInput>;
-  OrderedJobs<Opened> opening(paths.size(), kMergeOpenThreads, [&](size_t number, auto give) {
-    give(OpenMergeInput(client, paths[number], options, read_bytes));
+  OrderedJobs<Opened> opening(files.size(), kMergeOpenThreads, [&](size_t number, auto give) {
+    Opened opened = merger.Open(client, files[number], read_bytes);
+    give(opened.ok() ? std::move(opened) : WithPath(files[number].path, opened.status()));
   });
   while (std::optional<Opened> opened = opening.Next()) {
-    const absl::Status error = opened->ok() ? (*opened)->end_unknown : opened->status();
+    const absl::Status error = opened->ok() ? (*opened)->source.end_unknown : opened->status();
     if (!error.ok()) options.fail(error);
-    if (!opened->ok() || !(*opened)->lines) continue;
-    next.emplace((*opened)->lines->time().second, inputs.size());
-    inputs.push_back(**std::move(opened));
+    if (opened->ok() && ((*opened)->lines || (*opened)->encoded_second))
+      inputs.push_back(**std::move(opened));
   }
-  std::string out;
+  OrderRotatedFiles(inputs);
+  std::set<std::pair<uint64_t, size_t>>
+      next;  // the second of each input's next line, and its index
+  for (const MergeInput& input : inputs)
+    next.emplace(input.lines ? input.lines->time().second : *input.encoded_second, next.size());
   while (!next.empty()) {
     const size_t index = next.extract(next.begin()).value().second;
-    MergeInput& input = inputs[index];
-    APPENDFS_ASSIGN_OR_RETURN(const bool has_more, PrintSpan(input, options, out, sink));
+    APPENDFS_ASSIGN_OR_RETURN(const bool has_more, merger.PrintSpan(inputs[index]));
     if (has_more)
-      next.emplace(input.lines->time().second, index);
+      next.emplace(inputs[index].lines->time().second, index);
     else
-      input.lines.reset();
+      inputs[index] = {};
   }
-  return sink(out);
+  return merger.Finish();
 }
 
 }  // namespace appendfs::cli

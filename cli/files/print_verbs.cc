@@ -11,6 +11,7 @@
 #include "cli/files/merge_by_time.h"
 #include "cli/files/time_options.h"
 #include "cli/files/verbs.h"
+#include "cli/support/failures.h"
 #include "cli/support/globs.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
@@ -48,6 +49,8 @@ absl::Status PrintTimeRange(const Context& context, Client& client, const std::s
   const absl::StatusOr<ByteRange> range = FindRecordRange(*from.file, from.size, times);
   if (!range.ok()) return WithPath(path, range.status());
   if (!range->exact) context.Warn(InexactTimesWarning(path));
+  if (range->begin < from.size && IsEncoded(*from.file, from.size).value_or(false))
+    context.Warn(EncodedFileWarning(path));
   // Each read covers a whole read-ahead window and is fetched in parallel. With smaller reads, the
   // read-ahead would fetch several times the size of a short range.
   const uint64_t read_bytes = ClientOptions().readahead_bytes;
@@ -63,29 +66,56 @@ absl::Status PrintTimeRange(const Context& context, Client& client, const std::s
   return range->end == from.size ? from.end_unknown : absl::OkStatus();
 }
 
-ExitCode RunMerge(const Context& context, const CatArguments& cat, const TimeRange& times,
-                  Sink sink) {
-  const absl::StatusOr<std::unique_ptr<Client>> client = context.Connect();
-  if (!client.ok()) return context.Report(client.status());
-  const absl::StatusOr<std::vector<std::string>> paths = ExpandGlobs(**client, cat.paths);
-  if (!paths.ok()) return context.Report(paths.status());
-  ExitCode first = ExitCode::kDone;
-  const auto fail = [&](const absl::Status& status) {
-    const ExitCode code = context.Report(status);
-    if (first == ExitCode::kDone) first = code;
-  };
-  const MergeOptions options{.times = times,
-                             .timestamps = cat.timestamps,
-                             .json = context.json,
-                             .escape_names = isatty(STDOUT_FILENO) != 0,
-                             .warn = [&context](const std::string& text) { context.Warn(text); },
-                             .fail = fail};
-  fail(MergeByTime(**client, *paths, options, sink));
-  return first;
+ExitCode RunMerge(const Context& context, Client& client, std::vector<SelectedFile> files,
+                  const CatArguments& cat, const TimeRange& times, Sink sink) {
+  const GrepOptions format{.search = {.patterns = {""},
+                                      .syntax = {.dialect = Dialect::kFixed, .bytes = true},
+                                      .positions = true,
+                                      .since_ns = times.since_ns,
+                                      .until_ns = times.until_ns},
+                           .timestamps = cat.timestamps,
+                           .merge = true,
+                           .json = context.json,
+                           .escape_names = isatty(STDOUT_FILENO) != 0};
+  const absl::StatusOr<std::unique_ptr<FileSearch>> search =
+      FileSearch::Create(client, format.search);
+  if (!search.ok()) return context.Report(search.status());
+  Failures failures(context);
+  const MergeOptions options{
+      .format = format,
+      .selects_all = true,
+      .warn = [&context](const std::string& text) { context.Warn(text); },
+      .fail = [&failures](const absl::Status& status) { failures.Report(status); }};
+  failures.Report(MergeByTime(client, std::move(files), **search, options, sink).status());
+  return failures.EndWith(ExitCode::kDone);
+}
+
+ExitCode PrintFiles(const Context& context, const CatArguments& cat, const TimeRange& times,
+                    Sink sink) {
+  const absl::StatusOr<std::unique_ptr<Client>> connected = context.Connect();
+  if (!connected.ok()) return context.Report(connected.status());
+  const absl::StatusOr<std::vector<PathMatch>> matches =
+      ExpandLogPatterns(**connected, cat.paths, /*with_status=*/times.since_ns > 0);
+  if (!matches.ok()) return context.Report(matches.status());
+  std::vector<SelectedFile> files;
+  std::vector<std::string> paths;
+  for (const PathMatch& match : *matches) {
+    files.push_back(ToSelectedFile(match));
+    paths.push_back(match.path);
+  }
+  if (cat.merge) return RunMerge(context, **connected, std::move(files), cat, times, sink);
+  auto file = files.begin();
+  return context.ForEach(**connected, paths, /*as_list=*/paths.size() > 1 || paths != cat.paths,
+                         [&](Client& client, const std::string& path, Output&) {
+                           if (IsOlderThan(*file++, times.since_ns)) return absl::OkStatus();
+                           return times.is_set()
+                                      ? PrintTimeRange(context, client, path, times, sink)
+                                      : ToStdout(client, path, 0, kWholeFile, sink);
+                         });
 }
 
 ExitCode RunCat(const Context& context, const CatArguments& cat) {
-  const absl::StatusOr<TimeRange> times = cat.times.Parse();
+  const absl::StatusOr<TimeRange> times = cat.times.Parse(context);
   if (!times.ok()) return context.Report(times.status());
   CatFilter::Options format = cat.format;
   if (cat.show_all) format.show_ends = format.show_tabs = format.show_nonprinting = true;
@@ -94,12 +124,7 @@ ExitCode RunCat(const Context& context, const CatArguments& cat) {
   const auto sink = [&](std::string_view bytes) {
     return is_raw ? WriteToStdout(bytes) : WriteToStdout(filter.Apply(bytes));
   };
-  const auto print = [&](Client& client, const std::string& path, Output&) {
-    return times->is_set() ? PrintTimeRange(context, client, path, *times, sink)
-                           : ToStdout(client, path, 0, kWholeFile, sink);
-  };
-  const ExitCode code =
-      cat.merge ? RunMerge(context, cat, *times, sink) : context.RunForEachMatch(cat.paths, print);
+  const ExitCode code = PrintFiles(context, cat, *times, sink);
   const ExitCode finished = context.Report(WriteToStdout(filter.Finish()));
   return code == ExitCode::kDone ? finished : code;
 }

@@ -2,128 +2,174 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <utility>
 
-#include "absl/base/thread_annotations.h"
-#include "absl/synchronization/mutex.h"
-#include "cli/files/rotation_warner.h"
-#include "cli/support/access.h"
+#include "cli/files/cursor_file.h"
+#include "cli/files/file_selector.h"
+#include "cli/files/follow_setup.h"
 #include "cli/support/format.h"
+#include "cli/support/globs.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
 #include "common/escape.h"
+#include "common/interruption.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
 namespace {
 
-// Serializes the output of several files and inserts the headers. Thread-safe.
-class NamedLines {
- public:
-  NamedLines(bool headers, Sink sink, const std::function<void(const absl::Status&)>& report)
-      : headers_(headers), sink_(sink), report_(report) {}
+constexpr size_t kTailOutputBytes = 64 << 10;
+constexpr Duration kCursorInterval = std::chrono::seconds(1);
 
-  // Writes whole lines of `path`, or their JSON objects. With an empty `text`, writes only the
-  // header.
-  absl::Status Write(const std::string& path, std::string_view text) {
-    absl::MutexLock lock(&mutex_);
-    APPENDFS_RETURN_IF_ERROR(broken_);
-    if (headers_ && last_ != path) {
-      std::string name = PrintableName(path);
-      // The sink writes raw bytes, so escape the name for a terminal here.
-      if (isatty(STDOUT_FILENO) == 1) name = EscapeControls(name);
-      broken_ = sink_(StrCat(last_ ? "\n" : "", "==> ", name, " <==\n"));
-      last_ = path;
-    }
-    if (broken_.ok() && !text.empty()) broken_ = sink_(text);
-    return broken_;
-  }
-  void Fail(const absl::Status& status) {
-    absl::MutexLock lock(&mutex_);
-    if (status.ok()) return;
-    if (first_.ok()) first_ = status;
-    if (broken_.ok() || !std::exchange(sink_error_reported_, true)) report_(status);
-  }
-  // Returns true once a write to the sink has failed.
-  bool broken() {
-    absl::MutexLock lock(&mutex_);
-    return !broken_.ok();
-  }
-  absl::Status first() {
-    absl::MutexLock lock(&mutex_);
+// Runs one `appendfs tail` of several files.
+class TailRun {
+ public:
+  TailRun(Client& client, const TailOptions& options, bool json, Sink sink,
+          const std::function<void(const absl::Status&)>& report)
+      : client_(client), options_(options), json_(json), sink_(sink), report_(report) {}
+
+  absl::Status Print(const std::vector<std::string>& paths);
+  absl::Status Follow(const std::vector<std::string>& paths, const std::function<bool()>& stop);
+  // Reports `status`, and returns the first failure.
+  absl::Status Fail(const absl::Status& status) {
+    if (!status.ok()) report_(status);
+    first_.Update(status);
     return first_;
   }
 
  private:
-  const bool headers_;
+  absl::Status Start(const std::vector<std::string>& paths);
+  // Adds the header of `path` if the output switches to it.
+  void SwitchTo(std::string_view path);
+  absl::Status Flush() { return out_.empty() ? absl::OkStatus() : sink_(std::exchange(out_, {})); }
+  // Saves the cursor, after the lines that precede it have been written.
+  absl::Status Save(bool is_last);
+
+  Client& client_;
+  const TailOptions& options_;
+  const bool json_;
   const Sink sink_;
   const std::function<void(const absl::Status&)>& report_;
-  absl::Mutex mutex_;
-  std::optional<std::string> last_ ABSL_GUARDED_BY(mutex_);
-  absl::Status broken_ ABSL_GUARDED_BY(mutex_), first_ ABSL_GUARDED_BY(mutex_);
-  bool sink_error_reported_ ABSL_GUARDED_BY(mutex_) =
-      false;  // the sink's failure has been reported
+  const SystemClock clock_{};
+
+  bool has_several_files_ = false;
+  bool json_has_paths_ = true;
+  std::optional<std::string> last_path_;
+  std::string out_;
+  absl::Status first_;
+  std::optional<CursorFile> cursor_;
+  Duration next_save_{};
+  std::unique_ptr<LogFollower> follower_;
 };
 
-// A file that is being followed. Exactly one of the pointers is set.
-struct Followed {
-  std::string path;
-  std::unique_ptr<RecordReader> reader;
-  std::unique_ptr<PathFollower> by_name;
-};
-
-std::string_view DescribeRotation(PathFollower::Event event) {
-  switch (event) {
-    case PathFollower::Event::kMissing: return "no such file; waiting for it to appear";
-    case PathFollower::Event::kAppeared: return "has appeared; following it";
-    case PathFollower::Event::kReplaced: return "has been replaced; following the new file";
-    case PathFollower::Event::kUnreadable: return "permission denied; waiting for a readable file";
-    case PathFollower::Event::kSkipped:
-      return "some lines are missing: a rotated file was removed before it was read";
+void TailRun::SwitchTo(std::string_view path) {
+  if (last_path_ == path) return;
+  has_several_files_ |= last_path_.has_value();
+  if (!json_ && options_.headers.value_or(has_several_files_)) {
+    std::string name = PrintableName(path);
+    // The sink writes raw bytes, so escape the name for a terminal here.
+    if (isatty(STDOUT_FILENO) == 1) name = EscapeControls(name);
+    out_ += StrCat(last_path_ ? "\n" : "", "==> ", name, " <==\n");
   }
-  return "";
+  last_path_ = path;
 }
 
-// Starts following `path` by name. Sets `size` to the size of the file, if that exists.
-absl::StatusOr<std::unique_ptr<PathFollower>> FollowByName(Client& client, const std::string& path,
-                                                           const TailOptions& options,
-                                                           std::optional<uint64_t>& size) {
-  APPENDFS_RETURN_IF_ERROR(NormalizePath(path).status());
-  PathFollower::Options follow{.records = LinesFrom(FileOffset())};
-  follow.check_access = [&client, path](File& file) -> absl::Status {
-    // The walk checks the permissions of the directories.
-    absl::Status reached = FollowWithoutSize(client, path).status();
-    if (HasReason(reached, v1::ACCESS_DENIED) || IsTransient(reached)) return reached;
-    APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, file.Stat());
-    return MayOpen(status, Access::kRead, path);
-  };
-  if (options.warn)
-    follow.on_event = [path, warn = options.warn](PathFollower::Event event) {
-      warn(StrCat(PrintableName(path), ": ", DescribeRotation(event)));
+absl::Status TailRun::Print(const std::vector<std::string>& paths) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
+                            ExpandLogPatterns(client_, paths, options_.times.since_ns > 0));
+  has_several_files_ = matches.size() > 1;
+  TailOptions named = options_;
+  // The lines of a pattern's matches have a path in JSON, however many matches there are.
+  named.with_path = options_.headers.value_or(has_several_files_) || has_several_files_ ||
+                    matches.front().path != paths.front();
+  for (const PathMatch& match : matches) {
+    absl::Status written;
+    const auto write = [&](std::string_view text) {
+      SwitchTo(match.path);
+      out_ += text;
+      return written = Flush();
     };
-  return PathFollower::Create(client, path.starts_with('/') ? path : "/" + path, std::move(follow),
-                              [&](File& file) -> absl::StatusOr<FileOffset> {
-                                APPENDFS_ASSIGN_OR_RETURN(size, file.Size());
-                                APPENDFS_ASSIGN_OR_RETURN(const ByteRange range,
-                                                          FindTail(file, *size, path, options));
-                                return FileOffset(range.begin);
-                              });
-}
-
-// Prints the header of `path`, and its complete lines up to the offset `size`.
-template <class Reader>
-absl::Status PrintExisting(Reader& reader, const std::string& path, uint64_t size, bool json,
-                           NamedLines& lines) {
-  APPENDFS_RETURN_IF_ERROR(lines.Write(path, ""));
-  while (reader.position().bytes() < size) {
-    const auto record = reader.Next(std::chrono::milliseconds(0));
-    if (!record.ok() || !*record) break;  // the last line is incomplete
-    APPENDFS_RETURN_IF_ERROR(lines.Write(path, LineText(path, **record, json)));
+    absl::Status printed = IsOlderThan(ToSelectedFile(match), options_.times.since_ns)
+                               ? absl::OkStatus()
+                               : Tail(client_, match.path, named, json_, write);
+    if (printed.ok()) printed = write("");
+    APPENDFS_RETURN_IF_ERROR(written);
+    Fail(printed).IgnoreError();
   }
   return absl::OkStatus();
+}
+
+absl::Status TailRun::Start(const std::vector<std::string>& paths) {
+  FollowOptions follow = FollowLinesOptions(options_.warn);
+  follow.follows_names = options_.by_name || !options_.cursor_file.empty();
+  if (!options_.cursor_file.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(cursor_, CursorFile::Open(options_.cursor_file));
+    follow.cursor = cursor_->cursor();
+  }
+  const auto files = std::make_shared<size_t>(0);
+  follow.find_start = [this, files](
+                          const std::string& path, const FileStatus&,
+                          const std::shared_ptr<File>& file) -> absl::StatusOr<ByteRange> {
+    APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, MakeReadSource(path, file));
+    ++*files;
+    return FindTail(*file, source.size, path, options_);
+  };
+  follow.on_event = [this, warn = follow.on_event](const std::string& path, FollowEvent event) {
+    if (event == FollowEvent::kStarted) SwitchTo(path);
+    if (cursor_ && (event == FollowEvent::kSkipped || event == FollowEvent::kRewound))
+      first_.Update(MakeError(v1::INPUT_OUTPUT, "the output has a gap or repeats lines"));
+    warn(path, event);
+  };
+  follow.on_failure = [this](const std::string& path, const absl::Status& status) {
+    Fail(WithPath(path, status)).IgnoreError();
+  };
+  APPENDFS_ASSIGN_OR_RETURN(auto targets, ToFollowTargets(paths));
+  APPENDFS_ASSIGN_OR_RETURN(follower_,
+                            LogFollower::Create(client_, std::move(targets), std::move(follow)));
+  const bool is_pattern = HasWildcard(paths.front());
+  has_several_files_ = paths.size() > 1 || (is_pattern && (*files != 1 || cursor_));
+  json_has_paths_ = paths.size() > 1 || is_pattern || options_.by_name || cursor_ ||
+                    options_.headers.value_or(false);
+  return absl::OkStatus();
+}
+
+absl::Status TailRun::Save(bool is_last) {
+  APPENDFS_RETURN_IF_ERROR(Flush());
+  if (!cursor_ || (!is_last && clock_.Monotonic() < next_save_)) return absl::OkStatus();
+  next_save_ = clock_.Monotonic() + kCursorInterval;
+  const InterruptionScope uninterrupted(nullptr);
+  const absl::StatusOr<std::string> cursor = follower_->Cursor();
+  if (!is_last && IsTemporarilyUnavailable(cursor.status())) return absl::OkStatus();
+  return cursor.ok() ? cursor_->Save(*cursor) : cursor.status();
+}
+
+absl::Status TailRun::Follow(const std::vector<std::string>& paths,
+                             const std::function<bool()>& stop) {
+  APPENDFS_RETURN_IF_ERROR(Start(paths));
+  while (InterruptionStatus().ok()) {
+    absl::StatusOr<std::optional<FollowedRecord>> record = follower_->NextKnown();
+    const bool may_wait = record.ok() || IsTemporarilyUnavailable(record.status());
+    if (may_wait && (!record.ok() || !*record)) {
+      APPENDFS_RETURN_IF_ERROR(Save(/*is_last=*/false));
+      if (!options_.follow) Fail(record.status()).IgnoreError();
+      if (!options_.follow || follower_->has_ended() || stop()) break;
+      record = follower_->Next(std::chrono::seconds(1));
+    }
+    if (!record.ok() && !IsTemporarilyUnavailable(record.status())) {
+      if (InterruptionStatus().ok()) Fail(record.status()).IgnoreError();
+      break;
+    }
+    if (!record.ok() || !*record) continue;
+    const FollowedRecord& line = **record;
+    SwitchTo(line.path);
+    out_ +=
+        json_ ? LineObject(line.offset, line.bytes, json_has_paths_ ? line.path : "") : line.bytes;
+    if (out_.size() >= kTailOutputBytes) APPENDFS_RETURN_IF_ERROR(Save(/*is_last=*/false));
+  }
+  return Save(/*is_last=*/true);
 }
 
 }  // namespace
@@ -132,56 +178,9 @@ absl::Status TailFiles(Client& client, const std::vector<std::string>& paths,
                        const TailOptions& options, bool json, Sink sink,
                        const std::function<bool()>& stop,
                        const std::function<void(const absl::Status&)>& report) {
-  NamedLines lines(options.headers && !json, sink, report);
-  TailOptions named = options;
-  named.with_path = true;
-  std::vector<Followed> followed;
-  std::vector<RotationWarner::Watched> watched;
-  // First print the existing lines, file by file.
-  for (const std::string& path : paths) {
-    const auto write = [&](std::string_view text) { return lines.Write(path, text); };
-    if (!options.follow) {
-      absl::Status printed = OpenReadSource(client, path).status();
-      if (printed.ok()) printed = write("");
-      if (printed.ok()) printed = Tail(client, path, named, json, write, stop);
-      lines.Fail(printed);
-      continue;
-    }
-    if (options.by_name) {
-      std::optional<uint64_t> size;
-      auto follower = FollowByName(client, path, options, size);
-      lines.Fail(WithPath(path, follower.status()));
-      if (!follower.ok()) continue;
-      if (size) lines.Fail(PrintExisting(**follower, path, *size, json, lines));
-      followed.push_back({.path = path, .by_name = *std::move(follower)});
-      continue;
-    }
-    const absl::StatusOr<ReadSource> from = OpenReadSource(client, path);
-    const absl::StatusOr<ByteRange> range =
-        from.ok() ? FindTail(*from->file, from->size, path, options) : from.status();
-    if (!range.ok()) {
-      lines.Fail(WithPath(path, range.status()));
-      continue;
-    }
-    auto reader = std::make_unique<RecordReader>(from->file, LinesFrom(FileOffset(range->begin)));
-    lines.Fail(PrintExisting(*reader, path, from->size, json, lines));
-    followed.push_back({.path = path, .reader = std::move(reader)});
-    watched.push_back({path, from->file->inode()});
-  }
-
-  const RotationWarner warner(client, std::move(watched), options.warn);
-  std::vector<std::thread> threads;
-  for (Followed& one : followed)
-    threads.emplace_back([&lines, &one, &stop, json] {
-      const auto ends = [&] { return stop() || lines.broken(); };
-      const auto print = [&](const RecordReader::Record& record) {
-        return lines.Write(one.path, LineText(one.path, record, json));
-      };
-      lines.Fail(WithPath(one.path, one.reader ? FollowLines(*one.reader, ends, print)
-                                               : FollowLines(*one.by_name, ends, print)));
-    });
-  for (std::thread& thread : threads) thread.join();
-  return lines.first();
+  TailRun run(client, options, json, sink, report);
+  return run.Fail(options.follow || !options.cursor_file.empty() ? run.Follow(paths, stop)
+                                                                 : run.Print(paths));
 }
 
 }  // namespace appendfs::cli

@@ -10,10 +10,11 @@
 
 namespace appendfs::cli {
 
-// Like `Tail`, for several files or for following by name. As in tail(1), a header with the file
-// name is printed whenever the output switches files. Followed files are printed in whole lines.
-// With JSON, every line includes its path. A file that fails is passed to `report` while the others
-// continue, and the first failure is returned.
+// Like `Tail`, for files and patterns, and also for following them and for a cursor. As in tail(1),
+// a header with the file name is printed whenever the output switches files. Followed files are
+// printed in whole lines, until `stop`, polled about once a second, returns true or the thread is
+// interrupted. A file that fails is passed to `report` while the others continue, and the first
+// failure is returned.
 absl::Status TailFiles(Client& client, const std::vector<std::string>& paths,
                        const TailOptions& options, bool json, Sink sink,
                        const std::function<bool()>& stop,

@@ -4,17 +4,17 @@
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <thread>
 
-#include "cli/files/rotation_warner.h"
 #include "cli/files/tail_files.h"
 #include "cli/files/time_options.h"
 #include "cli/files/verbs.h"
 #include "cli/support/format.h"
-#include "cli/support/globs.h"
 #include "cli/support/json.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
-#include "client/search/search_lines.h"
+#include "cli/support/stop_signals.h"
+#include "client/search/file_search.h"
 #include "common/interruption.h"
 #include "common/util/units.h"
 
@@ -23,16 +23,6 @@ namespace {
 
 constexpr uint64_t kTailBlockBytes = 64 << 10;
 constexpr uint64_t kReadBytes = 1 << 20;
-
-std::string LineObject(FileOffset offset, std::string_view line, const std::string& path) {
-  Json json;
-  if (!path.empty()) AddBytes(json, "path", path);
-  json["offset"] = offset.bytes();
-  json["bytes"] = line.size();
-  if (!line.empty() && line.back() == '\n') line.remove_suffix(1);
-  AddBytes(json, "text", line);
-  return ToText(json) + "\n";
-}
 
 // Prints the bytes from `start` to `size`, raw or as one JSON object per line.
 absl::Status PrintRest(File& file, FileOffset start, uint64_t size, const std::string& path,
@@ -58,13 +48,6 @@ absl::Status PrintRest(File& file, FileOffset start, uint64_t size, const std::s
   return line.empty() ? absl::OkStatus() : sink(LineObject(start, line, path));
 }
 
-// Returns true if a read failed only for now: the chunkservers are down, or the remaining one does
-// not have the data yet.
-bool IsTemporarilyUnavailable(const absl::Status& status) {
-  return IsTransient(status) || HasReason(status, v1::STALE_EPOCH) ||
-         HasReason(status, v1::UNKNOWN_CHUNK) || HasReason(status, v1::GRANT_OUTDATED);
-}
-
 // Returns true if `argument` is an option that takes the next argument as its value.
 bool TakesValue(const std::string& argument) {
   static const std::set<std::string> flags = {"--follow", "--retry",   "--json",
@@ -74,39 +57,21 @@ bool TakesValue(const std::string& argument) {
   return argument.starts_with('-') && argument.find_first_of("nc") == argument.size() - 1;
 }
 
-// The loop of `FollowLines`, for a RecordReader or a PathFollower.
-template <class Reader>
-absl::Status PrintUntilStopped(Reader& reader, const std::function<bool()>& stop,
-                               absl::FunctionRef<absl::Status(const RecordReader::Record&)> print) {
-  constexpr auto kRetryDelay = std::chrono::milliseconds(50);
-  while (!stop()) {
-    absl::StatusOr<std::optional<RecordReader::Record>> record =
-        reader.Next(std::chrono::seconds(1));
-    // Keep following the file while the cluster is unavailable.
-    if (!record.ok() && IsTemporarilyUnavailable(record.status())) {
-      SleepUnlessInterrupted(kRetryDelay);
-      continue;
-    }
-    if (!record.ok()) return record.status();
-    if (*record) APPENDFS_RETURN_IF_ERROR(print(**record));
-  }
-  return absl::OkStatus();
-}
-
 struct TailArguments {
   std::vector<std::string> paths;
   std::string lines, bytes;
   TimeOptions times;
-  std::optional<bool> headers;  // unset: only for several files
   TailOptions options;
 };
 
 // Parses the values of --since, --until, -n and -c into `options`.
-absl::Status ParseStart(const TailArguments& tail, TailOptions& options) {
-  APPENDFS_ASSIGN_OR_RETURN(options.times, tail.times.Parse());
-  if (options.times.until_ns > 0 && (options.follow || options.by_name))
-    return MakeError(v1::INVALID,
-                     "tail: --until cannot be combined with -f or -F; drop one of them");
+absl::Status ParseStart(const Context& context, const TailArguments& tail, TailOptions& options) {
+  APPENDFS_ASSIGN_OR_RETURN(options.times, tail.times.Parse(context));
+  if (options.times.until_ns > 0 &&
+      (options.follow || options.by_name || !options.cursor_file.empty()))
+    return MakeError(
+        v1::INVALID,
+        "tail: --until cannot be combined with -f or -F, or with --cursor; drop one of them");
   options.counts_bytes = !tail.bytes.empty();
   std::string_view text = options.counts_bytes ? tail.bytes : tail.lines;
   if (text.empty()) text = options.times.since_ns > 0 ? "+1" : "10";
@@ -123,45 +88,48 @@ absl::Status ParseStart(const TailArguments& tail, TailOptions& options) {
 
 ExitCode RunTail(const Context& context, const TailArguments& tail) {
   TailOptions options = tail.options;
-  if (const absl::Status parsed = ParseStart(tail, options); !parsed.ok())
+  if (const absl::Status parsed = ParseStart(context, tail, options); !parsed.ok())
     return context.Report(parsed);
   const absl::StatusOr<std::unique_ptr<Client>> client = context.Connect();
   if (!client.ok()) return context.Report(client.status());
-  const absl::StatusOr<std::vector<std::string>> paths = ExpandGlobs(**client, tail.paths);
-  if (!paths.ok()) return context.Report(paths.status());
   options.follow |= options.by_name;
-  options.headers = tail.headers.value_or(paths->size() > 1);
   options.warn = [&context](const std::string& message) { context.Warn(message); };
   const auto sink = [](std::string_view bytes) {
     return WriteAll(STDOUT_FILENO, bytes, "standard output");
   };
-  // The lines of a pattern's matches have a path in JSON, however many matches there are.
-  if (paths->size() == 1 && *paths == tail.paths && !options.headers && !options.by_name)
-    return context.Report(
-        Tail(**client, paths->front(), options, context.json, sink, HasLostReader));
   const auto report = [&context](const absl::Status& status) { context.Report(status); };
-  return ExitCodeOf(
-      TailFiles(**client, *paths, options, context.json, sink, HasLostReader, report));
+  // A signal lets the command save its cursor.
+  Interruption signalled;
+  std::thread waiter;
+  if (!options.cursor_file.empty()) {
+    CatchStopSignals();
+    waiter = std::thread([&signalled] {
+      while (!AwaitStopSignal(/*timeout_seconds=*/3600)) continue;
+      signalled.Fire(MakeError(v1::INTERRUPTED, "tail was stopped by a signal"));
+    });
+  }
+  absl::Status printed = [&] {
+    const InterruptionScope scope(&signalled);
+    return TailFiles(**client, tail.paths, options, context.json, sink, HasLostReader, report);
+  }();
+  if (printed.ok() && !options.follow && signalled.fired()) report(printed = signalled.status());
+  if (waiter.joinable()) {
+    PostStopSignal();
+    waiter.join();
+  }
+  return ExitCodeOf(printed);
 }
 
 }  // namespace
 
-std::string LineText(const std::string& path, const RecordReader::Record& line, bool json) {
-  return json ? LineObject(line.offset, line.bytes, path) : line.bytes;
-}
-
-RecordReader::Options LinesFrom(FileOffset start) {
-  return {.start = start, .max_record_bytes = kMaxSearchLineBytes};
-}
-
-absl::Status FollowLines(RecordReader& reader, const std::function<bool()>& stop,
-                         absl::FunctionRef<absl::Status(const RecordReader::Record&)> print) {
-  return PrintUntilStopped(reader, stop, print);
-}
-
-absl::Status FollowLines(PathFollower& follower, const std::function<bool()>& stop,
-                         absl::FunctionRef<absl::Status(const RecordReader::Record&)> print) {
-  return PrintUntilStopped(follower, stop, print);
+std::string LineObject(FileOffset offset, std::string_view line, std::string_view path) {
+  Json json;
+  if (!path.empty()) AddBytes(json, "path", path);
+  json["offset"] = offset.bytes();
+  json["bytes"] = line.size();
+  if (!line.empty() && line.back() == '\n') line.remove_suffix(1);
+  AddBytes(json, "text", line);
+  return ToText(json) + "\n";
 }
 
 absl::StatusOr<FileOffset> FindLastLines(File& file, uint64_t size, uint64_t lines,
@@ -197,7 +165,8 @@ absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string&
                                    const TailOptions& options) {
   APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindLineRange(file, size, options.times));
   if (!range.exact && options.warn) options.warn(InexactTimesWarning(path));
-  if (options.follow && options.times.is_set() && range.begin == size) {
+  if ((options.follow || !options.cursor_file.empty()) && options.times.is_set() &&
+      range.begin == size) {
     // An incomplete last line will be completed within the time range.
     APPENDFS_ASSIGN_OR_RETURN(range.begin, FindLineStart(file, size));
   }
@@ -216,18 +185,13 @@ absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string&
 }
 
 absl::Status Tail(Client& client, const std::string& path, const TailOptions& options, bool json,
-                  Sink sink, const std::function<bool()>& stop) {
+                  Sink sink) {
   APPENDFS_ASSIGN_OR_RETURN(ReadSource from, OpenReadSource(client, path));
   const absl::StatusOr<ByteRange> range = FindTail(*from.file, from.size, path, options);
   if (!range.ok()) return WithPath(path, range.status());
   const FileOffset start(range->begin);
-  if (options.follow) {
-    RecordReader reader(from.file, LinesFrom(start));
-    const RotationWarner warner(client, {{path, from.file->inode()}}, options.warn);
-    return WithPath(path, FollowLines(reader, stop, [&](const RecordReader::Record& line) {
-                      return sink(LineText("", line, json));
-                    }));
-  }
+  if (options.warn && range->begin < from.size && IsEncoded(*from.file, from.size).value_or(false))
+    options.warn(EncodedFileWarning(path));
   absl::Status printed =
       PrintRest(*from.file, start, range->end, options.with_path ? path : "", json, sink);
   return printed.ok() && range->end == from.size ? from.end_unknown : WithPath(path, printed);
@@ -268,18 +232,22 @@ void AddTailVerb(CLI::App& app, Context& context) {
                            [&context, tail] { return RunTail(context, *tail); });
   verb->add_flag("-f,--follow", tail->options.follow, "Keep printing lines as they are appended");
   verb->add_flag("-F,--retry", tail->options.by_name,
-                 "Like -f, but follow the name across rotations, and wait for a missing file");
+                 "Like -f, but follow the name across rotations, and wait for new files");
   CLI::Option* lines = verb->add_option(
       "-n,--lines", tail->lines,
       "Number of lines, or +N to start at line N; by default 10, or all with --since");
   verb->add_option("-c,--bytes", tail->bytes, "Number of bytes, or +N to start at byte N")
       ->excludes(lines);
   verb->add_flag_callback(
-          "-q,--quiet,--silent", [tail] { tail->headers = false; }, "Never print file names")
+          "-q,--quiet,--silent", [tail] { tail->options.headers = false; },
+          "Never print file names")
       ->trigger_on_parse();
   verb->add_flag_callback(
-          "-v,--verbose", [tail] { tail->headers = true; }, "Always print file names")
+          "-v,--verbose", [tail] { tail->options.headers = true; }, "Always print file names")
       ->trigger_on_parse();
+  verb->add_option("--cursor", tail->options.cursor_file,
+                   "Local file with the position at which to continue, which is then updated")
+      ->type_name("FILE");
   tail->times.AddTo(*verb);
   verb->add_option("PATH", tail->paths, "Files or patterns")->required();
 }

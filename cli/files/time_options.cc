@@ -6,6 +6,7 @@
 #include "cli/support/paths.h"
 #include "common/clock.h"
 #include "common/str_cat.h"
+#include "common/util/local_time.h"
 #include "common/util/time_parser.h"
 
 namespace appendfs::cli {
@@ -17,7 +18,7 @@ void TimeOptions::AddTo(CLI::App& verb) {
   verb.add_option("--until", until, "Only what was appended before this time");
 }
 
-absl::StatusOr<TimeRange> TimeOptions::Parse() const {
+absl::StatusOr<TimeRange> TimeOptions::Parse(const Context& context) const {
   const uint64_t now_ns = SystemClock().WallNanos();
   TimeRange range;
   if (!since.empty()) {
@@ -26,17 +27,38 @@ absl::StatusOr<TimeRange> TimeOptions::Parse() const {
   if (!until.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(range.until_ns, ParseTimeNs(until, now_ns));
   }
+  for (const std::string& doubt : DoubtsAboutRange(since, until, range.since_ns, now_ns))
+    context.Warn(doubt);
   if (range.until_ns > 0 && range.since_ns > range.until_ns)
     return MakeError(v1::INVALID, StrCat("--since '", since, "' is later than --until '", until,
                                          "'; swap them, or add the date"));
   return range;
 }
 
+std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::string& until,
+                                          uint64_t since_ns, uint64_t now_ns) {
+  std::vector<std::string> doubts = {DoubtAboutTime(since), DoubtAboutTime(until)};
+  if (doubts[0] == doubts[1]) doubts[1].clear();
+  // A script that starts at the next second has made no mistake.
+  if (doubts[0].empty() && since_ns > now_ns + 2'000'000'000)
+    doubts[0] = StrCat("the time range starts in the future, at ",
+                       FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", since_ns / 1'000'000'000),
+                       "; for an earlier day, add its date or 'yesterday'");
+  std::erase(doubts, "");
+  return doubts;
+}
+
 std::string InexactTimesWarning(const std::string& path) {
   return StrCat(
       PrintableName(path),
-      ": the append times of some lines are unknown (they are in an archive, or in a "
+      ": the append times of some lines are unknown (they are compressed, or in a "
       "chunk without a time index), so lines from outside the time range may be included");
+}
+
+std::string EncodedFileWarning(const std::string& path) {
+  return StrCat(PrintableName(path),
+                ": is compressed or in UTF-16, so lines and times do not apply to its bytes; "
+                "'appendfs cat --merge' and 'appendfs grep' decode it");
 }
 
 }  // namespace appendfs::cli

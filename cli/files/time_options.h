@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "cli/support/context.h"
 #include "client/read/time_range.h"
@@ -12,11 +13,20 @@ struct TimeOptions {
   std::string since, until;
 
   void AddTo(CLI::App& verb);
-  // Errors: INVALID for a malformed time, or if --since is after --until.
-  absl::StatusOr<TimeRange> Parse() const;
+  // Errors: INVALID for a malformed time, or if --since is after --until. Warns about a time that
+  // is probably a mistake.
+  absl::StatusOr<TimeRange> Parse(const Context& context) const;
 };
+
+// Returns the warnings for valid bounds: a spelling that is probably a mistake, or a range that
+// starts in the future.
+std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::string& until,
+                                          uint64_t since_ns, uint64_t now_ns);
 
 // Returns the warning for a file whose ByteRange is not exact.
 std::string InexactTimesWarning(const std::string& path);
+
+// Returns the warning for a subcommand that prints the raw bytes of a file that IsEncoded.
+std::string EncodedFileWarning(const std::string& path);
 
 }  // namespace appendfs::cli

@@ -8,7 +8,6 @@
 
 #include "cli/support/context.h"
 #include "cli/support/local_io.h"
-#include "client/follow/path_follower.h"
 #include "client/read/time_range.h"
 #include "proto/quota.pb.h"
 
@@ -97,11 +96,13 @@ struct TailOptions {
   uint64_t lines = 10;
   uint64_t from_line = 0;     // if nonzero, start at this line (from 1) and ignore `lines`
   bool counts_bytes = false;  // `lines` and `from_line` count bytes
-  bool follow = false;        // keep printing complete lines as they are committed
-  bool by_name = false;       // with `follow`: cross rotations; supported only by `TailFiles`
   bool with_path = false;     // include the path in each JSON object
-  bool headers = true;        // `TailFiles` prints the name of each file
-  // Receives the warnings, such as those about rotated files, on any thread. May be empty.
+  // The next four are for `TailFiles`.
+  bool follow = false;          // keep printing complete lines as they are committed
+  bool by_name = false;         // with `follow`: cross rotations, and pick up new matches
+  std::string cursor_file;      // a local file from which to resume, and to which to save
+  std::optional<bool> headers;  // print the name of each file; by default only if there are several
+  // Receives the warnings, such as those about rotated files. May be empty.
   std::function<void(const std::string&)> warn;
   TimeRange times;  // lines and bytes are counted within this range
 };
@@ -109,26 +110,21 @@ struct TailOptions {
 absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
                                    const TailOptions& options);
 
-// Returns the reader options for `FollowLines`.
-RecordReader::Options LinesFrom(FileOffset start);
-// Passes each line to `print` as it is committed, until `stop` returns true or an error occurs.
-// `stop` is polled about once a second. Retries while the cluster is unavailable.
-absl::Status FollowLines(RecordReader& reader, const std::function<bool()>& stop,
-                         absl::FunctionRef<absl::Status(const RecordReader::Record&)> print);
-absl::Status FollowLines(PathFollower& follower, const std::function<bool()>& stop,
-                         absl::FunctionRef<absl::Status(const RecordReader::Record&)> print);
-// Returns the line itself, or a JSON object with path (unless empty), offset, bytes and text.
-std::string LineText(const std::string& path, const RecordReader::Record& line, bool json);
+// Returns a line as a JSON object with path (unless empty), offset, bytes and text.
+std::string LineObject(FileOffset offset, std::string_view line, std::string_view path);
 
-// Prints the last lines of a file. With JSON, prints one object per line with offset, bytes and
-// text. Following ends on an error or when `stop`, polled about once a second, returns true.
+// Prints the last lines of a file. With JSON, prints one object per line.
 absl::Status Tail(Client& client, const std::string& path, const TailOptions& options, bool json,
-                  Sink sink, const std::function<bool()>& stop);
+                  Sink sink);
 
 // --- grep_verb.cc ---
 
 // Adds `appendfs grep`, which searches files on the chunkservers that store them.
 void AddGrepVerb(CLI::App& app, Context& context);
+
+// Rewrites grep's "-3", which the option parser would take for a pattern, as "-C3".
+std::vector<std::string> WithContextAsOption(std::vector<std::string> arguments,
+                                             const CLI::App& app);
 
 // --- name_verbs.cc ---
 

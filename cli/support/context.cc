@@ -128,10 +128,16 @@ ExitCode Context::RunForEach(const std::vector<std::string>& paths, const PathVe
   return ForEach(**client, paths, /*as_list=*/paths.size() > 1, verb);
 }
 
+void Context::WarnOfDoubleStar(const std::vector<std::string>& patterns) const {
+  if (std::ranges::any_of(patterns, HasDoubleStar))
+    Warn("** matches one directory level here, as * does; only cat, grep and tail recurse");
+}
+
 ExitCode Context::RunForEachMatch(const std::vector<std::string>& patterns,
                                   const PathVerb& verb) const {
   auto client = Connect();
   if (!client.ok()) return Report(client.status());
+  WarnOfDoubleStar(patterns);
   const absl::StatusOr<std::vector<std::string>> paths = ExpandGlobs(**client, patterns);
   if (!paths.ok()) return Report(paths.status());
   return ForEach(**client, *paths, /*as_list=*/paths->size() > 1 || *paths != patterns, verb);

@@ -66,6 +66,8 @@ struct Context {
   // Like `RunForEach`, but expands patterns first (globs.h). If one matches, the JSON output is a
   // list even for a single path, so that its shape does not depend on the number of matches.
   ExitCode RunForEachMatch(const std::vector<std::string>& patterns, const PathVerb& verb) const;
+  // For the subcommands in which "**" means the same as "*".
+  void WarnOfDoubleStar(const std::vector<std::string>& patterns) const;
   // The loop of `RunForEach`, for a caller that has connected. `as_list` selects the JSON list.
   ExitCode ForEach(Client& client, const std::vector<std::string>& paths, bool as_list,
                    const PathVerb& verb) const;

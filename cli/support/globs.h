@@ -1,24 +1,27 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "client/appendfs.h"
+#include "client/follow/path_pattern.h"
 
 namespace appendfs::cli {
 
-// Returns true if `path` contains one of the wildcards *, ? and [.
-bool HasWildcard(std::string_view path);
+// Checks the permissions of this process's user.
+absl::Status CheckUserAccess(const FileStatus& status, NameCache::Use use);
 
-// Replaces each pattern (glob(7)) in `paths` with the cluster paths that match it, in bytewise
-// order within each directory. The user's shell cannot do this, because it sees only local files.
-//
-// A component that exists under its literal name is not a pattern, so every path that names a file
-// keeps naming only that file. A pattern without a match is returned unchanged, and so is the rest
-// of a pattern below an unreadable directory; the subcommand then reports that path like any other
-// that it cannot open. Fails if the cluster does, rather than return an incomplete list.
+// Replaces each pattern in `paths` with the cluster paths that match it (ExpandPattern). The user's
+// shell cannot do this, because it sees only local files. A pattern without a match is returned
+// unchanged, and so is the rest of a pattern below an unreadable directory; the subcommand then
+// reports that path like any other that it cannot open.
 absl::StatusOr<std::vector<std::string>> ExpandGlobs(Client& client,
                                                      const std::vector<std::string>& paths);
+
+// Like ExpandGlobs, for the subcommands that read logs: "**" recurses. With `with_status`, most
+// matches have their status from the listing, so that an old file needs no request of its own.
+absl::StatusOr<std::vector<PathMatch>> ExpandLogPatterns(Client& client,
+                                                         const std::vector<std::string>& paths,
+                                                         bool with_status);
 
 }  // namespace appendfs::cli

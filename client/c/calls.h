@@ -56,6 +56,10 @@ struct Calls {
 
   // Functions added in version 4.
   int (*append_at)(appendfs_file*, const void*, size_t, uint64_t);
+  appendfs_follower* (*follow_logs)(appendfs_client*, const char*, const char*, uint64_t, char);
+  const char* (*record_path)(const appendfs_follower*);
+  uint64_t (*gaps)(const appendfs_follower*);
+  const char* (*cursor)(appendfs_follower*);
 };
 
 // Stores an error for appendfs_error() and appendfs_reason(), and sets errno.

@@ -48,6 +48,10 @@ constexpr Calls kCalls = {
     .follow_name = Exported<FollowName>::Call,
     .offset_at_time = Exported<OffsetAtTime>::Call,
     .append_at = Exported<AppendAt>::Call,
+    .follow_logs = Exported<FollowLogs>::Call,
+    .record_path = RecordPath,
+    .gaps = Gaps,
+    .cursor = Exported<Cursor>::Call,
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "client/c/functions.h"
 #include "client/c/handles.h"
 #include "client/c/path_lookup.h"
+#include "common/str_cat.h"
 
 namespace appendfs::c {
 
@@ -18,17 +19,69 @@ absl::StatusOr<appendfs_follower*> Follow(appendfs_file* file, uint64_t from, ch
                                .reader = std::make_unique<RecordReader>(file->file, records)};
 }
 
+namespace {
+
+absl::StatusOr<appendfs_follower*> FollowTarget(appendfs_client* client, LogFollower::Target target,
+                                                const char* cursor, uint64_t from, char delimiter) {
+  const std::string path = target.path;
+  if (!path.starts_with('/'))
+    return MakeError(v1::INVALID, StrCat("'", path, "': the path must be absolute"));
+  auto follower = std::make_unique<appendfs_follower>(appendfs_follower{.client = client->client});
+  FollowOptions options{.delimiter = delimiter, .cursor = cursor == nullptr ? "" : cursor};
+  options.find_start = [from](const std::string&, const FileStatus&,
+                              const std::shared_ptr<File>& file) -> absl::StatusOr<ByteRange> {
+    if (from != APPENDFS_END) return ByteRange{from, 0};
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
+    return ByteRange{size, size};
+  };
+  options.on_event = [&gaps = follower->gaps](const std::string&, FollowEvent event) {
+    if (event == FollowEvent::kSkipped || event == FollowEvent::kRewound) ++gaps;
+  };
+  auto by_name = LogFollower::Create(*client->client, {std::move(target)}, std::move(options));
+  if (!by_name.ok()) return WithPath(path, by_name.status());
+  follower->by_name = *std::move(by_name);
+  return follower.release();
+}
+
+// Waits for at most `wait`, and returns true if the follower has a new record.
+absl::StatusOr<bool> Advance(appendfs_follower& follower, std::chrono::milliseconds wait) {
+  if (follower.reader) {
+    APPENDFS_ASSIGN_OR_RETURN(auto next, follower.reader->Next(wait));
+    if (next) follower.record = std::move(next->bytes);
+    return next.has_value();
+  }
+  APPENDFS_ASSIGN_OR_RETURN(auto next, follower.by_name->Next(wait));
+  if (!next) return false;
+  follower.record = std::move(next->bytes);
+  follower.path = next->path;
+  return true;
+}
+
+}  // namespace
+
 absl::StatusOr<appendfs_follower*> FollowName(appendfs_client* client, const char* path,
                                               uint64_t from, char delimiter) {
-  const auto find_start = [from](File& file) -> absl::StatusOr<FileOffset> {
-    if (from != APPENDFS_END) return FileOffset(from);
-    APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file.Size());
-    return FileOffset(size);
-  };
-  absl::StatusOr<std::unique_ptr<PathFollower>> follower = PathFollower::Create(
-      *client->client, path, {.records = {.delimiter = delimiter}}, find_start);
-  if (!follower.ok()) return WithPath(path, follower.status());
-  return new appendfs_follower{.client = client->client, .by_name = *std::move(follower)};
+  return FollowTarget(client, {path}, /*cursor=*/nullptr, from, delimiter);
+}
+
+absl::StatusOr<appendfs_follower*> FollowLogs(appendfs_client* client, const char* pattern,
+                                              const char* cursor, uint64_t from, char delimiter) {
+  if (from != 0 && from != APPENDFS_END)
+    return MakeError(v1::INVALID, "a follower of several logs starts at 0 or at APPENDFS_END");
+  const auto kind =
+      HasWildcard(pattern) ? LogFollower::Target::Kind::kPattern : LogFollower::Target::Kind::kPath;
+  return FollowTarget(client, {pattern, kind}, cursor, from, delimiter);
+}
+
+const char* RecordPath(const appendfs_follower* follower) { return follower->path.c_str(); }
+
+uint64_t Gaps(const appendfs_follower* follower) { return follower->gaps; }
+
+absl::StatusOr<const char*> Cursor(appendfs_follower* follower) {
+  if (follower->reader)
+    return MakeError(v1::NOT_SUPPORTED, "only a follower of names has a cursor");
+  APPENDFS_ASSIGN_OR_RETURN(follower->cursor, follower->by_name->Cursor());
+  return follower->cursor.c_str();
 }
 
 uint64_t Position(const appendfs_follower* follower) {
@@ -37,15 +90,12 @@ uint64_t Position(const appendfs_follower* follower) {
 
 absl::StatusOr<ssize_t> Next(appendfs_follower* follower, const char** record, int wait_ms) {
   // A wait without a timeout is a loop of waits of this length.
-  constexpr std::chrono::milliseconds kForEver = std::chrono::hours(1);
+  constexpr std::chrono::milliseconds kForEver = std::chrono::seconds(1);
   const std::chrono::milliseconds wait =
       wait_ms < 0 ? kForEver : std::chrono::milliseconds(wait_ms);
   do {
-    APPENDFS_ASSIGN_OR_RETURN(
-        std::optional<RecordReader::Record> next,
-        follower->reader ? follower->reader->Next(wait) : follower->by_name->Next(wait));
-    if (!next) continue;
-    follower->record = std::move(next->bytes);
+    APPENDFS_ASSIGN_OR_RETURN(const bool has_record, Advance(*follower, wait));
+    if (!has_record) continue;
     *record = follower->record.data();
     return static_cast<ssize_t>(follower->record.size());
   } while (wait_ms < 0);

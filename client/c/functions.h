@@ -26,6 +26,11 @@ absl::Status Lock(appendfs_file* file, int operation, int wait_ms);
 absl::StatusOr<appendfs_follower*> Follow(appendfs_file* file, uint64_t from, char delimiter);
 absl::StatusOr<appendfs_follower*> FollowName(appendfs_client* client, const char* path,
                                               uint64_t from, char delimiter);
+absl::StatusOr<appendfs_follower*> FollowLogs(appendfs_client* client, const char* pattern,
+                                              const char* cursor, uint64_t from, char delimiter);
+const char* RecordPath(const appendfs_follower* follower);
+uint64_t Gaps(const appendfs_follower* follower);
+absl::StatusOr<const char*> Cursor(appendfs_follower* follower);
 absl::StatusOr<ssize_t> Next(appendfs_follower* follower, const char** record, int wait_ms);
 uint64_t Position(const appendfs_follower* follower);
 

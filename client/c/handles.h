@@ -11,7 +11,7 @@
 #include "absl/synchronization/mutex.h"
 #include "client/appendfs.h"
 #include "client/c/include/appendfs.h"
-#include "client/follow/path_follower.h"
+#include "client/follow/log_follower.h"
 #include "common/status.h"
 
 namespace appendfs::c {
@@ -69,10 +69,12 @@ struct appendfs_file {
 
 struct appendfs_follower {
   std::shared_ptr<appendfs::Client> client;
-  // Exactly one of these is set: `reader` follows a file, and `by_name` follows a path.
+  // Exactly one of these is set: `reader` follows a file, and `by_name` follows names.
   std::unique_ptr<appendfs::RecordReader> reader;
-  std::unique_ptr<appendfs::PathFollower> by_name;
-  std::string record;  // the last record returned
+  std::unique_ptr<appendfs::LogFollower> by_name;
+  std::string record, path;  // the last record returned, and its log
+  std::string cursor;        // the last result of appendfs_cursor
+  uint64_t gaps = 0;         // see appendfs_gaps
 };
 
 struct appendfs_directory {

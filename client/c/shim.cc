@@ -170,6 +170,23 @@ appendfs_follower* appendfs_follow_name(appendfs_client* client, const char* pat
   const auto* calls = LoadedClient(client);
   return calls ? calls->follow_name(client, path, from, delimiter) : nullptr;
 }
+appendfs_follower* appendfs_follow_logs(appendfs_client* client, const char* pattern,
+                                        const char* cursor, uint64_t from, char delimiter) {
+  const auto* calls = LoadedClient(client);
+  return calls ? calls->follow_logs(client, pattern, cursor, from, delimiter) : nullptr;
+}
+const char* appendfs_record_path(const appendfs_follower* follower) {
+  const auto* calls = LoadedClientIfOurs(follower);
+  return calls ? calls->record_path(follower) : "";
+}
+uint64_t appendfs_gaps(const appendfs_follower* follower) {
+  const auto* calls = LoadedClientIfOurs(follower);
+  return calls ? calls->gaps(follower) : 0;
+}
+const char* appendfs_cursor(appendfs_follower* follower) {
+  const auto* calls = LoadedClient(follower);
+  return calls ? calls->cursor(follower) : nullptr;
+}
 
 int64_t appendfs_offset_at_time(appendfs_file* file, int64_t time_ns, uint64_t* latest) {
   const auto* calls = LoadedClient(file);

@@ -1,24 +1,24 @@
 #pragma once
 
-#include <chrono>
 #include <cstdint>
-#include <deque>
-#include <functional>
 #include <list>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
-#include "client/appendfs.h"
+#include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
+#include "client/follow/follow_cursor.h"
+#include "client/follow/follow_options.h"
 #include "client/follow/rotation_tracker.h"
 #include "common/clock.h"
 
 namespace appendfs {
 
-// Follows a log by its path, as `tail -F` does: returns each record of every file that has the
-// path, exactly once. `appendfs tail` and the C library share this class. Not thread-safe, and the
-// client must outlive it.
+// The part of a LogFollower for one path: returns each record of every file that has the path,
+// exactly once. It never waits for changes. Not thread-safe.
 //
 // A rotated file stays open, because writers append to it until they reopen the path. A record that
 // was committed to a rotated file before another was committed to a newer file is returned first,
@@ -26,91 +26,108 @@ namespace appendfs {
 // its end instead, and a record that it leaves unfinished continues in its successor.
 class PathFollower {
  public:
-  enum class Event {
-    kMissing,     // no regular file has the path
-    kAppeared,    // a file has the path after it was missing
-    kReplaced,    // another file has the path
-    kUnreadable,  // Options::check_access refused a file
-    kSkipped,     // a file that the cluster has rotated was removed before it was read completely
-  };
-  struct Options {
-    // Applies to every file. `start` is ignored.
-    RecordReader::Options records;
-    std::chrono::milliseconds path_poll{200};  // polling interval for the path and rotated files
-    // When a rotated file has not grown for this time, its unterminated last record is returned
-    // with a delimiter added. The file is then closed if it was removed, so that its space is
-    // freed, or if `max_idle_files` newer rotated files are open.
-    std::chrono::milliseconds idle_timeout{30'000};
-    size_t max_idle_files = 4;
-    // Optional. Returns ACCESS_DENIED for a file that must not be read. The check is repeated for
-    // as long as that file has the path.
-    std::function<absl::Status(File&)> check_access;
-    std::function<void(Event)> on_event;  // optional
+  // What all paths share. A file belongs to the first path that has opened it.
+  struct Shared {
+    Client& client;
+    const FollowOptions& options;
+    ChangeWatcher& watcher;
+    NameCache& names;
+    absl::flat_hash_map<InodeId, PathFollower*> owners = {};
+    // The positions in files that are not open, at which they continue under any name.
+    std::map<InodeId, FollowCursor::Position> closed = {};
+    absl::flat_hash_set<InodeId> matched =
+        {};                     // the files with a rotated name that a pattern matches
+    bool names_are_due = true;  // a path may have a file to open
   };
 
-  // Starts following the absolute `path`, which need not exist. If it does, `find_start` returns
-  // the offset of the first record in that file. Later files are read from their beginning.
-  static absl::StatusOr<std::unique_ptr<PathFollower>> Create(
-      Client& client, std::string path, Options options,
-      absl::FunctionRef<absl::StatusOr<FileOffset>(File&)> find_start);
+  // With `saved`, every file that is not in Shared::closed is read from its beginning. Otherwise
+  // the files that exist at first begin at FollowOptions::find_start. Only a path that `is_literal`
+  // fails if it names something other than a regular file.
+  PathFollower(Shared& shared, std::string path, std::optional<FollowCursor::Log> saved,
+               bool is_literal);
 
-  // Returns the next record, or nullopt if none was complete within `wait`. The record's offset is
-  // within its own file. After an error, the next call resumes at the same record.
-  absl::StatusOr<std::optional<RecordReader::Record>> Next(std::chrono::milliseconds wait);
+  const std::string& path() const { return path_; }
+  InodeId newest() const { return tracker_.newest(); }
+  bool is_idle() const { return sources_.empty() && unopened_.empty() && !saved_; }
   // Returns the offset of the next record in the file that has the path, or 0 if there is none.
   FileOffset position() const;
+
+  // Adds a file that was rotated before the start. Call it before CheckPath, oldest first.
+  void AddRotated(InodeId inode, std::string path) {
+    unopened_.push_back({inode, std::move(path)});
+  }
+  // Opens the files that are new. After an error it can be called again.
+  absl::Status CheckPath();
+  // Reports the saved files that no path has found. Call it once, after CheckPath of all paths.
+  void FinishResuming();
+
+  void OnStatus(const FileStatus& file);
+  // Ends the records of idle rotated files, and closes some. Returns true if there may be records.
+  bool CloseIdleFiles(Duration now);
+  // Returns the next record below the sizes that were known when the previous call returned none.
+  absl::StatusOr<std::optional<FollowedRecord>> Read();
+
+  absl::StatusOr<FollowCursor::Log> Save();
 
  private:
   struct Source {
     std::shared_ptr<File> file;
-    std::optional<RecordReader> reader;  // always set; replaced to skip an unterminated record
+    std::string path;                    // as it is shown
+    std::optional<RecordReader> reader;  // always set; replaced to seek and to free its buffer
     uint64_t size = 0;                   // records that start below this offset may be returned
-    bool is_drained = true;              // no complete record remains below `size`
-    bool ends_record = false;            // return the unterminated record at the end, too
+    uint64_t reported_size = 0;          // by the watcher
+    std::string recent;                  // the last bytes before the position, as far as known
+    std::string prefix;                  // the start of the first record, from earlier files
     Duration idle_since{};
-    bool is_final = false;   // `size` is final, because a later file of the log exists
-    bool has_begun = false;  // reading has begun
-    std::string prefix;      // the start of the first record, from earlier files
+    bool is_drained = true;    // no complete record remains below `size`
+    bool ends_record = false;  // return the unterminated record at the end, too
+    bool is_final = false;     // `size` is final, because a later file of the log exists
+    bool is_removed = false, is_gone = false;
+    bool is_initial = false;          // the file existed at the start
+    bool has_begun = false;           // reading has begun
+    std::optional<bool> is_accepted;  // see FollowOptions::accepts
+  };
+  struct Unopened {
+    InodeId inode;
+    std::string path;  // set only by AddRotated
   };
 
-  PathFollower(Client& client, std::string path, Options options);
-
-  // Polls the path and opens the files that are new.
-  absl::Status CheckPath();
-  // Makes `inode` the newest source. Errors: NO_ENTRY, ACCESS_DENIED and those of the cluster.
-  absl::Status Open(InodeId inode);
+  // Makes `inode` the newest source. Returns false if that is not possible until something changes.
+  absl::StatusOr<bool> Open(InodeId inode, const std::string& path, bool is_initial);
+  absl::Status Position(Source& source, const FileStatus& status);
+  absl::Status OpenCurrent(InodeId inode, bool had_file);
+  absl::Status Refuse(InodeId inode, const absl::Status& why);
   void SeekTo(Source& source, FileOffset offset) const;
-  void Notify(Event event) const;
+  absl::Status LoadRecent(Source& source) const;
+  FollowCursor::Position PositionOf(const Source& source) const;
+  void Notify(FollowEvent event) const;
   bool IsCurrent(const Source& source) const { return source.file->inode() == current_; }
 
-  // Returns the next record below the known sizes, from the oldest file that has one.
-  absl::StatusOr<std::optional<RecordReader::Record>> ReadRecord();
-  absl::StatusOr<std::optional<RecordReader::Record>> ReadFrom(Source& source);
+  absl::Status RefreshSizes();
+  void Begin(Source& source);
+  absl::StatusOr<std::optional<FollowedRecord>> ReadFrom(Source& source);
+  // Returns a record or a range that starts below the source's size.
+  absl::StatusOr<std::optional<FollowedRecord>> ReadComplete(Source& source);
   // Returns the unterminated record at the end of a drained file, and skips it.
   absl::StatusOr<std::string> TakeRest(Source& source);
   // Returns the next open file of the same log, or null.
   Source* NextInLog(const Source& source);
-  // Fetches the sizes of the files, and returns true if there may be more to read.
-  absl::StatusOr<bool> RefreshSizes();
-  absl::Status CloseIdleFiles();
   std::list<Source>::iterator Close(std::list<Source>::iterator source);
 
-  Client& client_;
-  const Options options_;
-  const SystemClock clock_{};
+  Shared& shared_;
+  const std::string path_;
   RotationTracker tracker_;
-  std::list<Source> sources_;     // oldest first; the file that has the path is last
-  std::deque<InodeId> unopened_;  // files that the tracker reported as missed
-  InodeId current_;               // the open file that has the path, if any
-  InodeId refused_;               // the last file for which kUnreadable was reported
-  bool is_missing_ = false;       // kMissing was reported, and no file has appeared since
-  // The positions in closed files. A file that gets the path again, for example from the trash,
-  // continues there.
-  std::map<InodeId, FileOffset> closed_;
+  std::optional<FollowCursor::Log> saved_;  // until FinishResuming
+  bool is_starting_;                        // the current file begins at `find_start`
+  std::list<Source> sources_;               // oldest first; the file that has the path is last
+  std::vector<Unopened> unopened_;
+  InodeId current_;                 // the open file that has the path, if any
+  std::optional<InodeId> refused_;  // the last file for which kUnreadable was reported
+  bool is_missing_ = false;         // kMissing or kRenamed was reported, and nothing has appeared
+  bool has_had_file_ = false;
+  bool is_reading_ = false;         // the sizes stay as they are until Read returns no record
   InodeId closed_log_;              // the log of the file that was closed last
   uint64_t closed_log_offset_ = 0;  // how far that log had been read then
-  Duration next_path_check_{};
-  bool rotated_are_due_ = false;  // the rotated files have not been polled since the last check
 };
 
 }  // namespace appendfs

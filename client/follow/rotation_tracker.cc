@@ -9,34 +9,7 @@
 namespace appendfs {
 namespace {
 
-constexpr uint32_t kRotatedNamesPerPage = 256;
 constexpr int kMinDateDigits = 8;
-
-// Resolves paths through Client::Lookup. Unlike Client::Resolve, this needs no chunkserver and
-// yields the directory in which a symlink's target is.
-class LookupNodes final : public PathNodes {
- public:
-  explicit LookupNodes(Client& client) : client_(client) {}
-
-  absl::StatusOr<v1::Entry> Root() override { return EntryOf(client_.root(), v1::DIRECTORY); }
-  absl::StatusOr<v1::Entry> LookupEntry(InodeId parent, std::string_view name) override {
-    APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, client_.Lookup(parent, name));
-    return EntryOf(status.inode, status.type);
-  }
-  absl::StatusOr<std::string> ReadSymlink(InodeId inode) override {
-    return client_.ReadLink(inode);
-  }
-
- private:
-  static v1::Entry EntryOf(InodeId inode, v1::FileType type) {
-    v1::Entry entry;
-    entry.mutable_attributes()->set_inode(inode.value());
-    entry.mutable_attributes()->set_type(type);
-    return entry;
-  }
-
-  Client& client_;
-};
 
 // Returns "app" for "app.log". Every rotated name starts with it.
 std::string_view StemOf(std::string_view log) {
@@ -66,10 +39,24 @@ bool IsRotatedName(std::string_view log, std::string_view name) {
          (infix[0] == '.' || std::ranges::count_if(infix, absl::ascii_isdigit) >= kMinDateDigits);
 }
 
+std::vector<std::string> LogNamesOf(std::string_view name) {
+  std::vector<std::string> logs;
+  const size_t dot = std::min(name.rfind('.'), name.size());
+  for (const std::string_view suffix : {".gz", ".zst", ".xz", ".bz2", ".lz4", ".zip"})
+    if (name.substr(dot) == suffix) name.remove_suffix(suffix.size());
+  const std::string_view extension = name.substr(StemOf(name).size());
+  for (size_t end = name.find_first_of(".-_", 1); end != name.npos;
+       end = name.find_first_of(".-_", end + 1))
+    for (const std::string_view rest : {std::string_view(), extension})
+      if (std::string log = StrCat(name.substr(0, end), rest); IsRotatedName(log, name))
+        logs.push_back(std::move(log));
+  return logs;
+}
+
 absl::StatusOr<RotationTracker::Files> RotationTracker::Poll() {
   for (int attempt = 0; attempt < kMaxLookupAttempts; ++attempt) {
     absl::StatusOr<std::optional<Files>> files = TryPoll();
-    if (HasReason(files.status(), v1::NO_ENTRY)) continue;  // the directory was just removed
+    if (HasReason(files.status(), v1::NO_ENTRY)) return Files();  // the directory was just removed
     if (!files.ok()) return files.status();
     if (*files) return **std::move(files);
   }
@@ -83,20 +70,32 @@ absl::StatusOr<std::optional<RotationTracker::Files>> RotationTracker::TryPoll()
     last_ = now;
     return unchanged;
   }
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus directory, client_.Stat(now.directory));
-  if (last_ == now && listed_ctime_ns_ == directory.ctime_ns) return unchanged;
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t version, names_.VersionOf(now.directory));
+  if (last_ == now && listed_version_ == version) return unchanged;
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> rotated, ListRotated(now));
-  if (last_ && (*last_ != now || !now.file)) {
+  if (last_ && !unfinished_ && (*last_ != now || !now.file)) {
     // While the file is missing, every change of the directory may be a complete rotation.
-    listed_ctime_ns_ = now.file ? std::nullopt : std::optional(directory.ctime_ns);
+    listed_version_ = now.file ? std::nullopt : std::optional(version);
     return std::optional(OnRotation(now, rotated));
   }
   // If one file had the path during the whole listing, the listed files are older rotations or
   // copies. Their lines are not new.
   APPENDFS_ASSIGN_OR_RETURN(const Location after, Locate());
   if (after != now) return std::optional<Files>();
+  for (const InodeId inode : rotated)
+    if (unfinished_ && (inode > newest_ || std::ranges::count(*unfinished_, inode) != 0))
+      unchanged->missed.push_back(inode);
+  for (const InodeId inode : unfinished_.value_or(std::vector<InodeId>())) {
+    if (inode == now.file || std::ranges::count(rotated, inode) != 0) continue;
+    // It may have any name by now. A file outside the directory could be out of the user's reach.
+    APPENDFS_ASSIGN_OR_RETURN(const auto entries, names_.ListPrefix(now.directory, ""));
+    if (std::ranges::count(entries, inode, &DirectoryEntry::inode) != 0)
+      unchanged->missed.push_back(inode);
+  }
+  std::ranges::sort(unchanged->missed);
+  unfinished_.reset();
   newest_ = std::max({newest_, now.file, rotated.empty() ? InodeId() : rotated.back()});
-  listed_ctime_ns_ = directory.ctime_ns;
+  listed_version_ = version;
   last_ = now;
   return unchanged;
 }
@@ -121,40 +120,32 @@ RotationTracker::Files RotationTracker::OnRotation(const Location& now,
 }
 
 absl::StatusOr<RotationTracker::Location> RotationTracker::Locate() {
-  LookupNodes nodes(client_);
-  const absl::StatusOr<ResolvedPath> found = ResolvePath(nodes, path_, /*follow_last=*/true);
+  const absl::StatusOr<NameCache::Found> found = names_.Resolve(path_, /*follow_last=*/true);
+  const bool is_strict = requires_file_ && !last_;
   const bool is_unusable =
       HasReason(found.status(), v1::NOT_DIRECTORY) || HasReason(found.status(), v1::SYMLINK_LOOP);
-  if (HasReason(found.status(), v1::NO_ENTRY) || (last_ && is_unusable)) return Location();
+  if (HasReason(found.status(), v1::NO_ENTRY) || (!is_strict && is_unusable)) return Location();
   if (!found.ok()) return found.status();
-  Location location{.directory = found->parent, .name = found->name};
+  Location location{.directory = found->directory, .name = found->name};
   // Some loggers rotate by pointing the symlink "app.log" at a new file "app.log.20250301".
   if (IsRotatedName(LastComponent(path_), found->name)) location.name = LastComponent(path_);
   if (!found->entry) return location;
-  const v1::Attributes& attributes = found->entry->attributes();
-  if (attributes.type() == v1::REGULAR)
-    location.file = InodeId(attributes.inode());
-  else if (!last_ && attributes.type() == v1::DIRECTORY)
+  if (found->entry->type == v1::REGULAR)
+    location.file = found->entry->inode;
+  else if (is_strict && found->entry->type == v1::DIRECTORY)
     return MakeError(v1::IS_DIRECTORY, StrCat("'", path_, "': is a directory"));
-  else if (!last_)
+  else if (is_strict)
     return MakeError(v1::NOT_SUPPORTED, StrCat("'", path_, "': is not a regular file"));
   return location;
 }
 
 absl::StatusOr<std::vector<InodeId>> RotationTracker::ListRotated(const Location& location) {
-  // Entries are sorted by name, so only the range that starts with the stem has to be read.
-  const std::string_view stem = StemOf(location.name);
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<DirectoryEntry> entries,
+                            names_.ListPrefix(location.directory, StemOf(location.name)));
   std::vector<InodeId> rotated;
-  for (std::string after(stem); after.starts_with(stem);) {
-    APPENDFS_ASSIGN_OR_RETURN(const DirectoryPage page,
-                              client_.ReadDirectory(location.directory, after, kRotatedNamesPerPage,
-                                                    /*with_status=*/false));
-    for (const DirectoryEntry& entry : page.entries)
-      if (entry.type == v1::REGULAR && IsRotatedName(location.name, entry.name))
-        rotated.push_back(entry.inode);
-    if (page.end || page.entries.empty()) break;
-    after = page.entries.back().name;
-  }
+  for (const DirectoryEntry& entry : entries)
+    if (entry.type == v1::REGULAR && IsRotatedName(location.name, entry.name))
+      rotated.push_back(entry.inode);
   std::sort(rotated.begin(), rotated.end());
   return rotated;
 }

@@ -225,6 +225,10 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
   session_->Start(*this);
   identity_->Start([this] {
     master_->Reconnect();
+    {
+      absl::MutexLock lock(&invalidations_mutex_);
+      if (invalidations_) invalidations_->Reconnect();
+    }
     session_->KeepAliveSoon();
   });
   CheckIdleFilesLater(*background_);
@@ -245,6 +249,7 @@ ClientComponents::~ClientComponents() {
   if (has_spool()) CloseSpool();
   for (const auto& state : open)
     state->appender->Fail(MakeError(v1::SHUTTING_DOWN, "the client was closed"));
+  invalidations_.reset();
   master_->Stop();
   replicas_->OnClosing();
   chunks_->Stop();
@@ -254,6 +259,15 @@ ClientComponents::~ClientComponents() {
   timers_.reset();
   chunks_.reset();
   master_.reset();
+}
+
+std::shared_ptr<ChangeWatcher> ClientComponents::WatchChanges() {
+  absl::MutexLock lock(&invalidations_mutex_);
+  if (!invalidations_)
+    invalidations_ = std::make_unique<InvalidationLink>(
+        MasterClient::Create(options_.master, *timers_, clock_, identity_.get()), *session_,
+        *chunks_, clock_);
+  return invalidations_->MakeWatcher();
 }
 
 Sequence ClientComponents::FirstSequence() const {
@@ -506,9 +520,9 @@ void ClientComponents::OnRemovedLogs(const Session::RemovedLogs& logs, Duration 
     if (appender == nullptr || !appender->OnRemoved(removed_at)) continue;
     ++removed_files_written_;
     LOG(WARNING)
-        << "appending to '" << EscapeControls(log.name()) << "' (inode=" << log.log_id()
-        << "), which another host has removed: "
-        << (log.is_kept() ? "'appendfs trash restore' brings it back"
+        << "appending to '" << EscapeControls(log.name()) << "' (inode=" << log.inode()
+        << "), which another client has removed: "
+        << (log.is_kept() ? StrCat("'appendfs trash restore ", log.inode(), "' brings it back")
                           : "its records are lost when it is closed")
         << "; make its writer reopen it, and use 'appendfs rotate' instead of removing open logs";
   }

@@ -20,6 +20,7 @@
 #include "client/known_size.h"
 #include "client/meta/append_predictor.h"
 #include "client/meta/file_status.h"
+#include "client/meta/invalidation_watcher.h"
 #include "client/meta/master_locks.h"
 #include "client/meta/meta_cache.h"
 #include "client/read/reader.h"
@@ -106,6 +107,7 @@ class ClientComponents final : Session::Listener, PlanSource {
   }
   // Opens a file and prefetches its contents if it is small; see Client::OpenToRead.
   absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode);
+  std::shared_ptr<ChangeWatcher> WatchChanges();
   // Returns the appender of a provisional inode, which only writes to the spool. `path` labels its
   // records. Requires a spool.
   std::shared_ptr<Appender> ProvisionalAppender(InodeId inode, std::string path);
@@ -186,6 +188,10 @@ class ClientComponents final : Session::Listener, PlanSource {
   std::unique_ptr<LogLocks> log_locks_;
   std::atomic<uint64_t> removed_files_written_ = 0;
   std::vector<std::shared_ptr<File>> restored_files_;
+
+  absl::Mutex invalidations_mutex_;
+  // Created for the first watcher.
+  std::unique_ptr<InvalidationLink> invalidations_ ABSL_GUARDED_BY(invalidations_mutex_);
 
   absl::Mutex opening_mutex_;
   absl::flat_hash_map<InodeId, PrefetchedHead> opening_ ABSL_GUARDED_BY(opening_mutex_);

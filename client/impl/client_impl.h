@@ -82,6 +82,7 @@ class ClientImpl final : public Client, PathNodes {
   ReadCacheReport ReadCache() const override { return components_->cache().Report(); }
   SpoolReport Spool() const override;
   uint64_t RemovedFilesWritten() const override { return components_->removed_files_written(); }
+  std::shared_ptr<ChangeWatcher> WatchChanges() override { return components_->WatchChanges(); }
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
 
  private:

@@ -23,7 +23,7 @@ absl::StatusOr<bool> TimedLineReader::Next() {
   begin_ += std::exchange(length_, 0);
   if (offset() >= end_) return false;
   APPENDFS_RETURN_IF_ERROR(FindLineEnd());
-  APPENDFS_RETURN_IF_ERROR(FindTime(offset() + length_ - 1));
+  APPENDFS_ASSIGN_OR_RETURN(time_, times_.At(*file_, offset() + length_ - 1, end_));
   return true;
 }
 
@@ -48,14 +48,18 @@ absl::Status TimedLineReader::FindLineEnd() {
   }
 }
 
-absl::Status TimedLineReader::FindTime(uint64_t offset) {
-  while (!times_.empty() && times_.front().end.bytes() <= offset) times_.pop_front();
-  if (!times_.empty()) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<AppendTime> times,
-                            file_->AppendTimes(FileOffset(offset), FileOffset(end_)));
-  if (times.empty()) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
-  times_.assign(times.begin(), times.end());
-  return absl::OkStatus();
+absl::StatusOr<AppendTime> AppendTimeCursor::At(File& file, uint64_t offset, uint64_t end) {
+  while (!spans_.empty() && spans_.front().end.bytes() <= offset) spans_.pop_front();
+  if (!spans_.empty()) return spans_.front();
+  const FileOffset first(offset), last(std::max(end, offset + 1));
+  const absl::StatusOr<std::vector<AppendTime>> spans = file.AppendTimes(first, last);
+  if (HasReason(spans.status(), v1::NOT_SUPPORTED))
+    return spans_.emplace_back(
+        AppendTime{first, last, AppendTime::kUnknownSecond, /*exact=*/false});
+  APPENDFS_RETURN_IF_ERROR(spans.status());
+  if (spans->empty()) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
+  spans_.assign(spans->begin(), spans->end());
+  return spans_.front();
 }
 
 }  // namespace appendfs

@@ -11,26 +11,45 @@
 
 namespace appendfs {
 
-// Reads the lines in a range of a file, each with the second in which its last byte was appended.
-// Not thread-safe.
-class TimedLineReader {
+// Looks up the append times of increasing offsets in one file, a page of its time index at a time.
+class AppendTimeCursor {
+ public:
+  // Returns the span with the byte at `offset`. The caller may ask for offsets up to `end` next.
+  absl::StatusOr<AppendTime> At(File& file, uint64_t offset, uint64_t end);
+
+ private:
+  std::deque<AppendTime> spans_;
+};
+
+// Lines of a file, each with the second in which its last byte was appended.
+class TimedLines {
+ public:
+  virtual ~TimedLines() = default;
+  // Moves to the next line, at first to the first one. Returns false at the end.
+  virtual absl::StatusOr<bool> Next() = 0;
+  // Returns the current line with its newline, which only the last line may lack.
+  virtual std::string_view line() const = 0;
+  virtual uint64_t offset() const = 0;
+  // Returns the span of the time index that has the current line's last byte.
+  virtual const AppendTime& time() const = 0;
+};
+
+// Reads all lines in a range of a file. Not thread-safe.
+class TimedLineReader final : public TimedLines {
  public:
   // The reader buffers about `read_bytes`, and more only for a longer line.
   TimedLineReader(std::shared_ptr<File> file, ByteRange range, uint64_t read_bytes);
 
-  // Moves to the next line, at first to the first one. Returns false at the end of the range.
   // Errors: those of File::Read, and TOO_LARGE for a line above 256 MiB.
-  absl::StatusOr<bool> Next();
-
-  // Returns the current line with its newline, which only the last line of the range may lack.
-  std::string_view line() const { return std::string_view(buffer_).substr(begin_, length_); }
-  uint64_t offset() const { return buffer_offset_ + begin_; }
-  // Returns the span of the time index that has the current line's last byte.
-  const AppendTime& time() const { return times_.front(); }
+  absl::StatusOr<bool> Next() override;
+  std::string_view line() const override {
+    return std::string_view(buffer_).substr(begin_, length_);
+  }
+  uint64_t offset() const override { return buffer_offset_ + begin_; }
+  const AppendTime& time() const override { return time_; }
 
  private:
   absl::Status FindLineEnd();
-  absl::Status FindTime(uint64_t offset);
 
   const std::shared_ptr<File> file_;
   const uint64_t end_;
@@ -38,7 +57,8 @@ class TimedLineReader {
   std::string buffer_;
   uint64_t buffer_offset_;         // file offset of the buffer's first byte
   size_t begin_ = 0, length_ = 0;  // the current line within the buffer
-  std::deque<AppendTime> times_;
+  AppendTimeCursor times_;
+  AppendTime time_;
 };
 
 }  // namespace appendfs

@@ -73,6 +73,11 @@ class Session {
     return rights_ == v1::RIGHTS_READ;
   }
 
+  // Returns the master's response to the opening of the current session.
+  v1::OpenSessionResponse opening_response() const {
+    absl::MutexLock lock(&mutex_);
+    return saved_;
+  }
   ClusterFacts facts() const { return {cluster_uuid_, chunk_bytes_, root_, is_read_only()}; }
   // Returns true if the session came from Defer and has not been opened yet.
   bool is_deferred() const { return deferred_.load(); }

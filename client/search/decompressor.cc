@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "common/str_cat.h"
 
@@ -190,6 +191,51 @@ class Bzip2Decompressor final : public StreamDecompressor {
   bz_stream stream_{};
 };
 
+std::unique_ptr<Decompressor> Detect(std::string_view first_bytes);
+
+class Utf16Decoder final : public Decompressor {
+ public:
+  explicit Utf16Decoder(bool is_big_endian) : is_big_endian_(is_big_endian) {}
+
+  absl::Status Decompress(std::string_view bytes, Sink sink) override {
+    pending_ += bytes;
+    std::string text;
+    size_t at = 0;
+    for (; at + 2 <= pending_.size(); at += 2) {
+      char32_t code = UnitAt(at);
+      if (code >= 0xd800 && code < 0xdc00) {
+        if (at + 4 > pending_.size()) break;
+        if (const char32_t low = UnitAt(at + 2); low >= 0xdc00 && low < 0xe000) {
+          code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
+          at += 2;
+        }
+      }
+      // Each run of a program may have appended a byte order mark.
+      if (code != 0xfeff) AppendAsUtf8(code >= 0xd800 && code < 0xe000 ? 0xfffd : code, text);
+    }
+    pending_.erase(0, at);
+    return text.empty() ? absl::OkStatus() : sink(text);
+  }
+  absl::Status Finish() override {
+    if (pending_.empty()) return absl::OkStatus();
+    return MakeError(v1::INPUT_OUTPUT, "ends in the middle of a UTF-16 character");
+  }
+
+ private:
+  char32_t UnitAt(size_t at) const {
+    const auto byte = [&](size_t index) { return static_cast<uint8_t>(pending_[at + index]); };
+    return static_cast<char32_t>(is_big_endian_ ? byte(0) << 8 | byte(1) : byte(1) << 8 | byte(0));
+  }
+  static void AppendAsUtf8(char32_t code, std::string& text) {
+    const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+    text += static_cast<char>(more == 0 ? code : (0xff00 >> (more + 1) & 0xff) | code >> 6 * more);
+    for (int i = more - 1; i >= 0; --i) text += static_cast<char>(0x80 | (code >> 6 * i & 0x3f));
+  }
+
+  const bool is_big_endian_;
+  std::string pending_;
+};
+
 // Fails for a format that is known but cannot be read. Searching its raw bytes would wrongly report
 // that no line matches.
 class UnsupportedDecompressor final : public Decompressor {
@@ -197,12 +243,48 @@ class UnsupportedDecompressor final : public Decompressor {
   explicit UnsupportedDecompressor(std::string_view format) : format_(format) {}
   absl::Status Decompress(std::string_view, Sink) override { return Finish(); }
   absl::Status Finish() override {
-    return MakeError(v1::NOT_SUPPORTED, StrCat("has the format of '", format_,
-                                               "', which cannot be searched; decompress it first"));
+    return MakeError(v1::NOT_SUPPORTED,
+                     StrCat("has the format of '", format_,
+                            "', which cannot be searched; unpack or convert it first"));
   }
 
  private:
   const std::string_view format_;
+};
+
+// Decodes the output of another decoder if that is not plain text either, as for a UTF-16 log that
+// was compressed.
+class NestedDecompressor final : public Decompressor {
+ public:
+  // Returns null for plain text. The depth is limited, because a file can decompress to itself.
+  static std::unique_ptr<Decompressor> Create(std::string_view first_bytes, int depth) {
+    std::unique_ptr<Decompressor> outer = Detect(first_bytes);
+    if (!outer) return nullptr;
+    if (depth == kMaxDepth) return std::make_unique<UnsupportedDecompressor>("nested archives");
+    return std::make_unique<NestedDecompressor>(std::move(outer), depth);
+  }
+  NestedDecompressor(std::unique_ptr<Decompressor> outer, int depth)
+      : outer_(std::move(outer)), depth_(depth) {}
+
+  absl::Status Decompress(std::string_view compressed, Sink sink) override {
+    return outer_->Decompress(compressed, [&](std::string_view text) {
+      if (!text.empty() && std::exchange(is_first_, false))
+        inner_ = Create(text.substr(0, kMagicBytes), depth_ + 1);
+      return inner_ ? inner_->Decompress(text, sink) : sink(text);
+    });
+  }
+  absl::Status Finish() override {
+    APPENDFS_RETURN_IF_ERROR(outer_->Finish());
+    return inner_ ? inner_->Finish() : absl::OkStatus();
+  }
+
+ private:
+  static constexpr int kMaxDepth = 4;
+
+  const std::unique_ptr<Decompressor> outer_;
+  const int depth_;
+  std::unique_ptr<Decompressor> inner_;
+  bool is_first_ = true;
 };
 
 // Returns true for a zstd data frame, or a skippable frame, with which pzstd output begins.
@@ -219,19 +301,46 @@ bool IsBzip2(std::string_view first_bytes) {
   return block == "1AY&SY" || block == "\x17\x72\x45\x38\x50\x90";
 }
 
-}  // namespace
+// Returns true for ASCII characters in UTF-16. `zero` is the index of each one's high byte.
+bool IsUtf16WithoutMark(std::string_view first_bytes, size_t zero) {
+  if (first_bytes.size() < Decompressor::kMagicBytes) return false;
+  for (size_t i = 0; i < Decompressor::kMagicBytes; ++i)
+    if (i % 2 == zero ? first_bytes[i] != 0 : first_bytes[i] < ' ' || first_bytes[i] > '~')
+      return false;
+  return true;
+}
 
-std::unique_ptr<Decompressor> Decompressor::For(std::string_view first_bytes) {
+std::unique_ptr<Decompressor> Detect(std::string_view first_bytes) {
+  constexpr std::pair<std::string_view, std::string_view> kUnsupported[] = {
+      {"\x02\x21\x4c\x18", "lz4 -l"},
+      {"\x1f\x9d", "compress"},
+      {"PK\x03\x04", "zip"},
+      {"7z\xbc\xaf\x27\x1c", "7z"},
+      {"Rar!\x1a\x07", "rar"},
+      {"LZIP\x01", "lzip"},
+      {"\x89LZO", "lzop"},
+      {{"\x5d\0\0", 3}, "lzma"},
+      {{"\xff\x06\0\0sNaPpY", 10}, "snappy"},
+      {{"\xff\xfe\0\0", 4}, "UTF-32"},
+      {{"\0\0\xfe\xff", 4}, "UTF-32"}};
+  for (const auto& [magic, format] : kUnsupported)
+    if (first_bytes.starts_with(magic)) return std::make_unique<UnsupportedDecompressor>(format);
   if (first_bytes.starts_with("\x1f\x8b")) return std::make_unique<GzipDecompressor>();
   if (IsZstd(first_bytes)) return std::make_unique<ZstdDecompressor>();
   if (first_bytes.starts_with("\xfd\x37zXZ")) return std::make_unique<XzDecompressor>();
   if (IsBzip2(first_bytes)) return std::make_unique<Bzip2Decompressor>();
   if (first_bytes.starts_with("\x04\x22\x4d\x18")) return std::make_unique<Lz4Decompressor>();
-  if (first_bytes.starts_with("\x02\x21\x4c\x18"))
-    return std::make_unique<UnsupportedDecompressor>("lz4 -l");
-  if (first_bytes.starts_with("\x1f\x9d"))
-    return std::make_unique<UnsupportedDecompressor>("compress");
+  if (first_bytes.starts_with("\xff\xfe") || IsUtf16WithoutMark(first_bytes, 1))
+    return std::make_unique<Utf16Decoder>(/*is_big_endian=*/false);
+  if (first_bytes.starts_with("\xfe\xff") || IsUtf16WithoutMark(first_bytes, 0))
+    return std::make_unique<Utf16Decoder>(/*is_big_endian=*/true);
   return nullptr;
+}
+
+}  // namespace
+
+std::unique_ptr<Decompressor> Decompressor::For(std::string_view first_bytes) {
+  return NestedDecompressor::Create(first_bytes, /*depth=*/0);
 }
 
 }  // namespace appendfs

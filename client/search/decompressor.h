@@ -9,12 +9,13 @@
 
 namespace appendfs {
 
-// Decompresses a gzip, zstd, xz, bzip2 or lz4 file, including several concatenated streams. Not
-// thread-safe.
+// Decompresses a gzip, zstd, xz, bzip2 or lz4 file, including several concatenated streams, and
+// converts UTF-16 to UTF-8. Not thread-safe.
 class Decompressor {
  public:
   static constexpr size_t kMagicBytes = 10;  // bytes needed to detect the format
-  // Detects the format from the first bytes of the file. Returns null if it is not compressed.
+  // Detects the format from the first bytes of the file. Returns null for plain text. For a
+  // format that it cannot read, the result fails with NOT_SUPPORTED.
   static std::unique_ptr<Decompressor> For(std::string_view first_bytes);
   virtual ~Decompressor() = default;
 

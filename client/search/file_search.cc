@@ -35,6 +35,18 @@ std::optional<ServerFilter> FilterFor(const LineSearch& search, const LineMatche
 
 }  // namespace
 
+absl::StatusOr<bool> IsEncoded(File& file, uint64_t size) {
+  if (size == 0) return false;
+  const uint64_t last_bytes = std::min<uint64_t>(size, 256);
+  APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, file.Read(FileOffset(size - last_bytes), last_bytes));
+  if (size > last_bytes) {
+    const auto is_binary = [](unsigned char c) { return c < '\a' || (c > '\r' && c < 0x1b); };
+    if (std::ranges::none_of(bytes.view(), is_binary)) return false;
+    APPENDFS_ASSIGN_OR_RETURN(bytes, file.Read(FileOffset(0), Decompressor::kMagicBytes));
+  }
+  return Decompressor::For(bytes.view()) != nullptr;
+}
+
 FileSearch::FileSearch(Client& client, LineSearch search, CompiledPatterns patterns,
                        uint64_t small_file)
     : client_(client),
@@ -54,25 +66,43 @@ absl::StatusOr<std::unique_ptr<FileSearch>> FileSearch::Create(Client& client, L
 absl::StatusOr<uint64_t> FileSearch::Run(File& file, uint64_t size, LineListener& listener) {
   APPENDFS_ASSIGN_OR_RETURN(ByteRange range,
                             FindRecordRange(file, size, {search_.since_ns, search_.until_ns}));
-  if (range.begin == range.end) return 0;
+  if (range.begin == size) return 0;
+  // The lines of a compressed copy are older than its bytes.
+  if (range.begin == range.end) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(file, size));
+    if (!is_encoded) return 0;
+  }
   const bool is_whole = range.begin == 0 && range.end == size;
   const uint64_t first_bytes = is_whole && size <= small_file_ ? size : Decompressor::kMagicBytes;
   APPENDFS_ASSIGN_OR_RETURN(Buffer begin, file.Read(FileOffset(0), first_bytes));
   const std::unique_ptr<Decompressor> decompressor = Decompressor::For(begin.view());
   if (decompressor) {
-    range = {0, size, range.exact && is_whole};  // an archive can only be read from its start
+    range = {0, size, range.exact && is_whole && search_.since_ns == 0};
+    if (!range.exact) {
+      // gzip and the others keep the original's mtime, which no line is newer than.
+      APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, file.Stat());
+      constexpr uint64_t kSecond = 1'000'000'000;
+      if (status.mtime_ns / kSecond < search_.since_ns / kSecond) return 0;
+      range.exact = search_.since_ns == 0 && status.mtime_ns < search_.until_ns;
+    }
+    listener.OnEncoded();
   } else if (!is_whole) {
     APPENDFS_ASSIGN_OR_RETURN(range, AlignToLines(file, size, range));
     begin = Buffer();
   }
   if (!range.exact) listener.OnInexactTimes();
+  return RunRange(file, range, std::move(begin), decompressor.get(), listener);
+}
+
+absl::StatusOr<uint64_t> FileSearch::RunRange(File& file, ByteRange range, Buffer begin,
+                                              Decompressor* decompressor, LineListener& listener) {
   LineJoiner joiner(search_, matcher(), listener);
   joiner.StartAt(range.begin);
   const bool needs_servers = filter_ || (search_.since_ns > 0 && !range.exact);
   absl::Status damage;
   if (range.end - range.begin <= small_file_ || !needs_servers || decompressor)
     APPENDFS_RETURN_IF_ERROR(
-        SearchHere(file, range, std::move(begin), decompressor.get(), joiner, damage));
+        SearchHere(file, range, std::move(begin), decompressor, joiner, damage));
   else
     APPENDFS_RETURN_IF_ERROR(SearchChunks(file, range, joiner));
   APPENDFS_RETURN_IF_ERROR(InterruptionStatus());

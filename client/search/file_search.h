@@ -17,6 +17,10 @@ class LineJoiner;
 class PartJoiner;
 class Decompressor;
 
+// Returns true if the first `size` bytes of a file need a Decompressor. It reads the start, which
+// may be cold or lost, only if the end does not look like text.
+absl::StatusOr<bool> IsEncoded(File& file, uint64_t size);
+
 // Finds matching lines in files. Chunkservers search their own chunks, and lines that cross chunk
 // boundaries are joined and searched by the client. The client reads and searches a file itself if
 // it is small or compressed, or if SearchRequest cannot express the search. An interruption ends
@@ -33,12 +37,21 @@ class FileSearch {
   // is called on this thread.
   absl::StatusOr<uint64_t> Run(File& file, uint64_t size, LineListener& listener);
 
+  // Like Run, for a range of whole lines of plain text. Ignores the search's time range.
+  absl::StatusOr<uint64_t> RunLines(File& file, ByteRange range, LineListener& listener) {
+    return RunRange(file, range, Buffer(), /*decompressor=*/nullptr, listener);
+  }
+  // Returns true if the search selects a line, which is given without its newline.
+  bool Selects(std::string_view line) const { return matcher().Matches(line) != search_.invert; }
+
   const LineMatcher& matcher() const { return *patterns_.matcher; }
   const std::string& warning() const { return patterns_.warning; }
 
  private:
   FileSearch(Client& client, LineSearch search, CompiledPatterns patterns, uint64_t small_file);
 
+  absl::StatusOr<uint64_t> RunRange(File& file, ByteRange range, Buffer begin,
+                                    Decompressor* decompressor, LineListener& listener);
   // Reads and searches the range on the client. `begin` has its first bytes, or none. If a
   // compressed file cannot be read to its end, sets `damage` and returns OK.
   absl::Status SearchHere(File& file, ByteRange range, Buffer begin, Decompressor* decompressor,

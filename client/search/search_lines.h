@@ -51,6 +51,9 @@ class LineListener {
   // Called before the first line if lines from outside the time range are searched too, because the
   // file is an archive or has chunks without a time index.
   virtual void OnInexactTimes() {}
+  // Called before the first line if the file is compressed or in UTF-16. Offsets then count the
+  // decoded text.
+  virtual void OnEncoded() {}
 };
 
 }  // namespace appendfs

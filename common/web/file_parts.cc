@@ -44,12 +44,23 @@ Html TextPart(const TextView& view) {
                 << FromAbsl(view.end.status().message()) << "</p></section>"_html;
   const FileEnd& end = *view.end;
   html << "<section id=\"text\" data-begin=\""_html << end.begin << "\" data-end=\""_html << end.end
-       << "\" data-more=\"text?path="_html << QueryValue(view.path)
+       << "\" data-inode=\""_html << end.inode.value();
+  if (!end.cursor.empty()) html << "\" data-cursor=\""_html << end.cursor;
+  if (!end.note.empty()) html << "\" data-note=\""_html << end.note;
+  if (end.skipped) html << "\" data-skipped=\""_html << *end.skipped;
+  html << "\" data-more=\"text?path="_html << QueryValue(view.path)
        << "&amp;after=\"><h2>Tail <small>of "_html << FormatCount(end.end)
        << " bytes</small><label hidden><input type=\"checkbox\" checked> follow</label></h2>"_html;
-  if (end.bytes.find('\0') != end.bytes.npos)
+  // A log may have a few stray bytes, and a crash may leave a run of zeros in it.
+  const auto controls = static_cast<size_t>(std::ranges::count_if(
+      end.bytes, [](unsigned char c) { return c < '\a' || (c > '\r' && c < 0x1b); }));
+  if (!view.is_update && controls > 3 && controls * 20 > end.bytes.size() &&
+      end.bytes.find('\0') != end.bytes.npos)
     return html << "<p class=\"none\">Binary data is not shown.</p></section>"_html;
+  // The parser drops a newline at the start of a <pre>.
   return html << "<pre tabindex=\"0\" aria-label=\"Tail of the file\">"_html
+              << (end.bytes.starts_with('\n') || end.bytes.starts_with("\r\n") ? "\n"_html
+                                                                               : ""_html)
               << Html().AddLines(end.bytes) << "</pre></section>"_html;
 }
 

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
+#include "common/ids.h"
 #include "common/status.h"
 #include "common/web/html.h"
 
@@ -29,12 +31,17 @@ struct FileEnd {
   uint64_t begin = 0;  // file offset at which `bytes` starts
   uint64_t end = 0;    // the file's length
   std::string bytes;
+  InodeId inode;
+  // Only `appendfs console` sets these, which follows the name across rotations.
+  std::string cursor, note;
+  std::optional<uint64_t> skipped;  // bytes since the browser's cursor that are not shown
 };
 
 // The tail of a file, or the reason why it cannot be shown.
 struct TextView {
   std::string path;
   absl::StatusOr<FileEnd> end;
+  bool is_update = false;  // the browser already shows this file as text
 };
 // Renders the tail section of a file's page, which page.js keeps up to date.
 Html TextPart(const TextView& view);

@@ -1,7 +1,9 @@
 #include "common/web/html.h"
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "common/escape.h"
+#include "common/str_cat.h"
 #include "common/utf8.h"
 
 namespace appendfs {
@@ -15,7 +17,8 @@ Html& Html::operator<<(std::string_view text) { return AddText(text, ""); }
 
 Html& Html::AddLines(std::string_view text) {
   // Bidirectional controls would make a line of a log read differently from its bytes.
-  return AddText(EscapeControls(text, "\n\t"), "\n\t");
+  return AddText(EscapeControls(absl::StrReplaceAll(ToAbsl(text), {{"\r\n", "\n"}}), "\n\t"),
+                 "\n\t");
 }
 
 Html& Html::AddText(std::string_view text, std::string_view preserved) {

@@ -249,6 +249,7 @@ std::vector<v1::RemovedLog> MasterCalls::FindRemovedLogs(ClientId client) const 
       continue;
     v1::RemovedLog& one = removed.emplace_back();
     one.set_log_id(log.value());
+    one.set_inode(file->attributes().inode());
     one.set_name(file->removal().name());
     one.set_removed_ms_ago((now_ns - std::min(now_ns, file->removal().time_ns())) / 1'000'000);
     const auto trash = GetRecord<v1::TrashRecord>(

@@ -21,11 +21,11 @@ The package needs libappendfs.so.1, which the wheel includes.
 """
 
 from appendfs._client import Client, DirEntry, connect
-from appendfs._file import File, Follower
+from appendfs._file import File, Follower, LogFollower
 from appendfs._library import InDoubtError, NotAtEndError, SpooledError, version
 from appendfs._logging import LogHandler
 
 __all__ = [
-    "Client", "DirEntry", "File", "Follower", "InDoubtError", "LogHandler", "NotAtEndError",
-    "SpooledError", "connect", "version",
+    "Client", "DirEntry", "File", "Follower", "InDoubtError", "LogFollower", "LogHandler",
+    "NotAtEndError", "SpooledError", "connect", "version",
 ]

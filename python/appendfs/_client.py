@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import BinaryIO, Literal, NamedTuple, cast, overload
 
 from appendfs._buffers import BufferedFile, ReaderAndWriter, Writer
-from appendfs._file import File, Follower, NameFollower
+from appendfs._file import File, Follower, LogFollower, NameFollower
 from appendfs._library import Handle, Space, Status, call
 
 PathLike = str | bytes | os.PathLike[str] | os.PathLike[bytes]
@@ -195,6 +195,14 @@ class Client:
         with the new file, and also yields what is still appended to the old one. The path need not
         exist yet. `start` applies to the file that has the path now."""
         return NameFollower(self._open, os.fsencode(path), start, wait, delimiter)
+
+    def follow_logs(
+        self, pattern: PathLike, cursor: str | None = None, *, from_end: bool = False,
+        wait: float | None = None, delimiter: bytes = b"\n",
+    ) -> LogFollower:
+        """Like follow_name(), for a path or all files that match a pattern, including later ones.
+        It continues at `cursor` if that is given, and `from_end` then has no effect."""
+        return LogFollower(self._open, os.fsencode(pattern), cursor, from_end, wait, delimiter)
 
     # --- names ------------------------------------------------------------------
 

@@ -216,3 +216,31 @@ class NameFollower(Follower):
         offset = FROM_END if start is None else start
         self._handle = Handle(call("follow_name", client, path, offset, delimiter), "unfollow")
         self._wait = wait
+
+
+class LogFollower(Follower):
+    """A Follower of all logs that match a pattern. It can be resumed from its cursor."""
+
+    def __init__(
+        self, client: Handle, pattern: bytes, cursor: str | None, from_end: bool,
+        wait: float | None, delimiter: bytes,
+    ) -> None:
+        saved, offset = cursor.encode() if cursor else None, FROM_END if from_end else 0
+        handle = call("follow_logs", client, pattern, saved, offset, delimiter)
+        self._handle = Handle(handle, "unfollow")
+        self._wait = wait
+
+    @property
+    def path(self) -> str:
+        """The log of the last record."""
+        return os.fsdecode(call("record_path", self._handle))
+
+    @property
+    def cursor(self) -> str:
+        """The position after the last record. Store it together with your results."""
+        return str(call("cursor", self._handle).decode())
+
+    @property
+    def gaps(self) -> int:
+        """How often records may have been skipped or repeated; see appendfs_gaps(3)."""
+        return int(call("gaps", self._handle))

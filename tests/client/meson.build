@@ -11,7 +11,7 @@ test('client', executable('client_test',
     'read/reader_end_test.cc', 'read/reader_test.cc', 'read/record_reader_test.cc',
     'read/replica_order_test.cc', 'read/replica_reader_test.cc', 'impl/round_trips_test.cc',
     'rpc/session_test.cc', 'read/time_search_test.cc', 'read/reader_pages_test.cc',
-    'follow/path_follower_test.cc', 'search/search_patterns_test.cc', 'search/decompressor_test.cc',
+    'follow/log_follower_test.cc', 'search/search_patterns_test.cc', 'search/decompressor_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [client, search, zlib, zstd, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

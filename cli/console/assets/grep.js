@@ -12,15 +12,61 @@ function link(href, text) {
   return Object.assign(element('a', element('bdi', text)), { href });
 }
 
+const keys = new WeakMap();  // of the shown lines
+
+function isNewer(a, b) {
+  const differing = a.findIndex((number, i) => number !== b[i]);
+  return a[differing] > b[differing];
+}
+
 function addMatch(results, match) {
-  if (results.lastChild?.dataset.path !== match.path) {
-    const heading = element('h2', link(match.path_link, match.path));
-    results.append(element('section', heading, element('ol')));
-    results.lastChild.dataset.path = match.path;
-  }
   const parts = match.parts.map((text, i) => (i % 2 ? element('mark', text) : text));
-  const context = Object.assign(link(match.link, match.label), { title: 'Show the lines around it' });
-  results.lastChild.lastChild.append(element('li', context, element('code', ...parts)));
+  const time = link(match.link, match.time ?? 'time unknown');
+  time.title = `Show the lines around ${match.label}`;
+  const file = Object.assign(link(match.path_link, match.path), { className: 'file', title: match.path });
+  const line = element('li', time, file, element('code', ...parts));
+  keys.set(line, match.key);
+  const older = [...results.children].find((shown) => isNewer(match.key, keys.get(shown)));
+  results.insertBefore(line, older ?? null);
+  if (results.children.length > results.dataset.lines) results.lastChild.remove();
+}
+
+// Keeps the elements that exist, so that a live search does not take the focus or a click away.
+function resize(parent, count, make) {
+  while (parent.children.length > count) parent.lastChild.remove();
+  while (parent.children.length < count) parent.append(make());
+  return parent.children;
+}
+
+function showHistogram({ bars, note }) {
+  const figure = document.getElementById('histogram');
+  const most = Math.max(1, ...bars.map((bar) => bar.count));
+  const shown = resize(figure.firstChild, bars.length, () => element('a', element('span')));
+  bars.forEach((bar, i) => {
+    if (bar.count) shown[i].href = bar.link;
+    else shown[i].removeAttribute('href');
+    shown[i].title = `${bar.label} to ${bar.end_label}: ${bar.count.toLocaleString()}`;
+    shown[i].firstChild.style.height = bar.count ? `max(2px, ${(100 * bar.count) / most}%)` : '0';
+  });
+  const labels = bars.length ? [bars[0].label, `highest bar: ${most.toLocaleString()}`, bars.at(-1).end_label] : [];
+  figure.lastChild.replaceChildren(...labels.map((text) => element('span', text)), element('p', note));
+  figure.firstChild.hidden = !bars.length;
+  figure.hidden = false;
+}
+
+function showSummary(summary) {
+  showHistogram(summary);
+  document.querySelector('#counts h2').textContent = summary.files_label;
+  const list = document.querySelector('#counts ul');
+  const shown = resize(list, summary.files.length, () => element('li', link('', ''), element('b')));
+  summary.files.forEach((file, i) => {
+    shown[i].firstChild.href = file.link;
+    shown[i].querySelector('bdi').textContent = file.label;
+    shown[i].lastChild.textContent = file.count.toLocaleString();
+  });
+  const pages = [[summary.newest, 'newest lines'], [summary.older, 'older lines']].filter(([href]) => href);
+  document.getElementById('pages').replaceChildren(...pages.map((page) => link(...page)));
+  document.getElementById('found').hidden = false;
 }
 
 async function* readEvents(url, signal) {
@@ -50,6 +96,7 @@ async function runSearch(results) {
   try {
     for await (const event of readEvents(results.dataset.url, controller.signal)) {
       if (event.type === 'match') addMatch(results, event);
+      if (event.type === 'summary') showSummary(event);
       if (event.type === 'warning') document.getElementById('warnings').append(element('li', event.text));
       if (event.type === 'progress' && status.textContent !== event.text) status.textContent = event.text;
       if (event.type === 'end') end = event;

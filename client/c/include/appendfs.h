@@ -208,6 +208,21 @@ int64_t appendfs_offset_at_time(appendfs_file* file, int64_t time_ns, uint64_t* 
  * with EOPNOTSUPP on a client with the option "spool". */
 int appendfs_append_at(appendfs_file* file, const void* record, size_t size, uint64_t offset);
 
+/* Like appendfs_follow_name, for a path or for all files that match a pattern such as
+ * "/web/host?.log", including later ones. With a `cursor` from appendfs_cursor, it continues where
+ * that follower was. With NULL, the files that exist now start at `from`: 0 or APPENDFS_END. */
+appendfs_follower* appendfs_follow_logs(appendfs_client* client, const char* pattern,
+                                        const char* cursor, uint64_t from, char delimiter);
+/* Returns the path of the last record's log, or "" after appendfs_follow. It is valid until the
+ * next call of appendfs_next. */
+const char* appendfs_record_path(const appendfs_follower* follower);
+/* Returns one line of ASCII text for the position after the last record, which is valid until this
+ * is called again. Fails with EOPNOTSUPP after appendfs_follow. */
+const char* appendfs_cursor(appendfs_follower* follower);
+/* Returns how often records may have been skipped, because a file was removed before it was read to
+ * its end, or repeated, because a restore has cut a file before the cursor. */
+uint64_t appendfs_gaps(const appendfs_follower* follower);
+
 #ifdef __cplusplus
 }
 #endif

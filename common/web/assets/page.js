@@ -50,18 +50,23 @@ async function refresh() {
 
 // Appends the file's new data. Scrolls to the end unless the user has scrolled up.
 async function follow(section) {
-  const page = await load(section.dataset.more + section.dataset.end);
+  const { more, end, inode, cursor } = section.dataset;
+  const page = await load(`${more}${end}&inode=${inode ?? 0}&cursor=${encodeURIComponent(cursor ?? '')}`);
   const fresh = page.getElementById('text');
   const pre = section.querySelector('pre');
   const text = fresh.querySelector('pre')?.textContent;
-  if (text === undefined || fresh.dataset.end === section.dataset.end) return;
+  if (text === undefined) return;
   const atEnd = pre.scrollHeight - pre.scrollTop - pre.clientHeight < 30;
-  const left = fresh.dataset.begin - section.dataset.end;
+  const isReplaced = fresh.dataset.inode !== inode;
+  const left = Number(fresh.dataset.skipped ?? fresh.dataset.begin - (isReplaced ? 0 : end));
+  Object.assign(section.dataset, fresh.dataset);
+  if (isReplaced && !cursor) pre.append('\n… the file was replaced, and its last lines may not be shown …\n\n');
+  if (fresh.dataset.note) pre.append(`\n… ${fresh.dataset.note} …\n\n`);
   if (left > 0) pre.append(`\n… ${left.toLocaleString()} bytes are not shown …\n\n`);
+  if (!text && !isReplaced) return;
   pre.append(text);
   while (pre.childNodes.length > 1 && pre.textContent.length > maxText) pre.firstChild.remove();
   section.querySelector('small').replaceWith(fresh.querySelector('small'));
-  section.dataset.end = fresh.dataset.end;
   if (atEnd) pre.scrollTop = pre.scrollHeight;
 }
 

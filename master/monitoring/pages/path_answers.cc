@@ -23,7 +23,9 @@ constexpr uint32_t kNames = 200;  // directory entries per page
 constexpr size_t kChunks = 50;    // chunks per page
 constexpr uint64_t kMaxCountedChunks = 10'000;
 
-absl::StatusOr<FileEnd> EndOf(const PageContext& context, const std::string& path, uint64_t after) {
+// `after` is an offset in the file `shown`. If the path names another file by now, it is ignored.
+absl::StatusOr<FileEnd> EndOf(const PageContext& context, const std::string& path, uint64_t after,
+                              uint64_t shown) {
   if (context.is_relayed && context.preview == Preview::kNone)
     return MakeError(v1::NOT_PERMITTED,
                      "a viewer may not read files: run 'appendfs console' with an operator's "
@@ -39,8 +41,11 @@ absl::StatusOr<FileEnd> EndOf(const PageContext& context, const std::string& pat
   tables.reset();  // do not hold the snapshot while waiting for chunkservers
   for (v1::Chunk& chunk : *plan.mutable_chunks()) context.master.chunks.FillLocations(chunk);
   context.release_master();
-  return ReadFileEnd(std::vector<v1::Chunk>(plan.chunks().begin(), plan.chunks().end()), after,
-                     context.bytes);
+  const std::vector<v1::Chunk> chunks(plan.chunks().begin(), plan.chunks().end());
+  const bool is_replaced = shown != 0 && shown != inode.value();
+  absl::StatusOr<FileEnd> end = ReadFileEnd(chunks, is_replaced ? 0 : after, context.bytes);
+  if (end.ok()) end->inode = inode;
+  return end;
 }
 
 absl::StatusOr<Html> ShowDirectory(const PageContext& context, const KeyValueReader& tables,
@@ -81,7 +86,7 @@ absl::StatusOr<Html> ShowFile(const PageContext& context, std::unique_ptr<KeyVal
   tables.reset();  // do not hold the snapshot while waiting for chunkservers
   view.page_chunks = context.master.chunks.InspectChunks(chunks);
   view.defers_text = first == 0 && context.is_relayed;
-  if (first == 0 && !context.is_relayed) view.text = {path, EndOf(context, path, 0)};
+  if (first == 0 && !context.is_relayed) view.text = {path, EndOf(context, path, 0, 0)};
   return FilePage(view);
 }
 
@@ -105,7 +110,8 @@ Page AnswerPath(const PageContext& context, const Query& query) {
 
 Page AnswerText(const PageContext& context, const Query& query) {
   const std::string path = PathOf(query);
-  TextView view{path, EndOf(context, path, NumberOf(query, "after"))};
+  TextView view{path, EndOf(context, path, NumberOf(query, "after"), NumberOf(query, "inode"))};
+  view.is_update = query.contains("after");
   return ToPage(TextPart(view), HttpStatusOf(view.end.status()));
 }
 

@@ -42,7 +42,7 @@ class Verbs : public ::testing::Test {
       printed_ << bytes;
       return absl::OkStatus();
     };
-    return cli::Tail(client_, "/log", {.lines = lines}, json, sink, [] { return true; });
+    return cli::Tail(client_, "/log", {.lines = lines}, json, sink);
   }
 
   absl::Status List(const std::string& path, bool details = false) {
@@ -246,11 +246,12 @@ TEST_F(Verbs, Append_Verbose_SaysEachOffset) {
   EXPECT_EQ(printed_.str(), "1 0 4\n2 4 6\n");
 }
 
-TEST_F(Verbs, Append_RecordTooLong_SaysWhichAndKeepsThoseBefore) {
-  absl::Status status = Append("short\n" + std::string(2000, 'x') + "\nnever\n");
+TEST_F(Verbs, Append_LineTooLong_IsSplitAndReportedAtTheEnd) {
+  absl::Status status = Append("short\n" + std::string(2000, 'x') + "\nlast\n");
   EXPECT_TRUE(HasReason(status, v1::TOO_LARGE));
   EXPECT_NE(status.ToString().find("record 2"), std::string::npos) << status;
-  EXPECT_EQ(client_.Contents("/log"), "short\n");
+  const std::string full = std::string(999, 'x') + "\n";
+  EXPECT_EQ(client_.Contents("/log"), "short\n" + full + full + "xx\nlast\n");
 }
 
 TEST_F(Verbs, Append_Failure_NamesTheFirstRecordThatFailed) {
@@ -294,19 +295,19 @@ TEST_F(Verbs, Tail_Json_HasOffsets) {
       "{\"offset\":2,\"bytes\":3,\"text\":\"bc\"}\n{\"offset\":5,\"bytes\":1,\"text\":\"d\"}\n");
 }
 
-TEST_F(Verbs, FollowLines_ReplicasUnavailable_Retries) {
+TEST_F(Verbs, Follow_ReplicasUnavailable_Retries) {
   client_.Add("/log", "one\ntwo\n");
   for (const Reason reason :
        {v1::UNREACHABLE, v1::STALE_EPOCH, v1::UNKNOWN_CHUNK, v1::GRANT_OUTDATED})
     client_.failures_of_reads.push_back(MakeError(reason, "the others are away"));
-  RecordReader reader(*client_.Open("/log", {}), {});
   std::string lines;
-  const absl::Status followed = FollowLines(
-      reader, [&] { return lines.size() == 8; },
-      [&](const RecordReader::Record& line) {
-        lines += line.bytes;
-        return absl::OkStatus();
-      });
+  const auto sink = [&](std::string_view bytes) {
+    lines += bytes;
+    return absl::OkStatus();
+  };
+  const absl::Status followed = TailFiles(
+      client_, {"/log"}, {.from_line = 1, .follow = true}, /*json=*/false, sink,
+      [&] { return lines.size() == 8; }, report_);
   EXPECT_TRUE(followed.ok()) << followed;
   EXPECT_EQ(lines, "one\ntwo\n");
 }
@@ -321,15 +322,10 @@ TEST_F(Verbs, Tail_FollowsLinesThatItPrints) {
   };
   const auto stop = [&] { return !printed.empty(); };
   const TailOptions options{.lines = 1, .follow = true};
-  const absl::Status followed = cli::Tail(client_, "/log", options, /*json=*/false, sink, stop);
+  const absl::Status followed =
+      TailFiles(client_, {"/log"}, options, /*json=*/false, sink, stop, report_);
   EXPECT_TRUE(followed.ok()) << followed;
   EXPECT_TRUE(printed == line) << printed.size();
-
-  printed.clear();
-  const absl::Status both = TailFiles(
-      client_, {"/log"}, options, /*json=*/false, sink, [] { return true; }, report_);
-  EXPECT_TRUE(both.ok()) << both;
-  EXPECT_TRUE(printed == "==> /log <==\n" + line) << printed.size();
 }
 
 TEST(TailVerb, Arguments_CountAfterFlags_IsTheOption) {

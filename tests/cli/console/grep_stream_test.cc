@@ -3,9 +3,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cli/console/grep_page.h"
@@ -50,12 +52,43 @@ TEST_F(GrepStreamTest, Match_LinksToItsFileAndOffset) {
   EXPECT_EQ(match["parts"], Json::array({"", "f(x", ")"}));
 }
 
-TEST_F(GrepStreamTest, Limit_IsReportedOnlyIfItHidesALine) {
-  client_.Add("/a", std::string(GrepStream::kMaxLines, '\n'));
-  EXPECT_EQ(Search({}), "1000 matching lines; 1 file searched.");
-  client_.Add("/b", "one more\n");
-  EXPECT_THAT(Search({}), HasSubstr("Stopped at the limit of 1,000 lines"));
-  EXPECT_EQ(events_["match"].size(), GrepStream::kMaxLines);
+TEST_F(GrepStreamTest, ManyMatches_AllAreCountedAndThePagesCoverThem) {
+  client_.Add("/a", std::string(GrepStream::kPageLines, '\n'));
+  EXPECT_EQ(Search({}), "200 matching lines; 1 file searched.");
+  EXPECT_FALSE(events_["summary"].back().contains("older"));
+  client_.Add("/b", "one more\r\n");
+  EXPECT_EQ(Search({}), "201 matching lines; 2 files searched.");
+  const Json summary = events_["summary"].back();
+  EXPECT_EQ(summary["files"][0]["count"], 200);
+  EXPECT_EQ(summary["files"][1]["count"], 1);
+  const auto from_b = std::ranges::find(
+      events_["match"], "/b", [](const Json& match) { return match["path"].get<std::string>(); });
+  ASSERT_NE(from_b, events_["match"].end());
+  EXPECT_EQ((*from_b)["parts"], Json::array({"one more"}));
+
+  const std::string older = summary["older"];
+  Search({{"before", older.substr(older.find("before=") + 7)}});
+  ASSERT_EQ(events_["match"].size(), 1u);
+  EXPECT_EQ(events_["match"][0]["label"], "line 1");
+  EXPECT_FALSE(events_["summary"].back().contains("older"));
+}
+
+TEST(MatchHistogram, Bars_AreFewAndCountEveryMatch) {
+  for (const uint64_t step : {1, 7, 3'600, 86'400}) {
+    MatchHistogram histogram;
+    EXPECT_TRUE(histogram.Bars(0, 0).empty());
+    const uint64_t first = 1'000'000'003, matches = 10'000;
+    for (uint64_t i = 0; i < matches; ++i) histogram.Add(first + i * step, 2);
+    const std::vector<MatchHistogram::Bar> bars = histogram.Bars(0, 0);
+    ASSERT_LE(bars.size(), MatchHistogram::kMaxBars + 1);
+    uint64_t counted = 0, end = bars.at(0).begin;
+    for (const MatchHistogram::Bar& bar : bars) {
+      EXPECT_EQ(bar.begin, std::exchange(end, bar.end));
+      counted += bar.count;
+      EXPECT_EQ(counted, 2 * std::min(matches, (bar.end - first + step - 1) / step)) << step;
+    }
+    EXPECT_EQ(counted, 2 * matches);
+  }
 }
 
 TEST_F(GrepStreamTest, UnreadableFiles_MakeTheResultIncomplete) {

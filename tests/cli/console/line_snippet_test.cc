@@ -21,7 +21,7 @@ TEST(LineSnippet, Matches_AreTheOddParts) {
 }
 
 TEST(LineSnippet, ControlsAndInvalidBytes_AreEscaped) {
-  EXPECT_THAT(SnippetOf("\x1b[0m\tx\xff\r\n", "x"), ElementsAre("\\x1b[0m\t", "x", "\\xff\\x0d"));
+  EXPECT_THAT(SnippetOf("\x1b[0m\tx\xff\r\n", "x"), ElementsAre("\\x1b[0m\t", "x", "\\xff"));
 }
 
 TEST(LineSnippet, LongLine_IsCutAroundTheFirstMatchAtCharacters) {

@@ -53,6 +53,27 @@ absl::StatusOr<std::string> DecompressAll(const std::string& compressed, size_t 
   return text;
 }
 
+TEST(Decompressor, Utf16_BecomesUtf8_AlsoInsideGzip) {
+  const std::string little(
+      "\xff\xfe"
+      "a\0\xe4\0\x3d\xd8\x00\xde\n\0",
+      12);
+  const std::string big("\xfe\xff\0a\0\xe4\xd8\x3d\xde\x00\0\n", 12);
+  for (const std::string& encoded : {little, big})
+    for (const size_t piece : {1, 3, 1000})
+      EXPECT_EQ(DecompressAll(encoded, piece).value(), "aä😀\n") << piece;
+  for (const std::string& encoded : {Gzip(little), Zstd(Gzip(big))})
+    EXPECT_EQ(DecompressAll(encoded, 1000).value(), "aä😀\n");
+  EXPECT_FALSE(DecompressAll(Gzip(Gzip(Gzip(Gzip(Gzip("text\n"))))), 1000).ok());
+}
+
+TEST(Decompressor, Zip_IsRefusedByName) {
+  const absl::Status status =
+      DecompressAll(std::string("PK\3\4") + std::string(40, 'x'), 100).status();
+  EXPECT_TRUE(HasReason(status, v1::NOT_SUPPORTED)) << status;
+  EXPECT_NE(status.message().find("zip"), std::string::npos) << status;
+}
+
 class EveryFormat : public testing::TestWithParam<std::string (*)(const std::string&)> {};
 
 TEST_P(EveryFormat, Unpack_SeveralOneAfterTheOther_AllPieces_GiveTheText) {

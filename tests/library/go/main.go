@@ -41,6 +41,7 @@ func main() {
 		compressed(ctx, client, name+".gz")
 		appendAndFollow(ctx, client, name)
 		followName(ctx, client, name+"-rotated")
+		resumeFromCursor(ctx, client, name+"-host")
 		conditional(ctx, client, name+"-wal")
 		giveUp(ctx, client, name)
 	case "stalled":
@@ -162,6 +163,22 @@ func followName(ctx context.Context, client *appendfs.Client, name string) {
 	mustBe(!lines.Scan(), lines.Text())
 	must(<-closed)
 	mustBe(lines.Offset() == 6, lines.Offset())
+}
+
+// resumeFromCursor reads one line at a time from the logs of a pattern, each with a new Follower.
+func resumeFromCursor(ctx context.Context, client *appendfs.Client, prefix string) {
+	cursor := ""
+	for _, line := range []string{"1a", "2a", "1b"} {
+		host := line[:1]
+		must(client.AppendFile(ctx, prefix+host, []byte(line+"\n")))
+		lines, err := client.FollowLogs(ctx, prefix+"?", cursor, 0)
+		must(err)
+		mustBe(lines.Scan() && lines.Text() == line, lines.Text(), lines.Err())
+		mustBe(lines.Path() == prefix+host && lines.Gaps() == 0, lines.Path())
+		cursor, err = lines.Cursor(ctx)
+		must(err)
+		must(lines.Close())
+	}
 }
 
 // giveUp checks that blocked calls return as soon as their context is done, and leak no goroutines.

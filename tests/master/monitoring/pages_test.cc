@@ -280,6 +280,8 @@ TEST_F(PagesTest, Text_IsShownForWorldReadableFiles) {
   EXPECT_TRUE(Has(more, "data-begin=\"6\" data-end=\"8\""));
   EXPECT_TRUE(Has(more, ">2\n</pre>"));
   bytes_.text = std::string("a\0b", 3);
+  EXPECT_FALSE(Has(Get("/text", {{"path", "/log"}}), "Binary data is not shown"));
+  bytes_.text = std::string("\0\1\2\0b", 5);
   EXPECT_TRUE(Has(Get("/text", {{"path", "/log"}}), "Binary data is not shown"));
 
   op = MakeFileOp(session_, ++sequence_, "secret");

@@ -281,6 +281,22 @@ def test_following_a_name_across_rotations(here, client):
         client.follow_name(here.name)
 
 
+def test_following_a_pattern_from_a_cursor(here, client):
+    pattern = f"{here.name}/*.log"
+    (here.m / "a.log").write_text("one\ntwo\n")
+    lines = client.follow_logs(pattern, wait=0)
+    assert (next(lines), lines.path) == (b"one\n", f"{here.name}/a.log")
+    cursor = lines.cursor
+    (here.m / "a.log").rename(here.m / "a.log.1")
+    (here.m / "a.log").write_text("three\n")
+    (here.m / "b.log").write_text("four\n")
+    resumed = client.follow_logs(pattern, cursor, wait=0)
+    assert list(resumed) == [b"two\n", b"three\n", b"four\n"] and resumed.gaps == 0
+    assert list(client.follow_logs(pattern, from_end=True, wait=0)) == []
+    with pytest.raises(OSError, match="cursor"):
+        client.follow_logs(pattern, cursor[:-1])
+
+
 def test_locks_hold_between_handles_and_mounts(here, client):
     name = f"{here.name}/log"
     first, second = (client.open(name, "ab", buffering=0) for _ in range(2))

@@ -169,7 +169,8 @@ def test_context_links_survive_rotation_and_reach_into_archives(
     append(closed, "/rotated/log", b"before\nneedle\nafter\n")
     numbered = b"".join(b"line %d\n" % number for number in range(50_000))
     append(closed, "/rotated/old.gz", gzip.compress(numbered + b"packed needle\nlast\n"))
-    plain, packed = (match["link"] for match in console.matches(q="needle", path="/rotated"))
+    links = {match["path"]: match["link"] for match in console.matches(q="needle", path="/rotated")}
+    plain, packed = links["/rotated/log"], links["/rotated/old.gz"]
     assert "line 49999\n</span><mark>packed needle\n</mark>last\n" in console.get(packed)[1]
 
     closed.cli("mv", "/rotated/log", "/rotated/log.1")
@@ -231,17 +232,21 @@ def check_page(browser: Any, width: int) -> None:
     assert browser.title != "taken"
 
 
-def search_and_read(browser: Any, console: Console, width: int) -> None:
+def resize(browser: Any, width: int) -> None:
     browser.execute_cdp_cmd(
         "Emulation.setDeviceMetricsOverride",
         {"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": False},
     )
+
+
+def search_and_read(browser: Any, console: Console, width: int) -> None:
+    resize(browser, width)
     browser.get(urljoin(console.url, "files?path=/shown"))
     browser.find_element("link text", "Search in these files").click()
     browser.find_element("name", "since").send_keys("1h")
     browser.find_element("css selector", "main [name=q]").send_keys("<img", "\n")
     wait_until(lambda: shown(browser, "#progress") == "1 matching line; 1 file searched.")
-    assert shown(browser, "#results h2") == f"/shown/{MARKUP}"
+    assert shown(browser, "#results .file") == f"/shown/{MARKUP}"
     assert shown(browser, "#results code").startswith(f"</code>{MARKUP}\\x1b[0m")
     assert shown(browser, "#results mark") == "<img"
     check_page(browser, width)
@@ -267,7 +272,56 @@ def test_search_in_a_browser(closed: Cluster, console: Console, browser: Any) ->
     append(closed, path, b"a live line\n")
     wait_until(lambda: "a live line" in shown(browser, "#text pre"))
 
+    closed.cli("mv", path, "/shown/rotated")
+    append(closed, "/shown/rotated", b"the old file's last line\n")
+    append(closed, path, b"a \0 byte\nthe new file\n")
+    wait_until(lambda: "the new file" in shown(browser, "#text pre"))
+    assert "a live line\nthe old file's last line\n" in shown(browser, "#text pre")
+
     browser.get(urljoin(console.url, "grep?q=needle&path=/endless"))
     wait_until(lambda: shown(browser, "#results code") == "needle")
     browser.find_element("css selector", "#progress button").click()
     wait_until(lambda: shown(browser, "#progress") == "Stopped. The result is incomplete.")
+
+
+@pytest.mark.parametrize("width", [1300, 400])
+def test_incident_in_a_browser(closed: Cluster, console: Console, browser: Any, width: int) -> None:
+    def lines() -> list[str]:
+        return list(browser.execute_script(
+            "return [...document.querySelectorAll('#results code')].map((line) => line.innerText)"
+        ))
+
+    def await_progress(text: str) -> None:
+        wait_until(lambda: shown(browser, "#progress output").startswith(text), what=text)
+        check_page(browser, width)
+
+    directory = f"/incident{width}"
+    closed.cli("mkdir", directory)
+    early = [f"error {number}" for number in range(250)]
+    append(closed, f"{directory}/z.log", "".join(f"{line}\r\nfine\r\n" for line in early).encode())
+    second = int(time.time()) + 1
+    wait_until(lambda: time.time() >= second + 0.1)
+    append(closed, f"{directory}/a.log", b"error late\n")
+    newest_first = ["error late", *reversed(early)]
+
+    resize(browser, width)
+    browser.get(urljoin(console.url, f"grep?q=error&path={directory}"))
+    await_progress("251 matching lines; 2 files")
+    assert lines() == newest_first[:200]
+    assert shown(browser, "#counts ul").split() == [
+        f"{directory}/z.log", "250", f"{directory}/a.log", "1",
+    ]
+    browser.find_element("link text", "older lines").click()
+    wait_until(lambda: lines() == newest_first[200:], what="the second page")
+
+    await_progress("251 matching lines")
+    browser.find_elements("css selector", "#histogram a[href]")[-1].click()
+    await_progress("1 matching line;")
+    assert lines() == ["error late"] and "since=" in browser.current_url
+
+    browser.get(urljoin(console.url, f"grep?q=error&path={directory}&live=on"))
+    await_progress("251 matching lines; 2 files searched. Waiting")
+    append(closed, f"{directory}/new.log", f"fine\nerror {MARKUP}\n".encode())
+    await_progress("252 matching lines")
+    assert lines() == [f"error {MARKUP}", *newest_first[:199]]
+    browser.get("about:blank")

@@ -120,9 +120,9 @@ def test_line_written_in_two_hours_counts_when_it_ends(past: tuple[Cluster, Hour
 
 def test_archive_is_searched_whole_with_a_warning(past: tuple[Cluster, Hours]) -> None:
     cluster, hours = past
-    assert printed(cluster, "grep", *hours.between(1, 3), "st", "/old.gz") == "first\nlast\n"
-    partly = cluster.cli("grep", *hours.between(2, 3), "st", "/old.gz")
-    assert partly.stdout == "first\nlast\n" and "outside the time range" in partly.stderr
+    for first, end in ((0, 1), (1, 3), (2, 3)):  # its lines are older than its own appends
+        found = cluster.cli("grep", *hours.between(first, end), "st", "/old.gz")
+        assert found.stdout == "first\nlast\n" and "outside the time range" in found.stderr
 
 
 def test_merge_interleaves_files_and_survives_a_missing_one(past: tuple[Cluster, Hours]) -> None:

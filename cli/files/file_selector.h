@@ -1,11 +1,14 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "cli/support/read_source.h"
 #include "client/appendfs.h"
+#include "client/follow/path_pattern.h"
 
 namespace appendfs::cli {
 
@@ -19,48 +22,56 @@ struct GrepSelection {
   };
   std::vector<Rule> rules;  // --include and --exclude, in the order of the command line
   std::vector<std::string> excluded_directories;  // globs
+
+  // Returns true if the rules select a file that was found in a directory.
+  bool Includes(const std::string& path) const;
 };
 
-struct GrepTarget {
+struct SelectedFile {
   std::string path;  // the file's path as printed in the output
   FileStatus status;
   bool mtime_known = true;  // false if the file's size could not be determined
+  std::optional<uint64_t> max_size = std::nullopt;  // the bytes after it are left to a follower
 };
 
-// Returns true if the file's mtime is before the second of `since_ns`, so that a search from that
-// time on need not open it.
-inline bool IsOlderThan(const GrepTarget& target, uint64_t since_ns) {
-  return target.mtime_known && target.status.mtime_ns < since_ns - since_ns % 1'000'000'000;
-}
+SelectedFile ToSelectedFile(const PathMatch& match);
 
-// Expands the path arguments of `appendfs grep` into the list of files to search. Not thread-safe.
-class GrepTargets {
+// Returns true if the user may read the file, and its mtime is before the second of
+// `since_ns`. A read from that time on need not open it.
+bool HasOlderMtime(const SelectedFile& file, uint64_t since_ns);
+// Also requires an older ctime, because a copy may have been appended after the mtime that it
+// keeps. Only a search skips such copies.
+bool IsOlderThan(const SelectedFile& file, uint64_t since_ns);
+
+absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& file);
+
+// Turns the paths of a search into the list of its files. Not thread-safe.
+class FileSelector {
  public:
   using Report = std::function<void(const absl::Status&)>;
   // `failed` receives the paths that cannot be searched, and `warn` those that need not be.
-  GrepTargets(Client& client, const GrepSelection& selection, bool needs_mtime, Report failed,
-              Report warn)
+  FileSelector(Client& client, const GrepSelection& selection, bool needs_mtime, Report failed,
+               Report warn)
       : client_(client),
         selection_(selection),
         needs_mtime_(needs_mtime),
         failed_(std::move(failed)),
         warn_(std::move(warn)) {}
 
-  void Add(const std::string& path) { AddResolved(path, /*is_argument=*/true); }
-  const std::vector<GrepTarget>& files() const { return files_; }
+  void Add(const PathMatch& match);
+  const std::vector<SelectedFile>& files() const { return files_; }
   bool has_directory() const { return has_directory_; }
 
  private:
   // Adds a path after following its symlinks.
   void AddResolved(const std::string& path, bool is_argument);
   void AddDirectory(const std::string& path, const FileStatus& directory, bool is_argument);
-  bool IsIncluded(const std::string& path, bool is_argument) const;
 
   Client& client_;
   const GrepSelection& selection_;
   const bool needs_mtime_;
   const Report failed_, warn_;
-  std::vector<GrepTarget> files_;
+  std::vector<SelectedFile> files_;
   std::vector<InodeId> ancestors_;  // the directories that are being listed
   bool has_directory_ = false;
 };

@@ -1,7 +1,8 @@
-#include "client/follow/path_follower.h"
+#include "client/follow/log_follower.h"
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <random>
 #include <string>
@@ -12,17 +13,30 @@
 namespace appendfs {
 namespace {
 
-using Event = PathFollower::Event;
+using Event = FollowEvent;
+using Kind = LogFollower::Target::Kind;
 using Node = cli::FakeClient::Node;
 
-class PathFollowerTest : public testing::Test {
+class LogFollowerTest : public testing::Test {
  protected:
   void Start(const std::string& path = "/app.log", uint64_t offset = 0) {
-    options_.on_event = [this](Event event) { events_.push_back(event); };
-    auto created = PathFollower::Create(client_, path, options_,
-                                        [offset](File&) { return FileOffset(offset); });
+    options_.outage_timeout = std::chrono::milliseconds(0);
+    options_.on_event = [this](const std::string&, Event event) {
+      if (event != Event::kStarted) events_.push_back(event);
+    };
+    options_.find_start = [offset](const std::string&, const FileStatus&,
+                                   const std::shared_ptr<File>&) {
+      return ByteRange{offset, offset};
+    };
+    follower_.reset();
+    auto created = LogFollower::Create(
+        client_, {{path, HasWildcard(path) ? Kind::kPattern : Kind::kPath}}, options_);
     ASSERT_TRUE(created.ok()) << created.status();
     follower_ = *std::move(created);
+  }
+  void Stop() {
+    options_.cursor = follower_->Cursor().value();
+    follower_.reset();
   }
   // Returns the next record, or an empty string.
   std::string Next() {
@@ -58,9 +72,9 @@ class PathFollowerTest : public testing::Test {
   }
 
   cli::FakeClient client_;
-  PathFollower::Options options_;
+  FollowOptions options_;
   std::vector<Event> events_;
-  std::unique_ptr<PathFollower> follower_;
+  std::unique_ptr<LogFollower> follower_;
   int rotations_ = 0;
 };
 
@@ -75,7 +89,7 @@ TEST(RotatedName, UsualSchemes_AreRecognized) {
   EXPECT_TRUE(IsRotatedName(".history", ".history.1"));
 }
 
-TEST_F(PathFollowerTest, Rotation_ReadsTheRestOfTheOldFileFirst) {
+TEST_F(LogFollowerTest, Rotation_ReadsTheRestOfTheOldFileFirst) {
   Node& old = Create("app.log", "skipped\none\n");
   Start("/app.log", 8);
   EXPECT_EQ(Drain(), "one\n");
@@ -86,8 +100,7 @@ TEST_F(PathFollowerTest, Rotation_ReadsTheRestOfTheOldFileFirst) {
   EXPECT_EQ(events_, std::vector{Event::kReplaced});
 }
 
-TEST_F(PathFollowerTest, WriterKeepsTheRenamedFile_ItsLinesStayWholeAndInOrder) {
-  options_.path_poll = std::chrono::hours(1);
+TEST_F(LogFollowerTest, WriterKeepsTheRenamedFile_ItsLinesStayWholeAndInOrder) {
   Node& old = Create("app.log", "ha");
   Start();
   Node& current = Rotate("new\n");
@@ -97,7 +110,7 @@ TEST_F(PathFollowerTest, WriterKeepsTheRenamedFile_ItsLinesStayWholeAndInOrder) 
   EXPECT_EQ(Drain(), "half\nreopened\n");
 }
 
-TEST_F(PathFollowerTest, SeveralRotationsBetweenPolls_ReadsEveryFileOldestFirst) {
+TEST_F(LogFollowerTest, SeveralRotationsBetweenPolls_ReadsEveryFileOldestFirst) {
   Create("app.log", "before the start\n");
   Rotate("0\n");
   Start();
@@ -108,7 +121,7 @@ TEST_F(PathFollowerTest, SeveralRotationsBetweenPolls_ReadsEveryFileOldestFirst)
   EXPECT_EQ(Drain(), expected);
 }
 
-TEST_F(PathFollowerTest, CopyWithARotatedName_IsNotRead) {
+TEST_F(LogFollowerTest, CopyWithARotatedName_IsNotRead) {
   Create("app.log", "one\n");
   Start();
   Create("app.log.20250301", "one\n");
@@ -117,7 +130,7 @@ TEST_F(PathFollowerTest, CopyWithARotatedName_IsNotRead) {
   EXPECT_EQ(Drain(), "two\n");
 }
 
-TEST_F(PathFollowerTest, MissingAtTheStart_ReadsLaterFilesFromTheirBeginning) {
+TEST_F(LogFollowerTest, MissingAtTheStart_ReadsLaterFilesFromTheirBeginning) {
   Create("app.log.7", "before the start\n");
   Start("/app.log", 100);
   EXPECT_EQ(Drain(), "");
@@ -129,14 +142,14 @@ TEST_F(PathFollowerTest, MissingAtTheStart_ReadsLaterFilesFromTheirBeginning) {
   EXPECT_EQ(events_, (std::vector{Event::kMissing, Event::kAppeared}));
 }
 
-TEST_F(PathFollowerTest, DirectoryAppearsLater_IsFollowed) {
+TEST_F(LogFollowerTest, DirectoryAppearsLater_IsFollowed) {
   Start("/web/app.log");
   Create("web", "", v1::DIRECTORY);
   client_.Add("/web/app.log", "one\n");
   EXPECT_EQ(Drain(), "one\n");
 }
 
-TEST_F(PathFollowerTest, IdleRemovedFile_EndsItsLastLineAndIsClosed) {
+TEST_F(LogFollowerTest, IdleRemovedFile_EndsItsLastLineAndIsClosed) {
   options_.idle_timeout = {};
   Node& old = Create("app.log", "one\nunterminated");
   Start();
@@ -147,7 +160,7 @@ TEST_F(PathFollowerTest, IdleRemovedFile_EndsItsLastLineAndIsClosed) {
   EXPECT_EQ(Drain(), "");
 }
 
-TEST_F(PathFollowerTest, IdleRenamedFiles_OnlyTheNewestStayOpen) {
+TEST_F(LogFollowerTest, IdleRenamedFiles_OnlyTheNewestStayOpen) {
   options_.idle_timeout = {};
   options_.max_idle_files = 1;
   Node& first = Create("app.log", "");
@@ -160,7 +173,7 @@ TEST_F(PathFollowerTest, IdleRenamedFiles_OnlyTheNewestStayOpen) {
   EXPECT_EQ(Drain(), "open\n");
 }
 
-TEST_F(PathFollowerTest, FileGetsThePathAgain_RepeatsNothing) {
+TEST_F(LogFollowerTest, FileGetsThePathAgain_RepeatsNothing) {
   options_.idle_timeout = {};
   options_.max_idle_files = 0;
   Node& log = Create("app.log", "one\n");
@@ -173,7 +186,7 @@ TEST_F(PathFollowerTest, FileGetsThePathAgain_RepeatsNothing) {
   EXPECT_EQ(Drain(), "two\n");
 }
 
-TEST_F(PathFollowerTest, SymlinkIsRedirected_FollowsItsTargets) {
+TEST_F(LogFollowerTest, SymlinkIsRedirected_FollowsItsTargets) {
   Create("app.log.20250301", "one\n");
   Node& link = Create("app.log", "app.log.20250301", v1::SYMLINK);
   Start();
@@ -187,10 +200,11 @@ TEST_F(PathFollowerTest, SymlinkIsRedirected_FollowsItsTargets) {
   EXPECT_EQ(Drain(), "four\n");
 }
 
-TEST_F(PathFollowerTest, ClusterFailsDuringARotation_ResumesWithoutLoss) {
+TEST_F(LogFollowerTest, ClusterFailsDuringARotation_ResumesWithoutLoss) {
   bool is_down = false;
-  options_.check_access = [&is_down](File&) {
-    return is_down ? MakeError(v1::UNREACHABLE, "the master is down") : absl::OkStatus();
+  options_.check_access = [&is_down](const FileStatus& file, NameCache::Use) {
+    return is_down && file.type == v1::REGULAR ? MakeError(v1::UNREACHABLE, "the master is down")
+                                               : absl::OkStatus();
   };
   Create("app.log", "");
   Start();
@@ -204,9 +218,10 @@ TEST_F(PathFollowerTest, ClusterFailsDuringARotation_ResumesWithoutLoss) {
   EXPECT_EQ(Drain(), "one\ntwo\n");
 }
 
-TEST_F(PathFollowerTest, NewFileIsUnreadable_WaitsForPermission) {
-  options_.check_access = [](File& file) {
-    return file.Stat()->mode == 0 ? MakeError(v1::ACCESS_DENIED, "denied") : absl::OkStatus();
+TEST_F(LogFollowerTest, NewFileIsUnreadable_WaitsForPermission) {
+  options_.check_access = [](const FileStatus& file, NameCache::Use) {
+    return file.type == v1::REGULAR && file.mode == 0 ? MakeError(v1::ACCESS_DENIED, "denied")
+                                                      : absl::OkStatus();
   };
   Create("app.log", "");
   Start();
@@ -219,14 +234,97 @@ TEST_F(PathFollowerTest, NewFileIsUnreadable_WaitsForPermission) {
   EXPECT_EQ(events_, (std::vector{Event::kUnreadable, Event::kAppeared}));
 }
 
-TEST_F(PathFollowerTest, Directory_IsRefusedAtTheStart) {
+TEST_F(LogFollowerTest, Directory_IsRefusedAtTheStart) {
   Create("web", "", v1::DIRECTORY);
-  const auto created =
-      PathFollower::Create(client_, "/web", {}, [](File&) { return FileOffset(); });
+  const auto created = LogFollower::Create(client_, {{"/web"}}, {});
   EXPECT_TRUE(HasReason(created.status(), v1::IS_DIRECTORY)) << created.status();
 }
 
-TEST_F(PathFollowerTest, RandomRotationsAndLateWriters_EachWritersLinesComeOnceAndInOrder) {
+TEST_F(LogFollowerTest, Pattern_FollowsNewMatchesAndReadsRotatedFilesOnce) {
+  Create("web.log", "old\nweb 1\n");
+  Create("notes", "no match\n");
+  Start("/*.log*", 4);
+  EXPECT_EQ(Drain(), "web 1\n");
+  Create("app.log", "app 1\n");
+  EXPECT_EQ(Drain(), "app 1\n");
+  Rotate("app 2\n");
+  Rotate("app 3\n");
+  Create("app.log.3.gz", "a compressed copy\n");
+  EXPECT_EQ(Drain(), "app 2\napp 3\n");
+}
+
+TEST_F(LogFollowerTest, SeveralLogs_TheLinesOfOneWriteStayTogether) {
+  Node& a = Create("a.log", "");
+  Node& b = Create("b.log", "");
+  Start("/*.log");
+  a.bytes += "a 1\na 2\n";
+  b.bytes += "b 1\nb 2\n";
+  EXPECT_EQ(Next(), "a 1\n");
+  a.bytes += "a 3\n";
+  EXPECT_EQ(Drain(), "a 2\nb 1\nb 2\na 3\n");
+}
+
+TEST_F(LogFollowerTest, Cursor_ResumesAcrossRotationsAndFindsNewLogs) {
+  Node& old = Create("app.log", "1\n2\n3");
+  Start("/*.log");
+  EXPECT_EQ(Next(), "1\n");
+  Stop();
+  old.bytes += "\n";
+  Rotate("4\n");
+  Rotate("5\n");
+  Create("new.log", "6\n");
+  Start("/*.log", 100);
+  EXPECT_EQ(Drain(), "2\n3\n4\n5\n6\n");
+  Stop();
+  Start("/*.log");
+  EXPECT_EQ(Drain(), "");
+  EXPECT_EQ(std::ranges::count(events_, Event::kSkipped), 0);
+}
+
+TEST_F(LogFollowerTest, Cursor_UnreadFileIsGone_ReportsAGap) {
+  Create("app.log", "1\n2\n");
+  Start();
+  EXPECT_EQ(Next(), "1\n");
+  Stop();
+  const InodeId gone = client_.Resolve("/app.log")->inode;
+  Remove("app.log");
+  client_.nodes.erase(gone.value());
+  Create("app.log", "3\n");
+  Start();
+  EXPECT_EQ(Drain(), "3\n");
+  EXPECT_EQ(std::ranges::count(events_, Event::kSkipped), 1);
+}
+
+TEST_F(LogFollowerTest, Cursor_FileHasOtherBytes_IsReadAgain) {
+  Node& log = Create("app.log", "1\n2\n");
+  Start();
+  EXPECT_EQ(Drain(), "1\n2\n");
+  Stop();
+  log.bytes = "1\nafter a restore\n";
+  Start();
+  EXPECT_EQ(Drain(), log.bytes);
+  EXPECT_EQ(events_, std::vector{Event::kRewound});
+}
+
+TEST_F(LogFollowerTest, Cursor_DamagedOrForOtherPaths_IsRefused) {
+  Create("app.log", "1\n");
+  Start();
+  Stop();
+  const auto resume = [this](const std::string& path, const std::string& cursor) {
+    return LogFollower::Create(client_, {{path}}, {.cursor = cursor}).status();
+  };
+  const std::string& cursor = options_.cursor;
+  EXPECT_TRUE(resume("/app.log", cursor).ok());
+  EXPECT_TRUE(HasReason(resume("/other.log", cursor), v1::INVALID));
+  for (size_t at = 1; at < cursor.size(); ++at) {
+    std::string flipped = cursor;
+    flipped[at] ^= 1;
+    EXPECT_TRUE(HasReason(resume("/app.log", flipped), v1::INVALID)) << flipped;
+    EXPECT_TRUE(HasReason(resume("/app.log", cursor.substr(0, at)), v1::INVALID)) << at;
+  }
+}
+
+TEST_F(LogFollowerTest, RandomRotationsRestartsAndLateWriters_EachWritersLinesComeOnceAndInOrder) {
   const int seed = testing::UnitTest::GetInstance()->random_seed();
   SCOPED_TRACE(StrCat("replay with --gtest_random_seed=", seed));
   std::mt19937 random(seed);
@@ -248,6 +346,9 @@ TEST_F(PathFollowerTest, RandomRotationsAndLateWriters_EachWritersLinesComeOnceA
       files[writer] = current;
     } else if (action < 12) {
       read_one();
+    } else if (action == 12) {
+      Stop();
+      Start();
     } else {
       const std::string line = StrCat(writer, " ", step, "\n");
       files[writer]->bytes += line;

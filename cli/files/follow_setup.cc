@@ -1,0 +1,64 @@
+#include "cli/files/follow_setup.h"
+
+#include "cli/support/format.h"
+#include "cli/support/globs.h"
+#include "cli/support/paths.h"
+#include "client/search/file_search.h"
+#include "common/str_cat.h"
+
+namespace appendfs::cli {
+namespace {
+
+std::string_view DescribeFollowEvent(FollowEvent event) {
+  switch (event) {
+    case FollowEvent::kStarted: break;
+    case FollowEvent::kMissing: return "no such file; waiting for it to appear";
+    case FollowEvent::kAppeared: return "has appeared; following it";
+    case FollowEvent::kReplaced: return "has been replaced; following the new file";
+    case FollowEvent::kRenamed:
+      return "was renamed, removed or replaced, and -f keeps following the old file; use -F to "
+             "follow the name across rotations";
+    case FollowEvent::kUnreadable: return "permission denied; waiting for a readable file";
+    case FollowEvent::kSkipped:
+      return "lines may be missing: one of its files was removed, compressed or moved away before "
+             "it was read to its end";
+    case FollowEvent::kRewound:
+      return "has changed before the cursor's position, as after a restore; reading it again";
+  }
+  return "";
+}
+
+}  // namespace
+
+FollowOptions FollowLinesOptions(const Warn& warn) {
+  FollowOptions options{.max_record_bytes = kMaxSearchLineBytes, .check_access = CheckUserAccess};
+  options.accepts = [warn](const std::string& path, File& file,
+                           uint64_t size) -> absl::StatusOr<bool> {
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(file, size));
+    if (is_encoded && warn)
+      warn(StrCat(PrintableName(path), ": is compressed or in UTF-16, and is not followed"));
+    return !is_encoded;
+  };
+  options.on_event = [warn](const std::string& path, FollowEvent event) {
+    if (const std::string_view text = DescribeFollowEvent(event); warn && !text.empty())
+      warn(StrCat(PrintableName(path), ": ", text));
+  };
+  return options;
+}
+
+absl::StatusOr<std::vector<LogFollower::Target>> ToFollowTargets(
+    const std::vector<std::string>& paths, bool recursive) {
+  using Kind = LogFollower::Target::Kind;
+  std::vector<LogFollower::Target> targets;
+  for (const std::string& path : paths) {
+    APPENDFS_RETURN_IF_ERROR(NormalizePath(path).status());
+    if (!HasWildcard(path)) {
+      targets.push_back({path, recursive ? Kind::kTree : Kind::kPath});
+      continue;
+    }
+    targets.push_back({path, recursive ? Kind::kTrees : Kind::kPattern});
+  }
+  return targets;
+}
+
+}  // namespace appendfs::cli

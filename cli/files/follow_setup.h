@@ -1,0 +1,21 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "client/follow/log_follower.h"
+
+namespace appendfs::cli {
+
+using Warn = std::function<void(const std::string&)>;
+
+// Returns the options with which subcommands follow lines: the user's permissions apply, files that
+// are not plain text are skipped, and `warn`, which may be empty, gets a message for each event.
+FollowOptions FollowLinesOptions(const Warn& warn);
+
+// With `recursive`, a path without wildcards stands for all files at or below it.
+absl::StatusOr<std::vector<LogFollower::Target>> ToFollowTargets(
+    const std::vector<std::string>& paths, bool recursive = false);
+
+}  // namespace appendfs::cli

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/files/file_selector.h"
+#include "cli/files/follow_setup.h"
+#include "client/read/timed_line_reader.h"
+#include "client/search/file_search.h"
+
+namespace appendfs::cli {
+
+// Finds the matching lines that are appended to a set of logs, for `grep --follow` and the
+// console's live mode. Not thread-safe.
+class MatchFollower {
+ public:
+  // What a file gains between two polls is searched on its chunkservers if it exceeds this. Pass it
+  // to FileSearch::Create.
+  static constexpr uint64_t kMaxReadBytes = 16 << 10;
+
+  struct Options {
+    GrepSelection files;
+    bool needs_times = false;
+    Warn warn;
+    std::function<void(const absl::Status&)> fail;  // receives the error that ends one log
+  };
+  // The search needs LineSearch::positions. It and the client must outlive the follower.
+  static absl::StatusOr<std::unique_ptr<MatchFollower>> Create(
+      Client& client, FileSearch& search, const std::vector<std::string>& paths, Options options);
+
+  // Returns, once, the files that existed at the start, each limited to the lines that Poll skips.
+  std::vector<SelectedFile> TakeExisting() { return std::move(existing_); }
+
+  struct Match {
+    const std::string& path;
+    InodeId inode;
+    FoundLine line;
+    std::optional<AppendTime> time;
+  };
+  using OnMatch = absl::FunctionRef<absl::Status(const Match&)>;
+  // Waits for new lines, for about `wait`, and reports their matches. An outage is not an error.
+  absl::Status Poll(std::chrono::milliseconds wait, OnMatch on_match);
+
+ private:
+  MatchFollower(FileSearch& search, Options options)
+      : search_(search), options_(std::move(options)) {}
+
+  // Searches `pending_`, and clears it unless that has to be repeated.
+  absl::Status SearchPending(OnMatch on_match);
+
+  FileSearch& search_;
+  const Options options_;
+  std::vector<SelectedFile> existing_;
+  std::unique_ptr<LogFollower> follower_;
+  std::optional<FollowedRecord> pending_;
+  std::string pending_path_;
+  InodeId timed_file_;
+  AppendTimeCursor times_;  // of `timed_file_`
+};
+
+}  // namespace appendfs::cli

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/ids.h"
+#include "common/status.h"
+
+namespace appendfs {
+
+// How far a LogFollower has read. The masters store nothing of it.
+//
+// Its text form is one line of words: "afc1", the cluster's UUID, one word for each target ("t")
+// followed by one for each of its logs ("l") and their files ("f"), and the CRC32C of all that.
+// A word's fields are separated by commas; paths and other bytes are in base64url.
+struct FollowCursor {
+  static constexpr size_t kCheckedBytes = 64;
+
+  struct Position {
+    InodeId inode;
+    uint64_t offset = 0;
+    uint32_t crc32c = 0;  // of the kCheckedBytes before `offset`, or as many as there are
+    InodeId log;          // this and `log_offset` are as in File
+    uint64_t log_offset = 0;
+    bool may_vanish = false;  // the file is rotated, and was read to its end
+    std::string prefix;       // the start of the next record, from an earlier file
+  };
+  struct Log {
+    std::string path;
+    InodeId newest;  // rotated files with higher inode numbers have not been read
+    std::vector<Position> files;
+  };
+  struct Target {
+    std::string path;  // or pattern
+    std::vector<Log> logs;
+  };
+
+  // Returns INVALID for text that is damaged or from a newer release.
+  static absl::StatusOr<FollowCursor> Parse(std::string_view text);
+  std::string ToText() const;
+
+  std::string cluster_uuid;
+  std::vector<Target> targets;
+};
+
+}  // namespace appendfs

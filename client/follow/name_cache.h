@@ -1,0 +1,77 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "absl/hash/hash.h"
+#include "client/appendfs.h"
+#include "client/change_watcher.h"
+
+namespace appendfs {
+
+// Remembers the directories that paths and patterns lead through, so that resolving thousands of
+// them takes few requests. Not thread-safe.
+class NameCache {
+ public:
+  enum class Use { kSearch, kRead };
+  // Returns ACCESS_DENIED if the caller must not use the file or directory in this way.
+  using CheckAccess = std::function<absl::Status(const FileStatus&, Use)>;
+  struct Options {
+    CheckAccess check_access;  // optional
+    bool with_status = false;  // as in Client::ReadDirectory
+    // If set, each directory is watched before it is read. Pass its changes to Drop.
+    ChangeWatcher* watcher = nullptr;
+  };
+  NameCache(Client& client, Options options) : client_(client), options_(std::move(options)) {}
+
+  struct Found {
+    InodeId directory;  // of the last component
+    std::string name;
+    // Unset if only the last component is missing. It has a status only from a listing.
+    std::optional<DirectoryEntry> entry;
+  };
+  // Errors: NO_ENTRY, NOT_DIRECTORY, SYMLINK_LOOP, ACCESS_DENIED and those of the cluster.
+  absl::StatusOr<Found> Resolve(std::string_view path, bool follow_last);
+  // Returns all entries in name order. They stay valid until the directory is dropped.
+  absl::StatusOr<const std::vector<DirectoryEntry>*> List(InodeId directory);
+  // Returns the entries whose names extend `prefix`. No later Resolve shows an older state of the
+  // directory.
+  absl::StatusOr<std::vector<DirectoryEntry>> ListPrefix(InodeId directory,
+                                                         std::string_view prefix);
+  // Returns a number that changes when the directory is dropped.
+  absl::StatusOr<uint64_t> VersionOf(InodeId directory);
+
+  void Drop(InodeId directory) { directories_.erase(directory); }
+  void DropAll() { directories_.clear(); }
+
+ private:
+  class Walk;
+  struct Directory {
+    FileStatus status;
+    uint64_t version = 0;
+    int requests = 0;  // for single names and prefixes
+    std::optional<std::vector<DirectoryEntry>> listing;
+    std::map<std::string, std::optional<DirectoryEntry>> names;  // used only without a listing
+    std::map<InodeId, std::string> symlinks;
+  };
+
+  absl::StatusOr<Directory*> Enter(InodeId inode);
+  absl::Status Check(const Directory& directory, Use use) const;
+  absl::StatusOr<std::optional<DirectoryEntry>> Find(Directory& directory, const std::string& name);
+  // Lists the directory if that is cheaper than more requests for single names.
+  absl::Status ListIfBusy(Directory& directory);
+  absl::Status Load(Directory& directory);
+
+  Client& client_;
+  const Options options_;
+  std::unordered_map<InodeId, Directory, absl::Hash<InodeId>> directories_;
+  uint64_t last_version_ = 0;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,49 @@
+#include "client/search/timed_match_reader.h"
+
+#include <algorithm>
+
+namespace appendfs {
+namespace {
+
+constexpr uint64_t kMaxTimedWindowBytes = 1 << 30;
+
+}  // namespace
+
+absl::StatusOr<bool> TimedMatchReader::Next() {
+  if (!matches_.empty()) matches_.pop_front();
+  while (matches_.empty() && unsearched_.begin < unsearched_.end)
+    APPENDFS_RETURN_IF_ERROR(SearchWindow());
+  if (matches_.empty()) return false;
+  APPENDFS_ASSIGN_OR_RETURN(time_,
+                            times_.At(*file_, offset() + line().size() - 1, unsearched_.begin));
+  return true;
+}
+
+absl::Status TimedMatchReader::SearchWindow() {
+  const uint64_t begin = unsearched_.begin;
+  uint64_t end = unsearched_.end;
+  if (end - begin > window_bytes_) {
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t line, FindLineStart(*file_, begin + window_bytes_));
+    if (line > begin && line + (1 << 20) > begin + window_bytes_) end = line;
+  }
+  found_bytes_ = 0;
+  const absl::Status searched = search_.RunLines(*file_, {begin, end}, *this).status();
+  if (found_bytes_ >= buffer_bytes_) {
+    unsearched_.begin = matches_.back().first + matches_.back().second.size();
+    window_bytes_ = 2 * (unsearched_.begin - begin);
+    return absl::OkStatus();
+  }
+  APPENDFS_RETURN_IF_ERROR(searched);
+  unsearched_.begin = end;
+  if (found_bytes_ < buffer_bytes_ / 2)
+    window_bytes_ = std::min(4 * window_bytes_, kMaxTimedWindowBytes);
+  return absl::OkStatus();
+}
+
+absl::Status TimedMatchReader::OnLine(const FoundLine& line) {
+  matches_.emplace_back(line.offset, line.bytes);
+  found_bytes_ += line.bytes.size() + sizeof matches_.back();
+  return found_bytes_ < buffer_bytes_ ? absl::OkStatus() : absl::CancelledError();
+}
+
+}  // namespace appendfs
