@@ -170,6 +170,7 @@ open one, or N chunkservers with three.
   distance     round trips and bytes of operations between distant hosts
   expiry       the latency of metadata operations while files expire
   fleet        three masters with simulated chunkservers and clients: memory, takeover, healing
+  follow       tail -F on 1,000 and 10,000 logs: threads, memory, requests and delay
   grep         a search for many fixed strings, beside GNU grep
   healing      re-replication after the loss of a chunkserver
   inotify      the delay and the cost of inotify events across mounts

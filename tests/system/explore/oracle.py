@@ -8,6 +8,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 from datetime import datetime
+from pathlib import Path
 
 from archive.buckets import rebuild_files
 from cluster import mounts_below
@@ -184,7 +185,11 @@ def check_trash(world: World) -> None:
 
 def check_followers(world: World, files: dict[str, File]) -> None:
     for path, follower in world.followers.items():
-        require(follower.process.poll() is None, "follower has exited", path)
+        world.resume_follower(follower)
+        require(bool(follower.process and follower.process.poll() is None),
+                "follower has exited", path)
+        cursor = Path(f"{follower.output}.cursor")
+        require(cursor.exists() and cursor.stat().st_size > 0, "follower has no cursor", path)
         output = follower.output.read_bytes()
         lines = lines_of("", output[:output.rfind(b"\n") + 1])
         if not follower.may_repeat:

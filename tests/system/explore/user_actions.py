@@ -12,15 +12,14 @@ import time
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from cluster import APPENDFS, environment
 from explore.model import NEVER, Log, Opening, lines_of, require
 from explore.oracle import acknowledge, list_files, sync, verify
 from explore.plan import DIRECTORIES, action
 from explore.program import Program
 from explore.world import REFUSALS, Follower, NotApplicable, World, Writer
-from tools import DIES_WITH_US
 
 LOCK_SECONDS = 3
+STOP_SECONDS = 15
 STREAM_RECORDS, STREAM_PAUSE_SECONDS = 400, 0.02
 # The margin around a time range: it has whole seconds, and is rounded outwards.
 RANGE_SLACK_SECONDS = 1
@@ -189,16 +188,29 @@ def read(world: World, host: int, user: int, path: str) -> None:
 def follow(world: World, path: str) -> None:
     if path in world.followers:
         raise NotApplicable("already followed")
-    cluster, output = world.cluster, world.scratch / f"follower-{next(follower_numbers)}"
-    verify(world)  # it gives up if it cannot connect
-    with open(output, "wb") as lines, open(cluster.dir / "log" / "followers.log", "ab") as errors:
-        process = subprocess.Popen(
-            [*DIES_WITH_US, *cluster.enter, APPENDFS, "tail", "-F", "-n", "+1", world.path(path)],
-            stdout=lines, stderr=errors,
-            env=environment(APPENDFS_MASTER=cluster.master, **cluster.identity()),
-        )
-    world.followers[path] = Follower(process, output)
+    # Half of the logs are followed by a pattern that matches only their name.
+    target = world.path(f"{path[:-1]}[{path[-1]}]" if ord(path[-1]) % 2 else path)
     verify(world)
+    world.followers[path] = Follower(target, world.scratch / f"follower-{next(follower_numbers)}")
+    verify(world)
+
+
+@action(weight=2)
+def stop_followers(world: World) -> None:
+    """The next check resumes them from their cursors, and they must neither skip nor repeat."""
+    running = [(one, one.process) for one in world.followers.values() if one.process]
+    if not running:
+        raise NotApplicable("no follower runs")
+    for follower, process in running:
+        process.terminate()
+        try:
+            status = process.wait(STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            status = process.wait()
+        # During a fault, the command may fail to save its last position.
+        follower.may_repeat |= status != 0 and bool(world.faults)
+        follower.process, follower.was_stopped = None, True
 
 
 def search_files(world: World, *options: str) -> tuple[dict[str, list[bytes]], str]:

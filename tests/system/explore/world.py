@@ -24,7 +24,7 @@ from chaos.plan import Fault
 from cluster import APPENDFS, STAGE, environment, mounts_below
 from explore.model import Model, Opening, Record, Rules
 from explore.program import Program
-from tools import run
+from tools import DIES_WITH_US, run
 
 CLONE_NEWNET = 0x40000000
 # The errors that say that a call has changed nothing, for a reason that a user can cause.
@@ -58,9 +58,13 @@ class Writer:
 
 @dataclass
 class Follower:
-    process: subprocess.Popen[bytes]
+    """An `appendfs tail -F --cursor`, which may be stopped until the next check."""
+
+    target: str
     output: Path
+    process: subprocess.Popen[bytes] | None = None
     is_attached: bool = False  # it has printed the file that had the name at the last check
+    was_stopped: bool = False
     may_repeat: bool = False  # an older file has been given the name
     rotated: list[Record] = field(default_factory=list)
 
@@ -218,11 +222,27 @@ class World:
         writer.end_stream()
         writer.program.kill()
 
+    def resume_follower(self, follower: Follower) -> None:
+        # A check does not wait for a resumed command, which gives up if a fault meets its start.
+        has_given_up = follower.was_stopped and self.faults and follower.process and \
+            (follower.process.poll() or 0) > 0
+        if follower.process and not has_given_up:
+            return
+        cluster = self.cluster
+        with open(follower.output, "ab") as lines, \
+                open(cluster.dir / "log" / "followers.log", "ab") as errors:
+            follower.process = subprocess.Popen(
+                [*DIES_WITH_US, *cluster.enter, APPENDFS, "tail", "-qF", "-n", "+1",
+                 "--cursor", f"{follower.output}.cursor", follower.target],
+                stdout=lines, stderr=errors,
+                env=environment(APPENDFS_MASTER=cluster.master, **cluster.identity()),
+            )
+
     def end_followers(self) -> None:
         while self.followers:
-            process = self.followers.popitem()[1].process
-            process.kill()
-            process.wait()
+            if process := self.followers.popitem()[1].process:
+                process.kill()
+                process.wait()
 
     @property
     def files(self) -> list[str]:
