@@ -10,7 +10,7 @@ from explore.episode import run_episode
 from explore.model import File, Model, Opening, Record
 from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan
 
-SEEDS = (3003, 3005, 3010)
+SEEDS = (6009, 6015, 6094)
 REGRESSIONS = sorted(Path(__file__).with_name("regressions").glob("*.txt"))
 
 
