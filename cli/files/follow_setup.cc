@@ -20,8 +20,8 @@ std::string_view DescribeFollowEvent(FollowEvent event) {
              "follow the name across rotations";
     case FollowEvent::kUnreadable: return "permission denied; waiting for a readable file";
     case FollowEvent::kSkipped:
-      return "lines may be missing: one of its files was removed, compressed or moved away before "
-             "it was read to its end";
+      return "lines may be missing: one of its files was removed, compressed or moved away, and "
+             "may have had lines that were not read";
     case FollowEvent::kRewound:
       return "has changed before the cursor's position, as after a restore; reading it again";
   }

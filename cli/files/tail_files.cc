@@ -121,7 +121,12 @@ absl::Status TailRun::Start(const std::vector<std::string>& paths) {
     if (event == FollowEvent::kStarted) SwitchTo(path);
     if (cursor_ && (event == FollowEvent::kSkipped || event == FollowEvent::kRewound))
       first_.Update(MakeError(v1::INPUT_OUTPUT, "the output has a gap or repeats lines"));
-    warn(path, event);
+    if (event != FollowEvent::kMissing || options_.follow) return warn(path, event);
+    // At the first start, the path is more likely mistyped than between two rotations.
+    if (cursor_->cursor().empty())
+      Fail(WithPath(path, MakeError(v1::NO_ENTRY, "no such file or directory"))).IgnoreError();
+    else if (options_.warn)
+      options_.warn(StrCat(PrintableName(path), ": no such file"));
   };
   follow.on_failure = [this](const std::string& path, const absl::Status& status) {
     Fail(WithPath(path, status)).IgnoreError();

@@ -58,7 +58,7 @@ std::string InexactTimesWarning(const std::string& path) {
 std::string EncodedFileWarning(const std::string& path) {
   return StrCat(PrintableName(path),
                 ": is compressed or in UTF-16, so lines and times do not apply to its bytes; "
-                "'appendfs cat --merge' and 'appendfs grep' decode it");
+                "'appendfs cat --merge' and 'appendfs grep' decode most such formats");
 }
 
 }  // namespace appendfs::cli

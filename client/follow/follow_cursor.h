@@ -24,7 +24,7 @@ struct FollowCursor {
     uint32_t crc32c = 0;  // of the kCheckedBytes before `offset`, or as many as there are
     InodeId log;          // this and `log_offset` are as in File
     uint64_t log_offset = 0;
-    bool may_vanish = false;  // the file is rotated, and was read to its end
+    bool may_vanish = false;  // the file is rotated and idle, and was read to its end
     std::string prefix;       // the start of the next record, from an earlier file
   };
   struct Log {

@@ -161,9 +161,14 @@ absl::Status LogFollower::Expand(size_t target) {
     return (match.entry.inode && type != v1::REGULAR && type != v1::SYMLINK) ||
            (options_.includes && !options_.includes(match.path));
   });
+  const auto exists = [this, target] {
+    const absl::StatusOr<NameCache::Found> found =
+        names_.Resolve(targets_[target].path, /*follow_last=*/true);
+    return found.ok() && found->entry;
+  };
   if (kind == Target::Kind::kPath || (is_start && matches.empty() && !options_.follows_names))
     AddMatch(target, pattern);
-  else if (is_start && matches.empty() && options_.on_event)
+  else if (is_start && matches.empty() && !exists() && options_.on_event)
     options_.on_event(pattern, FollowEvent::kMissing);
   std::vector<std::string_view> paths;
   paths.reserve(matches.size());

@@ -189,7 +189,8 @@ FollowCursor::Position PathFollower::PositionOf(const Source& source) const {
           .crc32c = Crc32c(source.recent),
           .log = source.file->log(),
           .log_offset = source.file->log_offset(),
-          .may_vanish = !IsCurrent(source) && source.has_begun && offset >= source.reported_size,
+          .may_vanish = !IsCurrent(source) && source.has_begun && offset >= source.reported_size &&
+                        (source.is_removed || IsAbandoned(source)),
           .prefix = source.prefix};
 }
 
@@ -216,8 +217,15 @@ void PathFollower::OnStatus(const FileStatus& file) {
     if (source.file->inode() != file.inode) continue;
     source.reported_size = std::max(source.reported_size, file.size);
     source.is_removed = file.nlink == 0;
+    source.changed_ns = std::max<uint64_t>({source.changed_ns, file.mtime_ns, file.ctime_ns});
     source.is_gone = file.type != v1::REGULAR;
   }
+}
+
+bool PathFollower::IsAbandoned(const Source& source) const {
+  const auto timeout = std::chrono::nanoseconds(shared_.options.idle_timeout).count();
+  return !IsCurrent(source) && source.changed_ns != 0 &&
+         source.changed_ns + static_cast<uint64_t>(timeout) <= SystemClock().WallNanos();
 }
 
 absl::Status PathFollower::RefreshSizes() {
@@ -235,6 +243,8 @@ absl::Status PathFollower::RefreshSizes() {
   }
   for (Source& source : sources_) {
     if (source.reported_size > source.size) {
+      // A follower that is resumed for a moment at a time never sees a file stay idle.
+      source.ends_record = source.size == 0 && !source.is_initial && IsAbandoned(source);
       source.size = source.reported_size;
       source.is_drained = false;
       source.idle_since = SystemClock().Monotonic();

@@ -79,6 +79,7 @@ class PathFollower {
     std::string recent;                  // the last bytes before the position, as far as known
     std::string prefix;                  // the start of the first record, from earlier files
     Duration idle_since{};
+    uint64_t changed_ns = 0;   // the later of its mtime and ctime, if known
     bool is_drained = true;    // no complete record remains below `size`
     bool ends_record = false;  // return the unterminated record at the end, too
     bool is_final = false;     // `size` is final, because a later file of the log exists
@@ -102,6 +103,9 @@ class PathFollower {
   FollowCursor::Position PositionOf(const Source& source) const;
   void Notify(FollowEvent event) const;
   bool IsCurrent(const Source& source) const { return source.file->inode() == current_; }
+
+  // Returns true for a rotated file whose times show that its writers have left it.
+  bool IsAbandoned(const Source& source) const;
 
   absl::Status RefreshSizes();
   void Begin(Source& source);

@@ -82,9 +82,12 @@ absl::StatusOr<std::optional<RotationTracker::Files>> RotationTracker::TryPoll()
   // copies. Their lines are not new.
   APPENDFS_ASSIGN_OR_RETURN(const Location after, Locate());
   if (after != now) return std::optional<Files>();
-  for (const InodeId inode : rotated)
-    if (unfinished_ && (inode > newest_ || std::ranges::count(*unfinished_, inode) != 0))
+  for (const InodeId inode : rotated) {
+    // A file that is younger than the current one is a copy or another log, such as "worker.1.log".
+    const bool had_path = inode > newest_ && (!now.file || inode < now.file);
+    if (unfinished_ && (had_path || std::ranges::count(*unfinished_, inode) != 0))
       unchanged->missed.push_back(inode);
+  }
   for (const InodeId inode : unfinished_.value_or(std::vector<InodeId>())) {
     if (inode == now.file || std::ranges::count(rotated, inode) != 0) continue;
     // It may have any name by now. A file outside the directory could be out of the user's reach.

@@ -194,6 +194,10 @@ class Follower(Iterator[bytes]):
         """Where the next record begins: give it as `start` to go on there."""
         return int(call("position", self._handle))
 
+    def close(self) -> None:
+        """Releases the followed files now, instead of when this object is collected."""
+        self._handle.__del__()
+
     def __next__(self) -> bytes:
         end = None if self._wait is None else time.monotonic() + self._wait
         record = ctypes.c_void_p()

@@ -295,6 +295,38 @@ TEST_F(LogFollowerTest, Cursor_UnreadFileIsGone_ReportsAGap) {
   EXPECT_EQ(std::ranges::count(events_, Event::kSkipped), 1);
 }
 
+TEST_F(LogFollowerTest, Cursor_NoRotation_AdoptsNoFileWithARotatedName) {
+  Create("app.log", "1\n");
+  Start();
+  EXPECT_EQ(Drain(), "1\n");
+  Stop();
+  Create("app.log.1", "1\n");
+  Create("app.2.log", "another log\n");
+  Start();
+  EXPECT_EQ(Drain(), "");
+}
+
+TEST_F(LogFollowerTest, Cursor_RotatedFileIsGone_IsAGapUnlessItWasIdle) {
+  for (const bool is_idle : {true, false}) {
+    options_.cursor.clear();
+    const std::string name = is_idle ? "idle.log" : "busy.log";
+    Node& old = Create(name, "1\n");
+    Start("/" + name);
+    EXPECT_EQ(Drain(), "1\n");
+    Stop();
+    Rename(name, name + ".1");
+    Create(name, "");
+    old.bytes += is_idle ? "last words" : "";
+    old.status.ctime_ns = is_idle ? 1 : SystemClock().WallNanos();
+    Start("/" + name);
+    EXPECT_EQ(Drain(), is_idle ? "last words\n" : "");
+    Stop();
+    Remove(name + ".1");
+    Start("/" + name);
+    EXPECT_EQ(std::ranges::count(events_, Event::kSkipped), is_idle ? 0 : 1);
+  }
+}
+
 TEST_F(LogFollowerTest, Cursor_FileHasOtherBytes_IsReadAgain) {
   Node& log = Create("app.log", "1\n2\n");
   Start();

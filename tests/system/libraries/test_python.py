@@ -293,6 +293,9 @@ def test_following_a_pattern_from_a_cursor(here, client):
     resumed = client.follow_logs(pattern, cursor, wait=0)
     assert list(resumed) == [b"two\n", b"three\n", b"four\n"] and resumed.gaps == 0
     assert list(client.follow_logs(pattern, from_end=True, wait=0)) == []
+    resumed.close()
+    with pytest.raises(OSError):
+        next(resumed)
     with pytest.raises(OSError, match="cursor"):
         client.follow_logs(pattern, cursor[:-1])
 
