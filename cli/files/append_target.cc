@@ -112,7 +112,7 @@ absl::Status AppendTarget::BeforeAppends() {
   if (!finding.is_replaced) return absl::OkStatus();
   APPENDFS_RETURN_IF_ERROR(file_->Flush());
   absl::StatusOr<std::shared_ptr<File>> next = OpenForAppend(client_, path_, !options_.no_create);
-  if (next.ok()) file_ = *std::move(next);
+  if (next.ok()) file_ = *next;
   // The producer would die of SIGPIPE, so keep the old file until the path can be opened.
   if (!next.ok() && !has_failed_to_reopen_ && options_.warn)
     options_.warn(StrCat(FromAbsl(next.status().message()), "; appending to the old file until ",

@@ -42,7 +42,7 @@ bool ParseCursorWord(absl::string_view word, FollowCursor& cursor) {
 }  // namespace
 
 absl::StatusOr<FollowCursor> FollowCursor::Parse(std::string_view text) {
-  const absl::Status damaged = MakeError(v1::INVALID, "the cursor is damaged, or is not a cursor");
+  absl::Status damaged = MakeError(v1::INVALID, "the cursor is damaged, or is not a cursor");
   const std::vector<absl::string_view> words = absl::StrSplit(ToAbsl(text), ' ');
   uint32_t crc32c = 0;
   if (words.size() < 3 || !absl::SimpleAtoi(words.back(), &crc32c) ||

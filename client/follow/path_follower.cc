@@ -104,7 +104,7 @@ absl::StatusOr<bool> PathFollower::Open(InodeId inode, const std::string& path, 
     return true;
   }
   Source source{.path = path, .idle_since = SystemClock().Monotonic(), .is_initial = is_initial};
-  const absl::Status opened = [&]() -> absl::Status {
+  absl::Status opened = [&]() -> absl::Status {
     APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, shared_.watcher.Follow(inode));
     if (const auto& check = shared_.options.check_access)
       APPENDFS_RETURN_IF_ERROR(check(status, NameCache::Use::kRead));

@@ -26,7 +26,7 @@ void FinishRotation(const RotationContext& context, const v1::RotateOp& op,
   context.invalidate({InodeId(op.parent()), inode},
                      [&chunks = context.chunks, inode, rotated, done = std::move(done)]() mutable {
                        chunks.ReleaseTail(inode);
-                       std::move(done)(std::move(rotated));
+                       std::move(done)(rotated);
                      });
 }
 
