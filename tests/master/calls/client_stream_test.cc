@@ -64,6 +64,12 @@ class ClientStreamTest : public MasterFixture {
     *call.mutable_make_node() = MakeRequest(client_, sequence, name);
     return call;
   }
+  v1::MasterCall OpenTailOfNewFile(uint32_t timeout_ms) {
+    v1::MasterCall call = OpenTail(timeout_ms);
+    call.mutable_open_tail()->set_inode(
+        Call(MakeFile(1, "log"))->make_node().entry().attributes().inode());
+    return call;
+  }
   v1::MasterCall OpenTail(uint32_t timeout_ms) {
     v1::MasterCall call;
     call.set_patience_ms(timeout_ms);
@@ -232,20 +238,20 @@ TEST_F(ClientStreamTest, UnknownCall_IsRefusedWithoutClosingTheConnection) {
 }
 
 TEST_F(ClientStreamTest, OpenTail_CallerTimesOut_ConnectionStaysUsable) {
-  EXPECT_TRUE(HasReason(Call(OpenTail(100), milliseconds(100)).status(), v1::TIMED_OUT));
+  EXPECT_TRUE(HasReason(Call(OpenTailOfNewFile(100), milliseconds(100)).status(), v1::TIMED_OUT));
   chunks_.TakeTail()(v1::Chunk());  // too late, and harmless
-  EXPECT_TRUE(Call(MakeFile(1, "f")).ok());
+  EXPECT_TRUE(Call(MakeFile(2, "f")).ok());
 }
 
 TEST_F(ClientStreamTest, OpenTail_DoesNotHoldUpOtherCalls) {
   absl::Notification answered;
   absl::StatusOr<uint64_t> handle;
-  link_->Call(OpenTail(60'000), real_clock_.Monotonic() + seconds(60),
+  link_->Call(OpenTailOfNewFile(60'000), real_clock_.Monotonic() + seconds(60),
               [&](absl::StatusOr<MasterCallLink::Answer> answer) {
                 if (answer.ok()) handle = answer->header.open_tail().tail().handle();
                 answered.Notify();
               });
-  EXPECT_TRUE(Call(MakeFile(1, "f")).ok());
+  EXPECT_TRUE(Call(MakeFile(2, "f")).ok());
   EXPECT_FALSE(answered.HasBeenNotified());
   v1::Chunk tail;
   tail.set_handle(17);
@@ -255,7 +261,7 @@ TEST_F(ClientStreamTest, OpenTail_DoesNotHoldUpOtherCalls) {
 }
 
 TEST_F(ClientStreamTest, DisconnectedClient_LateResponseIsDropped) {
-  link_->Call(OpenTail(60'000), real_clock_.Monotonic() + seconds(60), [](const auto&) {});
+  link_->Call(OpenTailOfNewFile(60'000), real_clock_.Monotonic() + seconds(60), [](const auto&) {});
   ChunkManager::TailDone done = chunks_.TakeTail();
   link_->Stop();
   std::move(done)(v1::Chunk());

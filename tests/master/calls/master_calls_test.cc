@@ -383,6 +383,7 @@ TEST_F(MasterCallsTest, CloseSession_ReleasesWhatWasOpen) {
 TEST_F(MasterCallsTest, OpenTail_Deadline_IsTheCallersAndBounded) {
   v1::OpenTailRequest request;
   request.set_client_id(client_);
+  request.set_inode(Make("f"));
   absl::StatusOr<v1::OpenTailResponse> response;
   auto ask = [&](Duration timeout) {
     calls_.OpenTail(request, timeout,
