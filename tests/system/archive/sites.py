@@ -60,4 +60,6 @@ def await_tier(cluster: Questions, path: str, tier: str, seconds: float = 90) ->
 
 
 def await_no_replicas(cluster: Questions) -> None:
-    wait_until(lambda: not any(server["chunks"] for server in cluster.json("admin", "servers")))
+    # A server's count lacks a new replica until its next heartbeat.
+    wait_until(lambda: cluster.admin_status()["open_chunks"] == 0
+               and not any(server["chunks"] for server in cluster.json("admin", "servers")))

@@ -109,6 +109,7 @@ def test_move_to_another_service(make_cluster: MakeCluster, tmp_path: Path) -> N
         cluster = start_site(make_cluster, file, closed=False)
         cluster.cli("archive", "/web", "--cold-after", "1s")
         write(cluster.m / "web" / "early", b"early\n")
+        await_tier(cluster, "/web/early", "cold")
         await_no_replicas(cluster)
         new.update({key: old[key] for key in old.below("catalogues") + old.below("data")})
         write(cluster.m / "web" / "late", b"late\n")
