@@ -128,4 +128,4 @@ def test_grep_archive_of_unsupported_format_is_an_error(logs: Cluster) -> None:
     packed = run("lz4", "-lc", input=b"error\n", text=False).stdout
     logs.cli("put", "-", "/legacy.lz4", input=packed, text=False)
     refused = logs.cli("grep", "missing", "/legacy.lz4", check=False)
-    assert refused.returncode == 2 and "decompress it first" in refused.stderr
+    assert refused.returncode == 2 and "convert it first" in refused.stderr
