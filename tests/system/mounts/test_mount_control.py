@@ -40,6 +40,12 @@ def waiting(mount, call):
     return [w for w in stats(mount)["waiting"] if w["call"] == call]
 
 
+def await_blocked(mount, *processes):
+    """Requests of other processes do not count, such as the late release of a closed file."""
+    pids = {process.pid for process in processes}
+    wait_until(lambda: pids <= {one["pid"] for one in stats(mount)["waiting"]}, PATIENCE)
+
+
 def start(script, *arguments, stdin=subprocess.DEVNULL):
     """A Python program of its own that says how it fared: nothing, or an errno's name."""
     body = "import errno, os, sys\ntry:\n" + "".join(
@@ -232,7 +238,7 @@ def test_signal_releases_who_waits_for_the_master(stubborn):
     with no_master(stubborn):
         looking = start('os.stat(sys.argv[1] + "/there")', stubborn.m)
         opening = start('os.open(sys.argv[1] + "/new", os.O_CREAT | os.O_WRONLY)', stubborn.m)
-        wait_until(lambda: len(stats(stubborn.m)["waiting"]) >= 2, PATIENCE)
+        await_blocked(stubborn.m, looking, opening)
         for process in (looking, opening):
             process.kill()
             process.wait(PATIENCE)
@@ -253,7 +259,7 @@ def test_programs_wait_for_the_master_side_by_side(stubborn):
         for process in looking:
             process.stdin.write("\n")
             process.stdin.flush()
-        wait_until(lambda: len(stats(stubborn.m)["waiting"]) == 5, PATIENCE)
+        await_blocked(stubborn.m, *looking)
         looking[4].kill()
         assert looking[4].wait(PATIENCE) == -signal.SIGKILL
         looking[4].communicate()
@@ -307,7 +313,7 @@ def test_abort_frees_an_fsync(stubborn):
 def test_abort_frees_who_waits_for_the_master(stubborn):
     with no_master(stubborn):
         looking = start('os.stat(sys.argv[1] + "/nothing")', stubborn.m)
-        wait_until(lambda: stats(stubborn.m)["waiting"], PATIENCE)
+        await_blocked(stubborn.m, looking)
         appendfs("abort", stubborn.m)
         assert outcome(looking) == "EIO"
 

@@ -90,9 +90,10 @@ def test_bad_requests_change_nothing(here: Here) -> None:
 
 def test_file_quota_blocks_the_rotation_and_not_the_writer(here: Here) -> None:
     cluster = here.cluster
+    # A file that is older than its quota would be counted only later, in the background.
+    cluster.cli("quota", "set", here.name, "--files", "1")
     with opened(here.m / "app.log") as log:
         write_synced(log, b"one\n")
-        cluster.cli("quota", "set", here.name, "--files", "1")
         cluster.cli("rotate", here.name, "--above", "1B")
         (warning,) = wait_until(lambda: events(cluster, "--kind", "rotation-blocked"))
         assert f"{here.name}/app.log" in warning["text"]

@@ -123,6 +123,7 @@ def test_refusals_tell_nothing_about_the_outside(shared: Cluster) -> None:
     shared.cli("append", "/tenants/other", input="line\n")
     run(APPENDFS, "append", "/log", input="line\n", env=variables)
     shared.cli("quota", "set", "/tenants", "--files", "3")
+    wait_until(lambda: "counting" not in shared.cli("quota", "ls").stdout)
     shared.cli("retain", "/tenants", "1h")
     try:
         full = run(APPENDFS, "mkdir", "/more", env=variables, check=False).stderr
