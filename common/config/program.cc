@@ -156,6 +156,8 @@ void DieFromSignal(int signal_number) {
   sigset_t set = StopSignals();
   pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
   std::raise(signal_number);
+  // The kernel does not apply a default action to process 1, which a container's program is.
+  std::_Exit(128 + signal_number);
 }
 
 }  // namespace
