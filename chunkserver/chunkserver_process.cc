@@ -124,6 +124,18 @@ ParkPolicy ParkPolicyOf(const ChunkserverOptions& options, Duration park_after, 
   return {park_after, adapts ? std::chrono::seconds(options.park_slow_after) : park_after};
 }
 
+// Returns a function that reads the join file, and returns its token if the file has changed.
+std::function<std::optional<JoinToken>()> WatchJoinFile(FileSystem& files,
+                                                        const std::string& path) {
+  return [&files, path, last = ReadWholeFile(files, path).value_or("")]() mutable {
+    const std::string text = ReadWholeFile(files, path).value_or("");
+    if (std::exchange(last, text) == text) return std::optional<JoinToken>();
+    absl::StatusOr<std::optional<JoinToken>> token = LoadJoinToken(files, path);
+    LOG_IF(WARNING, !token.ok()) << path << ": " << token.status().message();
+    return std::move(token).value_or(std::nullopt);
+  };
+}
+
 }  // namespace
 
 // The components of the chunkserver, in order of construction. Stop() shuts them down.
@@ -202,6 +214,7 @@ absl::Status ChunkserverProcess::Components::LoadIdentity(const ChunkserverOptio
   identity = std::make_unique<IdentityManager>(
       IdentityStore(*fs, options.data_dirs, options.identity), credentials, grant_keys, join);
   identity->OnJoined([this] { heartbeat->RegisterAgain(); });
+  if (options.join.starts_with('/')) identity->WatchInvitation(WatchJoinFile(*fs, options.join));
   APPENDFS_ASSIGN_OR_RETURN(std::optional<JoinToken> invitation, LoadJoinToken(*fs, options.join));
   APPENDFS_RETURN_IF_ERROR(identity->Load(std::move(invitation)));
   std::string masters = options.master.empty() ? identity->masters() : options.master;

@@ -83,6 +83,8 @@ absl::Status IdentityManager::JoinWithInvitation() {
 }
 
 bool IdentityManager::Rejoin(const absl::Status& why) {
+  if (read_invitation_ && store_.is_self_managed() && !is_joining_)
+    if (std::optional<JoinToken> changed = read_invitation_()) invitation_ = std::move(changed);
   const std::shared_ptr<const Identity> identity = credentials_->identity();
   if (!invitation_ || identity == nullptr) return false;
   // A master with another CA fails the TLS handshake, so it cannot even respond with ACCESS_DENIED.
@@ -150,6 +152,7 @@ void IdentityManager::OnState(const v1::SecurityState& state) {
       << "already has a valid identity of cluster "
       << credentials_->identity()->subject().cluster_uuid;
   invitation_.reset();
+  read_invitation_ = nullptr;
   credentials_->UpdateState(state);
   if (persisted_state_number() != credentials_->state_number()) SchedulePersist();
   OnKey(state.yours());

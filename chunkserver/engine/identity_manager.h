@@ -37,6 +37,12 @@ class IdentityManager {
   // Load.
   void OnJoined(std::function<void()> callback) { on_joined_ = std::move(callback); }
 
+  // Sets a function that returns the invitation if the join file has changed. Rejoin calls it until
+  // a master has accepted this server, because the file of a Kubernetes Secret is filled late.
+  void WatchInvitation(std::function<std::optional<JoinToken>()> read) {
+    read_invitation_ = std::move(read);
+  }
+
   // Loads the stored identity. `invitation` is used if there is none, or if the masters reject it.
   // Returns the errors of IdentityStore::Read.
   absl::Status Load(std::optional<JoinToken> invitation);
@@ -97,6 +103,7 @@ class IdentityManager {
   GrantKeyring& grant_keys_;
   const JoinFunction join_;
   std::function<void()> on_joined_;
+  std::function<std::optional<JoinToken>()> read_invitation_;
 
   std::optional<JoinToken> invitation_;  // the startup invitation; unset if not needed or used
   // The cluster of the data directories. Set before other threads start.

@@ -66,6 +66,27 @@ class IdentityManagerTest : public testing::Test {
   std::unique_ptr<IdentityManager> manager_;
 };
 
+TEST_F(IdentityManagerTest, JoinFileIsFilledLate_IsReadUntilAMasterAccepts) {
+  std::optional<JoinToken> in_file;
+  manager_->WatchInvitation([&] { return std::exchange(in_file, std::nullopt); });
+  ASSERT_TRUE(manager_->Load(std::nullopt).ok());
+  ASSERT_TRUE(manager_->BindToCluster("", false).ok());
+  const absl::Status refused = MakeError(v1::ACCESS_DENIED, "no identity");
+  EXPECT_FALSE(manager_->Rejoin(refused));
+  EXPECT_FALSE(manager_->must_join());
+
+  in_file = Invitation();
+  EXPECT_FALSE(manager_->Rejoin(refused));
+  ASSERT_TRUE(manager_->must_join());
+  ASSERT_TRUE(manager_->JoinWithInvitation().ok());
+  manager_->OnState(answer_->state);
+
+  // A renewed token must not undo the revocation of a running server.
+  in_file = Invitation();
+  EXPECT_FALSE(manager_->Rejoin(refused));
+  EXPECT_EQ(join_calls_.size(), 1u);
+}
+
 TEST_F(IdentityManagerTest, OpenCluster_DoesNothing) {
   ASSERT_TRUE(manager_->Load(std::nullopt).ok());
   ASSERT_TRUE(manager_->BindToCluster(kCluster, false).ok());
