@@ -171,13 +171,8 @@ class HttplibServer final : public HttpServer {
     server.Get("/healthz", [](const httplib::Request&, httplib::Response& response) {
       response.set_content("ok\n", kText);
     });
-    server.Get("/readyz", [this](const httplib::Request& request, httplib::Response& response) {
-      const absl::Status ready = options_.ready();
-      if (!ready.ok()) response.status = 503;
-      const bool hides_reason = IsFromBrowser(request) && !HasAllowedHost(request);
-      const std::string reason = hides_reason ? "not ready" : std::string(ready.message());
-      response.set_content(ready.ok() ? "ok\n" : StrCat(reason, "\n"), kText);
-    });
+    ServeCheck(server, "/readyz", options_.ready);
+    for (const auto& [name, check] : options_.checks) ServeCheck(server, "/readyz/" + name, check);
     for (const auto& [path, make] : options_.pages)
       server.Get(path, [this, is_private, &make = make](const httplib::Request& request,
                                                         httplib::Response& response) {
@@ -191,6 +186,17 @@ class HttplibServer final : public HttpServer {
         response.set_header("X-Content-Type-Options", "nosniff");
         response.set_header("Cache-Control", "no-cache");
       });
+  }
+
+  void ServeCheck(httplib::Server& server, const std::string& path,
+                  const std::function<absl::Status()>& check) {
+    server.Get(path, [this, &check](const httplib::Request& request, httplib::Response& response) {
+      const absl::Status ready = check();
+      if (!ready.ok()) response.status = 503;
+      const bool hides_reason = IsFromBrowser(request) && !HasAllowedHost(request);
+      const std::string reason = hides_reason ? "not ready" : std::string(ready.message());
+      response.set_content(ready.ok() ? "ok\n" : StrCat(reason, "\n"), kText);
+    });
   }
 
   bool HasAllowedHost(const httplib::Request& request) const {

@@ -52,6 +52,8 @@ class HttpServer {
     std::vector<std::string> allowed_hosts = {};
     // The flag that adds an allowed host; empty if there is none.
     std::string allowed_hosts_flag = {};
+    // Further checks like `ready`, by the NAME in their path /readyz/NAME.
+    std::map<std::string, std::function<absl::Status()>> checks = {};
   };
   // Starts the server on `address`, which is HOST:PORT; port 0 picks a free port. Returns null if
   // `address` is "none". If `address` is empty, uses the port of `rpc_address` plus one, and if

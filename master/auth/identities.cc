@@ -230,7 +230,8 @@ void Identities::InviteGuest(const v1::InviteRequest& request, const Requester& 
                              Done<v1::InviteResponse> done) {
   // Check the name before exporting the directory, so that a refusal leaves the directory
   // unchanged.
-  const absl::StatusOr<IdentityRecords> identities = ReadIdentities(*log_.Snapshot());
+  const absl::StatusOr<IdentityRecords> identities =
+      ReadIdentitiesWith(*log_.Snapshot(), {request.name()});
   const absl::Status free =
       identities.ok() ? CheckNameIsFree(*identities, request.name()) : identities.status();
   if (!free.ok()) return std::move(done)(free);

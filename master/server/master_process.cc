@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 #include <grpcpp/impl/codegen/service_type.h>
 
+#include <algorithm>
 #include <atomic>
 #include <memory>
 #include <utility>
@@ -288,6 +289,7 @@ class RunningMaster final : public MasterProcess {
     http.hides_pages = credentials_->refuses_open();
     http.allowed_hosts = HttpHosts();
     http.allowed_hosts_flag = "--http-host";
+    http.checks["member"] = [this] { return HasCaughtUp(); };
     http.metrics.push_back(call_metrics_);
     http.metrics.push_back(rpc_metrics_);
     const std::string host = options_.listen.substr(0, options_.listen.rfind(':'));
@@ -310,6 +312,20 @@ class RunningMaster final : public MasterProcess {
   absl::Status IsReady() {
     const auto leading = leading_.Acquire();
     return leading ? ClusterIsReady(leading->context()) : NotLeaderError(tracker_.leader());
+  }
+  // Returns OK if this master can count towards the quorum, so that another one may be stopped.
+  absl::Status HasCaughtUp() {
+    if (leading_.Acquire()) return absl::OkStatus();
+    const auto replicated = member_.Acquire();
+    if (!replicated) return MakeError(v1::NOT_READY, "this master is starting or joining");
+    const RaftMember& member = replicated->member();
+    const v1::MasterList list = member.masters();
+    if (std::ranges::none_of(list.masters(), [&](const v1::MasterMember& one) {
+          return one.member_id() == member.self().value() && one.votes();
+        }))
+      return MakeError(v1::NOT_READY, "this master does not vote yet");
+    if (member.CatchUp().ok()) return absl::OkStatus();
+    return MakeError(v1::NOT_READY, "this master has no leader, or has not caught up with it");
   }
   absl::StatusOr<v1::GetStatusResponse> Status() {
     const auto leading = leading_.Acquire();
