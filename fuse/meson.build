@@ -35,8 +35,11 @@ fuse_state_sources = files(
   'state/inherited_descriptors.cc',
   'state/logger_option.cc',
   'state/mount_state.cc',
-  'state/options.cc',
   'state/spool_logger.cc')
+
+# The CSI driver checks options with this too, and does not link the rest.
+fuse_options_lib = static_library('appendfs_fuse_options', 'state/options.cc',
+  dependencies: client_restart)
 
 # The option `inotify`: repeats the changes of other hosts as calls on this mount.
 fuse_inotify_sources = files(
@@ -78,6 +81,7 @@ fuse_core_lib = static_library('appendfs_fuse_core',
   fuse_kernel_sources, fuse_files_sources, fuse_state_sources, fuse_inotify_sources,
   fuse_ops_sources, fuse_keeper_sources,
   dependencies: [client_restart, fuse3])
-fuse_core = declare_dependency(link_with: fuse_core_lib, dependencies: client_restart)
+fuse_core = declare_dependency(link_with: [fuse_core_lib, fuse_options_lib],
+  dependencies: client_restart)
 
 subdir('daemon')

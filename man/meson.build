@@ -1,6 +1,6 @@
 # configure_file's own substitution would also rewrite the backslashes of roff.
 foreach page : ['appendfs.1', 'appendfs.3', 'appendfs-chunkserver.8', 'appendfs-master.8',
-    'appendfs-csi.8', 'mount.appendfs.8']
+    'appendfs-bootstrap.8', 'appendfs-csi.8', 'mount.appendfs.8']
   programs += custom_target(page,
     input: page,
     output: page,

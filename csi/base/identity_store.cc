@@ -12,33 +12,39 @@
 
 namespace appendfs::csi {
 
-absl::StatusOr<std::string> IdentityStore::Ensure(const std::string& key,
-                                                  const std::optional<JoinToken>& token,
-                                                  v1::Role role) {
+absl::StatusOr<bool> IdentityStore::Redeem(const std::string& key,
+                                           const std::optional<JoinToken>& token, v1::Role role) {
   const std::string directory = StrCat(directory_, "/", key), hash_path = directory + "/token";
-  std::string path = directory + "/identity.pem";
-  APPENDFS_ASSIGN_OR_RETURN(const bool exists, files_.Exists(path));
+  const std::string next_path = directory + "/next.pem";
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_current, files_.Exists(PathOf(key)));
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_next, files_.Exists(next_path));
+  const bool exists = has_current || has_next;
   if (!token) {
-    if (exists) return path;
+    if (exists) return has_next;
     return MakeError(v1::ACCESS_DENIED,
-                     StrCat(path, " does not exist, and there is no join token"));
+                     StrCat(PathOf(key), " does not exist, and there is no join token"));
   }
   const std::string hash = Sha256(token->secret);
-  if (exists && ReadWholeFile(files_, hash_path).value_or("") == hash) return path;
+  if (exists && ReadWholeFile(files_, hash_path).value_or("") == hash) return has_next;
 
   // Write a file first, so that a full or read-only disk does not use up the token.
   APPENDFS_RETURN_IF_ERROR(files_.MakeDirectory(directory));
   APPENDFS_RETURN_IF_ERROR(files_.SyncDirectory(directory_));
   APPENDFS_RETURN_IF_ERROR(ReplacePrivateFile(files_, hash_path, "joining"));
-  const absl::Status joined = JoinAndSave(path, *token, role);
-  if (exists && HasReason(joined, v1::ACCESS_DENIED)) {
-    // An earlier process may have been killed after it saved the identity for this token.
-    LOG(WARNING) << "keeping " << path << ": " << joined.message();
-    return path;
-  }
-  APPENDFS_RETURN_IF_ERROR(joined);
+  const absl::Status joined = JoinAndSave(next_path, *token, role);
+  // An earlier process may have been killed after it saved the identity for this token.
+  if (exists && HasReason(joined, v1::ACCESS_DENIED))
+    LOG(WARNING) << "keeping the identity in " << directory << ": " << joined.message();
+  else
+    APPENDFS_RETURN_IF_ERROR(joined);
   APPENDFS_RETURN_IF_ERROR(ReplacePrivateFile(files_, hash_path, hash));
-  return path;
+  return has_next || joined.ok();
+}
+
+absl::Status IdentityStore::Activate(const std::string& key) {
+  const std::string directory = StrCat(directory_, "/", key);
+  APPENDFS_RETURN_IF_ERROR(files_.Rename(directory + "/next.pem", PathOf(key)));
+  return files_.SyncDirectory(directory);
 }
 
 absl::Status IdentityStore::JoinAndSave(const std::string& path, JoinToken token, v1::Role role) {
@@ -72,7 +78,7 @@ void IdentityStore::RemoveIfOlder(const std::string& key, Duration age) const {
   if (stat((directory + "/token").c_str(), &info) != 0) return;
   if (Duration(SystemClock().WallNanos()) - std::chrono::seconds(info.st_mtime) < age) return;
   std::error_code ignored;  // leftovers are harmless
-  for (const char* name : {"/identity.pem", "/token", ""})
+  for (const char* name : {"/identity.pem", "/next.pem", "/token", ""})
     std::filesystem::remove(directory + name, ignored);
 }
 

@@ -15,6 +15,7 @@ namespace appendfs::csi {
 // Exchanges join tokens for identities, and stores them in the state directory:
 //
 //   KEY/identity.pem   the identity; its user rewrites the file when the key rotates
+//   KEY/next.pem       a new identity, which replaces it once that user has stopped
 //   KEY/token          the SHA-256 of the last token, to distinguish a retry from a new token
 //
 // Thread-safe, but the caller must serialize the calls for one key.
@@ -23,10 +24,15 @@ class IdentityStore {
   IdentityStore(FileSystem& files, std::string directory, std::string masters)
       : files_(files), directory_(std::move(directory)), masters_(std::move(masters)) {}
 
-  // Joins with `token` unless it has been used here before, and returns the path of the identity.
-  // Returns ACCESS_DENIED if there is neither a valid token nor a stored identity.
-  absl::StatusOr<std::string> Ensure(const std::string& key, const std::optional<JoinToken>& token,
-                                     v1::Role role);
+  // Joins with `token` unless it has been used here before. Returns true if a new identity waits
+  // for Activate, and ACCESS_DENIED if there is neither a valid token nor a stored identity.
+  absl::StatusOr<bool> Redeem(const std::string& key, const std::optional<JoinToken>& token,
+                              v1::Role role);
+  // Replaces the identity with the new one. No process may be using the old one.
+  absl::Status Activate(const std::string& key);
+  std::string PathOf(const std::string& key) const {
+    return directory_ + "/" + key + "/identity.pem";
+  }
 
   std::vector<std::string> Keys() const;
   // Records that the identity has been in use until now.

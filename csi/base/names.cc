@@ -19,6 +19,12 @@ std::string VolumeKey(std::string_view volume_id) {
   return HashedName(volume_id, kClaimNameBytes);
 }
 
+std::string DirectoryOfVolume(std::string_view volume_id) {
+  const size_t slash = volume_id.find('/');
+  const bool has_prefix = slash != volume_id.npos && slash > 1 && volume_id[slash - 1] == ':';
+  return std::string(has_prefix ? volume_id.substr(slash) : volume_id);
+}
+
 bool IsNormalPath(std::string_view path) {
   if (!path.starts_with('/') || path.find('\n') != path.npos || path.find('\0') != path.npos)
     return false;

@@ -15,6 +15,10 @@ std::string HashedName(std::string_view text, size_t max_prefix);
 // Returns the name of a volume in file names on the nodes, and in the names of its identities.
 std::string VolumeKey(std::string_view volume_id);
 
+// Returns the directory of a volume. The id of an existing directory may have a prefix, as in
+// "reader:/web", so that Kubernetes attaches it separately from other volumes of that directory.
+std::string DirectoryOfVolume(std::string_view volume_id);
+
 // Returns true for an absolute path other than "/" without "." or "..", repeated or trailing
 // slashes, newlines or NUL bytes.
 bool IsNormalPath(std::string_view path);

@@ -2,22 +2,11 @@
 
 #include <glog/logging.h>
 
-#include <algorithm>
-
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_split.h"
 #include "common/str_cat.h"
+#include "csi/base/mount_options.h"
 
 namespace appendfs::csi {
-namespace {
-
-// The other options of mount.appendfs are set by the driver, or name a port or a directory that
-// the volumes of a node cannot share.
-constexpr const char* kSupportedMountOptions[] = {
-    "ack",    "attr_timeout", "cache", "entry_timeout", "inotify", "noatime", "nodev",  "noexec",
-    "nosuid", "nosymfollow",  "queue", "readahead",     "ro",      "sync",    "timeout"};
-
-}  // namespace
 
 absl::Status RequireField(std::string_view field, std::string_view value) {
   if (!value.empty()) return absl::OkStatus();
@@ -34,15 +23,7 @@ absl::Status CheckCapability(const spec::VolumeCapability& capability) {
   const std::string& type = capability.mount().fs_type();
   if (!type.empty() && type != "appendfs")
     return absl::InvalidArgumentError(StrCat("fsType '", type, "' is not supported: omit it"));
-  const std::string options = MountOptionsOf(capability);
-  for (const auto option : absl::StrSplit(options, ',', absl::SkipEmpty())) {
-    const auto name = option.substr(0, option.find('='));
-    if (std::ranges::none_of(kSupportedMountOptions, [&](const char* one) { return name == one; }))
-      return absl::InvalidArgumentError(StrCat("mount option '", name,
-                                               "' is not supported for volumes: use ",
-                                               absl::StrJoin(kSupportedMountOptions, ", ")));
-  }
-  return absl::OkStatus();
+  return CheckOptionNames(MountOptionsOf(capability));
 }
 
 bool IsReadOnly(const spec::VolumeCapability& capability) {
@@ -53,6 +34,15 @@ bool IsReadOnly(const spec::VolumeCapability& capability) {
 
 std::string MountOptionsOf(const spec::VolumeCapability& capability) {
   return absl::StrJoin(capability.mount().mount_flags(), ",");
+}
+
+ParameterMap DriverParameters(const StringMap& all) {
+  ParameterMap parameters;
+  for (const auto& entry : all)
+    if (!entry.first.starts_with("csi.storage.k8s.io/") &&
+        !entry.first.starts_with("storage.kubernetes.io/"))
+      parameters.emplace(entry.first, entry.second);
+  return parameters;
 }
 
 grpc::Status ToCsiStatus(const absl::Status& status) {

@@ -7,6 +7,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "common/status.h"
+#include "csi/base/volume_parameters.h"
 #include "proto/csi.pb.h"
 
 // Request checks and error conversion for the controller and node services.
@@ -17,8 +18,7 @@ namespace appendfs::csi {
 
 namespace spec = ::csi::v1;
 
-// The key of the join token in `publish_context`.
-inline constexpr char kJoinTokenKey[] = "joinToken";
+using StringMap = google::protobuf::Map<std::string, std::string>;
 
 // Returns INVALID_ARGUMENT if `value` is empty.
 absl::Status RequireField(std::string_view field, std::string_view value);
@@ -28,6 +28,9 @@ absl::Status CheckCapability(const spec::VolumeCapability& capability);
 bool IsReadOnly(const spec::VolumeCapability& capability);
 // Returns the mount options of a valid capability, separated by commas.
 std::string MountOptionsOf(const spec::VolumeCapability& capability);
+
+// Drops the entries that Kubernetes adds to parameters and attributes for its own use.
+ParameterMap DriverParameters(const StringMap& all);
 
 // Converts a result for the caller. Unlike ToGrpc it adds no details, because CSI callers would
 // parse them as a different message.

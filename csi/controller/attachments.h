@@ -9,7 +9,7 @@
 namespace appendfs::csi {
 
 // Returns a single-use join token for the node, and revokes any earlier one. Returns "" if the node
-// has joined already, and ALREADY_EXISTS if it is attached with different rights.
+// has joined already, and ALREADY_EXISTS if it is attached with other rights or another owner.
 absl::StatusOr<std::string> Attach(const cli::MasterAdminClient& admin, const std::string& volume,
                                    const std::string& node, const v1::Export& access);
 

@@ -1,24 +1,18 @@
 #include "csi/controller/controller_service.h"
 
+#include <algorithm>
+
 #include "common/security/subject.h"
 #include "common/str_cat.h"
+#include "csi/base/mount_options.h"
 #include "csi/base/names.h"
+#include "csi/base/publish_context.h"
 #include "csi/controller/admin_connection.h"
 #include "csi/controller/attachments.h"
 #include "csi/controller/volume_store.h"
 
 namespace appendfs::csi {
 namespace {
-
-// Drops the entries that Kubernetes adds for its own use.
-ParameterMap DriverParameters(const google::protobuf::Map<std::string, std::string>& all) {
-  ParameterMap parameters;
-  for (const auto& entry : all)
-    if (!entry.first.starts_with("csi.storage.k8s.io/") &&
-        !entry.first.starts_with("storage.kubernetes.io/"))
-      parameters.emplace(entry.first, entry.second);
-  return parameters;
-}
 
 absl::StatusOr<SizeRange> ToSizeRange(const spec::CapacityRange& range) {
   const int64_t min = range.required_bytes(), max = range.limit_bytes();
@@ -28,10 +22,16 @@ absl::StatusOr<SizeRange> ToSizeRange(const spec::CapacityRange& range) {
   return SizeRange{static_cast<uint64_t>(min), static_cast<uint64_t>(max)};
 }
 
+// Also checks the values of mount options, which a node would report only when a pod starts.
+absl::Status CheckMountable(const spec::VolumeCapability& capability) {
+  APPENDFS_RETURN_IF_ERROR(CheckCapability(capability));
+  return CheckOptionValues(MountOptionsOf(capability));
+}
+
 absl::Status CheckCapabilities(
     const google::protobuf::RepeatedPtrField<spec::VolumeCapability>& capabilities) {
   if (capabilities.empty()) return RequireField("volume capabilities", "");
-  for (const auto& capability : capabilities) APPENDFS_RETURN_IF_ERROR(CheckCapability(capability));
+  for (const auto& capability : capabilities) APPENDFS_RETURN_IF_ERROR(CheckMountable(capability));
   return absl::OkStatus();
 }
 
@@ -83,12 +83,18 @@ grpc::Status ControllerService::CreateVolume(grpc::ServerContext* context,
     APPENDFS_RETURN_IF_ERROR(CheckCapabilities(request->volume_capabilities()));
     if (request->has_volume_content_source())
       return absl::InvalidArgumentError("clones and snapshots are not supported: omit dataSource");
+    if (!request->mutable_parameters().empty())
+      return absl::InvalidArgumentError(
+          "volume attributes classes are not supported: omit volumeAttributesClassName");
     APPENDFS_ASSIGN_OR_RETURN(const SizeRange size, ToSizeRange(request->capacity_range()));
     const ParameterMap parameters = DriverParameters(request->parameters());
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t capacity,
                               VolumeStore(*client_, admin).Create(id, parameters, size));
     response->mutable_volume()->set_volume_id(id);
     response->mutable_volume()->set_capacity_bytes(static_cast<int64_t>(capacity));
+    // Kubelet tells a node only the first of a volume's access modes.
+    if (std::ranges::all_of(request->volume_capabilities(), IsReadOnly))
+      (*response->mutable_volume()->mutable_volume_context())["rights"] = "read";
     return absl::OkStatus();
   });
 }
@@ -120,15 +126,18 @@ grpc::Status ControllerService::ControllerPublishVolume(grpc::ServerContext* con
   const std::string& id = request->volume_id();
   return Handle(*context, "ControllerPublishVolume", id, [&](const Admin& admin) {
     APPENDFS_RETURN_IF_ERROR(RequireField("node id", request->node_id()));
-    APPENDFS_RETURN_IF_ERROR(CheckCapability(request->volume_capability()));
-    const ParameterMap attributes = DriverParameters(request->volume_context());
-    APPENDFS_ASSIGN_OR_RETURN(v1::Export access,
-                              VolumeStore(*client_, admin).GuestAccess(id, attributes));
+    APPENDFS_RETURN_IF_ERROR(CheckMountable(request->volume_capability()));
+    PublishContext::Access access;
+    APPENDFS_ASSIGN_OR_RETURN(access.defaults,
+                              VolumeStore(*client_, admin).DefaultAccess(DirectoryOfVolume(id)));
+    APPENDFS_ASSIGN_OR_RETURN(
+        access.granted,
+        ApplyAttributes(access.defaults, DriverParameters(request->volume_context())));
     if (request->readonly() || IsReadOnly(request->volume_capability()))
-      access.set_rights(v1::RIGHTS_READ);
+      access.granted.set_rights(v1::RIGHTS_READ);
     APPENDFS_ASSIGN_OR_RETURN(const std::string token,
-                              Attach(admin, id, request->node_id(), access));
-    if (!token.empty()) (*response->mutable_publish_context())[kJoinTokenKey] = token;
+                              Attach(admin, id, request->node_id(), access.granted));
+    *response->mutable_publish_context() = EncodePublishContext(token, access);
     return absl::OkStatus();
   });
 }
@@ -148,10 +157,13 @@ grpc::Status ControllerService::ValidateVolumeCapabilities(grpc::ServerContext* 
   return Handle(*context, "ValidateVolumeCapabilities", id, [&](const Admin& admin) {
     absl::Status supported = CheckCapabilities(request->volume_capabilities());
     if (request->volume_capabilities().empty()) return supported;
-    APPENDFS_RETURN_IF_ERROR(VolumeStore(*client_, admin).Find(id).status());
-    if (supported.ok())
-      *response->mutable_confirmed()->mutable_volume_capabilities() =
-          request->volume_capabilities();
+    APPENDFS_RETURN_IF_ERROR(VolumeStore(*client_, admin).Find(DirectoryOfVolume(id)).status());
+    supported.Update(ApplyAttributes({}, DriverParameters(request->volume_context())).status());
+    if (supported.ok()) {
+      spec::ValidateResponse::Confirmed& confirmed = *response->mutable_confirmed();
+      *confirmed.mutable_volume_context() = request->volume_context();
+      *confirmed.mutable_volume_capabilities() = request->volume_capabilities();
+    }
     response->set_message(std::string(supported.message()));
     return absl::OkStatus();
   });

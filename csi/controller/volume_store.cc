@@ -15,9 +15,9 @@
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "csi/base/names.h"
+#include "csi/base/volume_parameters.h"
 #include "csi/controller/admin_connection.h"
 #include "csi/controller/attachments.h"
-#include "csi/controller/volume_parameters.h"
 
 namespace appendfs::csi {
 namespace {
@@ -253,7 +253,7 @@ absl::StatusOr<uint64_t> VolumeStore::Expand(const std::string& id, SizeRange si
 }
 
 absl::Status VolumeStore::Delete(const std::string& id) {
-  if (!IsNormalPath(id)) return absl::OkStatus();  // no such volume can exist
+  if (!IsNormalPath(id)) return absl::OkStatus();  // the driver creates no such volume
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<ParameterMap> record, ReadRecord(id));
   const absl::StatusOr<FileStatus> directory = Find(id);
   if (absl::IsNotFound(directory.status()))
@@ -282,21 +282,15 @@ absl::StatusOr<FileStatus> VolumeStore::Find(const std::string& id) {
       "volume '", id, "' does not exist: its id must be the absolute path of a directory below /"));
 }
 
-absl::StatusOr<v1::Export> VolumeStore::GuestAccess(const std::string& id,
-                                                    ParameterMap attributes) {
-  for (const auto& [name, value] : attributes)
-    if (name != "rights" && name != "owner")
-      return absl::InvalidArgumentError(
-          StrCat("volume attribute '", name, "' is not supported: use rights or owner"));
+absl::StatusOr<v1::Export> VolumeStore::DefaultAccess(const std::string& id) {
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus directory, Find(id));
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<ParameterMap> record, ReadRecord(id));
-  if (record && record->contains("rights")) attributes.emplace("rights", record->at("rights"));
-  APPENDFS_ASSIGN_OR_RETURN(const VolumeParameters parsed, ParseParameters(attributes));
   v1::Export access;
-  access.set_rights(parsed.rights);
-  access.mutable_owner()->set_uid(parsed.owner ? parsed.owner->uid() : directory.uid);
-  access.mutable_owner()->set_gid(parsed.owner ? parsed.owner->gid() : directory.gid);
-  return access;
+  access.set_rights(v1::RIGHTS_WRITE);
+  access.mutable_owner()->set_uid(directory.uid);
+  access.mutable_owner()->set_gid(directory.gid);
+  if (!record || !record->contains("rights")) return access;
+  return ApplyAttributes(access, {{"rights", record->at("rights")}});
 }
 
 absl::StatusOr<InodeId> VolumeStore::MakeDirectories(const std::string& path) {

@@ -6,7 +6,7 @@
 
 #include "cli/support/master_admin_client.h"
 #include "client/appendfs.h"
-#include "csi/controller/volume_parameters.h"
+#include "csi/base/volume_parameters.h"
 
 namespace appendfs::csi {
 
@@ -40,8 +40,8 @@ class VolumeStore {
   // Returns the volume's directory, or NOT_FOUND. It needs no record, so that an administrator can
   // offer an existing directory as a volume.
   absl::StatusOr<FileStatus> Find(const std::string& id);
-  // Returns the rights and the owner of the volume's guests. `attributes` override the record.
-  absl::StatusOr<v1::Export> GuestAccess(const std::string& id, ParameterMap attributes);
+  // Returns the rights and the owner of the volume's guests, unless attributes override them.
+  absl::StatusOr<v1::Export> DefaultAccess(const std::string& id);
 
  private:
   absl::StatusOr<InodeId> MakeDirectories(const std::string& path);

@@ -5,6 +5,7 @@
 #include <sys/mount.h>
 #include <sys/vfs.h>
 
+#include <sys/stat.h>
 #include <filesystem>
 
 #include "common/os/unique_fd.h"
@@ -35,6 +36,11 @@ absl::StatusOr<struct statvfs> StatMount(const std::string& path) {
   struct statvfs space = {};
   if (statvfs(path.c_str(), &space) != 0) return ErrnoError("statfs", path, errno);
   return space;
+}
+
+bool IsRefused(const std::string& path) {
+  struct stat info = {};
+  return stat(path.c_str(), &info) != 0 && errno == EACCES;
 }
 
 absl::Status BindMount(const std::string& source, const std::string& target, bool read_only) {

@@ -8,8 +8,8 @@
 #include "common/os/mount_table.h"
 #include "common/status.h"
 
-// The system calls for mount points. Only StatMount sends a request to the mount at `path`, so the
-// other functions also work if it is dead or the cluster is unavailable.
+// The system calls for mount points. Only StatMount and IsRefused send a request to the mount at
+// `path`, so the other functions also work if it is dead or the cluster is unavailable.
 namespace appendfs::csi {
 
 // Returns `path` as the mount table would show it: with the symbolic links of its parent resolved.
@@ -20,6 +20,10 @@ absl::StatusOr<std::optional<MountEntry>> MountAt(const std::string& path);
 
 // Returns NOT_FOUND if no AppendFS mount is at `path`.
 absl::StatusOr<struct statvfs> StatMount(const std::string& path);
+
+// Returns true if the cluster refuses the identity of the mount at `path`. The root of a mount has
+// no other reason to deny stat(2) to root.
+bool IsRefused(const std::string& path);
 
 // Bind-mounts the FUSE mount at `source`, replacing any AppendFS mount at `target`. Needs
 // Linux 5.12.

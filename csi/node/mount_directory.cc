@@ -61,8 +61,9 @@ std::string MountDirectory::ReadError() const {
 }
 
 absl::Status MountDirectory::AddTarget(const BindTarget& target) const {
+  const char* const mode = target.read_only ? "ro " : "rw ";
   return ReplacePrivateFile(files_, StrCat(path_, "/", TargetFileName(target.path)),
-                            StrCat(target.read_only ? "ro " : "rw ", target.path));
+                            StrCat(target.is_fenced ? "fenced " : mode, target.path));
 }
 
 absl::Status MountDirectory::RemoveTarget(const std::string& path) const {
@@ -79,7 +80,8 @@ absl::StatusOr<std::vector<BindTarget>> MountDirectory::Targets() const {
     const absl::StatusOr<std::string> text = ReadWholeFile(files_, StrCat(path_, "/", name));
     if (HasReason(text.status(), v1::NO_ENTRY)) continue;  // unpublished since the listing
     APPENDFS_RETURN_IF_ERROR(text.status());
-    targets.push_back({text->substr(text->find(' ') + 1), !text->starts_with("rw ")});
+    targets.push_back({text->substr(text->find(' ') + 1), !text->starts_with("rw "),
+                       text->starts_with("fenced ")});
   }
   return targets;
 }

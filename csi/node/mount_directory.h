@@ -18,6 +18,9 @@ struct MountRequest {
 struct BindTarget {
   std::string path;
   bool read_only = false;
+  // The pod belongs to an attachment that has been revoked, and must not get the mount of a new
+  // one.
+  bool is_fenced = false;
 };
 
 // Takes an exclusive flock(2) on a directory. Returns NOT_READY if another process holds it.
@@ -29,7 +32,7 @@ absl::StatusOr<UniqueFd> TryLockDirectory(const std::string& path);
 //     KEY/               locked while the volume's mount.appendfs runs
 //       request          from the plugin: the fields of MountRequest, each followed by a newline
 //       error            from the supervisor: why mount.appendfs last exited
-//       NAME.target      the plugin's record of a bind mount: "ro PATH" or "rw PATH"
+//       NAME.target      the plugin's record of a bind mount: "ro PATH", "rw PATH" or "fenced PATH"
 //
 // The supervisor is upgraded later than the plugin, so it ignores further lines in a request. Files
 // are replaced atomically, and any thread may use an instance.

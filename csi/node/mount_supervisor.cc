@@ -26,9 +26,10 @@ bool AwaitStopSignal() {
 
 }  // namespace
 
-absl::Status MountSupervisor::Run() {
+absl::Status MountSupervisor::Run(absl::FunctionRef<void()> on_ready) {
   APPENDFS_ASSIGN_OR_RETURN(const UniqueFd lock, LockRequestDirectory());
   LOG(INFO) << "serving mount requests in " << request_directory_;
+  on_ready();
   for (bool stopping = false; !stopping || !running_.empty(); stopping |= AwaitStopSignal()) {
     PollRunning(stopping);
     if (!stopping) StartRequested();

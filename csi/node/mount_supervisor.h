@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "common/clock.h"
 #include "csi/node/keeper_process.h"
 
@@ -21,8 +22,9 @@ class MountSupervisor {
         program_(std::move(program)) {}
 
   // Returns after SIGTERM or SIGINT, once all volumes are unmounted. The caller must have blocked
-  // both signals. Fails if another supervisor uses the directory.
-  absl::Status Run();
+  // both signals. Fails if another supervisor uses the directory, and otherwise calls `on_ready`
+  // first.
+  absl::Status Run(absl::FunctionRef<void()> on_ready);
 
  private:
   absl::StatusOr<UniqueFd> LockRequestDirectory() const;

@@ -1,6 +1,9 @@
 #include "csi/node/node_service.h"
 
+#include "common/str_cat.h"
+#include "csi/base/mount_options.h"
 #include "csi/base/names.h"
+#include "csi/base/publish_context.h"
 
 namespace appendfs::csi {
 namespace {
@@ -14,6 +17,38 @@ grpc::Status HandleAtPath(
     APPENDFS_ASSIGN_OR_RETURN(const std::string resolved, ResolveMountPath(path));
     return handler(VolumeKey(id), resolved);
   });
+}
+
+// Returns true if the pod's own PersistentVolume, or the pod, does not allow writing.
+bool AsksForReadOnly(const spec::PublishRequest& request) {
+  // Kubelet sends only the first of a volume's access modes. For a provisioned volume, the
+  // attribute `rights` says whether all of them are read-only.
+  const bool is_provisioned =
+      request.volume_context().contains("storage.kubernetes.io/csiProvisionerIdentity");
+  return request.readonly() || HasReadOnlyOption(MountOptionsOf(request.volume_capability())) ||
+         (IsReadOnly(request.volume_capability()) && !is_provisioned);
+}
+
+// Returns whether the pod's bind mount must be read-only. All pods of a node share the identity of
+// the PersistentVolume that was attached first, and a bind mount can narrow it only to reading.
+absl::StatusOr<bool> CheckPodAccess(const spec::PublishRequest& request,
+                                    const std::optional<PublishContext::Access>& access) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::Export wanted,
+                            ApplyAttributes(access ? access->defaults : v1::Export(),
+                                            DriverParameters(request.volume_context())));
+  if (AsksForReadOnly(request)) wanted.set_rights(v1::RIGHTS_READ);
+  const bool only_reads = wanted.rights() == v1::RIGHTS_READ;
+  if (!access) return only_reads;
+  const v1::Export& granted = access->granted;
+  if (OwnerText(wanted) == OwnerText(granted) &&
+      (only_reads || wanted.rights() == granted.rights()))
+    return only_reads;
+  return absl::FailedPreconditionError(StrCat(
+      "this PersistentVolume has rights=", RightsText(wanted), " and owner=", OwnerText(wanted),
+      ", but its volumeHandle is attached to this node with rights=", RightsText(granted),
+      " and owner=", OwnerText(granted),
+      ": give each PersistentVolume a volumeHandle of its own, as in NAME:",
+      DirectoryOfVolume(request.volume_id())));
 }
 
 void AddUsage(spec::VolumeStats& stats, spec::VolumeStats::Unit unit, uint64_t total, uint64_t free,
@@ -57,12 +92,9 @@ grpc::Status NodeService::NodeStageVolume(grpc::ServerContext*, const spec::Stag
                                           spec::Empty*) {
   const auto stage = [&](const std::string& key, const std::string& path) {
     APPENDFS_RETURN_IF_ERROR(CheckCapability(request->volume_capability()));
-    std::optional<JoinToken> token;
-    if (request->publish_context().contains(kJoinTokenKey)) {
-      APPENDFS_ASSIGN_OR_RETURN(token,
-                                ParseJoinToken(request->publish_context().at(kJoinTokenKey)));
-    }
-    return volumes_.Stage(key, path, token, MountOptionsOf(request->volume_capability()));
+    APPENDFS_ASSIGN_OR_RETURN(const PublishContext context,
+                              DecodePublishContext(request->publish_context()));
+    return volumes_.Stage(key, {path, MountOptionsOf(request->volume_capability()), context.token});
   };
   return HandleAtPath("NodeStageVolume", request->volume_id(), request->staging_target_path(),
                       stage);
@@ -81,9 +113,13 @@ grpc::Status NodeService::NodePublishVolume(grpc::ServerContext*,
     APPENDFS_RETURN_IF_ERROR(CheckCapability(request->volume_capability()));
     APPENDFS_ASSIGN_OR_RETURN(const std::string staging_path,
                               ResolveMountPath(request->staging_target_path()));
-    // Kubelet sends only the first of a volume's access modes, so the mode is ignored here. The
-    // controller has already given a read-only volume a read-only identity.
-    return volumes_.Publish(key, staging_path, {path, request->readonly()});
+    APPENDFS_ASSIGN_OR_RETURN(const PublishContext context,
+                              DecodePublishContext(request->publish_context()));
+    APPENDFS_ASSIGN_OR_RETURN(const bool read_only, CheckPodAccess(*request, context.access));
+    const Staging staging{staging_path, MountOptionsOf(request->volume_capability()),
+                          context.token};
+    return volumes_.Publish(key, staging, {path, read_only},
+                            /*compares_options=*/context.access.has_value());
   };
   return HandleAtPath("NodePublishVolume", request->volume_id(), request->target_path(), publish);
 }

@@ -1,7 +1,21 @@
+# Rendered from packaging/helm/appendfs by "./dev manifests". Do not edit.
+---
+# Nodes may be drained one at a time: two of a chunk's three servers are needed to append.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: appendfs-chunkserver
+  namespace: "appendfs"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: appendfs, role: chunkserver}
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: appendfs-chunkserver
+  namespace: "appendfs"
   labels: {app: appendfs, role: chunkserver}
 spec:
   clusterIP: None
@@ -16,6 +30,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: appendfs-chunkserver
+  namespace: "appendfs"
   labels: {app: appendfs, role: chunkserver}
 spec:
   serviceName: appendfs-chunkserver
@@ -35,6 +50,7 @@ spec:
         runAsGroup: 9400
         fsGroup: 9400
         fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 120
       affinity:
         podAntiAffinity:
@@ -44,7 +60,7 @@ spec:
                 matchLabels: {app: appendfs, role: chunkserver}
       containers:
         - name: chunkserver
-          image: appendfs
+          image: appendfs:0.3.0
           env:
             - name: POD
               valueFrom:
@@ -84,14 +100,12 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          resources:
-            requests: {cpu: "1", memory: 1Gi}
+          resources: {"requests":{"cpu":"1","memory":"1Gi"}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/appendfs}
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
       volumes:
-        # The join token. The pods wait until this Secret exists.
-        - {name: join, secret: {secretName: appendfs-join-server}}
+        - {name: join, secret: {secretName: appendfs-token-server}}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -99,13 +113,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 100Gi}
----
-# Nodes may be drained one at a time: two of a chunk's three servers are needed to append.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: appendfs-chunkserver
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: appendfs, role: chunkserver}

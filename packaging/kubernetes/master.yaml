@@ -1,7 +1,21 @@
+# Rendered from packaging/helm/appendfs by "./dev manifests". Do not edit.
+---
+# Drain one node at a time: metadata changes need a majority of the masters.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: appendfs-master
+  namespace: "appendfs"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: appendfs, role: master}
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: appendfs-master
+  namespace: "appendfs"
   labels: {app: appendfs, role: master}
 spec:
   clusterIP: None
@@ -16,6 +30,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: appendfs-master
+  namespace: "appendfs"
   labels: {app: appendfs, role: master}
 spec:
   serviceName: appendfs-master
@@ -27,13 +42,16 @@ spec:
   template:
     metadata:
       labels: {app: appendfs, role: master}
+      annotations: {kubectl.kubernetes.io/default-container: master}
     spec:
+      serviceAccountName: appendfs-master
       securityContext:
         runAsNonRoot: true
         runAsUser: 9400
         runAsGroup: 9400
         fsGroup: 9400
         fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 120
       affinity:
         podAntiAffinity:
@@ -43,7 +61,7 @@ spec:
                 matchLabels: {app: appendfs, role: master}
       containers:
         - name: master
-          image: appendfs
+          image: appendfs:0.3.0
           env:
             - name: POD
               valueFrom:
@@ -55,30 +73,15 @@ spec:
               value: appendfs-master-0.appendfs-master:9400,appendfs-master-1.appendfs-master:9400,appendfs-master-2.appendfs-master:9400
             # Applies to a new cluster only. An existing cluster keeps its mode.
             - {name: APPENDFS_DEFAULT_CLOSED, value: "true"}
-          # The first master creates the cluster, and the others join it. If a cluster already
-          # exists, the first master has lost its volume and joins too. A join token proves that a
-          # cluster exists, so with a token the master waits for the others. A closed cluster
-          # refuses the status request (exit code 4); the master then waits for the token in the
-          # Secret. The token lists the masters that existed when it was created.
+          # appendfs-bootstrap(8) decides whether a new master creates the cluster or joins it.
           command:
             - sh
             - -ec
             - |
-              others=$MASTERS line=/run/secrets/appendfs-join/line
-              [ "$POD" != appendfs-master-0 ] || others=${MASTERS#*,}
-              until [ -e /var/lib/appendfs/master/cluster ]; do
-                there=0
-                timeout 10 appendfs admin servers --master="$others" >/dev/null 2>&1 || there=$?
-                if [ $there = 0 ]; then set -- --join="$MASTERS"; break; fi
-                if [ $there = 4 ] && [ -s $line ]; then
-                  export APPENDFS_JOIN="$MASTERS/$(cut -d/ -f2- $line)"
-                  break
-                fi
-                if [ $there != 4 ] && [ "$POD" = appendfs-master-0 ] && [ ! -s $line ]; then break; fi
-                sleep 2
-              done
-              exec appendfs-master --data-dir=/var/lib/appendfs/master --listen=0.0.0.0:9400 \
-                --advertise="$POD.appendfs-master.$NAMESPACE.svc:9400" "$@"
+              exec appendfs-bootstrap master --master="$MASTERS" --index="${POD##*-}" \
+                --token-file=/run/secrets/appendfs-join/line -- \
+                appendfs-master --data-dir=/var/lib/appendfs/master --listen=0.0.0.0:9400 \
+                --advertise="$POD.appendfs-master.$NAMESPACE.svc:9400"
           ports:
             - {name: appendfs, containerPort: 9400}
             - {name: http, containerPort: 9401}
@@ -90,22 +93,46 @@ spec:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 10
             failureThreshold: 6
-          # /readyz succeeds only on the leader, but all three pods must count as ready.
+          # The disruption budget must not count a master that has yet to catch up.
           readinessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /readyz/member, port: http}
             periodSeconds: 5
+            timeoutSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          resources:
-            requests: {cpu: 500m, memory: 512Mi}
+          resources: {"requests":{"cpu":"500m","memory":"512Mi"}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/appendfs}
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
+        - name: tokens
+          image: appendfs:0.3.0
+          command:
+            - appendfs-bootstrap
+            - tokens
+            - --master=appendfs-master-0.appendfs-master:9400,appendfs-master-1.appendfs-master:9400,appendfs-master-2.appendfs-master:9400
+            - --secret=master=appendfs-token-master
+            - --secret=server=appendfs-token-server
+            - --secret=guest=appendfs-token-guest
+            - "--guest-directory=/nodes"
+            - --guest-rights=write
+            - --guest-owner=1000:1000
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/appendfs, readOnly: true}
+            - {name: account, mountPath: /run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
-        # The join token, which you create on the first master: docs/containers.md.
-        - {name: join, secret: {secretName: appendfs-join-master, optional: true}}
+        - {name: join, secret: {secretName: appendfs-token-master, optional: true}}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI:
+                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -114,12 +141,54 @@ spec:
         resources:
           requests: {storage: 10Gi}
 ---
-# Drain one node at a time: metadata changes need a quorum of two masters.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
+# The container `tokens` of the masters' pods may fill the following Secrets, and nothing else.
+apiVersion: v1
+kind: ServiceAccount
 metadata:
   name: appendfs-master
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: appendfs, role: master}
+  namespace: "appendfs"
+automountServiceAccountToken: false
+---
+# It has no data here, so applying it again keeps the token.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: appendfs-token-master
+  namespace: "appendfs"
+---
+# It has no data here, so applying it again keeps the token.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: appendfs-token-server
+  namespace: "appendfs"
+---
+# It has no data here, so applying it again keeps the token.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: appendfs-token-guest
+  namespace: "appendfs"
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: appendfs-master
+  namespace: "appendfs"
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, update]
+    resourceNames:
+      - appendfs-token-master
+      - appendfs-token-server
+      - appendfs-token-guest
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: appendfs-master
+  namespace: "appendfs"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: appendfs-master}
+subjects:
+  - {kind: ServiceAccount, name: appendfs-master, namespace: "appendfs"}

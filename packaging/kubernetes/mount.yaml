@@ -1,3 +1,5 @@
+# Rendered from packaging/helm/appendfs by "./dev manifests". Do not edit.
+---
 # Mounts the cluster on every node, at /var/lib/appendfs-mounts/logs. A pod that uses it has
 #
 #   volumes:
@@ -12,6 +14,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: appendfs-mount
+  namespace: "appendfs"
   labels: {app: appendfs, role: mount}
 spec:
   selector:
@@ -22,8 +25,8 @@ spec:
     metadata:
       labels: {app: appendfs, role: mount}
     spec:
-      tolerations:
-        - {operator: Exists}
+      automountServiceAccountToken: false
+      tolerations: [{"operator":"Exists"}]
       # Processes of other pods block in the mount. The daemon must see their pending signals to
       # interrupt their calls.
       hostPID: true
@@ -34,7 +37,7 @@ spec:
         # written while nothing is mounted, so the directory is made immutable if the node's file
         # system supports that.
         - name: prepare
-          image: appendfs
+          image: appendfs:0.3.0
           env:
             - name: MASTERS
               value: appendfs-master-0.appendfs-master:9400,appendfs-master-1.appendfs-master:9400,appendfs-master-2.appendfs-master:9400
@@ -45,16 +48,23 @@ spec:
               appendfs umount --dead /mounts/logs
               mkdir -p /mounts/logs
               mountpoint -q /mounts/logs || chattr -R +i /mounts/logs || true
-              appendfs stat / --master="$MASTERS" >/dev/null 2>&1 ||
-                appendfs join --master="$MASTERS" </run/secrets/appendfs-join/line
+              line=/run/secrets/appendfs-join/line
+              [ -s $line ] || line=/run/secrets/appendfs-token/line
+              trap 'exit 143' TERM
+              until appendfs stat / --master="$MASTERS" >/dev/null 2>&1; do
+                [ -s $line ] && appendfs join --master="$MASTERS" <$line && break
+                echo "waiting for the cluster, or for a valid join token in $line" >&2
+                sleep 5
+              done
           securityContext: {privileged: true}
           volumeMounts:
             - {name: mounts, mountPath: /mounts, mountPropagation: Bidirectional}
             - {name: identities, mountPath: /etc/appendfs/identities}
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
+            - {name: token, mountPath: /run/secrets/appendfs-token, readOnly: true}
       containers:
         - name: mount
-          image: appendfs
+          image: appendfs:0.3.0
           command:
             - mount.appendfs
             - --foreground
@@ -77,4 +87,6 @@ spec:
           hostPath: {path: /var/lib/appendfs-mounts, type: DirectoryOrCreate}
         - name: identities
           hostPath: {path: /etc/appendfs/identities, type: DirectoryOrCreate}
-        - {name: join, secret: {secretName: appendfs-join-mount}}
+        # A token that you have made takes precedence, because it may grant less.
+        - {name: join, secret: {secretName: appendfs-join-mount, optional: true}}
+        - {name: token, secret: {secretName: appendfs-token-guest, optional: true}}

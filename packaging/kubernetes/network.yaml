@@ -1,9 +1,12 @@
+# Rendered from packaging/helm/appendfs by "./dev manifests". Do not edit.
+---
 # Only pods in this namespace, or in namespaces labelled appendfs/clients=yes, can reach the
 # servers. In an open cluster these pods can read and delete everything.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: appendfs-servers
+  namespace: "appendfs"
 spec:
   podSelector:
     matchExpressions:

@@ -21,7 +21,7 @@ MAY_INCLUDE: dict[str, set[str]] = {
     "client": {"common", "proto"},
     "fuse": {"client", "common", "proto"},
     "cli": {"client", "common", "proto"},
-    "csi": {"cli", "client", "common", "proto"},
+    "csi": {"cli", "client", "common", "fuse", "proto"},
 }
 
 # part → its folders, from the highest layer to the lowest. A file may include headers of its own
@@ -49,7 +49,7 @@ LAYERS: dict[str, list[str]] = {
     ],
     "fuse": ["daemon", "keeper", "ops", "inotify", "state", "files", "kernel"],
     "cli": [".", "cluster", "console", "admin", "files", "policy", "copy", "mounts", "support"],
-    "csi": [".", "controller", "node", "base"],
+    "csi": [".", "bootstrap", "controller", "node", "base"],
 }
 
 # library → (what including it looks like, the only files that may)

@@ -25,6 +25,7 @@ usage: ./dev COMMAND [OPTION...]          `./dev COMMAND --help` describes the o
   fuzz            fuzz the parsers
   matrix          run the fault matrix, and the tests of packages and other systems
   kubernetes      test the Helm chart on a local kube-apiserver
+  manifests       render packaging/kubernetes from the Helm chart
   release-tests   run all that a release needs besides `test --checks`
   bench           run a benchmark
 
@@ -145,6 +146,9 @@ usage: ./dev kubernetes [FILTER]
 
 Installs the Helm chart on a local kube-apiserver, and runs its command lines. Needs micromamba.
 TEXT
+      ;;
+    manifests)
+      printf '%s\n' "usage: ./dev manifests" "" "Renders packaging/kubernetes from the Helm chart. Needs micromamba."
       ;;
     release-tests)
       printf '%s\n' "usage: ./dev release-tests" "" "Runs these commands, which takes several hours:"

@@ -4,15 +4,22 @@ image:
   tag: ""  # default: the version of the chart
   pullSecrets: []  # for example [{name: registry}]
 
+# Also render the release's namespace, with the Pod Security level that the nodes' pods need. Use it
+# with `helm template`; Helm itself needs the namespace before it installs anything.
+createNamespace: false
+
 # To install only the driver, give the masters of an existing closed cluster: "m1:9400,m2:9400".
 externalMasters: ""
 
 # An empty storageClassName selects the default class, which must not be one of AppendFS.
 master:
+  replicas: 3  # or 5; remove masters with `appendfs admin masters rm` before you lower this
   archiveSecret: ""  # a Secret with the key archive.conf: see docs/operations/archive.md
   storage: 10Gi
   storageClassName: ""
   nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
   resources:
     requests: {cpu: 500m, memory: 512Mi}
 
@@ -21,6 +28,8 @@ chunkserver:
   storage: 100Gi
   storageClassName: ""
   nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
   resources:
     requests: {cpu: "1", memory: 1Gi}
 
@@ -31,10 +40,17 @@ csi:
   enabled: true
   directory: /volumes  # the parent of new volumes in AppendFS
   kubeletDirectory: /var/lib/kubelet
-  # The volume for the controller's identity. It needs a few kilobytes.
   controller:
-    storage: 1Gi
+    storage: 1Gi  # for the controller's identity, which needs a few kilobytes
     storageClassName: ""
+    nodeSelector: {kubernetes.io/os: linux}
+    tolerations: []
+    priorityClassName: system-cluster-critical
+  # Both DaemonSets. A pod can use a volume only on a node that runs them.
+  node:
+    nodeSelector: {kubernetes.io/os: linux}
+    tolerations: [{operator: Exists}]
+    priorityClassName: system-node-critical
   # The mounts have no memory limit, because reaching it would kill all mounts of the node.
   mounts:
     requests: {cpu: 100m, memory: 256Mi}
@@ -45,6 +61,16 @@ csi:
     attacher: csi-attacher:v4.7.0
     resizer: csi-resizer:v1.12.0
     registrar: csi-node-driver-registrar:v2.12.0
+
+# One mount on every node, for pods with a hostPath volume: see docs/containers.md.
+nodeMount:
+  enabled: false
+  directory: /nodes
+  rights: write  # or append, or read
+  owner: "1000:1000"
+  nodeSelector: {}
+  tolerations: [{operator: Exists}]
+  priorityClassName: ""
 
 # StorageClasses by name. appendfs-csi(8) lists the parameters and mount options.
 storageClasses:

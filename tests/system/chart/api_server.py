@@ -1,30 +1,98 @@
-"""A real kube-apiserver with RBAC and Pod Security admission. It has no nodes or controllers."""
+"""A real kube-apiserver with RBAC, Node authorization and Pod Security admission."""
 
 import contextlib
 import json
 import secrets
 import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from containers.manifests import NODE, Object
 from ports import free_port
 from tools import DIES_WITH_US, daemon, run, wait_until
 
 
 class ApiServer:
-    def __init__(self, directory: Path) -> None:
-        self._directory = directory
+    """It has no controllers unless they are started. `enter` leads to its network namespace."""
+
+    def __init__(self, directory: Path, address: str, enter: Sequence[str]) -> None:
+        self.directory, self.address, self.port = directory, address, free_port()
+        self.certificate = directory / "apiserver.crt"
+        self._enter = enter
+        self._tokens = {"admin": secrets.token_hex(), "node": secrets.token_hex()}
+        self._processes = contextlib.ExitStack()
+
+    def start(self) -> None:
+        etcd, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
+        (self.directory / "tokens").write_text(
+            f"{self._tokens['admin']},admin,admin,system:masters\n"
+            f"{self._tokens['node']},system:node:{NODE},node,system:nodes\n"
+        )
+        run("openssl", "genrsa", "-out", self.directory / "accounts.key", "2048")
+        (self.directory / "kubeconfig").write_text(self.kubeconfig("admin"))
+        self.spawn(
+            "etcd", "--data-dir=etcd", f"--listen-client-urls={etcd}",
+            f"--advertise-client-urls={etcd}", f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=default={peer}",
+        )
+        self.spawn(
+            "kube-apiserver", f"--etcd-servers={etcd}", f"--bind-address={self.address}",
+            f"--advertise-address={self.address}", "--endpoint-reconciler-type=none",
+            f"--secure-port={self.port}", "--cert-dir=.", "--token-auth-file=tokens",
+            "--authorization-mode=Node,RBAC",
+            "--enable-admission-plugins=NodeRestriction,PodSecurity", "--allow-privileged",
+            "--service-account-issuer=https://localhost", "--service-account-key-file=accounts.key",
+            "--service-account-signing-key-file=accounts.key",
+        )
+        wait_until(lambda: self.kubectl("get", "--raw=/readyz"), 120, f"{self.directory}/log")
+
+    def start_controllers(self) -> None:
+        options = ("--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0")
+        self.spawn("kube-scheduler", *options)
+        # An emulated node can be silent for minutes.
+        self.spawn(
+            "kube-controller-manager", *options, f"--root-ca-file={self.certificate}",
+            "--service-account-private-key-file=accounts.key", "--node-monitor-grace-period=20m",
+        )
+
+    def close(self) -> None:
+        self._processes.close()
+
+    def spawn(self, *command: object) -> None:
+        """Runs a program in the server's directory and network until the server closes."""
+        with open(self.directory / "log", "ab") as log:
+            self._processes.enter_context(daemon(
+                *DIES_WITH_US, *self._enter, *command, cwd=self.directory, stdout=log, stderr=log,
+                stop_signal=signal.SIGKILL,
+            ))
+
+    def kubeconfig(self, user: str) -> str:
+        """For a file beside the server's certificate."""
+        return json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "clusters": [{"name": "test", "cluster": {
+                "server": f"https://{self.address}:{self.port}",
+                "certificate-authority": self.certificate.name,
+            }}],
+            "users": [{"name": "test", "user": {"token": self._tokens[user]}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+        })
 
     def kubectl(self, *arguments: str, **options: Any) -> subprocess.CompletedProcess[str]:
         return run(
-            "kubectl", f"--kubeconfig={self._directory}/kubeconfig",
-            f"--cache-dir={self._directory}/cache", *arguments, **options,
+            *self._enter, "kubectl", f"--kubeconfig={self.directory}/kubeconfig",
+            f"--cache-dir={self.directory}/cache", *arguments, **options,
         )
 
     def helm(self, *arguments: str, **options: Any) -> subprocess.CompletedProcess[str]:
-        return run("helm", f"--kubeconfig={self._directory}/kubeconfig", *arguments, **options)
+        return run(
+            *self._enter, "helm", f"--kubeconfig={self.directory}/kubeconfig", *arguments, **options
+        )
+
+    def get(self, *arguments: str) -> Object:
+        return dict(json.loads(self.kubectl("get", *arguments, "-ojson").stdout))
 
     def add_namespace(self, name: str, level: str) -> None:
         self.kubectl("create", "namespace", name)
@@ -33,38 +101,9 @@ class ApiServer:
 
 
 @contextlib.contextmanager
-def api_server(directory: Path) -> Iterator[ApiServer]:
-    etcd, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-    port, token = free_port(), secrets.token_hex()
-    (directory / "tokens").write_text(f"{token},admin,admin,system:masters\n")
-    run("openssl", "genrsa", "-out", directory / "accounts.key", "2048")
-    (directory / "kubeconfig").write_text(json.dumps({
-        "apiVersion": "v1", "kind": "Config", "current-context": "test",
-        "clusters": [{"name": "test", "cluster": {
-            "server": f"https://127.0.0.1:{port}", "certificate-authority": "apiserver.crt",
-        }}],
-        "users": [{"name": "test", "user": {"token": token}}],
-        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
-    }))
-    commands = [
-        ["etcd", "--data-dir=etcd", f"--listen-client-urls={etcd}",
-         f"--advertise-client-urls={etcd}", f"--listen-peer-urls={peer}",
-         f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=default={peer}"],
-        ["kube-apiserver", f"--etcd-servers={etcd}", "--bind-address=127.0.0.1",
-         "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
-         f"--secure-port={port}", "--cert-dir=.", "--token-auth-file=tokens",
-         "--authorization-mode=RBAC", "--enable-admission-plugins=PodSecurity",
-         "--allow-privileged", "--service-account-issuer=https://localhost",
-         "--service-account-key-file=accounts.key",
-         "--service-account-signing-key-file=accounts.key"],
-    ]
-    with contextlib.ExitStack() as stack:
-        log = stack.enter_context(open(directory / "log", "wb"))
-        for command in commands:
-            stack.enter_context(daemon(
-                *DIES_WITH_US, *command, cwd=directory, stdout=log, stderr=log,
-                stop_signal=signal.SIGKILL,
-            ))
-        server = ApiServer(directory)
-        wait_until(lambda: server.kubectl("get", "--raw=/readyz"), 120, f"the server of {log.name}")
+def api_server(
+    directory: Path, address: str = "127.0.0.1", enter: Sequence[str] = ()
+) -> Iterator[ApiServer]:
+    with contextlib.closing(ApiServer(directory, address, enter)) as server:
+        server.start()
         yield server

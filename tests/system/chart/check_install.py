@@ -4,6 +4,7 @@ import json
 import re
 import textwrap
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 import yaml
@@ -13,6 +14,8 @@ from chart.helm import CHART, RELEASE, render
 from containers import manifests
 from containers.manifests import NAMESPACE, Object, of_kind
 from tools import run
+
+PREVIOUS_RELEASE = "d087aa41"
 
 
 def examples(start: str) -> list[str]:
@@ -42,7 +45,8 @@ def is_admitted(server: ApiServer, namespace: str, spec: Object) -> bool:
 
 
 def test_only_the_node_pods_need_privileges(server: ApiServer) -> None:
-    server.kubectl("-n", "restricted", "create", "serviceaccount", "appendfs-csi-controller")
+    for account in ("appendfs-csi-controller", "appendfs-master"):
+        server.kubectl("-n", "restricted", "create", "serviceaccount", account)
     listed = server.kubectl("-n", NAMESPACE, "get", "statefulset,deployment,daemonset", "-ojson")
     workloads = json.loads(listed.stdout)["items"]
     assert len(workloads) == 5
@@ -74,6 +78,37 @@ def test_sidecars_may_manage_volumes_but_not_read_secrets(server: ApiServer) -> 
         assert result.stdout.strip() == expected, action
 
 
+def test_masters_may_only_fill_their_secrets(server: ApiServer) -> None:
+    account = f"--as=system:serviceaccount:{NAMESPACE}:appendfs-master"
+    for action, expected in (
+        ("update secret/appendfs-token-server", "yes"), ("get secret/other", "no"),
+        ("list secrets", "no"), ("create secrets", "no"), ("create pods --subresource=exec", "no"),
+    ):
+        result = server.kubectl(
+            "-n", NAMESPACE, "auth", "can-i", *action.split(), account, check=False
+        )
+        assert result.stdout.strip() == expected, action
+
+
+@pytest.mark.parametrize("values", ["--reset-values", "--reuse-values"])
+def test_previous_release_upgrades(tmp_path: Path, values: str) -> None:
+    """It has Secrets that were made by hand, which Helm would refuse to adopt."""
+    old = run("git", "-C", CHART, "archive", PREVIOUS_RELEASE, text=False).stdout
+    (tmp_path / "chart").mkdir()
+    run("tar", "-x", "-C", tmp_path / "chart", input=old, text=False)
+    with api_server(tmp_path) as server:
+        server.add_namespace(NAMESPACE, "privileged")
+        server.helm("install", "appendfs", str(tmp_path / "chart"), *RELEASE[2:])
+        for role in ("master", "server", "operator"):
+            server.kubectl("-n", NAMESPACE, "create", "secret", "generic", f"appendfs-join-{role}")
+        server.helm("upgrade", *RELEASE, values)
+        node = server.get("-n", NAMESPACE, "daemonset", "appendfs-csi-node")["spec"]["template"]
+        assert node["spec"]["tolerations"] == [{"operator": "Exists"}]
+        assert node["spec"]["priorityClassName"] == "system-node-critical"
+        masters = server.get("-n", NAMESPACE, "statefulset", "appendfs-master")
+        assert masters["spec"]["replicas"] == 3
+
+
 def test_upgrade_adds_classes_and_replaces_no_mount_pod(server: ApiServer) -> None:
     (values,) = examples("storageClasses")
     server.helm("upgrade", *RELEASE, "--set=image.tag=next", "--values=-", input=values)
@@ -99,16 +134,42 @@ def test_kustomize_manifests_are_accepted(server: ApiServer) -> None:
     assert created.stdout.count(" created") == len(manifests.load())
 
 
-def test_servers_are_those_of_the_kustomize_manifests() -> None:
-    rendered = render("--set=csi.enabled=false")
-    assert len(rendered) == 7
-    for one in rendered:
-        if one["kind"] == "StatefulSet":
-            spec = one["spec"]["template"]["spec"]
-            del spec["imagePullSecrets"], spec["nodeSelector"]
-            del spec["securityContext"]["seccompProfile"]
-            spec["containers"][0]["image"] = "appendfs"
-        assert one == of_kind(manifests.load(), one["kind"])[one["metadata"]["name"]]
+def test_kustomize_manifests_are_rendered_from_the_chart(tmp_path: Path) -> None:
+    run(manifests.DIRECTORY / "render.sh", tmp_path)
+    for file in tmp_path.iterdir():
+        assert file.read_text() == (manifests.DIRECTORY / file.name).read_text(), "./dev manifests"
+
+
+def test_objects_name_their_namespace() -> None:
+    global_kinds = {"ClusterRole", "ClusterRoleBinding", "CSIDriver", "StorageClass"}
+    for one in render("--set=nodeMount.enabled=true"):
+        expected = None if one["kind"] in global_kinds else NAMESPACE
+        assert one["metadata"].get("namespace") == expected, one["kind"]
+
+
+def test_values_set_the_masters_and_the_placement_of_all_pods() -> None:
+    parts = ("master", "chunkserver", "csi.controller", "csi.node", "nodeMount")
+    rendered = render("--set=master.replicas=5,nodeMount.enabled=true", *(
+        f"--set={part}.priorityClassName=logs,{part}.tolerations[0].key=disk" for part in parts
+    ))
+    assert of_kind(rendered, "StatefulSet")["appendfs-master"]["spec"]["replicas"] == 5
+    workloads = [one["spec"]["template"] for one in rendered if "template" in one.get("spec", {})]
+    assert len(workloads) == 6
+    for pod in workloads:
+        assert pod["spec"]["priorityClassName"] == "logs"
+        assert pod["spec"]["tolerations"] == [{"key": "disk"}]
+        assert ("master-2." in str(pod)) == ("master-4." in str(pod))
+
+
+@pytest.mark.parametrize("value, message", [
+    ("master.replicas=2", "replicas"), ("chunkserver.replicas=1", "replicas"),
+    ("chunkservers.replicas=4", "chunkservers"), ("master.storage=10GB", "storage"),
+    ("csi.node.toleration=1", "toleration"), ("csi.directory=volumes", "directory"),
+    ("storageClasses.web.parameters.expireafter=1d", "expireafter"),
+])
+def test_schema_refuses_bad_values(value: str, message: str) -> None:
+    result = run("helm", "template", *RELEASE, f"--set={value}", check=False)
+    assert result.returncode != 0 and message in result.stderr
 
 
 def test_external_masters_replace_the_servers() -> None:

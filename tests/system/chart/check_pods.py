@@ -1,54 +1,99 @@
-"""Runs the chart's command lines with their users and volumes, each in its own mount and network
-namespace. The sidecars do not run; a gRPC client sends their requests and those of kubelet."""
+"""The chart's pods form a cluster without manual steps, and serve volumes. A gRPC client sends the
+requests of kubelet and the CSI sidecars."""
 
-import contextlib
 import errno
+import json
+import shutil
 import signal
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
-from chart.helm import render
-from containers import manifests
-from containers.engine import Container, Engine, Volume
-from containers.manifests import of_kind
+from chart.helm import RELEASE
+from chart.pods import MASTERS, Pods, idle_pods
+from containers.manifests import NAMESPACE
 from csi.client import ControllerClient, CsiClient, capability
-from tools import fails_with, wait_until
+from tools import fails_with, run, wait_until
+
+pytestmark = pytest.mark.seconds(600)
 
 KUBELET = "/var/lib/kubelet"
-FIRST, NODE, MOUNTS = "appendfs-master-0", "appendfs-csi-node", "appendfs-csi-mounts"
+CONTROLLER, NODE, MOUNTS = "appendfs-csi-controller", "appendfs-csi-node", "appendfs-csi-mounts"
 
 
 @pytest.fixture
-def engine() -> Iterator[Engine]:
-    objects, containers = render(), {}
-    for stateful in of_kind(objects, "StatefulSet").values():
-        containers.update(manifests.pods(stateful))
-    for name, one in (of_kind(objects, "DaemonSet") | of_kind(objects, "Deployment")).items():
-        pod = one["spec"]["template"]
-        containers[name] = manifests.container(name, pod, pod["spec"]["containers"][0], [name])
-    # Sees the mounts that reach the node, as the container runtime does.
-    containers["host"] = Container(
-        ["sleep", "infinity"], ["host"], [Volume("kubelet", "/kubelet", "slave")]
-    )
-    masters = [name for name in containers if name.startswith("appendfs-master")]
-    with contextlib.closing(Engine(containers, masters)) as running:
-        running.start(FIRST)
-        admin = (FIRST, "appendfs", "admin", "--local")
-        for role, uses in (("master", "2"), ("server", "3"), ("operator", "1")):
-            token = wait_until(lambda: running.inside(*admin, "invite", role, "--uses", uses))
-            (running.dir / "volumes" / f"appendfs-join-{role}" / "line").write_text(token)
-        for name in containers:
-            if name != FIRST:
-                running.start(name)
-        wait_until(lambda: "3 of 3 alive" in running.inside(*admin, "status"))
-        yield running
+def uninstalled(tmp_path: Path) -> Iterator[Pods]:
+    with idle_pods(tmp_path) as made:
+        yield made
 
 
-def test_volume_reaches_the_node_and_outlives_the_plugin(engine: Engine) -> None:
-    controller = ControllerClient(engine.dir / "volumes" / "socket" / "csi.sock")
+@pytest.fixture
+def pods(uninstalled: Pods) -> Pods:
+    uninstalled.server.helm("install", "--create-namespace", *RELEASE)
+    uninstalled.start()
+    uninstalled.await_cluster()
+    return uninstalled
+
+
+def await_controller(pods: Pods) -> ControllerClient:
+    pods.await_ready(CONTROLLER, "9431/readyz")
+    return ControllerClient(pods.engine.dir / "volumes" / "socket" / "csi.sock")
+
+
+def test_applied_manifests_form_a_cluster_and_can_be_applied_again(uninstalled: Pods) -> None:
+    pods, server = uninstalled, uninstalled.server
+    text = server.helm("template", *RELEASE, "--set=createNamespace=true").stdout
+    server.kubectl("apply", "-f-", input=text)
+    pods.start()
+    pods.await_cluster()
+    await_controller(pods).create("logs")
+    tokens = pods.tokens()
+    server.kubectl("apply", "-f-", input=text)
+    server.kubectl("apply", "--server-side", "--force-conflicts", "-f-", input=text)
+    assert pods.tokens() == tokens and all(tokens.values())
+    assert pods.admin("invites").count("\n") == 1 + len(tokens)
+
+
+def test_tokens_are_replaced_by_any_leader(pods: Pods) -> None:
+    before = pods.tokens()
+    pods.engine.stop(MASTERS[0], signal.SIGKILL)
+    secret = pods.server.get("-n", NAMESPACE, "secret", "appendfs-token-server")
+    number = run("base64", "--decode", input=secret["data"]["invitation"]).stdout
+    pods.wait_until(lambda: pods.admin("invites", "rm", number) is not None)
+    pods.wait_until(lambda: pods.tokens()["server"] != before["server"])
+    assert pods.tokens()["master"] == before["master"]
+
+    pods.engine.stop("appendfs-chunkserver-2")
+    shutil.rmtree(pods.engine.dir / "volumes/data-appendfs-chunkserver-2/chunkserver")
+    pods.engine.start("appendfs-chunkserver-2")
+    pods.wait_until(lambda: len(json.loads(pods.admin("servers", "--json"))) == 4)
+
+
+def test_reinstalling_keeps_the_cluster_unless_its_volumes_are_deleted(pods: Pods) -> None:
+    def reinstall(*deleted: str) -> str:
+        pods.stop()
+        pods.server.helm("uninstall", "appendfs", f"--namespace={NAMESPACE}")
+        for pattern in deleted:
+            for directory in (pods.engine.dir / "volumes").glob(f"{pattern}/*"):
+                shutil.rmtree(directory)
+        pods.server.helm("install", *RELEASE)
+        pods.start()
+        return pods.await_cluster()
+
+    first = pods.await_cluster()
+    await_controller(pods).create("kept")
+    assert reinstall(f"data-{MASTERS[0]}") == first
+    await_controller(pods).expand("/volumes/kept", 1 << 30)
+    # The controller's volume still has its identity of the first cluster.
+    assert reinstall("data-*") != first
+    await_controller(pods).create("new")
+
+
+def test_volume_reaches_the_node_and_outlives_the_plugin(pods: Pods) -> None:
+    engine = pods.engine
+    controller = await_controller(pods)
     node = CsiClient(engine.dir / "volumes" / "plugin" / "csi.sock")
-    controller.wait_until_listening()
     node.wait_until_listening()
     host = engine.root("host") / "kubelet"
     (host / "staging").mkdir()
@@ -56,9 +101,9 @@ def test_volume_reaches_the_node_and_outlives_the_plugin(engine: Engine) -> None
     context = controller.attach(volume, node.call("NodeGetInfo").node_id)
     staged = {
         "volume_id": volume, "staging_target_path": f"{KUBELET}/staging",
-        "volume_capability": capability(),
+        "volume_capability": capability(), "publish_context": context,
     }
-    node.call("NodeStageVolume", publish_context=context, **staged)
+    node.call("NodeStageVolume", **staged)
     for pod in ("rw", "ro"):
         node.call(
             "NodePublishVolume", target_path=f"{KUBELET}/{pod}", readonly=pod == "ro", **staged

@@ -62,10 +62,10 @@ def container(pod: str, template: Object, one: Object, names: list[str]) -> Cont
 
 
 def pods(stateful: Object) -> dict[str, Container]:
-    """With the names that its headless service gives them."""
+    """Their first containers, with the names that the headless service gives them."""
     name, spec = stateful["metadata"]["name"], stateful["spec"]
     service = spec["serviceName"]
-    (one,) = spec["template"]["spec"]["containers"]
+    one = spec["template"]["spec"]["containers"][0]
     made = {}
     for number in range(spec["replicas"]):
         pod = f"{name}-{number}"

@@ -5,7 +5,6 @@ import contextlib
 import errno
 import json
 import os
-import re
 import shutil
 import signal
 from collections.abc import Iterator
@@ -13,10 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from cluster import STAGE
 from containers import manifests
 from containers.engine import Container, Engine, Volume
 from containers.manifests import Object, of_kind
-from tools import fails_with, run, wait_until
+from tools import daemon, fails_with, run, wait_until
 
 pytestmark = pytest.mark.several_masters
 
@@ -37,8 +37,16 @@ def user_pod() -> Container:
     return Container(["sleep", "infinity"], [USER], [Volume("mounts", "/mnt", "slave")])
 
 
+def token_file(engine: Engine, role: str) -> Path:
+    return engine.dir / "volumes" / f"appendfs-token-{role}" / "line"
+
+
+def log_of(engine: Engine, pod: str) -> str:
+    return (engine.dir / "log" / f"{pod}.log").read_text()
+
+
 def make_secrets(engine: Engine) -> None:
-    """As docs/containers.md has it, and an identity for whoever asks from outside."""
+    """Does the work of the container `tokens`, which needs an API server (`./dev kubernetes`)."""
     def invite(role: str, *options: str) -> str:
         return engine.inside(
             f"{MASTER}-0", "appendfs", "admin", "--local", "invite", role, *options
@@ -50,14 +58,13 @@ def make_secrets(engine: Engine) -> None:
     for_servers = ("--uses", "10", "--for", "7d")
     for role, how in {
         "master": for_servers, "server": for_servers,
-        "mount": ("--uses", "100", "--for", "30d", "--directory", "/nodes", "--owner", "1000:1000"),
+        "guest": ("--uses", "100", "--for", "30d", "--directory", "/nodes", "--owner", "1000:1000"),
     }.items():
-        line = invite(role, *how)
-        (engine.dir / "volumes" / f"appendfs-join-{role}" / "line").write_text(line)
+        token_file(engine, role).write_text(invite(role.replace("guest", "mount"), *how))
 
 
 @pytest.fixture
-def engine(objects: list[Object]) -> Iterator[Engine]:
+def idle_engine(objects: list[Object]) -> Iterator[Engine]:
     containers = {}
     for stateful in of_kind(objects, "StatefulSet").values():
         containers.update(manifests.pods(stateful))
@@ -66,18 +73,20 @@ def engine(objects: list[Object]) -> Iterator[Engine]:
     containers["prepare"] = manifests.container(MOUNT, template, prepare, ["prepare"])
     containers[MOUNT] = manifests.container(MOUNT, template, mount, [MOUNT])
     containers[USER] = user_pod()
-    running = Engine(containers, [name for name in containers if name.startswith(MASTER)])
-    try:
-        for name in containers:
-            if name.startswith((MASTER, USER)):
-                running.start(name)
-        make_secrets(running)
-        for name in containers:
-            if name.startswith(CHUNKSERVER):
-                running.start(name)
-        yield running
-    finally:
-        running.close()
+    masters = [name for name in containers if name.startswith(MASTER)]
+    with contextlib.closing(Engine(containers, masters)) as made:
+        yield made
+
+
+@pytest.fixture
+def engine(idle_engine: Engine) -> Engine:
+    """All servers start before their tokens exist."""
+    idle_engine.start(USER)
+    for number in range(3):
+        idle_engine.start(f"{MASTER}-{number}")
+        idle_engine.start(f"{CHUNKSERVER}-{number}")
+    make_secrets(idle_engine)
+    return idle_engine
 
 
 def start_mount(engine: Engine) -> None:
@@ -91,7 +100,7 @@ def test_pods_are_a_cluster_whose_mount_comes_back(engine: Engine, objects: list
     start_mount(engine)
     for kind in ("StatefulSet", "DaemonSet"):
         for name, one in of_kind(objects, kind).items():
-            (probed,) = one["spec"]["template"]["spec"]["containers"]
+            probed = one["spec"]["template"]["spec"]["containers"][0]
             for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
                 if probe in probed:
                     pod = name if kind == "DaemonSet" else f"{name}-0"
@@ -151,34 +160,56 @@ def test_master_whose_volume_is_lost_joins_the_others(engine: Engine) -> None:
     for number in range(3):
         engine.stop(f"{MASTER}-{number}", signal.SIGKILL)
     shutil.rmtree(engine.dir / "volumes" / f"data-{first}" / "master")
-    pod = engine.start(first)
-    wait_until(lambda: "sleep" in children(pod.pid), what="a first master that asks again")
+    engine.start(first)
+    wait_until(lambda: "no master of that cluster answers" in log_of(engine, first))
     for number in (1, 2):
         engine.start(f"{MASTER}-{number}")
     wait_until(lambda: len(voters()) == 3 and voters() != before, what="three masters after all")
     assert "kept\n" in engine.cli("ls", "/").stdout
 
 
-def children(process: int) -> list[str]:
-    """The names of their programs."""
-    return run("ps", "-o", "comm=", "--ppid", process, check=False).stdout.split()
+def test_first_master_creates_a_cluster_only_if_all_are_new(idle_engine: Engine) -> None:
+    engine, first = idle_engine, f"{MASTER}-0"
+    data = engine.dir / "volumes" / f"data-{first}" / "master"
+    engine.start(first)
+    engine.start(f"{MASTER}-1")
+    silent = f"an empty volume: {MASTER}-2.{MASTER}:9400\n"
+    wait_until(lambda: silent in log_of(engine, first))
+    token_file(engine, "master").write_text("none\n")
+    wait_until(lambda: "a cluster has existed" in log_of(engine, first))
+    engine.start(f"{MASTER}-2")
+    wait_until(lambda: "volume is empty" in log_of(engine, f"{MASTER}-2"))
+    engine.stop(first)
+    assert not data.exists()
+    token_file(engine, "master").unlink()
+    engine.start(first)
+    wait_until((data / "cluster").exists)
 
 
-def test_secret_is_made_when_the_first_master_invites(tmp_path: Path) -> None:
-    """The page's commands, pasted before that pod runs."""
-    page = (manifests.DIRECTORY.parents[1] / "docs" / "containers.md").read_text(encoding="utf-8")
-    function = re.search(r"^    invite\(\) \{\n.*?^    \}\n", page, re.M | re.S)
-    assert function
-    kubectl = """
-        kubectl() {
-          case " $* " in
-            *" exec "*) [ -e asked ] && echo "a line" || { touch asked; return 1; } ;;
-            *" create secret generic appendfs-join-master "*) cat ;;
-          esac
-        }
-    """
-    said = run("bash", "-ec", f"{kubectl}\n{function[0]}\ninvite master --uses 10", cwd=tmp_path)
-    assert said.stdout == "a line\n"
+def test_waiting_master_obeys_sigterm_as_process_1(tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    with open(log, "wb") as output, daemon(
+        "unshare", "--net", "--pid", "--kill-child", STAGE / "sbin" / "appendfs-bootstrap",
+        "master", "--master=127.0.0.1:9400,127.0.0.2:9400", "--index=1", "--http=none",
+        f"--data-dir={tmp_path}/data", f"--token-file={tmp_path}/token", "--", "false",
+        stderr=output, stop_signal=signal.SIGKILL,
+    ) as outer:
+        wait_until(lambda: "has not created the cluster yet" in log.read_text())
+        os.kill(int(run("pgrep", "--parent", outer.pid).stdout), signal.SIGTERM)
+        assert outer.wait(60) == 128 + signal.SIGTERM
+
+
+def test_master_is_ready_only_with_a_leader(engine: Engine, objects: list[Object]) -> None:
+    probed = of_kind(objects, "StatefulSet")[MASTER]["spec"]["template"]["spec"]["containers"][0]
+    pods = [f"{MASTER}-{number}" for number in range(3)]
+    wait_until(lambda: all(answers(engine, pod, probed, "readinessProbe") for pod in pods))
+    for pod in pods:
+        engine.stop(pod, signal.SIGKILL)
+    engine.start(pods[1])
+    wait_until(lambda: answers(engine, pods[1], probed, "livenessProbe"))
+    assert not answers(engine, pods[1], probed, "readinessProbe")
+    engine.start(pods[2])
+    wait_until(lambda: all(answers(engine, pod, probed, "readinessProbe") for pod in pods[1:]))
 
 
 def answers(engine: Engine, pod: str, probed: Object, probe: str) -> bool:
@@ -210,6 +241,6 @@ def test_selectors_find_the_pods_that_are_meant(objects: list[Object]) -> None:
     for stateful in of_kind(objects, "StatefulSet").values():
         assert stateful["spec"]["serviceName"] in of_kind(objects, "Service")
         claims = {claim["metadata"]["name"] for claim in stateful["spec"]["volumeClaimTemplates"]}
-        (one,) = stateful["spec"]["template"]["spec"]["containers"]
-        volumes = {volume["name"] for volume in stateful["spec"]["template"]["spec"]["volumes"]}
-        assert {mount["name"] for mount in one["volumeMounts"]} == claims | volumes
+        pod = stateful["spec"]["template"]["spec"]
+        mounted = {mount["name"] for one in pod["containers"] for mount in one["volumeMounts"]}
+        assert mounted == claims | {volume["name"] for volume in pod["volumes"]}

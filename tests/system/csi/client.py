@@ -13,6 +13,8 @@ from typing import Any
 from tools import run, wait_until
 
 CHECKOUT = Path(__file__).resolve().parents[3]
+# The attribute that the provisioner adds to the volumes that it creates.
+PROVISIONED = {"storage.kubernetes.io/csiProvisionerIdentity": "1-csi.appendfs"}
 
 
 class CsiError(Exception):

@@ -7,7 +7,7 @@ from typing import Any
 
 from cluster import STAGE, Cluster, environment
 from csi.client import ControllerClient, CsiClient, capability
-from tools import DIES_WITH_US, wait_until
+from tools import DIES_WITH_US, run, wait_until
 
 PROGRAM = STAGE / "sbin" / "appendfs-csi"
 
@@ -44,6 +44,7 @@ class Node(CsiClient):
         self.name = name
         self.dir = cluster.dir / name
         self.dir.mkdir()
+        self._staged: dict[str, tuple[dict[str, str], tuple[str, ...]]] = {}
         super().__init__(self.dir / "csi.sock")
         requests = f"--request-dir={self.dir}/requests"
         self.mounts = Process(cluster.dir / "log" / f"{name}-mounts.log", "mounts", requests)
@@ -54,24 +55,29 @@ class Node(CsiClient):
         )
 
     def staging(self, volume: str) -> Path:
-        return self.dir / "staging" / Path(volume).name
+        return self.dir / "staging" / volume.replace("/", "-")
 
     def target(self, volume: str, pod: str = "pod") -> Path:
-        return self.dir / "pods" / pod / Path(volume).name
+        return self.dir / "pods" / pod / "volumes/kubernetes.io~csi" / Path(volume).name / "mount"
 
     def stage(self, volume: str, context: dict[str, str], *options: str) -> None:
-        self.staging(volume).mkdir(parents=True, exist_ok=True)
+        # Kubelet retries this too, and does not call the plugin until it succeeds.
+        wait_until(lambda: run("mkdir", "-p", self.staging(volume)) and self.staging(volume).stat())
         self.call(
             "NodeStageVolume", volume_id=volume, publish_context=context,
             staging_target_path=str(self.staging(volume)), volume_capability=capability(*options),
         )
+        self._staged[volume] = context, options
 
-    def publish(self, volume: str, pod: str = "pod", readonly: bool = False) -> Path:
+    def publish(self, volume: str, pod: str = "pod", **fields: Any) -> Path:
+        """By default, the pod has the PersistentVolume and the attachment that were staged."""
         target = self.target(volume, pod)
         target.parent.mkdir(parents=True, exist_ok=True)
+        context, options = self._staged.get(volume, ({}, ()))
+        fields = {"publish_context": context, "volume_capability": capability(*options), **fields}
         self.call(
             "NodePublishVolume", volume_id=volume, staging_target_path=str(self.staging(volume)),
-            target_path=str(target), volume_capability=capability(), readonly=readonly,
+            target_path=str(target), **fields,
         )
         return target
 
@@ -106,7 +112,7 @@ class Driver(ControllerClient):
 
     def start_pod(self, volume: str, node: Node, *options: str, **attach_fields: Any) -> Path:
         node.stage(volume, self.attach(volume, node.name, **attach_fields), *options)
-        return node.publish(volume)
+        return node.publish(volume, **attach_fields)
 
     def stop_pod(self, volume: str, node: Node) -> None:
         node.unpublish(volume)

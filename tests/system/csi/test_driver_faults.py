@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import lines
-from cluster import Cluster
+from cluster import Cluster, mounts_below
 from csi.client import CsiError, refused
 from csi.driver import Driver
 from tools import Acks, fails_with, finish_writer, run, start_writer, wait_until
@@ -91,6 +91,59 @@ def test_lost_node_is_fenced_and_can_return(driver: Driver, tmp_path: Path) -> N
     assert (driver.start_pod(volume, lost) / "log").read_text() == "before\n"
 
 
+@pytest.mark.parametrize("stages_again", [False, True])
+def test_new_pod_appends_after_a_forced_detach(driver: Driver, stages_again: bool) -> None:
+    """Kubelet still counts the volume as staged, unless it has restarted."""
+    node, volume = driver.add_node(), driver.create(f"forced-{stages_again}")
+    old_pod = driver.start_pod(volume, node)
+    (old_pod / "log").write_text("before\n")
+    driver.detach(volume, node.name)
+    context = driver.attach(volume, node.name)
+    if stages_again:
+        node.stage(volume, context)
+    new_pod = node.publish(volume, "new", publish_context=context)
+    with open(new_pod / "log", "a") as log:
+        log.write("after\n")
+
+    # The repair after a remount must not give the old pod the new identity.
+    node.mounts.stop()
+    node.mounts.start()
+    wait_until(lambda: (new_pod / "log").read_text() == "before\nafter\n")
+    node.publish(volume, "new", publish_context=context)  # waits for the repair's lock
+    with fails_with(errno.ENOTCONN):
+        os.statvfs(old_pod)
+    node.unpublish(volume, "new")
+    driver.stop_pod(volume, node)
+    assert not mounts_below(node.dir)
+
+
+def test_token_of_an_earlier_attachment_disturbs_no_pod(driver: Driver, tmp_path: Path) -> None:
+    node, volume = driver.add_node(), driver.create("outdated")
+    outdated = driver.attach(volume, node.name)
+    node.stage(volume, outdated)
+    node.unstage(volume)
+    driver.detach(volume, node.name)
+    with undisturbed_writer(driver.start_pod(volume, node) / "log", tmp_path):
+        node.publish(volume, "late", publish_context=outdated)
+        node.publish(volume, "later")
+
+
+def test_dead_sub_path_mounts_are_removed(driver: Driver) -> None:
+    """Kubelet then mounts the subdirectory again."""
+    node, volume = driver.add_node(), driver.create("parts")
+    pod = driver.start_pod(volume, node)
+    (pod / "web").mkdir()
+    sub_paths = [node.dir / "pods/pod/volume-subpaths" / name / "app/0" for name in ("parts", "x")]
+    for path in sub_paths:
+        path.mkdir(parents=True)
+        run("mount", "--bind", pod / "web", path)
+    node.mounts.stop()
+    node.mounts.start()
+    wait_until(lambda: str(sub_paths[0]) not in map(str, mounts_below(node.dir)))
+    assert os.listdir(pod) == ["web"]
+    run("umount", sub_paths[1])  # the mount of another volume is still there
+
+
 def test_rebooted_node_mounts_with_its_used_token(driver: Driver) -> None:
     node, volume = driver.add_node(), driver.create("rebooted")
     context = driver.attach(volume, node.name)
@@ -164,6 +217,16 @@ def test_revoked_controller_joins_with_a_new_token(driver: Driver) -> None:
     driver.write_token()
     driver.controller.start()
     assert driver.expand(volume, 1 << 30) == 1 << 30
+
+
+def test_controller_keeps_its_identity_when_the_token_is_renewed(driver: Driver) -> None:
+    before = driver.cluster.cli("admin", "identities").stdout.count("operator")
+    driver.controller.stop()
+    token = driver.cluster.cli("admin", "invite", "operator").stdout
+    (driver.cluster.dir / "token").write_text(token)
+    driver.controller.start()
+    driver.create("renewed")
+    assert driver.cluster.cli("admin", "identities").stdout.count("operator") == before
 
 
 @pytest.mark.slow

@@ -251,6 +251,24 @@ def test_bad_parameters_leave_no_volume(driver: Driver) -> None:
     assert "bad" not in driver.cluster.cli("ls", "/volumes", "/volumes/.csi").stdout.split()
 
 
+def test_mount_options_are_checked_before_a_volume_is_created(driver: Driver, node: Node) -> None:
+    for option, message in (
+        ("timeout=abc", "a duration"), ("cache", "needs a value"), ("ro=1", "takes no value"),
+        ("ack=spool", "no spool"), ("lines,sync", "remove one"), ("suid", "not supported"),
+    ):
+        with refused("INVALID_ARGUMENT", message):
+            driver.call("CreateVolume", name="invalid", volume_capabilities=[capability(option)])
+    with refused("INVALID_ARGUMENT", "volumeAttributesClassName"):
+        driver.call(
+            "CreateVolume", name="invalid", volume_capabilities=[capability()],
+            mutable_parameters={"rights": "read"},
+        )
+    usual = ("rw", "relatime", "defaults", "lines")
+    driver.call("CreateVolume", name="usual", volume_capabilities=[capability(*usual)])
+    assert "invalid" not in driver.cluster.cli("ls", "/volumes").stdout
+    (driver.start_pod("/volumes/usual", node, *usual) / "log").write_text("line\n")
+
+
 def test_unsupported_capabilities_are_not_confirmed(driver: Driver) -> None:
     volume = driver.create("validated")
     block = {"access_mode": {"mode": "SINGLE_NODE_WRITER"}}

@@ -156,7 +156,7 @@ def test_only_our_own_programs_replace_syscall() -> None:
     assert {"libappendfs.so.1", "appendfs-client.so", "libappendfs-cpp.a"} <= defines.keys()
     assert {name for name, replaces in defines.items() if replaces} == {
         "appendfs", "appendfs-chunkserver", "appendfs-master", "mount.appendfs",
-        "appendfs-csi",
+        "appendfs-bootstrap", "appendfs-csi",
         "mount.fuse.appendfs",
     }
     assert "syscall" not in pkg_config_files()

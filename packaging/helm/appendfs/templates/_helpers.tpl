@@ -1,11 +1,50 @@
+{{- /*
+`helm upgrade --reuse-values` does not add the defaults of new values, so the templates repeat the
+default of every value that release 0.2 did not have.
+*/}}
+
 {{- define "appendfs.image" -}}
 {{ required "set image.repository to the AppendFS image in your registry" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.Version }}
 {{- end }}
 
 {{- define "appendfs.masters" -}}
-{{ .Values.externalMasters | default "appendfs-master-0.appendfs-master:9400,appendfs-master-1.appendfs-master:9400,appendfs-master-2.appendfs-master:9400" }}
+{{- $masters := list }}
+{{- range until (.Values.master.replicas | default 3 | int) }}
+{{- $masters = append $masters (printf "appendfs-master-%d.appendfs-master:9400" .) }}
+{{- end }}
+{{- .Values.externalMasters | default (join "," $masters) }}
 {{- end }}
 
 {{- define "appendfs.unprivileged" -}}
 {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end }}
+
+{{- /* Takes the root context, the values of one kind of pod, and their defaults. */}}
+{{- define "appendfs.placement" -}}
+{{- $values := deepCopy (index . 2) }}
+{{- range $key, $value := index . 1 }}{{ $_ := set $values $key $value }}{{ end }}
+{{- $fields := dict "imagePullSecrets" (first .).Values.image.pullSecrets }}
+{{- $fields = merge $fields (pick $values "nodeSelector" "tolerations" "priorityClassName") }}
+{{- range $key, $value := $fields }}
+{{- with $value }}
+      {{ $key }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The probes of an appendfs-csi process that has --http=0.0.0.0:9431. */}}
+{{- define "appendfs.csiReadiness" -}}
+ports:
+  - {name: http, containerPort: 9431}
+readinessProbe:
+  httpGet: {path: /readyz, port: http}
+  timeoutSeconds: 10
+{{- end }}
+
+{{- define "appendfs.csiLiveness" -}}
+livenessProbe:
+  httpGet: {path: /healthz, port: http}
+  timeoutSeconds: 10
+  periodSeconds: 30
+  failureThreshold: 6
 {{- end }}

@@ -1,9 +1,9 @@
 {{- if not .Values.externalMasters }}
-# Change packaging/kubernetes/chunkservers.yaml too: `./dev kubernetes` compares the two.
 apiVersion: v1
 kind: Service
 metadata:
   name: appendfs-chunkserver
+  namespace: {{ quote .Release.Namespace }}
   labels: {app: appendfs, role: chunkserver}
 spec:
   clusterIP: None
@@ -18,6 +18,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: appendfs-chunkserver
+  namespace: {{ quote .Release.Namespace }}
   labels: {app: appendfs, role: chunkserver}
 spec:
   serviceName: appendfs-chunkserver
@@ -38,8 +39,7 @@ spec:
         fsGroup: 9400
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.chunkserver.nodeSelector }}
+      {{- include "appendfs.placement" (list . .Values.chunkserver dict) }}
       terminationGracePeriodSeconds: 120
       affinity:
         podAntiAffinity:
@@ -94,8 +94,7 @@ spec:
             - {name: data, mountPath: /var/lib/appendfs}
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
       volumes:
-        # The join token. The pods wait until this Secret exists.
-        - {name: join, secret: {secretName: appendfs-join-server}}
+        - {name: join, secret: {secretName: appendfs-token-server}}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -112,6 +111,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: appendfs-chunkserver
+  namespace: {{ quote .Release.Namespace }}
 spec:
   maxUnavailable: 1
   selector:

@@ -4,6 +4,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: appendfs-csi-controller
+  namespace: {{ quote .Release.Namespace }}
   annotations: {helm.sh/resource-policy: keep}  # as Kubernetes keeps the servers' volumes
 spec:
   accessModes: [ReadWriteOnce]
@@ -17,6 +18,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: appendfs-csi-controller
+  namespace: {{ quote .Release.Namespace }}
   labels: {app: appendfs, role: csi-controller}
 spec:
   replicas: 1
@@ -28,9 +30,8 @@ spec:
       labels: {app: appendfs, role: csi-controller}
     spec:
       serviceAccountName: appendfs-csi-controller
-      priorityClassName: system-cluster-critical
-      nodeSelector: {kubernetes.io/os: linux}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      {{- $defaults := dict "priorityClassName" "system-cluster-critical" "nodeSelector" (dict "kubernetes.io/os" "linux") }}
+      {{- include "appendfs.placement" (list . .Values.csi.controller $defaults) }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 9400
@@ -48,6 +49,9 @@ spec:
             - --socket=/csi/csi.sock
             - --join=/run/secrets/appendfs-join/line
             - --directory={{ .Values.csi.directory }}
+            - --http=0.0.0.0:9431
+          {{- include "appendfs.csiReadiness" . | nindent 10 }}
+          {{- include "appendfs.csiLiveness" . | nindent 10 }}
           securityContext: {{ include "appendfs.unprivileged" . }}
           resources:
             requests: {cpu: 10m, memory: 64Mi}
@@ -75,6 +79,8 @@ spec:
       volumes:
         - {name: socket, emptyDir: {}}
         - {name: identity, persistentVolumeClaim: {claimName: appendfs-csi-controller}}
-        # The join token. The pod waits until this Secret exists.
-        - {name: join, secret: {secretName: appendfs-join-operator}}
+        - name: join
+          secret:
+            secretName: {{ empty .Values.externalMasters | ternary "appendfs-token-operator" "appendfs-join-operator" }}
+            optional: true
 {{- end }}

@@ -1,10 +1,7 @@
-{{- define "appendfs.nodePod" -}}
-automountServiceAccountToken: false
-priorityClassName: system-node-critical
-nodeSelector: {kubernetes.io/os: linux}
-imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-tolerations:
-  - {operator: Exists}
+{{- define "appendfs.nodePod" }}
+      automountServiceAccountToken: false
+{{- $defaults := dict "priorityClassName" "system-node-critical" "nodeSelector" (dict "kubernetes.io/os" "linux") "tolerations" (list (dict "operator" "Exists")) }}
+{{- include "appendfs.placement" (list . (.Values.csi.node | default dict) $defaults) }}
 {{- end }}
 
 {{- /* Both pods must see these directories at the same paths. */}}
@@ -27,6 +24,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: appendfs-csi-node
+  namespace: {{ quote .Release.Namespace }}
   labels: {app: appendfs, role: csi-node}
 spec:
   selector:
@@ -35,7 +33,7 @@ spec:
     metadata:
       labels: {app: appendfs, role: csi-node}
     spec:
-      {{- include "appendfs.nodePod" . | nindent 6 }}
+      {{- include "appendfs.nodePod" . }}
       containers:
         - name: node
           image: {{ include "appendfs.image" . }}
@@ -49,6 +47,9 @@ spec:
             - --master={{ include "appendfs.masters" . }}
             - --socket=/csi/csi.sock
             - --node-id=$(NODE)
+            - --http=0.0.0.0:9431
+          {{- include "appendfs.csiReadiness" . | nindent 10 }}
+          {{- include "appendfs.csiLiveness" . | nindent 10 }}
           securityContext: {privileged: true}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
@@ -79,6 +80,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: appendfs-csi-mounts
+  namespace: {{ quote .Release.Namespace }}
   labels: {app: appendfs, role: csi-mounts}
 spec:
   selector:
@@ -88,14 +90,15 @@ spec:
     metadata:
       labels: {app: appendfs, role: csi-mounts}
     spec:
-      {{- include "appendfs.nodePod" . | nindent 6 }}
+      {{- include "appendfs.nodePod" . }}
       # A daemon must see the pending signals of the processes that block in its mount.
       hostPID: true
       terminationGracePeriodSeconds: 45
       containers:
         - name: mounts
           image: {{ include "appendfs.image" . }}
-          command: [appendfs-csi, mounts]
+          command: [appendfs-csi, mounts, --http=0.0.0.0:9431]
+          {{- include "appendfs.csiReadiness" . | nindent 10 }}
           securityContext: {privileged: true}
           resources:
             requests: {{ toJson .Values.csi.mounts.requests }}

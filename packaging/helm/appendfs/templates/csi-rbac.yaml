@@ -1,9 +1,10 @@
 {{- if .Values.csi.enabled }}
-# For the controller's sidecars. The driver itself never calls the Kubernetes API.
+# For the controller's sidecars. The CSI driver itself never calls the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: appendfs-csi-controller
+  namespace: {{ quote .Release.Namespace }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -27,6 +28,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: appendfs-csi-controller
+  namespace: {{ quote .Release.Namespace }}
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -37,6 +39,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ . }}Binding
 metadata:
   name: appendfs-csi-controller
+  {{- if eq . "Role" }}
+  namespace: {{ quote $.Release.Namespace }}
+  {{- end }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ . }}, name: appendfs-csi-controller}
 subjects:
   - {kind: ServiceAccount, name: appendfs-csi-controller, namespace: {{ quote $.Release.Namespace }}}

@@ -1,9 +1,9 @@
 {{- if not .Values.externalMasters }}
-# Change packaging/kubernetes/master.yaml too: `./dev kubernetes` compares the two.
 apiVersion: v1
 kind: Service
 metadata:
   name: appendfs-master
+  namespace: {{ quote .Release.Namespace }}
   labels: {app: appendfs, role: master}
 spec:
   clusterIP: None
@@ -18,10 +18,11 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: appendfs-master
+  namespace: {{ quote .Release.Namespace }}
   labels: {app: appendfs, role: master}
 spec:
   serviceName: appendfs-master
-  replicas: 3
+  replicas: {{ .Values.master.replicas | default 3 }}
   podManagementPolicy: Parallel
   updateStrategy: {type: OnDelete}  # an upgrade begins with the chunkservers
   selector:
@@ -29,7 +30,9 @@ spec:
   template:
     metadata:
       labels: {app: appendfs, role: master}
+      annotations: {kubectl.kubernetes.io/default-container: master}
     spec:
+      serviceAccountName: appendfs-master
       securityContext:
         runAsNonRoot: true
         runAsUser: 9400
@@ -37,8 +40,7 @@ spec:
         fsGroup: 9400
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.master.nodeSelector }}
+      {{- include "appendfs.placement" (list . .Values.master dict) }}
       terminationGracePeriodSeconds: 120
       affinity:
         podAntiAffinity:
@@ -63,30 +65,15 @@ spec:
             {{- with .Values.master.archiveSecret }}
             - {name: APPENDFS_ARCHIVE, value: /run/secrets/appendfs-archive/archive.conf}
             {{- end }}
-          # The first master creates the cluster, and the others join it. If a cluster already
-          # exists, the first master has lost its volume and joins too. A join token proves that a
-          # cluster exists, so with a token the master waits for the others. A closed cluster
-          # refuses the status request (exit code 4); the master then waits for the token in the
-          # Secret. The token lists the masters that existed when it was created.
+          # appendfs-bootstrap(8) decides whether a new master creates the cluster or joins it.
           command:
             - sh
             - -ec
             - |
-              others=$MASTERS line=/run/secrets/appendfs-join/line
-              [ "$POD" != appendfs-master-0 ] || others=${MASTERS#*,}
-              until [ -e /var/lib/appendfs/master/cluster ]; do
-                there=0
-                timeout 10 appendfs admin servers --master="$others" >/dev/null 2>&1 || there=$?
-                if [ $there = 0 ]; then set -- --join="$MASTERS"; break; fi
-                if [ $there = 4 ] && [ -s $line ]; then
-                  export APPENDFS_JOIN="$MASTERS/$(cut -d/ -f2- $line)"
-                  break
-                fi
-                if [ $there != 4 ] && [ "$POD" = appendfs-master-0 ] && [ ! -s $line ]; then break; fi
-                sleep 2
-              done
-              exec appendfs-master --data-dir=/var/lib/appendfs/master --listen=0.0.0.0:9400 \
-                --advertise="$POD.appendfs-master.$NAMESPACE.svc:9400" "$@"
+              exec appendfs-bootstrap master --master="$MASTERS" --index="${POD##*-}" \
+                --token-file=/run/secrets/appendfs-join/line -- \
+                appendfs-master --data-dir=/var/lib/appendfs/master --listen=0.0.0.0:9400 \
+                --advertise="$POD.appendfs-master.$NAMESPACE.svc:9400"
           ports:
             - {name: appendfs, containerPort: 9400}
             - {name: http, containerPort: 9401}
@@ -98,10 +85,11 @@ spec:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 10
             failureThreshold: 6
-          # /readyz succeeds only on the leader, but all three pods must count as ready.
+          # The disruption budget must not count a master that has yet to catch up.
           readinessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /readyz/member, port: http}
             periodSeconds: 5
+            timeoutSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -113,9 +101,35 @@ spec:
             {{- with .Values.master.archiveSecret }}
             - {name: archive, mountPath: /run/secrets/appendfs-archive, readOnly: true}
             {{- end }}
+        - name: tokens
+          image: {{ include "appendfs.image" . }}
+          command:
+            - appendfs-bootstrap
+            - tokens
+            - --master={{ include "appendfs.masters" . }}
+            {{- range include "appendfs.tokenRoles" . | fromJsonArray }}
+            - --secret={{ . }}=appendfs-token-{{ . }}
+            {{- end }}
+            {{- if (.Values.nodeMount).enabled }}
+            - {{ printf "--guest-directory=%s" (.Values.nodeMount.directory | default "/nodes") | quote }}
+            - --guest-rights={{ .Values.nodeMount.rights | default "write" }}
+            - --guest-owner={{ .Values.nodeMount.owner | default "1000:1000" }}
+            {{- end }}
+          securityContext: {{ include "appendfs.unprivileged" . }}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/appendfs, readOnly: true}
+            - {name: account, mountPath: /run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
-        # The join token, which you create on the first master: docs/containers.md.
-        - {name: join, secret: {secretName: appendfs-join-master, optional: true}}
+        - {name: join, secret: {secretName: appendfs-token-master, optional: true}}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI:
+                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
         {{- with .Values.master.archiveSecret }}
         # The master refuses a file that all users can read.
         - {name: archive, secret: {secretName: {{ . }}, defaultMode: 0440}}
@@ -131,11 +145,12 @@ spec:
         resources:
           requests: {storage: {{ .Values.master.storage }}}
 ---
-# Drain one node at a time: metadata changes need a quorum of two masters.
+# Drain one node at a time: metadata changes need a majority of the masters.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: appendfs-master
+  namespace: {{ quote .Release.Namespace }}
 spec:
   maxUnavailable: 1
   selector:

@@ -5,6 +5,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: appendfs-servers
+  namespace: {{ quote .Release.Namespace }}
 spec:
   podSelector:
     matchExpressions:

@@ -34,4 +34,12 @@ struct VolumeParameters {
 // a volume without the intended protection.
 absl::StatusOr<VolumeParameters> ParseParameters(const ParameterMap& parameters);
 
+// Returns `access` with the rights and the owner replaced by those among the `volumeAttributes` of
+// a PersistentVolume. Returns INVALID_ARGUMENT for any other attribute.
+absl::StatusOr<v1::Export> ApplyAttributes(v1::Export access, const ParameterMap& attributes);
+
+// Return the values of the parameters `rights` and `owner`.
+std::string RightsText(const v1::Export& access);
+std::string OwnerText(const v1::Export& access);
+
 }  // namespace appendfs::csi

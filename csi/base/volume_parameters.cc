@@ -1,4 +1,4 @@
-#include "csi/controller/volume_parameters.h"
+#include "csi/base/volume_parameters.h"
 
 #include <algorithm>
 #include <utility>
@@ -11,6 +11,9 @@
 
 namespace appendfs::csi {
 namespace {
+
+constexpr std::pair<const char*, v1::Rights> kRightsNames[] = {
+    {"read", v1::RIGHTS_READ}, {"append", v1::RIGHTS_APPEND}, {"write", v1::RIGHTS_WRITE}};
 
 absl::Status ReadSeconds(const std::string& text, uint64_t& seconds) {
   // The commands take a bare number as seconds. A StorageClass has no confirmation step, so "30"
@@ -59,9 +62,7 @@ absl::Status ReadOwner(const std::string& text, v1::Export::Owner& owner) {
 }
 
 absl::Status ReadRights(const std::string& text, v1::Rights& rights) {
-  constexpr std::pair<const char*, v1::Rights> kNames[] = {
-      {"read", v1::RIGHTS_READ}, {"append", v1::RIGHTS_APPEND}, {"write", v1::RIGHTS_WRITE}};
-  for (const auto& [name, value] : kNames) {
+  for (const auto& [name, value] : kRightsNames) {
     if (text != name) continue;
     rights = value;
     return absl::OkStatus();
@@ -115,6 +116,27 @@ absl::StatusOr<VolumeParameters> ParseParameters(const ParameterMap& parameters)
       parsed.rotate_above_bytes == 0)
     return absl::InvalidArgumentError("parameter rotateMatch needs rotateEvery or rotateAbove");
   return parsed;
+}
+
+absl::StatusOr<v1::Export> ApplyAttributes(v1::Export access, const ParameterMap& attributes) {
+  for (const auto& [name, value] : attributes)
+    if (name != "rights" && name != "owner")
+      return absl::InvalidArgumentError(
+          StrCat("volume attribute '", name, "' is not supported: use rights or owner"));
+  APPENDFS_ASSIGN_OR_RETURN(const VolumeParameters parsed, ParseParameters(attributes));
+  if (attributes.contains("rights")) access.set_rights(parsed.rights);
+  if (parsed.owner) *access.mutable_owner() = *parsed.owner;
+  return access;
+}
+
+std::string RightsText(const v1::Export& access) {
+  for (const auto& [name, value] : kRightsNames)
+    if (value == access.rights()) return name;
+  return "unknown";
+}
+
+std::string OwnerText(const v1::Export& access) {
+  return StrCat(access.owner().uid(), ":", access.owner().gid());
 }
 
 }  // namespace appendfs::csi
