@@ -1,6 +1,6 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
-MATRIX_JOBS=(faults client packages upgrade systemd trixie arm64)
+MATRIX_JOBS=(faults client packages upgrade systemd kubelet trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
 UPGRADE_FROM=d087aa41
 
@@ -48,12 +48,25 @@ matrix_upgrade() {
   matrix_tests upgrade
 }
 
-matrix_systemd() {
+make_guest_image() {
   install_packages qemu-system-x86 qemu-utils debootstrap e2fsprogs openssh-client
+  [ ! -e "$BUILD-guest/disk.raw" ] || return 0
+  verb_deb --quick
+  tools/dev/guest_image.sh "$PWD/$BUILD-guest" "$(debian_mirror)" "$BUILD"/deb/appendfs_*.deb
+}
+
+matrix_systemd() {
+  make_guest_image
   package_both_releases
-  [ -e "$BUILD-guest/disk.raw" ] ||
-    tools/dev/guest_image.sh "$PWD/$BUILD-guest" "$(debian_mirror)" "$BUILD"/deb/appendfs_*.deb
   matrix_tests systemd
+}
+
+# The runtime is only unpacked, because it must not run on this machine.
+matrix_kubelet() {
+  make_guest_image
+  install_kubernetes
+  unpack containerd containerd runc containernetworking-plugins busybox-static
+  APPENDFS_CONTAINERD=$UNPACKED/containerd PATH=$KUBERNETES_TOOLS/bin:$PATH matrix_tests kubelet
 }
 
 matrix_trixie() {

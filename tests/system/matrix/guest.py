@@ -27,7 +27,7 @@ class Guest:
         self._directory = directory
         (self._kernel,) = (IMAGE / "kernels").glob(f"{kernel}.*")
         self._network = f"appendfs-guest-{os.getpid()}"
-        self._enter = ("ip", "netns", "exec", self._network)
+        self.enter = ("ip", "netns", "exec", self._network)
         self._servers = contextlib.ExitStack()
         self._machine: subprocess.Popen[bytes] | None = None
         run("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", IMAGE / "disk.raw",
@@ -48,7 +48,7 @@ class Guest:
         settings = environment(
             APPENDFS_MASTER=MASTER, APPENDFS_IDENTITY=str(self._directory / "operator.pem")
         )
-        return str(run(*self._enter, APPENDFS, *arguments, env=settings, **options).stdout)
+        return str(run(*self.enter, APPENDFS, *arguments, env=settings, **options).stdout)
 
     def invite(self, role: str) -> str:
         socket = f"unix:{self._directory}/master/admin.sock"
@@ -57,7 +57,7 @@ class Guest:
     def start_cluster(self) -> None:
         def serve(program: str, name: str, port: int, *arguments: object) -> None:
             self._servers.enter_context(daemon(
-                *self._enter, STAGE / "sbin" / program, "--data-dir", self._directory / name,
+                *self.enter, STAGE / "sbin" / program, "--data-dir", self._directory / name,
                 "--listen", f"{HOST}:{port}", "--advertise", f"{HOST}:{port}", "--http", "none",
                 *arguments, env=environment(APPENDFS_MASTER=MASTER),
             ))
@@ -79,18 +79,25 @@ class Guest:
 
     def _ssh(self, *options: str) -> list[str]:
         return [
-            *self._enter, "ssh", "-F", "none", "-i", str(IMAGE / "key"), "-o", "BatchMode=yes",
+            *self.enter, "ssh", "-F", "none", "-i", str(IMAGE / "key"), "-o", "BatchMode=yes",
             "-o", f"UserKnownHostsFile={IMAGE}/known_hosts", "-o", "ConnectTimeout=30",
             "-o", "KexAlgorithms=curve25519-sha256", "-o", f"ControlPath={self._directory}/ssh",
             *options, "root@192.0.2.2",
         ]
 
-    def boot(self) -> None:
+    def forward_socket(self, path: str, to: Path) -> None:
+        """Makes a Unix socket in the guest that leads to one outside it."""
+        run(*self._ssh("-O", "cancel", "-R", f"{path}:{to}"), check=False)
+        self.shell(f"rm -f {path}")
+        run(*self._ssh("-O", "forward", "-R", f"{path}:{to}"), timeout=SECONDS)
+
+    def boot(self, memory: str = "1G", second_disk: Path | None = None) -> None:
+        disks = [self._directory / "disk", *([second_disk] if second_disk else [])]
         self._machine = subprocess.Popen([
-            *self._enter, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-no-reboot",
-            "-accel", "tcg", "-cpu", "Westmere", "-m", "1024", "-append", KERNEL_OPTIONS,
+            *self.enter, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-no-reboot",
+            "-accel", "tcg", "-cpu", "Westmere", "-m", memory, "-append", KERNEL_OPTIONS,
             "-kernel", self._kernel / "vmlinuz", "-initrd", self._kernel / "initramfs",
-            "-drive", f"file={self._directory}/disk,if=virtio,cache=unsafe",
+            *(word for disk in disks for word in ("-drive", f"file={disk},if=virtio,cache=unsafe")),
             "-netdev", "tap,id=net,ifname=tap0,script=no,downscript=no",
             "-device", "virtio-net-pci,netdev=net,romfile=", "-device", "virtio-rng-pci",
             "-serial", f"file:{self._directory}/console",
