@@ -65,7 +65,8 @@ void PrintAuthority(const Answer& answer, Output& output) {
   output.out << table.Render();
   if (any_disconnected)
     output.out << "Disconnected identities are updated when they reconnect, operators with their "
-                  "next command. To finish without them, run 'appendfs admin authority replace "
+                  "next command, unless the CA was replaced with --leaked. To finish without them, "
+                  "run 'appendfs admin authority replace "
                   "--yes'; they must then join again\n";
   if (any_master_disconnected)
     output.out << "If a master is permanently lost, remove it with 'appendfs admin masters "

@@ -54,18 +54,24 @@ constexpr Step kSteps[] = {
 };
 constexpr std::string_view kAnyReason = "admin events -n 20";
 
+// The master's local socket serves only the admin commands.
+std::string WithClusterOption(std::string_view command, std::string_view typed) {
+  const bool applies = typed != " --local" || command.starts_with("admin ");
+  return StrCat("appendfs ", command, applies ? typed : "");
+}
+
 }  // namespace
 
 std::string NextCommand(std::string_view reason, std::string_view typed) {
   const auto* const step =
       std::ranges::find_if(kSteps, [reason](const Step& one) { return one.Matches(reason); });
-  return StrCat("appendfs ", step == std::end(kSteps) ? kAnyReason : step->command, typed);
+  return WithClusterOption(step == std::end(kSteps) ? kAnyReason : step->command, typed);
 }
 
 std::vector<v1::Problem> ProblemsOf(const v1::GetStatusResponse& status, std::string_view typed) {
   std::vector<v1::Problem> problems(status.problems().begin(), status.problems().end());
   for (v1::Problem& problem : problems)
-    problem.set_command(StrCat("appendfs ", problem.command(), typed));
+    problem.set_command(WithClusterOption(problem.command(), typed));
   if (!problems.empty()) return problems;
   for (const std::string& reason : status.reasons()) {
     v1::Problem& problem = problems.emplace_back();

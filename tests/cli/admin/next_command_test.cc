@@ -54,6 +54,11 @@ void ExpectThatItParses(const std::string& command) {
   EXPECT_TRUE(context.action != nullptr) << command;
 }
 
+TEST_F(NextCommandTest, LocalSocket_IsSuggestedOnlyForAdminCommands) {
+  EXPECT_EQ(cli::NextCommand("expiry of /web is paused", " --local"), "appendfs expire");
+  EXPECT_EQ(cli::NextCommand("safe mode: 1 of 3", " --local"), "appendfs admin safe-mode --local");
+}
+
 TEST_F(NextCommandTest, EveryReason_HasOneThatParses) {
   for (uint64_t id = 1; id <= 3; ++id) Register(id);
   for (uint64_t id = 4; id <= 6; ++id) servers_.Load(ServerId(id), {});
