@@ -67,8 +67,10 @@ absl::StatusOr<std::unique_ptr<ControllerService>> ConnectOnce(FileSystem& files
     refusal = service.status();
   }
   if (!token && options.join.starts_with('/'))
-    return MakeError(v1::NOT_READY, StrCat(refusal.message(), ", and ", options.join,
-                                           " has no operator's join token yet"));
+    return MakeError(
+        v1::NOT_READY,
+        StrCat(refusal.message(), ", and ", options.join,
+               " has no operator's join token yet. The driver needs a closed cluster"));
   APPENDFS_ASSIGN_OR_RETURN(const bool is_new, identities.Redeem(kKey, token, v1::ROLE_OPERATOR));
   if (is_new) APPENDFS_RETURN_IF_ERROR(identities.Activate(kKey));
   return ControllerService::Connect(options.master, identity, options.directory);

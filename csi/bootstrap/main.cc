@@ -103,8 +103,9 @@ absl::Status PublishTokens(FileSystem& files, const BootstrapOptions& options) {
   LOG(INFO) << "publishing join tokens while the master in this pod leads";
   std::map<std::string, absl::Status> logged;
   for (;; std::this_thread::sleep_for(kRefreshInterval)) {
-    const cli::MasterAdminClient admin(StrCat("unix:", options.pod.data_directory, "/admin.sock"),
-                                       {});
+    const std::string socket = options.pod.data_directory + "/admin.sock";
+    if (!files.Exists(socket).value_or(true)) continue;  // the master has not started yet
+    const cli::MasterAdminClient admin("unix:" + socket, {});
     for (const auto& [name, request] : wanted) {
       const absl::Status status =
           TokenPublisher(admin, secrets, options.pod.masters).Refresh(name, request);

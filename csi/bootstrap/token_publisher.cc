@@ -2,7 +2,6 @@
 
 #include <glog/logging.h>
 
-#include <algorithm>
 #include <chrono>
 
 #include "common/security/join_token.h"
@@ -18,6 +17,12 @@ constexpr std::chrono::milliseconds kPublishedTokenLifetime = std::chrono::hours
 // A token that is used up is replaced too, so this only has to cover pods that start together.
 constexpr uint32_t kPublishedTokenUses = 1000;
 
+bool GrantsTheSame(const v1::Invitation& invitation, const v1::InviteRequest& wanted) {
+  return invitation.role() == wanted.role() && invitation.path() == wanted.path() &&
+         invitation.export_().rights() == wanted.export_().rights() &&
+         OwnerText(invitation.export_()) == OwnerText(wanted.export_());
+}
+
 }  // namespace
 
 absl::Status TokenPublisher::Refresh(const std::string& secret_name, v1::InviteRequest wanted) {
@@ -29,8 +34,16 @@ absl::Status TokenPublisher::Refresh(const std::string& secret_name, v1::InviteR
     secret.data = {{"line", "none"}};
     return secrets_.Update(std::move(secret));
   }
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_current, IsCurrent(secret, wanted));
-  if (is_current) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::Invitation> published, FindInvitation(secret));
+  if (published && !GrantsTheSame(*published, wanted)) {
+    v1::RemoveInvitationRequest removal;
+    removal.set_number(published->number());
+    APPENDFS_RETURN_IF_ERROR(admin_.Call(removal).status());
+  } else if (published && secret.data["line"].starts_with(masters_ + "/") &&
+             published->until_ns() >
+                 SystemClock().WallNanos() + Duration(kPublishedTokenLifetime / 2).count()) {
+    return absl::OkStatus();
+  }
 
   // Check the permission first, or a missing one would create a token in every round.
   APPENDFS_RETURN_IF_ERROR(secrets_.Update(secret));
@@ -47,23 +60,17 @@ absl::Status TokenPublisher::Refresh(const std::string& secret_name, v1::InviteR
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> TokenPublisher::IsCurrent(const SecretClient::Secret& secret,
-                                               const v1::InviteRequest& wanted) {
-  if (!secret.data.contains("line") || !secret.data.contains("invitation")) return false;
+absl::StatusOr<std::optional<v1::Invitation>> TokenPublisher::FindInvitation(
+    const SecretClient::Secret& secret) {
+  if (!secret.data.contains("line") || !secret.data.contains("invitation")) return std::nullopt;
   const absl::StatusOr<JoinToken> token = ParseJoinToken(secret.data.at("line"));
   // A restored cluster has a new CA, and may use the same numbers again.
   APPENDFS_ASSIGN_OR_RETURN(const auto authority, admin_.Call(v1::GetAuthorityRequest()));
-  if (!token.ok() || token->authority != authority.hash() || token->masters != masters_)
-    return false;
+  if (!token.ok() || token->authority != authority.hash()) return std::nullopt;
   APPENDFS_ASSIGN_OR_RETURN(const auto listed, admin_.Call(v1::ListInvitationsRequest()));
-  const uint64_t until_ns =
-      SystemClock().WallNanos() + Duration(kPublishedTokenLifetime / 2).count();
-  return std::ranges::any_of(listed.invitations(), [&](const v1::Invitation& one) {
-    return StrCat(one.number()) == secret.data.at("invitation") && one.until_ns() > until_ns &&
-           one.role() == wanted.role() && one.path() == wanted.path() &&
-           one.export_().rights() == wanted.export_().rights() &&
-           OwnerText(one.export_()) == OwnerText(wanted.export_());
-  });
+  for (const v1::Invitation& one : listed.invitations())
+    if (StrCat(one.number()) == secret.data.at("invitation")) return std::optional(one);
+  return std::nullopt;
 }
 
 }  // namespace appendfs::csi

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -17,13 +18,14 @@ class TokenPublisher {
   TokenPublisher(const cli::MasterAdminClient& admin, SecretClient& secrets, std::string masters)
       : admin_(admin), secrets_(secrets), masters_(std::move(masters)) {}
 
-  // Replaces the Secret's token unless it matches `wanted` and stays valid for long enough. In an
-  // open cluster it writes "none". Returns NOT_LEADER unless the master leads.
+  // Replaces the Secret's token unless it matches `wanted` and stays valid for long enough, and
+  // revokes one that grants something else. In an open cluster it writes "none". Returns NOT_LEADER
+  // unless the master leads.
   absl::Status Refresh(const std::string& secret_name, v1::InviteRequest wanted);
 
  private:
-  absl::StatusOr<bool> IsCurrent(const SecretClient::Secret& secret,
-                                 const v1::InviteRequest& wanted);
+  // Returns the Secret's token as the master lists it, if it is still valid.
+  absl::StatusOr<std::optional<v1::Invitation>> FindInvitation(const SecretClient::Secret& secret);
 
   const cli::MasterAdminClient& admin_;
   SecretClient& secrets_;

@@ -195,6 +195,24 @@ absl::Status RemoveContents(Client& client, const cli::MasterAdminClient& admin,
   return WalkTree(client, directory, path, remove);
 }
 
+// Unlike the command line's path resolution, this ignores the modes of directories: they are meant
+// for pods, and the controller's own user has no meaning in the cluster.
+absl::StatusOr<FileStatus> FindDirectory(Client& client, const std::string& path) {
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus directory, client.Stat(client.root()));
+  for (const auto name : absl::StrSplit(path, '/', absl::SkipEmpty())) {
+    absl::StatusOr<FileStatus> found = client.Lookup(directory.inode, FromAbsl(name));
+    APPENDFS_RETURN_IF_ERROR(IgnoreMissing(found.status()));
+    // Guests and rules are matched by path, so a second path to a directory would bypass checks.
+    if (found.ok() && found->type == v1::SYMLINK)
+      return absl::FailedPreconditionError(StrCat(path, " leads through the symbolic link '", name,
+                                                  "': use the path of its target"));
+    if (!found.ok() || found->type != v1::DIRECTORY)
+      return absl::NotFoundError(StrCat("the directory ", path, " does not exist"));
+    directory = *std::move(found);
+  }
+  return directory;
+}
+
 std::string RecordDirectory(const std::string& id) {
   return cli::Join(cli::Split(id).parent, ".csi");
 }
@@ -214,12 +232,13 @@ absl::StatusOr<uint64_t> VolumeStore::Create(const std::string& id, const Parame
                                              SizeRange size) {
   APPENDFS_ASSIGN_OR_RETURN(const VolumeParameters parsed, ParseParameters(parameters));
   APPENDFS_RETURN_IF_ERROR(EnsureRecord(id, parameters));
-  APPENDFS_ASSIGN_OR_RETURN(const cli::ParentEntry entry, cli::ResolveParent(client_, id));
+  const cli::SplitPath entry = cli::Split(id);
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus parent, FindDirectory(client_, entry.parent));
   const NodeSpec directory{.type = v1::DIRECTORY,
                            .mode = 0750,
                            .uid = parsed.owner ? parsed.owner->uid() : kDefaultOwner,
                            .gid = parsed.owner ? parsed.owner->gid() : kDefaultOwner};
-  const absl::Status made = client_.MakeNode(entry.parent, entry.name, directory).status();
+  const absl::Status made = client_.MakeNode(parent.inode, entry.name, directory).status();
   if (!HasReason(made, v1::ENTRY_EXISTS)) APPENDFS_RETURN_IF_ERROR(made);
 
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t existing, GetCapacity(admin_, id));
@@ -238,9 +257,11 @@ absl::StatusOr<uint64_t> VolumeStore::Create(const std::string& id, const Parame
 }
 
 absl::StatusOr<uint64_t> VolumeStore::Expand(const std::string& id, SizeRange size) {
+  constexpr std::string_view kRemedy = "change its size with 'appendfs quota set'";
+  if (DirectoryOfVolume(id) != id) return NoRecordError(id, kRemedy);
   APPENDFS_RETURN_IF_ERROR(Find(id).status());
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<ParameterMap> record, ReadRecord(id));
-  if (!record) return NoRecordError(id, "change its size with 'appendfs quota set'");
+  if (!record) return NoRecordError(id, kRemedy);
   APPENDFS_ASSIGN_OR_RETURN(const VolumeParameters parsed, ParseParameters(*record));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t existing, GetCapacity(admin_, id));
   if (size.max_bytes != 0 && existing > size.max_bytes)
@@ -262,22 +283,23 @@ absl::Status VolumeStore::Delete(const std::string& id) {
   if (!record) return NoRecordError(id, "use the reclaim policy Retain, or 'appendfs rm -r'");
   // The master refuses to remove a guest's directory, but by then its files would be gone.
   APPENDFS_RETURN_IF_ERROR(CheckDetached(admin_, id));
-  absl::Status status = RemoveContents(client_, admin_, directory->inode, id);
+  // A volume has its quota before any pod can write to it. Without one, the directory is either
+  // unfinished and empty, or another one that has taken the volume's name.
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t capacity, GetCapacity(admin_, id));
+  absl::Status status =
+      capacity == 0 ? absl::OkStatus() : RemoveContents(client_, admin_, directory->inode, id);
   if (status.ok()) status = RemoveEmptyVolume(id);
+  if (capacity == 0 && HasReason(status, v1::DIRECTORY_NOT_EMPTY))
+    return absl::FailedPreconditionError(
+        StrCat(id,
+               " has no quota, so it may not be the directory that this driver created: move "
+               "it away, or remove it with 'appendfs rm -r'"));
   if (HasReason(status, v1::NOT_PERMITTED)) return absl::FailedPreconditionError(status.message());
   return status;
 }
 
 absl::StatusOr<FileStatus> VolumeStore::Find(const std::string& id) {
-  if (IsNormalPath(id)) {
-    const absl::StatusOr<cli::Resolved> found = cli::FollowButLastWithoutSize(client_, id);
-    APPENDFS_RETURN_IF_ERROR(IgnoreMissing(found.status()));
-    // Guests and rules are matched by path, so a second path to a directory would bypass checks.
-    if (found.ok() && found->path != id)
-      return absl::FailedPreconditionError(
-          StrCat(id, " leads through a symbolic link: use ", found->path));
-    if (found.ok() && found->status.type == v1::DIRECTORY) return found->status;
-  }
+  if (IsNormalPath(id)) return FindDirectory(client_, id);
   return absl::NotFoundError(StrCat(
       "volume '", id, "' does not exist: its id must be the absolute path of a directory below /"));
 }
@@ -344,8 +366,9 @@ absl::Status VolumeStore::EnsureRecord(const std::string& id, const ParameterMap
 }
 
 absl::Status VolumeStore::RemoveEmptyVolume(const std::string& id) {
-  APPENDFS_ASSIGN_OR_RETURN(const cli::ParentEntry entry, cli::ResolveParent(client_, id));
-  APPENDFS_RETURN_IF_ERROR(IgnoreMissing(client_.RemoveDirectory(entry.parent, entry.name)));
+  const cli::SplitPath entry = cli::Split(id);
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus parent, FindDirectory(client_, entry.parent));
+  APPENDFS_RETURN_IF_ERROR(IgnoreMissing(client_.RemoveDirectory(parent.inode, entry.name)));
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus records, client_.Resolve(RecordDirectory(id)));
   return IgnoreMissing(client_.Unlink(records.inode, entry.name));
 }

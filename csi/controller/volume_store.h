@@ -34,7 +34,8 @@ class VolumeStore {
   absl::StatusOr<uint64_t> Create(const std::string& id, const ParameterMap& parameters,
                                   SizeRange size);
   absl::StatusOr<uint64_t> Expand(const std::string& id, SizeRange size);
-  // Returns FAILED_PRECONDITION if the volume has guests or retention, or has no record.
+  // Returns FAILED_PRECONDITION if the volume has guests or retention, or lacks its record or its
+  // quota.
   absl::Status Delete(const std::string& id);
 
   // Returns the volume's directory, or NOT_FOUND. It needs no record, so that an administrator can

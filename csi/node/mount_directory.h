@@ -31,7 +31,7 @@ absl::StatusOr<UniqueFd> TryLockDirectory(const std::string& path);
 //   REQUEST_DIR/         locked by the running supervisor
 //     KEY/               locked while the volume's mount.appendfs runs
 //       request          from the plugin: the fields of MountRequest, each followed by a newline
-//       error            from the supervisor: why mount.appendfs last exited
+//       error            why mount.appendfs last exited, or why the plugin has unmounted it
 //       NAME.target      the plugin's record of a bind mount: "ro PATH", "rw PATH" or "fenced PATH"
 //
 // The supervisor is upgraded later than the plugin, so it ignores further lines in a request. Files

@@ -24,6 +24,7 @@ constexpr Duration kKeepUnusedIdentity = std::chrono::days(30);
 constexpr Duration kIdentityScanInterval = std::chrono::hours(1);
 constexpr char kReattachHint[] =
     "; to get a new identity, stop the volume's pods on this node until it is detached";
+constexpr char kRevoked[] = "the cluster refuses the volume's identity";
 
 absl::Status AwaitMounted(const MountDirectory& directory, const std::string& path) {
   const Duration deadline = SystemClock().Monotonic() + kMountTimeout;
@@ -184,6 +185,8 @@ absl::Status NodeVolumes::Mount(const std::string& key, const Staging& staging,
     return absl::UnavailableError(
         "'appendfs-csi mounts' is not running on this node: check its appendfs-csi-mounts pod");
   const MountDirectory directory = DirectoryOf(key);
+  if (!has_new_identity && directory.IsRequested() && directory.ReadError() == kRevoked)
+    return absl::FailedPreconditionError(StrCat(kRevoked, kReattachHint));
   // The cluster issues an identity only after it has revoked the previous one, so a running mount
   // is useless. Without a request, a mount may still be exiting, and could be mistaken for the new
   // one.
@@ -302,8 +305,8 @@ void NodeVolumes::DetachRevokedMounts() {
     if (!request || !IsRefused(request->path)) continue;
     const absl::Status status = locks_.Run(key, [&] {
       if (!IsRefused(request->path)) return absl::OkStatus();  // it has a new identity by now
-      LOG(WARNING) << "volume=" << key << ": the cluster refuses its identity; unmounting "
-                   << request->path;
+      LOG(WARNING) << "volume=" << key << ": " << kRevoked << "; unmounting " << request->path;
+      APPENDFS_RETURN_IF_ERROR(DirectoryOf(key).WriteError(kRevoked));
       return DetachMount(request->path);
     });
     LOG_IF(WARNING, !status.ok()) << "volume=" << key << ": " << status.message();

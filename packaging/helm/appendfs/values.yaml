@@ -12,6 +12,7 @@ createNamespace: false
 externalMasters: ""
 
 # An empty storageClassName selects the default class, which must not be one of AppendFS.
+# An upgrade cannot change the servers' storage or storageClassName: expand their claims instead.
 master:
   replicas: 3  # or 5; remove masters with `appendfs admin masters rm` before you lower this
   archiveSecret: ""  # a Secret with the key archive.conf: see docs/operations/archive.md
@@ -62,7 +63,8 @@ csi:
     resizer: csi-resizer:v1.12.0
     registrar: csi-node-driver-registrar:v2.12.0
 
-# One mount on every node, for pods with a hostPath volume: see docs/containers.md.
+# One mount on every node, for pods with a hostPath volume: see docs/containers.md. The first four
+# values reach the token for new nodes when the masters' pods are replaced.
 nodeMount:
   enabled: false
   directory: /nodes
@@ -72,7 +74,8 @@ nodeMount:
   tolerations: [{operator: Exists}]
   priorityClassName: ""
 
-# StorageClasses by name. appendfs-csi(8) lists the parameters and mount options.
+# StorageClasses by name. appendfs-csi(8) lists the parameters and mount options. Kubernetes cannot
+# change the parameters of a class: delete the class before the upgrade, which keeps its volumes.
 storageClasses:
   appendfs:
     reclaimPolicy: Delete

@@ -166,10 +166,18 @@ def test_values_set_the_masters_and_the_placement_of_all_pods() -> None:
     ("chunkservers.replicas=4", "chunkservers"), ("master.storage=10GB", "storage"),
     ("csi.node.toleration=1", "toleration"), ("csi.directory=volumes", "directory"),
     ("storageClasses.web.parameters.expireafter=1d", "expireafter"),
+    ("storageClasses.web.parameters.rights=apend", "rights"),
+    ("chunkserver.replicas=null", "replicas"), ("image.repository=a/b:1", "repository"),
+    ("master.storageClassName=appendfs", "a class of this chart"),
 ])
 def test_schema_refuses_bad_values(value: str, message: str) -> None:
     result = run("helm", "template", *RELEASE, f"--set={value}", check=False)
     assert result.returncode != 0 and message in result.stderr
+
+
+def test_numeric_tag_keeps_its_digits(tmp_path: Path) -> None:
+    (tmp_path / "values").write_text("{enabled: true, image: {tag: 20261231}}")
+    assert "appendfs:20261231'" in str(render(f"--values={tmp_path}/values"))
 
 
 def test_external_masters_replace_the_servers() -> None:

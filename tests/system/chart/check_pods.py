@@ -3,6 +3,7 @@ requests of kubelet and the CSI sidecars."""
 
 import errno
 import json
+import os
 import shutil
 import signal
 from collections.abc import Iterator
@@ -70,6 +71,32 @@ def test_tokens_are_replaced_by_any_leader(pods: Pods) -> None:
     pods.wait_until(lambda: len(json.loads(pods.admin("servers", "--json"))) == 4)
 
 
+def test_pods_join_a_restored_master(pods: Pods) -> None:
+    engine, first, data = pods.engine, MASTERS[0], "--data-dir=/var/lib/appendfs/master"
+    await_controller(pods).create("logs")
+    backup = engine.dir / "volumes" / f"data-{first}" / "backup"
+    pods.admin("backup", "/var/lib/appendfs/backup")
+    (saved,) = engine.dir.glob("volumes/data-*/backup")
+    saved.rename(backup)
+    before, tokens = pods.await_cluster(), pods.tokens()
+    for name in MASTERS:
+        engine.stop(name, signal.SIGKILL)
+        shutil.rmtree(engine.dir / "volumes" / f"data-{name}" / "master")
+    engine.start(first)
+    wait_until(lambda: "restore a backup here" in (engine.dir / f"log/{first}.log").read_text())
+    as_pod = ("setpriv", "--reuid=9400", "--regid=9400", "--clear-groups")
+    os.chown(backup, 9400, 9400)
+    engine.inside(first, *as_pod, "appendfs-master", data, "--restore=/var/lib/appendfs/backup")
+    pods.wait_until(lambda: all(line != tokens[role] for role, line in pods.tokens().items()))
+    for name in (*(f"appendfs-chunkserver-{number}" for number in range(3)), CONTROLLER):
+        engine.stop(name)
+        engine.start(name)
+    for name in MASTERS[1:]:
+        engine.start(name)
+    assert pods.await_cluster() == before
+    await_controller(pods).expand("/volumes/logs", 1 << 30)
+
+
 def test_reinstalling_keeps_the_cluster_unless_its_volumes_are_deleted(pods: Pods) -> None:
     def reinstall(*deleted: str) -> str:
         pods.stop()
@@ -117,6 +144,10 @@ def test_volume_reaches_the_node_and_outlives_the_plugin(pods: Pods) -> None:
         log.write(b"after\n")
     engine.start(NODE)
     node.wait_until_listening()
+    # The controller runs as a user that the volume's mode does not admit.
+    (host / "rw" / "web").mkdir()
+    controller.attach(f"web:{volume}/web", "other")
+    controller.detach(f"web:{volume}/web")
     assert "staging" in engine.inside(MOUNTS, "appendfs", "mounts")
     engine.stop(MOUNTS)
     engine.start(MOUNTS)

@@ -117,6 +117,19 @@ def test_new_pod_appends_after_a_forced_detach(driver: Driver, stages_again: boo
     assert not mounts_below(node.dir)
 
 
+def test_staging_reports_a_revoked_identity(driver: Driver) -> None:
+    node, volume = driver.add_node(), driver.create("revoked")
+    context = driver.attach(volume, node.name)
+    node.stage(volume, context)
+    node.publish(volume)
+    driver.detach(volume, node.name)
+    wait_until(lambda: len(mounts_below(node.dir)) == 1)
+    with refused("FAILED_PRECONDITION", "refuses the volume's identity"):
+        node.stage(volume, context)
+    driver.stop_pod(volume, node)
+    assert not mounts_below(node.dir)
+
+
 def test_token_of_an_earlier_attachment_disturbs_no_pod(driver: Driver, tmp_path: Path) -> None:
     node, volume = driver.add_node(), driver.create("outdated")
     outdated = driver.attach(volume, node.name)

@@ -145,6 +145,17 @@ def test_existing_directory_can_be_mounted_but_not_deleted(driver: Driver, node:
         (pod / "new").touch()
 
 
+def test_directory_that_has_taken_a_volumes_name_is_not_deleted(driver: Driver) -> None:
+    cli, volume = driver.cluster.cli, driver.create("replaced")
+    cli("mv", volume, "/volumes/moved")
+    cli("mkdir", volume)
+    cli("append", f"{volume}/log", input="line\n")
+    with refused("FAILED_PRECONDITION", "has no quota"):
+        driver.delete(volume)
+    cli("rm", f"{volume}/log")
+    driver.delete(volume)
+
+
 def test_collector_reads_all_volumes(driver: Driver, node: Node) -> None:
     volume = driver.create("collected")
     collector = driver.start_pod(

@@ -4,7 +4,10 @@ default of every value that release 0.2 did not have.
 */}}
 
 {{- define "appendfs.image" -}}
-{{ required "set image.repository to the AppendFS image in your registry" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.Version }}
+{{- /* Helm would print a large number with an exponent. */}}
+{{- $tag := .Values.image.tag | default .Chart.Version }}
+{{- $tag = kindIs "string" $tag | ternary $tag (toJson $tag) }}
+{{- required "set image.repository to the AppendFS image in your registry" .Values.image.repository }}:{{ $tag }}
 {{- end }}
 
 {{- define "appendfs.masters" -}}

@@ -9,6 +9,11 @@ spec:
   fsGroupPolicy: None
   volumeLifecycleModes: [Persistent]
 {{- range $name, $class := .Values.storageClasses }}
+{{- range list $.Values.master $.Values.chunkserver $.Values.csi.controller }}
+{{- if eq (.storageClassName | default "") $name }}
+{{- fail (printf "storageClassName %s is a class of this chart, which cannot store its own pods' data: use another" $name) }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
