@@ -2,7 +2,6 @@
 requests of kubelet and the CSI sidecars."""
 
 import errno
-import json
 import os
 import shutil
 import signal
@@ -68,7 +67,7 @@ def test_tokens_are_replaced_by_any_leader(pods: Pods) -> None:
     pods.engine.stop("appendfs-chunkserver-2")
     shutil.rmtree(pods.engine.dir / "volumes/data-appendfs-chunkserver-2/chunkserver")
     pods.engine.start("appendfs-chunkserver-2")
-    pods.wait_until(lambda: len(json.loads(pods.admin("servers", "--json"))) == 4)
+    pods.wait_until(lambda: len(pods.servers()) == 4)
 
 
 def test_pods_join_a_restored_master(pods: Pods) -> None:

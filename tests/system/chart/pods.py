@@ -4,6 +4,7 @@ and network namespace, beside a real kube-apiserver. No kubelet and no CSI sidec
 import base64
 import contextlib
 import dataclasses
+import json
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -82,13 +83,16 @@ class Pods:
                 return self.engine.inside(name, "appendfs", "admin", "--local", *arguments)
         raise AssertionError(f"no master has run {arguments}")
 
+    def servers(self) -> list[Object]:
+        return list(json.loads(self.admin("servers", "--json")))
+
     def await_ready(self, name: str, probe: str) -> None:
         url = f"http://{self.engine.address(name)}:{probe}"
         self.wait_until(lambda: run(*self.engine.enter, "curl", "-fsS", "--noproxy", "*", url))
 
     def await_cluster(self) -> str:
         """Returns the cluster's UUID."""
-        self.wait_until(lambda: "3 of 3 alive" in self.admin("status"))
+        self.wait_until(lambda: sum(one["alive"] for one in self.servers()) == 3)
         files = [self.engine.dir / "volumes" / f"data-{name}/master/cluster" for name in MASTERS]
         for name in MASTERS:
             self.await_ready(name, "9401/readyz/member")
