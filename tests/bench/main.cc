@@ -33,6 +33,7 @@ struct Options {
   double scale = 1;
   int rounds = 1;
   bool closed = false;
+  bool json = false;
   int chunkservers = 0;  // if not 0, a cluster of this size is compared with one of three
 };
 
@@ -99,7 +100,7 @@ std::vector<Result> RunIn(const WorkloadDirs& dirs, const std::string& name,
   fs::create_directories(dirs.directory / name);
   ::sync();  // flush earlier writes, so that they do not count as load
   std::vector<Result> results =
-      workload.run({dirs.directory / name, dirs.other_view / name, dirs.cpu}, scale);
+      workload.run({dirs.directory / name, dirs.other_view / name, dirs.cpu, dirs.rereads}, scale);
   fs::remove_all(dirs.directory / name);
   return results;
 }
@@ -123,6 +124,17 @@ void RunEverything(const Options& options, const std::array<Side, 2>& sides) {
              .cpu = MedianRatio(rounds, i, &Result::cpu_us)},
             sides[0].name);
     }
+  }
+}
+
+// For `./dev bench peers`, which measures one filesystem at a time.
+void PrintJson(const Options& options, const WorkloadDirs& dirs) {
+  for (const Workload& workload : Workloads()) {
+    if (!IsWanted(options, workload.name)) continue;
+    for (const Result& result : RunIn(dirs, workload.name, workload, Scale{options.scale}))
+      std::printf(
+          "{\"phase\": \"%s\", \"ops_per_second\": %f, \"p99_us\": %f, \"remark\": \"%s\"}\n",
+          result.phase.c_str(), result.ops_per_second(), result.p99_us, result.remark.c_str());
   }
 }
 
@@ -151,6 +163,8 @@ int Main(int argc, char** argv) {
   app.add_option("--scratch", options.scratch, "Directory for the cluster and the local files");
   app.add_option("--mount", options.mount, "Measure this mount instead of a new cluster");
   app.add_option("--mount2", options.mount2, "The same filesystem, mounted again");
+  app.add_flag("--json", options.json, "Measure only the mounts, and print a line for each phase")
+      ->needs("--mount", "--mount2");
   std::vector<std::string> names = {"library"};
   for (const Workload& workload : Workloads()) names.push_back(workload.name);
   app.add_option("--only", options.only, "Run these workloads only, separated by commas")
@@ -181,6 +195,10 @@ int Main(int argc, char** argv) {
     ::setrlimit(RLIMIT_NOFILE, &files);
   }
 
+  if (options.json) {
+    PrintJson(options, {.directory = options.mount, .other_view = options.mount2, .rereads = true});
+    return 0;
+  }
   const Scratch scratch(options.scratch);
   if (options.closed) {
     CompareWithClosed(options, scratch.path());

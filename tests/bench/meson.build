@@ -3,6 +3,10 @@ benchmarks = []
 benchmarks += executable('appendfs-bench', 'cluster.cc', 'frame.cc', 'library.cc', 'main.cc', 'meter.cc', 'workloads.cc',
   build_by_default: false,
   include_directories: root, link_with: c_library, dependencies: [absl, cli11, threads])
+# Only `./dev bench peers` compiles this one, after it has installed the NATS library.
+executable('appendfs-broker-load', 'peers/broker_load.cc', 'meter.cc',
+  build_by_default: false,
+  include_directories: root, link_with: c_library, link_args: '-lnats', dependencies: threads)
 subdir('consensus')
 subdir('links')
 subdir('master')

@@ -18,6 +18,18 @@ namespace {
 constexpr int kAppend = O_WRONLY | O_CREAT | O_APPEND;
 constexpr size_t kBlockBytes = 1 << 20;
 
+// Reads a file back through the second mount.
+void VerifyLines(const WorkloadDirs& dirs, const std::string& name, uint64_t lines) {
+  std::ifstream file(dirs.other_view / name);
+  uint64_t count = 0;
+  for (std::string line; std::getline(file, line); ++count)
+    if (line + '\n' != Line(count))
+      throw std::runtime_error(name + ": line " + std::to_string(count) + " is wrong");
+  if (count != lines)
+    throw std::runtime_error(name + " has " + std::to_string(count) + " of " +
+                             std::to_string(lines) + " lines");
+}
+
 std::vector<Result> Stream(const WorkloadDirs& dirs, const Scale& scale) {
   const uint64_t lines = scale.of(100'000);
   Descriptor file(dirs.directory / "log", kAppend);
@@ -27,6 +39,8 @@ std::vector<Result> Stream(const WorkloadDirs& dirs, const Scale& scale) {
     meter.Add(Timed([&] { file.Write(line); }));
   }
   file.Sync();
+  meter.Stop();
+  VerifyLines(dirs, "log", lines);
   return {meter.Finish("append, 1 writer", lines * kLineBytes)};
 }
 
@@ -44,6 +58,8 @@ std::vector<Result> SyncedLines(const WorkloadDirs& dirs, int writers, uint64_t 
     }
   });
   meter.Stop();
+  for (int writer = 0; writer < writers; ++writer)
+    VerifyLines(dirs, std::to_string(writer), lines_each);
   for (const auto& part : latencies) meter.Merge(part);
   return {meter.Finish(
       "append+fsync, " + std::to_string(writers) + " writer" + (writers > 1 ? "s" : ""),
@@ -60,6 +76,8 @@ std::vector<Result> FanIn(const WorkloadDirs& dirs, const Scale& scale) {
     for (const Descriptor& file : files) meter.Add(Timed([&] { file.Write(line); }));
   }
   for (const Descriptor& file : files) file.Sync();
+  meter.Stop();
+  for (size_t f = 0; f < files.size(); ++f) VerifyLines(dirs, std::to_string(f), rounds);
   return {meter.Finish("append to 1000 files, fsync", rounds * files.size() * kLineBytes)};
 }
 
@@ -87,10 +105,10 @@ std::vector<Result> Bulk(const WorkloadDirs& dirs, const Scale& scale) {
   }
   ::sync();
   if (std::ofstream caches("/proc/sys/vm/drop_caches"); caches) caches << "3\n";
-  {
-    Descriptor file(dirs.directory / "bulk", O_RDONLY);
+  const Descriptor file(dirs.directory / "bulk", O_RDONLY);
+  const auto read = [&](const std::string& phase, uint64_t first) {
     Meter meter(dirs.cpu);
-    for (uint64_t b = 0; b < blocks; ++b) {
+    for (uint64_t b = first; b < blocks; ++b) {
       meter.Add(Timed([&] {
         for (size_t have = 0; have < kBlockBytes;) {
           size_t got =
@@ -103,8 +121,10 @@ std::vector<Result> Bulk(const WorkloadDirs& dirs, const Scale& scale) {
       for (size_t w : {size_t{0}, block.size() / 2, block.size() - 1})
         if (block[w] != Word(b, w)) throw std::runtime_error("bulk file has wrong content");
     }
-    results.push_back(meter.Finish("1 MiB reads, cold", blocks * kBlockBytes));
-  }
+    results.push_back(meter.Finish(phase, (blocks - first) * kBlockBytes));
+  };
+  read("1 MiB reads, cold", 0);
+  read("1 MiB reads, cached", blocks / 2);
   return results;
 }
 
@@ -113,8 +133,9 @@ std::vector<Result> MetadataOps(const WorkloadDirs& dirs, const Scale& scale) {
   auto path = [&](uint64_t i, const char* prefix) {
     return dirs.directory / std::to_string(i % 10) / (prefix + std::to_string(i));
   };
+  // Hosts write to directories that an operator has made. A mount would know its own to be empty.
   for (int d = 0; d < 10; ++d)
-    std::filesystem::create_directory(dirs.directory / std::to_string(d));
+    std::filesystem::create_directory(dirs.other_view / std::to_string(d));
 
   std::vector<Result> results;
   auto phase = [&](const std::string& name, auto&& operation) {
@@ -156,11 +177,16 @@ std::vector<Result> Visibility(const WorkloadDirs& dirs, const Scale& scale) {
     }
   });
   std::string failure;
+  uint64_t wrong_reads = 0;
   std::array<char, kLineBytes> line;
   const double deadline = NowSeconds() + 60;
   for (uint64_t i = 0; i < lines && failure.empty();) {
-    if (in.ReadAt(i * kLineBytes, line.data(), kLineBytes) == kLineBytes) {
-      if (std::string_view(line.data(), kLineBytes) != Line(i)) failure = "torn line";
+    const bool is_whole = in.ReadAt(i * kLineBytes, line.data(), kLineBytes) == kLineBytes;
+    const bool is_wrong = is_whole && std::string_view(line.data(), kLineBytes) != Line(i);
+    wrong_reads += is_wrong;
+    if (is_wrong && !dirs.rereads) {
+      failure = "torn line";
+    } else if (is_whole && !is_wrong) {
       seen[i++] = NowSeconds();
     } else if (NowSeconds() > deadline) {
       failure = "a synced line was not seen within a minute";
@@ -172,7 +198,9 @@ std::vector<Result> Visibility(const WorkloadDirs& dirs, const Scale& scale) {
   if (!failure.empty()) throw std::runtime_error(failure);
   meter.Stop();
   for (uint64_t i = 0; i < lines; ++i) meter.Add(std::max(0.0, seen[i] - synced[i]));
-  return {meter.Finish("fsync to seen on 2nd mount")};
+  Result result = meter.Finish("fsync to seen on 2nd mount");
+  if (wrong_reads > 0) result.remark = std::to_string(wrong_reads) + " reads returned wrong bytes";
+  return {result};
 }
 
 // Measures fsync latency on one mount while the other writes as fast as it can.
@@ -280,7 +308,7 @@ const std::vector<Workload>& Workloads() {
       {"fsync-16", "16 writers to a file each, fsync after every 200-byte line",
        [](const WorkloadDirs& p, const Scale& s) { return SyncedLines(p, 16, s.of(500)); }},
       {"fan-in", "one writer, 200-byte lines to 1000 files in turn, then fsync of all", FanIn},
-      {"bulk", "1 GiB written and read back", Bulk},
+      {"bulk", "1 GiB written and read back, and its second half read again", Bulk},
       {"names", "5000 files in 10 directories: create, stat, rename, unlink", MetadataOps},
       {"flood", "fsync after every 200-byte line while the second mount writes 4 large files",
        FsyncDuringBulkWrites},

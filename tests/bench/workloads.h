@@ -16,6 +16,8 @@ struct WorkloadDirs {
   std::filesystem::path directory;
   std::filesystem::path other_view;
   CpuSeconds cpu = BusyCpuSeconds;  // covers all processes that do the work
+  // If set, a follower that reads wrong bytes reads again, and the result's remark says so.
+  bool rereads = false;
 };
 
 // Scales the amount of work; a `factor` of 1 is the full size.

@@ -182,6 +182,7 @@ open one, or N chunkservers with three.
   log-handler  appendfs.LogHandler beside logging.FileHandler
   master       a master with a million files: memory, restart, chunk reports
   masters      a failover among three masters
+  peers        MooseFS, GlusterFS, CephFS and NATS, one at a time; installs them and needs root
   reads        first and repeated reads of sealed and unsealed files
   rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
   spool        logging to a mount with a spool while the cluster is down

@@ -1,0 +1,70 @@
+"""Compares AppendFS with MooseFS, GlusterFS, CephFS and NATS JetStream. Only one system runs at a
+time, because some stay busy for minutes after a workload. The workloads check what was stored."""
+
+import argparse
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from cluster import STAGE
+from peers import report
+from peers.systems import OURS, SYSTEMS
+
+DOCS = Path(__file__).resolve().parents[3] / "docs"
+TABLE = re.compile(r"(?<=<!-- Written by ./dev bench peers --write -->\n\n)(\|.*\n)*")
+
+
+def measure(system: str, options: argparse.Namespace, results: report.Results) -> None:
+    with tempfile.TemporaryDirectory(prefix="appendfs-peers-") as data:
+        log = Path(data, "log")
+        with open(log, "wb") as errors:
+            done = subprocess.run([
+                "unshare", "--net", "--mount-proc", "--pid", "--kill-child", sys.executable, "-m",
+                "peers.measure", system, data, options.programs, str(options.scale),
+            ], stdout=subprocess.PIPE, stderr=errors, timeout=3600)
+        if done.returncode != 0:
+            sys.exit(f"{system} failed:\n{log.read_text(errors='replace')[-3000:]}")
+    for line in done.stdout.splitlines():
+        result = json.loads(line)
+        if result.get("remark"):
+            print(f"{system}, {result['phase']}: {result['remark']}", file=sys.stderr)
+            if system in OURS:
+                sys.exit(1)
+        results.setdefault(system, {}).setdefault(result["phase"], []).append(result)
+    os.sync()  # what this system has left behind is not the next one's load
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="./dev bench peers", description=__doc__)
+    parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
+    parser.add_argument("--turns", type=int, default=2, help="how often each system is started")
+    parser.add_argument("--scale", type=float, default=0.5, help="of the workloads' full size")
+    parser.add_argument("--programs", default=str(STAGE.parent / "tests/bench"),
+                        help="the directory of appendfs-bench and appendfs-broker-load")
+    parser.add_argument("--write", action="store_true",
+                        help="replace the table in docs/benchmarks.md, and docs/peers.svg")
+    options = parser.parse_args()
+    if options.write and options.only != list(SYSTEMS):
+        parser.error("--write needs all systems: omit --only")
+    results: report.Results = {}
+    for turn in range(options.turns):
+        for system in options.only:
+            print(f"turn {turn + 1} of {options.turns}: {system}", file=sys.stderr, flush=True)
+            measure(system, options, results)
+    table = report.table(results)
+    print(table, end="")
+    if options.write:
+        page = DOCS / "benchmarks.md"
+        text, found = TABLE.subn(lambda _: table, page.read_text())
+        if found != 1:
+            sys.exit(f"{page} has no place for the table")
+        page.write_text(text)
+        (DOCS / "peers.svg").write_text(report.chart(results))
+
+
+if __name__ == "__main__":
+    main()
