@@ -245,11 +245,13 @@ absl::Status NodeVolumes::Bind(const std::string& key, const std::string& stagin
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<MountEntry> bound, MountAt(target.path));
   if (bound) {
     APPENDFS_ASSIGN_OR_RETURN(const auto known, FindTarget(directory, target.path));
-    // A fenced pod that kubelet publishes again belongs to the new attachment.
-    if (!known || (known->read_only != target.read_only && !known->is_fenced))
+    // A kubelet that restarts publishes all pods again. A fenced one then belongs to the new
+    // attachment, and one of a read-only volume may have a writable mount from release 0.2.
+    if (!known || (known->read_only && !target.read_only && !known->is_fenced))
       return absl::AlreadyExistsError(
           StrCat(target.path, " has another volume or read-only flag: unpublish it first"));
-    if (!IsStale(bound, *staged) && !known->is_fenced) return absl::OkStatus();
+    if (!IsStale(bound, *staged) && !known->is_fenced && known->read_only == target.read_only)
+      return absl::OkStatus();
   } else {
     APPENDFS_RETURN_IF_ERROR(files_.MakeDirectory(target.path));
   }

@@ -58,6 +58,13 @@ def test_writer_after_a_reader_is_refused(driver: Driver, node: Node, kind: str)
         node.publish(volume, "writer", volume_capability=capability())
 
 
+def test_reader_of_the_previous_release_is_published_again(driver: Driver, node: Node) -> None:
+    """That release ignored the attributes, and bound every such pod as a writer."""
+    volume = driver.create("republished")
+    (driver.start_pod(volume, node) / "log").write_text("line\n")
+    assert_only_reads(node.publish(volume, publish_context={}, volume_context={"rights": "read"}))
+
+
 def test_other_rights_owner_or_options_are_refused(driver: Driver, node: Node) -> None:
     volume = driver.create("differing")
     driver.start_pod(volume, node)
