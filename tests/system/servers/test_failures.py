@@ -1,6 +1,7 @@
 """Processes die and come back while a writer runs with fsync per line."""
 
 import os
+import re
 import time
 
 import pytest
@@ -149,8 +150,16 @@ def test_two_servers_lost_names_and_what_is_certain_can_be_read(make_cluster):
     cluster = make_cluster()
     (cluster.m / "d").mkdir()
     with open(cluster.m / "d/a.log", "ab", buffering=0) as log:
-        log.write(b"a line\n")
-        os.fsync(log.fileno())
+        # A replica that has the second record has also been told that the first is committed.
+        for record in (b"a line\n", b"more\n"):
+            log.write(record)
+            os.fsync(log.fileno())
+
+        def replica_lengths():
+            (chunk,) = cluster.json("admin", "file", "/d/a.log")["chunks"]
+            return [replica["length"] for replica in chunk["replicas"]]
+
+        wait_until(lambda: replica_lengths() == [12] * 3)
         for name in ("cs1", "cs2"):
             cluster.kill(name)
         (cluster.m / "d/b").symlink_to("a.log")
@@ -164,7 +173,8 @@ def test_two_servers_lost_names_and_what_is_certain_can_be_read(make_cluster):
         assert len(details.stdout.splitlines()) == 2
         for arguments in (["/d/a.log"], ["-r", "/d"]):
             found = cli("grep", "-h", "line", *arguments)
-            assert found.stdout == "a line\n" and "its first 7 bytes" in found.stderr, found
+            assert found.stdout == "a line\n", found
+            assert re.search("its first (7|12) bytes", found.stderr), found
         for name in ("cs1", "cs2"):
             cluster.restart(name)
 
