@@ -219,6 +219,9 @@ class File {
   // Anything beyond that needs a new chunk, which can fail for lack of free space or of servers.
   // Returns the maximum uint64_t before the first append.
   virtual uint64_t RoomInChunk() const { return std::numeric_limits<uint64_t>::max(); }
+  // Like RoomInChunk, but includes the next chunk if the master has reserved it. The client
+  // requests that while a stream of records approaches the end of a chunk.
+  virtual uint64_t SecuredRoom() const { return RoomInChunk(); }
   // Returns NOT_PERMITTED if this client knows that the file is sealed (`appendfs seal`), and
   // READ_ONLY if the client has read-only access.
   virtual absl::Status CheckAppendable() const { return absl::OkStatus(); }

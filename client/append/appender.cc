@@ -278,12 +278,22 @@ void Appender::AfterDelivery(absl::AnyInvocable<void() &&> done) {
   });
 }
 
-uint64_t Appender::RoomInChunk() const {
-  absl::MutexLock lock(&mutex_);
+uint64_t Appender::KnownLogBytes() const {
   const std::shared_ptr<KnownSize> known = KnownSizeOfTail();
   const uint64_t log_offset = core_.tail() ? core_.tail()->log_offset : last_tail_.log_offset;
-  return core_.RoomInChunk(known == nullptr ? 0 : log_offset + known->get(),
-                           shared_.last_recovery.load());
+  return known == nullptr ? 0 : log_offset + known->get();
+}
+
+uint64_t Appender::RoomInChunk() const {
+  absl::MutexLock lock(&mutex_);
+  return core_.RoomInChunk(KnownLogBytes(), shared_.last_recovery.load());
+}
+
+uint64_t Appender::SecuredRoom() const {
+  absl::MutexLock lock(&mutex_);
+  const uint64_t log_bytes = KnownLogBytes();
+  return std::max(core_.RoomInChunk(log_bytes, shared_.last_recovery.load()),
+                  core_.RoomWithReservation(log_bytes, shared_.clock.Monotonic()));
 }
 
 bool Appender::in_doubt() const {
@@ -475,6 +485,7 @@ void Appender::Step() {
       continue;
     }
     if (output.tail_request && !IsProvisional(inode_)) RequestTail(*output.tail_request);
+    if (output.reserve) RequestReservation();
     if (output.send.empty()) break;
     awaited_ |= output.awaited;
     if (stream_ != nullptr && stream_->Send(std::move(output.send))) {
@@ -523,6 +534,23 @@ void Appender::RequestTail(const OpenTailParams& params) {
           if (auto self = weak.lock()) self->OnTailResponse(client, guard, answer);
         });
       });
+}
+
+void Appender::RequestReservation() {
+  v1::OpenTailRequest request;
+  request.set_client_id(core_.client().value());
+  request.set_inode(inode_.value());
+  request.set_follows_log(true);
+  request.set_reserves_next(true);
+  const Duration now = shared_.clock.Monotonic();
+  shared_.master.OpenTail(request, now + kTailCheckTimeout,
+                          [weak = weak_from_this(), now](absl::StatusOr<v1::Chunk> tail) {
+                            const auto self = weak.lock();
+                            if (self == nullptr || !tail.ok()) return;
+                            absl::MutexLock lock(&self->mutex_);
+                            self->core_.OnReserved(ChunkHandle(tail->handle()),
+                                                   tail->reserved_bytes(), now);
+                          });
 }
 
 void Appender::OnTailResponse(ClientId requested_as, const AppendGuards::Guard& guard,

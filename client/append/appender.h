@@ -145,6 +145,7 @@ class Appender final : public AppendSink,
     return core_.queued_bytes();
   }
   uint64_t RoomInChunk() const;
+  uint64_t SecuredRoom() const;
   bool in_doubt() const;
   bool was_used() const;
   // Returns an error if the file is sealed or the client is read-only; see File::CheckAppendable.
@@ -193,6 +194,9 @@ class Appender final : public AppendSink,
   void Interrupt(uint64_t record, const absl::Status& why);
   void Step() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RequestTail(const OpenTailParams& params) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void RequestReservation() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns the size of the log according to this client's readers, or 0.
+  uint64_t KnownLogBytes() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnTailResponse(ClientId requested_as, const AppendGuards::Guard& guard,
                       const absl::StatusOr<v1::Chunk>& answer);
   AppendGuards::Guard CurrentGuard() const {

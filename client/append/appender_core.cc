@@ -49,6 +49,13 @@ constexpr int kMaxDenials = 3;  // after this many denials in a row, a new grant
 // How long FlushToSpool waits for the cluster before it moves the queue to the spool. This is less
 // than its caller may be kept waiting.
 constexpr Duration kSpoolFlushDelay = std::chrono::milliseconds(50);
+// The next chunk is reserved once the current one has room for only this many more queues. So the
+// longer a writer would have to wait for its queue, the earlier it gets the reservation.
+constexpr uint64_t kReserveQueuesAhead = 8;
+// A reservation is also the evidence that there is a master to allocate the chunk, so the client
+// relies on it only briefly.
+constexpr Duration kReservationValidity = std::chrono::seconds(5);
+constexpr Duration kReservationRenewal = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -147,6 +154,17 @@ uint64_t AppenderCore::RoomInChunk(uint64_t file_bytes, Duration last_recovery) 
   if (tail_ || has_ended || (is_cut_off() && last_recovery > lost_at_))
     return space_.FreeAfter(queue_.bytes(), file_bytes);
   return failed_tail_.failed_handle ? 0 : std::numeric_limits<uint64_t>::max();
+}
+
+uint64_t AppenderCore::RoomWithReservation(uint64_t file_bytes, Duration now) const {
+  if (now >= reservation_.until || failures_ > 0 || needs_grant_) return 0;
+  // A chunk ends where the next batch does not fit, or with less than 1/64 of it free.
+  const uint64_t unusable = options_.batch_bytes + space_.capacity() / 64;
+  // Other writers may have filled a chunk before the estimate says so.
+  const bool has_ended = !tail_ || !full_.ok();
+  const uint64_t for_next =
+      has_ended ? queue_.bytes() : space_.Excess(queue_.bytes() + unusable, file_bytes);
+  return reservation_.bytes - std::min(reservation_.bytes, for_next);
 }
 
 AppendQueueReport AppenderCore::Report(Duration now) const {
@@ -280,11 +298,18 @@ void AppenderCore::OnTail(ClientId requested_as, const AppendTail& tail, Duratio
   }
   // The master has replaced the current tail.
   if (tail_) LoseTail(v1::STALE_EPOCH, absl::OkStatus(), now);
+  if (tail.handle != space_.chunk()) reservation_ = {};
   space_.OnTail(tail);
   tail_ = tail;
   primary_silent_since_ = Duration::max();
   ending_ = false;
   in_doubt_tail_ = {};  // the new epoch fences late copies of batches in doubt
+}
+
+void AppenderCore::OnReserved(ChunkHandle after, uint64_t bytes, Duration requested_at) {
+  if (after != space_.chunk()) return;
+  reservation_.bytes = bytes;
+  reservation_.until = requested_at + kReservationValidity;
 }
 
 void AppenderCore::OnTailError(const absl::Status& status, Duration now) {
@@ -504,6 +529,17 @@ void AppenderCore::MaybeRequestTail(Output& output, Duration now) {
   requesting_tail_ = true;
 }
 
+// With a spool, no write depends on the cluster's space. A small chunk means that a quota is almost
+// used up.
+void AppenderCore::MaybeReserve(Output& output, Duration now) {
+  if (now < reservation_.next_request_at || spill_policy_.possible() || options_.chunk_bytes == 0 ||
+      space_.capacity() < options_.chunk_bytes || queue_.bytes() < options_.small_batch_bytes ||
+      space_.FreeAfter(queue_.bytes()) / kReserveQueuesAhead > queue_.bytes())
+    return;
+  reservation_.next_request_at = now + kReservationRenewal;
+  output.reserve = true;
+}
+
 void AppenderCore::RequestSpill(Duration now) {
   if (queue_.FirstQueued() != nullptr) spill_policy_.SpillNow(now);
 }
@@ -531,6 +567,7 @@ AppenderCore::Output AppenderCore::Poll(Duration now) {
     return output;
   }
   if (tail_ && full_.ok() && !needs_grant_) SendBatches(output, now);
+  if (tail_ && full_.ok()) MaybeReserve(output, now);
   if (tail_ && !full_.ok() && queue_.in_flight() == 0)
     LoseTail(v1::CHUNK_FULL, absl::Status(full_), now);
   MaybeRequestTail(output, now);

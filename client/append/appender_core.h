@@ -72,12 +72,17 @@ class ChunkSpaceEstimate {
 
   // Returns true if the estimated file size is accurate to about one batch.
   bool end_known() const { return end_known_; }
+  ChunkHandle chunk() const { return chunk_; }
   uint64_t capacity() const { return full_at_ - begins_at_; }
   // Returns true if no data is known to be in the chunk.
   bool unknown() const { return end_ <= begins_at_; }
   // Returns the space that remains after `bytes` more, for a file known to have `file_bytes`.
   uint64_t FreeAfter(uint64_t bytes, uint64_t file_bytes = 0) const {
     return full_at_ - std::min(full_at_, std::max(end_, file_bytes) + bytes);
+  }
+  // Returns how many of `bytes` more do not fit into the chunk.
+  uint64_t Excess(uint64_t bytes, uint64_t file_bytes) const {
+    return bytes - std::min(bytes, FreeAfter(0, file_bytes));
   }
   // Returns true if the `queued` bytes fit into the chunk, but a further record does not.
   bool EndsBefore(uint64_t record_bytes, uint64_t queued) const {
@@ -115,6 +120,7 @@ class ChunkSpaceEstimate {
 //
 // The core sends a chunk no more than its estimated free space. The estimate comes from the
 // outcomes, and other clients may be appending too. The last batch that fits closes the chunk.
+// While a stream approaches that end, the core has the master reserve the next chunk.
 //
 // With a spool (client/spool/spool.h), no record is abandoned because the cluster is slow or
 // unreachable. Queued batches move to the spool and are later loaded back in order. Batches from
@@ -135,6 +141,7 @@ class AppenderCore {
     bool awaited = false;             // a caller waits for `send`, or a batch is large
     // An OpenTail request to send to the master; report its result with OnTail or OnTailError.
     std::optional<OpenTailParams> tail_request;
+    bool reserve = false;          // request the next chunk's reservation; then call OnReserved
     std::vector<Shipped> shipped;  // outcomes of spooled batches, in batch order
     bool spill = false;            // the adapter must call Spill, then Poll again
     // Flushes that followed failed records, and must still wait for the file's batches in the
@@ -188,6 +195,9 @@ class AppenderCore {
   // --- incoming events; call Poll afterwards -------------------------------
   void OnTail(ClientId requested_as, const AppendTail& tail, Duration now);
   void OnTailError(const absl::Status& status, Duration now);
+  // The master has reserved a chunk of `bytes` to follow the chunk `after`; 0 is a refusal. This
+  // event needs no Poll.
+  void OnReserved(ChunkHandle after, uint64_t bytes, Duration requested_at);
   // `outcome` is the file offset of the batch's first byte, or the primary's error.
   void OnOutcome(ChunkHandle handle, Epoch epoch, Sequence sequence,
                  const absl::StatusOr<FileOffset>& outcome, Duration now);
@@ -235,6 +245,9 @@ class AppenderCore {
   // another file has recovered from the same kind of failure since (at `last_recovery`). Otherwise
   // a program with a thousand files would wait for their recoveries one after the other.
   uint64_t RoomInChunk(uint64_t file_bytes, Duration last_recovery = Duration::min()) const;
+  // Returns how many bytes fit into the current and the reserved chunk after the queue. Returns 0
+  // without a recent reservation, and after any failure.
+  uint64_t RoomWithReservation(uint64_t file_bytes, Duration now) const;
   // Returns true if there is no tail because the last one's primary became unreachable, and nothing
   // else has failed.
   bool is_cut_off() const {
@@ -283,6 +296,7 @@ class AppenderCore {
   void CheckTimeout(Duration now);
   void SendBatches(Output& output, Duration now);
   void MaybeRequestTail(Output& output, Duration now);
+  void MaybeReserve(Output& output, Duration now);
 
   const AppenderOptions options_;
   const BatchSenders* const senders_;  // client ids of spooled batches; null without a spool
@@ -306,6 +320,14 @@ class AppenderCore {
   absl::Status last_failure_;
   Duration last_progress_{};  // time of the last outcome, or of a send with nothing in flight
   Duration primary_silent_since_ = Duration::max();
+
+  // The reservation of the chunk that follows `space_.chunk()`.
+  struct Reservation {
+    uint64_t bytes = 0;
+    Duration until{};
+    Duration next_request_at{};
+  };
+  Reservation reservation_;
 };
 
 }  // namespace appendfs

@@ -49,6 +49,7 @@ class FileImpl final : public File {
   uint64_t max_record_bytes() const override { return shared_.max_record_bytes; }
   uint64_t queued_bytes() const override { return state_->appender->queued_bytes(); }
   uint64_t RoomInChunk() const override { return state_->appender->RoomInChunk(); }
+  uint64_t SecuredRoom() const override { return state_->appender->SecuredRoom(); }
   absl::Status CheckAppendable() const override;
   std::optional<uint64_t> final_size() const override { return state_->final_size; }
   bool in_doubt() const override { return state_->appender->in_doubt(); }

@@ -288,7 +288,7 @@ bool FileHandle::MayAckEarly(uint64_t bytes) {
   }
   return state_->write_state->early_ack.AllowsEarlyAck(
              is_duplicated_.load(std::memory_order_relaxed), Now()) &&
-         bytes <= file_->RoomInChunk();
+         bytes <= file_->SecuredRoom();
 }
 
 absl::StatusOr<std::optional<uint64_t>> FileHandle::QueryEndFor(uint64_t offset) {

@@ -154,6 +154,7 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.Attributes.log_offset", 12},
     {"appendfs.v1.Attributes.rotated", 12},
     {"appendfs.v1.Chunk.log_offset", 12},
+    {"appendfs.v1.Chunk.reserved_bytes", 12},
     {"appendfs.v1.GetAttributesRequest.of_log", 12},
     {"appendfs.v1.KeepAliveRequest.follows_logs", 12},
     {"appendfs.v1.KeepAliveRequest.open_successors", 12},
@@ -161,6 +162,7 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.OpenSessionRequest.follows_logs", 12},
     {"appendfs.v1.OpenSessionRequest.keeps_removed", 12},
     {"appendfs.v1.OpenTailRequest.follows_log", 12},
+    {"appendfs.v1.OpenTailRequest.reserves_next", 12},
     {"appendfs.v1.OpenTailResponse.inode", 12},
     {"appendfs.v1.ReleaseResponse.removed", 12},
 };

@@ -26,6 +26,23 @@ constexpr Duration kMaxHold = std::chrono::seconds(1);
 // chunks with two replicas that would soon need a third.
 constexpr Duration kRegistrationWindow = std::chrono::milliseconds(300);
 
+// Covers the time for which a client relies on a reservation, and for which its records then wait.
+constexpr Duration kReservationLifetime = std::chrono::seconds(40);
+// A server's report of its free space is up to a heartbeat old. Meanwhile it takes in streams and
+// repairs at the speed of its disk, and its journal grows.
+constexpr uint64_t kSpaceMargin = 1ull << 30;
+
+// Returns how much the file's quotas still allow, or the reason why the file cannot grow.
+absl::StatusOr<uint64_t> AllowedGrowth(const KeyValueReader& tables, const v1::InodeRecord& file,
+                                       bool ignores_quotas) {
+  uint64_t bytes = UINT64_MAX;
+  if (file.quota() != 0 && !ignores_quotas) {
+    APPENDFS_ASSIGN_OR_RETURN(bytes, BytesLeft(tables, file.quota()));
+  }
+  APPENDFS_RETURN_IF_ERROR(CheckMayGrow(tables, file));
+  return bytes;
+}
+
 }  // namespace
 
 void TailDriver::Open(const v1::OpenTailRequest& request, Duration deadline,
@@ -37,6 +54,7 @@ void TailDriver::Open(const v1::OpenTailRequest& request, Duration deadline,
                             StrCat("client ", request.client_id(), ": its session has ended")));
   if (const InodeId inode(request.inode()); sealed_.contains(inode))
     return Answer(std::move(done), SealedFileError(inode));
+  if (request.reserves_next()) return ReserveNext(InodeId(request.inode()), std::move(done));
   if (const OpenChunk* tail = OpenChunkOf(InodeId(request.inode())))
     recovery_driver_.OnRequested(tail->handle());
   const OpenChunk* failed = cluster_.chunks.FindOpen(ChunkHandle(request.failed_handle()));
@@ -154,19 +172,24 @@ void TailDriver::OnFull(OpenChunk& chunk, const v1::ServerEvent& event) {
 }
 
 void TailDriver::ReadInode(InodeId inode) {
-  cluster_.Post([this, inode] {
+  Reservation reservation;
+  if (const auto found = reservations_.find(inode); found != reservations_.end())
+    reservation = found->second;
+  cluster_.Post([this, inode, reservation] {
     std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
     absl::StatusOr<std::optional<v1::InodeRecord>> record = FindInode(*tables, inode);
     uint64_t bytes_left = UINT64_MAX;
-    if (record.ok() && *record && (*record)->quota() != 0) {
-      const absl::StatusOr<uint64_t> left = BytesLeft(*tables, (*record)->quota());
+    if (record.ok() && *record) {
+      // The writer has acknowledged the records for a reserved chunk to its program, so it gets
+      // that chunk even if the quota has been used up or lowered since.
+      const bool is_reserved = reservation.after == ChunkHandle((*record)->tail_handle()) &&
+                               cluster_.Now() < reservation.until;
+      const absl::StatusOr<uint64_t> left = AllowedGrowth(*tables, **record, is_reserved);
       if (left.ok())
         bytes_left = *left;
       else
         record = left.status();
     }
-    if (record.ok() && *record)
-      if (absl::Status may = CheckMayGrow(*tables, **record); !may.ok()) record = std::move(may);
     absl::StatusOr<std::optional<v1::ChunkRecord>> tail;
     const bool at_rest =
         record.ok() && *record && (*record)->tail_handle() && !(*record)->tail_sealed();
@@ -185,6 +208,40 @@ void TailDriver::ReadInode(InodeId inode) {
 }
 
 // --- the next chunk --------------------------------------------------------------------------
+
+void TailDriver::ReserveNext(InodeId inode, ChunkManager::TailDone done) {
+  cluster_.Post([this, inode, done = std::move(done)]() mutable {
+    uint64_t bytes_left = 0;
+    {
+      const std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
+      if (const absl::StatusOr<v1::InodeRecord> file = GetInode(*tables, inode); file.ok())
+        bytes_left = AllowedGrowth(*tables, *file, /*ignores_quotas=*/false).value_or(0);
+    }
+    absl::MutexLock lock(&cluster_.mutex);
+    const OpenChunk* tail = OpenChunkOf(inode);
+    if (tail == nullptr || RecoveryOf(*tail))
+      return Answer(std::move(done),
+                    MakeError(v1::CHUNK_SEALED, StrCat("inode ", inode, " has no open chunk")));
+    v1::Chunk response = tail->record;
+    if (TryReserveAfter(*tail, bytes_left)) response.set_reserved_bytes(chunk_bytes());
+    Answer(std::move(done), std::move(response));
+  });
+}
+
+// Each file with a reservation may fill two chunks that neither the quotas nor the servers' free
+// space show yet. All reservations count against every server and quota. That is too strict, but a
+// refusal only makes one write wait.
+bool TailDriver::TryReserveAfter(const OpenChunk& tail, uint64_t bytes_left) {
+  const Duration now = cluster_.Now();
+  absl::erase_if(reservations_, [now](const auto& one) { return one.second.until <= now; });
+  const uint64_t files = reservations_.size() + (reservations_.contains(tail.inode()) ? 0 : 1);
+  const uint64_t needed = 2 * files * chunk_bytes();
+  if (bytes_left < needed) return false;
+  const std::vector<PlacementCandidate> servers = WithoutSuspects(cluster_.servers.Candidates(now));
+  if (!PlaceChunk(servers, 2 * needed + kSpaceMargin).ok()) return false;
+  reservations_[tail.inode()] = {tail.handle(), now + kReservationLifetime};
+  return true;
+}
 
 absl::StatusOr<ChunkPlacement> TailDriver::Place(PrimaryHint hint) {
   const uint64_t bytes = cluster_.options().chunk_bytes;

@@ -100,6 +100,87 @@ TEST_F(AppenderCoreTest, RoomInChunk_PrimaryUnreachable_CountsOnceAnotherFileHas
   EXPECT_EQ(core_.RoomInChunk(100, /*last_recovery=*/lost + Duration(1)), 0u) << "this one cannot";
 }
 
+// A stream of records of 10 bytes into chunks of 640, with one batch in flight.
+class ReservationTest : public testing::Test {
+ protected:
+  ReservationTest() { core_.OnTail(kClient, Chunk(0), now_); }
+
+  static AppendTail Chunk(uint64_t index) {
+    return {ChunkHandle(100 + index), Epoch(1), ServerId(1), "a:1", 640 * (index + 1), 640 * index};
+  }
+  void Poll() {
+    AppenderCore::Output output = core_.Poll(now_);
+    requests_ += output.reserve ? 1 : 0;
+    for (const OutgoingBatch& batch : output.send) sent_ = batch.sequence;
+  }
+  void Queue(int records) {
+    for (int i = 0; i < records; ++i) {
+      core_.Queue(
+          "0123456789", std::nullopt, [](const absl::StatusOr<FileOffset>&) {}, now_);
+      Poll();
+    }
+  }
+  void Commit(int records) {
+    for (int i = 0; i < records; ++i, end_ += 10) {
+      core_.OnOutcome(Chunk(0).handle, Epoch(1), sent_, FileOffset(end_), now_);
+      Poll();
+    }
+  }
+  uint64_t Room() const { return core_.RoomWithReservation(0, now_); }
+
+  Duration now_ = seconds(100);
+  SequenceSource sequences_;
+  AppenderCore core_{{.batch_bytes = 10,
+                      .small_batch_bytes = 10,
+                      .window_batches = 1,
+                      .check_tail_after = seconds(20),
+                      .fail_tail_after = seconds(20),
+                      .chunk_bytes = 640},
+                     kClient,
+                     sequences_};
+  int requests_ = 0;
+  Sequence sent_;
+  uint64_t end_ = 0;
+};
+
+TEST_F(ReservationTest, StreamNearsTheEnd_RequestedOnceAndThenRenewed) {
+  Queue(7);
+  EXPECT_EQ(requests_, 0);
+  Queue(40);
+  EXPECT_EQ(requests_, 1);
+  EXPECT_EQ(Room(), 0u) << "no response yet";
+  now_ += seconds(2);
+  Poll();
+  EXPECT_EQ(requests_, 2);
+}
+
+TEST_F(ReservationTest, Granted_CoversTheQueueAcrossTheRollover) {
+  Queue(70);
+  core_.OnReserved(Chunk(0).handle, 640, now_);
+  EXPECT_EQ(core_.RoomInChunk(0), 0u);
+  EXPECT_EQ(Room(), 640u - 60 - 20) << "the end of the first chunk may stay unused";
+  Commit(64);
+  ASSERT_FALSE(core_.tail());
+  EXPECT_EQ(Room(), 640u - 60);
+  core_.OnTail(kClient, Chunk(1), now_);
+  EXPECT_EQ(Room(), 0u) << "the reservation has been used";
+  core_.OnReserved(Chunk(0).handle, 640, now_);
+  EXPECT_EQ(Room(), 0u) << "a late response";
+}
+
+TEST_F(ReservationTest, RefusedExpiredOrAfterAFailure_DoesNotCount) {
+  Queue(70);
+  core_.OnReserved(Chunk(0).handle, 640, now_ - seconds(5));
+  EXPECT_EQ(Room(), 0u);
+  core_.OnReserved(Chunk(0).handle, 640, now_);
+  core_.OnReserved(Chunk(0).handle, 0, now_);
+  EXPECT_EQ(Room(), 0u);
+  core_.OnReserved(Chunk(0).handle, 640, now_);
+  Commit(64);
+  core_.OnTailError(MakeError(v1::UNREACHABLE, "no master"), now_);
+  EXPECT_EQ(Room(), 0u);
+}
+
 TEST_F(AppenderCoreTest, RecordThatNeedsAnotherChunk_IsInABatchWithNoneThatFits) {
   AppendTail tail = kFirst;
   tail.file_bytes = 6;

@@ -243,6 +243,20 @@ class ManagerEndTest : public ManagerTest {
     op.mutable_count_quotas();
     while (log_->Apply(op)->id() != 0) continue;
   }
+  // Returns the bytes that the master has reserved for the file's next chunk.
+  absl::StatusOr<uint64_t> Reserve(InodeId inode) {
+    v1::OpenTailRequest request;
+    request.set_client_id(1);
+    request.set_inode(inode.value());
+    request.set_reserves_next(true);
+    std::optional<absl::StatusOr<v1::Chunk>> tail;
+    manager_->OpenTail(request, time_.Monotonic() + seconds(1),
+                       [&](absl::StatusOr<v1::Chunk> answer) { tail = std::move(answer); });
+    if (!time_.RunUntil([&] { return tail.has_value(); }, seconds(1)))
+      return absl::DeadlineExceededError("OpenTail was never answered");
+    if (!tail->ok()) return tail->status();
+    return (*tail)->reserved_bytes();
+  }
   int Creates() { return fleet_[0].creates + fleet_[1].creates + fleet_[2].creates; }
   int Fences() { return fleet_[0].fences + fleet_[1].fences + fleet_[2].fences; }
 
@@ -290,6 +304,41 @@ TEST_F(ManagerEndTest, QuotaExhausted_RefusedImmediatelyUntilItIsRaised) {
   const auto next = OpenTail(inode_, &chunk_, v1::CHUNK_FULL);
   ASSERT_TRUE(next.ok()) << next.status();
   EXPECT_EQ(next->base_offset(), 5u);
+}
+
+TEST_F(ManagerEndTest, Reserve_QuotaIsLoweredAfterwards_OnlyTheReservedChunkIsGranted) {
+  EXPECT_EQ(Reserve(inode_).value(), chunk_.capacity());
+  SetQuota(1);
+  ReportFull({fleet_[0].id, fleet_[1].id, fleet_[2].id});
+  const auto next = OpenTail(inode_, &chunk_, v1::CHUNK_FULL);
+  ASSERT_TRUE(next.ok()) << next.status();
+  EXPECT_EQ(next->capacity(), chunk_.capacity());
+  EXPECT_EQ(Reserve(inode_).value(), 0u);
+  WriteAll(*next, "more");
+  const absl::Status refused = OpenTail(inode_, &*next, v1::CHUNK_FULL).status();
+  EXPECT_TRUE(HasReason(refused, v1::QUOTA_EXCEEDED)) << refused;
+}
+
+TEST_F(ManagerEndTest, Reserve_QuotaHasRoomForOneStream_SecondIsRefusedUntilTheFirstExpires) {
+  const InodeId other = MakeFile("other");
+  ASSERT_TRUE(OpenTail(other).ok());
+  SetQuota(3 * chunk_.capacity());
+  EXPECT_EQ(Reserve(inode_).value(), chunk_.capacity());
+  EXPECT_EQ(Reserve(inode_).value(), chunk_.capacity()) << "a renewal does not count twice";
+  EXPECT_EQ(Reserve(other).value(), 0u);
+  time_.RunFor(seconds(41));
+  EXPECT_EQ(Reserve(other).value(), chunk_.capacity());
+}
+
+TEST_F(ManagerEndTest, Reserve_ServersAreAlmostFull_Refused) {
+  for (size_t i = 0; i < 2; ++i) fleet_[i].available_bytes = 1 << 30;
+  time_.RunFor(seconds(1));
+  EXPECT_EQ(Reserve(inode_).value(), 0u);
+}
+
+TEST_F(ManagerEndTest, Reserve_NoOpenChunk_CreatesNone) {
+  EXPECT_TRUE(HasReason(Reserve(MakeFile("empty")).status(), v1::CHUNK_SEALED));
+  EXPECT_EQ(Creates(), 3);
 }
 
 TEST_F(ManagerEndTest, PreallocatedChunkDroppedEarly_NextChunkHasThreeReplicas) {
