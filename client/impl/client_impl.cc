@@ -152,17 +152,46 @@ absl::StatusOr<FileStatus> ClientImpl::Lookup(InodeId parent, std::string_view n
   return LookupToOpen(parent, name, [] { return false; });
 }
 
+std::optional<absl::StatusOr<FileStatus>> ClientImpl::LookupInCache(InodeId parent,
+                                                                    std::string_view name) {
+  const MetaCache* meta_cache = components_->CacheIfValid();
+  if (meta_cache == nullptr) return std::nullopt;
+  const std::optional<v1::Entry> entry = meta_cache->FindName(parent, name);
+  if (!entry) return std::nullopt;
+  if (!entry->has_attributes())
+    return MakeError(v1::NO_ENTRY,
+                     StrCat("'", name, "' in inode ", parent, ": no such file or directory"));
+  components_->RecordName(parent, name, entry->attributes().inode());
+  return statuses_.AsKnown(*entry);
+}
+
+// A listing without entries registers no watch. The lookups that made it due have done that, and
+// `version` shows whether that watch has ended since.
+absl::Status ClientImpl::ListIfDue(InodeId directory) {
+  if (components_->CacheIfValid() == nullptr) return absl::OkStatus();
+  const MetaCache::Version version = components_->CacheVersion();
+  v1::ReadDirectoryRequest request;
+  v1::ReadDirectoryResponse all;
+  for (int64_t left = meta_cache_->TakeListingLimit(directory); left > 0 && !all.end();) {
+    request.set_limit(static_cast<uint32_t>(left));
+    const absl::StatusOr<v1::ReadDirectoryResponse> page = CallForInode(directory, request);
+    if (IsTransient(page.status()) || HasReason(page.status(), v1::INTERRUPTED))
+      return page.status();
+    if (!page.ok()) break;
+    all.MergeFrom(*page);
+    if (page->entries().empty()) break;
+    left -= page->entries_size();
+    request.set_after(page->entries().rbegin()->name());
+  }
+  if (all.end()) meta_cache_->CachePage(version, directory, all, /*whole=*/true);
+  return absl::OkStatus();
+}
+
 absl::StatusOr<FileStatus> ClientImpl::LookupToOpen(InodeId parent, std::string_view name,
                                                     absl::FunctionRef<bool()> opens) {
-  if (const MetaCache* meta_cache = components_->CacheIfValid())
-    if (const auto entry = meta_cache->FindName(parent, name)) {
-      if (entry->has_attributes()) {
-        components_->RecordName(parent, name, entry->attributes().inode());
-        return statuses_.AsKnown(*entry);
-      }
-      return MakeError(v1::NO_ENTRY,
-                       StrCat("'", name, "' in inode ", parent, ": no such file or directory"));
-    }
+  if (auto cached = LookupInCache(parent, name)) return *std::move(cached);
+  APPENDFS_RETURN_IF_ERROR(ListIfDue(parent));
+  if (auto listed = LookupInCache(parent, name)) return *std::move(listed);
   const MetaCache::Version version = components_->CacheVersion();
   absl::StatusOr<v1::Entry> entry =
       opens() ? components_->LookupAndOpen(parent, name) : LookupEntry(parent, name);

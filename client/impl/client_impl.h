@@ -100,6 +100,11 @@ class ClientImpl final : public Client, PathNodes {
     components_->ForgetIfGone(inode, response.status());
     return response;
   }
+  // Returns the result of a lookup if the cache knows it.
+  std::optional<absl::StatusOr<FileStatus>> LookupInCache(InodeId parent, std::string_view name);
+  // Caches all names of the directory if that is due (MetaCache::TakeListingLimit). Fails only if
+  // the master is unavailable or the caller was interrupted.
+  absl::Status ListIfDue(InodeId directory);
   // Drops the metadata cache if a failed mutation may have been applied. It may also still be
   // applied later; its late response then finds no waiter and drops the cache again.
   void AfterFailure(const absl::Status& status);

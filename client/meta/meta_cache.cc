@@ -6,6 +6,11 @@
 namespace appendfs {
 namespace {
 
+// The master reads this many names in about the time that it takes for one lookup.
+constexpr uint32_t kNamesPerMiss = 64;
+// Leaves most of the cache to other directories.
+constexpr uint32_t kMaxListedNames = 32'768;
+
 // Returns true if the entry can change only through the master, that is, the file is not growing.
 bool IsStable(const v1::Entry& entry) {
   return !entry.has_tail() || entry.tail().state() == v1::PARKED;
@@ -54,7 +59,9 @@ void MetaCache::CacheName(Version version, InodeId parent, std::string_view name
 
 void MetaCache::CacheNegativeEntry(Version version, InodeId parent, std::string_view name) {
   absl::MutexLock lock(&mutex_);
-  if (Unchanged(version, parent)) PutReadName(parent, name, InodeId());
+  if (!Unchanged(version, parent)) return;
+  PutReadName(parent, name, InodeId());
+  ++NodeOf(parent).misses;
 }
 
 void MetaCache::CacheEntry(Version version, const v1::Entry& entry) {
@@ -75,6 +82,16 @@ void MetaCache::CachePage(Version version, InodeId directory, const v1::ReadDire
   Node& node = NodeOf(directory);
   node.whole = true;
   node.read = ++changes_;
+}
+
+uint32_t MetaCache::TakeListingLimit(InodeId directory) {
+  absl::MutexLock lock(&mutex_);
+  Node* const node = nodes_.Find(directory);
+  if (node == nullptr || node->whole || node->misses < node->list_at) return 0;
+  const uint32_t limit = node->list_at * kNamesPerMiss;
+  if (limit > kMaxListedNames) return 0;
+  node->list_at *= 4;
+  return limit;
 }
 
 void MetaCache::OnCreated(Version version, InodeId parent, std::string_view name,

@@ -53,6 +53,12 @@ class MetaCache final : public MasterClient::Watcher {
   void CachePage(Version version, InodeId directory, const v1::ReadDirectoryResponse& page,
                  bool whole);
 
+  // Returns how many names of the directory the caller should list now, or 0. Each create and
+  // rename begins with the lookup of a missing name, which needs no request once the whole
+  // directory is cached. The limit grows with the number of such lookups since another client
+  // changed the directory, so a listing that does not pay off costs about as much as they did.
+  uint32_t TakeListingLimit(InodeId directory);
+
   // The next three methods apply this client's own mutations, once the master has responded.
   // `after` is the part of the response that describes the other inodes changed. Several mutations
   // may be in flight.
@@ -93,6 +99,8 @@ class MetaCache final : public MasterClient::Watcher {
     uint64_t since = 0;        // cache version when the node was created and its lease began
     uint64_t read = 0;         // version when a read last added a name
     uint64_t entry_read = 0;   // version when a read last set `entry`
+    uint32_t misses = 0;       // lookups in the directory that the master answered with NO_ENTRY
+    uint32_t list_at = 2;      // the number of misses at which to list the directory
   };
   static constexpr size_t kShards = 1024;
   // A large invalidation, such as the master sends when it has too many leases. Its inodes are

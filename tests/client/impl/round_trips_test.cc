@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -169,15 +170,20 @@ class FakeCountedMaster final : public FakeMasterClient {
     response.set_target("gone");
     return response;
   }
-  Result<v1::ReadDirectoryResponse> Call(const v1::ReadDirectoryRequest&, Duration) override {
+  Result<v1::ReadDirectoryResponse> Call(const v1::ReadDirectoryRequest& request,
+                                         Duration) override {
     log_.Add("list");
+    if (during_list) during_list();
+    const uint32_t limit = request.limit() == 0 ? 1000 : std::min(request.limit(), 1000u);
     v1::ReadDirectoryResponse page;
     for (const auto& [name, entry] : entries) {
+      if (name <= request.after()) continue;
+      if (static_cast<uint32_t>(page.entries_size()) == limit) return page;
       v1::DirectoryEntry& listed = *page.add_entries();
       listed.set_name(name);
       listed.set_inode(entry.attributes().inode());
       listed.set_type(v1::REGULAR);
-      *listed.mutable_entry() = entry;
+      if (request.with_entries()) *listed.mutable_entry() = entry;
     }
     page.set_end(true);
     return page;
@@ -193,6 +199,7 @@ class FakeCountedMaster final : public FakeMasterClient {
   }
 
   std::map<std::string, v1::Entry> entries;
+  std::function<void()> during_list;
 
  private:
   v1::Entry Find(uint64_t inode) const {
@@ -271,6 +278,13 @@ class RoundTripsTest : public testing::Test {
     EXPECT_TRUE(status.ok()) << status.status();
     return status.ok() ? status->size : 0;
   }
+  // Looks up new names, as the kernel does before creates. Returns the requests.
+  Calls LookUpMissing(int count) {
+    for (int i = 0; i < count; ++i)
+      EXPECT_TRUE(HasReason(
+          client_->Lookup(kRootInode, "new" + std::to_string(++missing_)).status(), v1::NO_ENTRY));
+    return log_.Take();
+  }
   // Reads the file as cat(1) does after the lookup.
   std::string ReadAsCat(const std::shared_ptr<File>& file) {
     EXPECT_TRUE(file->Stat().ok());
@@ -289,6 +303,7 @@ class RoundTripsTest : public testing::Test {
   std::unique_ptr<FakeCountedMaster> master_ = std::make_unique<FakeCountedMaster>(log_);
   std::unique_ptr<ClientImpl> client_;
   MetaCache* meta_cache_ = nullptr;  // owned by the client
+  int missing_ = 0;
 };
 
 TEST_F(RoundTripsTest, Guest_SeesItsDirectoryAsRoot_AndNothingAboveIt) {
@@ -314,6 +329,39 @@ TEST_F(RoundTripsTest, ExclusiveOpenOfADanglingSymlink_FailsWithEntryExists) {
   Connect();
   const auto file = client_->Open("/lock", {.create = true, .exclusive = true});
   EXPECT_TRUE(HasReason(file.status(), v1::ENTRY_EXISTS)) << file.status();
+}
+
+TEST_F(RoundTripsTest, MissingNames_DirectoryOfAnotherHost_IsListedOncePerChange) {
+  const InodeId old = Add("old", v1::PARKED, "");
+  Connect();
+  EXPECT_THAT(LookUpMissing(100), ElementsAre("lookup", "lookup", "list"));
+  EXPECT_EQ(client_->Lookup(kRootInode, "old").value().inode, old);
+  EXPECT_THAT(log_.Take(), ElementsAre("lookup"));
+  meta_cache_->OnChanged({kRootInode}, [] {});
+  EXPECT_THAT(LookUpMissing(100), ElementsAre("lookup", "lookup", "list"));
+}
+
+TEST_F(RoundTripsTest, MissingNames_OtherHostsKeepChangingTheDirectory_IsNeverListed) {
+  Connect();
+  for (int i = 0; i < 10; ++i) {
+    EXPECT_THAT(LookUpMissing(2), ElementsAre("lookup", "lookup"));
+    meta_cache_->OnChanged({kRootInode}, [] {});
+  }
+}
+
+TEST_F(RoundTripsTest, MissingNames_LargeDirectory_IsListedAfterMoreMisses) {
+  for (int i = 0; i < 1500; ++i) Add("old" + std::to_string(i), v1::PARKED, "");
+  Connect();
+  const Calls calls = LookUpMissing(100);
+  EXPECT_EQ(std::ranges::count(calls, "lookup"), 32);
+  EXPECT_EQ(std::ranges::count(calls, "list"), 4) << "128, 512, and two pages";
+  for (const char* name : {"old0", "old999"}) EXPECT_TRUE(client_->Lookup(kRootInode, name).ok());
+}
+
+TEST_F(RoundTripsTest, MissingNames_DirectoryChangesDuringTheListing_MasterIsAsked) {
+  master_->during_list = [this] { meta_cache_->OnChanged({kRootInode}, [] {}); };
+  Connect();
+  EXPECT_THAT(LookUpMissing(3), ElementsAre("lookup", "lookup", "list", "lookup"));
 }
 
 TEST_F(RoundTripsTest, ListXattrs_CostsNoRequestIfTheCachedEntryHasNone) {

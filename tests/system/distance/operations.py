@@ -59,7 +59,8 @@ def append(place: Place) -> list[float]:
 
 
 def create(place: Place) -> list[float]:
-    directory = place.here / place.directory()
+    """In a directory that another host has made, as an operator does for a fleet."""
+    directory = place.there / place.directory()
     return _each(_create, (directory / f"new{number}" for number in range(REPEATED)))
 
 
@@ -75,7 +76,7 @@ def create_in_parallel(place: Place) -> list[float]:
 
 def _created(place: Place) -> Iterable[Path]:
     """Files that this mount has just made, one when the one before is done with."""
-    directory = place.here / place.directory()
+    directory = place.there / place.directory()
     for number in range(REPEATED):
         path = directory / f"made{number}"
         _create(path)

@@ -10,8 +10,23 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from here import Here
 from tools import fails_with, wait_until
+
+
+@pytest.mark.parametrize("existing", [0, 1200])
+def test_names_stay_current_after_missing_ones_have_made_a_mount_list_them(here, existing):
+    for number in range(existing):
+        (here.m / f"old{number}").touch()
+    for turn in range(5):
+        assert not any((here.m2 / f"missing{number}").exists() for number in range(40))
+        assert not (here.m2 / f"new{turn}").exists()
+        (here.m / f"new{turn}").touch()
+        assert (here.m2 / f"new{turn}").exists()
+    assert not any((here.m2 / f"absent{number}").exists() for number in range(40))
+    assert all((here.m2 / f"old{number}").exists() for number in range(existing))
 
 
 def test_change_on_one_mount_is_seen_on_the_other_at_once(here):
