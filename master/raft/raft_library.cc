@@ -12,11 +12,12 @@ namespace {
 
 constexpr char kLibrary[] = "appendfs-raft.so";
 
-// The timer slack for Go's threads, which inherit it from the loading thread. While any Go thread
-// is busy, the runtime's monitor thread wakes every 20 us and takes away processors that the
-// threads then have to reacquire. A follower needs 560 us of CPU time per change with the default
-// slack, and 390 us with this one.
-constexpr std::chrono::nanoseconds kGoTimerSlack = std::chrono::milliseconds(10);
+// The timer slack for the monitor thread of Go's runtime, which inherits it from the loading
+// thread. While any Go thread is busy, the monitor wakes every 20 us and takes away processors that
+// the threads then have to reacquire. A slack of less than a few ticks hardly helps an idle master,
+// because the kernel then wakes the monitor together with other timers. etcd/threads.go makes sure
+// that no other thread waits for the monitor, or has this slack.
+constexpr std::chrono::nanoseconds kGoTimerSlack = std::chrono::milliseconds(100);
 
 // Loads the library through the program's run path. It is never unloaded, because it has threads.
 // They start here, after the program has blocked its signals, so Go leaves those signals to the

@@ -7,7 +7,6 @@ import "C"
 import (
 	"fmt"
 	"math/rand"
-	"runtime"
 	"runtime/cgo"
 	"runtime/debug"
 	"sync"
@@ -63,12 +62,6 @@ func init() {
 	// The heap is mostly the long-lived log, so the default of doubling it between collections would
 	// waste memory.
 	debug.SetGCPercent(25)
-	// Each thread started by RunOnGoThread holds a Go processor while it waits for a disk or a socket.
-	// With no processor to spare, Go keeps waking threads to look for work. On two cores, a change on
-	// three masters takes 270 us without disk time by default, and 215 us with eight processors.
-	if runtime.GOMAXPROCS(0) < 8 {
-		runtime.GOMAXPROCS(8)
-	}
 }
 
 // Returns a slice that aliases C memory, and is valid only during the current call.
