@@ -61,6 +61,7 @@ void ConsensusCore::Tick(Duration now) {
       engine_->Tick();
   last_tick_ = now;
   ++ticks_;
+  ReleaseHeldEntries();
   if (!rollback_.rolled_back()) engine_->Tick();
   const RawRaftNode::State state = engine_->state();
   if (state.leads)
@@ -135,7 +136,7 @@ MemberId ConsensusCore::FindNonQuorumVoter(const RawRaftNode::State& state, Dura
     if (AckTimeInTerm(member.member, state.term) < now - kVoteHoldoff ||
         !HasCaughtUp(member, state))
       return MemberId();
-    // The current non-quorum voter lags because its entries are batched, so it keeps the role on a
+    // The current non-quorum voter lags because its entries are held, so it keeps the role on a
     // tie.
     const bool is_last =
         member.match_index < last.match_index ||
@@ -307,6 +308,7 @@ bool ConsensusCore::TransferLeadership(MemberId to, Duration now) {
     if (!next || member.match_index > next->match_index) next = member;
   }
   if (!next) return false;
+  ReleaseHeldEntries();
   const Duration granted = PLANTED(kHandOverWithLease)
                                ? now
                                : std::max({leader_status.lease_until, leased_before_change_, now});
@@ -392,11 +394,24 @@ void ConsensusCore::AddMessages(std::vector<RawRaftNode::Message> messages, Work
     if (rollback_.rolled_back() || SuppressesCampaign(message, now)) continue;
     const bool first = IsFromLeader(message.kind) || PLANTED(kAnswerUnsynced);
     const bool entries = message.kind == RawRaftNode::MessageKind::kEntries;
-    Message& added =
-        (first ? work.first : work.then)
-            .emplace_back(MakeMessage(message.to, !entries, std::move(message.bytes), now));
-    added.batchable = entries && message.to == non_quorum_voter_;
+    Message made = MakeMessage(message.to, !entries, std::move(message.bytes), now);
+    if (entries && message.to == non_quorum_voter_ && !transfer_)
+      Hold(std::move(made), work);
+    else
+      (first ? work.first : work.then).push_back(std::move(made));
   }
+}
+
+void ConsensusCore::Hold(Message message, Work& work) {
+  if (held_ && RawRaftNode::JoinEntries(held_->raft, message.raft))
+    message.raft = std::move(held_->raft);
+  else if (held_)
+    work.first.push_back(*std::move(held_));
+  held_ = std::move(message);
+}
+
+void ConsensusCore::ReleaseHeldEntries() {
+  if (held_) urgent_.push_back(*std::exchange(held_, std::nullopt));
 }
 
 // Never suppresses a slow master's campaign if a leadership transfer started it: the old leader

@@ -45,14 +45,17 @@ class ConsensusCore {
   // takes longer.
   static constexpr Duration kSnapshotLogPin = std::chrono::minutes(10);
 
+  // How long a proposal that the leader has synced waits for its quorum before the caller should
+  // call ReleaseHeldEntries().
+  static constexpr Duration kQuorumWait = std::chrono::milliseconds(2);
+
   // A message between masters: either a Raft message or one of our own heartbeats, plus the
   // timestamps for the leader lease (proto/consensus.proto).
   struct Message {
-    MemberId peer;           // the recipient, or the sender of a received message
-    bool urgent = false;     // the message must not be queued behind log entries
-    bool batchable = false;  // the message may be delayed, as no reply is needed soon
-    std::string raft;        // the Raft message; empty for a heartbeat or its reply
-    uint64_t term = 0;       // the sender's term if it is the leader, else 0
+    MemberId peer;        // the recipient, or the sender of a received message
+    bool urgent = false;  // the message must not be queued behind log entries
+    std::string raft;     // the Raft message; empty for a heartbeat or its reply
+    uint64_t term = 0;    // the sender's term if it is the leader, else 0
     Duration sent{};
     // The latest `term` and `sent` that the sender has received from the recipient.
     uint64_t acked_term = 0;
@@ -119,6 +122,12 @@ class ConsensusCore {
   // stops extending its lease, remains leader until the lease expires, and then makes the target
   // campaign. Returns false if this master is not the leader or no suitable voter is caught up.
   bool TransferLeadership(MemberId to, Duration now);
+
+  // The leader holds back the entries for a follower that the quorum does not need, and sends them
+  // in one message at the next tick. That follower then syncs once for many entries. If a commit is
+  // late, its acknowledgement may be needed after all, and the caller releases the entries early.
+  bool holds_entries() const { return held_.has_value(); }
+  void ReleaseHeldEntries();
 
   // Returns the messages that can be sent immediately. Call it after each of the methods above.
   std::vector<Message> TakeUrgent() { return std::exchange(urgent_, {}); }
@@ -236,6 +245,7 @@ class ConsensusCore {
   // not become leader now.
   bool SuppressesCampaign(const RawRaftNode::Message& message, Duration now) const;
   void AddMessages(std::vector<RawRaftNode::Message> messages, Work& work, Duration now);
+  void Hold(Message message, Work& work);
   Entry ToEntry(RawRaftNode::Committed& committed);
 
   const MemberId self_;
@@ -244,7 +254,8 @@ class ConsensusCore {
   RollbackDetector rollback_;
   v1::MasterList masters_;
   MemberId unsettled_;
-  MemberId non_quorum_voter_;  // the voter that commits do not wait for
+  MemberId non_quorum_voter_;    // the voter that commits do not wait for
+  std::optional<Message> held_;  // the entries for that voter since the last tick
   bool removed_ = false;
   bool slow_ = false;
   uint64_t ticks_ = 0;

@@ -52,13 +52,16 @@ std::optional<ConsensusCore::Work> LockedConsensusCore::NextWork(Proposal* mine)
       const auto wakes = [&]() ABSL_SHARED_LOCKS_REQUIRED(mutex_) {
         return is_over() || (has_work_ && (mine != nullptr || waiting_.empty()));
       };
-      mutex_.Await(absl::Condition(&wakes));
+      const absl::Duration wait = mine != nullptr && core_->holds_entries()
+                                      ? absl::FromChrono(ConsensusCore::kQuorumWait)
+                                      : absl::InfiniteDuration();
+      if (!mutex_.AwaitWithTimeout(absl::Condition(&wakes), wait)) core_->ReleaseHeldEntries();
       if (is_over()) {
         std::erase(waiting_, mine);
         return std::nullopt;
       }
       const Duration now = clock_.Monotonic();
-      work = core_->Take(now);
+      if (wakes()) work = core_->Take(now);
       if (work) working_since_ = now;
       effects = CollectEffects();
     }

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <utility>
 
-#include "common/executor.h"
 #include "common/protocol.h"
 #include "common/security/credentials.h"
 #include "common/version.h"
@@ -83,9 +82,7 @@ MemberLinks::MemberLinks(IoThreads& threads, const Clock& clock, v1::ConsensusHe
     : threads_(threads),
       clock_(clock),
       self_(std::move(self)),
-      on_refused_(std::move(on_refused)),
-      batcher_(clock, MakeThreadExecutor("gather-entries"),
-               [this](MessageBatcher::Messages due) { SendNow(std::move(due)); }) {}
+      on_refused_(std::move(on_refused)) {}
 
 void MemberLinks::End() {
   {
@@ -106,10 +103,6 @@ void MemberLinks::SetMasters(const v1::MasterList& masters) {
 }
 
 void MemberLinks::Send(std::vector<ConsensusCore::Message> messages) {
-  SendNow(batcher_.Pass(std::move(messages)));
-}
-
-void MemberLinks::SendNow(std::vector<ConsensusCore::Message> messages) {
   for (ConsensusCore::Message& message : messages) {
     const std::shared_ptr<MemberLink> link = LinkFor(message);
     if (link == nullptr) continue;

@@ -18,7 +18,6 @@
 #include "common/link/send_queue.h"
 #include "common/status.h"
 #include "master/raft/consensus_core.h"
-#include "master/raft/message_batcher.h"
 #include "proto/consensus.pb.h"
 #include "proto/masters.pb.h"
 
@@ -82,7 +81,7 @@ class MemberLinks {
 
   // Updates the masters' addresses.
   void SetMasters(const v1::MasterList& masters);
-  // Sends messages without blocking. Batchable messages are delayed (message_batcher.h).
+  // Sends messages without blocking.
   void Send(std::vector<ConsensusCore::Message> messages);
 
   // The status that another master last reported.
@@ -131,7 +130,6 @@ class MemberLinks {
   bool UsesPlaintext(const std::string& address) const;
   bool PollPeerUsesTls(Peer& peer, Duration now) const;
   std::shared_ptr<MemberLink> LinkFor(const ConsensusCore::Message& message);
-  void SendNow(std::vector<ConsensusCore::Message> messages);
 
   IoThreads& threads_;
   const Clock& clock_;
@@ -142,8 +140,7 @@ class MemberLinks {
   v1::ConsensusMessage local_status_ ABSL_GUARDED_BY(mutex_);
   uint64_t generation_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::flat_hash_map<MemberId, Peer> peers_ ABSL_GUARDED_BY(mutex_);
-  LiveLinks live_;  // declared late, because the connections' owners use the members above
-  MessageBatcher batcher_;
+  LiveLinks live_;  // declared last, because the connections' owners use the members above
 };
 
 }  // namespace appendfs

@@ -34,6 +34,7 @@ class FieldReader {
     return true;
   }
   bool failed() const { return failed_; }
+  std::string_view rest() const { return rest_; }
 
   uint64_t field = 0, number = 0;
   std::string_view bytes;
@@ -71,6 +72,23 @@ RawRaftNode::MessageKind KindOf(uint64_t type) {
       return RawRaftNode::MessageKind::kVoteRequest;
     default: return RawRaftNode::MessageKind::kAnswer;
   }
+}
+
+// The parts of a raftpb.Message of type MsgApp that decide whether another one continues it.
+struct EntryRange {
+  uint64_t term = 0;
+  uint64_t after = 0;  // the index that precedes the first entry
+  uint64_t count = 0;
+};
+
+EntryRange RangeOf(std::string_view message) {
+  EntryRange range;
+  for (FieldReader fields(message); fields.Next();) {
+    if (fields.field == 4) range.term = fields.number;
+    if (fields.field == 6) range.after = fields.number;
+    if (fields.field == 7) ++range.count;
+  }
+  return range;
 }
 
 LogPosition PositionOf(std::string_view snapshot) {
@@ -135,6 +153,19 @@ void RawRaftNode::RunOnGoThread(const std::function<void()>& body) {
 
 void RawRaftNode::Seed(int64_t seed) {
   if (Check().ok()) Raft()->raft_seed(seed);
+}
+
+// A protobuf parser appends to a repeated field, and keeps the last value of any other.
+bool RawRaftNode::JoinEntries(std::string& first, std::string_view next) {
+  constexpr size_t kMaxJoinedBytes = 1 << 20;  // as messageBytes in etcd/raft.go
+  if (first.size() + next.size() > kMaxJoinedBytes) return false;
+  const EntryRange before = RangeOf(first), added = RangeOf(next);
+  if (added.term != before.term || added.after != before.after + before.count) return false;
+  FieldReader fields(next);
+  for (std::string_view from = next; fields.Next(); from = fields.rest())
+    if (fields.field == 7 || fields.field == 8)  // an entry, or the commit index
+      first.append(from.substr(0, from.size() - fields.rest().size()));
+  return true;
 }
 
 absl::StatusOr<RawRaftNode::Envelope> RawRaftNode::Read(std::string_view message) {

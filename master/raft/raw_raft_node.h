@@ -74,6 +74,10 @@ class RawRaftNode {
   };
   // Parses the header fields of a Raft message. Returns INVALID if it is malformed.
   static absl::StatusOr<Envelope> Read(std::string_view message);
+  // Adds the entries and the commit index of `next` to `first`. Both are kEntries messages for the
+  // same member. Returns false, and changes nothing, if `next` does not continue `first` in the
+  // same term, or if the result would be too large.
+  static bool JoinEntries(std::string& first, std::string_view next);
 
   // The election timer does not run while this master syncs its log, installs a snapshot, or waits
   // for a vote that it has reason to expect (master/raft/etcd/election.go).

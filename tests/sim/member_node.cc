@@ -282,6 +282,12 @@ void MemberNode::Finish(const std::shared_ptr<ConsensusCore::Work>& work) {
   for (const ConsensusCore::Entry& entry : work->apply) Apply(entry);
   if (work->trim) Trim(*work->trim);
   core_->Done(clock_.Monotonic());
+  if (core_->holds_entries())
+    world_.kernel.After(ConsensusCore::kQuorumWait, &host, [this, last = core_->state().last] {
+      if (core_->state().committed >= last) return;
+      core_->ReleaseHeldEntries();
+      Advance();
+    });
   if (core_->removed() && !std::exchange(gone_, true))
     world_.kernel.After({}, nullptr, [this] { Crash(false); });
   // Continue in a new event, because recursion could get deep.

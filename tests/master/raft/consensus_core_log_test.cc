@@ -89,27 +89,96 @@ TEST_F(ConsensusCoreTest, Take_FollowerIsDown_RetainsMoreLog) {
 }
 
 // Each entry goes to three masters, but a quorum needs only two.
-TEST_F(ConsensusCoreTest, Take_AllFollowersKeepUp_EntriesForOneAreBatched) {
-  StartThree();
-  ConsensusCore& leader = Elect();
-  Step(5);
-  const auto batched_peers = [&] {
-    EXPECT_TRUE(leader.Propose(leader.leader_status(now_).term, "entry"));
-    const std::optional<ConsensusCore::Work> work = leader.Take(now_);
-    leader.Done(now_);
-    std::vector<MemberId> gathers;
-    for (const ConsensusCore::Message& message : work->first)
-      if (message.batchable) gathers.push_back(message.peer);
-    return gathers;
-  };
-  const std::vector<MemberId> spare = batched_peers();
-  ASSERT_THAT(spare, SizeIs(1));
-  EXPECT_THAT(batched_peers(), spare);
-  // While one follower is down, no entries are batched, because the other one is needed for the
-  // quorum.
-  disconnected_ = spare.front();
+class HeldEntriesTest : public ConsensusCoreTest {
+ protected:
+  void SetUp() override {
+    ConsensusCoreTest::SetUp();
+    if (IsSkipped()) return;
+    StartThree();
+    Elect();
+    Step(5);
+    leader_ = Leader();
+    delivers_ = [this](MemberId, ConsensusCore::Message& message) {
+      if (!message.urgent) ++entry_messages_[message.peer];
+      return true;
+    };
+    // The two followers are up to date, so only their messages tell them apart.
+    ProposeWithinTick("first");
+    ASSERT_THAT(entry_messages_, SizeIs(1));
+    needed_ = entry_messages_.begin()->first;
+    spare_ = MemberId(6 - leader_.value() - needed_.value());
+  }
+  ConsensusCore& leader() { return *masters_[leader_].core; }
+  void Deliver() {
+    for (int round = 0; round < 4; ++round) {
+      for (auto& [to, message] : std::exchange(posted_, {}))
+        masters_[to].core->Receive(std::move(message), now_);
+      for (auto& [id, master] : masters_) Work(id);
+    }
+  }
+  void ProposeWithinTick(const std::string& data) {
+    EXPECT_TRUE(leader().Propose(leader().leader_status(now_).term, data));
+    Deliver();
+  }
+
+  MemberId leader_, needed_, spare_;
+  std::map<MemberId, int> entry_messages_;
+};
+
+TEST_F(HeldEntriesTest, AllFollowersKeepUp_OneGetsATicksEntriesInOneMessage) {
+  for (const char* data : {"second", "third"}) ProposeWithinTick(data);
+  EXPECT_THAT(masters_[leader_].tables, ElementsAre("first", "second", "third"));
+  EXPECT_EQ(entry_messages_[needed_], 3);
+  EXPECT_EQ(entry_messages_[spare_], 0);
+  Step();
+  EXPECT_EQ(entry_messages_[spare_], 1);
+  EXPECT_EQ(masters_[spare_].persisted.entries, masters_[leader_].persisted.entries);
+  // The message has the commit index of the last one that was joined.
+  EXPECT_THAT(masters_[spare_].tables, ::testing::IsSupersetOf({"first", "second"}));
+}
+
+TEST_F(HeldEntriesTest, NeededFollowerFails_ReleaseCommitsWithoutATick) {
+  disconnected_ = needed_;
+  ProposeWithinTick("second");
+  EXPECT_THAT(masters_[leader_].tables, ElementsAre("first"));
+  leader().ReleaseHeldEntries();
+  Deliver();
+  EXPECT_THAT(masters_[leader_].tables, ElementsAre("first", "second"));
+}
+
+TEST_F(HeldEntriesTest, FollowerIsDown_NothingIsHeld) {
+  disconnected_ = spare_;
   Step(15);
-  EXPECT_THAT(batched_peers(), IsEmpty());
+  ProposeWithinTick("second");
+  EXPECT_FALSE(leader().holds_entries());
+  EXPECT_THAT(masters_[leader_].tables, ElementsAre("first", "second"));
+}
+
+TEST_F(HeldEntriesTest, JoinedMessageIsLost_FollowerCatchesUp) {
+  ProposeWithinTick("second");
+  leader().ReleaseHeldEntries();
+  leader().TakeUrgent();
+  ProposeWithinTick("third");
+  Step(20);
+  EXPECT_EQ(masters_[spare_].tables, masters_[leader_].tables);
+}
+
+TEST_F(HeldEntriesTest, JoinEntries_OnlyIfTheSecondMessageContinuesTheFirst) {
+  Step();
+  std::vector<std::string> sent;
+  delivers_ = [&](MemberId, ConsensusCore::Message& message) {
+    if (!message.urgent && message.peer == needed_) sent.push_back(message.raft);
+    return true;
+  };
+  for (const char* data : {"a", "b", "c"}) ProposeWithinTick(data);
+  ASSERT_THAT(sent, SizeIs(3));
+  std::string joined = sent[0];
+  EXPECT_FALSE(RawRaftNode::JoinEntries(joined, sent[0]));
+  EXPECT_FALSE(RawRaftNode::JoinEntries(joined, sent[2]));
+  EXPECT_EQ(joined, sent[0]);
+  EXPECT_TRUE(RawRaftNode::JoinEntries(joined, sent[1]));
+  EXPECT_TRUE(RawRaftNode::JoinEntries(joined, sent[2]));
+  EXPECT_EQ(RawRaftNode::Read(joined)->committed, RawRaftNode::Read(sent[2])->committed);
 }
 
 TEST_F(ConsensusCoreTest, KnownCommitIndex_SnapshotPending_NoneUntilInstalled) {
