@@ -146,7 +146,6 @@ struct ChunkserverProcess::Components {
   absl::Status Start(const ChunkserverOptions& options,
                      absl::AnyInvocable<void(absl::Status) &&> on_fatal);
   void StartArchive();
-  void ScheduleTick(Executor& on);
   absl::Status Listen(const std::string& listen);
   std::shared_ptr<FrameLink::Owner> OnLink(LinkKind kind, const std::shared_ptr<FrameLink>& link);
   absl::Status LoadIdentity(const ChunkserverOptions& options);
@@ -170,9 +169,10 @@ struct ChunkserverProcess::Components {
   // Only the heartbeat thread uses the scrub options once that thread has started.
   ScrubOptions scrub;
   EventQueue events;
-  std::unique_ptr<Executor> background;  // runs reads on behalf of the store's thread
-  std::unique_ptr<Executor> timers;      // runs the engine's ticks and reconnection timers
-  std::unique_ptr<IoThreads> links;      // I/O threads for the links of the data path
+  std::unique_ptr<Executor> background;    // runs reads on behalf of the store's thread
+  std::unique_ptr<Executor> timers;        // runs the engine's ticks and reconnection timers
+  std::shared_ptr<AdaptiveTicker> ticker;  // ticks the engine on `timers`
+  std::unique_ptr<IoThreads> links;        // I/O threads for the links of the data path
   std::unique_ptr<LengthLeases> leases;
   std::unique_ptr<PeerStreams> peers;
   std::unique_ptr<Engine> engine;
@@ -300,7 +300,7 @@ absl::Status ChunkserverProcess::Components::Start(
   APPENDFS_RETURN_IF_ERROR(Listen(options.listen));
   address = options.advertise.empty() ? AdvertisedAddress(options.listen, port->port())
                                       : options.advertise;
-  ScheduleTick(*timers);
+  ticker = engine->StartTicks(*timers);
   heartbeat = std::make_unique<Heartbeat>(*engine, *store, *membership, events, *master, clock,
                                           address, std::move(on_fatal));
   load_meter = std::make_unique<LoadMeter>(clock, metrics->counters(), options.data_dirs);
@@ -427,13 +427,6 @@ std::shared_ptr<FrameLink::Owner> ChunkserverProcess::Components::OnLink(
 
 // Schedules the engine's next tick. Takes the executor as a parameter because the last tick may run
 // while `timers` is being reset.
-void ChunkserverProcess::Components::ScheduleTick(Executor& on) {
-  on.PostAfter(Engine::kTickInterval, [this, &on] {
-    engine->Tick();
-    ScheduleTick(on);
-  });
-}
-
 // The store's threads call the engine until the store is destroyed, and the engine posts to
 // `background`, so the engine and `background` are destroyed last.
 void ChunkserverProcess::Components::Stop() {
@@ -458,6 +451,7 @@ void ChunkserverProcess::Components::Stop() {
   if (links) links->Stop();
   searcher.reset();  // all threads that start searches have stopped
   if (leases) leases->Stop();
+  if (ticker) ticker->Stop();
   timers.reset();
   if (background) {  // finish reads that were queued before appends stopped
     Latch last;

@@ -300,12 +300,22 @@ void Engine::OnReplicaMustMove(ChunkHandle handle, Epoch epoch) {
   replicas_.deferred().Report({ChunkEvent::Kind::kReplicaMustMove, handle, epoch, replicas_.self});
 }
 
-void Engine::Tick() {
+bool Engine::Tick() {
   UpdateBackpressure();
   const Duration now = clock_.Monotonic();
-  OpenReplicas::Pass pass(replicas_);
+  OpenReplicas::Pass pass(replicas_, OpenReplicas::Thread::kTicker);
   replicas_.Tick(now);
   if (now >= next_idle_check_) CheckIdleChunks(now);
+  return replicas_.needs_tick() || now >= next_idle_check_ || !admits_clients_ || !admits_peers_;
+}
+
+std::shared_ptr<AdaptiveTicker> Engine::StartTicks(Executor& executor) {
+  // An idle server's ticks only look for chunks to park.
+  constexpr Duration kIdleTickInterval = std::chrono::milliseconds(250);
+  absl::MutexLock lock(&replicas_.mutex);
+  replicas_.ticker = AdaptiveTicker::Start(
+      executor, {.busy = kTickInterval, .idle = kIdleTickInterval}, [this] { return Tick(); });
+  return replicas_.ticker;
 }
 
 void Engine::CheckIdleChunks(Duration now) {

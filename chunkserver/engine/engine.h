@@ -120,9 +120,12 @@ class Engine final : public StoreListener, private ChunkHost {
   void OnReplicaDamaged(ChunkHandle handle, const std::string& why) override;
   void OnReplicaMustMove(ChunkHandle handle, Epoch epoch) override;
 
-  // Tick() handles timeouts and backpressure. Call it every kTickInterval.
+  // Tick() handles timeouts and backpressure, and returns true if it has work for the next tick.
+  // StartTicks() calls it on `executor`: every kTickInterval while the server is in use, and less
+  // often otherwise. The caller must stop the returned ticker before it destroys the executor.
   static constexpr Duration kTickInterval = std::chrono::milliseconds(50);
-  void Tick();
+  bool Tick();
+  std::shared_ptr<AdaptiveTicker> StartTicks(Executor& executor);
 
  private:
   // Implements ChunkHost.

@@ -72,11 +72,18 @@ void Membership::UpdatePosition(const v1::MetadataPosition& position) {
   RaisePosition(position);
 }
 
+void Membership::SetPositionCallback(std::function<void()> callback) {
+  absl::MutexLock lock(&mutex_);
+  on_position_ = std::move(callback);
+}
+
 void Membership::RaisePosition(const v1::MetadataPosition& position) {
   const auto order = [](const v1::MetadataPosition& of) {
     return std::tuple(of.generation(), of.incarnation(), of.index());
   };
-  if (order(position) > order(position_)) position_ = position;
+  if (order(position) <= order(position_)) return;
+  position_ = position;
+  if (on_position_) on_position_();
 }
 
 absl::Status Membership::CheckCluster(const std::string& cluster_uuid) const {

@@ -2,6 +2,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -52,6 +53,9 @@ class Membership {
   v1::MetadataPosition position() const;
   // Records a metadata position, unless it is no later than the current one.
   void UpdatePosition(const v1::MetadataPosition& position);
+  // Sets a function, or null, that is called whenever the position has advanced. It runs with this
+  // object's mutex held.
+  void SetPositionCallback(std::function<void()> callback);
 
   // How a leader announcement relates to earlier ones. kOutdated means that it comes from a master
   // of a lower generation.
@@ -116,6 +120,7 @@ class Membership {
   // The term of the master that last registered this process; nullopt if none has.
   std::optional<Term> registered_at_ ABSL_GUARDED_BY(mutex_);
   v1::MetadataPosition position_ ABSL_GUARDED_BY(mutex_);
+  std::function<void()> on_position_ ABSL_GUARDED_BY(mutex_);
   // The number of unfinished deletions of each replica.
   absl::flat_hash_map<uint64_t, int> deleting_ ABSL_GUARDED_BY(mutex_);
 };

@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/ids.h"
+#include "common/util/adaptive_ticker.h"
 
 namespace appendfs {
 
@@ -58,8 +59,8 @@ class OpenReplicas {
 
   class Pass;
   // The thread on which a pass runs. kStore is the store's commit thread, which must not read from
-  // disk.
-  enum class Thread { kAny, kStore };
+  // disk. Any pass but that of kTicker may create work for the next tick.
+  enum class Thread { kAny, kStore, kTicker };
 
   using Chunks = absl::flat_hash_map<ChunkHandle, std::unique_ptr<Chunk>>;
   const Chunks& all() const REPLICAS_LOCKED { return chunks_; }
@@ -77,6 +78,7 @@ class OpenReplicas {
     if (chunk.needs_tick()) needs_tick_.insert(handle);
   }
   void Tick(Duration now) REPLICAS_LOCKED;
+  bool needs_tick() const REPLICAS_LOCKED { return !needs_tick_.empty(); }
 
   // Submit passes a change to the store. When the change is durable, `done` runs in a pass on the
   // store's thread, with the mutex held.
@@ -93,6 +95,7 @@ class OpenReplicas {
   mutable absl::Mutex mutex;
   ServerId self ABSL_GUARDED_BY(mutex);
   bool stopping ABSL_GUARDED_BY(mutex) = false;  // if set, this server no longer becomes a primary
+  std::shared_ptr<AdaptiveTicker> ticker ABSL_GUARDED_BY(mutex);  // may be null
   IdleCheckQueue idle_checks ABSL_GUARDED_BY(mutex);  // has every chunk with this server as primary
 
  private:
@@ -131,6 +134,9 @@ class ABSL_SCOPED_LOCKABLE OpenReplicas::Pass {
   ~Pass() ABSL_UNLOCK_FUNCTION() {
     for (auto& sink : deferred_.TakeLater()) replicas_.flush_later_.insert(std::move(sink));
     for (auto& sink : deferred_.TakeSoon()) replicas_.AddLingering(std::move(sink));
+    if (replicas_.ticker != nullptr &&
+        (replicas_.thread_ != Thread::kTicker || !replicas_.flush_later_.empty()))
+      replicas_.ticker->Wake();
     replicas_.deferred_ = nullptr;
     replicas_.mutex.Unlock();
     deferred_.Run(replicas_.events_);

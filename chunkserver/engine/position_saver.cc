@@ -24,27 +24,26 @@ PositionSaver::PositionSaver(FileSystem& fs, const ChunkStore& store, Membership
     else if (!HasReason(saved.status(), v1::NO_ENTRY))
       LOG(WARNING) << saved.status().message();
   }
-  Schedule(*executor_);
+  ticker_ = AdaptiveTicker::Start(*executor_, {.busy = kWriteInterval, .idle = kSyncInterval},
+                                  [this] { return Save(clock_.Monotonic() >= next_sync_); });
+  membership_.SetPositionCallback([this] { ticker_->Wake(); });
+}
+
+void PositionSaver::StopTicks() {
+  membership_.SetPositionCallback(nullptr);
+  ticker_->Stop();
+  executor_.reset();
 }
 
 void PositionSaver::Stop() {
-  executor_.reset();
+  StopTicks();
   Save(/*sync=*/true);
 }
 
-// Schedules the next save of the position. Takes the executor as a parameter because the last task
-// may run while `executor_` is being reset.
-void PositionSaver::Schedule(Executor& executor) {
-  executor.PostAfter(kWriteInterval, [this, &executor] {
-    Save(/*sync=*/clock_.Monotonic() >= next_sync_);
-    Schedule(executor);
-  });
-}
-
-void PositionSaver::Save(bool sync) {
+bool PositionSaver::Save(bool sync) {
   const v1::MetadataPosition position = membership_.position();
   const std::string serialized = position.SerializeAsString();
-  if (serialized == (sync ? synced_ : written_)) return;
+  if (serialized == (sync ? synced_ : written_)) return serialized != synced_;
   absl::Status status;
   for (const DiskState& disk : store_.disks())
     if (disk.failure.empty())
@@ -55,6 +54,7 @@ void PositionSaver::Save(bool sync) {
   LOG_IF(WARNING, !status.ok() && !has_warned_)
       << "cannot save the position of the master's metadata, retrying: " << status.message();
   has_warned_ = !status.ok();
+  return serialized != synced_;
 }
 
 }  // namespace appendfs

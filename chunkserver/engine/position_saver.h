@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/os/file_system.h"
+#include "common/util/adaptive_ticker.h"
 
 namespace appendfs {
 
@@ -27,13 +28,15 @@ class PositionSaver {
   // Loads the latest position found in any data directory into `membership` before it returns.
   PositionSaver(FileSystem& fs, const ChunkStore& store, Membership& membership, const Clock& clock,
                 std::unique_ptr<Executor> executor);
+  ~PositionSaver() { StopTicks(); }
 
   // Stops the executor, then writes and syncs the latest position.
   void Stop();
 
  private:
-  void Schedule(Executor& executor);
-  void Save(bool sync);
+  void StopTicks();
+  // Returns true if the position is not synced yet.
+  bool Save(bool sync);
 
   FileSystem& fs_;
   const ChunkStore& store_;
@@ -45,6 +48,7 @@ class PositionSaver {
   Duration next_sync_{};
   bool has_warned_ = false;
 
+  std::shared_ptr<AdaptiveTicker> ticker_;
   // Declared last, because the executor's tasks use all members above.
   std::unique_ptr<Executor> executor_;
 };

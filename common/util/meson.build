@@ -1,5 +1,6 @@
 # Checksums, containers, executors, units and addresses.
 common_util_lib = static_library('appendfs_common_util',
+  'adaptive_ticker.cc',
   'address.cc',
   'batch_scope.cc',
   'batching_executor.cc',

@@ -238,6 +238,7 @@ absl::Status ServerNode::Process::Start() {
   options.parking = {.park_after = milliseconds(400), .park_slow_after = milliseconds(600)};
   engine_ = std::make_unique<Engine>(*store_, clock_, *background_, *links_, events_, options);
   engine_->SetSelf(identity.server);
+  engine_->StartTicks(*background_);
   store_->Start(*engine_);
   reader_ = std::make_unique<ChunkReader>(*engine_, *store_);
   fetcher_ = std::make_unique<Fetcher>(*this);
@@ -297,7 +298,6 @@ void ServerNode::Process::NoticePowerLoss() {
 void ServerNode::Process::Tick() {
   world_.kernel.After(Engine::kTickInterval, &node_.host, [this] {
     NoticePowerLoss();  // during a write outside the store
-    engine_->Tick();
     for (auto& done : leases_.Expire(clock_.Monotonic())) std::move(done)();
     Tick();
   });
