@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/log_chain.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/chunks/cluster/copyset_placement.h"
@@ -26,21 +27,16 @@ constexpr Duration kMaxHold = std::chrono::seconds(1);
 // chunks with two replicas that would soon need a third.
 constexpr Duration kRegistrationWindow = std::chrono::milliseconds(300);
 
-// Covers the time for which a client relies on a reservation, and for which its records then wait.
-constexpr Duration kReservationLifetime = std::chrono::seconds(40);
-// A server's report of its free space is up to a heartbeat old. Meanwhile it takes in streams and
-// repairs at the speed of its disk, and its journal grows.
+// Records that rely on a reservation can wait as long as their client's timeout allows.
+constexpr Duration kReservationLifetime = std::chrono::minutes(10);
+// After this time, a stream has filled its chunk, or has renewed its reservation.
+constexpr Duration kReservationCountsFor = std::chrono::seconds(30);
+// Free space that must remain besides all reservations. Other writers keep using it, and the master
+// learns of that late: from a server's next heartbeat, or when a chunk is charged to a quota.
 constexpr uint64_t kSpaceMargin = 1ull << 30;
 
-// Returns how much the file's quotas still allow, or the reason why the file cannot grow.
-absl::StatusOr<uint64_t> AllowedGrowth(const KeyValueReader& tables, const v1::InodeRecord& file,
-                                       bool ignores_quotas) {
-  uint64_t bytes = UINT64_MAX;
-  if (file.quota() != 0 && !ignores_quotas) {
-    APPENDFS_ASSIGN_OR_RETURN(bytes, BytesLeft(tables, file.quota()));
-  }
-  APPENDFS_RETURN_IF_ERROR(CheckMayGrow(tables, file));
-  return bytes;
+absl::StatusOr<uint64_t> QuotaLeft(const KeyValueReader& tables, const v1::InodeRecord& file) {
+  return file.quota() == 0 ? UINT64_MAX : BytesLeft(tables, file.quota());
 }
 
 }  // namespace
@@ -172,23 +168,19 @@ void TailDriver::OnFull(OpenChunk& chunk, const v1::ServerEvent& event) {
 }
 
 void TailDriver::ReadInode(InodeId inode) {
-  Reservation reservation;
-  if (const auto found = reservations_.find(inode); found != reservations_.end())
-    reservation = found->second;
-  cluster_.Post([this, inode, reservation] {
+  cluster_.Post([this, inode] {
     std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
     absl::StatusOr<std::optional<v1::InodeRecord>> record = FindInode(*tables, inode);
     uint64_t bytes_left = UINT64_MAX;
     if (record.ok() && *record) {
+      absl::StatusOr<uint64_t> left = QuotaLeft(*tables, **record);
+      const absl::Status may_grow = CheckMayGrow(*tables, **record);
       // The writer has acknowledged the records for a reserved chunk to its program, so it gets
       // that chunk even if the quota has been used up or lowered since.
-      const bool is_reserved = reservation.after == ChunkHandle((*record)->tail_handle()) &&
-                               cluster_.Now() < reservation.until;
-      const absl::StatusOr<uint64_t> left = AllowedGrowth(*tables, **record, is_reserved);
-      if (left.ok())
-        bytes_left = *left;
-      else
-        record = left.status();
+      if (absl::MutexLock lock(&cluster_.mutex); may_grow.ok() && UseReservation(**record))
+        left = UINT64_MAX;
+      bytes_left = left.value_or(0);
+      if (!left.ok() || !may_grow.ok()) record = left.ok() ? may_grow : left.status();
     }
     absl::StatusOr<std::optional<v1::ChunkRecord>> tail;
     const bool at_rest =
@@ -211,11 +203,15 @@ void TailDriver::ReadInode(InodeId inode) {
 
 void TailDriver::ReserveNext(InodeId inode, ChunkManager::TailDone done) {
   cluster_.Post([this, inode, done = std::move(done)]() mutable {
+    InodeId log;
     uint64_t bytes_left = 0;
     {
       const std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
-      if (const absl::StatusOr<v1::InodeRecord> file = GetInode(*tables, inode); file.ok())
-        bytes_left = AllowedGrowth(*tables, *file, /*ignores_quotas=*/false).value_or(0);
+      const absl::StatusOr<v1::InodeRecord> file = GetInode(*tables, inode);
+      if (file.ok() && CheckMayGrow(*tables, *file).ok()) {
+        log = LogIdOf(file->attributes());
+        bytes_left = QuotaLeft(*tables, *file).value_or(0);
+      }
     }
     absl::MutexLock lock(&cluster_.mutex);
     const OpenChunk* tail = OpenChunkOf(inode);
@@ -223,7 +219,7 @@ void TailDriver::ReserveNext(InodeId inode, ChunkManager::TailDone done) {
       return Answer(std::move(done),
                     MakeError(v1::CHUNK_SEALED, StrCat("inode ", inode, " has no open chunk")));
     v1::Chunk response = tail->record;
-    if (TryReserveAfter(*tail, bytes_left)) response.set_reserved_bytes(chunk_bytes());
+    if (TryReserve(log, bytes_left)) response.set_reserved_bytes(chunk_bytes());
     Answer(std::move(done), std::move(response));
   });
 }
@@ -231,16 +227,30 @@ void TailDriver::ReserveNext(InodeId inode, ChunkManager::TailDone done) {
 // Each file with a reservation may fill two chunks that neither the quotas nor the servers' free
 // space show yet. All reservations count against every server and quota. That is too strict, but a
 // refusal only makes one write wait.
-bool TailDriver::TryReserveAfter(const OpenChunk& tail, uint64_t bytes_left) {
+bool TailDriver::TryReserve(InodeId log, uint64_t bytes_left) {
   const Duration now = cluster_.Now();
-  absl::erase_if(reservations_, [now](const auto& one) { return one.second.until <= now; });
-  const uint64_t files = reservations_.size() + (reservations_.contains(tail.inode()) ? 0 : 1);
-  const uint64_t needed = 2 * files * chunk_bytes();
+  absl::erase_if(reservations_, [now](const auto& one) {
+    return now - one.second.granted_at >= kReservationLifetime;
+  });
+  const auto others = std::ranges::count_if(reservations_, [now, log](const auto& one) {
+    return one.first != log && now - one.second.granted_at < kReservationCountsFor;
+  });
+  const uint64_t needed = 2 * static_cast<uint64_t>(others + 1) * chunk_bytes() + kSpaceMargin;
   if (bytes_left < needed) return false;
-  const std::vector<PlacementCandidate> servers = WithoutSuspects(cluster_.servers.Candidates(now));
-  if (!PlaceChunk(servers, 2 * needed + kSpaceMargin).ok()) return false;
-  reservations_[tail.inode()] = {tail.handle(), now + kReservationLifetime};
+  if (!PlaceChunk(WithoutSuspects(cluster_.servers.Candidates(now)), needed).ok()) return false;
+  reservations_[log] = {.granted_at = now};
   return true;
+}
+
+// After a rotation, the reserved chunk is the successor's first.
+bool TailDriver::UseReservation(const v1::InodeRecord& file) {
+  const auto found = reservations_.find(LogIdOf(file.attributes()));
+  if (found == reservations_.end()) return false;
+  Reservation& reservation = found->second;
+  const std::pair after(InodeId(file.attributes().inode()), ChunkHandle(file.tail_handle()));
+  if (!reservation.used_after) reservation.used_after = after;
+  return reservation.used_after == after &&
+         cluster_.Now() - reservation.granted_at < kReservationLifetime;
 }
 
 absl::StatusOr<ChunkPlacement> TailDriver::Place(PrimaryHint hint) {

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <optional>
+#include <utility>
+
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "master/chunks/cluster/cluster_state.h"
@@ -48,11 +51,14 @@ class TailDriver final : private TailOpener::Host {
   OpenChunk* OpenChunkOf(InodeId inode) override CLUSTER_LOCKED;
   const ChunkRecovery* RecoveryOf(const OpenChunk& chunk) override CLUSTER_LOCKED;
   void Recover(OpenChunk& chunk, std::string_view why, bool full) override CLUSTER_LOCKED;
-  void ReadInode(InodeId inode) override CLUSTER_LOCKED;
+  void ReadInode(InodeId inode) override;
   // Implements OpenTailRequest.reserves_next.
   void ReserveNext(InodeId inode, ChunkManager::TailDone done);
   // Returns false if the servers or the quota's `bytes_left` lack the space.
-  bool TryReserveAfter(const OpenChunk& tail, uint64_t bytes_left) CLUSTER_LOCKED;
+  bool TryReserve(InodeId log, uint64_t bytes_left) CLUSTER_LOCKED;
+  // Returns true if the file's next chunk is reserved. No other chunk can use that reservation
+  // then.
+  bool UseReservation(const v1::InodeRecord& file) CLUSTER_LOCKED;
   absl::StatusOr<ChunkPlacement> Place(PrimaryHint hint) override CLUSTER_LOCKED;
   // Fails the waiting requests for a sealed file, and new ones until its last chunk is sealed.
   void Refuse(InodeId sealed) CLUSTER_LOCKED;
@@ -80,11 +86,12 @@ class TailDriver final : private TailOpener::Host {
   absl::flat_hash_map<ChunkHandle, Duration> ending_ ABSL_GUARDED_BY(cluster_.mutex);
   // Sealed files with a last chunk that is not sealed yet.
   absl::flat_hash_set<InodeId> sealed_ ABSL_GUARDED_BY(cluster_.mutex);
-  // A file's claim to the chunk that follows `after`. It is not logged, so the next leader applies
-  // the ordinary checks.
+  // The claims of logs to their next chunks, by log id. They are not logged, so the next leader
+  // applies the ordinary checks.
   struct Reservation {
-    ChunkHandle after;
-    Duration until{};
+    Duration granted_at{};
+    // The file that has requested the chunk, and its last chunk at that time.
+    std::optional<std::pair<InodeId, ChunkHandle>> used_after;
   };
   absl::flat_hash_map<InodeId, Reservation> reservations_ ABSL_GUARDED_BY(cluster_.mutex);
 };

@@ -309,6 +309,7 @@ TEST_F(ManagerEndTest, QuotaExhausted_RefusedImmediatelyUntilItIsRaised) {
 TEST_F(ManagerEndTest, Reserve_QuotaIsLoweredAfterwards_OnlyTheReservedChunkIsGranted) {
   EXPECT_EQ(Reserve(inode_).value(), chunk_.capacity());
   SetQuota(1);
+  time_.RunFor(seconds(45));  // the writer's chunkservers may stall for this long
   ReportFull({fleet_[0].id, fleet_[1].id, fleet_[2].id});
   const auto next = OpenTail(inode_, &chunk_, v1::CHUNK_FULL);
   ASSERT_TRUE(next.ok()) << next.status();
@@ -322,11 +323,11 @@ TEST_F(ManagerEndTest, Reserve_QuotaIsLoweredAfterwards_OnlyTheReservedChunkIsGr
 TEST_F(ManagerEndTest, Reserve_QuotaHasRoomForOneStream_SecondIsRefusedUntilTheFirstExpires) {
   const InodeId other = MakeFile("other");
   ASSERT_TRUE(OpenTail(other).ok());
-  SetQuota(3 * chunk_.capacity());
+  SetQuota((1 << 30) + 3 * chunk_.capacity());
   EXPECT_EQ(Reserve(inode_).value(), chunk_.capacity());
   EXPECT_EQ(Reserve(inode_).value(), chunk_.capacity()) << "a renewal does not count twice";
   EXPECT_EQ(Reserve(other).value(), 0u);
-  time_.RunFor(seconds(41));
+  time_.RunFor(seconds(31));
   EXPECT_EQ(Reserve(other).value(), chunk_.capacity());
 }
 

@@ -30,23 +30,27 @@ def stream_until_refused(path: Path) -> int:
 def test_streams_into_a_quota_lose_no_acknowledged_write(make_cluster, streams):
     cluster = make_cluster(chunk_bytes=CHUNK_BYTES)
     (cluster.m / "d").mkdir()
-    cluster.cli("quota", "set", "/d", "--bytes", "200M")
+    cluster.cli("quota", "set", "/d", "--bytes", "100M")
     names = [f"d/log{number}" for number in range(streams)]
     with ThreadPoolExecutor(streams) as threads:
         written = list(threads.map(stream_until_refused, (cluster.m / name for name in names)))
     assert [(cluster.m2 / name).stat().st_size for name in names] == written
-    assert 200 * MIB <= sum(written) <= 201 * MIB + 2 * (streams - 1) * CHUNK_BYTES
+    assert 100 * MIB <= sum(written) <= 101 * MIB + (streams - 1) * CHUNK_BYTES
 
 
-def test_stream_keeps_its_reserved_chunk_when_the_quota_is_lowered(make_cluster):
+@pytest.mark.parametrize("rotates", [False, True])
+def test_stream_keeps_its_reserved_chunk_when_the_quota_is_lowered(make_cluster, rotates):
     cluster = make_cluster(chunk_bytes=CHUNK_BYTES)
     (cluster.m / "d").mkdir()
-    cluster.cli("quota", "set", "/d", "--bytes", "1G")
+    cluster.cli("quota", "set", "/d", "--bytes", "10G")
     written = 0
     with open(cluster.m / "d/log", "ab", buffering=0) as file:
         while written < CHUNK_BYTES - MIB:
             written += file.write(BLOCK)
             os.fsync(file.fileno())
         cluster.cli("quota", "set", "/d", "--bytes", "1M")
+        if rotates:
+            cluster.cli("rotate", "/d/log", "--now")
+        expected = (written if rotates else CHUNK_BYTES) + CHUNK_BYTES
         written += stream_until_refused(cluster.m / "d/log")
-    assert (cluster.m2 / "d/log").stat().st_size == written == 2 * CHUNK_BYTES
+    assert sum(path.stat().st_size for path in (cluster.m2 / "d").iterdir()) == written == expected
