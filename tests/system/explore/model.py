@@ -263,7 +263,8 @@ class Model:
     def _match(self, path: str, file: File) -> Log:
         """The model of a file that no check has seen yet."""
         log = self.log(path)
-        if log.inode or log.may_expire:
+        # No other file takes the stamped name of one that the cluster has rotated.
+        if log.inode or log.may_expire and not log.successor:
             self.logs.append(log := Log(set()))
         log.inode = file.inode
         return log

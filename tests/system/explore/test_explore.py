@@ -81,6 +81,15 @@ def test_model_excuses_a_file_only_when_its_last_name_is_removed() -> None:
     assert not list(model.due())
 
 
+def test_model_keeps_the_successor_of_a_rotated_file_that_may_have_expired() -> None:
+    model = Model()
+    (record,) = acknowledged(model, 1)
+    model.cut("web/a", "web/a.20261231T000000Z", 0, [])
+    model.log("web/a.20261231T000000Z").may_expire = True
+    model.account({"web/a.20261231T000000Z": File(5, 0, 0o666, record.line)})
+    assert model.log("web/a.20261231T000000Z").successor is not None
+
+
 def test_model_rejects_an_append_that_the_mode_forbids() -> None:
     model = Model()
     (record,) = acknowledged(model, 1, user=1001)
