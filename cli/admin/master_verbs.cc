@@ -82,8 +82,8 @@ absl::StatusOr<v1::MasterMember> FindMaster(const v1::ListMastersResponse& list,
                                             const std::string& address) {
   for (const v1::MasterState& one : list.masters())
     if (one.member().address() == address) return one.member();
-  return MakeError(v1::NO_ENTRY,
-                   StrCat("there is no master ", address, ": 'appendfs admin masters' lists them"));
+  return MakeError(v1::NO_ENTRY, StrCat("there is no master with the address ", address,
+                                        ": 'appendfs admin masters' lists them"));
 }
 
 // Warns before a removal that leaves two masters, and asks for confirmation. Two masters tolerate

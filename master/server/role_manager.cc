@@ -427,8 +427,8 @@ absl::StatusOr<v1::LeadResponse> RoleManager::Lead(const std::string& address, b
   APPENDFS_RETURN_IF_ERROR(CheckLeads());
   RaftMember& member = member_->member();
   if (!address.empty() && !next)
-    return MakeError(v1::NO_ENTRY,
-                     StrCat("there is no master ", address, ": see 'appendfs admin masters'"));
+    return MakeError(v1::NO_ENTRY, StrCat("there is no master with the address ", address,
+                                          ": see 'appendfs admin masters'"));
   if (next && next->leads()) return response;
   if (!is_local)
     APPENDFS_RETURN_IF_ERROR(CheckNothingRetained(*member_->Tables(), "transfer leadership"));
