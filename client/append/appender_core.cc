@@ -57,6 +57,17 @@ constexpr uint64_t kReserveQueuesAhead = 8;
 constexpr Duration kReservationValidity = std::chrono::seconds(5);
 constexpr Duration kReservationRenewal = std::chrono::seconds(2);
 
+// Returns true if the open batch should end here, because the next one then starts on a page
+// boundary of the chunk. A chunkserver must copy a large batch that does not, to write it with
+// direct I/O. The kernel splits a 1 MiB write from an unaligned buffer in two, and if the second
+// part of one write joined the first of the next, all batches of the stream would be unaligned.
+bool RegainsAlignment(const ChunkSpaceEstimate& space, const AppendBatches& queue) {
+  constexpr uint64_t kChunkPageBytes = 4096;
+  const uint64_t end =
+      space.capacity() - space.FreeAfter(queue.bytes()) + space.Excess(queue.bytes(), 0);
+  return end % kChunkPageBytes == 0 && queue.back().size() % kChunkPageBytes != 0;
+}
+
 }  // namespace
 
 bool SendPolicy::MaySend(const Batch& batch, const AppendBatches& queue, bool end_known,
@@ -121,7 +132,9 @@ bool AppenderCore::Queue(std::string_view record, std::optional<FileOffset> expe
            std::move(done), now);
     return true;
   }
-  const bool fits = !LeavesChunk(record.size()) && queue_.FitsOpenBatch(record.size(), expected);
+  const bool fits = !LeavesChunk(record.size()) && queue_.FitsOpenBatch(record.size(), expected) &&
+                    (queue_.back().size() + record.size() < options_.small_batch_bytes ||
+                     !RegainsAlignment(space_, queue_));
   if (!fits) queue_.Open(record.size(), expected, now + options_.timeout);
   queue_.Add(record, std::move(done));
   if (!fits && spill_policy_.possible()) return true;  // Poll must set the timer for spooling

@@ -100,6 +100,23 @@ TEST_F(AppenderCoreTest, RoomInChunk_PrimaryUnreachable_CountsOnceAnotherFileHas
   EXPECT_EQ(core_.RoomInChunk(100, /*last_recovery=*/lost + Duration(1)), 0u) << "this one cannot";
 }
 
+TEST_F(AppenderCoreTest, WritesSplitByTheKernel_BatchesReturnToPageBoundaries) {
+  constexpr size_t kMiB = 1 << 20;
+  Tail(kFirst);
+  std::vector<size_t> sizes;
+  for (int i = 0; i < 8; ++i) {
+    Append(std::string(i % 2 == 0 ? kMiB - 16 : 16, 'x'));
+    for (const OutgoingBatch& batch : sent_) sizes.push_back(batch.payload.size());
+  }
+  size_t offset = 0, unaligned = 0;
+  for (const size_t size : sizes) {
+    if (offset % 4096 != 0 && size > 16) ++unaligned;
+    offset += size;
+  }
+  EXPECT_GE(offset, 4 * kMiB - 16);
+  EXPECT_EQ(unaligned, 0u);
+}
+
 // A stream of records of 10 bytes into chunks of 640, with one batch in flight.
 class ReservationTest : public testing::Test {
  protected:
