@@ -39,7 +39,8 @@ void History::Answered(const RecordId& id, const absl::StatusOr<FileOffset>& out
   if (!outcome.ok()) {
     kernel.counts[StrCat("refused ", ReasonName(ReasonOf(outcome.status())))]++;
     kernel.Trace("answer: ", Name(id), " ", outcome.status().message());
-    if (ReasonOf(outcome.status()) == v1::SPOOLED) Spooled(id);
+    // The spool refuses the records of a lost lock.
+    if (ReasonOf(outcome.status()) == v1::SPOOLED && record.grant == 0) Spooled(id);
     if (record.committed && record.refused())
       kernel.Fail(StrCat(Name(id), " was refused, and is committed at ", *record.committed, ": ",
                          outcome.status().message()));
