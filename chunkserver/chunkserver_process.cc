@@ -425,8 +425,6 @@ std::shared_ptr<FrameLink::Owner> ChunkserverProcess::Components::OnLink(
   return nullptr;
 }
 
-// Schedules the engine's next tick. Takes the executor as a parameter because the last tick may run
-// while `timers` is being reset.
 // The store's threads call the engine until the store is destroyed, and the engine posts to
 // `background`, so the engine and `background` are destroyed last.
 void ChunkserverProcess::Components::Stop() {

@@ -6,7 +6,7 @@
 namespace appendfs {
 namespace {
 
-// The master reads this many names in about the time that it takes for one lookup.
+// Bounds the work that listings add to each lookup of a missing name.
 constexpr uint32_t kNamesPerMiss = 64;
 // Leaves most of the cache to other directories.
 constexpr uint32_t kMaxListedNames = 32'768;

@@ -56,7 +56,7 @@ class MetaCache final : public MasterClient::Watcher {
   // Returns how many names of the directory the caller should list now, or 0. Each create and
   // rename begins with the lookup of a missing name, which needs no request once the whole
   // directory is cached. The limit grows with the number of such lookups since another client
-  // changed the directory, so a listing that does not pay off costs about as much as they did.
+  // changed the directory, which bounds the cost of listings that do not pay off.
   uint32_t TakeListingLimit(InodeId directory);
 
   // The next three methods apply this client's own mutations, once the master has responded.
