@@ -117,6 +117,14 @@ def stubborn():
     shared.close()
 
 
+@pytest.fixture
+def unlisted(stubborn, request):
+    """A directory of the first mount in which each new name is looked up at the master. A mount
+    answers from its cache in a directory that it has made or listed, or looked into repeatedly."""
+    (stubborn.m2 / request.node.name).mkdir()
+    return stubborn.m / request.node.name
+
+
 def gone(pid):
     """Ended, whether or not its parent has asked how."""
     try:
@@ -247,14 +255,14 @@ def test_signal_releases_who_waits_for_the_master(stubborn):
     assert (stubborn.m / "there").read_bytes() == b"x"
 
 
-def test_programs_wait_for_the_master_side_by_side(stubborn):
+def test_programs_wait_for_the_master_side_by_side(stubborn, unlisted):
     """Not one behind the other, though they look up names of the same directory."""
     look = 'print("ready", flush=True)\nsys.stdin.readline()\nos.stat(sys.argv[1])'
     looking = [
-        start(look, stubborn.m / f"missing-{i}", stdin=subprocess.PIPE) for i in range(5)
+        start(look, unlisted / f"missing-{i}", stdin=subprocess.PIPE) for i in range(5)
     ]
     assert [process.stdout.readline() for process in looking] == ["ready\n"] * 5
-    os.stat(stubborn.m)  # what the directory is like need not be asked for, if it goes quickly
+    os.stat(unlisted)  # what the directory is like need not be asked for, if it goes quickly
     with no_master(stubborn):
         for process in looking:
             process.stdin.write("\n")
@@ -310,10 +318,10 @@ def test_abort_frees_an_fsync(stubborn):
         assert outcome(blocked) == "EIO"
 
 
-def test_abort_frees_who_waits_for_the_master(stubborn):
+def test_abort_frees_who_waits_for_the_master(stubborn, unlisted):
     with no_master(stubborn):
-        looking = start('os.stat(sys.argv[1] + "/nothing")', stubborn.m)
-        await_blocked(stubborn.m, looking)
+        looking = start('os.stat(sys.argv[1] + "/nothing")', unlisted)
+        wait_until(lambda: waiting(stubborn.m, "lookup"), PATIENCE)
         appendfs("abort", stubborn.m)
         assert outcome(looking) == "EIO"
 
