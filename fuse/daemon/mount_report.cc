@@ -180,9 +180,7 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
 }
 
 v1::AbortMountResponse AbortAll(MountState& state) {
-  // Use EIO: programs retry after EINTR and would block again.
-  const absl::Status why = WithErrnoOf(
-      v1::INPUT_OUTPUT, MakeError(v1::INTERRUPTED, "aborted by an operator (appendfs abort)"));
+  const absl::Status why = AbortedByOperator();
   v1::AbortMountResponse response;
   *response.mutable_version() = OurProtocol();
   const std::vector<std::shared_ptr<Call>> in_flight = state.calls->InFlight();

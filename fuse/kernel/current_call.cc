@@ -11,6 +11,12 @@ thread_local const std::shared_ptr<Call>* of_this_thread = nullptr;
 
 Call::~Call() { calls->End(*this); }
 
+absl::Status AbortedByOperator() {
+  // Use EIO: programs retry after EINTR and would block again.
+  return WithErrnoOf(v1::INPUT_OUTPUT,
+                     MakeError(v1::INTERRUPTED, "aborted by an operator (appendfs abort)"));
+}
+
 std::shared_ptr<Call> CallTracker::Begin(CallKind kind, InodeId inode, pid_t caller) {
   stats_.Begin(kind);
   const Duration now = Now();

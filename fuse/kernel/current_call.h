@@ -41,6 +41,9 @@ struct Call {
   std::atomic<bool> on_thread = true;
 };
 
+// Returns the error with which `appendfs abort` interrupts calls.
+absl::Status AbortedByOperator();
+
 // Tracks the FUSE requests in flight and their latencies. It is held by shared_ptr because deferred
 // replies can outlive the mount. Thread-safe.
 class CallTracker : public std::enable_shared_from_this<CallTracker> {

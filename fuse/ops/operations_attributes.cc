@@ -140,8 +140,10 @@ void GetRootAttributes(fuse_req_t request) {
     state.root_status.Set(*status);
     return ReplyAttributes(request, *status, cache_version);
   }
+  // An abort must fail the call, or a path walk would go on and block in its next request.
+  const bool is_aborted = CallScope::Current()->interruption.status() == AbortedByOperator();
   if ((IsTransient(status.status()) || HasReason(status.status(), v1::INTERRUPTED)) &&
-      may_fall_back())
+      !is_aborted && may_fall_back())
     if (const std::optional<FileStatus> last = state.root_status.Fallback(state.clock.Monotonic()))
       return ReplyAttributes(request, *last);
   ReplyInodeStatus(request, status.status());

@@ -326,6 +326,27 @@ def test_abort_frees_who_waits_for_the_master(stubborn, unlisted):
         assert outcome(looking) == "EIO"
 
 
+def test_abort_is_not_hidden_by_the_last_attributes_of_the_root(stubborn):
+    """A path walk would go on with them, and block in its next request."""
+    look = 'print("ready", flush=True)\nsys.stdin.readline()\nos.stat(sys.argv[1])'
+
+    def abort_a_stat_of_the_root():
+        with stubborn.mounted(STUBBORN) as point:
+            looking = start(look, point, stdin=subprocess.PIPE)
+            assert looking.stdout.readline() == "ready\n"
+            os.stat(point)
+            os.utime(stubborn.m2)  # invalidates the cached attributes
+            with no_master(stubborn):
+                looking.stdin.write("\n")
+                looking.stdin.flush()
+                wait_until(lambda: waiting(point, "getattr") or looking.poll() is not None)
+                appendfs("abort", point)
+                return outcome(looking)
+
+    # The stat succeeds if the abort comes more than a second after it began.
+    wait_until(lambda: abort_a_stat_of_the_root() == "EIO", PATIENCE)
+
+
 # --- leaving ----------------------------------------------------------------------
 
 
