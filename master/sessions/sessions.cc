@@ -65,8 +65,9 @@ std::vector<ClusterEvent> SpoolEvents(const v1::SpoolFill& before, const v1::Spo
     events.push_back(
         {"spool-refused", ClusterEvent::Level::kError,
          StrCat(now.refused_records(),
-                " spooled records could not be appended and "
-                "are in refused/ in its spool directory: append them where they belong")});
+                " spooled records could not be appended and are in refused/ in its spool "
+                "directory: append them where they belong, except those that a rotated or restored "
+                "file already has")});
   if (std::optional<ClusterEvent> event = SpoolFillEvent(before, now))
     events.push_back(*std::move(event));
   return events;

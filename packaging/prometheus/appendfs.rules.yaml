@@ -307,7 +307,7 @@ groups:
           severity: warn
         annotations:
           summary: "{{ $labels.instance }} has spooled records that could not be appended to their files"
-          description: "The files were removed or sealed while the records were spooled. The only copy is in refused/ in that host's spool directory: append it where it belongs, then remove it."
+          description: "The files were removed or sealed while the records were spooled. They are in refused/ in that host's spool directory: append them where they belong, except those that a rotated or restored file already has, then remove them."
 
       - alert: AppendfsSpoolStuck
         expr: appendfs_mount_spooled_seconds > 3600
