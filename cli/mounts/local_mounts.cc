@@ -117,8 +117,11 @@ absl::StatusOr<std::vector<MountReport>> ReportMounts(std::chrono::milliseconds 
 absl::StatusOr<MountEntry> FindMountAt(const std::string& path) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<MountEntry> table, ReadMountTable());
   if (std::optional<MountEntry> mount = FindMount(table, AbsolutePath(path))) return *mount;
+  // Even checking for a link could block, if `path` is inside a mount that hangs.
   return MakeError(v1::NO_ENTRY,
-                   StrCat(path, ": no AppendFS mount; `appendfs mounts` lists the existing ones"));
+                   StrCat(path,
+                          ": no AppendFS mount; `appendfs mounts` lists the existing ones "
+                          "(a symbolic link to a mount point is not followed)"));
 }
 
 absl::Status Detach(const std::string& mountpoint, bool lazy) {

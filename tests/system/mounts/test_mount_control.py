@@ -188,6 +188,14 @@ def test_mounts_are_listed_and_others_are_named_as_unknown(stubborn):
         assert str(stubborn.dir) in refused.stderr and "appendfs mounts" in refused.stderr
 
 
+def test_link_to_a_mount_is_not_followed(stubborn, tmp_path):
+    (tmp_path / "link").symlink_to(stubborn.m)
+    for verb in ("mount-stats", "abort", "umount"):
+        refused = appendfs(verb, tmp_path / "link", check=False)
+        assert refused.returncode == 3 and "symbolic link" in refused.stderr
+    assert listed(stubborn.m)["state"] == "serving"
+
+
 # --- letting go -----------------------------------------------------------------
 
 
