@@ -11,7 +11,7 @@ import statistics
 import sys
 
 from distance.network import Distance
-from distance.operations import OPERATIONS, Operation
+from distance.operations import OPERATIONS, Operation, append, create
 from distance.place import Place
 from distance.streams import STREAMS, Stream
 
@@ -72,6 +72,10 @@ def main() -> None:
 
     place = Place()
     try:
+        # The first appends and creates of a new cluster are slow. In the baseline of the first row,
+        # they would hide round trips.
+        append(place)
+        create(place)
         heads = [f"{ms:g} ms" for ms in distances]
         if operations := [row for row in OPERATIONS if row.name in chosen]:
             say("round trips, when one takes", "least", ["0", *heads])
