@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "common/planted.h"
+#include "common/planted_bugs.h"
 #include "common/str_cat.h"
 #include "tests/sim/runs.h"
 #include "tests/sim/scenarios.h"

@@ -81,7 +81,7 @@ usage: ./dev sim --seeds N [--from S] [--plot NAME]  search for failures, or in 
        ./dev sim --seed S                            replay one run and print its trace
        ./dev sim --planted [--plant BUG]             check that the planted bugs are caught
 
-tests/sim/scenarios.cc lists the scenarios, and common/planted.h the bugs.
+tests/sim/scenarios.cc lists the scenarios, and common/planted_bugs.h the bugs.
 TEXT
       ;;
     chaos)
@@ -95,7 +95,7 @@ Injects faults into a cluster while clients write and read, and verifies all ack
   --no-keeper        mount without a keeper, and kill no mount daemon
   --distance MS      add a round trip of MS milliseconds between hosts
   --power-loss       make killed servers lose unsynced data
-  --plant BUG        with --power-loss: enable a known bug (common/planted.h)
+  --plant BUG        with --power-loss: enable a known bug (common/planted_bugs.h)
   --sanitizer NAME   run programs built with asan or tsan; any report fails the run
 TEXT
       ;;
