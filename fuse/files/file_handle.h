@@ -100,7 +100,12 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void Sync(Done done, DurabilityLevel durability = DurabilityLevel::kOnServers);
   void Close(Done done, DurabilityLevel durability = DurabilityLevel::kOnServers);
   File& file() const { return *file_; }
-  InodeId inode() const { return file_->inode(); }
+  // Returns the inode that programs see.
+  InodeId inode() const { return log_node_ ? log_node_ : file_->inode(); }
+  // Marks a handle that was opened through the log node of the rotated file `inode`. file() is then
+  // a later file of the log, whose offsets are not the program's. Call it before the reply.
+  void SetOpenedThroughLog(InodeId inode) { log_node_ = inode; }
+  bool is_through_log() const { return static_cast<bool>(log_node_); }
   // Returns the number that stands for the handle's file in calls to the client. It differs from
   // inode() for a file that was opened during an outage (OfflineAccess::NumberOf).
   InodeId target() const { return target_; }
@@ -223,7 +228,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
 
   const std::shared_ptr<File> file_;
   const WriteAccess access_;
-  InodeId target_;  // constant once the kernel knows the handle
+  InodeId target_, log_node_;  // constant once the kernel knows the handle
   std::atomic<bool> is_read_unchecked_ = false;
   const std::shared_ptr<State> state_;
   std::optional<uint64_t> cached_size_;     // constant once the kernel knows the handle
