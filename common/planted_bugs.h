@@ -75,6 +75,22 @@
   X(kPreparedSuccessor, 0, "give a successor a first chunk that was prepared for a new file") \
   X(kAppenderPerFile, 0, "append to a successor with an appender of its own") \
   X(kRotateBeforeSeal, 0, "rotate a file before its last chunk is at rest") \
+  X(kForgetRemainder, 0, "keep an unfinished line out of the keeper's memory") \
+  X(kReplayOnRemainder, 0, "replay a write on the remainder that it has left") \
+  X(kRemainderTwice, 0, "restore a remainder that is already in the queue") \
+  X(kSyncSkipsRemainder, 0, "acknowledge an fsync without the unfinished line") \
+  X(kForgetPosition, 0, "do not save a handle's position after a rotation") \
+  X(kRequeueResumed, 0, "queue a write again that the last daemon has queued") \
+  X(kRenumberRestored, 0, "give the last daemon's batches new sequence numbers") \
+  X(kReleaseUnspooled, 0, "erase a batch from the keeper before the spool has it") \
+  X(kWriteDuringMove, 0, "append to a provisional inode after its move") \
+  X(kResolveBeforeMove, 0, "mark a path as resolved before its move is durable") \
+  X(kMoveKeepsSequences, 0, "keep the provisional sequence numbers of moved batches") \
+  X(kResolveOutOfOrder, 0, "resolve a path's entries in any order") \
+  X(kBypassPending, 0, "open a file directly although its path is pending") \
+  X(kUnsavedEntry, 0, "write to a pending path before its entry is saved") \
+  X(kContinueInherited, 0, "append to a pending entry of an earlier mount") \
+  X(kTrustLostMove, 0, "trust the outcome of a move that the spool has lost") \
   X(kIgnoreRollback, 0, "serve from an old copy of the metadata")
 
 // Bugs in code that the simulator replaces with fakes, or that its busy clients hide. Unit tests

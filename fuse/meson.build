@@ -27,6 +27,7 @@ fuse_files_sources = files(
   'files/lookup_pins.cc',
   'files/page_cache_read.cc',
   'files/virtual_xattrs.cc',
+  'files/write_core.cc',
   'files/write_position.cc',
   'files/writeback_errors.cc')
 
@@ -66,6 +67,7 @@ fuse_ops_sources = files(
   'ops/operations_system.cc',
   'ops/operations_xattrs.cc',
   'ops/outage_guard.cc',
+  'ops/own_remainders.cc',
   'ops/reply.cc')
 
 # The keeper process, and the daemon's side of a restart.

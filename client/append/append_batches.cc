@@ -30,7 +30,7 @@ uint64_t AppendBatches::Restore(Duration deadline, bool abandons) {
       };
       Append(record.bytes, done, record.entry);
     }
-    if (!saved.sequence) continue;
+    if (!saved.sequence || PLANTED(kRenumberRestored)) continue;
     Batch& batch = batches_.back();
     batch.closed = batch.lost_copy = true;
     batch.predecessor = PredecessorOf(batches_.size() - 1);
@@ -58,14 +58,14 @@ void AppendBatches::Open(size_t bytes, std::optional<FileOffset> expected, Durat
   batch.bytes->reserve(std::clamp<uint64_t>(last_batch_bytes_, bytes, batch_bytes_));
 }
 
-void AppendBatches::Add(std::string_view record, Appended done) {
-  Append(record, std::move(done), journal_ == nullptr ? 0 : AddToJournal(record));
+void AppendBatches::Add(std::string_view record, Appended done, const WriteContext& context) {
+  Append(record, std::move(done), journal_ == nullptr ? 0 : AddToJournal(record, context));
 }
 
-uint64_t AppendBatches::AddToJournal(std::string_view record) {
+uint64_t AppendBatches::AddToJournal(std::string_view record, const WriteContext& context) {
   const Batch& batch = batches_.back();
-  if (!batch.expected) return journal_->Add(inode_, std::nullopt, record);
-  return journal_->Add(inode_, *batch.expected + batch.size(), record);
+  if (!batch.expected) return journal_->Add(inode_, std::nullopt, record, context);
+  return journal_->Add(inode_, *batch.expected + batch.size(), record, context);
 }
 
 void AppendBatches::Append(std::string_view record, Appended done, uint64_t entry) {

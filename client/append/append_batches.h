@@ -91,7 +91,7 @@ class AppendBatches {
   // Closes the open batch and opens a new one for a record of `bytes`.
   void Open(size_t bytes, std::optional<FileOffset> expected, Duration deadline);
   // Adds a record to the open batch.
-  void Add(std::string_view record, Appended done);
+  void Add(std::string_view record, Appended done, const WriteContext& context = {});
   // Queues a record that is never sent. It completes with `status` after the records before it.
   void AddFailed(const absl::Status& status, Appended done, Duration deadline);
   // Runs `done` when all queued records have completed.
@@ -165,7 +165,7 @@ class AppendBatches {
 
  private:
   Sequence PredecessorOf(size_t index) const;
-  uint64_t AddToJournal(std::string_view record);
+  uint64_t AddToJournal(std::string_view record, const WriteContext& context);
   void Append(std::string_view record, Appended done, uint64_t entry);
   void AssignSequence(Batch& batch);
   void ClearInFlight(Batch& batch);

@@ -45,9 +45,6 @@ class QueueSpaceWaiter {
         bytes_(bytes),
         deadline_(shared.clock.Monotonic() + shared.options.timeout) {}
 
-  // Returns true if the record has already been acknowledged to the application, as write(2) on a
-  // mount usually does.
-  static bool IsAlreadyAcked();
   // Returns the error for a wait that returned false.
   static absl::Status Failure();
 
@@ -56,8 +53,8 @@ class QueueSpaceWaiter {
   bool AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct, bool is_provisional,
                   const std::shared_ptr<const void>& mutex_owner) const;
   bool AwaitQueue() const;
-  // Waits for space in the queue and reserves it. Always succeeds if IsAlreadyAcked.
-  bool TakeFromQueue() const;
+  // Waits for space in the queue and reserves it. Always succeeds for an acknowledged record.
+  bool TakeFromQueue(bool is_acknowledged) const;
 
  private:
   // Calls `wait`, which waits for space for at most the given time.
@@ -67,10 +64,6 @@ class QueueSpaceWaiter {
   const uint64_t bytes_;
   const Duration deadline_;
 };
-
-bool QueueSpaceWaiter::IsAlreadyAcked() {
-  return Interruption::OfThisThread() != nullptr && Interruption::OfWorkHandedOn() == nullptr;
-}
 
 absl::Status QueueSpaceWaiter::Failure() {
   absl::Status interrupted = InterruptionStatus();
@@ -95,9 +88,9 @@ bool QueueSpaceWaiter::AwaitQueue() const {
   return Await([this](Duration time) { return shared_.budget.AwaitSpace(bytes_, time); });
 }
 
-bool QueueSpaceWaiter::TakeFromQueue() const {
+bool QueueSpaceWaiter::TakeFromQueue(bool is_acknowledged) const {
   if (Await([this](Duration time) { return shared_.budget.Acquire(bytes_, time); })) return true;
-  if (!IsAlreadyAcked()) return false;
+  if (!is_acknowledged) return false;
   shared_.budget.Take(bytes_);  // AwaitQueue found space, but others have taken it since
   return true;
 }
@@ -170,10 +163,11 @@ bool Appender::OnRemoved(Duration time) {
   return true;
 }
 
-void Appender::Append(std::string_view record, std::optional<FileOffset> expected, Appended done) {
+void Appender::Append(std::string_view record, std::optional<FileOffset> expected, Appended done,
+                      const WriteContext& context) {
   bool refused = is_rotated_ || record.empty() || record.size() > shared_.options.batch_bytes;
-  bool has_space = refused || ReserveSpace(record.size());
-  Interruption* const interruption = Interruption::OfWorkHandedOn();
+  bool has_space = refused || ReserveSpace(record.size(), context.is_acknowledged);
+  Interruption* const interruption = context.interruption;
   uint64_t id = 0;
   {
     absl::MutexLock lock(&mutex_);
@@ -182,7 +176,7 @@ void Appender::Append(std::string_view record, std::optional<FileOffset> expecte
     if (is_rotated_ || !has_space) {
       core_.Refuse(is_rotated_ ? refusal_ : QueueSpaceWaiter::Failure(), std::move(done), now);
       Step();
-    } else if (core_.Queue(record, expected, std::move(done), now)) {
+    } else if (core_.Queue(record, expected, std::move(done), now, context)) {
       Step();
     }
     id = core_.last_record();
@@ -210,12 +204,12 @@ bool Appender::AwaitSpool(const QueueSpaceWaiter& wait) {
                          shared_from_this());
 }
 
-bool Appender::ReserveSpace(uint64_t bytes) {
+bool Appender::ReserveSpace(uint64_t bytes, bool is_acknowledged) {
   const QueueSpaceWaiter wait(shared_, bytes);
   // The writer of a provisional inode has called AwaitRoom. Waiting here would hold up the move
   // that frees the space.
-  const bool has_waited = QueueSpaceWaiter::IsAlreadyAcked() || IsProvisional(inode_);
-  return (has_waited || AwaitSpool(wait)) && wait.TakeFromQueue();
+  const bool has_waited = is_acknowledged || IsProvisional(inode_);
+  return (has_waited || AwaitSpool(wait)) && wait.TakeFromQueue(is_acknowledged);
 }
 
 void Appender::Interrupt(uint64_t record, const absl::Status& why) {
@@ -366,6 +360,7 @@ void Appender::GiveToSpool() {
     urgent |= !spilled.spool_flushes.empty();
     spooled_bytes_ += spilled.batch.bytes.size();
     waiters_->Add(spilled, now, due_);
+    if (PLANTED(kReleaseUnspooled)) OnReleased(spilled.batch.sequence);
     batches.push_back(std::move(spilled.batch));
   }
   shared_.spool->Put(inode_, shared_from_this(), std::move(batches), urgent,

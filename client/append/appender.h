@@ -23,6 +23,7 @@
 #include "client/spool/spool_session.h"
 #include "common/clock.h"
 #include "common/executor.h"
+#include "common/planted.h"
 
 namespace appendfs {
 
@@ -79,10 +80,11 @@ class Appender final : public AppendSink,
 
   // Makes appends to the file that begins at `log_offset` raise `known`.
   void AddFile(uint64_t log_offset, const std::shared_ptr<KnownSize>& known);
-  // Queues a record. If the caller's Interruption fires before the record completes, `done` is
+  // Queues a record. If the context's interruption fires before the record completes, `done` is
   // called immediately: with the interruption's status if the record was never sent and never will
   // be, otherwise with IN_DOUBT.
-  void Append(std::string_view record, std::optional<FileOffset> expected, Appended done);
+  void Append(std::string_view record, std::optional<FileOffset> expected, Appended done,
+              const WriteContext& context = WriteContext::OfLibraryCall());
   // Waits until the queue has space for a record of `bytes`, and the spool too if the record must
   // go there.
   absl::Status AwaitRoom(uint64_t bytes);
@@ -108,7 +110,8 @@ class Appender final : public AppendSink,
     {
       absl::MutexLock lock(&mutex_);
       if (core_.has_queued()) GiveToSpool();  // older records need lower sequences
-      const Sequence base = shared_.sequences.Reserve(batches);
+      const Sequence base =
+          PLANTED(kMoveKeepsSequences) ? Sequence() : shared_.sequences.Reserve(batches);
       core_.spill_policy().OnSpooled(Sequence(base.value() + batches));
       spooled_bytes_ += bytes;
       shared_.spool->Move(provisional.inode(), inode_, shared_from_this(), base);
@@ -188,7 +191,7 @@ class Appender final : public AppendSink,
   void FlushQueue(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void FlushSpooled(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool AwaitSpool(const QueueSpaceWaiter& wait);
-  bool ReserveSpace(uint64_t bytes);
+  bool ReserveSpace(uint64_t bytes, bool is_acknowledged);
   void GiveToSpool() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnShipped(const AppenderCore::Shipped& shipped) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Interrupt(uint64_t record, const absl::Status& why);

@@ -123,7 +123,7 @@ void AppenderCore::Refuse(const absl::Status& status, Appended done, Duration no
 }
 
 bool AppenderCore::Queue(std::string_view record, std::optional<FileOffset> expected, Appended done,
-                         Duration now) {
+                         Duration now, const WriteContext& context) {
   if (record.empty() || record.size() > options_.batch_bytes) {
     Refuse(record.empty() ? MakeError(v1::INVALID, "a record must have at least one byte")
                           : MakeError(v1::TOO_LARGE, StrCat("a record of ", record.size(),
@@ -136,7 +136,7 @@ bool AppenderCore::Queue(std::string_view record, std::optional<FileOffset> expe
                     (queue_.back().size() + record.size() < options_.small_batch_bytes ||
                      !RegainsAlignment(space_, queue_));
   if (!fits) queue_.Open(record.size(), expected, now + options_.timeout);
-  queue_.Add(record, std::move(done));
+  queue_.Add(record, std::move(done), context);
   if (!fits && spill_policy_.possible()) return true;  // Poll must set the timer for spooling
   // The first record needs a Poll even during the backoff before the next OpenTail request, because
   // an idle file has no timer running.

@@ -174,7 +174,7 @@ class AppenderCore {
 
   // Queues a record. Returns true if Poll has work to do now.
   bool Queue(std::string_view record, std::optional<FileOffset> expected, Appended done,
-             Duration now);
+             Duration now, const WriteContext& context = {});
   // Fails a record with `status` without sending it, after the records before it have completed.
   void Refuse(const absl::Status& status, Appended done, Duration now);
   // Returns the id of the last queued record.

@@ -16,11 +16,11 @@ File::Appended FileImpl::FromThisFile(Appended done) const {
       };
 }
 
-void FileImpl::AppendAtAsync(FileOffset expected, std::string_view record, Appended done) {
+void FileImpl::Queue(std::string_view record, std::optional<FileOffset> expected,
+                     const WriteContext& context, Appended done) {
   const uint64_t start = state_->log_offset;
-  state_->appender->Append(record,
-                           FileOffset(std::min(expected.bytes(), UINT64_MAX - start) + start),
-                           FromThisFile(std::move(done)));
+  if (expected) expected = FileOffset(std::min(expected->bytes(), UINT64_MAX - start) + start);
+  state_->appender->Append(record, expected, FromThisFile(std::move(done)), context);
 }
 
 absl::StatusOr<FileStatus> FileImpl::StatCurrent() {

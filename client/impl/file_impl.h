@@ -3,15 +3,15 @@
 #include <functional>
 #include <memory>
 
-#include "client/appendfs.h"
 #include "client/impl/open_files.h"
 #include "client/meta/file_status.h"
+#include "client/queued_file.h"
 #include "common/clock.h"
 
 namespace appendfs {
 
 // The File that users get: a thin wrapper around a FileState.
-class FileImpl final : public File {
+class FileImpl final : public QueuedFile {
  public:
   struct Shared {
     const Clock& clock;
@@ -30,10 +30,8 @@ class FileImpl final : public File {
   InodeId log() const override { return state_->log; }
   uint64_t log_offset() const override { return state_->log_offset; }
 
-  void AppendAsync(std::string_view record, Appended done) override {
-    state_->appender->Append(record, std::nullopt, FromThisFile(std::move(done)));
-  }
-  void AppendAtAsync(FileOffset expected, std::string_view record, Appended done) override;
+  void Queue(std::string_view record, std::optional<FileOffset> expected,
+             const WriteContext& context, Appended done) override;
   void FlushAsync(absl::AnyInvocable<void() &&> done) override {
     state_->appender->Flush(std::move(done));
   }

@@ -63,16 +63,12 @@ absl::StatusOr<std::shared_ptr<File>> OfflineFile::TargetOrError() const {
 }
 
 // A record that races with Refuse is still accepted, and the spool saves it in refused/.
-void OfflineFile::AppendAsync(std::string_view record, Appended done) {
+void OfflineFile::Queue(std::string_view record, std::optional<FileOffset> expected,
+                        const WriteContext& context, Appended done) {
   absl::ReaderMutexLock appending(&appending_);
-  if (const auto file = target()) return file->AppendAsync(record, std::move(done));
-  appender_->Append(record, std::nullopt, std::move(done));
-}
-
-void OfflineFile::AppendAtAsync(FileOffset expected, std::string_view record, Appended done) {
-  absl::ReaderMutexLock appending(&appending_);
-  if (const auto file = target()) return file->AppendAtAsync(expected, record, std::move(done));
-  appender_->Append(record, expected, std::move(done));
+  if (const auto file = target())
+    return dynamic_cast<QueuedFile&>(*file).Queue(record, expected, context, std::move(done));
+  appender_->Append(record, expected, std::move(done), context);
 }
 
 void OfflineFile::FlushAsync(absl::AnyInvocable<void() &&> done) {

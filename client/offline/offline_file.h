@@ -6,13 +6,13 @@
 #include "absl/functional/function_ref.h"
 #include "absl/synchronization/mutex.h"
 #include "client/append/appender.h"
-#include "client/appendfs.h"
+#include "client/queued_file.h"
 
 namespace appendfs {
 
 // A file that was opened by path while the cluster was unreachable. Its records go to the spool
 // under a provisional inode. After Redirect it forwards everything to the real file. Thread-safe.
-class OfflineFile final : public File {
+class OfflineFile final : public QueuedFile {
  public:
   // `node` is the inode that programs see. `appender` belongs to the provisional inode.
   OfflineFile(InodeId node, std::shared_ptr<Appender> appender, uint64_t max_record_bytes)
@@ -32,8 +32,8 @@ class OfflineFile final : public File {
   Appender& appender() const { return *appender_; }
 
   InodeId inode() const override { return node_; }
-  void AppendAsync(std::string_view record, Appended done) override;
-  void AppendAtAsync(FileOffset expected, std::string_view record, Appended done) override;
+  void Queue(std::string_view record, std::optional<FileOffset> expected,
+             const WriteContext& context, Appended done) override;
   void FlushAsync(absl::AnyInvocable<void() &&> done) override;
   void SyncAsync(Synced done) override;
   void SyncToSpoolAsync(Synced done) override;

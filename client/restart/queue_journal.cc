@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "common/planted.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -15,8 +16,6 @@ enum BatchField { kLastEntryField, kSequenceField, kClientField, kDoneField, kRe
 
 constexpr SharedRecords::Key kFirstQueuedRecord{RecordKind::kQueuedRecord, 0, 0};
 constexpr SharedRecords::Key kLastQueuedRecord{RecordKind::kQueuedRecord, UINT64_MAX, UINT64_MAX};
-
-thread_local uint64_t writing_request = 0, writing_handle = 0;
 
 uint64_t EncodeReason(const absl::Status& status) {
   if (status.ok()) return 0;
@@ -34,13 +33,6 @@ absl::Status DecodeStatus(uint64_t reason, std::string_view message) {
 
 }  // namespace
 
-QueueJournal::WriteScope::WriteScope(uint64_t request, uint64_t handle) {
-  writing_request = request;
-  writing_handle = handle;
-}
-
-QueueJournal::WriteScope::~WriteScope() { writing_request = writing_handle = 0; }
-
 QueueJournal::QueueJournal(SharedRecords& records, RequestJournal& requests)
     : records_(records), requests_(requests) {
   uint64_t last = 0;
@@ -52,13 +44,29 @@ QueueJournal::QueueJournal(SharedRecords& records, RequestJournal& requests)
 }
 
 uint64_t QueueJournal::Add(InodeId inode, std::optional<FileOffset> expected,
-                           std::string_view record) {
-  const uint64_t entry = ++last_entry_;
-  records_.Put({RecordKind::kQueuedRecord, inode.value(), entry},
-               {writing_request, writing_handle, uint64_t{expected.has_value()},
+                           std::string_view record, const WriteContext& context) {
+  const SharedRecords::Key key{RecordKind::kQueuedRecord, inode.value(), ++last_entry_};
+  std::optional<SharedRecords::Record> remainder;
+  if (context.is_from_remainder)
+    remainder = records_.Get({RecordKind::kLineRemainder, context.handle});
+  // The record cannot complete before this call returns, so Recover can see whether it was added.
+  if (remainder) RewriteRemainder(*remainder, 0, key);
+  records_.Put(key,
+               {context.request, context.handle, uint64_t{expected.has_value()},
                 expected.value_or(FileOffset()).bytes()},
                record);
-  return entry;
+  if (remainder) RewriteRemainder(*remainder, record.size());
+  return key.part;
+}
+
+void QueueJournal::RewriteRemainder(const SharedRecords::Record& remainder, size_t skipped,
+                                    SharedRecords::Key moved_to) {
+  const std::string_view bytes = remainder.bytes;
+  records_.Put(
+      remainder.key,
+      {0, 0, 0, remainder.number(kOwnerAfter), 0, remainder.number(kObserverAfter), moved_to.id,
+       moved_to.part},
+      bytes.substr(std::min<uint64_t>(remainder.number(kSizeBefore) + skipped, bytes.size())));
 }
 
 void QueueJournal::Withdraw(InodeId inode, uint64_t entry) {
@@ -133,6 +141,12 @@ absl::Status QueueJournal::GetWriteError(uint64_t handle) const {
 }
 
 void QueueJournal::Recover() {
+  for (const SharedRecords::Record& remainder : records_.List(RecordKind::kLineRemainder)) {
+    if (remainder.number(kMovedToEntry) == 0) continue;
+    const auto moved = records_.Get({RecordKind::kQueuedRecord, remainder.number(kMovedToLog),
+                                     remainder.number(kMovedToEntry)});
+    RewriteRemainder(remainder, moved && !PLANTED(kRemainderTwice) ? moved->bytes.size() : 0);
+  }
   for (const SharedRecords::Record& batch : records_.List(RecordKind::kBatch))
     if (batch.number(kDoneField) != 0)
       Finish(InodeId(batch.key.id), {batch.key.part, batch.number(kLastEntryField)},

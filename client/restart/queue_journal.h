@@ -11,6 +11,7 @@
 #include "absl/synchronization/mutex.h"
 #include "client/restart/request_journal.h"
 #include "client/restart/shared_records.h"
+#include "client/write_context.h"
 #include "common/ids.h"
 #include "common/status.h"
 
@@ -32,17 +33,22 @@ class QueueJournal {
 
   QueueJournal(SharedRecords& records, RequestJournal& requests);
 
-  // Describes the records that this thread adds during the scope. `request` is the write that they
-  // complete. `handle` receives their failure if that write returns early. Either may be 0.
-  class WriteScope {
-   public:
-    WriteScope(uint64_t request, uint64_t handle);
-    ~WriteScope();
-    WriteScope(const WriteScope&) = delete;
+  // The numbers of a kLineRemainder record. An observer is a thread id plus one, or 0. While bytes
+  // move from the remainder to the queue, the last two numbers are the key of their record.
+  enum RemainderField {
+    kRemainderRequest,
+    kSizeBefore,
+    kOwnerBefore,
+    kOwnerAfter,
+    kObserverBefore,
+    kObserverAfter,
+    kMovedToLog,
+    kMovedToEntry
   };
 
   // Adds a record and returns its entry number.
-  uint64_t Add(InodeId inode, std::optional<FileOffset> expected, std::string_view record);
+  uint64_t Add(InodeId inode, std::optional<FileOffset> expected, std::string_view record,
+               const WriteContext& context);
   // Removes a record that was never sent.
   void Withdraw(InodeId inode, uint64_t entry);
   void SetSequence(InodeId inode, Entries entries, Sequence sequence, ClientId client);
@@ -67,8 +73,8 @@ class QueueJournal {
 
   // --- taking over from an earlier process ----------------------------------------
 
-  // Finishes a Complete that was cut short, and notes which pending requests have been queued. Call
-  // it first, after RequestJournal::AdoptNotes.
+  // Finishes a Complete or Add that was cut short, and notes which pending requests have been
+  // queued. Call it first, after RequestJournal::AdoptNotes.
   void Recover();
 
   struct SavedRecord {
@@ -96,6 +102,10 @@ class QueueJournal {
  private:
   // Reports the outcome of a batch that is marked as done, and erases it. May be repeated.
   void Finish(InodeId inode, Entries entries, const absl::Status& outcome);
+  // Saves the current bytes of `remainder` again, without the first `skipped`, and with the key of
+  // the queued record that they are moving to, if any.
+  void RewriteRemainder(const SharedRecords::Record& remainder, size_t skipped,
+                        SharedRecords::Key moved_to = {});
 
   SharedRecords& records_;
   RequestJournal& requests_;

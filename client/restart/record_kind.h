@@ -58,7 +58,7 @@ enum class RecordKind : uint64_t {
   kReportedEnd = 33,   // (handle): the size that lseek(2) with SEEK_END has last returned
   kRequestBegun = 34,  // (request): when it was first read, in monotonic nanoseconds. A note.
 
-  // Only with the option `lines`.
+  // Only with the option `lines`. QueueJournal::RemainderField lists further numbers.
   kLineRemainder =
       35,  // (handle): request, size before it, owner before, owner after; both remainders
 };

@@ -1,29 +1,19 @@
 #include "fuse/files/file_handle.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <atomic>
 #include <string>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "common/clock.h"
 #include "common/interruption.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 
 namespace appendfs::fuse {
 namespace {
-
-Duration Now() { return SystemClock().Monotonic(); }
-
-absl::Status NotAtEnd(InodeId inode, uint64_t offset) {
-  return MakeError(v1::NOT_PERMITTED, StrCat("inode=", inode, ": write at ", offset,
-                                             ", which is not the end of the file"));
-}
-
-absl::Status GapTooLarge(InodeId inode, uint64_t bytes) {
-  return MakeError(v1::TOO_LARGE, StrCat("inode=", inode, ": a gap of ", bytes, " bytes; at most ",
-                                         FileHandle::kMaxGapBytes));
-}
 
 // Returns true if the record failed. A spooled record is only delayed.
 bool IsLost(const absl::Status& outcome) {
@@ -34,11 +24,25 @@ bool WritesAtOffsets(WriteAccess access) {
   return access == WriteAccess::kExisting || access == WriteAccess::kFromEmpty;
 }
 
-WritePosition InitialPosition(WriteAccess access, const std::optional<HandleJournal>& journal) {
-  const std::optional<WritePosition> saved = journal ? journal->LoadPosition() : std::nullopt;
-  // The choice between the saved positions must outlast the request that it depends on.
-  if (saved) journal->SavePosition(*saved);
-  return saved.value_or(WritePosition(access == WriteAccess::kFromEmpty));
+WriteCore::Saved InitialState(WriteAccess access, const std::optional<HandleJournal>& journal,
+                              uint64_t kernel_size) {
+  WriteCore::Saved state{WritePosition(access == WriteAccess::kFromEmpty)};
+  uint64_t reported_end = 0;
+  if (journal && access != WriteAccess::kNone) {
+    const std::optional<WritePosition> saved = journal->LoadPosition();
+    if (journal->id() < journal->shared().first_unused_number()) state.position.MarkStale();
+    state = {saved.value_or(state.position), journal->RestoreRemainder(),
+             journal->LoadHiddenError()};
+    // The choice between the saved positions must outlast the request that it depends on.
+    if (saved || WritesAtOffsets(access)) journal->SavePosition(state.position);
+    reported_end = journal->LoadReportedEnd();
+  }
+  if (!WritesAtOffsets(access)) return state;
+  // The kernel may answer a seek from the attributes that it has cached before the open.
+  if (reported_end == 0 && !state.position.has_sought()) reported_end = kernel_size;
+  if (state.position.SetReportedEnd(reported_end) && journal)
+    journal->SaveReportedEnd(reported_end);
+  return state;
 }
 
 void AwaitStored(File& file, DurabilityLevel durability, File::Synced done) {
@@ -74,49 +78,88 @@ absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t le
   return bytes;
 }
 
+// A write request until its reply.
+struct FileHandle::PendingWrite {
+  uint64_t request = 0, offset = 0;
+  size_t size = 0;
+  WriteMode mode;
+  Written done;
+  bool is_resumed = false;
+  WriteCore::Reply reply = WriteCore::Reply::kNow;
+  std::optional<WriteCore::Remainder> old_remainder;
+};
+
+// The core, and what its callbacks need. Shared with the records in flight, so it can outlive the
+// handle.
+struct FileHandle::State {
+  State(const File& file, WriteAccess access, std::shared_ptr<InodeWriteState> of_inode,
+        std::optional<HandleJournal> journal)
+      : write_state(std::move(of_inode)),
+        journal(journal),
+        core(file.inode(), file.max_record_bytes(), WritesAtOffsets(access),
+             InitialState(access, journal, write_state->kernel_size())),
+        errors_reported(write_state->errors.count()) {}
+
+  // Lets the core plan a write, and saves what has changed.
+  absl::StatusOr<WriteCore::Plan> Plan(const PendingWrite& write, std::string_view bytes,
+                                       const FileEnds& ends) ABSL_LOCKS_EXCLUDED(mutex);
+  // Replies to a write that this daemon or an earlier one has queued. `outcome` is the record's
+  // failure, if one is known, and `waited` the result of a wait for the whole queue.
+  void EndWrite(PendingWrite write, absl::Status outcome, absl::Status waited)
+      ABSL_LOCKS_EXCLUDED(mutex);
+  // Replies with an error, and keeps it for the next call if a short count may hide it.
+  void Fail(PendingWrite write, const absl::Status& why) ABSL_LOCKS_EXCLUDED(mutex);
+  // Handles the failure of a record after its write(2) has returned.
+  void Lose(const absl::Status& why) ABSL_LOCKS_EXCLUDED(mutex);
+  absl::Status TakeForWrite() ABSL_LOCKS_EXCLUDED(mutex);
+  absl::Status TakeForSync() ABSL_LOCKS_EXCLUDED(mutex);
+  absl::Status ForClose() ABSL_LOCKS_EXCLUDED(mutex);
+  // Erases the reported errors from the journal. Until the reply, a replayed request needs them.
+  void AfterErrorReply() ABSL_LOCKS_EXCLUDED(mutex);
+
+  const std::shared_ptr<InodeWriteState> write_state;
+  const std::optional<HandleJournal> journal;
+  absl::Mutex mutex;
+  WriteCore core ABSL_GUARDED_BY(mutex);
+  // The number of the inode's writeback errors that predate this handle or that its fsync has
+  // reported.
+  uint64_t errors_reported ABSL_GUARDED_BY(mutex);
+};
+
 FileHandle::FileHandle(std::shared_ptr<File> file, WriteAccess access,
                        std::shared_ptr<InodeWriteState> write_state,
                        std::optional<HandleJournal> journal)
     : file_(std::move(file)),
+      queue_(dynamic_cast<QueuedFile*>(file_.get())),
       access_(access),
+      journal_(journal),
       target_(file_->inode()),
-      state_(std::make_shared<State>(InitialPosition(access, journal), std::move(write_state),
-                                     journal)),
+      state_(std::make_shared<State>(*file_, access, std::move(write_state), journal)),
       lock_user_(journal ? journal->shared().locks.UserOf(journal->id())
                          : std::make_shared<LockUser>()),
       lock_owners_(journal ? journal->LoadLockOwners() : HandleJournal::LockOwners()) {
-  if (journal) {
-    absl::MutexLock lock(&state_->mutex);
-    state_->for_write = journal->LoadHiddenError();
-    if (std::optional<LineBuffer::Remainder> saved = journal->LoadRemainder()) {
-      journal->SaveRemainder(*saved, *saved);  // as in InitialPosition
-      state_->lines.Replace(*std::move(saved));
-      uses_lines_ = true;
-    }
-  }
-  if (!WritesAtOffsets(access)) return;
-  ++state_->write_state->offset_writers;
-  // The kernel may answer a seek from the attributes that it has cached before the open.
-  const uint64_t saved = journal ? journal->LoadReportedEnd() : 0;
-  OnEndReported(saved != 0 ? saved : state_->write_state->kernel_size());
-  has_sought_ = false;
+  CHECK(queue_ != nullptr || access == WriteAccess::kNone);
+  if (WritesAtOffsets(access) || RemainderObserver()) KeepSizeUncached();
 }
 
 FileHandle::~FileHandle() {
-  if (WritesAtOffsets(access_)) --state_->write_state->offset_writers;
+  if (keeps_size_uncached_) --state_->write_state->offset_writers;
 }
+
+void FileHandle::KeepSizeUncached() {
+  if (!keeps_size_uncached_.exchange(true)) ++state_->write_state->offset_writers;
+}
+
+void FileHandle::OnLost(const absl::Status& why) { state_->Lose(why); }
 
 void FileHandle::OnEndReported(uint64_t size) {
-  has_sought_ = true;
-  if (WritesAtOffsets(access_) && reported_end_.exchange(size) != size && journal())
-    journal()->SaveReportedEnd(size);
-}
-
-uint64_t FileHandle::KnownEndFor(uint64_t offset) const {
-  const uint64_t kernel_size = state_->write_state->kernel_size();
-  // A concurrent stat(2) may have raised the kernel's size before lseek(2) returned it.
-  const uint64_t first = reported_end_, last = has_sought_ ? std::max(first, kernel_size) : first;
-  return first <= offset && offset <= last ? offset : kernel_size;
+  if (access_ == WriteAccess::kNone) return;
+  absl::MutexLock order(&order_);  // a write's two saved positions must stay until it is queued
+  absl::MutexLock lock(&state_->mutex);
+  const bool has_changed = state_->core.OnEndReported(size);
+  if (!journal_ || !WritesAtOffsets(access_)) return;
+  if (has_changed) journal_->SaveReportedEnd(size);
+  journal_->SavePosition(state_->core.position());
 }
 
 absl::Status FileHandle::CheckLocks() const {
@@ -156,129 +199,156 @@ std::vector<FileLock> FileHandle::TrackedLocks() const {
   return locks;
 }
 
-void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, Written done) {
-  if (state_->BeginWrite()) mode.is_whole_call = nullptr;  // a first part's error is never hidden
-  if (journal() && journal()->shared().queue.FindWrite(RequestJournal::Current()))
-    return ResumeWrite(offset, Truncate(bytes, mode).size(), mode, std::move(done));
+void FileHandle::Write(uint64_t offset, std::string_view bytes, WriteMode mode, Written done,
+                       WriteContext context) {
+  PendingWrite write{context.request, offset, bytes.size(), std::move(mode), std::move(done)};
+  bool has_late_error = false;
+  {
+    absl::MutexLock lock(&state_->mutex);
+    // A first part's error is never hidden.
+    if (state_->core.BeginWrite()) write.mode.is_whole_call = nullptr;
+    write.size = state_->core.AcceptedSize(bytes.size(), write.mode);
+    has_late_error = !state_->core.error_for_write().ok();
+  }
+  if (journal_ && journal_->shared().queue.FindWrite(write.request) && !PLANTED(kRequeueResumed)) {
+    ResumeWrite(write);
+    return AwaitWrite(std::move(write), context.interruption);
+  }
   ++lock_user_->writes;
   const absl::Cleanup end_write = [user = lock_user_] { --user->writes; };
-  if (absl::Status locks_status = CheckLocks(); !locks_status.ok())
-    return std::move(done)(locks_status);
+  absl::Status status = CheckLocks();
+  if (status.ok() && !has_late_error && write.size > 0) status = file_->AwaitRoom(write.size);
+  if (!status.ok()) return std::move(write.done)(status);
+  // This follows the wait, because the queue may have space only because its records failed.
   if (absl::Status late = state_->TakeForWrite(); !late.ok())
-    return state_->Fail(late, mode, std::move(done));
-  if (bytes.empty()) return std::move(done)(size_t{0});
-  if (mode.max_held_bytes != 0) uses_lines_.store(true, std::memory_order_relaxed);
-  bytes = Truncate(bytes, mode);
-  // After a remainder, or in a successor, no offset that the program knows can be the right one.
-  if (!mode.append && uses_lines_) {
-    absl::MutexLock lock(&state_->mutex);
-    mode.append = !state_->lines.remainder().bytes.empty();
+    return state_->Fail(std::move(write), late);
+  if (write.size > 0) status = StartWrite(bytes.substr(0, write.size), context, write);
+  if (!status.ok()) return std::move(write.done)(status);
+  if (write.done) AwaitWrite(std::move(write), context.interruption);
+}
+
+absl::Status FileHandle::StartWrite(std::string_view bytes, const WriteContext& context,
+                                    PendingWrite& write) {
+  using Prerequisite = WriteCore::Plan::Prerequisite;
+  const WriteMode& mode = write.mode;
+  write.reply =
+      WriteCore::ChooseReply(mode, !mode.durable && !mode.spooled && MayAckEarly(bytes.size()));
+  FileEnds ends = mode.append ? FileEnds() : KnownEnds();
+  while (true) {
+    absl::ReleasableMutexLock order(&order_);
+    APPENDFS_ASSIGN_OR_RETURN(WriteCore::Plan plan, state_->Plan(write, bytes, ends));
+    if (plan.prerequisite == Prerequisite::kNone) {
+      QueuePlan(plan, context, write);
+      return absl::OkStatus();
+    }
+    order.Release();
+    if (plan.prerequisite == Prerequisite::kQueueRemainder) {
+      QueueRemainder();
+    } else {
+      APPENDFS_RETURN_IF_ERROR(QueryEnd(ends));
+    }
   }
-  if (offset >= state_->write_state->rotated_size) mode.append = true;
-  if (absl::Status queue_space = file_->AwaitRoom(bytes.size()); !queue_space.ok())
-    return std::move(done)(queue_space);
-  // Check again: the queue may have space because its records failed.
-  if (absl::Status late = state_->TakeForWrite(); !late.ok())
-    return state_->Fail(late, mode, std::move(done));
-  const bool to_spool =
-      mode.durable && mode.spooled && mode.durability == DurabilityLevel::kInSpool;
-  if (to_spool) mode.durable = false;
-  if (!mode.durable && !mode.spooled) mode.durable = !MayAckEarly(bytes.size());
-  std::optional<uint64_t> end;
-  if (!mode.append) {
-    const absl::StatusOr<std::optional<uint64_t>> queried_end = QueryEndFor(offset);
-    if (!queried_end.ok()) return std::move(done)(queried_end.status());
-    end = *queried_end;
+}
+
+void FileHandle::QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingWrite& write) {
+  InodeWriteState& write_state = *state_->write_state;
+  write_state.OnWritten(write.offset + write.size);
+  write.reply = plan.reply;
+  if (plan.old_remainder && write.mode.observer) KeepSizeUncached();
+  if (plan.bytes.empty()) {
+    held_request_ = write.request;
+    return;
   }
-  std::optional<absl::StatusOr<size_t>> answer;
-  {
-    absl::MutexLock lock(&order_);
-    answer = Queue(offset, bytes, mode, end, done);
+  FillGap(plan.gap);
+  std::string joined;
+  std::string_view record = plan.bytes;
+  if (plan.old_remainder && !plan.old_remainder->bytes.empty())
+    record = joined = StrCat(plan.old_remainder->bytes, plan.bytes);
+  if (plan.reply == WriteCore::Reply::kWhenCommitted) {
+    write.old_remainder = std::move(plan.old_remainder);
+    write_state.early_ack.OnQueued(write_state.Now());
+    queue_->Queue(record, plan.expected, context,
+                  [state = state_,
+                   write = std::exchange(write, {})](const absl::StatusOr<FileOffset>& at) mutable {
+                    state->write_state->early_ack.OnCompleted(at.status(),
+                                                              state->write_state->Now());
+                    state->EndWrite(std::move(write), at.status(), absl::OkStatus());
+                  });
+    file_->FlushAsync([] {});  // the writer is waiting, so skip the batching delay
+  } else {
+    QueueAcknowledged(record, plan.expected, context);
   }
-  if (!answer) return;
-  if (!to_spool || !answer->ok()) return std::move(done)(*std::move(answer));
-  AwaitQueue(
-      [](State& state, absl::Status stored) {
-        stored.Update(state.TakeForWrite());
-        return stored;
-      },
-      mode.durability,
-      [state = state_, offset, size = **answer, mode,
-       done = std::move(done)](absl::Status stored) mutable {
-        if (stored.ok()) return std::move(done)(size);
-        state->Refuse(offset, size);
-        // The record stays queued, so the program must not conclude that it was not written.
-        if (HasReason(stored, v1::INTERRUPTED))
-          stored = MakeError(v1::IN_DOUBT, StrCat(FromAbsl(stored.message()),
-                                                  " before the record was on the local disk"));
-        state->Fail(stored, mode, std::move(done));
-      });
+  if (plan.has_more_lines) QueueHeld(&WriteCore::TakeLines);
 }
 
-uint64_t FileHandle::MaxRemainder() const {
-  return std::min<uint64_t>(LineBuffer::kMaxRemainderBytes, file_->max_record_bytes() / 4);
-}
-
-std::string_view FileHandle::Truncate(std::string_view bytes, const WriteMode& mode) const {
-  return bytes.substr(0, file_->max_record_bytes() -
-                             (uses_lines_ || mode.max_held_bytes != 0 ? MaxRemainder() : 0));
-}
-
-size_t FileHandle::HoldRemainder(std::string_view bytes, const WriteMode& mode,
-                                 LineBuffer::Remainder& before) {
-  absl::MutexLock lock(&state_->mutex);
-  LineBuffer& lines = state_->lines;
-  const size_t end = mode.max_held_bytes == 0
-                         ? bytes.size()
-                         : lines.FindRecordEnd(bytes, {MaxRemainder(), mode.max_held_bytes});
-  if (end == bytes.size() && lines.remainder().bytes.empty()) return end;
-  before = lines.Replace(
-      {StrCat(end == 0 ? std::string_view(lines.remainder().bytes) : "", bytes.substr(end)),
-       mode.owner});
-  if (journal()) journal()->SaveRemainder(before, lines.remainder());
-  return end;
-}
-
-void FileHandle::QueueRemainder(std::optional<uint64_t> owner) {
-  if (!uses_lines_.load(std::memory_order_relaxed)) return;
+void FileHandle::ResumeWrite(PendingWrite& write) {
+  state_->write_state->OnWritten(write.offset + write.size);
+  write.is_resumed = true;
+  // Without a spool, the earlier daemon may have intended to wait even for a buffered write.
+  write.reply = WriteCore::ChooseReply(write.mode, /*is_likely_stored=*/false);
   absl::MutexLock order(&order_);
-  LineBuffer::Remainder held;
-  {
-    absl::MutexLock lock(&state_->mutex);
-    const LineBuffer::Remainder& now = state_->lines.remainder();
-    if (now.bytes.empty() || owner.value_or(now.owner) != now.owner) return;
-    held = state_->lines.Replace({});
-    if (journal()) journal()->SaveRemainder(held, {});
-  }
-  ++lock_user_->writes;
-  const absl::Cleanup end_write = [this] { --lock_user_->writes; };
-  if (absl::Status locks_status = CheckLocks(); !locks_status.ok())
-    return state_->Lose(locks_status);
-  const UnattendedScope unattended;
-  const QueueJournal::WriteScope write(RequestJournal::Current(), journal() ? journal()->id() : 0);
-  state_->write_state->early_ack.OnQueued(Now());
-  file_->AppendAsync(held.bytes, [state = state_](const absl::StatusOr<FileOffset>& at) {
-    state->write_state->early_ack.OnCompleted(at.status(), Now());
+  write.old_remainder = journal_->LoadRemainderBefore(write.request);
+  if (journal_->shared().queue.FindWrite(write.request) == absl::OkStatus())
+    QueueHeld(&WriteCore::TakeLines);
+}
+
+void FileHandle::AwaitWrite(PendingWrite write, Interruption* interruption) {
+  if (write.reply == WriteCore::Reply::kNow)
+    return state_->EndWrite(std::move(write), absl::OkStatus(), absl::OkStatus());
+  const DurabilityLevel durability = write.mode.durability;
+  AwaitQueue([](State&, absl::Status stored) { return stored; }, durability, interruption,
+             [state = state_, write = std::move(write)](absl::Status stored) mutable {
+               state->EndWrite(std::move(write), absl::OkStatus(), std::move(stored));
+             });
+}
+
+void FileHandle::QueueAcknowledged(std::string_view record, std::optional<FileOffset> expected,
+                                   WriteContext context) {
+  context.handle = journal_ ? journal_->id() : 0;
+  context.is_acknowledged = true;
+  context.interruption = nullptr;  // the record must continue even if the caller is interrupted
+  state_->write_state->early_ack.OnQueued(state_->write_state->Now());
+  queue_->Queue(record, expected, context, [state = state_](const absl::StatusOr<FileOffset>& at) {
+    state->write_state->early_ack.OnCompleted(at.status(), state->write_state->Now());
     if (IsLost(at.status())) state->Lose(at.status());
   });
 }
 
-void FileHandle::ResumeWrite(uint64_t offset, size_t size, WriteMode mode, Written done) {
-  state_->write_state->RaiseKernelSize(offset + size);
-  auto reply = [state = state_, &queue = journal()->shared().queue,
-                request = RequestJournal::Current(), offset, size, mode,
-                done = std::move(done)](absl::Status stored) mutable {
-    stored.Update(queue.FindWrite(request).value_or(absl::OkStatus()));
-    if (stored.ok()) return std::move(done)(size);
-    state->Refuse(offset, size);
-    // The record stays queued, so the program must not conclude that it was not written.
-    if (HasReason(stored, v1::INTERRUPTED))
-      stored = MakeError(v1::IN_DOUBT, FromAbsl(stored.message()));
-    state->FailQueued(stored, mode, std::move(done));
-  };
-  // Without a spool, the earlier daemon may have intended to wait even for a buffered write.
-  if (mode.spooled && !mode.durable) return reply(absl::OkStatus());
-  AwaitQueue([](State&, absl::Status stored) { return stored; }, mode.durability, std::move(reply));
+std::optional<pid_t> FileHandle::RemainderObserver() const {
+  absl::MutexLock lock(&state_->mutex);
+  const WriteCore::Remainder& held = state_->core.remainder();
+  return held.bytes.empty() ? std::nullopt : held.observer;
+}
+
+void FileHandle::QueueRemainder(std::optional<uint64_t> owner) {
+  if (access_ == WriteAccess::kNone) return;
+  absl::MutexLock order(&order_);
+  {
+    absl::MutexLock lock(&state_->mutex);
+    const WriteCore::Remainder& held = state_->core.remainder();
+    if (held.bytes.empty() || owner.value_or(held.owner) != held.owner) return;
+  }
+  QueueHeld(&WriteCore::TakeRemainder);
+}
+
+void FileHandle::QueueHeld(std::string (WriteCore::*take)()) {
+  std::string record;
+  {
+    absl::MutexLock lock(&state_->mutex);
+    record = (state_->core.*take)();
+  }
+  if (record.empty()) return;
+  // The write that brought these bytes may be unanswered still, and must not start over any more.
+  if (journal_) journal_->shared().requests.Note(held_request_, RecordKind::kWriteOutcome, {0});
+  ++lock_user_->writes;
+  const absl::Cleanup end_write = [this] { --lock_user_->writes; };
+  if (absl::Status locks_status = CheckLocks(); locks_status.ok())
+    QueueAcknowledged(record, std::nullopt, {.is_from_remainder = true});
+  else
+    state_->Lose(locks_status);
+  // A refused record has not reached the queue's journal, which would have taken its bytes.
+  absl::MutexLock lock(&state_->mutex);
+  if (journal_) journal_->SaveRemainder(state_->core.remainder());
 }
 
 bool FileHandle::MayAckEarly(uint64_t bytes) {
@@ -287,133 +357,74 @@ bool FileHandle::MayAckEarly(uint64_t bytes) {
     return false;
   }
   return state_->write_state->early_ack.AllowsEarlyAck(
-             is_duplicated_.load(std::memory_order_relaxed), Now()) &&
+             is_duplicated_.load(std::memory_order_relaxed), state_->write_state->Now()) &&
          bytes <= file_->SecuredRoom();
 }
 
-absl::StatusOr<std::optional<uint64_t>> FileHandle::QueryEndFor(uint64_t offset) {
-  {
-    absl::MutexLock lock(&state_->mutex);
-    if (state_->position.Classify(offset, KnownEndFor(offset), std::nullopt) !=
-        WritePosition::WriteKind::kQueryEnd)
-      return std::optional<uint64_t>();
-  }
+FileEnds FileHandle::KnownEnds() const {
+  FileEnds ends = state_->write_state->ends();
+  ends.is_through_log = is_through_log();
+  if (ends.current < ends.last_write && file_->spooled_bytes() > 0)
+    ends.unreported_bytes = ends.last_write - ends.current;
+  return ends;
+}
+
+absl::Status FileHandle::QueryEnd(FileEnds& ends) {
   APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file_));
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t end, file_->Size());
-  return std::optional<uint64_t>(end);
-}
-
-std::optional<absl::StatusOr<size_t>> FileHandle::Queue(uint64_t offset, std::string_view bytes,
-                                                        WriteMode mode, std::optional<uint64_t> end,
-                                                        Written& done) {
-  using WriteKind = WritePosition::WriteKind;
-  InodeWriteState& write_state = *state_->write_state;
-  WriteKind kind = WriteKind::kAppend;
-  uint64_t gap_begin = offset;
+  if (ends.is_through_log) ends.queried = ends.largest;
+  if (ends.rotated || ends.queried) return absl::OkStatus();
+  const absl::StatusOr<uint64_t> size = file_->Size();
+  // Only a rotated file can expire while it is open. Its last known size has to do.
+  if (HasReason(size.status(), v1::NO_ENTRY)) {
+    ends.rotated = std::max<uint64_t>(file_->known_size(), 1);  // offset 0 would overwrite
+    return absl::OkStatus();
+  }
+  APPENDFS_ASSIGN_OR_RETURN(ends.queried, size);
   {
     absl::MutexLock lock(&state_->mutex);
-    WritePosition& position = state_->position;
-    if (mode.append) {
-      position.OnAppended(offset, bytes.size());
-    } else {
-      kind = position.Classify(offset, KnownEndFor(offset), end);
-      if (kind == WriteKind::kRefused || kind == WriteKind::kQueryEnd)
-        return NotAtEnd(file_->inode(), offset);
-      if (kind == WriteKind::kGap) gap_begin = position.GapBegin();
-      if (offset - gap_begin > kMaxGapBytes) return GapTooLarge(file_->inode(), offset - gap_begin);
-      // Update the position before queuing, because a failure callback reverts it.
-      const WritePosition before = position;
-      position.OnQueued(kind, offset, bytes.size());
-      if (journal()) journal()->SavePosition(before, position);
-    }
+    if (!state_->core.position().may_be_stale()) return absl::OkStatus();
   }
-  has_sought_.store(false, std::memory_order_relaxed);
-  write_state.RaiseKernelSize(offset + bytes.size());
-  std::string_view record = bytes;
-  LineBuffer::Remainder before;
-  std::string joined;
-  if (mode.append && uses_lines_) {
-    record = bytes.substr(0, HoldRemainder(bytes, mode, before));
-    if (record.empty()) return bytes.size();
-    if (!before.bytes.empty()) record = joined = StrCat(before.bytes, record);
-  }
-  const bool has_changed_remainder = record.data() != bytes.data() || record.size() != bytes.size();
-  // Wait for the result, because another writer may have appended since the size was queried.
-  const bool durable = mode.durable || (kind == WriteKind::kAppendAt && end);
-  auto outcome = [state = state_, done = durable ? std::move(done) : Written(), durable, offset,
-                  mode, size = bytes.size(), has_changed_remainder,
-                  before = durable ? std::move(before) : LineBuffer::Remainder()](
-                     absl::StatusOr<FileOffset> at) mutable {
-    state->write_state->early_ack.OnCompleted(at.status(), Now());
-    if (!durable) {
-      if (IsLost(at.status())) state->Lose(at.status());
-    } else if (at.ok()) {
-      std::move(done)(size);
-    } else {
-      // Revert even if the spool has the record: after an error, the kernel does not advance the
-      // file position.
-      state->Refuse(offset, size);
-      if (has_changed_remainder) state->RestoreRemainder(std::move(before), at.status());
-      state->FailQueued(at.status(), mode, std::move(done));
-    }
-  };
-  // A write that is acknowledged early must continue even if the caller is interrupted.
-  std::optional<UnattendedScope> unattended;
-  if (!durable) unattended.emplace();
-  write_state.early_ack.OnQueued(Now());
-  if (kind != WriteKind::kAppend) FillGap(gap_begin, offset);
-  const QueueJournal::WriteScope write(RequestJournal::Current(),
-                                       journal() && !durable ? journal()->id() : 0);
-  if (kind == WriteKind::kAppend)
-    file_->AppendAsync(record, std::move(outcome));
-  else
-    file_->AppendAtAsync(FileOffset(offset), bytes, std::move(outcome));
-  if (!durable) return bytes.size();
-  file_->FlushAsync([] {});  // the writer is waiting, so skip the batching delay
-  return std::nullopt;
+  const absl::StatusOr<FileStatus> status = file_->Stat();
+  if (!status.ok() && !HasReason(status.status(), v1::NO_ENTRY)) return status.status();
+  if (!status.ok() || status->rotated) ends.rotated = ends.queried;
+  return absl::OkStatus();
 }
 
-void FileHandle::FillGap(uint64_t from, uint64_t to) {
-  const std::string zeros(std::min({to - from, file_->max_record_bytes(), uint64_t{1} << 20}), 0);
-  const QueueJournal::WriteScope write(/*request=*/0, journal() ? journal()->id() : 0);
-  while (from < to) {
-    const uint64_t size = std::min<uint64_t>(to - from, zeros.size());
-    if (absl::Status queue_space = file_->AwaitRoom(size); !queue_space.ok())
+void FileHandle::FillGap(WriteCore::Gap gap) {
+  if (gap.begin == gap.end) return;
+  const std::string zeros(
+      std::min({gap.end - gap.begin, file_->max_record_bytes(), uint64_t{1} << 20}), 0);
+  for (uint64_t at = gap.begin; at < gap.end; at += zeros.size()) {
+    const std::string_view record = std::string_view(zeros).substr(0, gap.end - at);
+    if (absl::Status queue_space = file_->AwaitRoom(record.size()); !queue_space.ok())
       return state_->Lose(queue_space);
-    state_->write_state->early_ack.OnQueued(Now());
-    file_->AppendAtAsync(FileOffset(from), std::string_view(zeros).substr(0, size),
-                         [state = state_](absl::StatusOr<FileOffset> at) {
-                           state->write_state->early_ack.OnCompleted(at.status(), Now());
-                           if (IsLost(at.status())) state->Lose(at.status());
-                         });
-    from += size;
+    QueueAcknowledged(record, FileOffset(at), {});
   }
 }
 
 absl::Status FileHandle::SetSize(uint64_t size) {
-  APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file_));
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t end, file_->Size());
-  if (size == end) return absl::OkStatus();
+  QueueRemainder();
+  FileEnds ends = KnownEnds();
+  APPENDFS_RETURN_IF_ERROR(QueryEnd(ends));
   {
     absl::MutexLock order(&order_);
+    WriteCore::Gap gap;
     {
       absl::MutexLock lock(&state_->mutex);
-      if (size < end || !state_->position.MayFillFrom(end))
-        return MakeError(v1::NOT_PERMITTED, StrCat("inode=", file_->inode(), ": truncation to ",
-                                                   size, " of ", end, " bytes"));
-      if (size - end > kMaxGapBytes) return GapTooLarge(file_->inode(), size - end);
-      const WritePosition before = state_->position;
-      state_->position.OnQueued(WritePosition::WriteKind::kGap, end, size - end);
-      if (journal()) journal()->SavePosition(before, state_->position);
+      const WritePosition before = state_->core.position();
+      APPENDFS_ASSIGN_OR_RETURN(gap, state_->core.SetSize(size, ends));
+      if (gap.begin == gap.end) return absl::OkStatus();
+      if (journal_)
+        journal_->SavePosition(RequestJournal::Current(), before, state_->core.position());
     }
-    FillGap(end, size);
+    FillGap(gap);
   }
   APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file_));
   return state_->TakeForWrite();
 }
 
 void FileHandle::Sync(Done done, DurabilityLevel durability) {
-  QueueRemainder();
+  if (!PLANTED(kSyncSkipsRemainder)) QueueRemainder();
   if (journal())
     done = [state = state_, done = std::move(done)](absl::Status result) mutable {
       const bool has_failed = !result.ok();
@@ -422,10 +433,11 @@ void FileHandle::Sync(Done done, DurabilityLevel durability) {
     };
   AwaitQueue(
       [](State& state, absl::Status stored) { return stored.ok() ? state.TakeForSync() : stored; },
-      durability, std::move(done));
+      durability, Interruption::OfThisThread(), std::move(done));
 }
 
-void FileHandle::AwaitQueue(MakeResult make_result, DurabilityLevel durability, Done done) {
+void FileHandle::AwaitQueue(MakeResult make_result, DurabilityLevel durability,
+                            Interruption* interruption, Done done) {
   if (absl::Status locks_status = CheckLocks(); !locks_status.ok())
     return std::move(done)(locks_status);
   // `done` is called once, on completion or on interruption, whichever comes first.
@@ -435,7 +447,6 @@ void FileHandle::AwaitQueue(MakeResult make_result, DurabilityLevel durability, 
   };
   auto waiting = std::make_shared<Waiting>();
   waiting->done = std::move(done);
-  Interruption* const interruption = Interruption::OfThisThread();
   AwaitStored(*file_, durability,
               [state = state_, make_result, waiting](const absl::Status& stored) {
                 if (!waiting->completed.exchange(true))
@@ -460,7 +471,7 @@ void FileHandle::Close(Done done, DurabilityLevel durability) {
   closed_.store(true, std::memory_order_relaxed);
   AwaitQueue(
       [](State& state, absl::Status stored) { return stored.ok() ? state.ForClose() : stored; },
-      durability, std::move(done));
+      durability, Interruption::OfThisThread(), std::move(done));
 }
 
 void FileHandle::State::Lose(const absl::Status& why) {
@@ -468,74 +479,86 @@ void FileHandle::State::Lose(const absl::Status& why) {
   const absl::Status late =
       HasReason(why, v1::INTERRUPTED) ? WithErrnoOf(v1::INPUT_OUTPUT, why) : why;
   absl::MutexLock lock(&mutex);
-  position.OnLost();
-  for_write.Update(late);
-  for_close.Update(late);
+  const bool had_remainder = !core.remainder().bytes.empty();
+  core.OnLost(late);
   write_state->errors.Add(late);
   if (!journal) return;
   journal->shared().queue.SetWriteError(journal->id(), late);
-  journal->SavePosition(position);
+  if (had_remainder && core.remainder().bytes.empty()) journal->SaveRemainder({});
+  journal->SavePosition(core.position());
 }
 
-void FileHandle::State::Refuse(uint64_t offset, uint64_t size) {
+absl::StatusOr<WriteCore::Plan> FileHandle::State::Plan(const PendingWrite& write,
+                                                        std::string_view bytes,
+                                                        const FileEnds& ends) {
   absl::MutexLock lock(&mutex);
-  position.OnRefused(offset, size);
-  if (journal) journal->SavePosition(position);
+  absl::StatusOr<WriteCore::Plan> plan =
+      core.Write(write.offset, bytes, write.mode, write.reply, ends);
+  if (!plan.ok() || !journal) return plan;
+  if (plan->old_position)
+    journal->SavePosition(write.request, *plan->old_position, core.position());
+  if (plan->old_remainder)
+    journal->SaveRemainder(write.request, *plan->old_remainder, core.remainder());
+  return plan;
 }
 
-void FileHandle::State::RestoreRemainder(LineBuffer::Remainder before, const absl::Status& why) {
-  // If the record may reach the file, its error is EIO, and `before` must not be appended twice.
-  if (HasReason(why, v1::IN_DOUBT) || HasReason(why, v1::SPOOLED)) before = {};
-  absl::MutexLock lock(&mutex);
-  if (journal) journal->SaveRemainder(before, before);
-  lines.Replace(std::move(before));
+void FileHandle::State::EndWrite(PendingWrite write, absl::Status outcome, absl::Status waited) {
+  if (write.is_resumed)
+    outcome = journal->shared().queue.FindWrite(write.request).value_or(absl::OkStatus());
+  // The record of such a write reports its failure as a writeback error.
+  if (write.reply == WriteCore::Reply::kWhenSpooled) waited.Update(TakeForWrite());
+  if (outcome.ok() && waited.ok()) return std::move(write.done)(write.size);
+
+  const bool may_be_stored =
+      outcome.ok() || HasReason(outcome, v1::IN_DOUBT) || HasReason(outcome, v1::SPOOLED);
+  // The record stays queued, so the program must not conclude that it was not written.
+  if (HasReason(waited, v1::INTERRUPTED))
+    waited = MakeError(v1::IN_DOUBT,
+                       StrCat(FromAbsl(waited.message()), " before the record was stored"));
+  outcome.Update(waited);
+  {
+    absl::MutexLock lock(&mutex);
+    const bool has_changed_remainder = write.old_remainder.has_value();
+    core.OnRefused(write.offset, write.size, std::move(write.old_remainder), may_be_stored);
+    if (journal) journal->SavePosition(core.position());
+    if (journal && has_changed_remainder) journal->SaveRemainder(core.remainder());
+  }
+  if (may_be_stored || !waited.ok()) return Fail(std::move(write), outcome);
+  std::move(write.done)(outcome);
+}
+
+void FileHandle::State::Fail(PendingWrite write, const absl::Status& why) {
+  const bool may_be_hidden = write.mode.is_whole_call != nullptr && !write.mode.is_whole_call();
+  {
+    absl::MutexLock lock(&mutex);
+    core.OnErrorReply(why, may_be_hidden);
+    if (may_be_hidden && journal) journal->SaveHiddenError(core.error_for_write());
+  }
+  std::move(write.done)(why);
+  if (!may_be_hidden) AfterErrorReply();
 }
 
 void FileHandle::State::AfterErrorReply() {
   absl::MutexLock lock(&mutex);
-  if (journal && for_close.ok()) journal->shared().queue.ClearWriteError(journal->id());
-  if (journal && for_write.ok()) journal->SaveHiddenError(for_write);
+  if (journal && !core.has_lost_record()) journal->shared().queue.ClearWriteError(journal->id());
+  if (journal && core.error_for_write().ok()) journal->SaveHiddenError(absl::OkStatus());
 }
 
 absl::Status FileHandle::State::TakeForWrite() {
   absl::MutexLock lock(&mutex);
-  return std::exchange(for_write, absl::OkStatus());
-}
-
-bool FileHandle::State::BeginWrite() {
-  absl::MutexLock lock(&mutex);
-  return std::exchange(is_between_calls, false);
-}
-
-void FileHandle::State::Fail(const absl::Status& why, const WriteMode& mode, Written done) {
-  const bool may_be_hidden = mode.is_whole_call != nullptr && !mode.is_whole_call();
-  {
-    absl::MutexLock lock(&mutex);
-    is_between_calls = true;
-    if (may_be_hidden) for_write.Update(why);
-    if (may_be_hidden && journal) journal->SaveHiddenError(for_write);
-  }
-  std::move(done)(why);
-  if (!may_be_hidden) AfterErrorReply();
-}
-
-void FileHandle::State::FailQueued(const absl::Status& why, const WriteMode& mode, Written done) {
-  if (HasReason(why, v1::IN_DOUBT) || HasReason(why, v1::SPOOLED))
-    return Fail(why, mode, std::move(done));
-  std::move(done)(why);
+  return core.TakeErrorForWrite();
 }
 
 absl::Status FileHandle::State::TakeForSync() {
   absl::MutexLock lock(&mutex);
-  for_close = absl::OkStatus();
   absl::Status error = write_state->errors.CheckAndAdvance(errors_reported);
-  error.Update(std::exchange(for_write, absl::OkStatus()));
+  error.Update(core.TakeErrorForSync());
   return error;
 }
 
 absl::Status FileHandle::State::ForClose() {
   absl::MutexLock lock(&mutex);
-  return for_close.ok() ? for_write : for_close;
+  return core.ErrorForClose();
 }
 
 }  // namespace appendfs::fuse

@@ -2,21 +2,18 @@
 
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
-#include "client/appendfs.h"
+#include "client/queued_file.h"
 #include "fuse/files/handle_journal.h"
 #include "fuse/files/inode_write_state.h"
-#include "fuse/files/line_buffer.h"
-#include "fuse/files/write_position.h"
+#include "fuse/files/write_core.h"
 
 namespace appendfs::fuse {
 
@@ -28,12 +25,8 @@ enum class WriteAccess {
   kFromEmpty,  // opened without O_APPEND, and this open created the file or found it empty
 };
 
-// Where a record must be to count as stored: on two servers, or in the mount's spool on the local
-// disk.
-enum class DurabilityLevel { kOnServers, kInSpool };
-
 // One open file description. Implements write(2), fsync(2) and close(2) for an append-only file,
-// and decides which calls report a writeback error.
+// as the driver of a WriteCore: it queues the core's records, saves its state and waits.
 //
 // WritePosition determines the meaning of a write without O_APPEND; a gap is filled with zeros. If
 // a record is lost after its write(2) has returned, the error is reported by the handle's next
@@ -57,37 +50,29 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   using Done = absl::AnyInvocable<void(absl::Status) &&>;
 
   // With `journal`, the handle keeps its state there, and starts from the state that it finds.
+  // The file of a writable handle must be a QueuedFile.
   FileHandle(std::shared_ptr<File> file, WriteAccess access,
              std::shared_ptr<InodeWriteState> write_state,
              std::optional<HandleJournal> journal = std::nullopt);
   ~FileHandle();
 
-  struct WriteMode {
-    bool append = false;   // O_APPEND is currently set (fcntl can change it)
-    bool durable = false;  // reply only when the record is durable
-    bool spooled = false;  // the mount has an active spool
-    DurabilityLevel durability = DurabilityLevel::kOnServers;
-    // Returns true if the request is known to be all of the program's call. It is called only
-    // after a failure. Null means true.
-    std::function<bool()> is_whole_call = nullptr;
-    // With the option `lines`, the limit on all remainders of the mount. If 0, the record ends with
-    // this write.
-    uint64_t max_held_bytes = 0;
-    uint64_t owner = 0;  // the lock owner of the writing process
-  };
+  using WriteMode = fuse::WriteMode;
   // Copies `bytes` and queues them as one record. Calls `done` with the number of bytes accepted,
   // which is smaller if the record would exceed the maximum size, or with IN_DOUBT if this thread
   // is interrupted before a queued record has reached the spool. Without a spool, the reply also
   // waits for durability whenever the append may well fail (MayAckEarly). Blocks while the client's
-  // queue and the spool are full.
-  void Write(uint64_t offset, std::string_view bytes, WriteMode mode, Written done);
+  // queue and the spool are full. `context` has the request and its interruption.
+  void Write(uint64_t offset, std::string_view bytes, WriteMode mode, Written done,
+             WriteContext context = WriteContext::OfLibraryCall());
 
   // Queues the bytes that the option `lines` has held back, or with `owner`, only if that process
   // has written last. Failures become writeback errors. Blocks while the client's queue is full.
   void QueueRemainder(std::optional<uint64_t> owner = std::nullopt);
+  // Returns the thread whose process must see the bytes that are held back, if there is one.
+  std::optional<pid_t> RemainderObserver() const;
 
   // Reports the failure of a record that an earlier daemon had accepted through this handle.
-  void OnLost(const absl::Status& why) { state_->Lose(why); }
+  void OnLost(const absl::Status& why);
   // Records the size that lseek(2) with SEEK_END is about to return. A write there is an append.
   void OnEndReported(uint64_t size);
   // Implements ftruncate(2). Succeeds if the file already has this size. Extends the file with
@@ -118,7 +103,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   bool is_read_unchecked() const { return is_read_unchecked_; }
   void OnReadChecked() { is_read_unchecked_ = false; }
   WriteAccess access() const { return access_; }
-  const std::optional<HandleJournal>& journal() const { return state_->journal; }
+  const std::optional<HandleJournal>& journal() const { return journal_; }
   // Marks a handle of a final file whose reads fill the kernel's page cache. Call it before the
   // reply to the open.
   void UsePageCache(uint64_t final_size) { cached_size_ = final_size; }
@@ -143,9 +128,6 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // Returns a lock covering the whole file for each tracked owner.
   std::vector<FileLock> TrackedLocks() const;
 
-  // Maximum number of zeros that a write past the end can add.
-  static constexpr uint64_t kMaxGapBytes = 1ull << 30;
-
  private:
   // Returns true if a record of this size is likely to be stored, so that write(2) may return
   // early. The first write after a close(2) of the same open file always waits: for `echo line >>
@@ -153,95 +135,52 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // the final close.
   bool MayAckEarly(uint64_t bytes);
 
-  // The handle's write position and errors. Shared with the records in flight, so it can outlive
-  // the handle.
-  struct State {
-    State(WritePosition position, std::shared_ptr<InodeWriteState> write_state,
-          std::optional<HandleJournal> journal)
-        : write_state(std::move(write_state)),
-          journal(journal),
-          position(position),
-          errors_reported(this->write_state->errors.count()) {}
-
-    const std::shared_ptr<InodeWriteState> write_state;
-    const std::optional<HandleJournal> journal;
-    absl::Mutex mutex;
-    WritePosition position ABSL_GUARDED_BY(mutex);
-    LineBuffer lines ABSL_GUARDED_BY(mutex);
-    // Writeback errors of this handle. `for_write` is cleared when the next write reports it, and
-    // both are cleared by the next fsync.
-    absl::Status for_write ABSL_GUARDED_BY(mutex);
-    absl::Status for_close ABSL_GUARDED_BY(mutex);
-    // The number of the inode's writeback errors that predate this handle or that its fsync has
-    // reported.
-    uint64_t errors_reported ABSL_GUARDED_BY(mutex);
-    // The last write has failed, which ends a call. So the next write is the first part of one.
-    bool is_between_calls ABSL_GUARDED_BY(mutex) = false;
-
-    // Lose handles the failure of a record after its write(2) has returned. Refuse handles a
-    // failure that the write(2) reports itself.
-    void Lose(const absl::Status& why) ABSL_LOCKS_EXCLUDED(mutex);
-    void Refuse(uint64_t offset, uint64_t size) ABSL_LOCKS_EXCLUDED(mutex);
-    // Undoes the effect on `lines` of a write that has failed. `before` was acknowledged earlier.
-    void RestoreRemainder(LineBuffer::Remainder before, const absl::Status& why)
-        ABSL_LOCKS_EXCLUDED(mutex);
-    absl::Status TakeForWrite() ABSL_LOCKS_EXCLUDED(mutex);
-    // Called at the start of each write. Returns true if it is certainly the first part of a call.
-    bool BeginWrite() ABSL_LOCKS_EXCLUDED(mutex);
-    // Calls `done` with the error of a write, and keeps the error for the next call if a short
-    // count may hide it. FailQueued does so only if the record may still reach the file.
-    void Fail(const absl::Status& why, const WriteMode& mode, Written done)
-        ABSL_LOCKS_EXCLUDED(mutex);
-    void FailQueued(const absl::Status& why, const WriteMode& mode, Written done)
-        ABSL_LOCKS_EXCLUDED(mutex);
-    absl::Status TakeForSync() ABSL_LOCKS_EXCLUDED(mutex);
-    absl::Status ForClose() ABSL_LOCKS_EXCLUDED(mutex);
-    // Erases the reported errors from the journal. Until the reply, a replayed request needs them.
-    void AfterErrorReply() ABSL_LOCKS_EXCLUDED(mutex);
-  };
-
-  uint64_t MaxRemainder() const;
-  // Returns the part of a write that fits into one record.
-  std::string_view Truncate(std::string_view bytes, const WriteMode& mode) const;
-  // Moves the unfinished line at the end of `bytes` to the remainder. Returns the length of the
-  // part before it, and sets `before` to the previous remainder.
-  size_t HoldRemainder(std::string_view bytes, const WriteMode& mode, LineBuffer::Remainder& before)
+  struct State;
+  struct PendingWrite;
+  // Meets the core's prerequisites and queues the records of a new write. Takes `write.done` if the
+  // outcome of the record will end the write.
+  absl::Status StartWrite(std::string_view bytes, const WriteContext& context, PendingWrite& write)
+      ABSL_LOCKS_EXCLUDED(order_);
+  void QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingWrite& write)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(order_);
-  // Answers the current request, whose record an earlier daemon has already queued.
-  void ResumeWrite(uint64_t offset, size_t size, WriteMode mode, Written done);
-  // Returns the end of the file as the program that writes at `offset` may have learned it.
-  uint64_t KnownEndFor(uint64_t offset) const;
-  // Returns the file's true size if the meaning of a write at `offset` depends on it, and blocks in
-  // that case. Otherwise returns nullopt.
-  absl::StatusOr<std::optional<uint64_t>> QueryEndFor(uint64_t offset);
-  // Queues the record. Returns the result to reply with now, or nullopt if `done` was consumed and
-  // will be called when the record is durable. `end` is the result of QueryEndFor.
-  std::optional<absl::StatusOr<size_t>> Queue(uint64_t offset, std::string_view bytes,
-                                              WriteMode mode, std::optional<uint64_t> end,
-                                              Written& done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(order_);
+  // Takes over a write whose record an earlier daemon has queued.
+  void ResumeWrite(PendingWrite& write) ABSL_LOCKS_EXCLUDED(order_);
+  // Ends a queued write at the time that the core has chosen.
+  void AwaitWrite(PendingWrite write, Interruption* interruption);
+  FileEnds KnownEnds() const;
+  // Waits for the queue, and sets the queried or the rotated size.
+  absl::Status QueryEnd(FileEnds& ends);
   // Waits asynchronously for the queued records, then calls `done` with the status that
   // `make_result` derives from their result.
   using MakeResult = absl::Status (*)(State&, absl::Status stored);
-  void AwaitQueue(MakeResult make_result, DurabilityLevel durability, Done done);
-  // Queues zeros for [from, to). Failures become writeback errors.
-  void FillGap(uint64_t from, uint64_t to) ABSL_EXCLUSIVE_LOCKS_REQUIRED(order_);
+  void AwaitQueue(MakeResult make_result, DurabilityLevel durability, Interruption* interruption,
+                  Done done);
+
+  // These queue records that no call waits for. Failures become writeback errors.
+  void QueueAcknowledged(std::string_view record, std::optional<FileOffset> expected,
+                         WriteContext context) ABSL_EXCLUSIVE_LOCKS_REQUIRED(order_);
+  void QueueHeld(std::string (WriteCore::*take)()) ABSL_EXCLUSIVE_LOCKS_REQUIRED(order_);
+  void FillGap(WriteCore::Gap gap) ABSL_EXCLUSIVE_LOCKS_REQUIRED(order_);
+  // Adds this handle to InodeWriteState::offset_writers, once.
+  void KeepSizeUncached();
 
   const std::shared_ptr<File> file_;
+  QueuedFile* const queue_;  // the same object
   const WriteAccess access_;
+  const std::optional<HandleJournal> journal_;
   InodeId target_, log_node_;  // constant once the kernel knows the handle
   std::atomic<bool> is_read_unchecked_ = false;
   const std::shared_ptr<State> state_;
-  std::optional<uint64_t> cached_size_;     // constant once the kernel knows the handle
-  std::atomic<uint64_t> reported_end_ = 0;  // see OnEndReported
-  std::atomic<bool> has_sought_ = false;    // an end was reported since the last write
+  std::optional<uint64_t> cached_size_;  // constant once the kernel knows the handle
   // A descriptor was closed, so later use is through a duplicate.
   std::atomic<bool> is_duplicated_ = false;
-  std::atomic<bool> closed_ = false;      // a descriptor was closed since the last write
-  std::atomic<bool> uses_lines_ = false;  // there may be a remainder
+  std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write
+  std::atomic<bool> keeps_size_uncached_ = false;
   const std::shared_ptr<LockUser> lock_user_;
   mutable absl::Mutex locks_mutex_;
   HandleJournal::LockOwners lock_owners_ ABSL_GUARDED_BY(locks_mutex_);
   absl::Mutex order_;  // held while the records of one write are queued
+  uint64_t held_request_ ABSL_GUARDED_BY(order_) = 0;  // the last write that has queued no record
 };
 
 // Blocks until all records already queued on `file` have completed, or this thread is interrupted.

@@ -1,6 +1,7 @@
 #include "fuse/files/handle_journal.h"
 
 #include <algorithm>
+#include "common/planted.h"
 #include "common/str_cat.h"
 
 namespace appendfs::fuse {
@@ -10,6 +11,20 @@ namespace {
 // Returns true if this daemon serves the request from its beginning.
 bool StartsOver(const RestartJournal& journal, uint64_t request) {
   return journal.requests.IsPending(request) && !journal.queue.FindWrite(request);
+}
+
+uint64_t EncodeObserver(std::optional<pid_t> thread) {
+  return thread ? static_cast<uint64_t>(*thread) + 1 : 0;
+}
+
+LineBuffer::Remainder DecodeRemainder(const SharedRecords::Record& record, bool before) {
+  const size_t split =
+      std::min<size_t>(record.number(QueueJournal::kSizeBefore), record.bytes.size());
+  const uint64_t observer =
+      record.number(before ? QueueJournal::kObserverBefore : QueueJournal::kObserverAfter);
+  return {before ? record.bytes.substr(0, split) : record.bytes.substr(split),
+          record.number(before ? QueueJournal::kOwnerBefore : QueueJournal::kOwnerAfter),
+          observer == 0 ? std::nullopt : std::optional(static_cast<pid_t>(observer - 1))};
 }
 
 }  // namespace
@@ -38,10 +53,11 @@ std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& 
   return all;
 }
 
-void HandleJournal::SavePosition(const WritePosition& before, const WritePosition& after) const {
+void HandleJournal::SavePosition(uint64_t request, const WritePosition& before,
+                                 const WritePosition& after) const {
   const WritePosition::Encoded from = before.Encode(), to = after.Encode();
   journal_->records.Put({RecordKind::kWritePosition, id_},
-                        {RequestJournal::Current(), from.flags, from.next, to.flags, to.next});
+                        {request, from.flags, from.next, to.flags, to.next});
 }
 
 std::optional<WritePosition> HandleJournal::LoadPosition() const {
@@ -51,20 +67,29 @@ std::optional<WritePosition> HandleJournal::LoadPosition() const {
   return WritePosition::Decode({record->number(at), record->number(at + 1)});
 }
 
-void HandleJournal::SaveRemainder(const LineBuffer::Remainder& before,
+void HandleJournal::SaveRemainder(uint64_t request, const LineBuffer::Remainder& before,
                                   const LineBuffer::Remainder& after) const {
+  if (PLANTED(kForgetRemainder)) return;
   journal_->records.Put({RecordKind::kLineRemainder, id_},
-                        {RequestJournal::Current(), before.bytes.size(), before.owner, after.owner},
+                        {request, before.bytes.size(), before.owner, after.owner,
+                         EncodeObserver(before.observer), EncodeObserver(after.observer)},
                         before.bytes + after.bytes);
 }
 
-std::optional<LineBuffer::Remainder> HandleJournal::LoadRemainder() const {
+LineBuffer::Remainder HandleJournal::RestoreRemainder() const {
   const auto record = journal_->records.Get({RecordKind::kLineRemainder, id_});
-  if (!record) return std::nullopt;
-  const size_t split = std::min<size_t>(record->number(1), record->bytes.size());
-  if (StartsOver(*journal_, record->number(0)))
-    return LineBuffer::Remainder{record->bytes.substr(0, split), record->number(2)};
-  return LineBuffer::Remainder{record->bytes.substr(split), record->number(3)};
+  if (!record) return {};
+  const bool starts_over = StartsOver(*journal_, record->number(QueueJournal::kRemainderRequest)) &&
+                           !PLANTED(kReplayOnRemainder);
+  LineBuffer::Remainder remainder = DecodeRemainder(*record, starts_over);
+  if (starts_over) SaveRemainder(remainder);
+  return remainder;
+}
+
+std::optional<LineBuffer::Remainder> HandleJournal::LoadRemainderBefore(uint64_t request) const {
+  const auto record = journal_->records.Get({RecordKind::kLineRemainder, id_});
+  if (!record || record->number(QueueJournal::kRemainderRequest) != request) return std::nullopt;
+  return DecodeRemainder(*record, /*before=*/true);
 }
 
 void HandleJournal::SaveLockOwners(const LockOwners& owners) const {

@@ -43,14 +43,22 @@ class HandleJournal {
   void SaveOpened(const Opened& opened) const;
   static std::vector<Opened> LoadAll(const RestartJournal& journal);
 
-  // Call it before the current request's record is queued. `after` is valid only if that happens.
-  void SavePosition(const WritePosition& before, const WritePosition& after) const;
-  void SavePosition(const WritePosition& position) const { SavePosition(position, position); }
+  // Call it before the request's record is queued. `after` is valid only if that happens.
+  void SavePosition(uint64_t request, const WritePosition& before,
+                    const WritePosition& after) const;
+  void SavePosition(const WritePosition& position) const { SavePosition(0, position, position); }
   std::optional<WritePosition> LoadPosition() const;
 
   // Like SavePosition, for the option `lines`. A request that has queued nothing is served again.
-  void SaveRemainder(const LineBuffer::Remainder& before, const LineBuffer::Remainder& after) const;
-  std::optional<LineBuffer::Remainder> LoadRemainder() const;
+  void SaveRemainder(uint64_t request, const LineBuffer::Remainder& before,
+                     const LineBuffer::Remainder& after) const;
+  void SaveRemainder(const LineBuffer::Remainder& remainder) const {
+    SaveRemainder(0, {}, remainder);
+  }
+  // Returns the remainder for a new daemon, and makes that choice last.
+  LineBuffer::Remainder RestoreRemainder() const;
+  // Returns the remainder from before `request`, if that request was the last to change it.
+  std::optional<LineBuffer::Remainder> LoadRemainderBefore(uint64_t request) const;
 
   void SaveLockOwners(const LockOwners& owners) const;
   LockOwners LoadLockOwners() const;

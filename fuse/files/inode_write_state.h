@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fuse/files/early_ack_policy.h"
+#include "fuse/files/write_position.h"
 #include "fuse/files/writeback_errors.h"
 
 namespace appendfs::fuse {
@@ -13,31 +14,51 @@ namespace appendfs::fuse {
 // The write state shared by all handles of one inode: the results of their records, and the file
 // size as the kernel sees it. Owned jointly by the handles and the records in flight.
 struct InodeWriteState {
-  explicit InodeWriteState(std::shared_ptr<EarlyAckPolicy::LastResponse> mount_last_response)
-      : early_ack(std::move(mount_last_response)) {}
+  // Without `clock`, the time is that of the system.
+  explicit InodeWriteState(std::shared_ptr<EarlyAckPolicy::LastResponse> mount_last_response,
+                           const Clock* clock = nullptr)
+      : early_ack(std::move(mount_last_response)), clock_(clock) {}
 
   WritebackErrors errors;
   EarlyAckPolicy early_ack;
-  // The writable handles without O_APPEND. While there is one, the kernel must not cache the size,
-  // so that the handle learns what lseek(2) with SEEK_END returns.
+  // The writable handles without O_APPEND, and those that have held back bytes which their program
+  // must see. While there is one, the kernel must not cache the size, so that the handle learns of
+  // each lseek(2) with SEEK_END.
   std::atomic<int> offset_writers = 0;
   // The final size, once the file is known to have been rotated. The kernel's size then falls back
   // to it after each stat(2), while the writes go to a successor.
   std::atomic<uint64_t> rotated_size = UINT64_MAX;
 
-  // Records a size that was reported to the kernel, or that the kernel derived from a write's
-  // offset and length.
-  void RaiseKernelSize(uint64_t end) {
-    uint64_t before = kernel_size_.load(std::memory_order_relaxed);
-    while (before < end &&
-           !kernel_size_.compare_exchange_weak(before, end, std::memory_order_relaxed)) {
-    }
+  // Records a size that was reported to the kernel.
+  void RaiseKernelSize(uint64_t size) {
+    Raise(kernel_size_, size);
+    current_size_.store(size, std::memory_order_relaxed);
   }
-  // Returns the end of the file that SEEK_END and RWF_APPEND use on this host.
+  // Records the end of a write, to which the kernel raises its size.
+  void OnWritten(uint64_t end) {
+    Raise(kernel_size_, end);
+    Raise(current_size_, end);
+    last_write_end_.store(end, std::memory_order_relaxed);
+  }
+  // Returns the largest size that the kernel has had.
   uint64_t kernel_size() const { return kernel_size_.load(std::memory_order_relaxed); }
+  FileEnds ends() const {
+    FileEnds ends{kernel_size(), current_size_, last_write_end_};
+    if (const uint64_t size = rotated_size; size != UINT64_MAX) ends.rotated = size;
+    return ends;
+  }
+  // Returns the time for `early_ack`.
+  Duration Now() const { return clock_ ? clock_->Monotonic() : SystemClock().Monotonic(); }
 
  private:
-  std::atomic<uint64_t> kernel_size_ = 0;
+  static void Raise(std::atomic<uint64_t>& size, uint64_t end) {
+    uint64_t before = size.load(std::memory_order_relaxed);
+    while (before < end && !size.compare_exchange_weak(before, end, std::memory_order_relaxed)) {
+    }
+  }
+
+  const Clock* const clock_;
+  std::atomic<uint64_t> kernel_size_ = 0, current_size_ = 0, last_write_end_ = 0;
 };
 
 }  // namespace appendfs::fuse

@@ -1,6 +1,9 @@
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -14,13 +17,15 @@ class LineBuffer {
   struct Remainder {
     std::string bytes;
     uint64_t owner = 0;  // the lock owner of the process that wrote last
+    // The thread that wrote last (0 if it is not visible), if its process must see these bytes
+    // through its descriptor. That applies to all descriptors but those with O_WRONLY | O_APPEND.
+    std::optional<pid_t> observer;
   };
   struct Limits {
     uint64_t per_file = 0;
     uint64_t per_mount = 0;  // for all buffers of this process together
   };
-  // The largest write and remainder, which together fit into a record of the default size.
-  static constexpr uint32_t kMaxWriteBytes = 512 << 10, kMaxRemainderBytes = 256 << 10;
+  static constexpr uint32_t kMaxRemainderBytes = 256 << 10;
 
   LineBuffer() = default;
   LineBuffer(const LineBuffer&) = delete;

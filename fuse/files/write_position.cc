@@ -1,21 +1,54 @@
 #include "fuse/files/write_position.h"
 
-namespace appendfs::fuse {
+#include <algorithm>
+#include <utility>
 
-WritePosition::WriteKind WritePosition::Classify(uint64_t offset, uint64_t kernel_size,
-                                                 std::optional<uint64_t> end) const {
-  const WriteKind here = exactly_ ? WriteKind::kAppendAt : WriteKind::kAppend;
-  if (next_) {
-    if (offset == *next_) return here;
+namespace appendfs::fuse {
+namespace {
+
+// Release 0.3.0 ignores the last two flags, and never sets them.
+constexpr uint64_t kHasNextFlag = 1, kWroteAllFlag = 2, kExactFlag = 4, kSoughtFlag = 8,
+                   kCurrentFlag = 16;
+
+}  // namespace
+
+WritePosition::WriteKind WritePosition::Classify(uint64_t offset, const FileEnds& ends) const {
+  const bool is_exact = exactly_ && !ends.is_through_log;
+  const WriteKind here = is_exact ? WriteKind::kAppendAt : WriteKind::kAppend;
+  if (next_ == offset) return here;
+  if (is_exact && next_) {
     if (offset < *next_) return WriteKind::kRefused;
-    if (exactly_ && wrote_all_) return WriteKind::kGap;
+    if (wrote_all_) return WriteKind::kGap;
   }
+  if (!is_exact && IsReportedEnd(offset, ends)) return WriteKind::kAppend;
+  if (ends.rotated && may_be_stale_ && offset >= *ends.rotated) return WriteKind::kAppend;
+  // After a lost record, a program cannot learn the exact end of a rotated log.
+  if (ends.rotated == offset && has_sought_) return WriteKind::kAppend;
+  if (ends.is_through_log) return WriteKind::kRefused;
+
+  const std::optional<uint64_t> size = ends.rotated ? ends.rotated : ends.queried;
+  if (offset < next_ && (size || !may_be_stale_)) return WriteKind::kRefused;
+  if (!size) return WriteKind::kQueryEnd;
+  const uint64_t end = EndOfOwnData(*size);
+  if (offset == end) return here;
+  return offset > end && MayFillFrom(end) ? WriteKind::kGap : WriteKind::kRefused;
+}
+
+bool WritePosition::IsReportedEnd(uint64_t offset, const FileEnds& ends) const {
+  if (ends.rotated == offset) return true;
+  // During an outage, a seek can return a size that lacks the program's own records.
+  if (offset < next_ && has_sought_ && offset == reported_end_) return true;
   // A program that writes at offset 0 has probably not sought to the end, so check the true size.
-  if (!exactly_ && offset != 0 && offset == kernel_size) return here;
-  if (!end) return WriteKind::kQueryEnd;
-  if (offset == *end) return here;
-  if (offset > *end && MayFillFrom(*end)) return WriteKind::kGap;
-  return WriteKind::kRefused;
+  if (offset == 0) return false;
+  if (ends.rotated && (offset == ends.current || offset == ends.last_write)) return true;
+  if (offset < next_) return offset == ends.current && *next_ - offset <= ends.unreported_bytes;
+  if (offset == ends.largest || offset == ends.current || offset == reported_end_) return true;
+  // A concurrent stat(2) may have raised the kernel's size before lseek(2) returned it.
+  return has_sought_ && reported_end_ < offset && offset < ends.rotated.value_or(ends.largest);
+}
+
+uint64_t WritePosition::EndOfOwnData(uint64_t size) const {
+  return wrote_all_ ? std::max(size, next_.value_or(0)) : size;
 }
 
 bool WritePosition::MayFillFrom(uint64_t end) const {
@@ -23,24 +56,32 @@ bool WritePosition::MayFillFrom(uint64_t end) const {
   return end == 0 || (wrote_all_ && next_ == end);
 }
 
+bool WritePosition::SetReportedEnd(uint64_t size) {
+  return std::exchange(reported_end_, size) != size;
+}
+
+void WritePosition::Advance(uint64_t offset, uint64_t size) {
+  if (offset < next_) wrote_all_ = false;  // the program's offsets are no longer those of the log
+  next_ = offset + size;
+  has_sought_ = may_be_stale_ = false;
+}
+
 void WritePosition::OnQueued(WriteKind kind, uint64_t offset, uint64_t size) {
-  if (kind == WriteKind::kGap) exactly_ = true;
-  // A write at offset 0, or after a gap, is accepted only if the file has no data from other
+  exactly_ = kind != WriteKind::kAppend;
+  // A first write at offset 0, or after a gap, is accepted only if the file has no data from other
   // writers.
   if (offset == 0 || kind == WriteKind::kGap) wrote_all_ = true;
-  next_ = offset + size;
+  Advance(offset, size);
 }
 
 void WritePosition::OnAppended(uint64_t offset, uint64_t size) {
-  if (exactly_) {
-    next_.reset();
-  } else {
-    next_ = offset + size;
-  }
+  Advance(offset, size);
+  if (exactly_) next_.reset();
 }
 
 void WritePosition::OnRefused(uint64_t offset, uint64_t size) {
-  if (next_ == offset + size && !exactly_) {
+  // A replayed request can be refused a second time.
+  if ((next_ == offset + size || next_ == offset) && !exactly_) {
     next_ = offset;
   } else {
     next_.reset();
@@ -50,6 +91,23 @@ void WritePosition::OnRefused(uint64_t offset, uint64_t size) {
 void WritePosition::OnLost() {
   next_.reset();
   exactly_ = true;
+}
+
+WritePosition::Encoded WritePosition::Encode() const {
+  return {(next_ ? kHasNextFlag : 0) | (wrote_all_ ? kWroteAllFlag : 0) |
+              (exactly_ ? kExactFlag : 0) | (has_sought_ ? kSoughtFlag : 0) |
+              (may_be_stale_ ? 0 : kCurrentFlag),
+          next_.value_or(0)};
+}
+
+WritePosition WritePosition::Decode(Encoded encoded) {
+  WritePosition position(/*from_empty=*/false);
+  if ((encoded.flags & kHasNextFlag) != 0) position.next_ = encoded.next;
+  position.wrote_all_ = (encoded.flags & kWroteAllFlag) != 0;
+  position.exactly_ = (encoded.flags & kExactFlag) != 0;
+  position.has_sought_ = (encoded.flags & kSoughtFlag) != 0;
+  position.may_be_stale_ = (encoded.flags & kCurrentFlag) == 0;
+  return position;
 }
 
 }  // namespace appendfs::fuse

@@ -5,13 +5,26 @@
 
 namespace appendfs::fuse {
 
+// The places where a program on this host may believe that a file ends.
+struct FileEnds {
+  uint64_t largest = 0;     // the largest size that the kernel has had
+  uint64_t current = 0;     // the last reported size, raised by later writes; RWF_APPEND uses it
+  uint64_t last_write = 0;  // the end of the last write through any handle
+  // How many written bytes a reported size may lack, because they are held back or spooled.
+  uint64_t unreported_bytes = 0;
+  std::optional<uint64_t> rotated;  // the final size, if the file is known to have been rotated
+  std::optional<uint64_t> queried;  // the true size, if it has just been queried
+  bool is_through_log = false;      // see FileHandle::is_through_log
+};
+
 // Decides what a write(2) without O_APPEND means for an append-only file. The kernel sends an
 // offset, but other hosts may have extended the file since the program last checked its size. There
 // is one instance per open file, guarded by its owner.
 //
 // A write that continues where the program's last write ended, or starts at the size reported to
 // this host, is an append: its record goes to the true end of the file. Once the program has left a
-// gap or lost a record, exact offsets matter, and the file must end exactly where it writes.
+// gap or lost a record, exact offsets matter, and the file must end exactly where it writes. After
+// a rotation, offsets continue through the successors, while the reported size stands still.
 class WritePosition {
  public:
   // `from_empty` means that the file is known to have been empty when it was opened.
@@ -26,15 +39,24 @@ class WritePosition {
     kQueryEnd,  // the caller must query the file's true size and classify the write again
     kRefused,   // the write is rejected: it would overwrite data or leave a forbidden gap
   };
-  // Classifies a write at `offset`. `kernel_size` is the file size that the kernel assumes. `end`
-  // is the true size, if it has just been queried.
-  WriteKind Classify(uint64_t offset, uint64_t kernel_size, std::optional<uint64_t> end) const;
+  // Classifies a write at `offset`. The size of a rotated file never needs a query.
+  WriteKind Classify(uint64_t offset, const FileEnds& ends) const;
 
   uint64_t GapBegin() const { return next_.value_or(0); }
-  // Returns true if the file, with the true size `end`, may be extended with zeros. It must be
-  // empty or written entirely through this handle, and the zeros must not replace a lost record.
+  // Returns where a file with the true size `size` ends for this handle. That is further on if the
+  // handle has written all of it and has continued in a successor.
+  uint64_t EndOfOwnData(uint64_t size) const;
+  // Returns true if the file, which ends at `end`, may be extended with zeros. It must be empty or
+  // written entirely through this handle, and the zeros must not replace a lost record.
   bool MayFillFrom(uint64_t end) const;
+  bool is_exact() const { return exactly_; }
 
+  // Sets the size that the program has got at the open, or from its last lseek(2) with SEEK_END.
+  // Returns true if it has changed. It is not part of the encoded position.
+  bool SetReportedEnd(uint64_t size);
+  // Records such a seek, which counts until the next write.
+  void OnSought() { has_sought_ = true; }
+  bool has_sought() const { return has_sought_; }
   // Records a queued write. If the write fails before it returns, OnRefused reverts this.
   void OnQueued(WriteKind kind, uint64_t offset, uint64_t size);
   // Records a write with O_APPEND. `offset` is the end of the file that the kernel assumed.
@@ -44,25 +66,29 @@ class WritePosition {
   // Records the loss of a record after its write had returned. No other data may take its place.
   void OnLost();
 
+  // The daemon of release 0.3.0 stops saving a position when the file is rotated. Such a position
+  // may be stale until the handle's next write.
+  void MarkStale() { may_be_stale_ = true; }
+  bool may_be_stale() const { return may_be_stale_; }
+
   // The position as two numbers, for the mount's shared memory.
   struct Encoded {
     uint64_t flags = 0, next = 0;
   };
-  Encoded Encode() const {
-    return {(next_ ? 1u : 0u) | (wrote_all_ ? 2u : 0u) | (exactly_ ? 4u : 0u), next_.value_or(0)};
-  }
-  static WritePosition Decode(Encoded encoded) {
-    WritePosition position(/*from_empty=*/false);
-    if ((encoded.flags & 1) != 0) position.next_ = encoded.next;
-    position.wrote_all_ = (encoded.flags & 2) != 0;
-    position.exactly_ = (encoded.flags & 4) != 0;
-    return position;
-  }
+  Encoded Encode() const;
+  static WritePosition Decode(Encoded encoded);
 
  private:
+  // Returns true if the program may have been given `offset` as the end of the file.
+  bool IsReportedEnd(uint64_t offset, const FileEnds& ends) const;
+  void Advance(uint64_t offset, uint64_t size);
+
   std::optional<uint64_t> next_;  // where the program assumes that its last write ended
+  uint64_t reported_end_ = 0;
   bool wrote_all_;
   bool exactly_ = false;
+  bool has_sought_ = false;
+  bool may_be_stale_ = false;
 };
 
 }  // namespace appendfs::fuse

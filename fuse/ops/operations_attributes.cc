@@ -11,6 +11,7 @@
 #include "fuse/ops/follower_retry.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
+#include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -186,6 +187,7 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
   if (node == InodeMap::kRootNode) return GetRootAttributes(request);
   const InodeId inode = MeantInode(request, node, info);
+  ShowRemaindersToStat(request, node, info);
   // The kernel names a handle only when a read or a seek needs the size. A final size needs no
   // request, so these calls work while the master is down. The other attributes may be stale, which
   // the timeout of zero hides from stat(2).
@@ -227,6 +229,7 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
 void SetAttributes(fuse_req_t request, fuse_ino_t node, struct stat* requested, int fields,
                    fuse_file_info* info) {
   MountState& state = StateOf(request);
+  QueueRemaindersBeforeChange(request, node);
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   const std::shared_ptr<FileHandle> handle = info == nullptr ? nullptr : FileOf(request, info);
   absl::StatusOr<FileStatus> status =

@@ -15,6 +15,7 @@
 #include "fuse/ops/follower_retry.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
+#include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -51,6 +52,7 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node);
   const auto begin = static_cast<uint64_t>(offset);
+  if (begin + size > handle->file().known_size()) ShowRemainder(*handle);
   const absl::StatusOr<Buffer> bytes = RetryForFollower(
       state,
       [&] {
@@ -104,20 +106,23 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       .is_whole_call = [caller = fuse_req_ctx(request)->pid, size] {
         return IsInWriteOf(caller, size);
       }};
-  if (state.options.lines && mode.append && !mode.durable &&
-      (info->flags & O_ACCMODE) == O_WRONLY) {
+  if (state.options.lines && !mode.durable) {
     mode.max_held_bytes = state.client.options().queue_bytes / 2;
     mode.owner = info->lock_owner;
+    if (!mode.append || (info->flags & O_ACCMODE) != O_WRONLY)
+      mode.observer = fuse_req_ctx(request)->pid;
   }
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))
     state.local_changes->OnWrite(inode, size);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  handle->Write(static_cast<uint64_t>(offset), std::string_view(bytes, size), mode,
-                [reply = DeferredReply(request)](const absl::StatusOr<size_t>& written) {
-                  reply.SendWritten(written);
-                });
+  handle->Write(
+      static_cast<uint64_t>(offset), std::string_view(bytes, size), std::move(mode),
+      [reply = DeferredReply(request)](const absl::StatusOr<size_t>& written) {
+        reply.SendWritten(written);
+      },
+      {.request = RequestJournal::Current(), .interruption = Interruption::OfThisThread()});
 }
 
 void Fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
@@ -173,6 +178,7 @@ void Allocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t leng
   if (mode != 0)
     return ReplyStatus(request, MakeError(v1::NOT_SUPPORTED, "fallocate in this mode"));
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  ShowRemainder(*handle);
   File& file = handle->file();
   OutageGuard(request).LimitWait();
   if (absl::Status waited = WaitForQueue(file); !waited.ok()) return ReplyStatus(request, waited);
@@ -186,6 +192,7 @@ void Allocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t leng
 // The kernel forwards only SEEK_DATA and SEEK_HOLE. Files have no holes.
 void Seek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  ShowRemainder(*handle);
   File& file = handle->file();
   OutageGuard(request).LimitWait();
   if (absl::Status waited = WaitForQueue(file); !waited.ok()) return ReplyStatus(request, waited);

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "client/meta/space_usage.h"
-#include "fuse/files/line_buffer.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/reply.h"
 
@@ -37,8 +36,7 @@ void Init(void* user_data, fuse_conn_info* connection) {
     state.leases.EnableEntryLeases();
   if (!state.ReadDirectoryPlus())
     connection->want &= ~static_cast<unsigned>(FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO);
-  connection->max_write = std::min(
-      connection->max_write, state.options.lines ? LineBuffer::kMaxWriteBytes : kMaxRequestBytes);
+  connection->max_write = std::min(connection->max_write, kMaxRequestBytes);
   connection->max_readahead = std::max(connection->max_readahead, kMaxRequestBytes);
   connection->max_background = kBackgroundRequests;
   connection->congestion_threshold = kBackgroundRequests * 3 / 4;

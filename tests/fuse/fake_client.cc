@@ -6,11 +6,12 @@
 #include <vector>
 
 #include "absl/synchronization/notification.h"
+#include "client/queued_file.h"
 #include "common/interruption.h"
 
 namespace appendfs::fuse {
 
-class FakeFile final : public File {
+class FakeFile final : public QueuedFile {
  public:
   FakeFile(FakeClient& client, InodeId inode) : client_(client), inode_(inode) {
     client_.namespace_.Open(inode_);
@@ -19,10 +20,9 @@ class FakeFile final : public File {
   ~FakeFile() override { client_.namespace_.Close(inode_); }
 
   InodeId inode() const override { return inode_; }
-  void AppendAsync(std::string_view record, Appended done) override {
-    client_.Enqueue({inode_, std::string(record), std::nullopt, std::move(done), nullptr});
-  }
-  void AppendAtAsync(FileOffset expected, std::string_view record, Appended done) override {
+  void Queue(std::string_view record, std::optional<FileOffset> expected,
+             const WriteContext& context, Appended done) override {
+    const InterruptionScope scope(context.interruption);
     client_.Enqueue({inode_, std::string(record), expected, std::move(done), nullptr});
   }
   void FlushAsync(absl::AnyInvocable<void() &&> done) override {

@@ -10,6 +10,7 @@ test('fuse', executable('fuse_test',
     'inotify/notifier_filter_test.cc', 'inotify/watch_scanner_test.cc',
     'state/inherited_descriptors_test.cc', 'files/follower_tracker_test.cc',
     'keeper/pending_requests_test.cc', 'keeper/restart_policy_test.cc', 'files/line_buffer_test.cc',
+    'files/write_core_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [fuse, fuse_core, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

@@ -113,6 +113,7 @@ ADAPTERS = {
             "fuse/ops/deferred_reply.h",
             "fuse/ops/operations*",
             "fuse/ops/outage_guard.*",
+            "fuse/ops/own_remainders.*",
             "fuse/ops/reply.*",
             "fuse/daemon/session.*",
         ],

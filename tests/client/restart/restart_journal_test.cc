@@ -32,10 +32,9 @@ struct Process {
 
   void Write(uint64_t request, std::string_view record) {
     journal.requests.Begin(request);
-    const QueueJournal::WriteScope scope(request, kHandle);
     if (!queue.FitsOpenBatch(record.size(), std::nullopt))
       queue.Open(record.size(), std::nullopt, Duration::max());
-    queue.Add(record, [](const auto&) {});
+    queue.Add(record, [](const auto&) {}, {request, kHandle});
   }
 
   v1::MutationId Mutate(uint64_t request) {
@@ -207,7 +206,7 @@ TEST_F(RestartJournalTest, Locks_ComeBackWithTheirUsersAndLosses) {
 TEST_F(RestartJournalTest, DeathDuringRelease_ProvisionalBatchNumberIsNotReused) {
   QueueJournal& queue = first_.journal.queue;
   const InodeId provisional(uint64_t{1} << 62);
-  const uint64_t entry = queue.Add(provisional, std::nullopt, "a");
+  const uint64_t entry = queue.Add(provisional, std::nullopt, "a", {});
   queue.SetSequence(provisional, {entry, entry}, Sequence(4), kClient);
   const auto release = [&] {
     queue.SaveLastBatch(provisional, Sequence(4));

@@ -10,40 +10,38 @@ namespace {
 
 using WriteKind = WritePosition::WriteKind;
 
-constexpr uint64_t kNoKernelSize = 0;
-
 TEST(WritePosition, FromEmpty_WritesOnWithoutAskingForTheEnd) {
   WritePosition position(/*from_empty=*/true);
-  EXPECT_EQ(position.Classify(0, kNoKernelSize, std::nullopt), WriteKind::kAppend);
+  EXPECT_EQ(position.Classify(0, {}), WriteKind::kAppend);
   position.OnQueued(WriteKind::kAppend, 0, 5);
-  EXPECT_EQ(position.Classify(5, 5, std::nullopt), WriteKind::kAppend);
-  EXPECT_EQ(position.Classify(4, 5, std::nullopt), WriteKind::kRefused);
+  EXPECT_EQ(position.Classify(5, {.largest = 5}), WriteKind::kAppend);
+  EXPECT_EQ(position.Classify(4, {.largest = 5}), WriteKind::kRefused);
 }
 
 TEST(WritePosition, ExistingFile_BeginsWhereItReallyEnds) {
   const WritePosition position(/*from_empty=*/false);
-  EXPECT_EQ(position.Classify(0, kNoKernelSize, std::nullopt), WriteKind::kQueryEnd);
-  EXPECT_EQ(position.Classify(0, kNoKernelSize, 7), WriteKind::kRefused);
-  EXPECT_EQ(position.Classify(7, kNoKernelSize, 7), WriteKind::kAppend);
-  EXPECT_EQ(position.Classify(8, kNoKernelSize, 7), WriteKind::kRefused);
-  EXPECT_EQ(position.Classify(0, kNoKernelSize, 0), WriteKind::kAppend);
+  EXPECT_EQ(position.Classify(0, {}), WriteKind::kQueryEnd);
+  EXPECT_EQ(position.Classify(0, {.queried = 7}), WriteKind::kRefused);
+  EXPECT_EQ(position.Classify(7, {.queried = 7}), WriteKind::kAppend);
+  EXPECT_EQ(position.Classify(8, {.queried = 7}), WriteKind::kRefused);
+  EXPECT_EQ(position.Classify(0, {.queried = 0}), WriteKind::kAppend);
 }
 
 TEST(WritePosition, AtTheEndThatWasShown_IsAnAppend) {
   const WritePosition position(/*from_empty=*/false);
-  EXPECT_EQ(position.Classify(7, 7, std::nullopt), WriteKind::kAppend);
+  EXPECT_EQ(position.Classify(7, {.largest = 7}), WriteKind::kAppend);
   // A program that writes at offset 0 may intend to overwrite the file.
-  EXPECT_EQ(position.Classify(0, 0, std::nullopt), WriteKind::kQueryEnd);
+  EXPECT_EQ(position.Classify(0, {.largest = 0}), WriteKind::kQueryEnd);
 }
 
 TEST(WritePosition, AfterAGap_OffsetsMustBeExact) {
   WritePosition position(/*from_empty=*/true);
-  EXPECT_EQ(position.Classify(10, kNoKernelSize, std::nullopt), WriteKind::kQueryEnd);
-  EXPECT_EQ(position.Classify(10, kNoKernelSize, 0), WriteKind::kGap);
+  EXPECT_EQ(position.Classify(10, {}), WriteKind::kQueryEnd);
+  EXPECT_EQ(position.Classify(10, {.queried = 0}), WriteKind::kGap);
   EXPECT_EQ(position.GapBegin(), 0u);
   position.OnQueued(WriteKind::kGap, 10, 5);
-  EXPECT_EQ(position.Classify(15, 15, std::nullopt), WriteKind::kAppendAt);
-  EXPECT_EQ(position.Classify(20, 15, std::nullopt), WriteKind::kGap);
+  EXPECT_EQ(position.Classify(15, {.largest = 15}), WriteKind::kAppendAt);
+  EXPECT_EQ(position.Classify(20, {.largest = 15}), WriteKind::kGap);
   EXPECT_EQ(position.GapBegin(), 15u);
 }
 
@@ -51,8 +49,8 @@ TEST(WritePosition, RecordLost_NothingTakesItsPlace) {
   WritePosition position(/*from_empty=*/true);
   position.OnQueued(WriteKind::kAppend, 0, 5);
   position.OnLost();
-  EXPECT_EQ(position.Classify(5, 5, 0), WriteKind::kRefused);
-  EXPECT_EQ(position.Classify(0, 5, 0), WriteKind::kAppendAt);
+  EXPECT_EQ(position.Classify(5, {.largest = 5, .queried = 0}), WriteKind::kRefused);
+  EXPECT_EQ(position.Classify(0, {.largest = 5, .queried = 0}), WriteKind::kAppendAt);
 }
 
 TEST(WritePosition, WriteFailed_MayBeTriedAgainAtItsPlace) {
@@ -60,14 +58,23 @@ TEST(WritePosition, WriteFailed_MayBeTriedAgainAtItsPlace) {
   position.OnQueued(WriteKind::kAppend, 0, 5);
   position.OnQueued(WriteKind::kAppend, 5, 2);
   position.OnRefused(5, 2);
-  EXPECT_EQ(position.Classify(5, 5, std::nullopt), WriteKind::kAppend);
+  EXPECT_EQ(position.Classify(5, {.largest = 5}), WriteKind::kAppend);
 }
 
 TEST(WritePosition, AppendFlagTakenAway_WritesOn) {
   WritePosition position(/*from_empty=*/false);
   position.OnAppended(7, 3);
-  EXPECT_EQ(position.Classify(10, kNoKernelSize, std::nullopt), WriteKind::kAppend);
-  EXPECT_EQ(position.Classify(7, kNoKernelSize, std::nullopt), WriteKind::kRefused);
+  EXPECT_EQ(position.Classify(10, {}), WriteKind::kAppend);
+  EXPECT_EQ(position.Classify(7, {}), WriteKind::kRefused);
+}
+
+TEST(WritePosition, SavedByRelease030BeforeARotation_ContinuesOnceAtAnyLaterOffset) {
+  WritePosition position = WritePosition::Decode(WritePosition::Decode({3, 6}).Encode());
+  EXPECT_EQ(position.Classify(30, {.queried = 6}), WriteKind::kGap);
+  EXPECT_EQ(position.Classify(3, {.rotated = 6}), WriteKind::kRefused);
+  EXPECT_EQ(position.Classify(30, {.rotated = 6}), WriteKind::kAppend);
+  position.OnQueued(WriteKind::kAppend, 30, 5);
+  EXPECT_EQ(WritePosition::Decode(position.Encode()).Classify(40, {.rotated = 6}), WriteKind::kGap);
 }
 
 }  // namespace

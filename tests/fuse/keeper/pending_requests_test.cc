@@ -88,16 +88,35 @@ TEST(HandleJournal, DeathDuringWrite_PositionAdvancesExactlyIfTheRecordIsQueued)
   first.ReadInto(1, KernelRequest(4));
 
   for (KillableMemory& left : memory.DeathsDuring(*first.records, [&] {
-         const RequestJournal::Scope request(4);
-         const QueueJournal::WriteScope write(4, 1);
-         handle.SavePosition(before, after);
-         first.journal.queue.Add(InodeId(5), std::nullopt, "abc");
+         handle.SavePosition(4, before, after);
+         first.journal.queue.Add(InodeId(5), std::nullopt, "abc", {.request = 4, .handle = 1});
        })) {
     FakeDaemon second(left);
     second.Recover({4});
     second.journal.queue.Recover();
     const WritePosition position = HandleJournal(second.journal, 1).LoadPosition().value_or(after);
     EXPECT_EQ(position.Encode().next, second.journal.queue.QueuedFiles().empty() ? 0u : 3u);
+  }
+}
+
+TEST(HandleJournal, DeathWhileTheRemainderIsQueued_KeepsEachByteOnce) {
+  KillableMemory memory;
+  FakeDaemon first(memory);
+  const HandleJournal handle(first.journal, 1);
+  handle.SaveOpened({.inode = InodeId(5), .request = 2});
+  handle.SaveRemainder(4, {"old"}, {"line\nrest", 7, 8});
+
+  for (KillableMemory& left : memory.DeathsDuring(*first.records, [&] {
+         first.journal.queue.Add(InodeId(5), std::nullopt, "line\n",
+                                 {.handle = 1, .is_from_remainder = true});
+       })) {
+    FakeDaemon second(left);
+    second.Recover({});
+    second.journal.queue.Recover();
+    const LineBuffer::Remainder held = HandleJournal(second.journal, 1).RestoreRemainder();
+    EXPECT_EQ(held.bytes, second.journal.queue.QueuedFiles().empty() ? "line\nrest" : "rest");
+    EXPECT_EQ(held.owner, 7u);
+    EXPECT_EQ(held.observer, 8);
   }
 }
 

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+
+#include "common/interruption.h"
+
+namespace appendfs {
+
+// Says on whose behalf a record is queued. It travels with the record from its writer to the append
+// queue and to the queue's copy in the keeper's memory.
+struct WriteContext {
+  uint64_t request = 0;  // the kernel's request that the record completes, or 0
+  uint64_t handle = 0;   // the mount's handle that reports a late failure of the record, or 0
+  // The writer does not wait for the record, so a full queue must not refuse it.
+  bool is_acknowledged = false;
+  // The record is the start of the handle's saved remainder, which must lose these bytes.
+  bool is_from_remainder = false;
+  Interruption* interruption = nullptr;  // completes the record early when it fires; may be null
+
+  // Returns the context that File::AppendAsync documents for the calling thread.
+  static WriteContext OfLibraryCall() {
+    Interruption* const attended = Interruption::OfWorkHandedOn();
+    return {.is_acknowledged = attended != Interruption::OfThisThread(), .interruption = attended};
+  }
+};
+
+}  // namespace appendfs

@@ -1,0 +1,46 @@
+#include "fuse/ops/own_remainders.h"
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "fuse/kernel/caller.h"
+
+namespace appendfs::fuse {
+namespace {
+
+// Returns the node's handles with a remainder that the calling process may have written.
+std::vector<std::shared_ptr<FileHandle>> FindOwnRemainders(fuse_req_t request, fuse_ino_t node) {
+  MountState& state = StateOf(request);
+  const InodeId inode = state.inodes.ToInode(node);
+  if (!state.options.lines || !state.inodes.HasOffsetWriter(inode)) return {};
+  std::vector<std::shared_ptr<FileHandle>> handles = state.files.All();
+  std::erase_if(handles, [&](const std::shared_ptr<FileHandle>& handle) {
+    if (handle->inode() != inode) return true;
+    const std::optional<pid_t> thread = handle->RemainderObserver();
+    if (!thread) return true;
+    const pid_t writer = ProcessOf(*thread);
+    return writer != 0 && writer != ProcessOf(fuse_req_ctx(request)->pid);
+  });
+  return handles;
+}
+
+}  // namespace
+
+void ShowRemainder(FileHandle& handle) {
+  if (handle.access() != WriteAccess::kNone && handle.RemainderObserver()) handle.QueueRemainder();
+}
+
+void ShowRemaindersToStat(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
+  if (info != nullptr) return ShowRemainder(*FileOf(request, info));
+  const std::vector<std::shared_ptr<FileHandle>> handles = FindOwnRemainders(request, node);
+  if (handles.empty() || !UsesWritableDescriptor(fuse_req_ctx(request)->pid)) return;
+  for (const std::shared_ptr<FileHandle>& handle : handles) handle->QueueRemainder();
+}
+
+void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node) {
+  for (const std::shared_ptr<FileHandle>& handle : FindOwnRemainders(request, node))
+    handle->QueueRemainder();
+}
+
+}  // namespace appendfs::fuse

@@ -1,0 +1,19 @@
+#pragma once
+
+#include "fuse/files/file_handle.h"
+#include "fuse/ops/reply.h"
+
+namespace appendfs::fuse {
+
+// With the option `lines`, a program that reads, seeks or changes attributes through its writable
+// descriptor must find all that it has written. These functions queue its unfinished line first.
+// The calls of other programs never end a line, and nor do those on O_WRONLY | O_APPEND.
+
+// For a request that names its handle.
+void ShowRemainder(FileHandle& handle);
+// For getattr, which names a handle for lseek(2) but not for fstat(2).
+void ShowRemaindersToStat(fuse_req_t request, fuse_ino_t node, fuse_file_info* info);
+// For setattr. A later append would overwrite the mtime that `cp -p` sets before it closes a file.
+void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node);
+
+}  // namespace appendfs::fuse

@@ -1,0 +1,103 @@
+"""Programs that write without O_APPEND, or read their own log, on a mount with `lines`."""
+
+import os
+from collections.abc import Iterator
+
+import pytest
+
+from cluster import Cluster
+from here import Here
+from mounts.keeper_load import APPEND, kill_daemon, opened
+from tools import run
+
+REDIRECT = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
+READ_AND_APPEND = os.O_RDWR | os.O_CREAT | os.O_APPEND
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    one = Cluster(mount_options="lines")
+    yield one
+    one.close()
+
+
+def rotate(here: Here, is_noticed: bool = True) -> None:
+    run("cat", here.m / "log")
+    here.cluster.cli("rotate", f"{here.name}/log", "--now")
+    if is_noticed:
+        run("ls", "-l", here.m)
+
+
+def files_of_log(here: Here) -> list[bytes]:
+    return [path.read_bytes() for path in (*sorted(here.m2.glob("log.*")), here.m2 / "log")]
+
+
+@pytest.mark.parametrize("flags", [REDIRECT, READ_AND_APPEND])
+def test_rotation_falls_between_lines(here: Here, flags: int) -> None:
+    with opened(here.m / "log", flags) as log:
+        os.write(log, b"one\ntw")
+        run("stat", "-", stdin=log)
+        rotate(here)
+        os.write(log, b"o\nthree")
+    assert files_of_log(here) == [b"one\n", b"two\nthree"]
+
+
+@pytest.mark.parametrize("flags", [os.O_RDWR | os.O_CREAT, READ_AND_APPEND])
+def test_writer_sees_its_unfinished_line(here: Here, flags: int) -> None:
+    with opened(here.m / "log", flags) as log:
+        os.write(log, b"\na")
+        assert (here.m / "log").stat().st_size == 1
+        assert os.fstat(log).st_size == 2
+        os.write(log, b"b")
+        assert os.lseek(log, 0, os.SEEK_END) == 3
+        os.write(log, b"c")
+        assert os.pread(log, 10, 0) == b"\nabc"
+        os.write(log, b"d")
+        os.ftruncate(log, 5)
+        os.write(log, b"e")
+        os.utime(log, (1000, 1000))
+    assert files_of_log(here) == [b"\nabcde"]
+    assert (here.m2 / "log").stat().st_mtime == 1000
+
+
+@pytest.mark.parametrize("is_noticed", [False, True])
+def test_holes_survive_a_rotation(here: Here, is_noticed: bool) -> None:
+    with opened(here.m / "log", REDIRECT) as log:
+        os.write(log, b"a\n")
+        rotate(here, is_noticed)
+        os.write(log, b"b\nc")
+        os.pwrite(log, b"d", 7)
+        os.ftruncate(log, 9)
+    assert files_of_log(here) == [b"a\n", b"b\nc\0\0d\0"]
+
+
+def test_position_in_a_rotated_log_survives_the_daemon(here: Here) -> None:
+    with here.cluster.mounted("lines") as point:
+        keeper = here.cluster.json("mount-stats", point)["pid"]
+        with opened(point / here.m.name / "log", REDIRECT) as log:
+            os.write(log, b"1\n")
+            os.fsync(log)
+            rotate(here)
+            os.fstat(log)
+            os.write(log, b"2\n3")
+            kill_daemon(keeper)
+            os.write(log, b"\n")
+            for _ in range(2):
+                os.lseek(log, 0, os.SEEK_END)
+                os.write(log, b"seek\n")
+                os.pwritev(log, [b"flag\n"], 0, os.RWF_APPEND)
+    assert files_of_log(here) == [b"1\n", b"2\n3\n" + b"seek\nflag\n" * 2]
+
+
+def test_largest_atomic_write_is_one_request(here: Here) -> None:
+    def count_writes() -> int:
+        writes = here.cluster.json("mount-stats", here.cluster.m)["calls"]["write"]
+        return int(writes["count"] + writes["in_flight"])
+
+    line = b"x" * ((1 << 20) - 4097) + b"\n"
+    with opened(here.m / "log", APPEND) as log:
+        os.write(log, b"held ")
+        before = count_writes()
+        assert os.write(log, line) == len(line)
+    assert count_writes() <= before + 1
+    assert files_of_log(here) == [b"held " + line]
