@@ -20,7 +20,7 @@ def load(port, count, path):
 
 
 @contextlib.contextmanager
-def nginx(directory, tmp_path):
+def nginx(directory, tmp_path, **options):
     """Runs while the block does, with its logs in the directory; gives the process and its port."""
     port = free_port()
     conf = write_recipe(
@@ -40,7 +40,7 @@ def nginx(directory, tmp_path):
     conf.write_text(conf.read_text().replace("http {", f"http {{ {paths}", 1))
     with daemon(
         "nginx", "-c", conf, "-e", tmp_path / "start.log", "-g", "daemon off; user root;",
-        stderr=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL, **options,
     ) as process:
         wait_listening(port)
         yield process, port
