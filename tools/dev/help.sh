@@ -103,6 +103,7 @@ TEXT
       cat <<'TEXT'
 usage: ./dev explore [--seed S] [--minutes N] [--jobs N] [--stage DIR] [--shrink-minutes N]
        ./dev explore --replay FILE [--stage DIR]
+       ./dev explore --habits [A,B] [--events A,B] [--seed S] [--minutes N] [--jobs N] [--stage DIR]
 
 Runs short episodes with random features, actions and faults on real processes and mounts, and
 checks them against a model of the documented promises. A failure is shrunk to a list of steps.
@@ -115,6 +116,12 @@ checks them against a model of the documented promises. A failure is shrunk to a
 
 A seed means the same steps only until an action is added. The format of FILE is as in
 tests/system/explore/regressions; each step calls the function of its name.
+
+With --habits or --events, it runs programs that write logs through each ordered pair of events, and
+then through random sequences for --minutes (default: 2), and compares them with a local disk.
+  --habits [A,B]       the programs (default: all)
+  --events A,B         run only this sequence; may be repeated
+  --seed S             skip the pairs; without --minutes, run only the sequence of this seed
 TEXT
       ;;
     soak)

@@ -8,7 +8,7 @@ import signal
 import sys
 import tempfile
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
 from pathlib import Path
 
@@ -16,6 +16,9 @@ import own_mounts
 from chaos import network
 from cluster import STAGE
 from explore.episode import Outcome, run_episode
+from explore.habits.events import EVENTS
+from explore.habits.programs import HABITS
+from explore.habits.sequences import PAIRS, Campaign, draw_events
 from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan, smaller_plans
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
@@ -71,6 +74,15 @@ def print_coverage(outcomes: list[Outcome]) -> None:
     print(f"covered {sum(pair in met for pair in pairs)} of {len(pairs)} pairs")
 
 
+def names_of(known: Collection[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        if unknown := set(text.split(",")).difference(known):
+            raise argparse.ArgumentTypeError(f"no '{min(unknown)}'; there are {', '.join(known)}")
+        return text.split(",")
+
+    return parse
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev explore", usage="see './dev help explore'")
     parser.add_argument("--minutes", type=float)
@@ -78,7 +90,11 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, default=4)
     parser.add_argument("--shrink-minutes", type=float, default=5)
     parser.add_argument("--replay", type=Path)
+    parser.add_argument("--habits", type=names_of(HABITS), nargs="?", const=list(HABITS))
+    parser.add_argument("--events", type=names_of(EVENTS), action="append")
     arguments = parser.parse_args()
+    if arguments.replay and (arguments.habits or arguments.events):
+        parser.error("--replay runs an episode; it cannot be combined with --habits or --events")
     if arguments.jobs < 1 or arguments.minutes is not None and not arguments.minutes > 0:
         parser.error("--jobs and --minutes must be positive")
     return arguments
@@ -132,6 +148,19 @@ def explore(arguments: argparse.Namespace, evidence: Path) -> bool:
     return not failures
 
 
+def explore_habits(arguments: argparse.Namespace, evidence: Path) -> bool:
+    seed, minutes = arguments.seed, arguments.minutes or 0
+    if arguments.events:
+        given = [tuple(events) for events in arguments.events]
+    elif seed is None:
+        given, minutes = PAIRS, minutes or 2
+    else:
+        given = [] if minutes else [draw_events(seed)]
+    first = random.SystemRandom().getrandbits(32) if seed is None else seed
+    habits = [name for name in HABITS if name in (arguments.habits or HABITS)]
+    return Campaign(given, first, 60 * minutes, habits, arguments.jobs, evidence).run()
+
+
 def main() -> int:
     arguments = parse_arguments()
     if missing := network.available():
@@ -140,8 +169,12 @@ def main() -> int:
         signal.signal(number, stop)
     evidence = Path(tempfile.mkdtemp(prefix="appendfs-explore-"))
     try:
-        passed = (replay(arguments.replay, evidence) if arguments.replay
-                  else explore(arguments, evidence))
+        if arguments.replay:
+            passed = replay(arguments.replay, evidence)
+        elif arguments.habits or arguments.events:
+            passed = explore_habits(arguments, evidence)
+        else:
+            passed = explore(arguments, evidence)
     finally:
         if any(evidence.iterdir()):
             print(f"the plan, the transcript and the logs of each failure: {evidence}")

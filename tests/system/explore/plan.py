@@ -19,6 +19,8 @@ FEATURES = {
     "small_chunks": "", "rotation": "", "lines": "",
     "lone_faults": "",  # a check precedes each fault, so that more is promised during it
 }
+LOGGER = frozenset({"spool", "offline", "ack_spool", "lines"})
+README_SETUP = LOGGER | {"rotation", "expiry"}
 DIRECTORIES = {"web": 0o1777, "web/keep": 0o1777, "tmp": 0o1777, "audit": 0o1777, "private": 0o700}
 # What a written step may give for each parameter. The others are numbers.
 VALUES = {
@@ -133,6 +135,8 @@ def draw_plan(seed: int) -> Plan:
     for name, needed in FEATURES.items():
         if (not needed or needed in drawn) and draw.random() < (0.7 if needed else 0.5):
             drawn.add(name)
+    if seed % 2 == 0:  # most users run this setup, and independent draws would seldom give it
+        drawn |= README_SETUP
     features = frozenset(drawn - {"ack_commit"} if drawn & {"ack_spool", "lines"} else drawn)
     values = choices(features, draw)
     allowed = [name for name in sorted(ACTIONS) if ACTIONS[name].needs in ("", *features)]

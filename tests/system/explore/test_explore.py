@@ -8,7 +8,7 @@ from chaos import network
 from cluster import ENGINE
 from explore.episode import run_episode
 from explore.model import File, Model, Opening, Record
-from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan
+from explore.plan import ACTIONS, FEATURES, README_SETUP, Plan, draw_plan, parse_plan
 
 SEEDS = (6009, 6015, 6094)
 REGRESSIONS = sorted(Path(__file__).with_name("regressions").glob("*.txt"))
@@ -40,6 +40,7 @@ def test_plans_replay_from_their_text_and_reach_everything() -> None:
     assert plans == [parse_plan(str(draw_plan(seed))) for seed in range(100)]
     assert {step.name for plan in plans for step in plan.steps} == set(ACTIONS)
     assert {feature for plan in plans for feature in plan.features} == set(FEATURES)
+    assert sum(README_SETUP <= plan.features for plan in plans) >= len(plans) / 2
 
 
 @pytest.mark.parametrize("text, cause", [

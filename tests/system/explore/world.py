@@ -23,6 +23,7 @@ from chaos.hosts import DIRECTORY, Hosts
 from chaos.plan import Fault
 from cluster import APPENDFS, STAGE, environment, mounts_below
 from explore.model import Model, Opening, Record, Rules
+from explore.plan import LOGGER
 from explore.program import Program
 from tools import DIES_WITH_US, run
 
@@ -100,10 +101,12 @@ class World:
 
     def start(self, masters: int, prepare: Callable[[Path], None] | None = None) -> None:
         has = self.features.__contains__
-        options = [option for feature, option in (
+        implied = LOGGER if LOGGER <= self.features else frozenset()
+        options = ["logger"] if implied else []
+        options += [option for feature, option in (
             ("offline", "offline"), ("ack_commit", "ack=commit"), ("ack_spool", "ack=spool"),
             ("short_timeout", "timeout=4s"), ("lines", "lines,keep_removed"),
-        ) if has(feature)]
+        ) if has(feature) and feature not in implied]
         archive = {"APPENDFS_ARCHIVE": str(self.archive_file)} if has("archive") else {}
         write_archive_file(self.archive_file, self.bucket_settings(ADDRESS))
         self.cluster = cluster = Hosts(

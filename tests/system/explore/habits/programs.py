@@ -1,0 +1,317 @@
+"""One small program for each way in which real software writes a log.
+
+A program writes a few lines in each round, and then reports what its calls have returned. It does
+not know whether its log is on a mount or on a local disk. This script forks one process for each
+program, because a sequence needs more than a hundred of them.
+"""
+
+import errno
+import fcntl
+import json
+import os
+import socket
+import stat
+import sys
+import traceback
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+APPEND = os.O_WRONLY | os.O_APPEND | os.O_CREAT
+REDIRECT = os.O_WRONLY | os.O_TRUNC | os.O_CREAT
+APPEND_AND_READ = os.O_RDWR | os.O_APPEND | os.O_CREAT
+MAX_ATOMIC_BYTES = (1 << 20) - 4096
+LINES_PER_ROUND = 4
+ROUND, END = b"round", b"end"
+
+
+class Log:
+    """A program's log, the lines for it, and the results of the program's calls."""
+
+    def __init__(self, path: str, user: str, channel: socket.socket) -> None:
+        self.path, self.round = path, 0
+        self._user, self._channel = user, channel
+        self._results: list[str] = []
+
+    def rounds(self) -> Iterator[list[bytes]]:
+        while self._channel.recv(16) == ROUND:
+            self.round += 1
+            yield [f"{self._user} round {self.round} line {number}\n".encode()
+                   for number in range(LINES_PER_ROUND)]
+            self.report()
+
+    def lines(self) -> Iterator[bytes]:
+        for lines in self.rounds():
+            yield from lines
+
+    def note(self, call: str, result: object) -> None:
+        self._results.append(f"{call}: {result}")
+
+    def report(self) -> None:
+        self._channel.send(json.dumps(self._results).encode())
+        self._results.clear()
+
+    def open(self, flags: int) -> int:
+        return os.open(self.path, flags, 0o644)
+
+    def write(self, descriptor: int, data: bytes) -> None:
+        self.note("write", os.write(descriptor, data))
+
+    def append_to(self, path: str, data: bytes) -> None:
+        descriptor = os.open(path, APPEND, 0o644)
+        self.write(descriptor, data)
+        os.close(descriptor)
+
+    def note_status(self, status: os.stat_result) -> None:
+        """Leaves out the size and the inode number, which a rotation changes."""
+        # A guest's mount shows its owner's permissions as those of the group and of others.
+        mode = status.st_mode & ~0o077 if self._user == "guest" else status.st_mode
+        self.note("stat", f"{stat.filemode(mode)} of user {status.st_uid}")
+
+
+class Habit(NamedTuple):
+    run: Callable[[Log], None]
+    needs_cluster: bool = False  # it may wait during an outage or at a quota
+    is_shared: bool = False  # all users, and so two hosts, write one log
+    closes_log: bool = False  # between its lines
+    is_bound: bool = False  # its path is a bind mount of the log
+    has_directory: bool = False  # its path is a directory, in which it creates logs
+
+
+HABITS: dict[str, Habit] = {}
+
+
+def habit(**traits: bool) -> Callable[[Callable[[Log], None]], None]:
+    def register(function: Callable[[Log], None]) -> None:
+        HABITS[function.__name__] = Habit(function, **traits)
+
+    return register
+
+
+def write_lines(log: Log, flags: int) -> None:
+    descriptor = log.open(flags)
+    for line in log.lines():
+        log.write(descriptor, line)
+    os.close(descriptor)
+
+
+def write_blocks(log: Log, flags: int) -> None:
+    """Like stdio, whose buffer fills up inside a line."""
+    descriptor, buffered = log.open(flags), b""
+    for line in log.lines():
+        log.write(descriptor, buffered + line[:-5])
+        buffered = line[-5:]
+    log.write(descriptor, buffered)
+    os.close(descriptor)
+
+
+@habit()
+def append(log: Log) -> None:
+    write_lines(log, APPEND)
+
+
+@habit()
+def redirect(log: Log) -> None:
+    write_lines(log, REDIRECT)
+
+
+@habit()
+def synchronous(log: Log) -> None:
+    write_lines(log, APPEND | os.O_DSYNC)
+
+
+@habit(is_shared=True)
+def append_blocks(log: Log) -> None:
+    write_blocks(log, APPEND)
+
+
+@habit()
+def redirect_blocks(log: Log) -> None:
+    write_blocks(log, REDIRECT)
+
+
+@habit()
+def a_plus_blocks(log: Log) -> None:
+    write_blocks(log, APPEND_AND_READ)
+
+
+@habit(needs_cluster=True)
+def a_plus_reads(log: Log) -> None:
+    descriptor = log.open(APPEND_AND_READ)
+    for lines in log.rounds():
+        log.write(descriptor, b"".join(lines))
+        try:
+            log.note("read", os.pread(descriptor, 20, 0))
+        except OSError as error:
+            log.note("read", errno.errorcode[error.errno])
+    os.close(descriptor)
+
+
+@habit(closes_log=True)
+def open_each_line(log: Log) -> None:
+    for line in log.lines():
+        log.append_to(log.path, line)
+
+
+@habit(closes_log=True, is_bound=True)
+def bind_mount(log: Log) -> None:
+    for line in log.lines():
+        log.append_to(log.path, line)
+
+
+@habit()
+def stat_each_line(log: Log) -> None:
+    """Like Python's WatchedFileHandler."""
+    descriptor = log.open(APPEND)
+    for line in log.lines():
+        log.note_status(named := os.stat(log.path))
+        if named.st_ino != os.fstat(descriptor).st_ino:
+            os.close(descriptor)
+            descriptor = log.open(APPEND)
+        log.write(descriptor, line)
+    os.close(descriptor)
+
+
+def seek_and_write(log: Log, flags: int) -> None:
+    descriptor = log.open(flags)
+    for line in log.lines():
+        log.note("isfile", os.path.isfile(log.path))
+        os.lseek(descriptor, 0, os.SEEK_END)
+        log.write(descriptor, line)
+    os.close(descriptor)
+
+
+@habit()
+def seek_each_line(log: Log) -> None:
+    """Like Python's RotatingFileHandler."""
+    seek_and_write(log, APPEND)
+
+
+@habit()
+def seek_without_append(log: Log) -> None:
+    seek_and_write(log, os.O_WRONLY)
+
+
+@habit()
+def fstat_each_line(log: Log) -> None:
+    descriptor, size = log.open(APPEND), 0
+    for line in log.lines():
+        log.note_status(status := os.fstat(descriptor))
+        log.note("has shrunk", status.st_size < size)
+        size = status.st_size
+        log.write(descriptor, line)
+    os.close(descriptor)
+
+
+@habit(needs_cluster=True, is_shared=True)
+def lock(log: Log) -> None:
+    """Only the lock keeps a line whole, because the sync appends its first half."""
+    descriptor = log.open(APPEND)
+    for line, *_ in log.rounds():
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        log.write(descriptor, line[:5])
+        os.fsync(descriptor)
+        log.write(descriptor, line[5:])
+        fcntl.flock(descriptor, fcntl.LOCK_UN)
+    os.close(descriptor)
+
+
+@habit()
+def dev_stdout(log: Log) -> None:
+    os.dup2(log.open(APPEND), 1)
+    for line in log.lines():
+        log.append_to("/dev/stdout", line)
+
+
+@habit()
+def inherited(log: Log) -> None:
+    """Like a script after `exec >> log`, whose command finishes a line that the shell has begun."""
+    os.dup2(log.open(APPEND), 1)
+    for first, second, *rest in log.rounds():
+        log.write(1, first + second[:5])
+        child = os.posix_spawn("/bin/echo", [b"echo", b"-n", second[5:]], os.environb)
+        log.note("exit status", os.waitpid(child, 0)[1])
+        log.write(1, b"".join(rest))
+
+
+@habit()
+def descriptor_and_name(log: Log) -> None:
+    descriptor = log.open(APPEND)
+    for number, line in enumerate(log.lines()):
+        if number % 2:
+            log.write(descriptor, line)
+        else:
+            log.append_to(log.path, line)
+    os.close(descriptor)
+
+
+@habit()
+def rwf_append(log: Log) -> None:
+    """Checks first that it can still open its log."""
+    descriptor = log.open(os.O_RDWR)
+    for lines in log.rounds():
+        os.close(log.open(APPEND))
+        for line in lines:
+            log.note("write", os.pwritev(descriptor, [line], 0, os.RWF_APPEND))
+    os.close(descriptor)
+
+
+@habit(is_shared=True)
+def large_writes(log: Log) -> None:
+    descriptor = log.open(APPEND)
+    for first, *rest in log.rounds():
+        # Every other round is small, because these bytes are most of the test's load.
+        log.write(descriptor, first[:-1].ljust(log.round % 2 * MAX_ATOMIC_BYTES - 1, b".") + b"\n")
+        for line in rest:
+            log.write(descriptor, line)
+    os.close(descriptor)
+
+
+@habit(needs_cluster=True)
+def sparse(log: Log) -> None:
+    """Like `cp --sparse`, which seeks over zeros."""
+    descriptor = log.open(REDIRECT)
+    for lines in log.rounds():
+        log.write(descriptor, b"".join(lines))
+        log.note("seek", os.lseek(descriptor, 4096, os.SEEK_CUR))
+    os.close(descriptor)
+
+
+@habit(has_directory=True)
+def dated_logs(log: Log) -> None:
+    """Like rsyslog's dynaFile. The logs stay open, because an expiry rule removes finished ones."""
+    for lines in log.rounds():
+        os.mkdir(directory := f"{log.path}/day{log.round}")
+        descriptor = os.open(f"{directory}/app.log", APPEND, 0o644)
+        log.note_status(os.fstat(descriptor))
+        log.write(descriptor, b"".join(lines))
+
+
+def run_program(name: str, log: Log, uid: int) -> None:
+    os.setgroups([])
+    os.setgid(uid)
+    os.setuid(uid)
+    os.umask(0o022)
+    try:
+        HABITS[name].run(log)
+    except OSError as error:
+        call = traceback.extract_tb(error.__traceback__)[-1].line
+        log.note(f"`{call}` fails", errno.errorcode[error.errno])
+    os.close(1)
+    log.report()
+
+
+def main() -> None:
+    programs = json.loads(sys.argv[1])
+    for index, (name, path, user, uid, channel) in enumerate(programs):
+        if os.fork() == 0:
+            for *_, other in programs[index + 1:]:
+                os.close(other)
+            run_program(name, Log(path, user, socket.socket(fileno=channel)), uid)
+            os._exit(0)
+        os.close(channel)
+    for _ in programs:
+        os.wait()
+
+
+if __name__ == "__main__":
+    main()
