@@ -1,8 +1,10 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
-MATRIX_JOBS=(faults client packages upgrade systemd kubelet trixie arm64)
+MATRIX_JOBS=(faults client packages upgrade mount systemd kubelet trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
 UPGRADE_FROM=d087aa41
+# Release 0.3.0, the first whose mounts can have rotated logs open.
+MOUNT_UPGRADE_FROM=79dd7968
 
 matrix_tests() {
   APPENDFS_MATRIX=1 pytest_system "matrix-$1" "tests/system/matrix/test_$1.py" ''
@@ -46,6 +48,17 @@ matrix_upgrade() {
   bootstrap_suite bookworm
   package_both_releases
   matrix_tests upgrade
+}
+
+matrix_mount() {
+  local released=$PWD/$BUILD-released
+  if [ -z "${APPENDFS_RELEASED_STAGE:-}" ]; then
+    mkdir -p "$released"
+    git archive "$MOUNT_UPGRADE_FROM" | tar -x -C "$released"
+    (cd "$released" && ./dev build cluster)
+  fi
+  APPENDFS_RELEASED_STAGE=${APPENDFS_RELEASED_STAGE:-$released/build/stage} \
+    matrix_tests mount_upgrade
 }
 
 make_guest_image() {
