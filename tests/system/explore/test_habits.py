@@ -13,7 +13,7 @@ from explore.habits.trial import compare_bytes
 SEQUENCES = (
     "rotation,listing,upgrade,backup,chmod,outage",
     "rotation,expiry,kill_in_outage",
-    "kill,failover,rotation,compression,quota",
+    "kill,failover,busy_rotation,compression,quota",
 )
 
 

@@ -3,18 +3,19 @@
 import contextlib
 import os
 import signal
-import tempfile
 from collections.abc import Callable, Iterator
 
 from cluster import PATIENCE
 from explore.habits.fleet import EXPIRY_RULE, ROTATION_RULE, TOP
 from explore.habits.programs import HABITS
 from explore.habits.trial import Trial
-from explore.habits.writers import LOG_GROUP, LOG_MODE
+from explore.habits.writers import LOG_GROUP, LOG_MODE, Writer
 from mounts.keeper_load import kill_daemon
 from rotation.logs import opened
 from tools import run, wait_until
 
+COPIES = 5
+MAX_BUSY_ROUNDS = 8
 EVENTS: dict[str, Callable[[Trial], None]] = {}
 
 
@@ -41,6 +42,19 @@ def rotation(trial: Trial) -> None:
     wait_until(lambda: not due_paths(), PATIENCE, "the rule has rotated the logs")
     cluster.cli(*ROTATION_RULE)
     rotate_now(trial, trial.logs())
+
+
+@event
+def busy_rotation(trial: Trial) -> None:
+    """The rule rotates the logs between and during the programs' calls."""
+    before = set(trial.rotated())
+    with trial.writing():
+        trial.cluster.cli("rotate", TOP, "--above", "1B")
+    for _ in range(MAX_BUSY_ROUNDS):
+        trial.write()
+        if len(set(trial.rotated()) - before) > len(trial.logs()) / 2:
+            break
+    trial.cluster.cli(*ROTATION_RULE)
 
 
 @event
@@ -137,8 +151,8 @@ def listing(trial: Trial) -> None:
 
 
 def copy_with_sendfile(source: int) -> bytes:
-    with tempfile.TemporaryFile() as target:
-        while os.sendfile(target.fileno(), source, None, 1 << 24):
+    with open(os.memfd_create("copy"), "r+b", buffering=0) as target:
+        while os.sendfile(target.fileno(), source, target.tell(), 1 << 24):
             pass
         target.seek(0)
         return target.read()
@@ -155,19 +169,19 @@ def as_neighbour(trial: Trial, name: str) -> Iterator[None]:
 @event
 def backup(trial: Trial) -> None:
     """A job on the writer's host reads the logs, and copies the rotated files as `cp` does."""
-    with contextlib.ExitStack() as stack:
-        sources = {}
-        for name in trial.rotated():
-            with as_neighbour(trial, name):
-                sources[name] = stack.enter_context(opened(trial.on_own_host(name), os.O_RDONLY))
-                os.fstat(sources[name])
-        trial.write()
-        for name, source in sources.items():
-            with as_neighbour(trial, name):
-                copy, original = copy_with_sendfile(source), (trial.observed / name).read_bytes()
-                if copy != original:
-                    trial.differs(name, f"the copy of a rotated file of {len(original)} bytes has "
-                                        f"{len(copy)} bytes, of which {copy.count(0)} are NUL")
+    def copy_rotated(writer: Writer, name: str) -> None:
+        original = (trial.observed / name).read_bytes()
+        with as_neighbour(trial, name), opened(writer.log.parent / name, os.O_RDONLY) as source, \
+                trial.writing(only=writer):
+            for copy in {copy_with_sendfile(source) for _ in range(COPIES)} - {original}:
+                trial.differs(name, f"the copy of a rotated file of {len(original)} bytes has "
+                                    f"{len(copy)}, of which {copy.count(0)} are NUL")
+
+    rotated = trial.rotated()
+    for writer in trial.writers:
+        # The oldest file is the one that the writer has opened.
+        if name := next((one for one in rotated if one.startswith(writer.log.name)), ""):
+            copy_rotated(writer, name)
     for name in trial.logs():
         with as_neighbour(trial, name):
             data = trial.on_own_host(name).read_bytes()

@@ -5,6 +5,7 @@ not know whether its log is on a mount or on a local disk. This script forks one
 program, because a sequence needs more than a hundred of them.
 """
 
+import contextlib
 import errno
 import fcntl
 import json
@@ -204,13 +205,14 @@ def fstat_each_line(log: Log) -> None:
 
 @habit(needs_cluster=True, is_shared=True)
 def lock(log: Log) -> None:
-    """Only the lock keeps a line whole, because the sync appends its first half."""
+    """The lock must also exclude a program that opens the log later."""
     descriptor = log.open(APPEND)
-    for line, *_ in log.rounds():
+    for lines in log.rounds():
         fcntl.flock(descriptor, fcntl.LOCK_EX)
-        log.write(descriptor, line[:5])
-        os.fsync(descriptor)
-        log.write(descriptor, line[5:])
+        log.write(descriptor, b"".join(lines))
+        with open(log.path, "ab") as later, contextlib.suppress(BlockingIOError):
+            fcntl.flock(later, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            log.note("a second lock", "granted")
         fcntl.flock(descriptor, fcntl.LOCK_UN)
     os.close(descriptor)
 

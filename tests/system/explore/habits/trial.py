@@ -52,8 +52,8 @@ class Trial:
         self.includes_quiet = True
         self._saved: dict[str, bytes] = {}
 
-    def _start_round(self) -> list[Writer]:
-        writers = [writer for writer in self.writers
+    def _start_round(self, only: Writer | None = None) -> list[Writer]:
+        writers = [writer for writer in ([only] if only else self.writers)
                    if not writer.difference and (self.includes_quiet or not writer.is_quiet)]
         for writer in writers:
             writer.send(ROUND)
@@ -68,11 +68,13 @@ class Trial:
         self._compare_calls(self._start_round())
 
     @contextlib.contextmanager
-    def writing(self) -> Iterator[None]:
+    def writing(self, only: Writer | None = None) -> Iterator[None]:
         """A round races with the block."""
-        writers = self._start_round()
-        yield
-        self._compare_calls(writers)
+        writers = self._start_round(only)
+        try:
+            yield
+        finally:
+            self._compare_calls(writers)
 
     def write_during(self, obstacle: contextlib.AbstractContextManager[None]) -> None:
         """The obstacle lasts until all programs that need no cluster have finished a round."""
