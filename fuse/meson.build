@@ -57,6 +57,7 @@ fuse_inotify_sources = files(
 
 # The FUSE callbacks.
 fuse_ops_sources = files(
+  'ops/open_node.cc',
   'ops/operations_attributes.cc',
   'ops/operations_counted.cc',
   'ops/operations_data.cc',

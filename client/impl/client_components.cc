@@ -208,12 +208,8 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
   files_ = std::make_unique<OpenFiles>(MakeHooks(), *background_);
   log_locks_ = std::make_unique<LogLocks>(*locks_, *files_);
   handles_.reset(new FileImpl::Shared{clock_, *files_, *statuses_, options_.timeout,
-                                      appending.batch_bytes, [this](InodeId log) {
-                                        v1::GetAttributesRequest request;
-                                        request.set_inode(log.value());
-                                        request.set_of_log(true);
-                                        return session_->Call(std::move(request), Deadline());
-                                      }});
+                                      appending.batch_bytes,
+                                      [this](InodeId log) { return GetCurrentEntry(log); }});
   if (journal_ != nullptr) {
     appenders_->journal = &journal_->queue;
     journal_->queue.Recover();
@@ -536,6 +532,33 @@ absl::StatusOr<v1::Entry> ClientComponents::GetEntry(InodeId inode, Duration dea
   if (meta_cache_ && entry.ok()) meta_cache_->CacheEntry(version, *entry);
   ForgetIfGone(inode, entry.status());
   return entry;
+}
+
+absl::StatusOr<v1::Entry> ClientComponents::GetCurrentEntry(InodeId log) {
+  v1::GetAttributesRequest request;
+  request.set_inode(log.value());
+  request.set_of_log(true);
+  return session_->Call(std::move(request), Deadline());
+}
+
+// The master grants no lease for a request by log id, so the last current file is tried first.
+absl::StatusOr<FileStatus> ClientComponents::StatLog(InodeId log) {
+  InodeId likely = log;
+  {
+    absl::MutexLock lock(&current_files_mutex_);
+    if (const InodeId* const last = current_files_.Find(log)) likely = *last;
+  }
+  const MetaCache* const cache = CacheIfValid();
+  std::optional<v1::Entry> cached = cache == nullptr ? std::nullopt : cache->FindEntry(likely);
+  absl::StatusOr<v1::Entry> entry = cached ? *std::move(cached) : GetEntry(likely, Deadline());
+  if (entry.ok() ? entry->attributes().rotated() || LogIdOf(entry->attributes()) != log
+                 : HasReason(entry.status(), v1::NO_ENTRY))
+    entry = GetCurrentEntry(log);
+  APPENDFS_RETURN_IF_ERROR(entry.status());
+  const FileStatus status = statuses_->AsKnown(*entry);
+  absl::MutexLock lock(&current_files_mutex_);
+  if (status.inode != likely) current_files_[log] = status.inode;
+  return status;
 }
 
 void ClientComponents::ForgetIfGone(InodeId inode, const absl::Status& status) {

@@ -36,6 +36,7 @@
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/link/link_prober.h"
+#include "common/util/lru_map.h"
 
 namespace appendfs {
 
@@ -90,6 +91,7 @@ class ClientComponents final : Session::Listener, PlanSource {
   }
   // Fetches the inode's entry from the master and caches it.
   absl::StatusOr<v1::Entry> GetEntry(InodeId inode, Duration deadline);
+  absl::StatusOr<FileStatus> StatLog(InodeId log);  // as in LogAccess
   absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, const v1::ChunkPage& page,
                                        uint32_t from_index, Duration deadline) override;
   // Looks up a name and registers the file as open, in one request.
@@ -113,6 +115,7 @@ class ClientComponents final : Session::Listener, PlanSource {
   std::shared_ptr<Appender> ProvisionalAppender(InodeId inode, std::string path);
 
  private:
+  absl::StatusOr<v1::Entry> GetCurrentEntry(InodeId log);
   // Implementation of Session::Listener.
   std::vector<InodeId> OpenInodes() override { return files_->Registered(); }
   absl::Status OnMasterRestarted(ClientId client) override {
@@ -193,6 +196,9 @@ class ClientComponents final : Session::Listener, PlanSource {
   // Created for the first watcher.
   std::unique_ptr<InvalidationLink> invalidations_ ABSL_GUARDED_BY(invalidations_mutex_);
 
+  absl::Mutex current_files_mutex_;
+  // The last result of StatLog, by log id.
+  LruMap<InodeId, InodeId> current_files_ ABSL_GUARDED_BY(current_files_mutex_){10'000};
   absl::Mutex opening_mutex_;
   absl::flat_hash_map<InodeId, PrefetchedHead> opening_ ABSL_GUARDED_BY(opening_mutex_);
 };

@@ -8,6 +8,7 @@
 
 #include "client/appendfs.h"
 #include "client/impl/client_components.h"
+#include "client/log_access.h"
 #include "client/meta/path.h"
 
 namespace appendfs {
@@ -15,7 +16,7 @@ namespace appendfs {
 // Implements Client. Each operation is one request to the master under a live session, retried
 // until the deadline. The metadata cache serves requests while its lease is valid, and is updated
 // with this client's own mutations. Thread-safe.
-class ClientImpl final : public Client, PathNodes {
+class ClientImpl final : public Client, public LogAccess, PathNodes {
  public:
   explicit ClientImpl(std::unique_ptr<ClientComponents> components)
       : components_(std::move(components)),
@@ -39,6 +40,7 @@ class ClientImpl final : public Client, PathNodes {
   absl::StatusOr<FileStatus> LookupToOpen(InodeId parent, std::string_view name,
                                           absl::FunctionRef<bool()> opens) override;
   absl::StatusOr<FileStatus> Stat(InodeId inode) override;
+  absl::StatusOr<FileStatus> StatLog(InodeId log) override { return components_->StatLog(log); }
   std::optional<FileStatus> AllButSize(InodeId inode) const override {
     return statuses_.AllButSize(inode);
   }

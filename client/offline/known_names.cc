@@ -12,8 +12,8 @@ constexpr size_t kMaxKnownDepth = 128;
 // Copies `from` into `to`, and returns true if the permissions have changed.
 bool UpdateAttributes(KnownNode& to, const KnownNode& from) {
   const bool changed = to.mode != from.mode || to.uid != from.uid || to.gid != from.gid;
-  to = {from.inode, from.type, from.mode,     from.uid,
-        from.gid,   from.size, from.mtime_ns, to.symlink_target};
+  to = {from.inode, from.type,     from.mode,         from.uid, from.gid,
+        from.size,  from.mtime_ns, to.symlink_target, to.log,   to.rotated};
   return changed;
 }
 
@@ -29,13 +29,21 @@ KnownName* NameTable::Find(InodeId parent, std::string_view name) const {
   return found == by_name_.end() ? nullptr : &*found->second;
 }
 
+KnownName* NameTable::FindLog(InodeId log) const {
+  const auto found = by_log_.find(log);
+  return found == by_log_.end() ? nullptr : &*found->second;
+}
+
 void NameTable::Put(KnownName entry) {
   Erase(entry.parent, entry.name);
   if (const auto same = by_inode_.find(entry.node.inode); same != by_inode_.end())
     Erase(same->second);
+  if (const auto same = by_log_.find(entry.node.log_id()); same != by_log_.end())
+    Erase(same->second);
   if (entries_.size() >= capacity_) Erase(entries_.begin());
   const Position position = entries_.insert(entries_.end(), std::move(entry));
   by_inode_[position->node.inode] = position;
+  if (!position->node.rotated) by_log_[position->node.log_id()] = position;
   by_name_[std::pair(position->parent, position->name)] = position;
 }
 
@@ -48,25 +56,35 @@ bool NameTable::Erase(InodeId parent, std::string_view name) {
 
 void NameTable::Erase(Position position) {
   by_inode_.erase(position->node.inode);
+  by_log_.erase(position->node.log_id());
   by_name_.erase(std::pair(position->parent, position->name));
   entries_.erase(position);
 }
 
 KnownNames::KnownNames(std::string base, KnownNode root, size_t max_used, size_t max_seen)
-    : base_(std::move(base)), root_(std::move(root)), used_(max_used), seen_(max_seen) {}
+    : base_(std::move(base)),
+      root_(std::move(root)),
+      used_(max_used),
+      seen_(max_seen),
+      rotated_(max_seen) {}
 
 void KnownNames::OnSeen(KnownName entry) {
   const InodeId inode = entry.node.inode;
   if (inode == root_.inode) return;
+  if (entry.node.rotated) {
+    OnMissing(entry.parent, entry.name);
+    return rotated_.Put(std::move(entry));
+  }
+  rotated_.Erase(entry.parent, entry.name);
   if (const KnownNode* const known = Find(inode)) {
     entry.node.size = std::max(entry.node.size, known->size);
     entry.node.symlink_target = known->symlink_target;
   }
-  KnownName* const by_inode = used_.Find(inode);
   KnownName* const by_name = used_.Find(entry.parent, entry.name);
   seen_.Put(entry);
-  if (by_inode == by_name) {
-    if (by_inode != nullptr && UpdateAttributes(by_inode->node, entry.node)) ++version_;
+  if (by_name == nullptr && !IsUsed(inode) && used_.FindLog(entry.node.log_id()) == nullptr) return;
+  if (by_name != nullptr && by_name->node.inode == inode && by_name->node.log == entry.node.log) {
+    if (UpdateAttributes(by_name->node, entry.node)) ++version_;
     return;
   }
   // A used file has a new name, or a used name has a new file.
@@ -76,13 +94,24 @@ void KnownNames::OnSeen(KnownName entry) {
 }
 
 void KnownNames::OnAttributes(const KnownNode& node) {
+  if (node.rotated) {
+    if (KnownName* const rotated = rotated_.Find(node.inode)) UpdateAttributes(rotated->node, node);
+    return;
+  }
   if (node.inode == root_.inode && UpdateAttributes(root_, node)) ++version_;
   if (KnownName* const seen = seen_.Find(node.inode)) UpdateAttributes(seen->node, node);
   if (KnownName* const used = used_.Find(node.inode); used && UpdateAttributes(used->node, node))
     ++version_;
 }
 
+void KnownNames::OnCurrentFile(const KnownNode& node) {
+  const KnownName* entry = FindEntry(node.inode);
+  if (entry == nullptr) entry = FindLog(node.log_id());
+  if (entry != nullptr) OnSeen({entry->parent, entry->name, node});
+}
+
 void KnownNames::OnMissing(InodeId parent, std::string_view name) {
+  rotated_.Erase(parent, name);
   seen_.Erase(parent, name);
   if (used_.Erase(parent, name)) ++version_;
 }
@@ -138,7 +167,13 @@ const KnownNode* KnownNames::Find(InodeId inode) const {
 const KnownNode* KnownNames::Find(InodeId parent, std::string_view name) const {
   const KnownName* entry = used_.Find(parent, name);
   if (entry == nullptr) entry = seen_.Find(parent, name);
+  if (entry == nullptr) entry = rotated_.Find(parent, name);
   return entry == nullptr ? nullptr : &entry->node;
+}
+
+const KnownName* KnownNames::FindLog(InodeId log) const {
+  const KnownName* const used = used_.FindLog(log);
+  return used != nullptr ? used : seen_.FindLog(log);
 }
 
 std::optional<OfflinePath> KnownNames::PathOf(InodeId inode) const {

@@ -12,17 +12,18 @@
 
 namespace appendfs {
 
-// Directory entries with LRU eviction, indexed by name and by inode. An inode has at most one name.
-// A pointer to an entry is valid until the next Put or Erase. Not thread-safe.
+// Directory entries with LRU eviction, indexed by name, by inode and by log. An inode has at most
+// one name. A pointer to an entry is valid until the next Put or Erase. Not thread-safe.
 class NameTable {
  public:
   explicit NameTable(size_t capacity) : capacity_(capacity) {}
   NameTable(const NameTable&) = delete;
 
-  // The caller may change the attributes in the result, but not its inode or name.
+  // The caller may change the attributes in the result, but not its inode, log or name.
   KnownName* Find(InodeId inode) const;
   KnownName* Find(InodeId parent, std::string_view name) const;
-  // Inserts the entry as the most recently used one. It replaces those with its name or inode.
+  KnownName* FindLog(InodeId log) const;  // never finds a rotated file
+  // Inserts the entry as the most recently used one. It replaces those with its name, inode or log.
   void Put(KnownName entry);
   // Returns true if the name was present.
   bool Erase(InodeId parent, std::string_view name);
@@ -35,7 +36,7 @@ class NameTable {
 
   const size_t capacity_;
   std::list<KnownName> entries_;
-  absl::flat_hash_map<InodeId, Position> by_inode_;
+  absl::flat_hash_map<InodeId, Position> by_inode_, by_log_;
   absl::flat_hash_map<std::pair<InodeId, std::string>, Position> by_name_;
 };
 
@@ -45,6 +46,9 @@ class NameTable {
 //   seen  every name that was looked up or listed; only in memory
 //   used  files opened for writing, directories created and symlinks followed, with their
 //         ancestors; the owner saves these in the spool
+//
+// Both have one entry for each log, with its latest file that the host has seen. The new names of
+// rotated files are kept apart, and only in memory.
 //
 // Does no I/O. Not thread-safe.
 class KnownNames {
@@ -61,6 +65,8 @@ class KnownNames {
   // These record responses of the cluster. A size from OnSeen is only a lower bound.
   void OnSeen(KnownName entry);
   void OnAttributes(const KnownNode& node);
+  // Gives the name of a log's earlier file to its current one. The size is only a lower bound.
+  void OnCurrentFile(const KnownNode& node);
   void OnMissing(InodeId parent, std::string_view name);
   void OnRenamed(InodeId parent, std::string_view name, InodeId new_parent,
                  std::string_view new_name, bool exchange);
@@ -70,6 +76,7 @@ class KnownNames {
 
   const KnownNode* Find(InodeId inode) const;
   const KnownNode* Find(InodeId parent, std::string_view name) const;
+  const KnownName* FindLog(InodeId log) const;
   bool IsUsed(InodeId inode) const { return used_.Find(inode) != nullptr; }
   // Returns nullopt if the inode or one of its ancestors is unknown.
   std::optional<OfflinePath> PathOf(InodeId inode) const;
@@ -86,7 +93,7 @@ class KnownNames {
 
   const std::string base_;
   KnownNode root_;
-  NameTable used_, seen_;
+  NameTable used_, seen_, rotated_;
   uint64_t version_ = 0;
 };
 

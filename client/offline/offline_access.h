@@ -12,6 +12,11 @@
 
 namespace appendfs {
 
+inline KnownNode ToKnownNode(const FileStatus& status) {
+  return {status.inode, status.type,     status.mode, status.uid, status.gid,
+          status.size,  status.mtime_ns, "",          status.log, status.rotated};
+}
+
 // The calls that succeed while the cluster is unreachable, on a client from ConnectOffline. They
 // are separate from Client's because only the caller knows that a file is opened just for
 // appending, and for which user. The caller checks permissions against Lookup and Stat, as the
@@ -32,13 +37,21 @@ class OfflineAccess {
   virtual absl::StatusOr<Client::Made> MakeNodeAs(InodeId parent, std::string_view name,
                                                   const NodeSpec& spec, const Caller& caller) = 0;
   // Like Client::OpenInode. During an outage, the result appends to whichever file has the inode's
-  // path when the cluster is back. Its callbacks then do not report true offsets.
+  // path when the cluster is back. Its callbacks then do not report true offsets. It can also be
+  // another file of the same log, if that is already open.
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId inode, const Caller& caller,
                                                                bool already_registered) = 0;
   // Applies a chmod or chown to a file or directory that was made during the current outage, and
   // thereby only to how it will be created. Returns nullopt for all other changes.
   virtual std::optional<absl::StatusOr<FileStatus>> ChangePending(
       InodeId node, const AttributeChange& change) = 0;
+
+  // Like Client::Stat. During an outage it returns `last`, an earlier result, if that is of a
+  // rotated file or if the host no longer remembers a name of the node.
+  virtual absl::StatusOr<FileStatus> StatOr(InodeId node,
+                                            const std::optional<FileStatus>& last) = 0;
+  // Returns the node's log id as far as the host knows it, and otherwise RealInodeOr.
+  virtual InodeId LogOf(InodeId node) = 0;
 
   // Returns for how long the master has not responded, or zero.
   virtual Duration OutageAge() const = 0;

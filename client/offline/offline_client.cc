@@ -131,20 +131,37 @@ std::optional<absl::StatusOr<FileStatus>> OfflineClient::TryStatFile(InodeId nod
   return std::nullopt;
 }
 
-absl::StatusOr<FileStatus> OfflineClient::Stat(InodeId node) {
-  if (const std::optional<FileStatus> pending = local_->StatPending(node)) return *pending;
-  // The file may be open under another node, whose queue the caller does not know.
-  if (const std::shared_ptr<File> writer = local_->WriterOf(node);
-      writer != nullptr && writer->queued_bytes() > 0)
-    APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*writer));
-  const std::optional<FileStatus> known = local_->StatKnown(node);
+absl::StatusOr<FileStatus> OfflineClient::StatOr(InodeId node,
+                                                 const std::optional<FileStatus>& last) {
+  std::optional<FileStatus> known;
+  if (!last || !last->rotated) {
+    if (const std::optional<FileStatus> pending = local_->StatPending(node)) return *pending;
+    // The log may be open under another node, whose queue the caller does not know.
+    if (const std::shared_ptr<File> writer = local_->WriterOf(node);
+        writer != nullptr && writer->queued_bytes() > 0)
+      APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*writer));
+    known = local_->StatKnown(node);
+  }
+  if (!known) known = last;
   if (!known) return StatInCluster(node);
   if (auto status = known->type == v1::REGULAR ? TryStatFile(node) : outage_.TryMaster([&] {
         return StatInCluster(node);
       }))
     return *std::move(status);
   outage_.OnGuess();
+  known->doubtful_size = true;
   return *known;
+}
+
+absl::StatusOr<FileStatus> OfflineClient::StatLog(InodeId log) {
+  if (auto status = outage_.TryMaster([&] { return components_.StatLog(log); })) {
+    if (status->ok())
+      local_->UpdateNames([&](KnownNames& names) { names.OnCurrentFile(ToKnownNode(**status)); });
+    return *std::move(status);
+  }
+  if (const std::optional<FileStatus> known = local_->StatKnownLog(log)) return *known;
+  return MakeError(v1::UNREACHABLE, StrCat("the master is not responding, and the name of log ",
+                                           log, " is not known on this host"));
 }
 
 absl::StatusOr<std::string> OfflineClient::ReadLinkInCluster(InodeId node) {

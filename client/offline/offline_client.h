@@ -11,6 +11,7 @@
 #include "client/appendfs.h"
 #include "client/file_locks.h"
 #include "client/impl/start_client.h"
+#include "client/log_access.h"
 #include "client/offline/offline_access.h"
 #include "client/offline/offline_namespace.h"
 #include "client/offline/outage_detector.h"
@@ -60,7 +61,7 @@ class OfflineLocks final : public FileLocks {
 // regular client and remembers the responses. While the cluster is unreachable, it answers Lookup,
 // Stat, ReadLink and the calls of OfflineAccess locally. All other calls need the cluster, and
 // first wait for it and for the pending paths that they concern. Thread-safe.
-class OfflineClient final : public Client, public OfflineAccess {
+class OfflineClient final : public Client, public LogAccess, public OfflineAccess {
  public:
   OfflineClient(StartedClient started, std::unique_ptr<OfflineNamespace> local);
   ~OfflineClient() override;
@@ -78,6 +79,7 @@ class OfflineClient final : public Client, public OfflineAccess {
   absl::StatusOr<KnownNode> FindReal(InodeId node) override;
   absl::StatusOr<KnownNode> FindReal(InodeId parent, std::string_view name) override;
   InodeId RealInodeOr(InodeId node) override { return local_->RealInode(node).value_or(node); }
+  InodeId LogOf(InodeId node) override { return local_->LogOf(node); }
   InodeId RedirectOf(InodeId node) override { return local_->RedirectOf(node); }
   void OnSizeReported(InodeId node, uint64_t size) override { local_->OnSizeReported(node, size); }
   void OnForgotten(InodeId node) override { local_->OnForgotten(node); }
@@ -99,7 +101,9 @@ class OfflineClient final : public Client, public OfflineAccess {
   absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override;
   absl::StatusOr<FileStatus> LookupToOpen(InodeId parent, std::string_view name,
                                           absl::FunctionRef<bool()> opens) override;
-  absl::StatusOr<FileStatus> Stat(InodeId node) override;
+  absl::StatusOr<FileStatus> Stat(InodeId node) override { return StatOr(node, std::nullopt); }
+  absl::StatusOr<FileStatus> StatOr(InodeId node, const std::optional<FileStatus>& last) override;
+  absl::StatusOr<FileStatus> StatLog(InodeId log) override;
   std::optional<FileStatus> AllButSize(InodeId node) const override {
     return cluster_->AllButSize(node);
   }

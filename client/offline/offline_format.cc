@@ -28,9 +28,11 @@ std::string Quote(std::string_view text) {
   return quoted;
 }
 
+// The last field is a symlink's target, or the log id of a file. Release 0.3.0 ignores the latter.
 std::string EncodeNode(const KnownNode& node) {
   return StrCat(node.inode, " ", static_cast<int>(node.type), " ", node.mode, " ", node.uid, " ",
-                node.gid, " ", node.size, " ", node.mtime_ns, " ", Quote(node.symlink_target));
+                node.gid, " ", node.size, " ", node.mtime_ns, " ",
+                Quote(node.log ? StrCat(node.log) : node.symlink_target));
 }
 
 std::string Header(std::string_view kind, int version) {
@@ -119,7 +121,13 @@ class FieldReader {
   }
   // The arguments of a braced initializer are evaluated in order.
   KnownNode Node() {
-    return {Inode(), Type(), Small(), Small(), Small(), Number(), Number(), String()};
+    KnownNode node{Inode(), Type(), Small(), Small(), Small(), Number(), Number(), String()};
+    if (node.type != v1::REGULAR) return node;
+    const std::string text = std::exchange(node.symlink_target, "");
+    uint64_t log = 0;
+    std::from_chars(text.data(), text.data() + text.size(), log);
+    node.log = InodeId(log);
+    return node;
   }
 
  private:

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/interruption.h"
+#include "common/log_chain.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -23,7 +24,9 @@ FileStatus ToDoubtfulStatus(const KnownNode& node) {
           .atime_ns = node.mtime_ns,
           .mtime_ns = node.mtime_ns,
           .ctime_ns = node.mtime_ns,
-          .doubtful_size = true};
+          .doubtful_size = true,
+          .rotated = node.rotated,
+          .log = node.log};
 }
 
 absl::Status UnknownPath(InodeId node) {
@@ -37,11 +40,6 @@ uint64_t RandomPathId() {
 }
 
 }  // namespace
-
-KnownNode ToKnownNode(const FileStatus& status) {
-  return {status.inode, status.type, status.mode,     status.uid,
-          status.gid,   status.size, status.mtime_ns, ""};
-}
 
 absl::StatusOr<KnownNode> FetchPermissions(ClientComponents& components, InodeId inode) {
   const MetaCache* const cache = components.CacheIfValid();
@@ -143,8 +141,8 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::Reopen(
   absl::MutexLock lock(&mutex_);
   to_reopen_.erase(number);
   // All handles share one object, whose lifetime keeps the entry from being trimmed.
-  if (std::shared_ptr<File> shared = writers_[number].lock()) return shared;
-  writers_[number] = file;
+  if (std::shared_ptr<File> shared = resolved_[number].lock()) return shared;
+  resolved_[number] = file;
   return file;
 }
 
@@ -167,12 +165,36 @@ void OfflineNamespace::OnLookup(InodeId parent, std::string_view name,
 }
 
 void OfflineNamespace::OnOpenedToWrite(const std::shared_ptr<File>& file) {
+  if (IsRotatedError(file->CheckAppendable())) return;
   absl::MutexLock lock(&mutex_);
+  // The names that release 0.3.0 has saved have no log ids.
+  if (const KnownNode* const known = names_.Find(file->inode());
+      known != nullptr && known->log_id() != file->log()) {
+    KnownNode with_log = *known;
+    with_log.log = file->log();
+    names_.OnCurrentFile(with_log);
+  }
   names_.MarkUsed(file->inode());
-  writers_[file->inode()] = file;
-  if (writers_.size() < prune_at_) return;
-  absl::erase_if(writers_, [](const auto& one) { return one.second.expired(); });
-  prune_at_ = 2 * writers_.size() + 100;
+  writers_[{file->log(), file->inode()}] = file;
+  if (writers_.size() + resolved_.size() < prune_at_) return;
+  const auto is_closed = [](const auto& one) { return one.second.expired(); };
+  std::erase_if(writers_, is_closed);
+  absl::erase_if(resolved_, is_closed);
+  prune_at_ = 2 * (writers_.size() + resolved_.size()) + 100;
+}
+
+InodeId OfflineNamespace::KnownLogOf(InodeId inode) const {
+  const KnownNode* const known = names_.Find(inode);
+  return known == nullptr ? inode : known->log_id();
+}
+
+InodeId OfflineNamespace::LogOf(InodeId node) {
+  std::shared_ptr<OfflineFile> file;  // destroyed after unlocking
+  absl::MutexLock lock(&mutex_);
+  if (const auto found = resolved_.find(node); found != resolved_.end())
+    file = found->second.lock();
+  return file != nullptr ? file->target()->log()
+                         : KnownLogOf(pending_.RealInode(node).value_or(node));
 }
 
 std::shared_ptr<File> OfflineNamespace::WriterOf(InodeId node) {
@@ -194,8 +216,8 @@ void OfflineNamespace::OnForgotten(InodeId node) {
 }
 
 bool OfflineNamespace::IsOpen(InodeId number) const {
-  const auto found = writers_.find(number);
-  return to_reopen_.contains(number) || (found != writers_.end() && !found->second.expired());
+  const auto found = resolved_.find(number);
+  return to_reopen_.contains(number) || (found != resolved_.end() && !found->second.expired());
 }
 
 InodeId OfflineNamespace::RedirectOf(InodeId node) {
@@ -302,6 +324,12 @@ std::optional<FileStatus> OfflineNamespace::StatKnown(InodeId node) {
   return ToDoubtfulStatus(*known);
 }
 
+std::optional<FileStatus> OfflineNamespace::StatKnownLog(InodeId log) {
+  absl::MutexLock lock(&mutex_);
+  const KnownName* const known = names_.FindLog(log);
+  return known == nullptr ? std::nullopt : std::optional(ToDoubtfulStatus(known->node));
+}
+
 bool OfflineNamespace::HasPath(InodeId node) {
   absl::MutexLock lock(&mutex_);
   return PathOf(node).has_value();
@@ -372,8 +400,14 @@ absl::StatusOr<Client::Made> OfflineNamespace::MakePending(InodeId parent, std::
 
 std::shared_ptr<File> OfflineNamespace::FindWriter(InodeId node) const {
   const std::optional<InodeId> inode = pending_.RealInode(node);
-  const auto found = inode ? writers_.find(*inode) : writers_.end();
-  return found == writers_.end() ? nullptr : found->second.lock();
+  if (!inode) return nullptr;
+  const InodeId log = KnownLogOf(*inode);
+  if (const auto own = writers_.find({log, *inode}); own != writers_.end())
+    if (std::shared_ptr<File> file = own->second.lock()) return file;
+  for (auto at = writers_.lower_bound({log, InodeId()});
+       at != writers_.end() && at->first.first == log; ++at)
+    if (std::shared_ptr<File> file = at->second.lock()) return file;
+  return nullptr;
 }
 
 absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::OpenLocally(
@@ -391,9 +425,10 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::OpenLocally(
     if (!path || path->steps.empty()) return file;
     // While a path is pending, records that bypassed its entry would overtake those in it.
     if (pending_.PendingAt(path->ToString()) == nullptr) {
+      if (!is_offline) return file;
       // A writer may use an old descriptor and a new one in turn, so both need the same queue.
       file = FindWriter(node);
-      if (file != nullptr || !is_offline) return file;
+      if (file != nullptr) return file;
     }
     const PendingPath* entry = pending_.OpenAt(path->ToString(), caller.uid);
     if (entry == nullptr) {
@@ -523,7 +558,7 @@ void OfflineNamespace::OnResolved(InodeId number, InodeId inode) {
   if (file != nullptr) OnOpenedToWrite(file->target());
   absl::MutexLock lock(&mutex_);
   names_.MarkUsed(inode);
-  if (files_.erase(number) > 0) writers_[number] = file;
+  if (files_.erase(number) > 0) resolved_[number] = file;
   MarkResolved(number, inode);
 }
 

@@ -27,7 +27,6 @@
 
 namespace appendfs {
 
-KnownNode ToKnownNode(const FileStatus& status);
 // Returns the type, mode and owner of a real inode. Unlike Client::Stat, it needs only the master.
 absl::StatusOr<KnownNode> FetchPermissions(ClientComponents& components, InodeId inode);
 
@@ -58,12 +57,13 @@ class OfflineNamespace {
   void OnLookup(InodeId parent, std::string_view name, const absl::StatusOr<FileStatus>& status);
   // Records that the real inode is open for writing. Later opens share that file while it lives.
   void OnOpenedToWrite(const std::shared_ptr<File>& file);
-  // Returns the node's real file if it is open for writing, or null.
+  // Returns a file of the node's log that is open for writing, its own if possible, or null.
   std::shared_ptr<File> WriterOf(InodeId node);
   // See the methods of the same names in OfflineAccess.
   void OnSizeReported(InodeId node, uint64_t size);
   void OnForgotten(InodeId node);
   InodeId RedirectOf(InodeId node);
+  InodeId LogOf(InodeId node);
   DirectoryAliases& aliases() { return aliases_; }
 
   // See MissingNames. `directory` is a real inode.
@@ -80,6 +80,7 @@ class OfflineNamespace {
   absl::StatusOr<FileStatus> LookupKnown(InodeId parent, std::string_view name);
   std::optional<KnownNode> FindKnown(InodeId node);
   std::optional<FileStatus> StatKnown(InodeId node);
+  std::optional<FileStatus> StatKnownLog(InodeId log);
   bool HasPath(InodeId node);
   // Returns the status of the mount's root if `path` is its path.
   std::optional<FileStatus> StatBase(std::string_view path);
@@ -141,6 +142,7 @@ class OfflineNamespace {
                                               const OfflineAccess::Caller& caller)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void AddFile(const PendingPath& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  InodeId KnownLogOf(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   std::shared_ptr<File> FindWriter(InodeId node) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   absl::Status AwaitResolved(absl::FunctionRef<bool()> is_resolved)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -169,8 +171,10 @@ class OfflineNamespace {
   // The node and the number of each entry that has resolved to another file than its real node.
   std::set<std::pair<InodeId, InodeId>> redirects_ ABSL_GUARDED_BY(mutex_);
   std::map<InodeId, std::shared_ptr<OfflineFile>> files_ ABSL_GUARDED_BY(mutex_);  // by number
-  // Open files by real inode, and files that have been resolved by number.
-  absl::flat_hash_map<InodeId, std::weak_ptr<File>> writers_ ABSL_GUARDED_BY(mutex_);
+  // The real files that are open for writing, by log id and inode.
+  std::map<std::pair<InodeId, InodeId>, std::weak_ptr<File>> writers_ ABSL_GUARDED_BY(mutex_);
+  // The open files whose path has been resolved, by number.
+  absl::flat_hash_map<InodeId, std::weak_ptr<OfflineFile>> resolved_ ABSL_GUARDED_BY(mutex_);
   // Inodes whose pending path has resolved to another file, and that were not looked up since.
   LruMap<InodeId, bool> replaced_ ABSL_GUARDED_BY(mutex_){PendingPaths::kMaxPending};
   size_t prune_at_ ABSL_GUARDED_BY(mutex_) = 100;

@@ -17,6 +17,10 @@ struct KnownNode {
   uint32_t mode = 0, uid = 0, gid = 0;
   uint64_t size = 0, mtime_ns = 0;
   std::string symlink_target;  // empty if it is unknown
+  InodeId log;                 // this and the next field are as in FileStatus
+  bool rotated = false;
+
+  InodeId log_id() const { return log ? log : inode; }
 };
 
 struct KnownName {

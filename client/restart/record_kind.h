@@ -39,7 +39,7 @@ enum class RecordKind : uint64_t {
   kLockOwners = 20,       // (handle): (is flock, owner)...
   kDirectoryHandle = 21,  // (handle, inode): request, with status, parent; marks, each with a '/'
   kFollower = 22,         // (handle): the file's size at the first poll
-  kKernelName = 23,       // (inode): directory, type; name. Only with the option `inotify`.
+  kKernelName = 23,       // (inode): directory, type, is a sealed node; name. Only with `inotify`.
 
   // Only with the option `offline`.
   kOfflineRoot = 24,    // (): the mount's first provisional inode; offline_format::Names
@@ -61,6 +61,10 @@ enum class RecordKind : uint64_t {
   // Only with the option `lines`. QueueJournal::RemainderField lists further numbers.
   kLineRemainder =
       35,  // (handle): request, size before it, owner before, owner after; both remainders
+
+  // For the nodes of files that were opened or belong to a rotated log.
+  kNode = 36,        // (node): see InodeMap::Save
+  kKernelSize = 37,  // (node): largest, current, last write; see FileEnds
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

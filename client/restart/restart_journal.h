@@ -25,8 +25,8 @@ struct RestartJournal {
   LockJournal locks{records, requests};
 };
 
-// Returns the file of a kFileHandle record. With the option `offline` it can differ from the inode
-// that the kernel knows (OfflineAccess::NumberOf).
+// Returns the file of a kFileHandle record. It can differ from the inode that the kernel knows,
+// after a rotation or with the option `offline` (OfflineAccess::NumberOf).
 inline uint64_t FileOfHandle(const SharedRecords::Record& handle) {
   return handle.number(6) != 0 ? handle.number(6) : handle.key.part;
 }

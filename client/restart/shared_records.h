@@ -36,8 +36,9 @@ class SharedRecords {
   // All versions have the same layout. A higher one makes a release that would serve the mount
   // wrongly refuse to take it over. Version 2 is for the options `offline` and `inotify`. Version 3
   // is for the option `lines`, and for a mount that has opened the successor of a rotated file.
+  // Version 4 is for one that has used a sealed node, or has opened a log through another file.
   static constexpr uint64_t kBaseVersion = 1, kVersionWithOffline = 2, kVersionWithLogs = 3;
-  static constexpr uint64_t kVersion = kVersionWithLogs;
+  static constexpr uint64_t kVersionWithSealedNodes = 4, kVersion = kVersionWithSealedNodes;
 
   struct Key {
     RecordKind kind{};

@@ -14,6 +14,7 @@
 #include "fuse/files/handle_journal.h"
 #include "fuse/files/inode_write_state.h"
 #include "fuse/files/write_core.h"
+#include "fuse/kernel/sealed_node.h"
 
 namespace appendfs::fuse {
 
@@ -87,10 +88,13 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   File& file() const { return *file_; }
   // Returns the inode that programs see.
   InodeId inode() const { return log_node_ ? log_node_ : file_->inode(); }
-  // Marks a handle that was opened through the log node of the rotated file `inode`. file() is then
-  // a later file of the log, whose offsets are not the program's. Call it before the reply.
+  // Marks a handle of `inode` whose file() is another file of the same log, so that its offsets are
+  // not the program's. Call it before the reply.
   void SetOpenedThroughLog(InodeId inode) { log_node_ = inode; }
   bool is_through_log() const { return static_cast<bool>(log_node_); }
+  // Marks a handle of a sealed node. Call it before the reply.
+  void SetSealed() { is_sealed_ = true; }
+  InodeId node() const { return is_sealed_ ? SealedNodeOf(inode()) : inode(); }
   // Returns the number that stands for the handle's file in calls to the client. It differs from
   // inode() for a file that was opened during an outage (OfflineAccess::NumberOf).
   InodeId target() const { return target_; }
@@ -169,6 +173,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   const WriteAccess access_;
   const std::optional<HandleJournal> journal_;
   InodeId target_, log_node_;  // constant once the kernel knows the handle
+  bool is_sealed_ = false;     // the same
   std::atomic<bool> is_read_unchecked_ = false;
   const std::shared_ptr<State> state_;
   std::optional<uint64_t> cached_size_;  // constant once the kernel knows the handle

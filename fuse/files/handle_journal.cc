@@ -30,11 +30,13 @@ LineBuffer::Remainder DecodeRemainder(const SharedRecords::Record& record, bool 
 }  // namespace
 
 void HandleJournal::SaveOpened(const Opened& opened) const {
+  if (opened.is_through_log) journal_->records.RaiseVersion(SharedRecords::kVersionWithSealedNodes);
   journal_->records.Put(
       {RecordKind::kFileHandle, id_, opened.inode.value()},
       {opened.request, opened.access, static_cast<uint64_t>(opened.process),
        uint64_t{opened.has_set_id}, uint64_t{opened.cached_size.has_value()},
-       opened.cached_size.value_or(0), opened.file.value(), uint64_t{opened.is_read_unchecked}});
+       opened.cached_size.value_or(0), opened.file.value(), uint64_t{opened.is_read_unchecked},
+       uint64_t{opened.is_sealed}, uint64_t{opened.is_through_log}});
 }
 
 std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& journal) {
@@ -49,7 +51,9 @@ std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& 
          .process = static_cast<pid_t>(record.number(2)),
          .has_set_id = record.number(3) != 0,
          .cached_size = record.number(4) != 0 ? std::optional(record.number(5)) : std::nullopt,
-         .is_read_unchecked = record.number(7) != 0});
+         .is_read_unchecked = record.number(7) != 0,
+         .is_sealed = record.number(8) != 0,
+         .is_through_log = record.number(9) != 0});
   return all;
 }
 

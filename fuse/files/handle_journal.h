@@ -23,13 +23,14 @@ class HandleJournal {
   struct Opened {
     uint64_t id = 0;
     InodeId inode;
-    InodeId file;          // differs from `inode` only with the option `offline`; see FileOfHandle
+    InodeId file;          // see FileOfHandle
     uint64_t request = 0;  // the open or create request
     uint64_t access = 0;   // a WriteAccess
     pid_t process = 0;
     bool has_set_id = false;
     std::optional<uint64_t> cached_size;  // see FileHandle::cached_size
     bool is_read_unchecked = false;
+    bool is_sealed = false, is_through_log = false;  // as in FileHandle
   };
   // The owners that may hold locks through the handle: whether it is a flock, and the owner's id.
   using LockOwners = std::set<std::pair<bool, uint64_t>>;

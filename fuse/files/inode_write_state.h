@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -29,16 +30,25 @@ struct InodeWriteState {
   // to it after each stat(2), while the writes go to a successor.
   std::atomic<uint64_t> rotated_size = UINT64_MAX;
 
+  // Passes ends() on to the next daemon. Null without a keeper; set before any handle.
+  std::function<void(const FileEnds&)> save_ends;
+  void RestoreEnds(const FileEnds& ends) {
+    kernel_size_ = ends.largest;
+    current_size_ = ends.current;
+    last_write_end_ = ends.last_write;
+  }
+
   // Records a size that was reported to the kernel.
   void RaiseKernelSize(uint64_t size) {
     Raise(kernel_size_, size);
-    current_size_.store(size, std::memory_order_relaxed);
+    if (current_size_.exchange(size, std::memory_order_relaxed) != size) Save();
   }
   // Records the end of a write, to which the kernel raises its size.
   void OnWritten(uint64_t end) {
     Raise(kernel_size_, end);
     Raise(current_size_, end);
     last_write_end_.store(end, std::memory_order_relaxed);
+    Save();
   }
   // Returns the largest size that the kernel has had.
   uint64_t kernel_size() const { return kernel_size_.load(std::memory_order_relaxed); }
@@ -57,7 +67,14 @@ struct InodeWriteState {
     }
   }
 
+  void Save() {
+    if (!save_ends) return;
+    absl::MutexLock lock(&saving_);
+    save_ends(ends());
+  }
+
   const Clock* const clock_;
+  absl::Mutex saving_;  // keeps older values from being saved last
   std::atomic<uint64_t> kernel_size_ = 0, current_size_ = 0, last_write_end_ = 0;
 };
 

@@ -49,7 +49,7 @@ void KernelLeases::Stop() { stopped_ = true; }
 
 double KernelLeases::ReplyScope::Attributes(uint64_t cache_version, InodeId inode) {
   if (leases_.stopped_) return 0;
-  const auto time = leases_.client_.LeaseOfStatus(cache_version, inode);
+  const auto time = leases_.client_.LeaseOfStatus(cache_version, InodeOfNode(inode));
   if (time.count() <= 0) return 0;
   leases_.RecordLease([&](Leased& leased) { leased.attributes.insert(inode); });
   return ToSeconds(time);
@@ -87,7 +87,8 @@ std::pair<std::vector<InodeId>, KernelLeases::Names> KernelLeases::TakeLeased(
       *leased = {};
     }
     for (InodeId inode : change.inodes) {
-      if (leased->attributes.erase(inode) > 0) attributes.push_back(inode);
+      for (const InodeId node : {inode, SealedNodeOf(inode)})
+        if (leased->attributes.erase(node) > 0) attributes.push_back(node);
       auto of = leased->names.find(inode);
       if (of == leased->names.end()) continue;
       for (const std::string& name : of->second) names.emplace_back(inode, name);

@@ -11,19 +11,22 @@ KernelNames::KernelNames(const InodeMap& inodes, const Clock& clock, RestartJour
     const InodeId inode(saved.key.id);
     const auto type = static_cast<v1::FileType>(saved.number(1));
     const EntryName name{InodeId(saved.number(0)), saved.bytes};
-    latest_[inode] = {{inode, type, name}};
-    entries_[name] = {.inode = inode, .type = type};  // the newest of several inodes wins
+    const InodeId node = saved.number(2) != 0 ? SealedNodeOf(inode) : inode;
+    latest_[inode] = {{inode, type, name, node}};
+    entries_[name] = {inode, node, type};  // the newest of several inodes wins
   }
 }
 
-KernelNames::Entry& KernelNames::Put(const EntryName& name, InodeId inode, v1::FileType type) {
+KernelNames::Entry& KernelNames::Put(const EntryName& name, InodeId node, v1::FileType type) {
+  const InodeId inode = InodeOfNode(node);
   Latest& latest = latest_[inode];
-  if (journal_ != nullptr && latest.known.name != name)
-    journal_->records.Put({RecordKind::kKernelName, inode.value()},
-                          {name.directory.value(), static_cast<uint64_t>(type)}, name.name);
-  latest = {{inode, type, name}};
+  if (journal_ != nullptr && (latest.known.name != name || latest.known.node != node))
+    journal_->records.Put(
+        {RecordKind::kKernelName, inode.value()},
+        {name.directory.value(), static_cast<uint64_t>(type), uint64_t{node != inode}}, name.name);
+  latest = {{inode, type, name, node}};
   Entry& entry = entries_[name];
-  if (entry.inode != inode) entry = {.inode = inode, .type = type};
+  if (entry.node != node) entry = {inode, node, type};
   return entry;
 }
 
@@ -46,23 +49,23 @@ void KernelNames::Move(const EntryName& from, const EntryName& to, bool exchange
   absl::MutexLock lock(&mutex_);
   const auto source = entries_.extract(from);
   const auto target = entries_.extract(to);
-  if (source) Put(to, source.mapped().inode, source.mapped().type) = source.mapped();
-  if (target && exchange) Put(from, target.mapped().inode, target.mapped().type) = target.mapped();
+  if (source) Put(to, source.mapped().node, source.mapped().type) = source.mapped();
+  if (target && exchange) Put(from, target.mapped().node, target.mapped().type) = target.mapped();
 }
 
-void KernelNames::OnOpen(InodeId inode) {
+void KernelNames::OnOpen(InodeId node) {
   absl::MutexLock lock(&mutex_);
-  const auto latest = latest_.find(inode);
+  const auto latest = latest_.find(InodeOfNode(node));
   if (latest == latest_.end()) return;
   const auto entry = entries_.find(latest->second.known.name);
-  if (entry != entries_.end() && entry->second.inode == inode) entry->second.opened = true;
+  if (entry != entries_.end() && entry->second.node == node) entry->second.opened = true;
 }
 
 std::optional<KernelNames::Known> KernelNames::Find(const EntryName& name) const {
   absl::MutexLock lock(&mutex_);
   const auto entry = entries_.find(name);
   if (entry == entries_.end()) return std::nullopt;
-  return Known{entry->second.inode, entry->second.type, name};
+  return Known{entry->second.inode, entry->second.type, name, entry->second.node};
 }
 
 std::optional<KernelNames::Known> KernelNames::Find(InodeId inode) const {
@@ -81,7 +84,7 @@ KernelNames::Use KernelNames::UseOf(const EntryName& name, InodeId answer) const
     entry = found->second;
   }
   if (entry.type == v1::DIRECTORY ? inodes_.Knows(entry.inode)
-                                  : entry.opened && inodes_.IsOpen(entry.inode))
+                                  : entry.opened && inodes_.IsOpen(entry.node))
     return Use::kInUse;
   const bool is_recent = entry.looked_up && clock_.Monotonic() - *entry.looked_up < kLookupToOpen;
   return is_recent ? Use::kJustLookedUp : Use::kNone;
@@ -98,7 +101,9 @@ void KernelNames::Prune() {
   const size_t before = latest_.size();
   for (auto at = latest_.begin(); at != latest_.end();) {
     const auto latest = at++;
-    if (std::exchange(latest->second.is_new, false) || inodes_.Knows(latest->first)) continue;
+    if (std::exchange(latest->second.is_new, false) || inodes_.Knows(latest->first) ||
+        inodes_.Knows(SealedNodeOf(latest->first)))
+      continue;
     if (journal_ != nullptr)
       journal_->records.Erase({RecordKind::kKernelName, latest->first.value()});
     latest_.erase(latest);

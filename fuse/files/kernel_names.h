@@ -46,18 +46,19 @@ class KernelNames {
   KernelNames(const InodeMap& inodes, const Clock& clock, RestartJournal* journal = nullptr);
 
   // Records that the kernel gets this entry: for a program with OnLookup, for the notifier with
-  // Set.
+  // Set. Here and in OnOpen, the id is that of the node.
   void OnLookup(const EntryName& name, const FileStatus& status);
   void Set(const EntryName& name, const FileStatus& status);
   void Erase(const EntryName& name);
   void Move(const EntryName& from, const EntryName& to, bool exchange = false);
   // Records that a program has opened the inode, presumably by its most recent name.
-  void OnOpen(InodeId inode);
+  void OnOpen(InodeId node);
 
   struct Known {
     InodeId inode;
     v1::FileType type = v1::FILE_TYPE_UNSPECIFIED;
     EntryName name;
+    InodeId node;  // differs from `inode` for a sealed node
   };
   std::optional<Known> Find(const EntryName& name) const;
   // Returns the inode's most recent name, even if the entry has been erased since.
@@ -80,7 +81,7 @@ class KernelNames {
 
  private:
   struct Entry {
-    InodeId inode;
+    InodeId inode, node;
     v1::FileType type = v1::FILE_TYPE_UNSPECIFIED;
     bool opened = false;
     std::optional<Duration> looked_up;
@@ -91,7 +92,7 @@ class KernelNames {
     bool is_new = true;
   };
 
-  Entry& Put(const EntryName& name, InodeId inode, v1::FileType type)
+  Entry& Put(const EntryName& name, InodeId node, v1::FileType type)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const InodeMap& inodes_;

@@ -24,7 +24,9 @@ LocalChanges::Scope::~Scope() {
 void LocalChanges::Scope::Created(const FileStatus& status) {
   if (changes_ == nullptr) return;
   changes_->names_.OnLookup(names_[0], status);
-  changes_->Record({names_[0], status, /*was_free=*/true});
+  FileStatus listed = status;
+  listed.inode = InodeOfNode(status.inode);
+  changes_->Record({names_[0], listed, /*was_free=*/true});
 }
 
 void LocalChanges::Scope::Removed() {

@@ -188,7 +188,8 @@ bool DirectoryTracker::IsWanted(const Event& event) const {
   // Any file in the kernel's cache may have a watch that has not been found yet.
   return is_watched(event.name.directory) || is_watched(event.new_name.directory) ||
          (event.kind != Event::Kind::kCreate &&
-          (files_.contains(event.status.inode) || state_.inodes.Knows(event.status.inode)));
+          (files_.contains(event.status.inode) || state_.inodes.Knows(event.status.inode) ||
+           state_.inodes.Knows(SealedNodeOf(event.status.inode))));
 }
 
 PolledFiles DirectoryTracker::FilesToPoll() const {

@@ -37,6 +37,25 @@ bool HasSlowWriter(const CallTracker& calls, InodeId inode) {
   });
 }
 
+// A rename or removal would wait for a slow writer with the directory locked, which blocks all
+// lookups there. Returns false if the thread was interrupted.
+bool AwaitWriters(const CallTracker& calls, InodeId inode) {
+  while (HasSlowWriter(calls, inode))
+    if (!SleepUnlessInterrupted(kFirstRetryPause)) return false;
+  return true;
+}
+
+// Returns the node on which a call for the event acts. For a rotated file, that is the one which
+// the kernel has under the name, or else the one which can have watches from before the rotation.
+InodeId ChooseNode(const MountState& state, const Event& event) {
+  const InodeId inode = event.status.inode;
+  if (!event.name.directory) return inode;
+  if (const auto known = state.kernel_names->Find(event.name); known && known->inode == inode)
+    return known->node;
+  const bool may_be_watched = event.kind != Event::Kind::kCreate && state.inodes.Knows(inode);
+  return event.status.rotated && !may_be_watched ? SealedNodeOf(inode) : inode;
+}
+
 void LogLostEvent(const Event& event, int error) {
   const char* const cause =
       error == EROFS   ? "the mount was remounted read-only; unmount it and mount it again"
@@ -120,14 +139,20 @@ void EventSender::Deliver(NotifierProcess& notifier, Event event) {
     if (HasReason(now.status(), v1::NO_ENTRY)) event.status.nlink = 0;
     ++event.status.nlink;
   }
+  // The name leads to a sealed node, so the watches on the log node need a call of their own.
+  const InodeId inode = event.status.inode;
+  if (ChooseNode(state_, event) != inode && state_.inodes.Knows(inode)) {
+    if (event.kind == Event::Kind::kModify) CallWithRetries(notifier, {event.kind, event.status});
+    if (event.kind == Event::Kind::kRemove && AwaitWriters(*state_.calls, inode))
+      CallWithRetries(notifier,
+                      {event.kind, event.status, PlaceholderName(event.name.directory, inode)});
+  }
   if (event.kind == Event::Kind::kModify && event.name.directory) {
     if (CallOnce(notifier, event, /*yield_to_lookups=*/true).error == 0) return;
     event.name = {};  // the name is outdated, so use the file handle
   }
   const bool frees_name = event.kind == Event::Kind::kRename || event.kind == Event::Kind::kRemove;
-  // The call would wait for the writer with the directory locked, which blocks all lookups there.
-  while (frees_name && HasSlowWriter(*state_.calls, event.status.inode))
-    if (!SleepUnlessInterrupted(kFirstRetryPause)) return;
+  if (frees_name && !AwaitWriters(*state_.calls, inode)) return;
   Result result = CallWithRetries(notifier, event);
   if (frees_name && result.conflict == Conflict::kNameInUse) {
     event.name = PlaceholderName(event.name.directory, event.status.inode);
@@ -170,7 +195,9 @@ EventSender::Result EventSender::CallOnce(NotifierProcess& notifier, const Event
   std::optional<KernelLeases::LocalMutationScope> mutation;
   if (event.kind != Event::Kind::kModify) mutation.emplace(state_.leases);
   const pid_t pid = notifier.pid();
-  filter_.Begin(pid, event, yield_to_lookups);
+  Event on_node = event;
+  on_node.status.inode = ChooseNode(state_, event);
+  filter_.Begin(pid, on_node, yield_to_lookups);
   const int error = notifier.Call(call);
   return {error, filter_.End(pid)};
 }

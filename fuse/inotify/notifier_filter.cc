@@ -135,7 +135,7 @@ std::optional<NotifierFilter::Reply> NotifierFilter::Answer(Script& script,
                                                             const fuse_in_header& header,
                                                             std::string_view body) {
   const Event& event = script.event;
-  const InodeId inode = state_.inodes.ToInode(header.nodeid);
+  const InodeId inode = state_.inodes.ToId(header.nodeid);
   const auto is_expected = [&](Event::Kind kind) {
     return event.kind == kind && inode == event.name.directory;
   };
@@ -167,6 +167,7 @@ std::optional<NotifierFilter::Reply> NotifierFilter::Answer(Script& script,
       if (!is_expected(Event::Kind::kRename)) break;
       if (!script.name_looked_up || !script.new_name_looked_up) return Reply{ESTALE};
       state_.kernel_names->Move(event.name, event.new_name);
+      state_.inodes.SetHasName(event.status.inode, true);
       return Reply{};
     default: break;
   }
@@ -180,7 +181,8 @@ std::optional<NotifierFilter::Reply> NotifierFilter::AnswerLookup(Script& script
   if (!is_new_name && name != event.name) return std::nullopt;
   const bool exists = !is_new_name && event.kind != Event::Kind::kCreate;
 
-  KernelNames::Use use = state_.kernel_names->UseOf(name, exists ? event.status.inode : InodeId());
+  KernelNames::Use use =
+      state_.kernel_names->UseOf(name, exists ? InodeOfNode(event.status.inode) : InodeId());
   // Inode numbers grow, so the kernel's entry is that of a removed directory, which a watch pins.
   if (const auto old = state_.kernel_names->Find(name); old && event.kind == Event::Kind::kCreate &&
                                                         old->type == v1::DIRECTORY &&

@@ -59,7 +59,8 @@ class NotifierFilter final : public RequestFilter {
   // Why the filter made a call fail: the kernel would have dropped an entry that a program needs.
   enum class Conflict { kNone, kJustLookedUp, kNameInUse, kNewNameInUse };
   // Begin and End bracket one call of the notifier with this process id. Without
-  // `yield_to_lookups`, the conflict kJustLookedUp is ignored.
+  // `yield_to_lookups`, the conflict kJustLookedUp is ignored. The event's status has the id of the
+  // node.
   void Begin(pid_t notifier, const Event& event, bool yield_to_lookups);
   Conflict End(pid_t notifier);
 

@@ -16,18 +16,20 @@ absl::Status RestoreFile(MountState& state, const HandleJournal::Opened& opened)
       state.offline != nullptr
           ? state.offline->Reopen(opened.file, opened.inode, access != WriteAccess::kNone)
       : access == WriteAccess::kNone ? state.client.OpenToRead(opened.inode)
-                                     : state.client.OpenInode(opened.inode));
+                                     : state.client.OpenInode(opened.file));
   const HandleJournal journal(*state.journal, opened.id);
+  const InodeId node = opened.is_sealed ? SealedNodeOf(opened.inode) : opened.inode;
   const auto handle = std::make_shared<FileHandle>(
-      file, access, state.inodes.AddHandle(opened.inode, file, access == WriteAccess::kNone),
-      journal);
+      file, access, state.inodes.AddHandle(node, file, access == WriteAccess::kNone), journal);
   if (state.offline != nullptr) handle->SetOpenedOffline(opened.file, opened.is_read_unchecked);
-  state.inodes.Restore(opened.inode, opened.has_set_id, opened.cached_size);
+  if (opened.is_sealed) handle->SetSealed();
+  if (opened.is_through_log) handle->SetOpenedThroughLog(opened.inode);
+  state.inodes.Restore(node, opened.has_set_id, opened.cached_size);
   if (opened.cached_size) handle->UsePageCache(*opened.cached_size);
   if (state.inherited != nullptr) state.inherited->OnOpen(*handle, opened.process);
   if (access == WriteAccess::kNone)
     state.followers.OnOpen(opened.inode, opened.id, opened.process, journal.LoadFollower());
-  if (state.kernel_names != nullptr) state.kernel_names->OnOpen(opened.inode);
+  if (state.kernel_names != nullptr) state.kernel_names->OnOpen(node);
   state.files.Add(opened.id, handle);
   return absl::OkStatus();
 }

@@ -1,5 +1,7 @@
 #include "fuse/kernel/attributes.h"
 
+#include "fuse/kernel/sealed_node.h"
+
 namespace appendfs::fuse {
 namespace {
 
@@ -45,7 +47,7 @@ uint32_t ModeAfterWrite(uint32_t mode) {
 
 struct stat ToStat(const FileStatus& status) {
   struct stat result = {};
-  result.st_ino = status.inode.value();
+  result.st_ino = InodeOfNode(status.inode).value();
   result.st_mode = EncodeType(status.type) | (status.mode & 07777);
   result.st_nlink = status.nlink;
   result.st_uid = status.uid;

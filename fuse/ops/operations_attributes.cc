@@ -55,6 +55,11 @@ bool ChangesAnything(const AttributeChange& change) {
 // Implements truncate(2) and ftruncate(2). Without a handle, opens the file temporarily.
 absl::Status SetSize(MountState& state, InodeId inode, uint64_t size, FileHandle* handle) {
   if (handle != nullptr) return handle->SetSize(size);
+  if (IsSealedNode(inode) || state.inodes.FindLogNode(inode)) {
+    APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(inode));
+    if (status.size == size) return absl::OkStatus();
+    return MakeError(v1::NOT_PERMITTED, "the size of a rotated file cannot change");
+  }
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> file, state.client.OpenInode(inode));
   const auto temporary = std::make_shared<FileHandle>(file, WriteAccess::kExisting,
                                                       state.inodes.AddHandle(inode, file));
@@ -63,30 +68,53 @@ absl::Status SetSize(MountState& state, InodeId inode, uint64_t size, FileHandle
   return set;
 }
 
-absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId inode, const struct stat& requested,
+// Finds out whether the node has become a log node, because the kernel does not refresh a node's
+// attributes before it changes them.
+absl::Status CheckForRotation(MountState& state, InodeId node) {
+  if (IsSealedNode(node) || state.inodes.FindLogNode(node)) return absl::OkStatus();
+  const absl::StatusOr<FileStatus> current = state.StatLog(node);
+  if (current.ok() && state.IsOtherFile(node, current->inode)) return state.Stat(node).status();
+  // With the option `offline`, the change itself waits for the cluster.
+  const bool may_go_on = HasReason(current.status(), v1::NO_ENTRY) || state.offline != nullptr;
+  return may_go_on ? absl::OkStatus() : current.status();
+}
+
+absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct stat& requested,
                                   int fields, FileHandle* handle) {
   MountState& state = StateOf(request);
   APPENDFS_ASSIGN_OR_RETURN(AttributeChange change, DecodeChange(requested, fields));
   const bool truncates = (fields & FUSE_SET_ATTR_SIZE) != 0;
   if (state.offline != nullptr && !truncates)
-    if (auto changed = state.offline->ChangePending(inode, change)) return *std::move(changed);
+    if (auto changed = state.offline->ChangePending(node, change)) return *std::move(changed);
   const OutageGuard guard(request);
   // Filling a gap takes long even with a healthy cluster.
   if (!truncates || guard.may_rest_on_guess()) guard.LimitWait();
+  APPENDFS_RETURN_IF_ERROR(CheckForRotation(state, node));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, MeantInode(request, node));
+  const bool is_for_log = state.IsOtherFile(node, inode);
   // ftruncate(2) rests on the open, and the resolver has checked that.
-  if (!truncates || handle == nullptr) APPENDFS_RETURN_IF_ERROR(guard.CheckChange(inode, change));
+  if (!truncates || handle == nullptr) {
+    APPENDFS_RETURN_IF_ERROR(guard.CheckChange(inode, change));
+    // The kernel may still have the owner of an earlier file.
+    if (is_for_log) {
+      APPENDFS_ASSIGN_OR_RETURN(const FileStatus current, state.StatLog(node));
+      APPENDFS_RETURN_IF_ERROR(guard.RequireChange(inode, ToKnownNode(current), change));
+    }
+  }
   if (truncates) {
     APPENDFS_RETURN_IF_ERROR(
-        SetSize(state, inode, static_cast<uint64_t>(requested.st_size), handle));
+        SetSize(state, node, static_cast<uint64_t>(requested.st_size), handle));
     // A truncate updates the mtime even if the size is unchanged.
     if (!change.mtime_ns) change.mtime_now = true;
   }
-  if (!ChangesAnything(change)) return state.Stat(inode);
+  if (!ChangesAnything(change)) return state.Stat(node);
   // Flush first, so that an earlier append does not overwrite the new mtime.
-  const std::shared_ptr<File> file = state.inodes.OpenFile(inode);
-  if (file != nullptr && (change.mtime_ns || change.mtime_now))
+  const std::shared_ptr<File> file = state.inodes.OpenFile(node);
+  if (file != nullptr && !IsSealedNode(node) && (change.mtime_ns || change.mtime_now))
     APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file));
   APPENDFS_ASSIGN_OR_RETURN(FileStatus changed, state.client.SetAttributes(inode, change));
+  if (is_for_log) return state.Stat(node);
+  changed.inode = node;
   // The library may have forgotten the new size when the temporary handle was closed.
   if (truncates) changed.size = std::max(changed.size, static_cast<uint64_t>(requested.st_size));
   return changed;
@@ -160,8 +188,9 @@ bool IsLockedHere(MountState& state, InodeId inode) {
 }
 
 // Fetches the status for a getattr request, which is how most followers poll their file.
-absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId inode, pid_t caller,
+absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId node, pid_t caller,
                                          bool has_handle) {
+  const InodeId inode = InodeOfNode(node);
   // A request with a handle comes from lseek(2), which holds the inode's lock. If it waited for the
   // whole outage, so would the writes to the file that a spool could take.
   const auto is_following = [&] {
@@ -169,11 +198,14 @@ absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId inode, pid_t
            (state.followers.Follows(inode, ProcessOf(caller)) || IsFollowerLookup(state));
   };
   absl::StatusOr<FileStatus> status = RetryForFollower(
-      state, [&] { return state.Stat(inode); }, is_following);
+      state, [&] { return state.Stat(node); }, is_following);
   // The holder of a lock must see the previous holder's data, so a remembered size will not do.
-  if (state.offline != nullptr && status.ok() && status->doubtful_size &&
+  if (state.offline != nullptr && status.ok() && status->doubtful_size && !status->rotated &&
       (has_handle || MayBeInStat(caller)) && IsLockedHere(state, inode)) {
-    if (const std::shared_ptr<File> file = state.inodes.OpenFile(inode)) {
+    if (std::shared_ptr<File> file = state.inodes.OpenFile(inode)) {
+      if (state.IsOtherFile(inode, file->inode())) {
+        APPENDFS_ASSIGN_OR_RETURN(file, state.client.OpenToRead(inode));
+      }
       APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
       status->size = std::max(status->size, size);
     }
@@ -186,7 +218,7 @@ absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId inode, pid_t
 void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
   if (node == InodeMap::kRootNode) return GetRootAttributes(request);
-  const InodeId inode = MeantInode(request, node, info);
+  const InodeId inode = MeantNode(request, node, info);
   ShowRemaindersToStat(request, node, info);
   // The kernel names a handle only when a read or a seek needs the size. A final size needs no
   // request, so these calls work while the master is down. The other attributes may be stale, which
@@ -210,7 +242,7 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   const std::optional<FileStatus> last = LimitIfInherited(state, inode, fuse_req_ctx(request)->pid);
   absl::StatusOr<FileStatus> status =
       StatForCaller(state, inode, fuse_req_ctx(request)->pid, /*has_handle=*/info != nullptr);
-  // MeantInode cannot see the descriptors of every caller.
+  // MeantNode cannot see the descriptors of every caller.
   if (state.offline != nullptr && HasReason(status.status(), v1::NO_ENTRY))
     if (const InodeId redirect = state.offline->RedirectOf(inode)) status = state.Stat(redirect);
   if (last && !status.ok() && HasReason(InterruptionStatus(), v1::SPOOLED))
@@ -233,7 +265,7 @@ void SetAttributes(fuse_req_t request, fuse_ino_t node, struct stat* requested, 
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   const std::shared_ptr<FileHandle> handle = info == nullptr ? nullptr : FileOf(request, info);
   absl::StatusOr<FileStatus> status =
-      Change(request, MeantInode(request, node, info), *requested, fields, handle.get());
+      Change(request, MeantNode(request, node, info), *requested, fields, handle.get());
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
   ReplyAttributes(request, *status);
 }

@@ -27,13 +27,33 @@ void ReplyReadError(fuse_req_t request, const absl::Status& status) {
 }
 
 // Serves a read of a handle that uses the page cache.
-void FillPages(fuse_req_t request, File& file, uint64_t final_size, size_t size, off_t offset) {
-  if (!StateOf(request).inodes.BeginCachedRead(file.inode(), final_size))
+void FillPages(fuse_req_t request, const FileHandle& handle, uint64_t final_size, size_t size,
+               off_t offset) {
+  if (!StateOf(request).inodes.BeginCachedRead(handle.node(), final_size))
     return ReplyStatus(request, MakeError(v1::INPUT_OUTPUT, "the size of a sealed file changed"));
   const absl::StatusOr<Buffer> bytes =
-      ReadForPageCache(file, final_size, static_cast<uint64_t>(offset), size);
+      ReadForPageCache(handle.file(), final_size, static_cast<uint64_t>(offset), size);
   if (!bytes.ok()) return ReplyReadError(request, bytes.status());
   fuse_reply_buf(request, bytes->data(), bytes->size());
+}
+
+// Serves a read of a handle with direct I/O. Even that fills the page cache for sendfile(2),
+// splice(2) and private mappings.
+absl::StatusOr<Buffer> ReadDirectly(MountState& state, InodeId node, File& file, uint64_t begin,
+                                    size_t size, bool fills_pages) {
+  if (!fills_pages) {
+    // No queued record can reach a rotated file.
+    if (IsSealedNode(node) || state.inodes.FindLogNode(node))
+      return file.Read(FileOffset(begin), size);
+    return ReadAfterQueue(file, FileOffset(begin), size);
+  }
+  APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, ReadToEndForPageCache(file, begin, size));
+  if (bytes.size() == size || !state.inodes.HasWriter(node)) return bytes;
+  // The kernel fills the rest with zeros, which writes through a log node would put inside the
+  // file.
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(node));
+  if (!status.rotated) return bytes;
+  return MakeError(v1::NO_ENTRY, "the file has been rotated: open it by its new name");
 }
 
 // Prefetching the next bytes into the CPU cache between requests is not worth it: 1 MiB reads from
@@ -48,38 +68,40 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
     handle->OnReadChecked();
   }
   if (const auto final_size = handle->cached_size())
-    return FillPages(request, handle->file(), *final_size, size, offset);
+    return FillPages(request, *handle, *final_size, size, offset);
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node);
   const auto begin = static_cast<uint64_t>(offset);
-  if (begin + size > handle->file().known_size()) ShowRemainder(*handle);
+  const InodeId id = state.inodes.ToId(node);
+  const absl::StatusOr<std::shared_ptr<File>> file = state.FileToRead(id, handle);
+  if (!file.ok()) return ReplyReadError(request, file.status());
+  if (begin + size > (*file)->known_size()) ShowRemainder(*handle);
   const absl::StatusOr<Buffer> bytes = RetryForFollower(
       state,
       [&] {
-        // A read without an owner fills the page cache, as for sendfile(2) and splice(2).
-        return info->lock_owner == 0 ? ReadToEndForPageCache(handle->file(), begin, size)
-                                     : ReadAfterQueue(handle->file(), FileOffset(begin), size);
+        return ReadDirectly(state, id, **file, begin, size, /*fills_pages=*/info->lock_owner == 0);
       },
       [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
   if (!bytes.ok()) return ReplyReadError(request, bytes.status());
   if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
   if (state.offline != nullptr && !bytes->empty())
-    state.offline->OnSizeReported(handle->target(), begin + bytes->size());
+    state.offline->OnSizeReported(state.offline->NumberOf(**file), begin + bytes->size());
   fuse_reply_buf(request, bytes->data(), bytes->size());
 }
 
 // As on any filesystem, a write by an unprivileged user clears the setuid and setgid bits. With
 // direct I/O, the kernel leaves that to the daemon.
-absl::Status DropSetId(MountState& state, InodeId inode) {
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.client.Stat(inode));
-  // Record the current mode: if another mount has cleared the bits, the next write needs no stat.
-  state.inodes.Observe(status);
+absl::Status DropSetId(MountState& state, InodeId node) {
+  const auto stat = [&]() -> absl::StatusOr<FileStatus> {
+    APPENDFS_ASSIGN_OR_RETURN(const FileStatus own, state.Stat(node));
+    // Record the current mode: once the bits are cleared, the next write needs no stat.
+    return state.inodes.Observe(own).rotated ? state.StatLog(node) : own;
+  };
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, stat());
   const uint32_t mode = ModeAfterWrite(status.mode);
   if (mode == status.mode) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus changed,
-                            state.client.SetAttributes(inode, {.mode = mode}));
-  state.inodes.Observe(changed);
-  return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(state.client.SetAttributes(status.inode, {.mode = mode}).status());
+  return stat().status();
 }
 
 void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, off_t offset,
@@ -172,17 +194,29 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   locks.Unlock(locked, [close](const absl::StatusOr<LockOutcome>&) { close(); });
 }
 
+// Returns the size of the file that a handle shows, with all that this mount has written to it.
+absl::StatusOr<uint64_t> SizeAfterQueue(fuse_req_t request, fuse_ino_t kernel_id,
+                                        const fuse_file_info* info) {
+  MountState& state = StateOf(request);
+  const InodeId node = state.inodes.ToId(kernel_id);
+  if (IsSealedNode(node) || state.inodes.FindLogNode(node)) {
+    APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(node));
+    return status.size;
+  }
+  const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  ShowRemainder(*handle);
+  OutageGuard(request).LimitWait();
+  APPENDFS_ASSIGN_OR_RETURN(const auto file, state.FileToRead(node, handle));
+  APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file));
+  return file->Size();
+}
+
 // Space cannot be reserved. Extending the file is rejected, and a range within the file is a no-op.
-void Allocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t length,
+void Allocate(fuse_req_t request, fuse_ino_t node, int mode, off_t offset, off_t length,
               fuse_file_info* info) {
   if (mode != 0)
     return ReplyStatus(request, MakeError(v1::NOT_SUPPORTED, "fallocate in this mode"));
-  const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  ShowRemainder(*handle);
-  File& file = handle->file();
-  OutageGuard(request).LimitWait();
-  if (absl::Status waited = WaitForQueue(file); !waited.ok()) return ReplyStatus(request, waited);
-  const absl::StatusOr<uint64_t> size = file.Size();
+  const absl::StatusOr<uint64_t> size = SizeAfterQueue(request, node, info);
   if (!size.ok()) return ReplyStatus(request, size.status());
   const bool grows = static_cast<uint64_t>(offset) + static_cast<uint64_t>(length) > *size;
   ReplyStatus(request, grows ? MakeError(v1::NOT_PERMITTED, "only appending makes a file grow")
@@ -190,13 +224,8 @@ void Allocate(fuse_req_t request, fuse_ino_t, int mode, off_t offset, off_t leng
 }
 
 // The kernel forwards only SEEK_DATA and SEEK_HOLE. Files have no holes.
-void Seek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
-  const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  ShowRemainder(*handle);
-  File& file = handle->file();
-  OutageGuard(request).LimitWait();
-  if (absl::Status waited = WaitForQueue(file); !waited.ok()) return ReplyStatus(request, waited);
-  const absl::StatusOr<uint64_t> size = file.Size();
+void Seek(fuse_req_t request, fuse_ino_t node, off_t offset, int whence, fuse_file_info* info) {
+  const absl::StatusOr<uint64_t> size = SizeAfterQueue(request, node, info);
   if (!size.ok()) return ReplyStatus(request, size.status());
   const off_t end = static_cast<off_t>(*size);
   if (offset < 0 || offset >= end) {

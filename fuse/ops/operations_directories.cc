@@ -99,17 +99,18 @@ void ReadDirectoryPlus(fuse_req_t request, fuse_ino_t node, size_t size, off_t o
   {
     KernelLeases::ReplyScope reply_scope(state.leases);
     for (Listed& each : listed) {
-      const DirectoryEntry& entry = each.entry;
+      DirectoryEntry& entry = each.entry;
+      if (each.with_status) entry.status = state.inodes.ForEntry(*entry.status);
       fuse_entry_param param = {};  // node 0 means an entry without attributes
       const double name_seconds =
-          each.with_status
+          each.with_status && !IsLogNode(*entry.status)
               ? state.LeaseName(reply_scope, entry.ticket, parent, entry.name, entry.inode)
               : 0;
       // Without a lease, send no attributes. The kernel would treat the entry as current, however
       // short its timeout, and move a renamed directory back to this name.
       each.with_status = name_seconds > 0;
       if (each.with_status) {
-        state.inodes.AddLookups(entry.inode);  // each entry with attributes counts as a lookup
+        state.inodes.AddLookups(entry.status->inode);  // each entry with attributes is a lookup
         if (state.kernel_names != nullptr)
           state.kernel_names->OnLookup({parent, entry.name}, *entry.status);
         const FileStatus status = state.ObserveKnown(*entry.status);
@@ -128,7 +129,7 @@ void ReadDirectoryPlus(fuse_req_t request, fuse_ino_t node, size_t size, off_t o
   }
   if (sent != -ENOENT) return;
   for (const Listed& each : listed)
-    if (each.with_status) state.inodes.Forget(each.entry.inode, 1);
+    if (each.with_status) state.inodes.Forget(each.entry.status->inode, 1);
 }
 
 void ReleaseDirectory(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {

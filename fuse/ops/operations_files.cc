@@ -10,6 +10,7 @@
 #include "common/log_chain.h"
 #include "common/str_cat.h"
 #include "fuse/kernel/caller.h"
+#include "fuse/ops/open_node.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
@@ -23,20 +24,6 @@ namespace {
 // six: creating and closing a file takes 400-415 µs instead of 560-680, with the master's log in
 // memory.
 constexpr double kWhileOpeningSeconds = 0.002;
-
-bool IsWritable(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
-
-// Returns true if an open with these flags may succeed while the cluster is unreachable.
-bool MayOpenOffline(const MountState& state, int flags) {
-  return state.offline != nullptr && IsWritable(flags) &&
-         (flags & (O_APPEND | O_EXCL | O_TRUNC)) == O_APPEND;
-}
-
-// Returns the permissions that an open with these flags needs.
-uint32_t AccessFor(int flags) {
-  return (IsWritable(flags) || (flags & O_TRUNC) != 0 ? kMayWrite : 0) |
-         ((flags & O_ACCMODE) != O_WRONLY ? kMayRead : 0);
-}
 
 // Returns the write access for a handle opened with these flags. The open fails only for O_TRUNC on
 // a non-empty file, or for a file that accepts no appends, because programs also open files for
@@ -66,20 +53,22 @@ absl::StatusOr<WriteAccess> DecideAccess(File& file, int flags, bool created) {
 // before that and check the size afterwards. With one writer, three readers and 2,000 appends, 4
 // reads returned zeros, and 1 still did when the mount invalidated the page before reporting the
 // size.
-void AddHandle(fuse_req_t request, InodeId inode, std::shared_ptr<File> file, WriteAccess access,
+void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, WriteAccess access,
                fuse_file_info* info) {
   MountState& state = StateOf(request);
   std::shared_ptr<InodeWriteState> write_state =
-      state.inodes.AddHandle(inode, file, access == WriteAccess::kNone);
+      state.inodes.AddHandle(node, file, access == WriteAccess::kNone);
   info->fh = state.next_handle++;
   std::optional<HandleJournal> journal;
   if (state.journal != nullptr) journal.emplace(*state.journal, info->fh);
   const auto handle =
       std::make_shared<FileHandle>(std::move(file), access, std::move(write_state), journal);
+  if (IsSealedNode(node)) handle->SetSealed();
+  if (state.IsOtherFile(node, handle->inode())) handle->SetOpenedThroughLog(node);
   if (state.offline != nullptr) {
     const InodeId target = state.offline->NumberOf(handle->file());
     const bool is_guess =
-        MayOpenOffline(state, info->flags) && (IsProvisional(target) || IsProvisional(inode) ||
+        MayOpenOffline(state, info->flags) && (IsProvisional(target) || IsProvisional(node) ||
                                                state.offline->OutageAge() > Duration::zero());
     handle->SetOpenedOffline(target,
                              is_guess && (AccessFor(info->flags) & kMayRead) != 0 &&
@@ -93,20 +82,26 @@ void AddHandle(fuse_req_t request, InodeId inode, std::shared_ptr<File> file, Wr
   info->noflush = 0;
 }
 
-// Switches a new handle to the kernel's page cache if its file can never grow. Such a file has no
-// writable handles on this mount, because DecideAccess refuses them.
+// Switches a new handle to the kernel's page cache if its file can never grow, and no write can
+// pass through its node.
 absl::Status UsePageCacheIfFinal(MountState& state, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = state.files.Find(info->fh);
-  const std::optional<uint64_t> final_size = handle->file().final_size();
+  const bool is_sealed = IsSealedNode(handle->node());
+  std::optional<uint64_t> final_size = handle->file().final_size();
   // The kernel's size of a redirected node changes between those of two files.
-  if (!final_size || (state.offline != nullptr && state.offline->RedirectOf(handle->inode())))
+  if (!is_sealed &&
+      (!final_size || (state.offline != nullptr && state.offline->RedirectOf(handle->inode()))))
     return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, handle->file().Stat());
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, handle->file().Stat());
+  if (status.rotated != is_sealed) return absl::OkStatus();
+  // A File that has been open since before the rotation does not know its final size.
+  if (!final_size) final_size = status.size;
+  status.inode = handle->node();
   const InodeMap::CacheMode mode = state.inodes.ChooseCacheMode(status, *final_size);
   if (mode == InodeMap::CacheMode::kDirect) return absl::OkStatus();
   // Cached reads stop at the kernel's size, which may date from before the last append.
   if (mode == InodeMap::CacheMode::kReload)
-    state.invalidate_attributes(state.inodes.ToNode(handle->inode()));
+    state.invalidate_attributes(state.inodes.ToNode(handle->node()));
   handle->UsePageCache(*final_size);
   info->direct_io = 0;
   info->keep_cache = mode == InodeMap::CacheMode::kKeep;
@@ -128,15 +123,17 @@ void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info)
                                  .process = process,
                                  .has_set_id = state.inodes.HasSetId(inode),
                                  .cached_size = handle->cached_size(),
-                                 .is_read_unchecked = handle->is_read_unchecked()});
+                                 .is_read_unchecked = handle->is_read_unchecked(),
+                                 .is_sealed = IsSealedNode(handle->node()),
+                                 .is_through_log = handle->is_through_log()});
 }
 
-void RemoveHandle(MountState& state, InodeId inode, fuse_file_info* info) {
+void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
   std::shared_ptr<FileHandle> handle = state.files.Remove(info->fh);
   if (handle == nullptr) return;
   handle->QueueRemainder();
   if (state.inherited != nullptr) state.inherited->OnRelease(*handle);
-  state.followers.OnRelease(inode, info->fh);
+  state.followers.OnRelease(InodeOfNode(node), info->fh);
   // Each process released its record locks when it closed the file. The remaining locks belong to
   // the open file description. The kernel may have given its owner id to a newer one already, whose
   // F_OFD_SETLK locks must stay.
@@ -147,8 +144,8 @@ void RemoveHandle(MountState& state, InodeId inode, fuse_file_info* info) {
       state.client.locks().Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
   if (handle->journal()) handle->journal()->Erase();
   // close(2) has already waited for the queued writes, unless its process was killed.
-  (void)WaitForQueue(handle->file(), DurabilityLevel::kInSpool);
-  state.inodes.RemoveHandle(inode);
+  if (!IsSealedNode(node)) (void)WaitForQueue(handle->file(), DurabilityLevel::kInSpool);
+  state.inodes.RemoveHandle(node, handle->access() == WriteAccess::kNone);
 }
 
 // Updates the mtime for O_TRUNC: `: > file` must do so even if the file was already empty.
@@ -169,32 +166,24 @@ void RefuseOpen(fuse_req_t request, const absl::Status& why) {
   ReplyStatus(request, why);
 }
 
-void Open(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
+void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   MountState& state = StateOf(request);
-  const InodeId inode = state.inodes.ToInode(node);
-  const OutageGuard guard(request);
-  if (!MayOpenOffline(state, info->flags))
-    if (absl::Status may = guard.CheckAccess(inode, AccessFor(info->flags)); !may.ok())
-      return ReplyInodeStatus(request, may);
-  absl::StatusOr<std::shared_ptr<File>> file =
-      MayOpenOffline(state, info->flags)
-          ? state.offline->OpenToAppendAs(inode, guard.caller(), /*already_registered=*/false)
-      : (info->flags & O_ACCMODE) == O_WRONLY ? state.client.OpenToAppend(inode)
-      : IsWritable(info->flags)               ? state.client.OpenInode(inode)
-                                              : state.client.OpenToRead(inode);
+  const InodeId node = state.inodes.ToId(kernel_id), inode = InodeOfNode(node);
+  state.inodes.Adopt(node);
+  absl::StatusOr<std::shared_ptr<File>> file = OpenNode(request, node, info->flags);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);
   if (!access.ok()) return RefuseOpen(request, access.status());
   if (info->flags & O_TRUNC) Touch(state, inode);
-  AddHandle(request, inode, *std::move(file), *access, info);
+  AddHandle(request, node, *std::move(file), *access, info);
   if (absl::Status cached = UsePageCacheIfFinal(state, info); !cached.ok()) {
-    RemoveHandle(state, inode, info);
+    RemoveHandle(state, node, info);
     return ReplyInodeStatus(request, cached);
   }
   state.pins.EndRetry(fuse_req_ctx(request)->pid);
   RecordOpener(request, inode, info);
-  if (state.kernel_names != nullptr) state.kernel_names->OnOpen(inode);
-  if (fuse_reply_open(request, info) == -ENOENT) RemoveHandle(state, inode, info);
+  if (state.kernel_names != nullptr) state.kernel_names->OnOpen(node);
+  if (fuse_reply_open(request, info) == -ENOENT) RemoveHandle(state, node, info);
 }
 
 // Checks the open of a file that another client created between the kernel's lookup and this
@@ -248,7 +237,7 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
   if (!exclusive && HasReason(made.status(), v1::ENTRY_EXISTS)) return ReplyStale(request);
   if (!made.ok()) return ReplyInodeStatus(request, made.status());
   FileStatus& status = made->status;
-  if (status.type != v1::REGULAR) return ReplyStale(request);
+  if (status.type != v1::REGULAR || status.rotated) return ReplyStale(request);
   absl::StatusOr<std::shared_ptr<File>> file =
       may_be_offline ? state.offline->OpenToAppendAs(status.inode, guard.caller(),
                                                      /*already_registered=*/true)
@@ -283,7 +272,7 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
 
 void Release(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
-  RemoveHandle(state, state.inodes.ToInode(node), info);
+  RemoveHandle(state, state.inodes.ToId(node), info);
   fuse_reply_err(request, 0);
 }
 

@@ -16,7 +16,11 @@ namespace {
 // Looks up "." or "..". A user of file handles, such as an NFS server, can name an inode that the
 // kernel has evicted, and the kernel then uses these lookups to reconnect it to the tree.
 absl::StatusOr<FileStatus> FindByHandle(MountState& state, InodeId inode, std::string_view dots) {
-  if (dots == ".") return state.client.Stat(inode);
+  if (dots == ".") {
+    APPENDFS_ASSIGN_OR_RETURN(FileStatus status, state.client.Stat(InodeOfNode(inode)));
+    status.inode = inode;  // a handle names one of the two nodes of a rotated file
+    return status;
+  }
   APPENDFS_ASSIGN_OR_RETURN(
       const DirectoryPage page,
       state.client.ReadDirectory(inode, /*after=*/"", /*limit=*/1, /*with_status=*/false));
@@ -35,8 +39,10 @@ void Lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
         state, [&] { return state.client.LookupToOpen(directory, name, opens); },
         [&] { return IsFollowerLookup(state); });
   };
-  const absl::StatusOr<FileStatus> status =
-      IsDots(name) ? FindByHandle(state, directory, name) : state.pins.Lookup(caller, lookup);
+  absl::StatusOr<FileStatus> status = IsDots(name)
+                                          ? FindByHandle(state, state.inodes.ToId(parent), name)
+                                          : state.pins.Lookup(caller, lookup);
+  if (status.ok() && !IsDots(name)) status = state.inodes.ForEntry(*status);
   if (state.kernel_names != nullptr && !IsDots(name)) {
     if (status.ok()) state.kernel_names->OnLookup({directory, name}, *status);
     if (HasReason(status.status(), v1::NO_ENTRY)) state.kernel_names->Erase({directory, name});
@@ -53,7 +59,7 @@ void Lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
 }
 
 void ForgetInode(MountState& state, fuse_ino_t node, uint64_t count) {
-  const InodeId inode = state.inodes.ToInode(node);
+  const InodeId inode = state.inodes.ToId(node);
   state.inodes.Forget(inode, count);
   if (state.offline != nullptr && IsProvisional(inode) && !state.inodes.Knows(inode))
     state.offline->OnForgotten(inode);
@@ -126,8 +132,9 @@ void Link(fuse_req_t request, fuse_ino_t node, fuse_ino_t parent, const char* na
   if (!status.ok() && state.pins.Find(fuse_req_ctx(request)->pid, state.inodes.ToInode(node)))
     return ReplyStatus(request, status.status());
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
-  change.Created(*status);
-  ReplyEntry(request, *status);
+  const FileStatus entry = state.inodes.ForEntry(*status);
+  change.Created(entry);
+  ReplyEntry(request, entry);
 }
 
 void Unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {

@@ -31,21 +31,33 @@ absl::Status UnsupportedError(std::string_view name) {
   return MakeError(v1::NOT_SUPPORTED, StrCat("attribute ", name, ": only user.* is supported"));
 }
 
-absl::StatusOr<std::string> Describe(MountState& state, InodeId inode, std::string_view name) {
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(inode));
+absl::StatusOr<std::string> Describe(MountState& state, InodeId node, std::string_view name) {
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, state.Stat(node));
+  status.inode = InodeOfNode(node);
   std::vector<v1::Chunk> chunks;
   if (status.type == v1::REGULAR && DescribesChunks(name)) {
-    APPENDFS_ASSIGN_OR_RETURN(chunks, state.client.Chunks(inode));
+    APPENDFS_ASSIGN_OR_RETURN(chunks, state.client.Chunks(status.inode));
   }
   return GetVirtualXattr(name, status, state.client.cluster_uuid(), chunks);
 }
 
-absl::StatusOr<std::string> ValueOf(MountState& state, InodeId inode, std::string_view name) {
+absl::StatusOr<std::string> ValueOf(fuse_req_t request, fuse_ino_t node, std::string_view name) {
+  MountState& state = StateOf(request);
   switch (ClassOf(name)) {
-    case Class::kUser: return state.client.GetXattr(inode, name);
-    case Class::kVirtual: return Describe(state, inode, name);
+    case Class::kUser: {
+      APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, MeantInode(request, MeantNode(request, node)));
+      APPENDFS_RETURN_IF_ERROR(OutageGuard(request).CheckAccess(inode, kMayRead));
+      return state.client.GetXattr(inode, name);
+    }
+    case Class::kVirtual: {
+      const InodeId meant = MeantNode(request, node);
+      APPENDFS_RETURN_IF_ERROR(OutageGuard(request).CheckAccess(InodeOfNode(meant), kMayRead));
+      return Describe(state, meant, name);
+    }
+    // The kernel asks for security.capability before each write, so do nothing slow for that.
     case Class::kPrivileged:
-      return MakeError(v1::NO_ATTRIBUTE, StrCat("inode=", inode, " has no ", name));
+      return MakeError(v1::NO_ATTRIBUTE,
+                       StrCat("inode=", state.inodes.ToInode(node), " has no ", name));
     case Class::kOther: break;
   }
   return UnsupportedError(name);
@@ -63,15 +75,7 @@ void ReplyBytes(fuse_req_t request, const std::string& bytes, size_t buffer_size
 }
 
 void GetXattr(fuse_req_t request, fuse_ino_t node, const char* name, size_t buffer_size) {
-  MountState& state = StateOf(request);
-  // The kernel asks for security.capability before each write, so do nothing slow for that.
-  const Class kind = ClassOf(name);
-  const bool needs_cluster = kind == Class::kUser || kind == Class::kVirtual;
-  const InodeId inode = needs_cluster ? MeantInode(request, node) : state.inodes.ToInode(node);
-  if (needs_cluster)
-    if (absl::Status may = OutageGuard(request).CheckAccess(inode, kMayRead); !may.ok())
-      return ReplyInodeStatus(request, may);
-  const absl::StatusOr<std::string> value = ValueOf(state, inode, name);
+  const absl::StatusOr<std::string> value = ValueOf(request, node, name);
   if (!value.ok()) return ReplyInodeStatus(request, value.status());
   ReplyBytes(request, *value, buffer_size);
 }
@@ -79,8 +83,9 @@ void GetXattr(fuse_req_t request, fuse_ino_t node, const char* name, size_t buff
 // Lists only the attributes that can be set, because cp -a and rsync -X copy everything listed.
 void ListXattrs(fuse_req_t request, fuse_ino_t node, size_t buffer_size) {
   MountState& state = StateOf(request);
-  const absl::StatusOr<std::vector<std::string>> names =
-      state.client.ListXattrs(MeantInode(request, node));
+  const absl::StatusOr<InodeId> inode = MeantInode(request, MeantNode(request, node));
+  if (!inode.ok()) return ReplyInodeStatus(request, inode.status());
+  const absl::StatusOr<std::vector<std::string>> names = state.client.ListXattrs(*inode);
   if (!names.ok()) return ReplyInodeStatus(request, names.status());
   std::string list;
   for (const std::string& name : *names) list.append(name).push_back('\0');
@@ -92,7 +97,7 @@ absl::StatusOr<InodeId> CheckSettable(fuse_req_t request, fuse_ino_t node, std::
   if (ClassOf(name) == Class::kVirtual)
     return MakeError(v1::NOT_PERMITTED, StrCat("attribute ", name, " can only be read"));
   if (ClassOf(name) != Class::kUser) return UnsupportedError(name);
-  const InodeId inode = MeantInode(request, node);
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, MeantInode(request, MeantNode(request, node)));
   const OutageGuard guard(request);
   guard.LimitWait();
   APPENDFS_RETURN_IF_ERROR(guard.CheckXattrChange(inode));

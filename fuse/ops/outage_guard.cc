@@ -111,6 +111,11 @@ absl::Status OutageGuard::CheckChange(InodeId node, const AttributeChange& chang
       !(may_rest_on_guess_ || IsProvisional(node) || offline_->RedirectOf(node)))
     return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const KnownNode real, offline_->FindReal(node));
+  return RequireChange(node, real, change);
+}
+
+absl::Status OutageGuard::RequireChange(InodeId node, const KnownNode& real,
+                                        const AttributeChange& change) const {
   if (!MayChangeOwner(user(), real, change.uid, change.gid)) return NotOwnerError(real);
   if (ActsAsOwner(user(), real) || change.uid || change.gid) return absl::OkStatus();
   // The kernel clears the set-id bits for any writer.
@@ -129,13 +134,29 @@ absl::Status OutageGuard::CheckXattrChange(InodeId node) const {
   return Require(node, real, kMayWrite);
 }
 
-InodeId MeantInode(fuse_req_t request, fuse_ino_t node, const fuse_file_info* info) {
+InodeId MeantNode(fuse_req_t request, fuse_ino_t kernel_id, const fuse_file_info* info) {
   MountState& state = StateOf(request);
-  const InodeId inode = state.inodes.ToInode(node);
-  const InodeId redirect = state.offline == nullptr ? InodeId() : state.offline->RedirectOf(inode);
-  if (!redirect) return inode;
-  if (info != nullptr) return FileOf(request, info)->target();
-  return UsesWritableDescriptor(fuse_req_ctx(request)->pid) ? redirect : inode;
+  InodeId node = state.inodes.ToId(kernel_id);
+  const InodeId redirect = state.offline == nullptr ? InodeId() : state.offline->RedirectOf(node);
+  if (redirect && state.LogOf(redirect) != state.LogOf(node)) {
+    if (info != nullptr)
+      node = FileOf(request, info)->target();
+    else if (UsesWritableDescriptor(fuse_req_ctx(request)->pid))
+      node = redirect;
+  }
+  if (kernel_id != InodeMap::kRootNode) state.inodes.Adopt(node);
+  return node;
+}
+
+absl::StatusOr<InodeId> MeantInode(fuse_req_t request, InodeId node) {
+  MountState& state = StateOf(request);
+  const std::optional<InodeMap::LogNode> log_node = state.inodes.FindLogNode(node);
+  if (!log_node || (log_node->has_name && !UsesWritableDescriptor(fuse_req_ctx(request)->pid)))
+    return InodeOfNode(node);
+  const absl::StatusOr<FileStatus> current = state.StatLog(node);
+  if (HasReason(current.status(), v1::NO_ENTRY)) return node;
+  APPENDFS_RETURN_IF_ERROR(current.status());
+  return current->inode;
 }
 
 }  // namespace appendfs::fuse

@@ -36,6 +36,10 @@ class OutageGuard {
   absl::Status CheckLink(InodeId node) const;
   absl::Status CheckChange(InodeId node, const AttributeChange& change) const;
   absl::Status CheckXattrChange(InodeId node) const;
+  // Check the request against `real`, on any mount.
+  absl::Status Require(InodeId node, const KnownNode& real, uint32_t wanted) const;
+  absl::Status RequireChange(InodeId node, const KnownNode& real,
+                             const AttributeChange& change) const;
 
   bool may_rest_on_guess() const { return may_rest_on_guess_; }
   // Returns the argument for the calls of OfflineAccess. It refers to this object.
@@ -43,7 +47,6 @@ class OutageGuard {
 
  private:
   const UserCredentials& user() const;
-  absl::Status Require(InodeId node, const KnownNode& real, uint32_t wanted) const;
 
   fuse_req_t request_;
   OfflineAccess* const offline_;
@@ -51,9 +54,12 @@ class OutageGuard {
   mutable std::optional<UserCredentials> user_;
 };
 
-// Returns the inode that a request for the attributes of `node` means. That is another one if the
-// request is for a descriptor whose path has led to a new file after an outage, because the kernel
+// Returns the id that a request for the attributes of `node` means. That is another one if the
+// request is for a descriptor whose path has led to another log after an outage, because the kernel
 // knows both files as one node. `info` may be null.
-InodeId MeantInode(fuse_req_t request, fuse_ino_t node, const fuse_file_info* info = nullptr);
+InodeId MeantNode(fuse_req_t request, fuse_ino_t node, const fuse_file_info* info = nullptr);
+// Returns the inode whose owner, mode or extended attributes such a request means. For a log node
+// that is the log's current file. Blocks.
+absl::StatusOr<InodeId> MeantInode(fuse_req_t request, InodeId node);
 
 }  // namespace appendfs::fuse

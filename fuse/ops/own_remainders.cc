@@ -12,7 +12,7 @@ namespace {
 // Returns the node's handles with a remainder that the calling process may have written.
 std::vector<std::shared_ptr<FileHandle>> FindOwnRemainders(fuse_req_t request, fuse_ino_t node) {
   MountState& state = StateOf(request);
-  const InodeId inode = state.inodes.ToInode(node);
+  const InodeId inode = state.inodes.ToId(node);
   if (!state.options.lines || !state.inodes.HasOffsetWriter(inode)) return {};
   std::vector<std::shared_ptr<FileHandle>> handles = state.files.All();
   std::erase_if(handles, [&](const std::shared_ptr<FileHandle>& handle) {

@@ -43,7 +43,7 @@ fuse_entry_param MakeEntry(const MountState& state, const FileStatus& status) {
   entry.attr_timeout = state.KnownTimeout(status);
   // A directory that is only remembered (option `offline`) may have been replaced.
   const bool is_remembered = status.type == v1::DIRECTORY && status.doubtful_size;
-  entry.entry_timeout = is_remembered ? 0 : state.EntryTimeout(status.type);
+  entry.entry_timeout = is_remembered || IsLogNode(status) ? 0 : state.EntryTimeout(status.type);
   return entry;
 }
 
@@ -72,7 +72,7 @@ void ReplyAttributes(fuse_req_t request, const FileStatus& status,
   struct stat attributes = ToStat(reported);
   // A file that was made during an outage shows the same number by descriptor and by name.
   if (state.offline != nullptr && reported.type == v1::REGULAR)
-    attributes.st_ino = state.offline->RealInodeOr(reported.inode).value();
+    attributes.st_ino = state.offline->RealInodeOr(InodeOfNode(reported.inode)).value();
   KernelLeases::ReplyScope reply_scope(state.leases);
   const double seconds = cache_version ? state.LeaseAttributes(reply_scope, *cache_version,
                                                                reported, /*with_name=*/false)

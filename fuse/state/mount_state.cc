@@ -9,6 +9,7 @@
 
 #include "absl/synchronization/notification.h"
 #include "absl/time/clock.h"
+#include "client/spool/provisional_inode.h"
 #include "common/str_cat.h"
 
 namespace appendfs::fuse {
@@ -81,37 +82,96 @@ bool MountState::IsBlocked(pid_t thread) const {
 FileStatus MountState::ObserveKnown(const FileStatus& status) {
   FileStatus reported = inodes.Observe(status);
   const std::shared_ptr<File> file = inodes.OpenFile(reported.inode);
-  if (file == nullptr || file->queued_bytes() == 0 || status.rotated) return reported;
+  if (file == nullptr || reported.rotated) return reported;
+  if (file->queued_bytes() == 0 && !(status.growing && inodes.HasInheritedSize(status.inode)))
+    return reported;
   reported.size = std::max(reported.size, inodes.KernelSize(reported.inode));
   reported.doubtful_size = true;
   return reported;
 }
 
-absl::StatusOr<FileStatus> MountState::Stat(InodeId inode) {
-  const std::shared_ptr<File> file = inodes.OpenFile(inode);
+absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
+  const InodeId inode = InodeOfNode(node);
+  const bool was_log_node = inodes.FindLogNode(node).has_value();
+  // No queued record can reach a rotated file.
+  const std::shared_ptr<File> file =
+      node != inode || was_log_node ? nullptr : inodes.OpenFile(node);
   if (file != nullptr) APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file, DurabilityLevel::kInSpool));
-  absl::StatusOr<FileStatus> found =
-      offline == nullptr && file != nullptr ? file->Stat() : client.Stat(inode);
-  if (file != nullptr && HasReason(found.status(), v1::NO_ENTRY)) return StatExpired(inode, *file);
-  if (offline == nullptr) return found;
-  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, std::move(found));
-  // A follower would take a remembered size that is too small for a truncation.
-  if (status.doubtful_size && file != nullptr && file->inode() == inode)
-    status.size = std::max(status.size, file->known_size());
-  if (status.doubtful_size) status.size = std::max(status.size, inodes.LargestSize(inode));
-  if (status.type == v1::REGULAR) offline->OnSizeReported(inode, status.size);
-  return status;
+  const bool is_own_file = file != nullptr && file->inode() == inode;
+  absl::StatusOr<FileStatus> status = offline != nullptr
+                                          ? offline->StatOr(inode, inodes.LastStatus(node))
+                                      : is_own_file ? file->Stat()
+                                                    : client.Stat(inode);
+  if (node == inode && HasReason(status.status(), v1::NO_ENTRY)) return StatLogNode(node, status);
+  if (!status.ok() || status->type != v1::REGULAR) return status;
+  status->inode = node;
+  if (node != inode) return status;
+  const bool may_be_guess = offline != nullptr && status->doubtful_size;
+  if (may_be_guess) {
+    // A follower would take a remembered size that is too small for a truncation.
+    status->size =
+        std::max({status->size, is_own_file ? file->known_size() : 0, inodes.LargestSize(node)});
+  } else {
+    inodes.OnSizeFetched(node);
+    if (was_log_node && !status->rotated && !inodes.HasWriter(node)) inodes.UndoRotation(node);
+  }
+  if (offline != nullptr) offline->OnSizeReported(inode, status->size);
+  return status->rotated || may_be_guess ? StatLogNode(node, status) : status;
 }
 
-absl::StatusOr<FileStatus> MountState::StatExpired(InodeId inode, File& file) const {
-  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, file.StatCurrent());
-  if (!status.log) return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, ": no such file"));
-  status.inode = inode;
-  status.nlink = 0;
-  status.size = inodes.LargestSize(inode);
-  status.growing = false;
-  status.rotated = true;
-  return status;
+absl::StatusOr<FileStatus> MountState::StatLogNode(InodeId node, absl::StatusOr<FileStatus> own) {
+  if (own.ok() && own->rotated) inodes.Observe(*own);
+  const absl::StatusOr<FileStatus> current = StatLog(node);
+  if (!current.ok()) {
+    // The log has been removed, or the permissions from before an outage still apply.
+    const bool has_answer = HasReason(current.status(), v1::NO_ENTRY) ||
+                            (own.ok() && offline != nullptr && IsTransient(current.status()));
+    return has_answer ? own : current;
+  }
+  // Inode numbers grow. The file that a host remembers of a log can be older than the node's.
+  if (current->inode <= (offline == nullptr ? node : offline->RealInodeOr(node))) return own;
+  if (!own.ok()) {
+    own = inodes.LastStatus(node).value_or(*current);
+    own->inode = node;
+    own->nlink = 0;
+    own->size = inodes.LargestSize(node);
+  }
+  own->growing = false;
+  own->rotated = true;
+  own->log = current->log;
+  inodes.Observe(*own);
+  return own;
+}
+
+absl::StatusOr<FileStatus> MountState::StatLog(InodeId node) {
+  const InodeId log = LogOf(node);
+  if (logs == nullptr || IsProvisional(log))
+    return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has no log in the cluster"));
+  absl::StatusOr<FileStatus> current = logs->StatLog(log);
+  if (current.ok() && IsOtherFile(node, current->inode))
+    inodes.SetLogPermissions(node, Permissions::Of(*current));
+  if (HasReason(current.status(), v1::NO_ENTRY)) inodes.SetLogPermissions(node, std::nullopt);
+  return current;
+}
+
+InodeId MountState::LogOf(InodeId node) const {
+  if (const InodeId log = inodes.LogOf(node)) return log;
+  return offline == nullptr ? node : offline->LogOf(node);
+}
+
+bool MountState::IsOtherFile(InodeId node, InodeId other) const {
+  node = InodeOfNode(node);
+  return node != other &&
+         (offline == nullptr || offline->RealInodeOr(node) != offline->RealInodeOr(other));
+}
+
+absl::StatusOr<std::shared_ptr<File>> MountState::FileToRead(
+    InodeId node, const std::shared_ptr<FileHandle>& handle) {
+  // A path that was opened during an outage may have led to a later file of the log.
+  if (handle->is_through_log() ||
+      (IsOtherFile(node, handle->target()) && LogOf(node) == LogOf(handle->target())))
+    return client.OpenToRead(node);
+  return std::shared_ptr<File>(handle, &handle->file());
 }
 
 void MountState::WaitToUnlock(File& file, DurabilityLevel durability, bool killed) {

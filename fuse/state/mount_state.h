@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "client/appendfs.h"
+#include "client/log_access.h"
 #include "client/offline/offline_access.h"
 #include "client/restart/restart_journal.h"
 #include "common/executor.h"
@@ -28,6 +29,12 @@
 #include "fuse/state/spool_logger.h"
 
 namespace appendfs::fuse {
+
+// Returns true for a log node's result of InodeMap::Observe. It comes from two files, and each
+// write through the node changes the kernel's size, so the kernel must not cache it.
+inline bool IsLogNode(const FileStatus& status) {
+  return status.rotated && !IsSealedNode(status.inode);
+}
 
 // Polls the state of the mount's spool every second and logs changes. Owned by MountState.
 // Thread-safe.
@@ -76,7 +83,8 @@ struct MountState {
         options(options),
         journal(journal),
         init_reply(InitReply::WantedBy(options.read_only, /*has_all=*/root == client.root())),
-        inodes(root, /*keeps_status=*/!options.spool.empty()),
+        inodes(root, /*keeps_status=*/!options.spool.empty(),
+               journal == nullptr ? nullptr : &journal->records),
         leases(client, inodes),
         pins(client, clock, MakeThreadExecutor("lookup-pins"),
              [this](pid_t thread) { return IsBlocked(thread); }),
@@ -97,6 +105,7 @@ struct MountState {
   Client& client;
   // Null without the option `offline`.
   OfflineAccess* const offline = dynamic_cast<OfflineAccess*>(&client);
+  LogAccess* const logs = dynamic_cast<LogAccess*>(&client);  // null if logs are never rotated
   const MountOptions options;
   RestartJournal* const journal;       // null without a keeper
   bool upgrade_failed = false;         // see v1::GetMountStatsResponse
@@ -155,7 +164,7 @@ struct MountState {
   }
   // Returns the attribute timeout for a result of ObserveKnown.
   double KnownTimeout(const FileStatus& status) const {
-    if (inodes.HasOffsetWriter(status.inode)) return 0;
+    if (IsLogNode(status) || inodes.HasOffsetWriter(status.inode)) return 0;
     return status.growing || status.doubtful_size ? 0 : AttributeTimeout(status.type);
   }
   // Returns the attribute timeout for a status that was fetched after `cache_version` was taken,
@@ -164,7 +173,7 @@ struct MountState {
   double LeaseAttributes(KernelLeases::ReplyScope& reply_scope, uint64_t cache_version,
                          const FileStatus& status, bool with_name) const {
     if (status.doubtful_size) return 0;
-    if (inodes.HasOffsetWriter(status.inode)) return 0;
+    if (IsLogNode(status) || inodes.HasOffsetWriter(status.inode)) return 0;
     if (options.attr_timeout_seconds)
       return with_name && status.growing ? 0 : *options.attr_timeout_seconds;
     return std::max(reply_scope.Attributes(cache_version, status.inode),
@@ -193,10 +202,20 @@ struct MountState {
   FileStatus ObserveKnown(const FileStatus& status);
   // Returns a fresh status. If the file is open on this mount, first waits for its queued appends.
   // Spooled data is not included in the size, because waiting for it could take hours. Blocks.
-  absl::StatusOr<FileStatus> Stat(InodeId inode);
-  // Returns a status for an open file that was rotated and has expired since. Its descriptors still
-  // take appends, and programs call fstat(2) before they write to them.
-  absl::StatusOr<FileStatus> StatExpired(InodeId inode, File& file) const;
+  absl::StatusOr<FileStatus> Stat(InodeId node);
+  // Completes Stat for a plain node whose file may be rotated. `own` is the result for that file.
+  // Descriptors and bind mounts still take appends after it has expired, and programs call fstat(2)
+  // before they write.
+  absl::StatusOr<FileStatus> StatLogNode(InodeId node, absl::StatusOr<FileStatus> own);
+  // Returns the status of the file that takes the writes through a plain node. Blocks.
+  absl::StatusOr<FileStatus> StatLog(InodeId node);
+  InodeId LogOf(InodeId node) const;
+  // Returns true if the two ids stand for different files.
+  bool IsOtherFile(InodeId node, InodeId other) const;
+  // Returns the file whose size and bytes a handle of `node` shows. Blocks.
+  absl::StatusOr<std::shared_ptr<File>> FileToRead(InodeId node,
+                                                   const std::shared_ptr<FileHandle>& handle);
+
   // Flushes the file before one of its locks is released, so that the next holder sees what was
   // written under the lock. If the program was `killed`, or is killed meanwhile, waits only as long
   // as a healthy cluster needs to respond. Blocks.

@@ -111,6 +111,7 @@ ADAPTERS = {
         r"fuse\.h|fuse3/.*|fuse_.*\.h|fuse/ops/(late_)?reply\.h",
         [
             "fuse/ops/deferred_reply.h",
+            "fuse/ops/open_node.*",
             "fuse/ops/operations*",
             "fuse/ops/outage_guard.*",
             "fuse/ops/own_remainders.*",

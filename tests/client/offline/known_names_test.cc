@@ -64,5 +64,22 @@ TEST_F(KnownNamesTest, OnlyPermissionChanges_NeedSaving) {
   EXPECT_GT(names_.version(), before);
 }
 
+TEST_F(KnownNamesTest, RotatedName_LeavesTheLogsNameAndIsNotSaved) {
+  names_.OnSeen(
+      {kWeb, "app.log.1", {.inode = kLog, .type = v1::REGULAR, .log = kLog, .rotated = true}});
+  EXPECT_TRUE(names_.Find(kWeb, "app.log.1")->rotated);
+  EXPECT_EQ(PathOf(kLog), "/logs/web/app.log");
+  EXPECT_EQ(names_.used().size(), 2u);
+}
+
+TEST_F(KnownNamesTest, CurrentFile_TakesTheNameOfItsLog) {
+  const InodeId successor(9);
+  names_.OnCurrentFile({.inode = successor, .type = v1::REGULAR, .log = kLog});
+  EXPECT_EQ(names_.FindLog(kLog)->node.inode, successor);
+  EXPECT_EQ(PathOf(successor), "/logs/web/app.log");
+  EXPECT_TRUE(names_.IsUsed(successor));
+  EXPECT_EQ(PathOf(kLog), "unknown");
+}
+
 }  // namespace
 }  // namespace appendfs

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/client/restart/killable_memory.h"
 #include "tests/fuse/fake_client.h"
 
 namespace appendfs::fuse {
@@ -103,6 +104,49 @@ TEST(InodeMap, SetGroupIdBitWithoutExecution_IsNotClearedByWrites) {
   status.mode = 02750;
   map.Observe(status);
   EXPECT_TRUE(map.HasSetId(InodeId(5)));
+}
+
+FileStatus RotatedFile(InodeId inode, uint64_t size) {
+  FileStatus status = RegularFile(inode, size);
+  status.rotated = true;
+  status.log = InodeId(3);
+  return status;
+}
+
+TEST(InodeMap, RotatedFile_ShowsTheLogsPermissionsOnlyOnItsLogNode) {
+  InodeMap map(kRootInode);
+  const FileStatus file = RotatedFile(InodeId(5), 10), entry = map.ForEntry(file);
+  EXPECT_NE(entry.inode, file.inode);
+  EXPECT_EQ(map.ToInode(map.ToNode(entry.inode)), file.inode);
+  map.AddLookups(file.inode);
+  map.AddLookups(entry.inode);
+  map.SetLogPermissions(file.inode, Permissions{.mode = 0600});
+  EXPECT_EQ(map.Observe(file).mode, 0600u);
+  EXPECT_EQ(map.Observe(entry).mode, 0644u);
+  EXPECT_FALSE(map.FindLogNode(entry.inode));
+  // A response from before the rotation arrives late.
+  EXPECT_TRUE(map.Observe(RegularFile(file.inode, 4)).rotated);
+}
+
+TEST(InodeMap, LogNode_IsKeptForTheNextDaemonUntilItIsForgotten) {
+  KillableMemory memory;
+  const std::unique_ptr<SharedRecords> records = memory.Open();
+  const InodeId inode(5);
+  {
+    InodeMap first(kRootInode, /*keeps_status=*/false, records.get());
+    first.AddLookups(inode, 7);
+    first.AddHandle(inode, nullptr)->RaiseKernelSize(25);
+    first.Observe(RotatedFile(inode, 10));
+  }
+  InodeMap next(kRootInode, /*keeps_status=*/false, records.get());
+  EXPECT_EQ(next.LogOf(inode), InodeId(3));
+  EXPECT_EQ(next.KernelSize(inode), 25u);
+  EXPECT_EQ(next.AddHandle(inode, nullptr)->rotated_size, 10u);
+  next.RemoveHandle(inode);
+  EXPECT_TRUE(next.FindLogNode(inode));
+  next.Forget(inode, 7);
+  EXPECT_TRUE(records->List(RecordKind::kNode).empty());
+  EXPECT_TRUE(records->List(RecordKind::kKernelSize).empty());
 }
 
 }  // namespace

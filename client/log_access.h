@@ -1,0 +1,18 @@
+#pragma once
+
+#include "client/appendfs.h"
+
+namespace appendfs {
+
+// Finds a log by its id, which outlives its rotated files. The clients that a mount uses implement
+// it beside Client. Thread-safe.
+class LogAccess {
+ public:
+  virtual ~LogAccess() = default;
+
+  // Returns the status of the log's current file, with a size as in Client::Lookup. A file that was
+  // never rotated is its own log. Needs no request while the status is cached.
+  virtual absl::StatusOr<FileStatus> StatLog(InodeId log) = 0;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,286 @@
+"""A rotated file has a sealed node and a log node (docs/design/rotation.md#in-a-mount)."""
+
+import contextlib
+import errno
+import mmap
+import os
+import stat
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster import Cluster
+from here import Here
+from mounts.inotify_watcher import Watcher
+from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
+from spool.offline_host import OfflineHost
+from tools import fails_with, run, wait_until
+
+SERVICE = 33
+UPDATE = os.O_RDWR | os.O_APPEND | os.O_CREAT
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    one = Cluster()
+    yield one
+    one.close()
+
+
+@pytest.fixture
+def host(here: Here, tmp_path: Path) -> Iterator[OfflineHost]:
+    one = OfflineHost(here.cluster, tmp_path / "host", ",logger", here.name)
+    one.mount()
+    yield one
+    one.unmount()
+
+
+@pytest.fixture(params=["plain", "logger"])
+def log(here: Here, request: pytest.FixtureRequest) -> Path:
+    """The log on the writer's host. `here.m2` is another host."""
+    if request.param == "plain":
+        return here.m / "app.log"
+    return Path(request.getfixturevalue("host").point) / "app.log"
+
+
+def append(path: Path, data: bytes) -> None:
+    with opened(path) as descriptor:
+        write_synced(descriptor, data)
+
+
+def cut(here: Here, data: bytes) -> str:
+    """Rotates the log once its current file holds `data`, and returns that file's new name."""
+    wait_until(lambda: (here.m2 / "app.log").read_bytes() == data)
+    return os.path.basename(rotate(here.cluster, f"{here.name}/app.log"))
+
+
+def expire(here: Here) -> None:
+    with opened(here.m2 / "app.log"):
+        here.cluster.cli("expire", here.name, "--after", "1s", "--yes")
+        wait_until(lambda: not rotated_files(here.m2 / "app.log"))
+        here.cluster.cli("expire", here.name, "--lift")
+
+
+def await_contents(here: Here, *expected: bytes) -> None:
+    def has_arrived() -> bool:
+        assert contents(here.m2 / "app.log") == list(expected)
+        return True
+
+    wait_until(has_arrived)
+
+
+def service_may(script: str, *descriptors: int) -> bool:
+    return subprocess.run(
+        ["sh", "-c", script], user=SERVICE, group=SERVICE, extra_groups=[], pass_fds=descriptors,
+        capture_output=True, check=False,
+    ).returncode == 0
+
+
+def restart_daemon(here: Here, log: Path) -> None:
+    here.cluster.cli("mount-restart", next(filter(os.path.ismount, log.parents)))
+
+
+@contextlib.contextmanager
+def bound(file: Path, point: Path) -> Iterator[Path]:
+    point.touch()
+    run("mount", "--bind", file, point)
+    try:
+        yield point
+    finally:
+        run("umount", point)
+
+
+@contextlib.contextmanager
+def outage(host: OfflineHost) -> Iterator[None]:
+    def is_offline() -> bool:
+        os.statvfs(host.point)
+        return "offline" in host.spool_stats()["trouble"]
+
+    servers = ("master", "cs1", "cs2", "cs3")
+    for server in servers:
+        host.cluster.kill(server, "STOP")
+    try:
+        wait_until(is_offline)
+        yield
+    finally:
+        for server in servers:
+            host.cluster.kill(server, "CONT")
+    host.await_drained()
+
+
+def test_writes_through_a_descriptor_add_no_zeros_to_copies(here: Here, log: Path) -> None:
+    def send(source: int) -> bytes:
+        with open(os.memfd_create("copy"), "rb") as copy:
+            os.sendfile(copy.fileno(), source, 0, 4096)
+            return os.pread(copy.fileno(), 4096, 0)
+
+    with opened(log) as writer, opened(log, os.O_RDONLY) as earlier:
+        write_synced(writer, b"old\n")
+        with opened(log.with_name(cut(here, b"old\n")), os.O_RDONLY) as later:
+            for _ in range(3):
+                assert send(later) == b"old\n"
+                write_synced(writer, b"new\n")
+            assert os.fstat(later).st_ino == os.fstat(earlier).st_ino
+            restart_daemon(here, log)
+            assert send(later) == b"old\n"
+        with fails_with(errno.ESTALE):
+            send(earlier)
+        assert os.read(earlier, 100) == b"old\n"
+
+
+def test_rotated_name_takes_no_writes_while_the_log_is_open(here: Here, log: Path) -> None:
+    with opened(log) as writer:
+        write_synced(writer, b"old\n")
+        rotated = log.with_name(cut(here, b"old\n"))
+        os.link(rotated, log.with_name("link"))
+        for name in (rotated, log.with_name("link")):
+            for flags in (APPEND, os.O_RDWR, os.O_RDONLY | os.O_TRUNC):
+                with fails_with(errno.EPERM):
+                    os.open(name, flags)
+            with fails_with(errno.EPERM):
+                os.truncate(name, 100)
+
+
+def test_descriptor_has_the_permissions_of_the_current_file(here: Here, log: Path) -> None:
+    with opened(log) as writer:
+        again = f"/dev/fd/{writer}"
+        os.fchown(writer, SERVICE, SERVICE)
+        write_synced(writer, b"old\n")
+        rotated = here.m2 / cut(here, b"old\n")
+        os.fchmod(writer, 0o640)
+        os.setxattr(writer, "user.team", b"web")
+        assert stat.S_IMODE(log.stat().st_mode) == stat.S_IMODE(os.fstat(writer).st_mode) == 0o640
+        assert stat.S_IMODE(rotated.stat().st_mode) == 0o644
+        assert (os.listxattr(log), os.listxattr(rotated)) == (["user.team"], [])
+        assert service_may(f"echo new >> {again} && cat {again}", writer)
+
+        os.chown(rotated, 0, 0)
+        os.chmod(rotated, 0o600)
+        assert not service_may(f"cat {again}", writer)
+        assert log.with_name(rotated.name).stat().st_uid == 0
+        os.chown(here.m2 / "app.log", 0, 0)
+        assert not service_may(f"/usr/bin/python3 -c 'import os; os.fchmod({writer}, 0)'", writer)
+        assert not service_may(f"echo refused >> {again}", writer)
+    await_contents(here, b"old\n", b"new\n")
+
+
+@pytest.mark.parametrize("earlier_files", [0, 1])
+def test_idle_bind_mount_outlives_its_file_and_the_daemon(
+    here: Here, log: Path, tmp_path: Path, earlier_files: int
+) -> None:
+    for _ in range(earlier_files):
+        append(log, b"earlier\n")
+        cut(here, b"earlier\n")
+    append(log, b"one\n")
+    with bound(log, tmp_path / "bound") as point:
+        restart_daemon(here, log)
+        cut(here, b"one\n")
+        expire(here)
+        append(point, b"two\n")
+        cut(here, b"two\n")
+        with opened(point, UPDATE) as held:
+            restart_daemon(here, log)
+            write_synced(held, b"three\n")
+    await_contents(here, b"two\n", b"three\n")
+
+
+def test_bind_mount_reads_only_the_rotated_file(here: Here, log: Path, tmp_path: Path) -> None:
+    append(log, b"old\n")
+    with bound(log, tmp_path / "bound") as point:
+        cut(here, b"old\n")
+        with opened(point, UPDATE) as both:
+            write_synced(both, b"new and longer\n")
+            assert os.pread(both, 100, 0) == point.read_bytes() == b"old\n"
+            assert os.lseek(both, 0, os.SEEK_HOLE) == os.fstat(both).st_size == 4
+        with fails_with(errno.EPERM):
+            point.write_bytes(b"truncated\n")
+    await_contents(here, b"old\n", b"new and longer\n")
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_descriptor_and_name_keep_their_order_in_an_outage(
+    here: Here, host: OfflineHost, restarts: bool
+) -> None:
+    log = host.point / "app.log"
+    with contextlib.ExitStack() as stack:
+        held = stack.enter_context(opened(log))
+        write_synced(held, b"old\n")
+        before = os.fstat(held)
+        rotated = cut(here, b"old\n")
+        run("ls", "-l", host.point)
+        saved = f" =app.log {log.stat().st_ino} "
+        wait_until(lambda: saved in (host.spool / "names").read_text())
+        assert rotated not in (host.spool / "names").read_text()
+        with outage(host):
+            if restarts:
+                host.kill_daemon()
+            for _ in range(2):
+                append(log, b"name\n")
+                assert os.fstat(held).st_ino == before.st_ino
+                os.lseek(held, 0, os.SEEK_END)
+                write_synced(held, b"held\n")
+                append(Path(f"/dev/fd/{held}"), b"again\n")
+            by_name = stack.enter_context(opened(log, UPDATE))
+        await_contents(here, b"old\n", b"name\nheld\nagain\n" * 2)
+        assert os.pread(by_name, 5, 0) == b"name\n"
+
+
+@pytest.mark.parametrize("sees_successor", [False, True])
+def test_bind_mount_logs_through_an_outage(
+    here: Here, host: OfflineHost, tmp_path: Path, sees_successor: bool
+) -> None:
+    log = host.point / "app.log"
+    append(log, b"old\n")
+    with bound(log, tmp_path / "bound") as point, contextlib.ExitStack() as stack:
+        inode = point.stat().st_ino
+        cut(here, b"old\n")
+        if sees_successor:
+            log.stat()
+        with outage(host):
+            append(point, b"1\n")
+            append(log, b"2\n")
+            held = stack.enter_context(opened(point, UPDATE))
+            write_synced(held, b"3\n")
+        append(point, b"4\n")
+        assert (os.pread(held, 100, 0), os.fstat(held).st_ino) == (b"old\n", inode)
+    await_contents(here, b"old\n", b"1\n2\n3\n4\n")
+
+
+def test_new_daemon_does_not_shrink_a_growing_file(here: Here, log: Path) -> None:
+    line = b"x" * 4999 + b"\n"
+    with opened(log, os.O_RDWR | os.O_CREAT) as writer:
+        write_synced(writer, line)
+        await_contents(here, line)
+        with mmap.mmap(writer, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as mapped:
+            os.pwritev(writer, [line], 0, os.RWF_APPEND)
+            await_contents(here, line * 2)
+            restart_daemon(here, log)
+            os.close(os.open(log, APPEND))
+            os.pwritev(writer, [line], 0, os.RWF_APPEND)
+            assert mapped[:] == line
+    await_contents(here, line * 3)
+
+
+def test_shipper_finds_the_rotated_name_and_gets_its_events(here: Here) -> None:
+    with here.cluster.mounted("inotify", here.name) as point:
+        log = point / "app.log"
+        append(log, b"old\n")
+        with Watcher(log) as earlier, contextlib.ExitStack() as stack:
+            with opened(log) as writer, opened(log, os.O_RDONLY) as shipper:
+                earlier.until("MODIFY")
+                rotated = point / cut(here, b"old\n")
+                earlier.until("MOVE_SELF")
+                write_synced(writer, b"new\n")
+                run("ls", "-l", point)
+                assert os.readlink(f"/proc/self/fd/{shipper}") == str(rotated)
+                assert rotated.stat().st_ino == os.fstat(shipper).st_ino
+                with fails_with(errno.EPERM):
+                    os.open(rotated, APPEND)
+                append(Path(f"/dev/fd/{writer}"), b"again\n")
+                later = stack.enter_context(Watcher(rotated))
+            assert contents(log) == [b"old\n", b"new\nagain\n"]
+            os.unlink(here.m2 / rotated.name)
+            earlier.until("DELETE_SELF")
+            later.until("DELETE_SELF")
