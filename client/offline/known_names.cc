@@ -68,6 +68,17 @@ KnownNames::KnownNames(std::string base, KnownNode root, size_t max_used, size_t
       seen_(max_seen),
       rotated_(max_seen) {}
 
+void KnownNames::OnChanged(const KnownName& used) {
+  ++version_;
+  if (listener_) listener_(version_, used);
+}
+
+void KnownNames::Replay(const KnownName& change) {
+  if (!change.node.inode) return OnMissing(change.parent, change.name);
+  used_.Put(change);
+  OnChanged(change);
+}
+
 void KnownNames::OnSeen(KnownName entry) {
   const InodeId inode = entry.node.inode;
   if (inode == root_.inode) return;
@@ -84,12 +95,12 @@ void KnownNames::OnSeen(KnownName entry) {
   seen_.Put(entry);
   if (by_name == nullptr && !IsUsed(inode) && used_.FindLog(entry.node.log_id()) == nullptr) return;
   if (by_name != nullptr && by_name->node.inode == inode && by_name->node.log == entry.node.log) {
-    if (UpdateAttributes(by_name->node, entry.node)) ++version_;
+    if (UpdateAttributes(by_name->node, entry.node)) OnChanged(*by_name);
     return;
   }
   // A used file has a new name, or a used name has a new file.
+  OnChanged(entry);
   used_.Put(std::move(entry));
-  ++version_;
   MarkUsed(inode);
 }
 
@@ -101,7 +112,7 @@ void KnownNames::OnAttributes(const KnownNode& node) {
   if (node.inode == root_.inode && UpdateAttributes(root_, node)) ++version_;
   if (KnownName* const seen = seen_.Find(node.inode)) UpdateAttributes(seen->node, node);
   if (KnownName* const used = used_.Find(node.inode); used && UpdateAttributes(used->node, node))
-    ++version_;
+    OnChanged(*used);
 }
 
 void KnownNames::OnCurrentFile(const KnownNode& node) {
@@ -113,7 +124,7 @@ void KnownNames::OnCurrentFile(const KnownNode& node) {
 void KnownNames::OnMissing(InodeId parent, std::string_view name) {
   rotated_.Erase(parent, name);
   seen_.Erase(parent, name);
-  if (used_.Erase(parent, name)) ++version_;
+  if (used_.Erase(parent, name)) OnChanged({parent, std::string(name), {}});
 }
 
 void KnownNames::OnRenamed(InodeId parent, std::string_view name, InodeId new_parent,
@@ -134,7 +145,8 @@ void KnownNames::OnSymlinkRead(InodeId inode, const std::string& target) {
   MarkUsed(inode);
   if (KnownName* const seen = seen_.Find(inode)) seen->node.symlink_target = target;
   KnownName* const used = used_.Find(inode);
-  if (used != nullptr && std::exchange(used->node.symlink_target, target) != target) ++version_;
+  if (used != nullptr && std::exchange(used->node.symlink_target, target) != target)
+    OnChanged(*used);
 }
 
 void KnownNames::RaiseSize(InodeId inode, uint64_t size) {
@@ -147,7 +159,7 @@ void KnownNames::MarkUsed(InodeId inode) {
   for (size_t depth = 0; depth < kMaxKnownDepth; ++depth) {
     const KnownName* const entry = FindEntry(inode);
     if (entry == nullptr) return;
-    if (used_.Find(inode) == nullptr) ++version_;
+    if (used_.Find(inode) == nullptr) OnChanged(*entry);
     inode = entry->parent;
     used_.Put(*entry);
   }

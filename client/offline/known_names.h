@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <list>
 #include <optional>
 #include <string>
@@ -61,6 +62,12 @@ class KnownNames {
 
   // Inserts a saved entry. Call it in the order of used().
   void Restore(KnownName entry) { used_.Put(std::move(entry)); }
+  // Sets a function that gets each change of a used name, with the version that includes it. An
+  // entry without an inode stands for a removal.
+  using Listener = std::function<void(uint64_t version, const KnownName&)>;
+  void SetListener(Listener listener) { listener_ = std::move(listener); }
+  // Repeats a change that a listener has received.
+  void Replay(const KnownName& change);
 
   // These record responses of the cluster. A size from OnSeen is only a lower bound.
   void OnSeen(KnownName entry);
@@ -90,11 +97,13 @@ class KnownNames {
 
  private:
   const KnownName* FindEntry(InodeId inode) const;
+  void OnChanged(const KnownName& used);
 
   const std::string base_;
   KnownNode root_;
   NameTable used_, seen_, rotated_;
   uint64_t version_ = 0;
+  Listener listener_;
 };
 
 }  // namespace appendfs

@@ -63,6 +63,8 @@ OfflineNamespace::OfflineNamespace(ClientComponents& components,
   {
     absl::MutexLock lock(&mutex_);
     for (KnownName& entry : names.used) names_.Restore(std::move(entry));
+    for (const KnownName& change : journal_.LoadNameChanges()) names_.Replay(change);
+    names_.SetListener(std::bind_front(&PathJournal::SaveNameChange, &journal_));
     journal_.VisitSizes([this](InodeId inode, uint64_t size) ABSL_NO_THREAD_SAFETY_ANALYSIS {
       names_.RaiseSize(inode, size);
       return names_.IsUsed(inode);
@@ -645,6 +647,7 @@ absl::Status OfflineNamespace::SaveNames(bool with_sizes) {
                             ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return names_.IsUsed(inode); });
   }
   APPENDFS_RETURN_IF_ERROR(disk_->Write(offline_format::kNamesFile, offline_format::Encode(names)));
+  journal_.EraseNameChanges(version);
   saved_names_ = version;
   return absl::OkStatus();
 }

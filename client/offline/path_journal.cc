@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "client/offline/known_names.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {
@@ -98,6 +99,39 @@ void PathJournal::VisitSizes(absl::FunctionRef<bool(InodeId, uint64_t)> keeps) c
   if (journal_ == nullptr) return;
   for (const SharedRecords::Record& record : journal_->records.List(RecordKind::kKnownSize))
     if (!keeps(InodeId(record.key.id), record.number(0))) journal_->records.Erase(record.key);
+}
+
+void PathJournal::SaveNameChange(uint64_t version, const KnownName& change) const {
+  if (journal_ == nullptr) return;
+  const KnownNode& node = change.node;
+  journal_->records.Put({RecordKind::kNameChange, journal_->restarts, version},
+                        {change.parent.value(), change.name.size(), node.inode.value(),
+                         static_cast<uint64_t>(node.type), node.mode, node.uid, node.gid, node.size,
+                         node.mtime_ns, node.log.value()},
+                        change.name + node.symlink_target);
+  // Bounds the memory while the disk fails.
+  if (version > KnownNames::kMaxUsed) EraseNameChanges(version - KnownNames::kMaxUsed);
+}
+
+std::vector<KnownName> PathJournal::LoadNameChanges() const {
+  std::vector<KnownName> changes;
+  if (journal_ == nullptr) return changes;
+  for (const SharedRecords::Record& saved : journal_->records.List(RecordKind::kNameChange)) {
+    const auto small = [&saved](size_t at) { return static_cast<uint32_t>(saved.number(at)); };
+    const std::string name = saved.bytes.substr(0, saved.number(1));
+    changes.push_back({InodeId(saved.number(0)),
+                       name,
+                       {InodeId(saved.number(2)), static_cast<v1::FileType>(small(3)), small(4),
+                        small(5), small(6), saved.number(7), saved.number(8),
+                        saved.bytes.substr(name.size()), InodeId(saved.number(9))}});
+  }
+  return changes;
+}
+
+void PathJournal::EraseNameChanges(uint64_t version) const {
+  if (journal_ != nullptr)
+    journal_->records.EraseRange({RecordKind::kNameChange},
+                                 {RecordKind::kNameChange, journal_->restarts, version});
 }
 
 std::vector<InodeId> PathJournal::OpenNumbers() const {

@@ -54,6 +54,12 @@ class PathJournal {
   // Returns OfflineAccess::NumberOf for each file handle of an earlier daemon.
   std::vector<InodeId> OpenNumbers() const;
 
+  // The changes of used names that the spool directory does not have yet (KnownNames::Listener).
+  void SaveNameChange(uint64_t version, const KnownName& change) const;
+  std::vector<KnownName> LoadNameChanges() const;  // oldest first
+  // Erases the changes of earlier daemons, and this one's up to `version`.
+  void EraseNameChanges(uint64_t version) const;
+
  private:
   RestartJournal* const journal_;
 };

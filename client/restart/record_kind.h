@@ -65,6 +65,9 @@ enum class RecordKind : uint64_t {
   // For the nodes of files that were opened or belong to a rotated log.
   kNode = 36,        // (node): see InodeMap::Save
   kKernelSize = 37,  // (node): largest, current, last write; see FileEnds
+
+  // Only with the option `offline`.
+  kNameChange = 38,  // (process, version): see PathJournal::SaveNameChange
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

@@ -248,6 +248,18 @@ def test_bind_mount_logs_through_an_outage(
     await_contents(here, b"old\n", b"1\n2\n3\n4\n")
 
 
+def test_new_daemon_knows_the_names_of_the_last_second(here: Here, host: OfflineHost) -> None:
+    logs = [host.point / f"service{number}" / "app.log" for number in range(3)]
+    for log in logs:
+        log.parent.mkdir()
+        os.close(os.open(log, APPEND))
+        host.kill_daemon()
+    with outage(host):
+        for log in logs:
+            append(log, b"line\n")
+    assert [log.read_bytes() for log in logs] == [b"line\n"] * 3
+
+
 def test_new_daemon_does_not_shrink_a_growing_file(here: Here, log: Path) -> None:
     line = b"x" * 4999 + b"\n"
     with opened(log, os.O_RDWR | os.O_CREAT) as writer:
