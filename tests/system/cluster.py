@@ -269,7 +269,8 @@ class Cluster(Questions):
         """Stops everything whatever its state, and fails if something was left."""
         if self in live_clusters:
             live_clusters.remove(self)
-        if sys.exc_info()[0]:  # the test is failing, and its report is made after this cleanup
+        # The report of a failing test is made after this cleanup.
+        if sys.exc_info()[0] not in (None, SystemExit):
             print(self.logs())
         stopped = None
         if (self.dir / "cluster.json").exists():
