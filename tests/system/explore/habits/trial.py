@@ -34,7 +34,7 @@ def compare_bytes(files: list[bytes], local: bytes, is_shared: bool) -> str:
         if line != local_line:
             return f"line {number} is {abbreviate(line)} (local disk: {abbreviate(local_line)})"
     for number, data in enumerate(files, 1):
-        if data and not data.endswith(b"\n"):
+        if data.rstrip(b"\0")[-1:] not in (b"", b"\n"):  # a hole is not part of a line
             return f"file {number} of {len(files)} ends inside a line"
     return ""
 
