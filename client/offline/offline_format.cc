@@ -159,9 +159,11 @@ std::string EncodeEntries(const std::vector<PendingPath>& entries) {
 
 std::string Encode(const Names& names) {
   const ClusterFacts& facts = names.facts;
+  KnownNode root = names.root;
+  root.symlink_target = facts.owner ? StrCat(facts.owner->uid, " ", facts.owner->gid) : "";
   std::string text = StrCat(Header(kNamesFile, kNamesVersion), Quote(facts.uuid), " ",
                             facts.chunk_bytes, " ", facts.root, " ", facts.read_only ? 1 : 0, " ",
-                            Quote(names.base), " ", EncodeNode(names.root), "\n");
+                            Quote(names.base), " ", EncodeNode(root), "\n");
   for (const KnownName& entry : names.used)
     text += StrCat(entry.parent, " ", Quote(entry.name), " ", EncodeNode(entry.node), "\n");
   return text + Trailer(text);
@@ -171,6 +173,8 @@ absl::StatusOr<Names> DecodeNames(std::string_view text) {
   FieldReader in(text, kNamesFile, kNamesVersion);
   Names names{{in.String(), in.Number(), in.Inode(), in.Number() != 0}, in.String(), in.Node(), {}};
   in.Require(!names.facts.uuid.empty() && names.facts.root && names.root.inode);
+  std::istringstream owner_field(std::exchange(names.root.symlink_target, {}));
+  if (GuestOwner owner; owner_field >> owner.uid >> owner.gid) names.facts.owner = owner;
   while (in.HasMore()) names.used.push_back({in.Inode(), in.Name(), in.Node()});
   APPENDFS_RETURN_IF_ERROR(in.status());
   return names;

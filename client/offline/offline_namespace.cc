@@ -4,6 +4,7 @@
 #include <random>
 #include <utility>
 
+#include "client/offline/guest_view.h"
 #include "common/interruption.h"
 #include "common/log_chain.h"
 #include "common/str_cat.h"
@@ -276,6 +277,8 @@ FileStatus OfflineNamespace::StatusOf(const PendingPath& entry) const {
   if (const KnownNode* const known = names_.Find(entry.node)) return ToDoubtfulStatus(*known);
   const OfflinePath::Step& last = entry.path.steps.back();
   KnownNode node{entry.node, entry.type, last.mode, last.uid, last.gid, 0, entry.created_ns, ""};
+  if (const auto owner = components_.session().guest_owner(); owner && IsProvisional(entry.node))
+    ShowAsGuest(*owner, node);
   // Only a new file counts its spooled bytes. A size that is too large would have to shrink later.
   if (const auto file = files_.find(entry.node); file != files_.end())
     node.size = file->second->appender().spooled_bytes();
@@ -458,8 +461,10 @@ std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::ChangePending(
         (entry->type == v1::REGULAR && change.mode > 0777))
       return std::nullopt;
     const OfflinePath::Step& last = entry->path.steps.back();
-    pending_.SetAttributes(node, change.mode.value_or(last.mode), change.uid.value_or(last.uid),
-                           change.gid.value_or(last.gid));
+    const auto allowed = LimitGuestChange(components_.session().guest_owner(), *entry, change);
+    if (!allowed.ok()) return allowed.status();
+    pending_.SetAttributes(node, allowed->mode.value_or(last.mode), allowed->uid.value_or(last.uid),
+                           allowed->gid.value_or(last.gid));
     status = StatusOf(*entry);
   }
   if (absl::Status saved = SavePending(); !saved.ok()) return saved;

@@ -8,6 +8,7 @@
 
 #include "client/meta/path.h"
 #include "client/spool/provisional_inode.h"
+#include "common/guest_mode.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -57,6 +58,10 @@ absl::StatusOr<KnownNode> LookupOrCreate(ResolverNamespace& cluster, const Pendi
   if (!HasReason(node.status(), v1::NO_ENTRY)) return node;
   APPENDFS_RETURN_IF_ERROR(CheckPermission(entry.user, parent, kMayWrite | kMaySearch));
   KnownNode wanted = NodeToCreate(entry, step, type);
+  // A guest remembers 0666 for its owner's files, and never sees the real bits of group and others.
+  if (const std::optional<GuestOwner> owner = cluster.guest_owner();
+      owner && step.uid == owner->uid && !IsProvisional(step.inode))
+    wanted.mode &= kOwnersBits;
   node = cluster.Create(parent.inode, step.name, wanted);
   // A set-group-ID directory overrules the request, but not a later chown or chmod.
   if (node.ok() && entry.is_new() && step.inode == entry.node && IsChangedSinceMade(entry) &&

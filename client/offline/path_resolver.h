@@ -1,7 +1,9 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
+#include "client/cluster_facts.h"
 #include "client/offline/offline_types.h"
 #include "common/status.h"
 
@@ -21,6 +23,7 @@ class ResolverNamespace {
                                            const KnownNode& node) = 0;
   // Gives an existing node the mode and group of `node`.
   virtual absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode& node) = 0;
+  virtual std::optional<GuestOwner> guest_owner() const = 0;
 };
 
 // Returns the inode that the entry's path names now, and creates the components that are missing.

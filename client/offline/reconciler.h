@@ -35,6 +35,9 @@ class Reconciler final : ResolverNamespace {
   absl::StatusOr<KnownNode> Create(InodeId parent, const std::string& name,
                                    const KnownNode& node) override;
   absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode& node) override;
+  std::optional<GuestOwner> guest_owner() const override {
+    return components_.session().guest_owner();
+  }
 
   void RefuseOrphans();
   void ResolveLater(Executor& thread);

@@ -46,6 +46,7 @@ std::unique_ptr<Session> Session::Defer(MasterClient& master, const Clock& clock
   session->deferred_ = true;
   absl::MutexLock lock(&session->mutex_);
   if (known.read_only) session->rights_ = v1::RIGHTS_READ;
+  session->guest_owner_ = known.owner;
   session->open_error_ = MakeError(v1::UNREACHABLE, "no master has responded since the start");
   session->expired_ = true;  // makes the keepalive thread open a session
   return session;
@@ -124,6 +125,8 @@ void Session::Use(const v1::OpenSessionResponse& response) {
   id_ = id;
   incarnation_ = leader_ = response.incarnation();
   rights_ = response.rights();
+  guest_owner_.reset();
+  if (response.has_owner_uid()) guest_owner_ = {response.owner_uid(), response.owner_gid()};
   interval_ = std::clamp<Duration>(std::chrono::milliseconds(response.session_timeout_ms()) / 6,
                                    std::chrono::milliseconds(50), std::chrono::seconds(5));
   expired_ = false;

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -72,13 +73,20 @@ class Session {
     absl::MutexLock lock(&mutex_);
     return rights_ == v1::RIGHTS_READ;
   }
+  // Returns a guest's owner, as it was when the session was opened.
+  std::optional<GuestOwner> guest_owner() const {
+    absl::MutexLock lock(&mutex_);
+    return guest_owner_;
+  }
 
   // Returns the master's response to the opening of the current session.
   v1::OpenSessionResponse opening_response() const {
     absl::MutexLock lock(&mutex_);
     return saved_;
   }
-  ClusterFacts facts() const { return {cluster_uuid_, chunk_bytes_, root_, is_read_only()}; }
+  ClusterFacts facts() const {
+    return {cluster_uuid_, chunk_bytes_, root_, is_read_only(), guest_owner()};
+  }
   // Returns true if the session came from Defer and has not been opened yet.
   bool is_deferred() const { return deferred_.load(); }
 
@@ -147,6 +155,7 @@ class Session {
   uint64_t leader_ ABSL_GUARDED_BY(mutex_) = 0;  // incarnation of the latest known leader
   // A guest's access rights; unspecified for other clients.
   v1::Rights rights_ ABSL_GUARDED_BY(mutex_) = v1::RIGHTS_UNSPECIFIED;
+  std::optional<GuestOwner> guest_owner_ ABSL_GUARDED_BY(mutex_);
   Duration interval_ ABSL_GUARDED_BY(mutex_){};
   absl::Status open_error_ ABSL_GUARDED_BY(mutex_);  // why a deferred session is not open yet
   bool expired_ ABSL_GUARDED_BY(mutex_) = false;

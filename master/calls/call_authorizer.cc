@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "common/guest_mode.h"
 #include "common/ids.h"
 #include "common/quota_attribute.h"
 #include "common/security/grant.h"
@@ -11,7 +12,6 @@
 #include "master/auth/guests.h"
 #include "master/auth/identities.h"
 #include "master/calls/call_visitor.h"
-#include "master/calls/guest_mode.h"
 #include "master/calls/guest_redaction.h"
 #include "master/calls/guest_request_filter.h"
 #include "master/calls/lease_check.h"
@@ -99,6 +99,10 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
     case Is::kOpenSession:
       answer.mutable_open_session()->set_root(guest_.guest_export.directory());
       answer.mutable_open_session()->set_rights(guest_.guest_export.rights());
+      if (guest_.guest_export.has_owner()) {
+        answer.mutable_open_session()->set_owner_uid(guest_.guest_export.owner().uid());
+        answer.mutable_open_session()->set_owner_gid(guest_.guest_export.owner().gid());
+      }
       return;
     case Is::kEntry: return FilterEntry(*answer.mutable_entry());
     case Is::kMakeNode:

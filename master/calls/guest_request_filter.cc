@@ -5,10 +5,10 @@
 #include <optional>
 #include <vector>
 
+#include "common/guest_mode.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/calls/call_visitor.h"
-#include "master/calls/guest_mode.h"
 #include "master/state/directory_policy.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"

@@ -37,6 +37,7 @@ class FakeNamespace final : public ResolverNamespace {
   absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode&) override {
     return MakeError(v1::NOT_SUPPORTED, "no directory here passes its group on");
   }
+  std::optional<GuestOwner> guest_owner() const override { return std::nullopt; }
 
   std::map<std::pair<InodeId, std::string>, KnownNode> names;
   absl::Status create_error;

@@ -2,9 +2,9 @@
 
 #include <gmock/gmock.h>
 
+#include "common/guest_mode.h"
 #include "common/open_file_refusal.h"
 #include "common/quota_attribute.h"
-#include "master/calls/guest_mode.h"
 #include "master/calls/guest_redaction.h"
 #include "tests/master/calls/guest_fixture.h"
 

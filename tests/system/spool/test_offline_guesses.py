@@ -15,6 +15,7 @@ import pytest
 
 from cluster import PATIENCE, Cluster
 from mounts.keeper_load import APPEND, daemon_of, opened
+from security.test_guests import invite
 from spool.offline_host import OfflineHost
 from tools import daemon, run, wait_until
 
@@ -323,3 +324,36 @@ def test_spool_drains_from_a_full_disk(cluster: Cluster, tmp_path: Path) -> None
     finally:
         host.unmount()
         run("umount", "-l", tmp_path / "disk")
+
+
+def test_users_of_a_guest_share_what_they_create(cluster: Cluster, tmp_path: Path) -> None:
+    def log_as_both_users(name: str) -> None:
+        for user in (USER, OTHER_USER):
+            script = f"umask 027; mkdir -p {name}; echo x >>{name}/log; stat -c %u:%g {name}/log"
+            assert start_as(user, host.point, script).communicate(timeout=PATIENCE) == (
+                "33:34\n", "")
+
+    invite(cluster, "owned", "--directory", "/owned", "--rights", "append", "--owner", "33:34")
+    host, real = OfflineHost(cluster, tmp_path / "guest", identity="owned"), cluster.m / "owned"
+    host.mount()
+    append(host.point / "removed", "")
+    host.await_remembered("removed")
+    (real / "removed").unlink()
+    with outage(cluster, host):
+        append(host.point / "removed", "x\n")
+        log_as_both_users("running")
+        host.kill_daemon()
+        log_as_both_users("restarted")
+        host.crash()
+        host.mount(during_outage=True)
+        log_as_both_users("booted")
+        host.kill_daemon()
+        log_as_both_users("both")
+        (host.point / "both/log").chmod(0o666)  # grants nothing to group and others
+        with pytest.raises(PermissionError):
+            os.chown(host.point / "both/log", USER, USER)
+    host.await_drained()
+    host.unmount()
+    for name in ("running", "restarted", "booted", "both"):
+        assert describe(real / name) == {"log": (33, 0o100640, b"x\nx\n")}
+    assert (real / "removed").stat().st_mode & 0o022 == 0
