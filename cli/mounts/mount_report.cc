@@ -214,7 +214,7 @@ void PrintMountStats(const v1::GetMountStatsResponse& stats, bool one_line, Outp
                << "\n";
   if (stats.removed_files_written() != 0)
     output.out << "removed: appended to " << Counted(stats.removed_files_written(), "file")
-               << " that another host had removed; the mount's log has the names\n";
+               << " that had been removed; the mount's log has the names\n";
   if (stats.has_spool()) PrintSpool(stats.spool(), output);
   PrintTables(stats, output);
 }

@@ -517,7 +517,7 @@ void ClientComponents::OnRemovedLogs(const Session::RemovedLogs& logs, Duration 
     ++removed_files_written_;
     LOG(WARNING)
         << "appending to '" << EscapeControls(log.name()) << "' (inode=" << log.inode()
-        << "), which another client has removed: "
+        << "), which has been removed: "
         << (log.is_kept() ? StrCat("'appendfs trash restore ", log.inode(), "' brings it back")
                           : "its records are lost when it is closed")
         << "; make its writer reopen it, and use 'appendfs rotate' instead of removing open logs";

@@ -268,6 +268,7 @@ absl::StatusOr<Client::Made> ClientImpl::MakeNode(InodeId parent, std::string_vi
     files_.EndRegistering(begun, needs_open ? InodeId() : inode,
                           planned ? &response->entry().opened() : nullptr);
     if (needs_open) files_.EndUnknown(inode);
+    if (spec.exclusive && spec.mode == 0600) files_.SetTemporary(inode, true);  // as mkstemp(3)
     components_->ReleaseUnknown(response.status(), parent, name);
   }
   if (planned) response->mutable_entry()->clear_opened();
@@ -296,6 +297,20 @@ absl::StatusOr<FileStatus> ClientImpl::Link(InodeId inode, InodeId parent, std::
   return statuses_.AsKnown(*entry);
 }
 
+absl::Status ClientImpl::ReportBeforeRemoval(InodeId parent, std::string_view name) {
+  const MetaCache* const cache = components_->CacheIfValid();
+  std::optional<v1::Entry> entry = cache ? cache->FindName(parent, name) : std::nullopt;
+  // Without `keep_removed` only a warning depends on the report, which is not worth a lookup.
+  if (!entry && components_->options().keep_removed) {
+    absl::StatusOr<v1::Entry> found = LookupEntry(parent, name);
+    if (IsTransient(found.status()) || HasReason(found.status(), v1::INTERRUPTED))
+      return found.status();
+    if (found.ok()) entry = *std::move(found);
+  }
+  if (entry) files_.ReportBeforeRemoval(*entry);
+  return absl::OkStatus();
+}
+
 absl::Status ClientImpl::Remove(InodeId parent, std::string_view name, bool directory) {
   v1::UnlinkRequest request;
   request.set_parent(parent.value());
@@ -309,6 +324,7 @@ absl::Status ClientImpl::Remove(InodeId parent, std::string_view name, bool dire
   return response.status();
 }
 absl::Status ClientImpl::Unlink(InodeId parent, std::string_view name) {
+  APPENDFS_RETURN_IF_ERROR(ReportBeforeRemoval(parent, name));
   return Remove(parent, name, false);
 }
 absl::Status ClientImpl::RemoveDirectory(InodeId parent, std::string_view name) {
@@ -317,6 +333,8 @@ absl::Status ClientImpl::RemoveDirectory(InodeId parent, std::string_view name) 
 
 absl::Status ClientImpl::Rename(InodeId parent, std::string_view name, InodeId new_parent,
                                 std::string_view new_name, RenameFlags flags) {
+  if (!flags.no_replace && !flags.exchange)
+    APPENDFS_RETURN_IF_ERROR(ReportBeforeRemoval(new_parent, new_name));
   v1::RenameRequest request;
   request.set_parent(parent.value());
   request.set_name(std::string(name));
@@ -328,6 +346,7 @@ absl::Status ClientImpl::Rename(InodeId parent, std::string_view name, InodeId n
   const auto response = MutateAfterClose(*components_, request);
   AfterFailure(response.status());
   if (response.ok()) components_->RecordName(new_parent, new_name, response->inode());
+  if (response.ok()) files_.SetTemporary(InodeId(response->inode()), false);
   if (meta_cache_ && response.ok())
     meta_cache_->OnRenamed(version, parent, name, new_parent, new_name, InodeId(response->inode()),
                            InodeId(response->replaced_inode()), flags.exchange, response->after());

@@ -114,6 +114,9 @@ class ClientImpl final : public Client, public LogAccess, PathNodes {
   absl::StatusOr<std::shared_ptr<File>> OpenResolved(std::string_view path,
                                                      const ResolvedPath& found,
                                                      const OpenOptions& options);
+  // Calls OpenFiles::ReportBeforeRemoval for the file with this name, if there is one. Fails only
+  // if the master is unavailable or the caller was interrupted.
+  absl::Status ReportBeforeRemoval(InodeId parent, std::string_view name);
   absl::Status Remove(InodeId parent, std::string_view name, bool directory);
 
   const std::unique_ptr<ClientComponents> components_;

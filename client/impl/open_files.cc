@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "common/interruption.h"
+#include "common/log_chain.h"
+#include "common/util/backoff.h"
 
 namespace appendfs {
 namespace {
@@ -15,6 +17,10 @@ constexpr size_t kMaxReleaseBatch = 1000;
 // Limits how often a release is deferred, because when many programs create files, some
 // registration is almost always in flight.
 constexpr int kMaxDeferrals = 5;
+// The kernel reports a close to a mount asynchronously, so the unlink that follows can overtake it.
+// A removal waits for the close with pauses that double between these two, 102 ms in all.
+constexpr Duration kFirstClosePause = std::chrono::microseconds(100);
+constexpr Duration kClosePauseLimit = std::chrono::milliseconds(100);
 
 }  // namespace
 
@@ -26,6 +32,8 @@ absl::StatusOr<std::shared_ptr<File>> OpenFiles::Open(InodeId inode, bool alread
   const auto found = slots_.find(inode);
   if (found == slots_.end()) return file;  // the client has stopped
   Slot& slot = found->second;
+  // logrotate creates a log like a temporary file, closes it, and has the service open it.
+  if (slot.was_opened_to_append && slot.writers.expired()) slot.is_temporary = false;
   slot.had_writer = slot.was_opened_to_append = true;
   if (std::shared_ptr<File> writers = slot.writers.lock()) return writers;
   if (slot.reported == Slot::Reported::kUnknown || slot.reported == Slot::Reported::kReadOnly)
@@ -223,7 +231,7 @@ void OpenFiles::ReportAccess(const std::vector<InodeId>& candidates) {
     absl::MutexLock lock(&mutex_);
     for (auto& [inode, slot] : slots_)
       if (slot.reported == Slot::Reported::kNothing
-              ? !slot.writers.expired()
+              ? !slot.writers.expired() && !slot.is_temporary
               : slot.had_writer && slot.was_opened_to_append &&
                     slot.reported != Slot::Reported::kAppendable)
         appendable.push_back(inode);
@@ -235,6 +243,60 @@ void OpenFiles::ReportAccess(const std::vector<InodeId>& candidates) {
         read_only.push_back(inode);
       }
   }
+  SendReport(read_only, appendable);
+}
+
+void OpenFiles::SetTemporary(InodeId inode, bool is_temporary) {
+  absl::MutexLock lock(&mutex_);
+  if (const auto found = slots_.find(inode); found != slots_.end())
+    found->second.is_temporary = is_temporary;
+}
+
+OpenFiles::AccessChanges OpenFiles::FindAccessChanges(const v1::Entry& entry) const {
+  const InodeId inode(entry.attributes().inode()), log = LogIdOf(entry.attributes());
+  AccessChanges changes;
+  std::vector<std::shared_ptr<FileState>> unreported;
+  const auto add = [&](const Slot& slot) {
+    if (slot.state == nullptr || slot.state->log != log || slot.is_temporary) return;
+    const bool is_reported = slot.reported == Slot::Reported::kAppendable;
+    const bool is_open = !slot.writers.expired();
+    changes.has_writer |= is_open && is_reported;
+    if (is_open && !is_reported) unreported.push_back(slot.state);
+    if (!is_open && is_reported) changes.read_only.push_back(slot.state->inode);
+  };
+  {
+    absl::MutexLock lock(&mutex_);
+    if (inode != log) {
+      for (const auto& [file, slot] : slots_) add(slot);
+    } else if (const auto found = slots_.find(inode); found != slots_.end()) {
+      add(found->second);
+    }
+  }
+  // A file that is removed right after its open, before any write, is a temporary one.
+  for (const std::shared_ptr<FileState>& state : unreported)
+    if (state->appender->was_used()) changes.appendable.push_back(state->inode);
+  changes.has_writer |= !changes.appendable.empty();
+  return changes;
+}
+
+void OpenFiles::ReportBeforeRemoval(const v1::Entry& entry) {
+  if (entry.attributes().nlink() != 1 || entry.attributes().rotated()) return;
+  AccessChanges changes = FindAccessChanges(entry);
+  Backoff backoff(kFirstClosePause, kClosePauseLimit);
+  while (changes.has_writer && backoff.next() < kClosePauseLimit && backoff.Pause(kClosePauseLimit))
+    changes = FindAccessChanges(entry);
+  SendReport(changes.read_only, changes.appendable);
+  // The removal may fail, and a writer may have opened the file meanwhile. It is reported again.
+  absl::MutexLock lock(&mutex_);
+  for (const InodeId closed : changes.read_only)
+    if (const auto found = slots_.find(closed); found != slots_.end()) {
+      found->second.reported = Slot::Reported::kUnknown;
+      found->second.was_opened_to_append = !found->second.writers.expired();
+    }
+}
+
+void OpenFiles::SendReport(const std::vector<InodeId>& read_only,
+                           const std::vector<InodeId>& appendable) {
   if (read_only.empty() && appendable.empty()) return;
   const bool is_reported = hooks_.report_access(read_only, appendable).ok();
   absl::MutexLock lock(&mutex_);

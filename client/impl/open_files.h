@@ -96,6 +96,11 @@ class OpenFiles {
   // Reports the files that have had no writer since the previous call. Call it every few seconds,
   // on the executor.
   void ReportReaders();
+  // Reports whether this client appends to the log of a file that it is about to remove. If so,
+  // the master treats the file like a log that another client removes. Blocks.
+  void ReportBeforeRemoval(const v1::Entry& entry);
+  // Sets whether a registered inode is a program's temporary file, whose writer is not reported.
+  void SetTemporary(InodeId inode, bool is_temporary);
   // Called when the files have been registered again, and so count as open for appending.
   void OnReclaimed();
 
@@ -121,6 +126,7 @@ class OpenFiles {
       kReadOnly
     } reported = Reported::kNothing;
     bool was_opened_to_append = false;  // since it was last reported as read-only
+    bool is_temporary = false;
     std::shared_ptr<FileState> state;
     int unfinished = 0;         // File objects that are in use or still have queued records
     uint64_t reservation = 0;   // nonzero while the inode is pre-registered and awaits Open
@@ -133,6 +139,13 @@ class OpenFiles {
                                                    uint32_t last_chunks);
   // Reports those of `candidates` that still have no writer, and the files that have one again.
   void ReportAccess(const std::vector<InodeId>& candidates);
+  struct AccessChanges {
+    std::vector<InodeId> read_only, appendable;
+    bool has_writer = false;  // whether or not the master knows that
+  };
+  // Returns what the master does not know yet about this client's writers of the file's log.
+  AccessChanges FindAccessChanges(const v1::Entry& entry) const;
+  void SendReport(const std::vector<InodeId>& read_only, const std::vector<InodeId>& appendable);
   std::shared_ptr<File> MakeFile(Slot& slot) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Reserve(InodeId inode, const v1::FilePlan* plan) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void EndReservation(InodeId inode, uint64_t reservation);

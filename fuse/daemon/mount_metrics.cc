@@ -81,7 +81,7 @@ class MountMetrics final : public prometheus::Collectable {
                               "Files with appends that are being retried.",
                               static_cast<double>(failing)));
     all.push_back(CounterFamily("appendfs_mount_removed_files_written_total",
-                                "Files that were appended to after another host had removed them.",
+                                "Files that were appended to after they had been removed.",
                                 static_cast<double>(state_.client.RemovedFilesWritten())));
   }
 

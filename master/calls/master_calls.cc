@@ -245,7 +245,8 @@ std::vector<v1::RemovedLog> MasterCalls::FindRemovedLogs(ClientId client) const 
   for (const InodeId log : logs) {
     const absl::StatusOr<v1::InodeRecord> file = GetCurrentFile(*tables, log);
     if (!file.ok() || file->attributes().nlink() != 0 || !file->has_removal() ||
-        ClientId(file->removal().client_id()) == client)
+        (ClientId(file->removal().client_id()) == client &&
+         !context_.open_inodes.WasRemovedByWriter(log)))
       continue;
     v1::RemovedLog& one = removed.emplace_back();
     one.set_log_id(log.value());

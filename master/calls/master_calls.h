@@ -188,7 +188,7 @@ class MasterCalls {
                                                         const v1::OpenTailRequest& request,
                                                         const v1::Attributes& file,
                                                         absl::StatusOr<v1::Chunk> chunk) const;
-  // Returns the logs that `client` appends to although another client has removed them.
+  // Returns the logs that `client` appends to although they have been removed.
   std::vector<v1::RemovedLog> FindRemovedLogs(ClientId client) const;
   absl::StatusOr<v1::ReportReplicaResponse> DoReportReplica(
       const v1::ReportReplicaRequest& request);

@@ -209,6 +209,11 @@ std::vector<InodeId> OpenInodes::OrphanedLogs(ClientId client) const {
   return logs;
 }
 
+bool OpenInodes::WasRemovedByWriter(InodeId log) const {
+  absl::MutexLock lock(&mutex_);
+  return removed_by_writer_.contains(log);
+}
+
 bool OpenInodes::IsComplete() const {
   absl::MutexLock lock(&mutex_);
   return to_reclaim_.empty();
@@ -274,8 +279,7 @@ absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
     const InodeId inode = losing[i], log = losing_logs[i];
     if (IsOpenLocked(inode) || writers_.contains(log) || contended_.IsContended(op)) {
       op.add_open_inodes(inode.value());
-      if (mutation != nullptr && log &&
-          HasWriterAmong(keeping_, log, ClientId(mutation->client_id())))
+      if (mutation != nullptr && log && OnLogRemoved(log, ClientId(mutation->client_id())))
         op.add_kept_inodes(inode.value());
       AddOrphanLocked(inode, log);
     } else {
@@ -336,6 +340,26 @@ bool OpenInodes::HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, In
       });
 }
 
+bool OpenInodes::IsReportedWriter(ClientId client, InodeId log) const {
+  if (to_reclaim_.contains(client)) return true;
+  const auto files = by_client_.find(client);
+  return reported_writers_.contains(log) && files != by_client_.end() &&
+         std::any_of(files->second.begin(), files->second.end(), [log](const auto& file) {
+           return file.second.log == log && file.second.is_reported;
+         });
+}
+
+// The remover's own open counts only if it has reported a writer. Otherwise the file is a temporary
+// one, or was closed a moment ago.
+bool OpenInodes::OnLogRemoved(InodeId log, ClientId remover) {
+  const bool is_writer = IsReportedWriter(remover, log);
+  if (is_writer && writers_.contains(log))
+    removed_by_writer_.insert(log);
+  else
+    removed_by_writer_.erase(log);
+  return HasWriterAmong(keeping_, log, /*except=*/is_writer ? ClientId() : remover);
+}
+
 void OpenInodes::OpenLocked(ClientId client, InodeId inode, bool is_appendable, InodeId log,
                             bool is_reported) {
   const auto [open, is_new] = by_client_[client].try_emplace(inode, OpenFile{.log = inode});
@@ -369,6 +393,7 @@ void OpenInodes::CountWriter(ClientId client, const OpenFile& file, int change) 
   if ((writers[client] += change) == 0) writers.erase(client);
   if (!writers.empty()) return;
   writers_.erase(file.log);
+  removed_by_writer_.erase(file.log);
   const auto orphan = orphans_by_log_.extract(file.log);
   if (!orphan.empty() && !clients_.contains(orphan.mapped()) &&
       open_orphans_.erase(orphan.mapped()) != 0)

@@ -110,6 +110,8 @@ class OpenInodes final : public MetaLogGate {
   std::map<ClientId, bool> Openers(InodeId inode, InodeId log) const;
   // Returns the logs that `client` appends to, and whose current file may be an orphan.
   std::vector<InodeId> OrphanedLogs(ClientId client) const;
+  // Returns true if the client that has removed the current file of `log` was appending to it.
+  bool WasRemovedByWriter(InodeId log) const;
   // Returns false until each earlier session has reclaimed its open inodes or has ended.
   bool IsComplete() const;
   // Returns the number of inodes that `client` has open.
@@ -127,6 +129,12 @@ class OpenInodes final : public MetaLogGate {
   // Returns true if one of `clients` but `except` may append to `log`.
   bool HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, InodeId log,
                       ClientId except = ClientId()) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  // Returns true if the client has reported that it appends to `log`, or has yet to reclaim its
+  // files.
+  bool IsReportedWriter(ClientId client, InodeId log) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  // Records that `remover` removes the current file of `log`. Returns true if the trash must keep
+  // it.
+  bool OnLogRemoved(InodeId log, ClientId remover) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsOpenToAppendLocked(InodeId log) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   bool IsOpenLocked(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   void OpenLocked(ClientId client, InodeId inode, bool is_appendable = true,
@@ -153,6 +161,7 @@ class OpenInodes final : public MetaLogGate {
   // For each log with writers, how many of its files each of them has open for appending.
   absl::flat_hash_map<InodeId, absl::flat_hash_map<ClientId, int>> writers_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<InodeId, int> reported_writers_ ABSL_GUARDED_BY(mutex_);  // by log
+  absl::flat_hash_set<InodeId> removed_by_writer_ ABSL_GUARDED_BY(mutex_);      // logs with writers
   absl::flat_hash_set<ClientId> keeping_ ABSL_GUARDED_BY(mutex_);  // see SetKeepsRemoved
   absl::flat_hash_set<ClientId> older_ ABSL_GUARDED_BY(mutex_);    // see SetOlder
   absl::flat_hash_set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);

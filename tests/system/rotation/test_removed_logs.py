@@ -1,16 +1,20 @@
-"""Writing to a log that another host has removed is never silent."""
+"""Writing to a log that has been removed is never silent."""
 
 import contextlib
+import gzip
 import os
 import select
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
+
+import pytest
 
 from cluster import APPENDFS, environment
 from here import Here
 from rotation.logs import opened, rotate, write_synced
-from tools import daemon, wait_until
+from tools import daemon, run, wait_until
 
 MIB = 1 << 20
 
@@ -19,17 +23,17 @@ def count_removed(here: Here, point: Path) -> int:
     return int(here.cluster.json("mount-stats", point)["removed_files_written"])
 
 
-def test_mount_warns_and_counts_only_for_the_removal_by_another_host(here: Here) -> None:
+def test_mount_warns_and_counts_only_for_a_log_that_is_still_written(here: Here) -> None:
     cluster = here.cluster
-    with opened(here.m / "own") as own, opened(here.m / "idle") as idle, \
+    with tempfile.TemporaryFile(dir=here.m) as own, opened(here.m / "idle") as idle, \
             opened(here.m / "app.log") as log:
         write_synced(idle, b"line\n")
         write_synced(log, b"one\n")
         assert str(cluster.m) in cluster.cli("admin", "file", f"{here.name}/app.log").stdout
         rotate(cluster, f"{here.name}/app.log")
-        for path in (here.m / "own", here.m2 / "idle", here.m2 / "app.log"):
+        for path in (here.m2 / "idle", here.m2 / "app.log"):
             path.unlink()
-        write_synced(own, b"line\n")
+        write_synced(own.fileno(), b"line\n")
         write_synced(log, b"two\n")
         wait_until(lambda: count_removed(here, cluster.m) > 0)
     assert count_removed(here, cluster.m) == 1
@@ -48,6 +52,41 @@ def test_lines_of_a_logger_mount_return_from_the_trash(here: Here, tmp_path: Pat
         wait_until(lambda: count_removed(here, point) == 1)
         wait_until(lambda: cluster.cli("trash", "restore", f"{here.name}/app.log"))
     assert (here.m / "app.log").read_bytes() == b"one\ntwo\n"
+
+
+@pytest.mark.parametrize("was_rotated", [False, True])
+def test_logrotate_on_the_same_host_loses_no_line_and_other_files_are_not_kept(
+    here: Here, tmp_path: Path, was_rotated: bool,
+) -> None:
+    def trash() -> list[str]:
+        return [file["path"] for file in cluster.json("trash", "ls", here.name)["files"]]
+
+    cluster, config = here.cluster, tmp_path / "logrotate.conf"
+    cluster.cli("trash", "keep", "off")
+    with cluster.mounted(f"logger,spool={tmp_path}/spool,spool_size=64M", here.name) as point:
+        point.chmod(0o755)
+        config.write_text(f"{point}/app.log {{\nrotate 3\ncreate\ncompress\n}}\n")
+        with opened(point / "app.log") as log, \
+                tempfile.NamedTemporaryFile(dir=point, delete=False) as temporary:
+            if was_rotated:
+                write_synced(log, b"zero\n")
+                wait_until(lambda: (here.m2 / "app.log").read_bytes())
+                rotate(cluster, f"{here.name}/app.log")
+            write_synced(log, b"one\n")
+            write_synced(temporary.fileno(), b"before\n")
+            os.unlink(temporary.name)
+            write_synced(temporary.fileno(), b"after\n")
+            temporary.close()
+            for _ in range(10):
+                (point / "closed").write_bytes(b"line\n")
+                (point / "closed").unlink()
+            run("/usr/sbin/logrotate", "--force", "--state", tmp_path / "state", config)
+            write_synced(log, b"two\n")
+        assert wait_until(trash) == [f"{here.name}/app.log.1"]
+        assert wait_until(lambda: count_removed(here, point)) == 1
+        assert gzip.decompress((point / "app.log.1.gz").read_bytes()) == b"one\n"
+    cluster.cli("trash", "restore", f"{here.name}/app.log.1")
+    assert (here.m / "app.log.1").read_bytes() == b"one\ntwo\n"
 
 
 @contextlib.contextmanager
