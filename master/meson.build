@@ -120,6 +120,7 @@ master_jobs_sources = files(
 
 # Removes files by age and by size.
 master_expiry_sources = files(
+  'expiry/current_log.cc',
   'expiry/expiry_clock.cc',
   'expiry/expiry_driver.cc',
   'expiry/expiry_job.cc',

@@ -48,6 +48,7 @@ void ExpiryDriver::Tick(Executor& executor) {
   absl::StatusOr<ExpiryJob::Action> action = job_.Step();
   if (!action.ok()) LOG(ERROR) << "expiry cannot read the metadata: " << action.status().message();
   if (action.ok() && action->report) Publish(*action->report);
+  if (action.ok() && !action->rotations.empty()) context_.rotate(action->rotations);
   if (action.ok() && action->op) return Propose(*std::move(action->op), executor);
   LogRemovals();
   executor.PostAfter(action.ok() ? action->wait : kExpiryRetry,

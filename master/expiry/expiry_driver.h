@@ -33,6 +33,8 @@ class ExpiryDriver {
     std::function<bool()> is_archive_failing = [] { return false; };
     // Called on the log's thread with the inodes to invalidate and the chunks to delete.
     std::function<void(const std::vector<InodeId>&, std::vector<ChunkHandle>)> on_removed;
+    // Rotates the files, and blocks until that has succeeded or failed.
+    std::function<void(const std::vector<v1::RotateOp>&)> rotate;
   };
   // `executor` must be dedicated to this object.
   ExpiryDriver(Context context, std::unique_ptr<Executor> executor);

@@ -18,6 +18,21 @@ constexpr Duration kMaxScanInterval = std::chrono::minutes(10);
 // Other metadata operations wait while one operation is applied.
 constexpr size_t kFilesPerOperation = 25;
 
+// Removes the current logs from `due`, and returns the operations that rotate them.
+std::vector<v1::RotateOp> TakeRotations(std::vector<ExpiryCandidate>& due) {
+  std::vector<v1::RotateOp> rotations;
+  for (const ExpiryCandidate& file : due) {
+    if (file.rotation_rule_id == 0) continue;
+    v1::RotateOp& op = rotations.emplace_back();
+    op.set_parent(file.parent.value());
+    op.set_name(file.name);
+    op.set_inode(file.inode.value());
+    op.set_rule_id(file.rotation_rule_id);
+  }
+  std::erase_if(due, [](const ExpiryCandidate& file) { return file.rotation_rule_id != 0; });
+  return rotations;
+}
+
 }  // namespace
 
 ExpiryJob::ExpiryJob(const Clock& clock, Environment environment)
@@ -29,7 +44,7 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::Step() {
     pass_.reset();
     return Action{.wait = kExpiryPoll};
   }
-  if (!pass_->scan) return ContinueRemoval();
+  if (!pass_->scan) return pass_->rotations.empty() ? ContinueRemoval() : ContinueRotations();
   absl::StatusOr<Action> action = ContinueScan();
   if (!action.ok()) pass_.reset();
   return action;
@@ -100,6 +115,7 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::ContinueScan() {
   if (is_complete) {
     APPENDFS_ASSIGN_OR_RETURN(pass_->plan, pass_->scan->Finish());
     pass_->scan.reset();
+    pass_->rotations = TakeRotations(pass_->plan.due);
     const ExpiryPlan& plan = pass_->plan;
     const v1::ExpiryRule& rule = pass_->rule.rule;
     action.report = Report{
@@ -115,6 +131,15 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::ContinueScan() {
   const Duration work = clock_.Monotonic() - began;
   pass_->scan_work += work;
   action.wait = work * kRestFactor;
+  return action;
+}
+
+ExpiryJob::Action ExpiryJob::ContinueRotations() {
+  std::vector<v1::RotateOp>& left = pass_->rotations;
+  Action action;
+  for (; !left.empty() && action.rotations.size() < kFilesPerOperation; left.pop_back())
+    action.rotations.push_back(std::move(left.back()));
+  if (!left.empty()) action.wait = kExpiryPoll;
   return action;
 }
 

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "common/clock.h"
 #include "common/ids.h"
@@ -37,7 +38,8 @@ class ExpiryJob {
     Duration clock_lag{};
   };
   struct Action {
-    std::optional<v1::MetaOp> op;  // pass its result to `OnResult` before the next step
+    std::optional<v1::MetaOp> op;         // pass its result to `OnResult` before the next step
+    std::vector<v1::RotateOp> rotations;  // complete them all before the next step
     std::optional<Report> report;
     Duration wait{};  // without an operation: the time until the next step
   };
@@ -67,12 +69,14 @@ class ExpiryJob {
     std::unique_ptr<ExpiryScan> scan;  // null once it is complete
     Duration scan_work{};
     ExpiryPlan plan;
-    size_t next = 0;  // index in `plan.due`
+    std::vector<v1::RotateOp> rotations;  // the current logs, which are taken out of `plan.due`
+    size_t next = 0;                      // index in `plan.due`
     bool must_save_time = false, has_removed = false;
   };
 
   absl::StatusOr<Action> StartPass();
   absl::StatusOr<Action> ContinueScan();
+  Action ContinueRotations();
   Action ContinueRemoval();
   // These two are as in ExpiryScan::Options.
   bool IsKeptOpen(InodeId inode) const;

@@ -6,6 +6,7 @@
 
 #include "common/log_chain.h"
 #include "common/planted.h"
+#include "master/expiry/current_log.h"
 #include "master/state/archive_rules.h"
 #include "master/state/directory_policy.h"
 #include "master/state/quotas.h"
@@ -58,14 +59,21 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   const bool is_open =
       log && (options_.is_open(inode) ||
               (log != inode && options_.is_open_to_append && options_.is_open_to_append(log)));
+  APPENDFS_ASSIGN_OR_RETURN(
+      const ExpiryTreatment treatment,
+      ChooseExpiryTreatment(*tables_, directory, name, file, options_.time_ns));
+  // The treatment of a growing file is not settled, because its size is unknown.
+  const bool is_spared = !tail && treatment.kind == ExpiryTreatment::Kind::kKeep;
   const bool is_kept_open = is_open && options_.is_kept_open(log);
-  const bool is_old = !tail && !is_retained && IsDueByAge(file, rule_.rule, options_.time_ns);
+  const bool is_old =
+      !tail && !is_retained && !is_spared && IsDueByAge(file, rule_.rule, options_.time_ns);
   ExpiryCandidate entry{.parent = InodeId(directory.attributes().inode()),
                         .inode = inode,
                         .log = log,
                         .name = name,
                         .bytes = BytesCharged(file),
-                        .order_ns = ExpiryOrderNs(file)};
+                        .order_ns = ExpiryOrderNs(file),
+                        .rotation_rule_id = treatment.rotation_rule_id};
   if (is_old && !is_open) {
     APPENDFS_ASSIGN_OR_RETURN(const bool waits, WaitsForUpload(entry));
     if (waits) return absl::OkStatus();
@@ -76,12 +84,13 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   if (is_first_link) {
     AddFile(plan_.left, entry.bytes);
     if (is_old) ++plan_.open_and_due;
-    if (is_retained || is_kept_open || tail)
+    if (is_retained || is_kept_open || tail || (is_spared && entry.bytes != 0))
       AddFile(is_retained ? plan_.retained : plan_.open, entry.bytes);
   }
   if (rule_.rule.above_bytes() == 0) return absl::OkStatus();
-  const bool is_removable = !is_retained && !is_kept_open;
-  if (!tail && is_removable && entry.bytes != 0) {
+  const bool is_removable = !is_retained && !is_kept_open && !is_spared;
+  // No younger file may go in place of a rotated file whose last chunk is just being sealed.
+  if ((!tail || file.attributes().rotated()) && is_removable && entry.bytes != 0) {
     has_all_oldest_ &= KeepOldest(oldest_, std::move(entry));
   } else if (tail && options_.tail_lengths && is_first_link && growing_.size() < kMaxGrowingFiles) {
     growing_.push_back({std::move(entry), *std::move(tail), is_removable});

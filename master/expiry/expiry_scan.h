@@ -24,6 +24,9 @@ struct ExpiryCandidate {
   uint64_t bytes = 0;
   uint64_t order_ns = 0;  // see ExpiryOrderNs
   bool by_size = false;
+  // If set, this is a current log. It is rotated under that rule, and the next scan removes the
+  // rotated file.
+  uint64_t rotation_rule_id = 0;
 };
 
 // The result of a scan. A file with several links counts once in the totals.

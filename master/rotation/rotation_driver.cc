@@ -58,11 +58,7 @@ void RotationDriver::Tick(Executor& executor) {
   const absl::StatusOr<RotationJob::Action> action = job_.Step();
   if (action.ok()) {
     if (action->report) Publish(*action->report);
-    const std::vector<absl::StatusOr<v1::RotatedFile>> results = Rotate(action->rotations);
-    for (size_t i = 0; i < results.size(); ++i)
-      LOG_IF(WARNING, !results[i].ok())
-          << "inode=" << action->rotations[i].inode()
-          << " was not rotated, and the next scan tries again: " << results[i].status().message();
+    RotateOrWarn(action->rotations);
   } else {
     LOG(ERROR) << "rotation cannot read the metadata: " << action.status().message();
   }
@@ -97,6 +93,14 @@ std::vector<absl::StatusOr<v1::RotatedFile>> RotationDriver::Rotate(
   for (const absl::StatusOr<v1::RotatedFile>& file : results->files)
     if (file.ok() && file->successor() != 0) ++rotations_;
   return results->files;
+}
+
+void RotationDriver::RotateOrWarn(const std::vector<v1::RotateOp>& ops) {
+  const std::vector<absl::StatusOr<v1::RotatedFile>> results = Rotate(ops);
+  for (size_t i = 0; i < results.size(); ++i)
+    LOG_IF(WARNING, !results[i].ok())
+        << "inode=" << ops[i].inode()
+        << " was not rotated, and the next scan tries again: " << results[i].status().message();
 }
 
 void RotationDriver::Publish(const RotationJob::Report& report) {

@@ -31,6 +31,8 @@ class RotationDriver {
 
   // Rotates the files concurrently, and blocks until all results are known.
   std::vector<absl::StatusOr<v1::RotatedFile>> Rotate(const std::vector<v1::RotateOp>& ops);
+  // Like Rotate, for the result of a scan. Failures are only logged, because the next scan retries.
+  void RotateOrWarn(const std::vector<v1::RotateOp>& ops);
   // Returns the options for a scan that starts now.
   RotationScan::Options ScanOptions() const;
 

@@ -1,5 +1,6 @@
 #include "master/rotation/rotation_scan.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -10,6 +11,31 @@
 #include "master/tables/records.h"
 
 namespace appendfs {
+namespace {
+
+// To the master, `cp big a.log` looks like `service > a.log`, except that a copy is fast and ends.
+// So a new file that has grown at this average rate may be a copy.
+constexpr double kMinCopyBytesPerSecond = 256 << 10;
+// A log can be as fast, so a copy gets a second for each MiB of the size limit, within these
+// bounds.
+constexpr uint64_t kMinCopySeconds = 60, kMaxCopySeconds = 15 * 60;
+
+uint64_t SizeLimitOf(const v1::RotationRule& rule) {
+  return rule.above_bytes() == 0 ? UINT64_MAX : rule.above_bytes();
+}
+
+// Returns true if a file that has received `size` bytes between the two times may be a copy.
+bool MayBeCopy(const v1::RotationRule& rule, uint64_t size, uint64_t from_ns, uint64_t to_ns) {
+  uint64_t max_seconds = std::clamp(SizeLimitOf(rule) >> 20, kMinCopySeconds, kMaxCopySeconds);
+  if (rule.every_seconds() != 0) max_seconds = std::min(max_seconds, rule.every_seconds());
+  // A clock that was set back must not suspend the rotation.
+  const double seconds =
+      static_cast<double>(std::max(from_ns, to_ns) - std::min(from_ns, to_ns)) / 1e9;
+  return seconds < static_cast<double>(max_seconds) &&
+         seconds * kMinCopyBytesPerSecond < static_cast<double>(size);
+}
+
+}  // namespace
 
 RotationScan::RotationScan(std::shared_ptr<const KeyValueReader> tables, DirectoryRotation rule,
                            Options options)
@@ -48,14 +74,25 @@ absl::Status RotationScan::VisitFile(const v1::InodeRecord& directory, const std
   const uint64_t period_ns =
       rule.every_seconds() == 0 ? 0 : PeriodStartNs(rule.every_seconds(), options_.time_ns);
   const bool is_old = file.first_chunk_ns() < period_ns;
-  const uint64_t limit = rule.above_bytes() == 0 ? UINT64_MAX : rule.above_bytes();
+  const uint64_t size = BytesCharged(file), limit = SizeLimitOf(rule);
   // A file that is idle and closed may be a finished log with a date in its name, but a successor
   // is not. Waiting for its next append would put two periods into the file of a daily job.
-  const bool is_in_use = LogIdOf(file.attributes()) != inode || LastAppendNs(file) >= period_ns ||
-                         options_.is_open_to_append(inode);
-  if (BytesCharged(file) > limit || (is_old && is_in_use)) return AddDue(std::move(op));
-  if (tail && (is_old || tail->base_offset() + tail->capacity() > limit))
-    growing_.push_back({std::move(op), *std::move(tail), is_old});
+  const bool is_log = IsSuccessor(file.attributes()) ||
+                      (is_old && LastAppendNs(file) >= period_ns &&
+                       !MayBeCopy(rule, size, file.first_chunk_ns(), LastAppendNs(file)));
+  if (is_log && (is_old || size > limit)) return AddDue(std::move(op));
+  Candidate candidate{.op = std::move(op),
+                      .size = size,
+                      .first_chunk_ns = file.first_chunk_ns(),
+                      .is_old = is_old,
+                      .is_log = is_log};
+  if (!tail) {
+    // Watching every finished file of earlier periods would cost too much memory.
+    const bool may_be_due = size > limit || (is_old && options_.is_open_to_append(inode));
+    return may_be_due ? Decide(std::move(candidate)) : absl::OkStatus();
+  }
+  if (is_old || tail->base_offset() + tail->capacity() > limit)
+    growing_.push_back({std::move(candidate), *std::move(tail)});
   return absl::OkStatus();
 }
 
@@ -67,19 +104,32 @@ absl::Status RotationScan::CheckGrowingLogs() {
   for (const GrowingLog& log : logs) tails.push_back(log.tail);
   const std::vector<uint64_t> lengths = options_.tail_lengths(tails);
   for (size_t i = 0; i < lengths.size(); ++i) {
-    if (lengths[i] == 0) continue;
-    const InodeId inode(logs[i].op.inode());
-    const uint64_t size = tails[i].base_offset() + lengths[i];
-    // A program that opens its log for each line is rarely caught with the file open.
-    const auto before = options_.watched_sizes.find(inode);
-    const bool has_grown = before != options_.watched_sizes.end() && size > before->second;
-    if ((logs[i].is_due_if_growing && has_grown) ||
-        (rule_.rule.above_bytes() != 0 && size > rule_.rule.above_bytes()))
-      APPENDFS_RETURN_IF_ERROR(AddDue(std::move(logs[i].op)));
-    else if (logs[i].is_due_if_growing)
-      plan_.watched_sizes[inode] = size;
+    Candidate& file = logs[i].file;
+    file.size = std::max(file.size, tails[i].base_offset() + lengths[i]);
+    file.is_size_known = lengths[i] != 0;
+    APPENDFS_RETURN_IF_ERROR(Decide(std::move(file)));
   }
   return absl::OkStatus();
+}
+
+absl::Status RotationScan::Decide(Candidate file) {
+  const InodeId inode(file.op.inode());
+  const bool is_over_limit = file.is_old || file.size > SizeLimitOf(rule_.rule);
+  if (file.is_log) return is_over_limit ? AddDue(std::move(file.op)) : absl::OkStatus();
+  // A copy is not watched either, or its last bytes would count as growth at the next scan.
+  if (MayBeCopy(rule_.rule, file.size, file.first_chunk_ns, options_.time_ns))
+    return absl::OkStatus();
+  // A program that opens its log for each line is rarely caught with the file open.
+  const auto before = options_.watched_sizes.find(inode);
+  const bool is_watched = before != options_.watched_sizes.end();
+  const bool has_grown = is_watched && file.size > before->second;
+  const bool is_due = is_over_limit && (has_grown || options_.is_open_to_append(inode));
+  // A file that is due keeps its earlier size, so that it stays due if its rotation fails.
+  if (is_watched && (is_due || !has_grown))
+    plan_.watched_sizes[inode] = before->second;
+  else if (file.is_size_known)
+    plan_.watched_sizes[inode] = file.size;
+  return is_due ? AddDue(std::move(file.op)) : absl::OkStatus();
 }
 
 // The obstacles are checked here, because a rotation that is refused has sealed a chunk for

@@ -30,7 +30,7 @@ struct RotationPlan {
   uint64_t logs = 0;  // the files that match the rule
   std::vector<v1::RotateOp> due;
   BlockedLogs blocked;
-  // The sizes of the files that are due if they grow; pass them to the rule's next scan.
+  // The sizes of the files that may be due if they grow; pass them to the rule's next scan.
   absl::flat_hash_map<InodeId, uint64_t> watched_sizes;
 };
 
@@ -55,15 +55,24 @@ class RotationScan {
   RotationPlan Finish() { return std::move(plan_); }
 
  private:
-  // A file for which only the chunkservers know whether it is due.
-  struct GrowingLog {
+  // A file that may be due.
+  struct Candidate {
     v1::RotateOp op;
+    uint64_t size = 0, first_chunk_ns = 0;
+    bool is_size_known = true;  // otherwise `size` is a lower bound
+    bool is_old = false;        // it has data from an earlier period
+    bool is_log = false;        // the metadata shows that it is neither finished nor a copy
+  };
+  // A file whose size only the chunkservers know.
+  struct GrowingLog {
+    Candidate file;
     v1::Chunk tail;
-    bool is_due_if_growing = false;
   };
 
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
   absl::Status CheckGrowingLogs();
+  // Adds the file to the plan if it is due, or else to the watched files.
+  absl::Status Decide(Candidate file);
   absl::Status AddDue(v1::RotateOp op);
 
   const std::shared_ptr<const KeyValueReader> tables_;

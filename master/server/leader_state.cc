@@ -186,7 +186,8 @@ void LeaderState::StartExpiry() {
           [this](const std::vector<InodeId>& changed, std::vector<ChunkHandle> garbage) {
             if (!garbage.empty()) chunks_->AddGarbage(std::move(garbage));
             inode_leases_->Change(changed, 0, [] {});
-          }};
+          },
+      .rotate = [this](const std::vector<v1::RotateOp>& ops) { rotation_->RotateOrWarn(ops); }};
   expiry_ = std::make_unique<ExpiryDriver>(std::move(context), MakeThreadExecutor("expiry"));
   context_->expiry = expiry_.get();
 }
@@ -227,8 +228,8 @@ absl::Status LeaderState::OpenServices() {
   trimmer_ = std::make_unique<DedupTrimmer>(*opened_.log, clock, MakeThreadExecutor("memory"));
   retention_ =
       std::make_unique<RetentionClock>(*opened_.log, clock, MakeThreadExecutor("retention"));
-  StartExpiry();
   StartRotation();
+  StartExpiry();
   archiver_->Start();
   services_.push_back(MakeAdminService(*context_));
   services_.push_back(MakeEventsService(events));

@@ -169,8 +169,8 @@ class LeaderState {
   std::unique_ptr<QuotaCounter> quotas_;
   std::unique_ptr<DedupTrimmer> trimmer_;
   std::unique_ptr<RetentionClock> retention_;
-  std::unique_ptr<ExpiryDriver> expiry_;
   std::unique_ptr<RotationDriver> rotation_;
+  std::unique_ptr<ExpiryDriver> expiry_;  // uses `rotation_`
   std::vector<std::unique_ptr<grpc::Service>> services_;
   std::unique_ptr<RpcServer> server_;
   std::unique_ptr<ClientStreams> clients_;

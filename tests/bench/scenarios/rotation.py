@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import os
+import resource
 import statistics
 import time
 from collections.abc import Callable
@@ -57,7 +58,8 @@ def measure_midnight(cluster: Cluster, logs: int) -> None:
     def fill(directory: Path) -> None:
         directory.mkdir(parents=True)
         for number in range(FILES_PER_DIRECTORY):
-            (directory / f"{number}.log").write_bytes(LINE)
+            # A rule takes a closed file for a finished one.
+            write_synced(writers.enter_context(opened(directory / f"{number}.log")), LINE)
 
     def rate_until(is_done: Callable[[], bool]) -> float:
         appends = append_until(cluster.m / "other", is_done)
@@ -76,7 +78,9 @@ def measure_midnight(cluster: Cluster, logs: int) -> None:
         return time.monotonic() - began
 
     directories = [cluster.m / "web" / str(n) for n in range(max(logs // FILES_PER_DIRECTORY, 1))]
-    with ThreadPoolExecutor(WRITERS) as pool:
+    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+    with contextlib.ExitStack() as writers, ThreadPoolExecutor(WRITERS) as pool:
         list(pool.map(fill, directories))
         before, open_chunks = idle_rate(), cluster.admin_status()["open_chunks"]
         cluster.cli("rotate", "/web", "--above", "1B")

@@ -106,6 +106,11 @@ class ExpiryFixture : public testing::Test {
       return true;
     }
     ExpiryJob::Action action = job_->Step().value();
+    for (const v1::RotateOp& rotate : action.rotations) {
+      v1::MetaOp op;
+      *op.mutable_rotate() = rotate;
+      EXPECT_FALSE(Apply(op).has_error());
+    }
     pending_ = std::move(action.op);
     if (action.report) report_ = *action.report;
     return pending_ || action.wait == Duration::zero();

@@ -48,11 +48,39 @@ class RotationTest : public ExpiryFixture {
   }
   RotationScan::Options ScanOptions() {
     return {.time_ns = clock_.WallNanos(),
-            .is_open_to_append = [this](InodeId log) { return open_->HasReportedWriter(log); },
+            .is_open_to_append =
+                [this](InodeId log) {
+                  return open_->HasReportedWriter(log) || open_->HasOlderWriter(log);
+                },
             .has_older_writer = [this](InodeId log) { return open_->HasOlderWriter(log); },
-            .tail_lengths = [](const auto& tails) { return std::vector<uint64_t>(tails.size()); }};
+            .tail_lengths =
+                [this](const auto& tails) {
+                  return std::vector<uint64_t>(tails.size(), tail_length_);
+                }};
+  }
+  void OpenToAppend(uint64_t file) {
+    ASSERT_TRUE(open_->Open(kClient, InodeId(file)).ok());
+    open_->SetAppendable(kClient, InodeId(file), true);
+  }
+  void SetPermissions(uint64_t file, uint32_t uid, uint32_t gid, uint32_t mode,
+                      std::optional<uint64_t> mtime_ns = std::nullopt) {
+    clock_.now += std::chrono::milliseconds(1);
+    v1::MetaOp op;
+    v1::SetAttributesRequest& request = *op.mutable_set_attributes();
+    ns_.AssignMutationId(*request.mutable_mutation());
+    request.set_inode(file);
+    request.set_uid(uid);
+    request.set_gid(gid);
+    request.set_mode(mode);
+    if (mtime_ns) request.set_mtime_ns(*mtime_ns);
+    EXPECT_FALSE(Apply(op).has_error());
+  }
+  void RunExpiry(std::chrono::days time) {
+    RunAfter(time);
+    RunAfter(std::chrono::minutes(1));  // removes what the first scan has rotated
   }
 
+  uint64_t tail_length_ = 0;
   const uint64_t web_ = Make(kRoot, "web", v1::DIRECTORY);
   const uint64_t first_ = Write(web_, "app.log", 10);
   RotationJob rotation_{clock_,
@@ -95,7 +123,9 @@ TEST_F(RotationTest, IdleWriterOfTheFirstFile_KeepsOnlyTheCurrentOneFromExpiry) 
   EXPECT_EQ(GetCurrentFile(ns_.tables(), InodeId(first_))->attributes().inode(), successor);
 
   open_->Close(kClient, InodeId(first_));
-  for (int i = 0; i < 5; ++i) RunAfter(std::chrono::minutes(1));
+  RunExpiry(std::chrono::days(366));
+  EXPECT_THAT(ns_.List(web_), testing::ElementsAre("app.log"));
+  RunExpiry(std::chrono::days(40));
   EXPECT_THAT(ns_.List(web_), testing::IsEmpty());
   EXPECT_FALSE(ns_.tables().Get(Table::kMeta, layout::LogKey(InodeId(first_)))->has_value());
 }
@@ -119,6 +149,7 @@ TEST_F(RotationTest, OlderWriter_BlocksTheScanAndTheOperation) {
   EXPECT_EQ(rotation_report_.blocked.count, 1u);
   EXPECT_EQ(Rotate().error().reason(), v1::VERSION_MISMATCH);
   open_->CloseAll(kClient);
+  OpenToAppend(first_);
   EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::SizeIs(1));
 }
 
@@ -140,7 +171,8 @@ TEST_F(RotationTest, Period_RotatesOpenAndGrownLogsOnceEach) {
 }
 
 TEST_F(RotationTest, NewLeader_WaitsForTheOpenFilesAndThenPacesTheRotations) {
-  for (int i = 0; i < 299; ++i) Write(web_, StrCat(i, ".log"), 10);
+  OpenToAppend(first_);
+  for (int i = 0; i < 299; ++i) OpenToAppend(Write(web_, StrCat(i, ".log"), 10));
   SetRotation(0, 1);
   open_->ExpectReclaim(kClient);
   EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::IsEmpty());
@@ -148,6 +180,75 @@ TEST_F(RotationTest, NewLeader_WaitsForTheOpenFilesAndThenPacesTheRotations) {
   const size_t early = RunRotation(std::chrono::seconds(1)).size();
   EXPECT_LT(early, 150u);
   EXPECT_EQ(early + RunRotation(std::chrono::seconds(2)).size(), 300u);
+}
+
+TEST_F(RotationTest, AgeLimit_EmptiesPrecreatedLogsAndRemovesFinishedOnes) {
+  SetPermissions(first_, 33, 4, 0640);
+  SetPermissions(Write(web_, "group.log", 10), 0, 33, 0660);
+  SetPermissions(Make(web_, "unused.log"), 33, 33, 0640);
+  SetPermissions(Make(web_, "private.log"), 10, 20, 0600);
+  SetPermissions(Write(web_, "copied.log", 10), 33, 33, 0640, /*mtime_ns=*/1);
+  SetPermissions(Write(web_, "other.txt", 10), 33, 33, 0640);
+  Write(web_, "job.log", 10);
+  Make(web_, "empty_job.log");
+  SetRotation(0, 1000);
+  SetRule(web_, 3600, 0);
+  RunExpiry(std::chrono::days(1));
+  EXPECT_THAT(ns_.List(web_),
+              testing::ElementsAre("app.log", "group.log", "private.log", "unused.log"));
+  EXPECT_FALSE(ns_.Exists(first_));
+  const v1::Attributes now = ns_.AttributesOf(ns_.Find(web_, "app.log"));
+  EXPECT_EQ(std::tuple(now.uid(), now.gid(), now.mode()), std::tuple(33u, 4u, 0640u));
+  RunExpiry(std::chrono::days(1000));
+  EXPECT_THAT(ns_.List(web_), testing::ElementsAre("app.log", "group.log", "unused.log"));
+}
+
+TEST_F(RotationTest, SizeLimit_TakesTheLinesOfAQuietLogAndNoYoungerFile) {
+  const uint64_t quiet = Rotate().rotated().successor();
+  Append(quiet, 10);
+  Write(web_, "younger", 10);
+  SetRotation(0, 1000);
+  SetRule(web_, 0, 15);
+  RunExpiry(std::chrono::days(1));
+  EXPECT_THAT(ns_.List(web_), testing::ElementsAre("app.log", "younger"));
+  EXPECT_FALSE(ns_.Exists(quiet));
+}
+
+TEST_F(RotationTest, LargeClosedFile_IsRotatedOnlyWhenItGrows) {
+  SetRotation(0, 5);
+  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::IsEmpty());
+  const uint64_t tail = StartAppend(first_);
+  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::IsEmpty());
+  FinishAppend(tail, 1, clock_.WallNanos());
+  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::SizeIs(1));
+}
+
+TEST_F(RotationTest, Copy_KeepsItsNameAcrossTheSizeLimitAndThePeriod) {
+  SetRotation(60, 100);
+  RunRotation(std::chrono::seconds(50));
+  const uint64_t copy = Make(web_, "copy.log");
+  ns_.SetTime(clock_.WallNanos());
+  StartAppend(copy);
+  OpenToAppend(copy);
+  for (int second = 0; second < 30; ++second) {
+    tail_length_ += 1 << 20;
+    EXPECT_THAT(RunRotation(std::chrono::seconds(1)), testing::IsEmpty());
+  }
+  open_->CloseAll(kClient);
+  EXPECT_THAT(RunRotation(std::chrono::minutes(3)), testing::IsEmpty());
+}
+
+TEST_F(RotationTest, LogAsFastAsACopy_IsDueAfterAMinute) {
+  StartAppend(first_);
+  OpenToAppend(first_);
+  tail_length_ = 60 << 20;
+  SetRotation(0, 5);
+  for (const size_t due : {0, 1}) {
+    clock_.now += std::chrono::seconds(31);
+    RotationScan scan(Snapshot(), AllRotationRules(ns_.tables())->front(), ScanOptions());
+    ASSERT_TRUE(scan.Step().value());
+    EXPECT_THAT(scan.Finish().due, testing::SizeIs(due));
+  }
 }
 
 TEST(RotationPeriod, DaysStartAtMidnightAndWeeksOnMonday) {

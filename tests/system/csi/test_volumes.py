@@ -187,8 +187,9 @@ def test_storage_class_rotates_the_logs_of_a_pod(driver: Driver, node: Node) -> 
     (rule,) = driver.cluster.json("rotate", volume)["directories"]
     assert (rule["every_seconds"], rule["match"]) == (86400, ["*.out", "a*"])
     pod = driver.start_pod(volume, node)
-    (pod / "job.out").write_bytes(b"x" * 2 * MIB)
-    wait_until(lambda: list(pod.glob("job.out.*Z")))
+    with open(pod / "job.out", "ab", buffering=0) as log:
+        log.write(b"x" * MIB + b"\n")
+        wait_until(lambda: list(pod.glob("job.out.*Z")))
     driver.stop_pod(volume, node)
 
 

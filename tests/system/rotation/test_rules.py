@@ -16,7 +16,7 @@ from operations.test_versions import restart_as
 from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
 from security.test_guests import guest
 from spool.offline_host import OfflineHost
-from tools import fails_with, wait_until
+from tools import fails_with, run, wait_until
 
 REFUSED = 4
 
@@ -35,6 +35,8 @@ def test_size_rule_takes_matching_files_below_the_nearest_rule(here: Here) -> No
     for directory in ("deep", "exempt"):
         (here.m / directory).mkdir()
     for name in ("a.log", "deep/b.log", "exempt/c.log", "d.txt"):
+        (here.m / name).write_bytes(b"x\n")
+        cluster.cli("rm", rotate(cluster, f"{here.name}/{name}"))  # its successor is a log
         (here.m / name).write_bytes(large)
     (here.m / "small.log").write_bytes(b"x\n")
     cluster.cli("rotate", f"{here.name}/exempt", "--never")
@@ -68,6 +70,41 @@ def test_period_rule_leaves_finished_logs_alone(here: Here) -> None:
     await_rotations(here.m2 / "open.log", 2)
     assert contents(here.m2 / "open.log") == [b"one\n", b"two\n", b""]
     assert not rotated_files(here.m2 / "finished.log")
+
+
+def test_size_rule_spares_copies_and_rotates_a_log_that_is_opened_for_each_line(
+    here: Here, tmp_path: Path,
+) -> None:
+    def log_a_line() -> list[Path]:
+        with opened(here.m / "app.log") as log:
+            os.write(log, b"a line\n")
+        return rotated_files(here.m / "app.log")
+
+    source = tmp_path / "source"
+    source.write_bytes(b"old\n" * 100)
+    run("cp", source, here.m / "cp.log")
+    here.cluster.cli("rotate", here.name, "--above", "1B", "--match", "*")
+    run("rsync", "-a", source, here.m / "rsync.log")
+    here.cluster.cli("put", source, f"{here.name}/put.log")
+    wait_until(log_a_line)
+    for name in ("cp.log", "rsync.log", "put.log"):
+        assert contents(here.m2 / name) == [source.read_bytes()]
+
+
+def test_expiry_takes_only_the_lines_of_a_quiet_log(make_cluster: Callable[..., Cluster]) -> None:
+    cluster = make_cluster(mounts=1, closed=False)
+    cluster.cli("admin", "config", "set", "park-after", "1s")
+    web = cluster.m / "web"
+    web.mkdir(0o755)
+    for name in ("quiet.log", "unused.log"):
+        run("install", "-o", "33", "-g", "4", "-m", "640", "/dev/null", web / name)
+    for name in ("quiet.log", "job.log"):
+        (web / name).write_bytes(b"old\n")
+    cluster.cli("rotate", "/web", "--above", "1G")
+    cluster.cli("expire", "/web", "--after", "1s", "--yes")
+    wait_until(lambda: (web / "quiet.log").read_bytes() == b"")
+    wait_until(lambda: sorted(os.listdir(web)) == ["quiet.log", "unused.log"])
+    assert run("stat", "-c", "%u:%g %a", *web.iterdir()).stdout == "33:4 640\n" * 2
 
 
 def test_bad_requests_change_nothing(here: Here) -> None:
@@ -147,8 +184,8 @@ def test_older_client_blocks_its_logs_and_reads_the_others(
     assert refused.returncode != 0 and "upgrade all chunkservers" in refused.stderr
     cluster.restart("cs1")
     restart_as(cluster, "mount2", "1-11")
-    (cluster.m / "new.log").write_bytes(b"new\n")
-    with opened(cluster.m2 / "old.log") as old:
+    with opened(cluster.m / "new.log") as new, opened(cluster.m2 / "old.log") as old:
+        write_synced(new, b"new\n")
         write_synced(old, b"old\n")
         refused = cluster.cli("rotate", "/", "--above", "1B", check=False)
         assert refused.returncode == REFUSED and str(cluster.m2) in refused.stdout
@@ -166,8 +203,8 @@ def test_rule_pauses_after_a_restore(make_cluster: Callable[..., Cluster], tmp_p
     cluster = make_cluster(mounts=1, closed=False)
     log = cluster.m / "app.log"
     log.write_bytes(b"first\n")
+    rotate(cluster, "/app.log")
     cluster.cli("rotate", "/", "--above", "4B")
-    await_rotations(log, 1)
     assert "*.log" in get(cluster.master, "/rules")[1]
     cluster.cli("admin", "backup", tmp_path / "backup")
     cluster.kill("master")
