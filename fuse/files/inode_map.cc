@@ -308,6 +308,14 @@ uint64_t InodeMap::KernelSize(InodeId inode) const {
   return opened ? node->second.write_state->kernel_size() : 0;
 }
 
+bool InodeMap::IsLaggingEnd(InodeId inode, uint64_t offset) const {
+  absl::MutexLock lock(&mutex_);
+  const auto node = nodes_.find(inode);
+  if (node == nodes_.end() || node->second.write_state == nullptr) return false;
+  const FileEnds ends = node->second.write_state->ends();
+  return !ends.rotated && offset == ends.current && offset < ends.largest;
+}
+
 bool InodeMap::HasInheritedSize(InodeId inode) const {
   absl::MutexLock lock(&mutex_);
   const auto node = nodes_.find(inode);

@@ -91,6 +91,8 @@ class InodeMap {
   // Returns the size that the kernel assumes for a file that was opened on this mount, and 0 for
   // other inodes.
   uint64_t KernelSize(InodeId inode) const;
+  // Returns true if the kernel's size has fallen back to `offset` although the file is not rotated.
+  bool IsLaggingEnd(InodeId inode, uint64_t offset) const;
   // Returns true from a takeover until OnSizeFetched. The client has forgotten the file's size
   // then.
   bool HasInheritedSize(InodeId inode) const;

@@ -6,6 +6,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <sys/uio.h>
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
@@ -48,7 +49,8 @@ bool MayReadSystemCalls() {
 
 struct SystemCall {
   long number = -1;  // -1 if the call is unknown
-  unsigned long arguments[4] = {};
+  unsigned long arguments[6] = {};
+  bool is_running = false;  // the thread has not gone to sleep yet
 };
 
 SystemCall CurrentSystemCall(pid_t thread) {
@@ -58,10 +60,22 @@ SystemCall CurrentSystemCall(pid_t thread) {
   // different numbers, but none of their calls that cause a lookup or getattr has the number of an
   // open.
   SystemCall call;
-  const int fields =
-      std::sscanf(ReadProc(thread, "syscall").c_str(), "%ld %lx %lx %lx %lx", &call.number,
-                  &call.arguments[0], &call.arguments[1], &call.arguments[2], &call.arguments[3]);
-  return fields == 5 ? call : SystemCall();
+  const std::string text = ReadProc(thread, "syscall");
+  unsigned long* const to = call.arguments;
+  const int fields = std::sscanf(text.c_str(), "%ld %lx %lx %lx %lx %lx %lx", &call.number, to,
+                                 to + 1, to + 2, to + 3, to + 4, to + 5);
+  return fields == 7 ? call : SystemCall{.is_running = text.starts_with("running")};
+}
+
+// Like CurrentSystemCall, for a decision that must not depend on scheduling. The daemon's thread
+// can preempt the caller before that has gone to sleep.
+SystemCall AwaitSystemCall(pid_t thread) {
+  SystemCall call = CurrentSystemCall(thread);
+  for (useconds_t pause = 20; call.is_running && pause < 500'000; pause *= 2) {
+    usleep(pause);
+    call = CurrentSystemCall(thread);
+  }
+  return call;
 }
 
 uint64_t MaskOf(const std::string& status, const char* name) {
@@ -152,7 +166,7 @@ bool MayBeInStat(pid_t thread) {
 }
 
 bool UsesWritableDescriptor(pid_t thread) {
-  const SystemCall call = CurrentSystemCall(thread);
+  const SystemCall call = AwaitSystemCall(thread);
   const long number = call.number;
   if (!IsFstat(call) && number != SYS_fchmod && number != SYS_fchown && number != SYS_fgetxattr &&
       number != SYS_flistxattr && number != SYS_fsetxattr && number != SYS_fremovexattr &&
@@ -166,6 +180,11 @@ bool UsesWritableDescriptor(pid_t thread) {
 bool IsInWriteOf(pid_t thread, size_t bytes) {
   const SystemCall call = CurrentSystemCall(thread);
   return (call.number == SYS_write || call.number == SYS_pwrite64) && call.arguments[2] == bytes;
+}
+
+bool IsInAppendingWrite(pid_t thread) {
+  const SystemCall call = AwaitSystemCall(thread);
+  return call.number == SYS_pwritev2 && (call.arguments[5] & RWF_APPEND) != 0;
 }
 
 UserCredentials CredentialsOf(pid_t thread, uid_t uid, gid_t gid) {

@@ -55,6 +55,9 @@ bool UsesWritableDescriptor(pid_t thread);
 // Returns true if the thread is in a write(2) or pwrite(2) of exactly `bytes`, so that the kernel
 // has not split it. Returns false if the thread is not visible.
 bool IsInWriteOf(pid_t thread, size_t bytes);
+// Returns true if the thread is in a pwritev2(2) with RWF_APPEND, which the kernel's request does
+// not show. Returns false if the thread is not visible.
+bool IsInAppendingWrite(pid_t thread);
 
 // Returns the credentials behind a request with this user and group. Without a visible thread they
 // have no supplementary groups, and capabilities only for root. Capabilities in another user

@@ -84,8 +84,10 @@ OpenedFile OpenNode(fuse_req_t request, InodeId node, int flags) {
     log_node = state.inodes.FindLogNode(node);
     if (!log_node) return file;
   }
-  // The kernel's retry reaches the sealed node if the caller has used the rotated name.
-  if (log_node->has_name && (IsWritable(flags) || state.inodes.HasWriter(node))) {
+  // A caller may have come by a name, which the kernel has cached or the notifier has moved. After
+  // ESTALE it looks the name up again, and gets a node that fits.
+  const bool is_retry = state.pins.IsRetrying(fuse_req_ctx(request)->pid);
+  if (IsWritable(flags) ? log_node->has_name : state.inodes.HasWriter(node) && !is_retry) {
     state.inodes.SetHasName(node, false);
     return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has a new node"));
   }

@@ -134,6 +134,9 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
     if (!mode.append || (info->flags & O_ACCMODE) != O_WRONLY)
       mode.observer = fuse_req_ctx(request)->pid;
   }
+  // A reported size can lack records, as in an outage. RWF_APPEND then looks like an overwrite.
+  if (!mode.append && state.inodes.IsLaggingEnd(inode, static_cast<uint64_t>(offset)))
+    mode.append = IsInAppendingWrite(fuse_req_ctx(request)->pid);
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))

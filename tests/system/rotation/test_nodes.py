@@ -275,10 +275,23 @@ def test_new_daemon_does_not_shrink_a_growing_file(here: Here, log: Path) -> Non
     await_contents(here, line * 3)
 
 
+def test_size_from_before_an_outage_allows_appends_but_no_overwrite(
+    here: Here, host: OfflineHost
+) -> None:
+    log = host.point / "app.log"
+    with opened(log, os.O_WRONLY | os.O_CREAT) as writer, outage(host):
+        for _ in range(3):
+            os.pwritev(writer, [b"line\n"], 0, os.RWF_APPEND)
+            assert log.stat().st_size == 0
+        with fails_with(errno.EPERM):
+            os.pwrite(writer, b"header\n", 0)
+    await_contents(here, b"line\n" * 3)
+
+
 def test_shipper_finds_the_rotated_name_and_gets_its_events(here: Here) -> None:
     with here.cluster.mounted("inotify", here.name) as point:
         log = point / "app.log"
-        append(log, b"old\n")
+        append(here.m2 / "app.log", b"old\n")
         with Watcher(log) as earlier, contextlib.ExitStack() as stack:
             with opened(log) as writer, opened(log, os.O_RDONLY) as shipper:
                 earlier.until("MODIFY")
