@@ -69,7 +69,7 @@ struct ClientOptions {
   // `appendfs join`. If the file does not exist, the client creates it when the cluster is switched
   // to closed while the client is running.
   std::string identity;
-  // If another client removes a file that this one has open for appending, the file goes to the
+  // If any client removes a file that this one has open for appending, then the file goes to the
   // trash for at least a week once it is closed, even if the trash is off.
   bool keep_removed = false;
 };
@@ -455,7 +455,7 @@ class Client {
   virtual std::vector<AppendQueueReport> AppendQueues() const = 0;
   virtual ReadCacheReport ReadCache() const { return {}; }
   virtual SpoolReport Spool() const { return {}; }
-  // Returns how many files this client has appended to after another client had removed them. Each
+  // Returns how many files this client has appended to after they had been removed. Each of them
   // is counted, and logged as a warning, within seconds.
   virtual uint64_t RemovedFilesWritten() const { return 0; }
   // Aborts the queued appends of all files. Records that were sent complete with IN_DOUBT, and the

@@ -161,6 +161,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.KeepAliveResponse.removed", 12},
     {"appendfs.v1.OpenSessionRequest.follows_logs", 12},
     {"appendfs.v1.OpenSessionRequest.keeps_removed", 12},
+    {"appendfs.v1.OpenSessionResponse.owner_gid", 12},
+    {"appendfs.v1.OpenSessionResponse.owner_uid", 12},
     {"appendfs.v1.OpenTailRequest.follows_log", 12},
     {"appendfs.v1.OpenTailRequest.reserves_next", 12},
     {"appendfs.v1.OpenTailResponse.inode", 12},
