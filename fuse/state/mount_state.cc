@@ -20,6 +20,21 @@ constexpr Duration kRootWait = std::chrono::seconds(1);
 constexpr Duration kBriefRootWait = std::chrono::milliseconds(50);
 constexpr Duration kBriefRootWaitsFor = std::chrono::seconds(5);
 
+// Waits for the queued records before their file's size is fetched. A size lacks spooled records,
+// and a wait for the spool moves them there within 50 ms. So a slow cluster first gets the time
+// that any append has.
+absl::Status WaitForSize(MountState& state, File& file) {
+  if (state.spool.active() && file.queued_bytes() > 0 && file.spooled_bytes() == 0 &&
+      (state.offline == nullptr || state.offline->OutageAge() == Duration::zero())) {
+    const auto ended = std::make_shared<PendingAnswer<bool>>();
+    file.SyncAsync([ended](const absl::Status&) { ended->Set(true); });
+    state.call_timers->PostAfter(InheritedDescriptors::kMaxClusterWait,
+                                 [ended] { ended->Set(true); });
+    APPENDFS_RETURN_IF_ERROR(ended->Take().status());
+  }
+  return WaitForQueue(file, DurabilityLevel::kInSpool);
+}
+
 }  // namespace
 
 SpoolMonitor::SpoolMonitor(Client& client, bool enabled)
@@ -96,7 +111,7 @@ absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
   // No queued record can reach a rotated file.
   const std::shared_ptr<File> file =
       node != inode || was_log_node ? nullptr : inodes.OpenFile(node);
-  if (file != nullptr) APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file, DurabilityLevel::kInSpool));
+  if (file != nullptr) APPENDFS_RETURN_IF_ERROR(WaitForSize(*this, *file));
   const bool is_own_file = file != nullptr && file->inode() == inode;
   absl::StatusOr<FileStatus> status = offline != nullptr
                                           ? offline->StatOr(inode, inodes.LastStatus(node))
