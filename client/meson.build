@@ -88,6 +88,7 @@ client_offline_sources = files(
   'offline/offline_namespace.cc',
   'offline/outage_detector.cc',
   'offline/path_journal.cc',
+  'offline/path_mover.cc',
   'offline/path_resolver.cc',
   'offline/pending_paths.cc',
   'offline/reconciler.cc')

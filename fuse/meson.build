@@ -15,21 +15,25 @@ fuse_kernel_sources = files(
 # Open files and directories, and the inodes that the kernel caches.
 fuse_files_sources = files(
   'files/directory_handle.cc',
-  'files/early_ack_policy.cc',
-  'files/file_handle.cc',
   'files/follower_tracker.cc',
-  'files/handle_journal.cc',
   'files/inode_map.cc',
   'files/kernel_leases.cc',
   'files/kernel_names.cc',
-  'files/line_buffer.cc',
   'files/local_changes.cc',
   'files/lookup_pins.cc',
   'files/page_cache_read.cc',
-  'files/virtual_xattrs.cc',
+  'files/virtual_xattrs.cc')
+
+# The write path. The simulator links it without libfuse.
+fuse_write_lib = static_library('appendfs_fuse_write',
+  'files/early_ack_policy.cc',
+  'files/file_handle.cc',
+  'files/handle_journal.cc',
+  'files/line_buffer.cc',
   'files/write_core.cc',
   'files/write_position.cc',
-  'files/writeback_errors.cc')
+  'files/writeback_errors.cc',
+  dependencies: client_restart)
 
 # The options and the shared state of one mount.
 fuse_state_sources = files(
@@ -84,7 +88,7 @@ fuse_core_lib = static_library('appendfs_fuse_core',
   fuse_kernel_sources, fuse_files_sources, fuse_state_sources, fuse_inotify_sources,
   fuse_ops_sources, fuse_keeper_sources,
   dependencies: [client_restart, fuse3])
-fuse_core = declare_dependency(link_with: [fuse_core_lib, fuse_options_lib],
+fuse_core = declare_dependency(link_with: [fuse_core_lib, fuse_write_lib, fuse_options_lib],
   dependencies: client_restart)
 
 subdir('daemon')

@@ -14,6 +14,7 @@
 #include "client/append/appender_registry.h"
 #include "client/append/queue_budget.h"
 #include "client/appendfs.h"
+#include "client/impl/append_components.h"
 #include "client/impl/file_impl.h"
 #include "client/impl/log_locks.h"
 #include "client/impl/open_files.h"
@@ -43,7 +44,7 @@ namespace appendfs {
 // The composition root of the client library: creates the components of one client, wires them
 // together, and shuts them down in the right order. Owned by the ClientImpl. The components live as
 // long as this object, and any thread may use them.
-class ClientComponents final : Session::Listener, PlanSource {
+class ClientComponents final : public AppendComponents, Session::Listener, PlanSource {
  public:
   // Connects to the master and creates the components. Returns the errors of Client::Connect. For
   // `known`, see StartClient, and for `journal`, ConnectWithJournal.
@@ -58,11 +59,11 @@ class ClientComponents final : Session::Listener, PlanSource {
                    std::unique_ptr<ClientSpool> spool = nullptr, RestartJournal* journal = nullptr);
   ~ClientComponents() override;
 
-  const ClientOptions& options() const { return options_; }
-  const Clock& clock() const { return clock_; }
+  const ClientOptions& options() const override { return options_; }
+  const Clock& clock() const override { return clock_; }
   MasterClient& master() { return *master_; }
-  RestartJournal* journal() const { return journal_; }  // may be null
-  Session& session() { return *session_; }
+  RestartJournal* journal() const override { return journal_; }  // may be null
+  Session& session() override { return *session_; }
   MetaCache* meta_cache() { return meta_cache_.get(); }
   ChunkClient& chunks() { return *chunks_; }
   StatusResolver& statuses() { return *statuses_; }
@@ -72,10 +73,10 @@ class ClientComponents final : Session::Listener, PlanSource {
   const AppendPredictor& append_predictor() const { return append_predictor_; }
   // Returns the spool, or null if the options did not request one.
   ClientSpool* spool() const { return spool_.get(); }
-  const AppenderRegistry& appender_registry() const { return registry_; }
+  const AppenderRegistry& appender_registry() const override { return registry_; }
 
   uint64_t removed_files_written() const { return removed_files_written_; }
-  uint64_t max_record_bytes() const { return handles_->max_record_bytes; }
+  uint64_t max_record_bytes() const override { return handles_->max_record_bytes; }
 
   // Returns, once, the files that were taken over from an earlier process.
   std::vector<std::shared_ptr<File>> TakeRestoredFiles() { return std::move(restored_files_); }
@@ -110,9 +111,8 @@ class ClientComponents final : Session::Listener, PlanSource {
   // Opens a file and prefetches its contents if it is small; see Client::OpenToRead.
   absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode);
   std::shared_ptr<ChangeWatcher> WatchChanges();
-  // Returns the appender of a provisional inode, which only writes to the spool. `path` labels its
-  // records. Requires a spool.
-  std::shared_ptr<Appender> ProvisionalAppender(InodeId inode, std::string path);
+  InodeId first_provisional_inode() const override { return spool_->first_provisional_inode(); }
+  std::shared_ptr<Appender> ProvisionalAppender(InodeId inode, std::string path) override;
 
  private:
   absl::StatusOr<v1::Entry> GetCurrentEntry(InodeId log);

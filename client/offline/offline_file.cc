@@ -1,6 +1,9 @@
 #include "client/offline/offline_file.h"
 
+#include "absl/cleanup/cleanup.h"
 #include "common/interruption.h"
+#include "common/planted.h"
+#include "common/wait.h"
 
 namespace appendfs {
 
@@ -17,13 +20,24 @@ absl::Status OfflineFile::Redirect(const std::shared_ptr<File>& target, Appender
   // The first wait keeps a failing disk from blocking the writers.
   APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*this));
   {
-    absl::MutexLock no_appends(&appending_);
+    const absl::Cleanup resume = [this] {
+      absl::MutexLock lock(&mutex_);
+      takes_records_ = true;
+    };
+    {
+      absl::MutexLock lock(&mutex_);
+      takes_records_ = PLANTED(kWriteDuringMove);
+      Await(mutex_,
+            absl::Condition(
+                +[](int* calls) { return *calls == 0; }, &queuing_),
+            Duration::max());
+    }
     APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*this));
     before_move();
     target_appender.TakeOver(*appender_);
     // A record in a keeper's shared memory would survive a move that is not durable yet, and then
     // overtake the batches. The move cannot be undone, so a failing disk must not stop the writers.
-    AwaitInSpool(*target).IgnoreError();
+    if (!PLANTED(kResolveBeforeMove)) AwaitInSpool(*target).IgnoreError();
     SetTarget(target);
   }
   // If this times out, the waiters of the provisional inode time out by themselves.
@@ -65,7 +79,15 @@ absl::StatusOr<std::shared_ptr<File>> OfflineFile::TargetOrError() const {
 // A record that races with Refuse is still accepted, and the spool saves it in refused/.
 void OfflineFile::Queue(std::string_view record, std::optional<FileOffset> expected,
                         const WriteContext& context, Appended done) {
-  absl::ReaderMutexLock appending(&appending_);
+  {
+    absl::MutexLock lock(&mutex_);
+    Await(mutex_, absl::Condition(&takes_records_), Duration::max());
+    ++queuing_;
+  }
+  const absl::Cleanup end = [this] {
+    absl::MutexLock lock(&mutex_);
+    --queuing_;
+  };
   if (const auto file = target())
     return dynamic_cast<QueuedFile&>(*file).Queue(record, expected, context, std::move(done));
   appender_->Append(record, expected, std::move(done), context);

@@ -59,10 +59,11 @@ class OfflineFile final : public QueuedFile {
   const std::shared_ptr<Appender> appender_;
   const uint64_t max_record_bytes_;
 
-  // Held shared while a record is queued and exclusively by Redirect, so that no record reaches the
-  // provisional inode after its batches have been moved.
-  absl::Mutex appending_;
   mutable absl::Mutex mutex_;
+  // Queue and Redirect exclude each other, so that no record reaches the provisional inode after
+  // its batches have been moved. Both wait for the disk, so neither holds the mutex meanwhile.
+  int queuing_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool takes_records_ ABSL_GUARDED_BY(mutex_) = true;
   std::shared_ptr<File> target_ ABSL_GUARDED_BY(mutex_);
   absl::Status refusal_ ABSL_GUARDED_BY(mutex_);
 };

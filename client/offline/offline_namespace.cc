@@ -1,12 +1,12 @@
 #include "client/offline/offline_namespace.h"
 
 #include <algorithm>
-#include <random>
 #include <utility>
 
 #include "client/offline/guest_view.h"
 #include "common/interruption.h"
 #include "common/log_chain.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -35,11 +35,6 @@ absl::Status UnknownPath(InodeId node) {
                                            node, " is not known on this host"));
 }
 
-uint64_t RandomPathId() {
-  std::random_device random;
-  return uint64_t{random()} << 32 | random();
-}
-
 }  // namespace
 
 absl::StatusOr<KnownNode> FetchPermissions(ClientComponents& components, InodeId inode) {
@@ -52,7 +47,7 @@ absl::StatusOr<KnownNode> FetchPermissions(ClientComponents& components, InodeId
   return KnownNode{inode, real.type(), real.mode(), real.uid(), real.gid()};
 }
 
-OfflineNamespace::OfflineNamespace(ClientComponents& components,
+OfflineNamespace::OfflineNamespace(AppendComponents& components,
                                    std::unique_ptr<SpoolSideFiles> disk,
                                    offline_format::Names names, std::vector<PendingPath> pending,
                                    InodeId first_number)
@@ -60,7 +55,7 @@ OfflineNamespace::OfflineNamespace(ClientComponents& components,
       disk_(std::move(disk)),
       journal_(components.journal()),
       names_(std::move(names.base), std::move(names.root)),
-      pending_(components.spool()->first_provisional_inode(), std::move(pending), first_number) {
+      pending_(components.first_provisional_inode(), std::move(pending), first_number) {
   {
     absl::MutexLock lock(&mutex_);
     for (KnownName& entry : names.used) names_.Restore(std::move(entry));
@@ -92,7 +87,7 @@ void OfflineNamespace::ApplyOutcomes() {
     if (!inode) continue;
     if (!*inode)
       pending_.OnRefused(number);
-    else if (components_.appender_registry().Find(number) != nullptr)
+    else if (components_.appender_registry().Find(number) != nullptr && !PLANTED(kTrustLostMove))
       journal_.EraseOutcome(number);  // the spool still has the batches, so the move was lost
     else
       MarkResolved(number, *inode);
@@ -360,7 +355,7 @@ absl::StatusOr<const PendingPath*> OfflineNamespace::AddEntry(InodeId node, v1::
                                                  .path = std::move(path),
                                                  .user = caller.credentials(),
                                                  .created_ns = components_.clock().WallNanos(),
-                                                 .id = RandomPathId()});
+                                                 .id = components_.RandomPathId()});
   if (entry == nullptr)
     return MakeError(v1::NO_SPACE, StrCat(PendingPaths::kMaxPending,
                                           " paths are already waiting for the cluster"));
@@ -425,7 +420,7 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::OpenLocally(
     if (replaced_.Find(node) != nullptr && pending_.PendingFor(node) == nullptr &&
         !(is_offline && names_.Find(node) != nullptr))
       return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " was replaced during an outage"));
-    if (!is_offline && !pending_.has_pending()) return file;
+    if (!is_offline && (!pending_.has_pending() || PLANTED(kBypassPending))) return file;
     std::optional<OfflinePath> path = PathOf(node);
     if (!path || path->steps.empty()) return file;
     // While a path is pending, records that bypassed its entry would overtake those in it.
@@ -444,6 +439,7 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::OpenLocally(
     names_.MarkUsed(pending_.RealInode(node).value_or(node));
   }
   // Records without their entry could not be delivered after a crash.
+  if (PLANTED(kUnsavedEntry)) return file;
   APPENDFS_RETURN_IF_ERROR(SavePending());
   return file;
 }

@@ -39,7 +39,7 @@ absl::StatusOr<KnownNode> FetchPermissions(ClientComponents& components, InodeId
 class OfflineNamespace {
  public:
   // `first_number` is the first provisional inode of the mount's first daemon.
-  OfflineNamespace(ClientComponents& components, std::unique_ptr<SpoolSideFiles> disk,
+  OfflineNamespace(AppendComponents& components, std::unique_ptr<SpoolSideFiles> disk,
                    offline_format::Names names, std::vector<PendingPath> pending,
                    InodeId first_number);
 
@@ -147,7 +147,7 @@ class OfflineNamespace {
   absl::Status AwaitResolved(absl::FunctionRef<bool()> is_resolved)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  ClientComponents& components_;
+  AppendComponents& components_;
   const std::unique_ptr<SpoolSideFiles> disk_;
   const PathJournal journal_;
 

@@ -1,6 +1,7 @@
 #include "client/offline/pending_paths.h"
 
 #include "client/spool/provisional_inode.h"
+#include "common/planted.h"
 
 namespace appendfs {
 
@@ -83,7 +84,8 @@ const PendingPath* PendingPaths::PendingAt(const std::string& path) const {
 }
 
 const PendingPath* PendingPaths::OpenAt(const std::string& path, uint32_t uid) const {
-  for (auto at = by_path_.lower_bound({path, first_open_});
+  for (auto at =
+           by_path_.lower_bound({path, PLANTED(kContinueInherited) ? InodeId() : first_open_});
        at != by_path_.end() && at->first == path; ++at)
     if (const PendingPath* const entry = Find(at->second); entry->user.uid == uid) return entry;
   return nullptr;

@@ -2,12 +2,7 @@
 
 #include <glog/logging.h>
 
-#include <algorithm>
 #include <utility>
-
-#include "common/escape.h"
-#include "common/log_chain.h"
-#include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
@@ -25,9 +20,9 @@ Reconciler::Reconciler(Client& cluster, ClientComponents& components, OfflineNam
       components_(components),
       local_(local),
       outage_(outage),
+      mover_(*this, local, components.spool()->spool(), components.appender_registry()),
       resolving_(MakeThreadExecutor("afs-reconcile")),
       saving_(MakeThreadExecutor("afs-names")) {
-  RefuseOrphans();
   components_.spool()->spool().KeepReserve();
   ResolveLater(*resolving_);
   SaveLater(*saving_);
@@ -48,17 +43,6 @@ std::string Reconciler::trouble() const {
   return trouble_;
 }
 
-// Batches have no pending entry if an earlier client ended while it was refusing them, or if the
-// spool directory is damaged.
-void Reconciler::RefuseOrphans() {
-  for (const std::shared_ptr<Appender>& appender : components_.appender_registry().All())
-    if (IsProvisional(appender->inode()) && local_.FileOf(appender->inode()) == nullptr)
-      components_.spool()->spool().RefuseAll(
-          appender->inode(),
-          MakeError(v1::NO_ENTRY,
-                    "the path was refused earlier, or its entry in the spool is lost"));
-}
-
 // These take the executor as an argument, because the last run may overlap the reset of its member.
 void Reconciler::ResolveLater(Executor& thread) {
   thread.PostAfter(trouble().empty() ? kResolveInterval : kResolveRetryInterval, [this, &thread] {
@@ -68,7 +52,11 @@ void Reconciler::ResolveLater(Executor& thread) {
       LOG(INFO) << "the master is responding again";
       outage_.OnMasterResponded();
     }
-    ResolveAll();
+    std::string trouble = mover_.ResolveAll();
+    {
+      absl::MutexLock lock(&mutex_);
+      trouble_ = std::move(trouble);
+    }
     VerifyMissingNames();
     ResolveLater(thread);
   });
@@ -86,31 +74,6 @@ void Reconciler::SaveLater(Executor& thread) {
   });
 }
 
-void Reconciler::ResolveAll() {
-  std::string trouble;
-  const std::vector<InodeId> numbers =
-      outage_.is_offline() ? std::vector<InodeId>() : local_.PendingNumbers();
-  Spool& spool = components_.spool()->spool();
-  if (!numbers.empty()) spool.SetResolving(true);
-  for (const InodeId number : numbers) {
-    if (outage_.is_offline() || stop_.fired()) break;
-    const std::optional<PendingPath> entry = local_.FindEntry(number);
-    if (!entry || local_.MustWait(*entry)) continue;
-    const absl::Status delivered = Deliver(*entry);
-    if (delivered.ok() || stop_.fired()) continue;
-    const std::shared_ptr<OfflineFile> file = local_.FileOf(number);
-    if (IsUndeliverable(delivered) && (file == nullptr || file->target() == nullptr))
-      Refuse(*entry, delivered);
-    else if (trouble.empty())
-      trouble =
-          StrCat("not draining for ", entry->path.ToString(), ": ", FromAbsl(delivered.message()));
-    if (IsTransient(delivered)) break;  // each of the others would take a timeout too
-  }
-  if (!numbers.empty()) spool.SetResolving(false);
-  absl::MutexLock lock(&mutex_);
-  trouble_ = std::move(trouble);
-}
-
 void Reconciler::VerifyMissingNames() {
   for (int count = 0; count < kMaxVerifiedPerRound && !outage_.is_offline(); ++count) {
     const std::optional<MissingNames::Name> name = local_.NextUnverifiedName();
@@ -121,77 +84,17 @@ void Reconciler::VerifyMissingNames() {
   }
 }
 
-void Reconciler::OnResolved(InodeId number, InodeId inode) {
-  outage_.OnGuess();
-  local_.OnResolved(number, inode);
+absl::StatusOr<Reconciler::Opened> Reconciler::Open(InodeId inode) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> file, cluster_.OpenInode(inode));
+  return Opened{file, components_.files().Find(inode)->appender};
 }
 
-absl::Status Reconciler::Deliver(const PendingPath& entry) {
-  const std::shared_ptr<OfflineFile> file = local_.FileOf(entry.number);
-  if (file == nullptr) {
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, ResolvePendingPath(*this, entry));
-    OnResolved(entry.number, directory);
-    return absl::OkStatus();
-  }
-  if (file->target() == nullptr) {
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePendingPath(*this, entry));
-    APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> target, cluster_.OpenInode(inode));
-    // If the file was rotated since its lookup, the next round finds the successor.
-    if (IsRotatedError(target->CheckAppendable())) {
-      APPENDFS_ASSIGN_OR_RETURN(const InodeId now, ResolvePendingPath(*this, entry));
-      if (now != inode) return MakeError(v1::STALE_COMMAND, "the file has just been rotated");
-    }
-    APPENDFS_RETURN_IF_ERROR(target->CheckAppendable());
-    // The claim comes last, because a reboot between it and the move makes this host look like a
-    // copy of itself.
-    APPENDFS_RETURN_IF_ERROR(ClaimRecords(entry, *file));
-    APPENDFS_RETURN_IF_ERROR(
-        file->Redirect(target, *components_.files().Find(inode)->appender,
-                       [&] { local_.journal().SaveOutcome(entry.number, inode); }));
-  }
-  // The entry must stay pending until the move is durable. Otherwise a crash would leave batches
-  // without a path.
-  APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*file));
-  OnResolved(entry.number, file->target()->inode());
-  return absl::OkStatus();
-}
-
-// Asks the master which of the file's batches this spool may append. Saves the others, which a copy
-// of the spool has claimed first, in refused/.
-absl::Status Reconciler::ClaimRecords(const PendingPath& entry, OfflineFile& file) {
+absl::StatusOr<Sequence> Reconciler::Claim(const PendingPath& entry, Sequence through) {
   ClientSpool& spool = *components_.spool();
-  const Sequence through =
-      local_.TakesRecords(entry.number) ? Sequence(UINT64_MAX) : file.appender().NewestSpooled();
-  if (!through) return absl::OkStatus();
-  const absl::StatusOr<Sequence> taken =
+  absl::StatusOr<Sequence> taken =
       spool.session().ClaimPath(entry.id, through, components_.Deadline());
   if (HasReason(taken.status(), v1::SESSION_EXPIRED)) spool.OnExpired();
-  // No error here says anything about the path, so none may cause its records to be refused.
-  if (!taken.ok()) return MakeError(v1::NOT_READY, FromAbsl(taken.status().message()));
-  if (!*taken) return absl::OkStatus();
-
-  APPENDFS_RETURN_IF_ERROR(AwaitInSpool(file));
-  const Sequence refused = std::min(*taken, file.appender().NewestSpooled());
-  const absl::Status why =
-      MakeError(v1::NOT_PERMITTED, "another copy of this spool has claimed the same records");
-  while (!spool.spool().RefuseThrough(entry.number, refused, why)) {
-    APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
-    if (const absl::Status disk = spool.spool().GetContents().error; !disk.ok())
-      return MakeError(v1::NOT_READY, FromAbsl(disk.message()));
-  }
-  return absl::OkStatus();
-}
-
-void Reconciler::Refuse(const PendingPath& entry, const absl::Status& why) {
-  local_.journal().SaveOutcome(entry.number, InodeId());
-  LOG(ERROR) << "cannot use the path " << EscapeControls(entry.path.ToString())
-             << " after the outage: " << why.message();
-  if (const std::shared_ptr<OfflineFile> file = local_.FileOf(entry.number)) {
-    file->Refuse(why);
-    components_.spool()->spool().RefuseAll(entry.number, why);
-  }
-  outage_.OnGuess();
-  local_.OnRefused(entry.number);
+  return taken;
 }
 
 absl::StatusOr<KnownNode> Reconciler::Resolve(const std::string& path) {

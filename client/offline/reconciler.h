@@ -8,16 +8,15 @@
 #include "client/impl/client_components.h"
 #include "client/offline/offline_namespace.h"
 #include "client/offline/outage_detector.h"
-#include "client/offline/path_resolver.h"
+#include "client/offline/path_mover.h"
 #include "common/executor.h"
 #include "common/interruption.h"
 
 namespace appendfs {
 
-// The background work of an OfflineClient. It detects the end of an outage, resolves the pending
-// paths, moves their records to the real files or to refused/, checks the names that were guessed
-// to be missing, and saves the remembered names. Thread-safe.
-class Reconciler final : ResolverNamespace {
+// The background work of an OfflineClient. It detects the end of an outage, runs the PathMover,
+// checks the names that were guessed to be missing, and saves the remembered names. Thread-safe.
+class Reconciler final : PathMover::Cluster {
  public:
   // `cluster` is the regular client that owns `components`.
   Reconciler(Client& cluster, ClientComponents& components, OfflineNamespace& local,
@@ -28,7 +27,7 @@ class Reconciler final : ResolverNamespace {
   std::string trouble() const;
 
  private:
-  // Implementation of ResolverNamespace.
+  // Implementation of PathMover::Cluster.
   absl::StatusOr<KnownNode> Resolve(const std::string& path) override;
   absl::StatusOr<KnownNode> Find(InodeId node) override;
   absl::StatusOr<KnownNode> Lookup(InodeId parent, const std::string& name) override;
@@ -38,21 +37,20 @@ class Reconciler final : ResolverNamespace {
   std::optional<GuestOwner> guest_owner() const override {
     return components_.session().guest_owner();
   }
+  absl::StatusOr<Opened> Open(InodeId inode) override;
+  absl::StatusOr<Sequence> Claim(const PendingPath& entry, Sequence through) override;
+  bool is_offline() const override { return outage_.is_offline(); }
+  void OnGuess() override { outage_.OnGuess(); }
 
-  void RefuseOrphans();
   void ResolveLater(Executor& thread);
   void SaveLater(Executor& thread);
-  void ResolveAll();
   void VerifyMissingNames();
-  void OnResolved(InodeId number, InodeId inode);
-  absl::Status Deliver(const PendingPath& entry);
-  absl::Status ClaimRecords(const PendingPath& entry, OfflineFile& file);
-  void Refuse(const PendingPath& entry, const absl::Status& why);
 
   Client& cluster_;
   ClientComponents& components_;
   OfflineNamespace& local_;
   OutageDetector& outage_;
+  PathMover mover_;
   Interruption stop_;
 
   mutable absl::Mutex mutex_;

@@ -8,14 +8,16 @@
 
 namespace appendfs {
 
-SpoolSideFiles::SpoolSideFiles(std::string directory, std::unique_ptr<FileSystem> disk)
-    : directory_(std::move(directory)), disk_(std::move(disk)) {}
+SpoolSideFiles::SpoolSideFiles(std::string directory, FileSystem& disk)
+    : directory_(std::move(directory)), disk_(&disk) {}
 
 SpoolSideFiles::~SpoolSideFiles() = default;
 
 absl::StatusOr<std::unique_ptr<SpoolSideFiles>> SpoolSideFiles::Open(const std::string& directory) {
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<FileSystem> disk, OpenSpoolFileSystem(directory));
-  return std::unique_ptr<SpoolSideFiles>(new SpoolSideFiles(directory, std::move(disk)));
+  auto files = std::make_unique<SpoolSideFiles>(directory, *disk);
+  files->own_disk_ = std::move(disk);
+  return files;
 }
 
 std::string SpoolSideFiles::PathOf(std::string_view name) const {

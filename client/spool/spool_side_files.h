@@ -18,6 +18,8 @@ class SpoolSideFiles {
  public:
   // Returns the errors of OpenSpoolFileSystem.
   static absl::StatusOr<std::unique_ptr<SpoolSideFiles>> Open(const std::string& directory);
+  // `disk` must outlive this object.
+  SpoolSideFiles(std::string directory, FileSystem& disk);
   ~SpoolSideFiles();
 
   std::string PathOf(std::string_view name) const;
@@ -29,10 +31,9 @@ class SpoolSideFiles {
   absl::Status WriteTail(std::string_view name, uint64_t offset, std::string_view content);
 
  private:
-  SpoolSideFiles(std::string directory, std::unique_ptr<FileSystem> disk);
-
   const std::string directory_;
-  const std::unique_ptr<FileSystem> disk_;
+  FileSystem* const disk_;
+  std::unique_ptr<FileSystem> own_disk_;  // set by Open
 };
 
 }  // namespace appendfs

@@ -11,6 +11,7 @@
 #include "common/log_chain.h"
 #include "common/planted.h"
 #include "common/util/crc32c.h"
+#include "tests/sim/fiber_executor.h"
 #include "tests/sim/invariant_checker.h"
 #include "tests/sim/namespace_workload.h"
 #include "tests/sim/server_node.h"
@@ -20,7 +21,7 @@
 
 namespace appendfs::sim {
 
-uint32_t ClientNode::last_process_ = 0;
+constexpr size_t kKeeperMemoryWords = 1 << 18;
 
 class ClientNode::SimAppendStream final : public AppendStream,
                                           public std::enable_shared_from_this<SimAppendStream> {
@@ -168,7 +169,12 @@ class ClientNode::Process final : private Session::Listener {
             }) {}
 
   void Run();
-  bool idle() const { return outstanding_.empty() && (!spool_ || spool_->empty()); }
+  bool idle() const {
+    if (node_.workload_.mounts &&
+        !(daemon_ && std::ranges::all_of(node_.mount_.programs, &LogProgram::is_closed)))
+      return false;
+    return outstanding_.empty() && (!spool_ || spool_->empty());
+  }
   bool has_lock() const { return lock_user_ != nullptr && !lock_user_->lost; }
   Duration appends_stalled_since() const {
     return outstanding_.empty() ? world_.kernel.now() : *outstanding_.begin();
@@ -209,6 +215,8 @@ class ClientNode::Process final : private Session::Listener {
   // Returns false if the spool cannot be opened yet.
   bool OpenSpool();
   void BeginSpool();
+  void OpenKeeperMemory();
+  void BeginMount();
   std::shared_ptr<Appender> AppenderOf(InodeId inode);
   void Flush(File& file, History::RecordId last);
   // Opens a session and the files. Returns false if the session expired meanwhile.
@@ -227,6 +235,8 @@ class ClientNode::Process final : private Session::Listener {
   ClientNode& node_;
   World& world_;
   const uint32_t number_;
+  std::unique_ptr<SharedRecords> records_;
+  std::unique_ptr<RestartJournal> journal_;  // only for a mount
   SimClock clock_;
   SimExecutor executor_;
   SimMasterClient master_;
@@ -242,18 +252,30 @@ class ClientNode::Process final : private Session::Listener {
   std::unique_ptr<Appender::Shared> shared_;
   std::unique_ptr<SpoolIdentity> spool_identity_;
   std::unique_ptr<SpoolSession> spool_session_;
+  std::optional<FiberExecutor> spool_thread_, verifier_thread_;
   std::unique_ptr<Spool> spool_;
+  std::optional<DeliveryVerifier> verifier_;
+  AppenderRegistry registry_;
   // Includes files that an earlier process left in the spool.
   std::map<InodeId, std::shared_ptr<Appender>> spooled_;
   std::vector<File> files_;
   // The chunk lengths that primaries have confirmed, by handle and epoch.
   std::map<std::pair<uint64_t, uint64_t>, uint64_t> confirmed_;
   std::multiset<Duration> outstanding_;  // when each unanswered append began
+  std::unique_ptr<MountDaemon> daemon_;
 };
 
 void ClientNode::Process::Run() {
+  if (node_.workload_.mounts) OpenKeeperMemory();
   // The session is not renewed until its Run() starts, so it may expire during setup.
-  while (!Begin()) files_.clear();
+  while (!Begin()) {
+    files_.clear();
+    if (records_) records_->Erase({RecordKind::kSession});
+  }
+  if (node_.workload_.mounts) {
+    BeginMount();
+    return session_->Run(*this);
+  }
   if (node_.workload_.locks) BeginLocks();
   Write();
   for (int i = 0; i < node_.workload_.readers; ++i)
@@ -266,10 +288,38 @@ void ClientNode::Process::Run() {
   session_->Run(*this);
 }
 
+void ClientNode::Process::OpenKeeperMemory() {
+  MountHost& mount = node_.mount_;
+  if (!mount.is_mounted) {
+    mount.keeper_memory.assign(kKeeperMemoryWords, 0);
+    ++mount.mounts;
+  }
+  records_ = SharedRecords::Open({reinterpret_cast<char*>(mount.keeper_memory.data()),
+                                  kKeeperMemoryWords * sizeof(uint64_t)})
+                 .value();
+  records_->SetStoreHook([this] { node_.OnStore(); });
+  journal_ = std::make_unique<RestartJournal>(*records_);
+  sequences_.emplace(Sequence(journal_->first_unused_number()));
+  MountDaemon::Recover(mount, *journal_);
+  // A successor must start without a master.
+  for (int file = 0; mount.is_mounted && file < node_.workload_.files; ++file)
+    files_.emplace_back().inode = world_.history->inode(static_cast<uint32_t>(file));
+  // A slow disk leaves time for a kill in each hand-over to the spool.
+  spool_thread_.emplace(world_.kernel, node_.host, milliseconds(15));
+}
+
+void ClientNode::Process::BeginMount() {
+  daemon_ = MountDaemon::Start(
+      {world_, node_.host, node_.mount_, node_.writing_, *journal_, *shared_, registry_,
+       [this](InodeId log) { return AppenderOf(log); }, node_.disk,
+       spool_ ? FirstProvisionalInode(spool_identity_->generation()) : InodeId()});
+  world_.kernel.StartFiber(node_.host, [this] { ReadLoop(); });
+}
+
 bool ClientNode::Process::Begin() {
   for (session_ = nullptr; session_ == nullptr;) {
-    auto session =
-        Session::Open(master_, clock_, {"", node_.host.name}, clock_.Monotonic() + seconds(5));
+    auto session = Session::Open(master_, clock_, {"", node_.host.name, journal_.get()},
+                                 clock_.Monotonic() + seconds(5));
     if (session.ok()) session_ = *std::move(session);
   }
   while (static_cast<int>(files_.size()) < node_.workload_.files) {
@@ -303,6 +353,7 @@ bool ClientNode::Process::Begin() {
                                      budget_, options});
   shared_->on_silent_server = [this](const std::string& address) { unreachable_.Suspect(address); };
   shared_->guards = &guards_;
+  if (journal_) shared_->journal = &journal_->queue;
   if (spool_) BeginSpool();
   for (File& file : files_) file.appender = AppenderOf(file.inode);
   return true;
@@ -311,6 +362,9 @@ bool ClientNode::Process::Begin() {
 void ClientNode::Process::BeginSpool() {
   shared_->spool = spool_.get();
   shared_->spool_session = spool_session_.get();
+  verifier_thread_.emplace(world_.kernel, node_.host, milliseconds(1));
+  shared_->verifier =
+      &verifier_.emplace(master_, clock_, *verifier_thread_, *spool_, *spool_session_, [] {});
   spool_->Begin({.make_file =
                      [this](const RecoveredSpoolFile& left) {
                        world_.kernel.counts["files left in spools"]++;
@@ -324,7 +378,10 @@ void ClientNode::Process::BeginSpool() {
 
 std::shared_ptr<Appender> ClientNode::Process::AppenderOf(InodeId inode) {
   std::shared_ptr<Appender>& appender = spooled_[inode];
-  if (appender == nullptr) appender = std::make_shared<Appender>(inode, *shared_);
+  if (appender == nullptr) {
+    appender = std::make_shared<Appender>(inode, *shared_);
+    registry_.Add(inode, appender, "");
+  }
   return appender;
 }
 
@@ -335,16 +392,22 @@ bool ClientNode::Process::OpenSpool() {
     spool_identity_ = *std::move(taken);
     sequences_.emplace(spool_identity_->first_sequence());
   }
+  SpoolSession::Owner owner;
+  if (journal_) owner = {number_, StrCat(node_.host.name, "/", node_.mount_.mounts)};
   spool_session_ = std::make_unique<SpoolSession>(master_, clock_, *spool_identity_, "",
-                                                  StrCat(node_.host.name, "'s spool"));
-  (void)spool_session_->Check(v1::SpoolFill(), clock_.Monotonic() + seconds(5));
+                                                  StrCat(node_.host.name, "'s spool"), owner);
+  if (node_.mount_.is_mounted)
+    spool_session_->Adopt();
+  else
+    (void)spool_session_->Check(v1::SpoolFill(), clock_.Monotonic() + seconds(5));
   if (!spool_session_->id()) return false;
   SpoolOptions options;
   options.segment_bytes = 6000;
   options.window_batches = 10;
   options.window_bytes = 4000;
   options.write_interval = milliseconds(15);
-  auto spool = Spool::Open(node_.disk, clock_, executor_, "/spool", options);
+  Executor& thread = spool_thread_ ? static_cast<Executor&>(*spool_thread_) : executor_;
+  auto spool = Spool::Open(node_.disk, clock_, thread, "/spool", options);
   if (!spool.ok()) return false;
   spool_ = *std::move(spool);
   return true;
@@ -590,26 +653,82 @@ ClientNode::ClientNode(World& world, std::string name, const WorkloadOptions& wo
     : world_(world), workload_(workload) {
   host.name = std::move(name);
   world.network.Add(host.name, host);
+  if (!workload.mounts) return;
+  // On some hosts, two programs share the first log.
+  const int programs = workload.files + (world.kernel.Chance(0.3) ? 1 : 0);
+  for (int i = 0; i < programs; ++i)
+    mount_.programs.emplace_back(world, i % workload.files, workload.spools);
+  mount_.on_claim = [this] { DisruptMove(); };
 }
 
 ClientNode::~ClientNode() = default;
 
 void ClientNode::Start() {
   host.up = true;
-  process_ = std::make_unique<Process>(*this, ++last_process_);
+  process_ = std::make_unique<Process>(*this, ++world_.last_process);
   world_.kernel.StartFiber(host, [this] { process_->Run(); });
 }
 
 void ClientNode::Crash(bool power) {
   world_.kernel.Trace(host.name, power ? " loses its power" : " is killed");
   world_.kernel.counts["client kills"]++;
-  world_.kernel.Die(host);
-  world_.network.BreakStreams(host);
-  process_ = nullptr;
+  EndProcess();
+  mount_.is_mounted = false;
+  for (LogProgram& program : mount_.programs) program.Restart();
   if (power || disk.power_is_off())
     disk.Crash(world_.kernel.Random(~uint64_t{0}));
   else
     disk.Kill();
+}
+
+void ClientNode::EndProcess() {
+  stores_until_kill_ = 0;
+  world_.kernel.Die(host);
+  world_.network.BreakStreams(host);
+  process_ = nullptr;
+}
+
+void ClientNode::StartSoon() {
+  world_.kernel.After(world_.kernel.Between(milliseconds(1), milliseconds(30)), nullptr, [this] {
+    if (!host.up) Start();
+  });
+}
+
+void ClientNode::KillDaemonSoon() {
+  Kernel& kernel = world_.kernel;
+  if (kernel.Chance(0.7)) {
+    stores_until_kill_ = 1 + kernel.Random(200);
+    return;
+  }
+  if (host.up && kernel.Chance(0.5)) disk.FailPowerAfter(1 + kernel.Random(4));
+  kernel.After(kernel.Between({}, milliseconds(30)), nullptr, [this] { KillDaemon(); });
+}
+
+void ClientNode::OnStore() {
+  if (stores_until_kill_ == 0 || --stores_until_kill_ > 0 || !writing_) return;
+  world_.kernel.counts["daemon kills at a store"]++;
+  world_.kernel.Abort(host, [this] { KillDaemon(); });
+}
+
+void ClientNode::KillDaemon() {
+  if (!host.up) return;
+  world_.kernel.Trace(host.name, "'s daemon is killed");
+  world_.kernel.counts["daemon kills"]++;
+  EndProcess();
+  disk.Kill();
+  if (world_.kernel.Chance(0.3))
+    stores_until_kill_ = 1 + world_.kernel.Random(100);  // during the takeover
+  StartSoon();
+}
+
+void ClientNode::DisruptMove() {
+  Kernel& kernel = world_.kernel;
+  if (!writing_ || !kernel.Chance(0.3)) return;
+  kernel.After(kernel.Between({}, milliseconds(30)), nullptr, [this] {
+    if (!host.up || world_.kernel.Chance(0.6)) return KillDaemon();
+    Crash(/*power=*/true);
+    StartSoon();
+  });
 }
 
 bool ClientNode::idle() const { return process_ == nullptr || process_->idle(); }

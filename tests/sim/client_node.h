@@ -7,6 +7,7 @@
 
 #include "client/append/appender.h"
 #include "tests/sim/history.h"
+#include "tests/sim/mount_daemon.h"
 #include "tests/sim/sim_file_system.h"
 #include "tests/sim/world.h"
 
@@ -21,6 +22,7 @@ struct WorkloadOptions {
   int readers = 1;
   bool spools = false;  // each client has a spool that survives its crashes
   bool locks = false;   // the first file is written only under an exclusive lock
+  bool mounts = false;  // programs write through a MountDaemon
 };
 
 // A simulated client. It runs the product's session and appenders, a write workload on top of them,
@@ -31,8 +33,12 @@ class ClientNode {
   ~ClientNode();
 
   void Start();
-  // Kills the process. With `power`, its disk also loses unsynced data.
+  // Kills the process, and a mount's keeper and programs. With `power`, its disk also loses
+  // unsynced data.
   void Crash(bool power = false);
+  // Kills only a mount's daemon: between two events, at a store to the keeper's memory, or in the
+  // middle of its disk operations. The keeper starts the next one.
+  void KillDaemonSoon();
   // Stops writing new records.
   void StopWriting() { writing_ = false; }
   // Makes this client a mere reader until then.
@@ -55,13 +61,21 @@ class ClientNode {
   class Process;
   friend class Process;
 
+  void EndProcess();
+  void KillDaemon();
+  void StartSoon();
+  void OnStore();
+  // Sometimes ends the daemon or the host while a pending path's records move.
+  void DisruptMove();
+
   World& world_;
   const WorkloadOptions workload_;
   bool writing_ = true;
   Duration writes_paused_until_{};
   Duration keeps_lock_until_{};
+  MountHost mount_;
+  uint64_t stores_until_kill_ = 0;  // 0 if no such kill is planned
   std::unique_ptr<Process> process_;
-  static uint32_t last_process_;
 };
 
 }  // namespace appendfs::sim

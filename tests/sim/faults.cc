@@ -149,6 +149,14 @@ void Faults::Inject(FaultKind kind) {
     case kOperator: return scripted_.DrainOrMaintain();
     case kOutage: return CutOffClients();
     case kClientPowerLoss: return LosePowerOfClient();
+    case kDaemonKill: return targets_.AnyClient().KillDaemonSoon();
+    case kFullSpoolDisk: {
+      SimFileSystem& disk = targets_.AnyClient().disk;
+      kernel_.counts["full spool disks"]++;
+      disk.SetCapacity(0);
+      return kernel_.After(targets_.Between(10, 800), nullptr,
+                           [&disk] { disk.SetCapacity(uint64_t{1} << 40); });
+    }
     case kLostWrites: return lost_writes_.LoseWrites();
     case kCutLink: return links_.CutLink();
     case kRolledBackMaster: return rollbacks_.RollBackMaster();

@@ -93,6 +93,19 @@ void History::Spooled(const RecordId& id) {
   }
 }
 
+void History::Synced(const RecordId& id) {
+  records_.at(id).spooled = true;
+  world_.kernel.counts["lines synced through mounts"]++;
+}
+
+uint64_t History::PromisedEnd(uint32_t file) const {
+  uint64_t end = 0;
+  for (const auto& [id, record] : records_)
+    if (id.file == file && record.spooled && record.committed)
+      end = std::max(end, *record.committed + record.bytes.size());
+  return end;
+}
+
 // Checks that the record would be on a quorum of disks if the power failed everywhere now. Stops
 // once it has found a quorum, because opening a store from its disk is the most expensive part of a
 // run.
@@ -310,7 +323,7 @@ void History::CheckFile(uint32_t number, const std::string& content) {
   for (const auto& [id, record] : records_)
     if (id.file == number && record.spooled && !record.refused() && !record.in_doubt() &&
         !found.contains(id))
-      kernel.Fail(StrCat(Name(id), " was on a spool's disk, and is not in the file"));
+      kernel.Fail(StrCat(Name(id), " was synced or spooled, and is not in the file"));
 }
 
 std::string History::FindUnrepaired() {

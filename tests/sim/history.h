@@ -29,12 +29,18 @@ class History {
     auto operator<=>(const RecordId&) const = default;
   };
   static std::string Bytes(const RecordId& id, size_t padding);
+  // A record that stands for an unfinished line ends with a dot.
+  static constexpr char kRecordEnds[] = "\n.";
 
   void Began(const RecordId& id, std::string bytes);
   void Answered(const RecordId& id, const absl::StatusOr<FileOffset>& outcome);
   // Records that a spool has this record on disk, with all earlier records of the same writer and
   // file. They must eventually be in the file, whatever happens to the client.
   void Spooled(const RecordId& id);
+  // Records that a mount has confirmed an fsync or close after this record, with the same effect.
+  void Synced(const RecordId& id);
+  // Returns the end of the last promised record that is committed.
+  uint64_t PromisedEnd(uint32_t file) const;
 
   // Records that a leader has granted the lock on the first file. The records that the process
   // begins from now on belong to this grant.

@@ -249,7 +249,7 @@ void InvariantChecker::Extend(ChunkHandle handle, uint64_t length, ServerNode& f
   }
   world_.kernel.Trace("chunk=", handle, ": ", chunk.committed.size(), " bytes ", why, " by ",
                       from.host.name);
-  const size_t whole = chunk.committed.rfind('\n');
+  const size_t whole = chunk.committed.find_last_of(History::kRecordEnds);
   if (whole == std::string::npos || whole + 1 <= chunk.parsed) return;
   files_[chunk.inode].emplace(chunk.base_offset, handle);
   world_.history->Committed(

@@ -37,7 +37,10 @@ bool Kernel::RunOne() {
     }
   }
   ++events_run_;
-  std::move(event.work)();
+  try {
+    std::move(event.work)();
+  } catch (const ProcessDied&) {
+  }
   ResumeReady();
   if (after_event) after_event();
   return true;
@@ -99,6 +102,12 @@ void Kernel::Wait(const std::function<bool()>& ready, Duration timeout) {
   swapcontext(&self.context, &main_);
   self.ready = nullptr;
   if (self.dies) throw ProcessDied();
+}
+
+void Kernel::Abort(Host& host, Work crash) {
+  host.paused_until = now_ + seconds(1);
+  After({}, nullptr, std::move(crash));
+  throw ProcessDied();
 }
 
 void Kernel::Die(Host& host) {

@@ -62,6 +62,12 @@ class Kernel final : public Waiter {
   // Kills the host's process: drops its pending events and unwinds its fibers.
   void Die(Host& host);
   void Wait(const std::function<bool()>& ready, Duration timeout) override;
+  void Sleep(Duration time) {
+    Wait([] { return false; }, time);
+  }
+  // Abandons the running event or fiber of `host` where it stands. Nothing else of the host runs
+  // before `crash`, which must call Die.
+  [[noreturn]] void Abort(Host& host, Work crash);
 
   // Called after every event.
   std::function<void()> after_event;

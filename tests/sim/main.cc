@@ -173,7 +173,7 @@ int Main(int argc, char** argv) {
   app.add_option("--seeds", options.seeds, "number of seeds to run");
   app.add_option("--from", options.from, "first seed to run");
   std::vector<std::string> scenarios;
-  for (const auto* all : {&StandaloneScenarios(), &ReplicatedScenarios()})
+  for (const auto* all : {&StandaloneScenarios(), &ReplicatedScenarios(), &MountScenarios()})
     for (const Scenario& scenario : *all) scenarios.push_back(scenario.name);
   app.add_option("--plot", options.scenario, "run only seeds of this fault scenario")
       ->check(CLI::IsMember(scenarios));

@@ -8,6 +8,10 @@ test('file_system_conformance', executable('file_system_conformance_test',
     dependencies: [sim_file_system, lossy_file_system, gtest, gmock], override_options: test_options),
   suite: 'unit', protocol: 'gtest')
 
+# A separate target, because client/appendfs.h and common/os/file_system.h both declare `File`.
+sim_mount_lib = static_library('sim_mount', 'mount_daemon.cc', 'log_program.cc',
+  include_directories: root, dependencies: client)
+
 # Simulates whole clusters on one thread, with faults. The address of the hash seed must not depend
 # on the rest of the program (fixed_addresses.h).
 sanitized = get_option('b_sanitize') != 'none'
@@ -20,6 +24,7 @@ appendfs_sim = executable('appendfs-sim',
   'rollback_faults.cc', 'link_faults.cc', 'lost_write_faults.cc', 'sim_peer_links.cc',
   include_directories: root,
   dependencies: [sim_file_system, chunkserver_engine, chunk_store, master_chunks, master_metadata, master_server, master_calls, master_raft, with_engine, client, cli11, glog],
+  link_with: [sim_mount_lib, fuse_write_lib],
   pie: sanitized,
   link_args: sanitized ? [] : ['-no-pie', '-Wl,--section-start=.appendfs_hash_seed=0x30000000'])
 # A few seeds only; ./dev test runs many after the unit tests.

@@ -234,7 +234,35 @@ const std::vector<Scenario>& ReplicatedScenarios() {
   return scenarios;
 }
 
+const std::vector<Scenario>& MountScenarios() {
+  static const std::vector<Scenario> scenarios = {
+      {kLoggers,
+       0.2,
+       false,
+       {{kDaemonKill, 30},
+        {kClientKill, 2},
+        {kClientPowerLoss, 3},
+        {kFullSpoolDisk, 2},
+        {kOutage, 1},
+        {kLostReplies, 2},
+        {kKill, 1},
+        {kMasterKill, 1}}},
+      {"mounts without spools",
+       0.2,
+       false,
+       {{kDaemonKill, 30},
+        {kClientKill, 1},
+        {kClientPause, 1},
+        {kOutage, 1},
+        {kLostReplies, 3},
+        {kKill, 1},
+        {kMasterKill, 1}}},
+  };
+  return scenarios;
+}
+
 const Scenario& ScenarioOf(uint64_t seed) {
+  if (HasMounts(seed)) return MountScenarios()[seed % 5 == 0 ? 1 : 0];
   if (HasReplicatedMasters(seed))
     return ReplicatedScenarios()[seed / 4 % ReplicatedScenarios().size()];
   // Number the standalone seeds consecutively, so that every scenario is used.

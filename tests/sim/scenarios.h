@@ -40,6 +40,8 @@ enum FaultKind {
   kLostWrites,
   kCutLink,
   kCutOffLockHolder,
+  kDaemonKill,
+  kFullSpoolDisk,
   kRolledBackMaster,  // only with a standalone master
   // Only with replicated masters.
   kHungMaster,
@@ -72,6 +74,11 @@ const std::vector<Scenario>& ReplicatedScenarios();
 
 // True for a quarter of all seeds.
 inline bool HasReplicatedMasters(uint64_t seed) { return seed % 4 == 3; }
+// True for the seeds whose clients are mounts, with either kind of master.
+inline bool HasMounts(uint64_t seed) { return seed % 11 == 5; }
+const std::vector<Scenario>& MountScenarios();
+// The scenario in which the mounts have the options of `logger`.
+inline constexpr char kLoggers[] = "loggers";
 const Scenario& ScenarioOf(uint64_t seed);
 // The scenarios in which every client has a spool.
 inline constexpr char kSpools[] = "spools", kLocksAndSpools[] = "locks and spools";
@@ -83,7 +90,7 @@ inline constexpr char kChangingKeys[] = "changing keys";
 // True for the seeds in which the leader rotates the files. A rotation would end the faults of the
 // liveness check by moving the file to another chunk.
 inline bool RotatesFiles(uint64_t seed) {
-  return seed % 7 < 2 && !ScenarioOf(seed).Is(kBrokenLinks);
+  return seed % 7 < (HasMounts(seed) ? 5 : 2) && !ScenarioOf(seed).Is(kBrokenLinks);
 }
 
 }  // namespace appendfs::sim

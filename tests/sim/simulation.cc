@@ -49,7 +49,8 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   workload_.interval = WorkloadOptions::kMinInterval + milliseconds(kernel.Random(20));
   workload_.conditional = kernel.Chance(0.4) ? 0.15 : 0;
   workload_.readers = 1 + static_cast<int>(kernel.Random(2));
-  workload_.spools = scenario.Is(kSpools) || scenario.Is(kLocksAndSpools);
+  workload_.spools = scenario.Is(kSpools) || scenario.Is(kLocksAndSpools) || scenario.Is(kLoggers);
+  workload_.mounts = HasMounts(seed);
   workload_.locks = scenario.has_locks();
   // A conditional append can be rejected although it is in a spool, which the checker would report
   // as a loss.
@@ -268,7 +269,8 @@ std::string Simulation::Run() {
     const auto number = static_cast<uint32_t>(file);
     auto behind = [&] {
       return world_.history->seen(number) <
-             std::max(world_.history->fresh(number), world_.history->acknowledged(number));
+             std::max({world_.history->fresh(number), world_.history->acknowledged(number),
+                       world_.history->PromisedEnd(number)});
     };
     while (kernel.failure().empty() && behind() && kernel.now() < deadline)
       RunUntil(kernel.now() + milliseconds(200));

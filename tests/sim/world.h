@@ -35,6 +35,7 @@ struct World {
   std::unique_ptr<InvariantChecker> checker;
   std::unique_ptr<RaftInvariantChecker> raft_checker;  // only with replicated masters
   std::unique_ptr<Guests> guests;                      // null if clients need no grants
+  uint32_t last_process = 0;                           // numbers the writers
   uint64_t chunk_bytes = 4096;
   // A reader repeats a failed read of a file's end with a new plan, before it reads anything else.
   bool readers_retry = false;
