@@ -276,13 +276,11 @@ absl::Status SpoolJournal::Scan(uint32_t number, Segment segment, bool last,
     LOG(WARNING) << path << ": " << size - at
                  << " bytes at its end were incompletely written and are truncated";
     APPENDFS_RETURN_IF_ERROR(segment.file->Truncate(at));
-    APPENDFS_RETURN_IF_ERROR(segment.file->Sync());
   }
-  // A killed client may have written a move without syncing it. If a power failure undid the move
-  // after its batches were sent, they would be moved and appended again.
-  const auto is_move = [](const Found& one) { return bool{one.record.moved_to}; };
-  if (!options_.read_only && std::any_of(found.begin() + found_before, found.end(), is_move))
-    APPENDFS_RETURN_IF_ERROR(segment.file->Sync());
+  // A killed client may not have synced its last write, but all that is found counts as durable. A
+  // power failure would lose batches whose fsync the next daemon has confirmed, or undo a move
+  // whose batches were sent.
+  if (!options_.read_only) APPENDFS_RETURN_IF_ERROR(segment.file->Sync());
   segment.bytes = at;
   bytes_ += at;
   segments_.emplace(number, std::move(segment));

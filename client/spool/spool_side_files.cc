@@ -25,6 +25,11 @@ std::string SpoolSideFiles::PathOf(std::string_view name) const {
 }
 
 absl::StatusOr<std::string> SpoolSideFiles::Read(std::string_view name) const {
+  // A client that was killed in WriteTail may not have synced, and its successor relies on the
+  // text.
+  APPENDFS_ASSIGN_OR_RETURN(const auto file,
+                            disk_->Open(PathOf(name), FileSystem::OpenMode::kRead));
+  APPENDFS_RETURN_IF_ERROR(file->Sync());
   return ReadWholeFile(*disk_, PathOf(name));
 }
 

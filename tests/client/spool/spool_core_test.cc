@@ -6,6 +6,7 @@
 #include <set>
 
 #include "client/spool/provisional_inode.h"
+#include "client/spool/spool_side_files.h"
 #include "tests/client/spool/spool_rig.h"
 
 namespace appendfs {
@@ -37,6 +38,28 @@ TEST_F(SpoolCoreTest, PowerFails_DurableBatchesAreSentByTheNextClient) {
   Put(5, 3, "three");  // not yet written
   Restart(/*power=*/true);
   EXPECT_THAT(loaded_[5], ElementsAre("1:one", "2:two"));
+}
+
+TEST_F(SpoolCoreTest, KilledBeforeASync_WhatTheNextClientFindsIsDurable) {
+  Put(5, 1, "one");
+  Work();
+  Put(5, 2, "two");
+  disk_.FailPowerAfter(2);  // after the write
+  Work();
+  Restart(/*power=*/false);
+  ASSERT_THAT(loaded_[5], ElementsAre("1:one", "2:two"));
+  const auto durable = disk_.DurableCopy();
+  EXPECT_EQ(SpoolCore::Open(*durable, "/spool", {}).value()->GetContents().batches, 2u);
+}
+
+TEST_F(SpoolCoreTest, KilledBeforeASync_ASideFileThatWasReadIsDurable) {
+  SpoolSideFiles files("/spool", disk_);
+  ASSERT_TRUE(files.Write("pending", "one").ok());
+  disk_.FailPowerAfter(2);  // after the write
+  ASSERT_FALSE(files.WriteTail("pending", 3, "two").ok());
+  Restart(/*power=*/false);
+  ASSERT_EQ(files.Read("pending").value(), "onetwo");
+  EXPECT_EQ(ReadWholeFile(*disk_.DurableCopy(), "/spool/pending").value(), "onetwo");
 }
 
 TEST_F(SpoolCoreTest, ShippedAndMarked_IsNotSentAgain) {
