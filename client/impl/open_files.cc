@@ -32,8 +32,8 @@ absl::StatusOr<std::shared_ptr<File>> OpenFiles::Open(InodeId inode, bool alread
   const auto found = slots_.find(inode);
   if (found == slots_.end()) return file;  // the client has stopped
   Slot& slot = found->second;
-  // logrotate creates a log like a temporary file, closes it, and has the service open it.
-  if (slot.was_opened_to_append && slot.writers.expired()) slot.is_temporary = false;
+  // logrotate creates a log like a temporary file, and has the service open it.
+  if (slot.was_opened_to_append) slot.is_temporary = false;
   slot.had_writer = slot.was_opened_to_append = true;
   if (std::shared_ptr<File> writers = slot.writers.lock()) return writers;
   if (slot.reported == Slot::Reported::kUnknown || slot.reported == Slot::Reported::kReadOnly)
@@ -85,6 +85,7 @@ std::shared_ptr<File> OpenFiles::Adopt(std::shared_ptr<FileState> state) {
   absl::MutexLock lock(&mutex_);
   Slot& slot = slots_[state->inode];
   slot.state = std::move(state);
+  slot.is_adopted = true;
   return MakeFile(slot);
 }
 
@@ -261,7 +262,8 @@ OpenFiles::AccessChanges OpenFiles::FindAccessChanges(const v1::Entry& entry) co
     const bool is_reported = slot.reported == Slot::Reported::kAppendable;
     const bool is_open = !slot.writers.expired();
     changes.has_writer |= is_open && is_reported;
-    if (is_open && !is_reported) unreported.push_back(slot.state);
+    if (is_open && !is_reported && slot.is_adopted) changes.appendable.push_back(slot.state->inode);
+    if (is_open && !is_reported && !slot.is_adopted) unreported.push_back(slot.state);
     if (!is_open && is_reported) changes.read_only.push_back(slot.state->inode);
   };
   {

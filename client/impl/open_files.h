@@ -127,6 +127,7 @@ class OpenFiles {
     } reported = Reported::kNothing;
     bool was_opened_to_append = false;  // since it was last reported as read-only
     bool is_temporary = false;
+    bool is_adopted = false;  // an earlier process may have written to it
     std::shared_ptr<FileState> state;
     int unfinished = 0;         // File objects that are in use or still have queued records
     uint64_t reservation = 0;   // nonzero while the inode is pre-registered and awaits Open

@@ -364,8 +364,6 @@ bool FileHandle::MayAckEarly(uint64_t bytes) {
 FileEnds FileHandle::KnownEnds() const {
   FileEnds ends = state_->write_state->ends();
   ends.is_through_log = is_through_log();
-  if (ends.current < ends.last_write && file_->spooled_bytes() > 0)
-    ends.unreported_bytes = ends.last_write - ends.current;
   return ends;
 }
 

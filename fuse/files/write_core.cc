@@ -44,10 +44,9 @@ size_t WriteCore::AcceptedSize(size_t size, const WriteMode& mode) const {
 
 absl::StatusOr<WriteCore::Plan> WriteCore::Write(uint64_t offset, std::string_view bytes,
                                                  const WriteMode& mode, Reply reply,
-                                                 FileEnds ends) {
+                                                 const FileEnds& ends) {
   using WriteKind = WritePosition::WriteKind;
   const std::string_view held = remainder().bytes;
-  ends.unreported_bytes += held.size();
   const WriteKind kind = mode.append ? WriteKind::kAppend : position_.Classify(offset, ends);
   if (kind == WriteKind::kRefused)
     return MakeError(v1::NOT_PERMITTED, StrCat("inode=", inode_, ": write at ", offset,

@@ -82,7 +82,7 @@ class WriteCore {
   };
   // Plans a write of accepted size, which is not empty. An error changes nothing.
   absl::StatusOr<Plan> Write(uint64_t offset, std::string_view bytes, const WriteMode& mode,
-                             Reply reply, FileEnds ends);
+                             Reply reply, const FileEnds& ends);
   // Plans an ftruncate(2). `ends` has the rotated or the queried size, and no remainder is held.
   absl::StatusOr<Gap> SetSize(uint64_t size, const FileEnds& ends);
   // Records the result of lseek(2) with SEEK_END. Returns true if it differs from the last one.

@@ -41,7 +41,8 @@ bool WritePosition::IsReportedEnd(uint64_t offset, const FileEnds& ends) const {
   // A program that writes at offset 0 has probably not sought to the end, so check the true size.
   if (offset == 0) return false;
   if (ends.rotated && (offset == ends.current || offset == ends.last_write)) return true;
-  if (offset < next_) return offset == ends.current && *next_ - offset <= ends.unreported_bytes;
+  // Any program's stat(2) can lower the kernel's size, so without a seek this is an overwrite.
+  if (offset < next_) return has_sought_ && offset == ends.current;
   if (offset == ends.largest || offset == ends.current || offset == reported_end_) return true;
   // A concurrent stat(2) may have raised the kernel's size before lseek(2) returned it.
   return has_sought_ && reported_end_ < offset && offset < ends.rotated.value_or(ends.largest);

@@ -10,8 +10,6 @@ struct FileEnds {
   uint64_t largest = 0;     // the largest size that the kernel has had
   uint64_t current = 0;     // the last reported size, raised by later writes; RWF_APPEND uses it
   uint64_t last_write = 0;  // the end of the last write through any handle
-  // How many written bytes a reported size may lack, because they are held back or spooled.
-  uint64_t unreported_bytes = 0;
   std::optional<uint64_t> rotated;  // the final size, if the file is known to have been rotated
   std::optional<uint64_t> queried;  // the true size, if it has just been queried
   bool is_through_log = false;      // see FileHandle::is_through_log

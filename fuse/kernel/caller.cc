@@ -103,6 +103,19 @@ bool IsFstat(const SystemCall& call) {
   return call.number == SYS_fstat;
 }
 
+// Returns S_IRUSR and S_IWUSR for the descriptor whose attributes the thread's call uses, or 0.
+mode_t DescriptorAccess(pid_t thread) {
+  const SystemCall call = AwaitSystemCall(thread);
+  const long number = call.number;
+  if (!IsFstat(call) && number != SYS_fchmod && number != SYS_fchown && number != SYS_fgetxattr &&
+      number != SYS_flistxattr && number != SYS_fsetxattr && number != SYS_fremovexattr &&
+      (number != SYS_utimensat || call.arguments[1] != 0))
+    return 0;
+  const std::string path = StrCat("/proc/", thread, "/fd/", static_cast<int>(call.arguments[0]));
+  struct stat link = {};
+  return lstat(path.c_str(), &link) == 0 ? link.st_mode & (S_IRUSR | S_IWUSR) : 0;
+}
+
 constexpr uint64_t Bit(int signal) { return 1ull << (signal - 1); }
 
 // Signals caused by language runtimes, profilers, job control and child processes. They are not
@@ -165,17 +178,9 @@ bool MayBeInStat(pid_t thread) {
   return number == -1 || number == SYS_statx || number == SYS_fstat;
 }
 
-bool UsesWritableDescriptor(pid_t thread) {
-  const SystemCall call = AwaitSystemCall(thread);
-  const long number = call.number;
-  if (!IsFstat(call) && number != SYS_fchmod && number != SYS_fchown && number != SYS_fgetxattr &&
-      number != SYS_flistxattr && number != SYS_fsetxattr && number != SYS_fremovexattr &&
-      (number != SYS_utimensat || call.arguments[1] != 0))
-    return false;
-  const std::string path = StrCat("/proc/", thread, "/fd/", static_cast<int>(call.arguments[0]));
-  struct stat link = {};
-  return lstat(path.c_str(), &link) == 0 && (link.st_mode & S_IWUSR) != 0;
-}
+bool UsesWritableDescriptor(pid_t thread) { return (DescriptorAccess(thread) & S_IWUSR) != 0; }
+
+bool UsesReadOnlyDescriptor(pid_t thread) { return DescriptorAccess(thread) == S_IRUSR; }
 
 bool IsInWriteOf(pid_t thread, size_t bytes) {
   const SystemCall call = CurrentSystemCall(thread);

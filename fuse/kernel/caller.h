@@ -51,6 +51,8 @@ bool MayBeInStat(pid_t thread);
 // Returns true if the thread's call reads or changes the attributes of a descriptor that is open
 // for writing, as fstat(2) and fchmod(2) do. execve sends no such request under its exec lock.
 bool UsesWritableDescriptor(pid_t thread);
+// The same for a descriptor that is open only for reading. Both return false for a call by path.
+bool UsesReadOnlyDescriptor(pid_t thread);
 
 // Returns true if the thread is in a write(2) or pwrite(2) of exactly `bytes`, so that the kernel
 // has not split it. Returns false if the thread is not visible.

@@ -76,6 +76,8 @@ OpenedFile OpenNode(fuse_req_t request, InodeId node, int flags) {
   MountState& state = StateOf(request);
   if (IsSealedNode(node) && (AccessFor(flags) & kMayWrite) != 0) return RotatedFileError(node);
   const OutageGuard guard(request);
+  const bool reads_beside_writer = !IsWritable(flags) && state.inodes.HasWriter(node);
+  if (reads_beside_writer) APPENDFS_RETURN_IF_ERROR(state.CheckForRotation(node));
   std::optional<InodeMap::LogNode> log_node = state.inodes.FindLogNode(node);
   if (!log_node) {
     OpenedFile file = OpenInodeAs(state, guard, InodeOfNode(node), flags);
@@ -87,7 +89,7 @@ OpenedFile OpenNode(fuse_req_t request, InodeId node, int flags) {
   // A caller may have come by a name, which the kernel has cached or the notifier has moved. After
   // ESTALE it looks the name up again, and gets a node that fits.
   const bool is_retry = state.pins.IsRetrying(fuse_req_ctx(request)->pid);
-  if (IsWritable(flags) ? log_node->has_name : state.inodes.HasWriter(node) && !is_retry) {
+  if (IsWritable(flags) ? log_node->has_name : reads_beside_writer && !is_retry) {
     state.inodes.SetHasName(node, false);
     return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has a new node"));
   }

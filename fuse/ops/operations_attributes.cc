@@ -68,15 +68,27 @@ absl::Status SetSize(MountState& state, InodeId inode, uint64_t size, FileHandle
   return set;
 }
 
-// Finds out whether the node has become a log node, because the kernel does not refresh a node's
-// attributes before it changes them.
-absl::Status CheckForRotation(MountState& state, InodeId node) {
-  if (IsSealedNode(node) || state.inodes.FindLogNode(node)) return absl::OkStatus();
-  const absl::StatusOr<FileStatus> current = state.StatLog(node);
-  if (current.ok() && state.IsOtherFile(node, current->inode)) return state.Stat(node).status();
-  // With the option `offline`, the change itself waits for the cluster.
-  const bool may_go_on = HasReason(current.status(), v1::NO_ENTRY) || state.offline != nullptr;
-  return may_go_on ? absl::OkStatus() : current.status();
+// Returns the file that a change of the node's attributes applies to, and checks the change if the
+// kernel may have the owner of another file.
+absl::StatusOr<InodeId> ChooseFileToChange(fuse_req_t request, InodeId node,
+                                           const AttributeChange& change, bool needs_check) {
+  MountState& state = StateOf(request);
+  const OutageGuard guard(request);
+  // The kernel does not refresh a node's attributes before it changes them.
+  APPENDFS_RETURN_IF_ERROR(state.CheckForRotation(node));
+  const bool is_log_node = state.inodes.FindLogNode(node).has_value();
+  InodeId inode = node;
+  // A reader means the file that it has read.
+  if (!is_log_node || !UsesReadOnlyDescriptor(fuse_req_ctx(request)->pid)) {
+    APPENDFS_ASSIGN_OR_RETURN(inode, MeantInode(request, node));
+  }
+  if (!needs_check) return inode;
+  APPENDFS_RETURN_IF_ERROR(guard.CheckChange(inode, change));
+  if (!is_log_node) return inode;
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus real,
+                            inode == node ? state.Stat(node) : state.StatLog(node));
+  APPENDFS_RETURN_IF_ERROR(guard.RequireChange(inode, ToKnownNode(real), change));
+  return inode;
 }
 
 absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct stat& requested,
@@ -89,18 +101,10 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
   const OutageGuard guard(request);
   // Filling a gap takes long even with a healthy cluster.
   if (!truncates || guard.may_rest_on_guess()) guard.LimitWait();
-  APPENDFS_RETURN_IF_ERROR(CheckForRotation(state, node));
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, MeantInode(request, node));
-  const bool is_for_log = state.IsOtherFile(node, inode);
   // ftruncate(2) rests on the open, and the resolver has checked that.
-  if (!truncates || handle == nullptr) {
-    APPENDFS_RETURN_IF_ERROR(guard.CheckChange(inode, change));
-    // The kernel may still have the owner of an earlier file.
-    if (is_for_log) {
-      APPENDFS_ASSIGN_OR_RETURN(const FileStatus current, state.StatLog(node));
-      APPENDFS_RETURN_IF_ERROR(guard.RequireChange(inode, ToKnownNode(current), change));
-    }
-  }
+  APPENDFS_ASSIGN_OR_RETURN(
+      const InodeId inode,
+      ChooseFileToChange(request, node, change, !truncates || handle == nullptr));
   if (truncates) {
     APPENDFS_RETURN_IF_ERROR(
         SetSize(state, node, static_cast<uint64_t>(requested.st_size), handle));
@@ -113,7 +117,7 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
   if (file != nullptr && !IsSealedNode(node) && (change.mtime_ns || change.mtime_now))
     APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file));
   APPENDFS_ASSIGN_OR_RETURN(FileStatus changed, state.client.SetAttributes(inode, change));
-  if (is_for_log) return state.Stat(node);
+  if (state.IsOtherFile(node, inode)) return state.Stat(node);
   changed.inode = node;
   // The library may have forgotten the new size when the temporary handle was closed.
   if (truncates) changed.size = std::max(changed.size, static_cast<uint64_t>(requested.st_size));
@@ -202,13 +206,11 @@ absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId node, pid_t 
   // The holder of a lock must see the previous holder's data, so a remembered size will not do.
   if (state.offline != nullptr && status.ok() && status->doubtful_size && !status->rotated &&
       (has_handle || MayBeInStat(caller)) && IsLockedHere(state, inode)) {
-    if (std::shared_ptr<File> file = state.inodes.OpenFile(inode)) {
-      if (state.IsOtherFile(inode, file->inode())) {
-        APPENDFS_ASSIGN_OR_RETURN(file, state.client.OpenToRead(inode));
-      }
-      APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
-      status->size = std::max(status->size, size);
-    }
+    const absl::StatusOr<std::shared_ptr<File>> file = state.client.OpenToRead(inode);
+    const absl::StatusOr<uint64_t> size = file.ok() ? (*file)->Size() : file.status();
+    // The host may learn only now that the file was rotated and has expired.
+    if (!size.ok() && !HasReason(size.status(), v1::NO_ENTRY)) return size.status();
+    status->size = std::max(status->size, size.value_or(0));
   }
   if (status.ok() && state.followers.HasReaders(inode))
     state.followers.OnStat(inode, ProcessOf(caller), status->size);

@@ -128,7 +128,9 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       .is_whole_call = [caller = fuse_req_ctx(request)->pid, size] {
         return IsInWriteOf(caller, size);
       }};
-  if (state.options.lines && !mode.durable) {
+  // O_RDWR without O_APPEND is the mode of temporary files and databases, not of logs.
+  if (state.options.lines && !mode.durable &&
+      (mode.append || (info->flags & O_ACCMODE) == O_WRONLY)) {
     mode.max_held_bytes = state.client.options().queue_bytes / 2;
     mode.owner = info->lock_owner;
     if (!mode.append || (info->flags & O_ACCMODE) != O_WRONLY)
@@ -160,10 +162,15 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   // Closing any descriptor releases all of the process's record locks on the file.
   const FileLock locked{.inode = handle->target(), .owner = info->lock_owner};
-  handle->ForgetRecordLocks(info->lock_owner);
   MountState& state = StateOf(request);
   FileLocks& locks = state.client.locks();
-  const bool had_locks = locks.HasAny(locked);
+  // Locks belong to the log, but reading one of its rotated files must not release a writer's.
+  const auto has_locked_here = [&](const FileHandle& other) {
+    return other.node() == handle->node() && other.TracksLock(locked);
+  };
+  const bool had_locks =
+      locks.HasAny(locked) && (!IsSealedNode(handle->node()) || state.files.AnyOf(has_locked_here));
+  handle->ForgetRecordLocks(info->lock_owner);
   // Every child that exits closes an inherited descriptor, which must not end its parent's line.
   handle->QueueRemainder(had_locks ? std::nullopt : std::optional(info->lock_owner));
   if (!had_locks && handle->access() == WriteAccess::kNone) {

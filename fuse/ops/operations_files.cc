@@ -13,6 +13,7 @@
 #include "fuse/ops/open_node.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
+#include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -170,6 +171,7 @@ void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   MountState& state = StateOf(request);
   const InodeId node = state.inodes.ToId(kernel_id), inode = InodeOfNode(node);
   state.inodes.Adopt(node);
+  QueueRemaindersBeforeOpen(request, kernel_id, info->flags);
   absl::StatusOr<std::shared_ptr<File>> file = OpenNode(request, node, info->flags);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);

@@ -7,7 +7,7 @@ namespace appendfs::fuse {
 
 // With the option `lines`, a program that reads, seeks or changes attributes through its writable
 // descriptor must find all that it has written. These functions queue its unfinished line first.
-// The calls of other programs never end a line, and nor do those on O_WRONLY | O_APPEND.
+// Such calls of other programs end no line, and nor do those on O_WRONLY | O_APPEND.
 
 // For a request that names its handle.
 void ShowRemainder(FileHandle& handle);
@@ -15,5 +15,8 @@ void ShowRemainder(FileHandle& handle);
 void ShowRemaindersToStat(fuse_req_t request, fuse_ino_t node, fuse_file_info* info);
 // For setattr. A later append would overwrite the mtime that `cp -p` sets before it closes a file.
 void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node);
+// For an open. A second writer comes after these bytes if it is the same process, and needs the
+// true size unless it only appends.
+void QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags);
 
 }  // namespace appendfs::fuse

@@ -137,6 +137,9 @@ absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
 absl::StatusOr<FileStatus> MountState::StatLogNode(InodeId node, absl::StatusOr<FileStatus> own) {
   if (own.ok() && own->rotated) inodes.Observe(*own);
   const absl::StatusOr<FileStatus> current = StatLog(node);
+  // An outage has begun between the two requests.
+  if (!own.ok() && offline != nullptr && offline->OutageAge() > Duration::zero())
+    if (const auto last = inodes.LastStatus(node)) own = offline->StatOr(node, last);
   if (!current.ok()) {
     // The log has been removed, or the permissions from before an outage still apply.
     const bool has_answer = HasReason(current.status(), v1::NO_ENTRY) ||
@@ -167,6 +170,15 @@ absl::StatusOr<FileStatus> MountState::StatLog(InodeId node) {
     inodes.SetLogPermissions(node, Permissions::Of(*current));
   if (HasReason(current.status(), v1::NO_ENTRY)) inodes.SetLogPermissions(node, std::nullopt);
   return current;
+}
+
+absl::Status MountState::CheckForRotation(InodeId node) {
+  if (IsSealedNode(node) || inodes.FindLogNode(node)) return absl::OkStatus();
+  const absl::StatusOr<FileStatus> current = StatLog(node);
+  if (current.ok() && IsOtherFile(node, current->inode)) return Stat(node).status();
+  // With the option `offline`, the caller's own request waits for the cluster.
+  const bool may_go_on = HasReason(current.status(), v1::NO_ENTRY) || offline != nullptr;
+  return may_go_on ? absl::OkStatus() : current.status();
 }
 
 InodeId MountState::LogOf(InodeId node) const {

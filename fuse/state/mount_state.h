@@ -209,6 +209,8 @@ struct MountState {
   absl::StatusOr<FileStatus> StatLogNode(InodeId node, absl::StatusOr<FileStatus> own);
   // Returns the status of the file that takes the writes through a plain node. Blocks.
   absl::StatusOr<FileStatus> StatLog(InodeId node);
+  // Finds out whether the node has become a log node. Needs only the master. Blocks.
+  absl::Status CheckForRotation(InodeId node);
   InodeId LogOf(InodeId node) const;
   // Returns true if the two ids stand for different files.
   bool IsOtherFile(InodeId node, InodeId other) const;

@@ -1,5 +1,6 @@
 """Programs that write without O_APPEND, or read their own log, on a mount with `lines`."""
 
+import errno
 import os
 from collections.abc import Iterator
 
@@ -8,7 +9,7 @@ import pytest
 from cluster import Cluster
 from here import Here
 from mounts.keeper_load import APPEND, kill_daemon, opened
-from tools import run
+from tools import bash, fails_with, run
 
 REDIRECT = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
 READ_AND_APPEND = os.O_RDWR | os.O_CREAT | os.O_APPEND
@@ -42,7 +43,7 @@ def test_rotation_falls_between_lines(here: Here, flags: int) -> None:
     assert files_of_log(here) == [b"one\n", b"two\nthree"]
 
 
-@pytest.mark.parametrize("flags", [os.O_RDWR | os.O_CREAT, READ_AND_APPEND])
+@pytest.mark.parametrize("flags", [REDIRECT, READ_AND_APPEND])
 def test_writer_sees_its_unfinished_line(here: Here, flags: int) -> None:
     with opened(here.m / "log", flags) as log:
         os.write(log, b"\na")
@@ -51,7 +52,7 @@ def test_writer_sees_its_unfinished_line(here: Here, flags: int) -> None:
         os.write(log, b"b")
         assert os.lseek(log, 0, os.SEEK_END) == 3
         os.write(log, b"c")
-        assert os.pread(log, 10, 0) == b"\nabc"
+        assert flags == REDIRECT or os.pread(log, 10, 0) == b"\nabc"
         os.write(log, b"d")
         os.ftruncate(log, 5)
         os.write(log, b"e")
@@ -101,3 +102,27 @@ def test_largest_atomic_write_is_one_request(here: Here) -> None:
         assert os.write(log, line) == len(line)
     assert count_writes() <= before + 1
     assert files_of_log(here) == [b"held " + line]
+
+
+def test_second_writer_does_not_overtake_an_unfinished_line(here: Here) -> None:
+    with here.cluster.mounted("lines", here.name) as point:
+        with opened(point / "a", os.O_WRONLY | os.O_CREAT) as first:
+            os.write(first, b"abc")
+            assert bash("echo new > a", cwd=point, check=False).returncode != 0
+            os.write(first, b"def")
+            with opened(point / "a", APPEND) as second:
+                os.write(second, b"ghi\n")
+        assert (point / "a").read_bytes() == b"abcdefghi\n"
+        with opened(point / "temporary", os.O_RDWR | os.O_CREAT) as temporary:
+            os.write(temporary, b"{}")
+            assert (point / "temporary").read_bytes() == b"{}"
+
+
+def test_size_without_the_unfinished_line_allows_no_overwrite(here: Here) -> None:
+    with opened(here.m / "log", REDIRECT) as log:
+        os.write(log, b"head\ncount=0")
+        run("ls", "-l", here.m / "log")
+        with fails_with(errno.EPERM):
+            os.pwrite(log, b"count=1", 5)
+        os.pwritev(log, [b"\n"], 0, os.RWF_APPEND)
+    assert files_of_log(here) == [b"head\ncount=0\n"]

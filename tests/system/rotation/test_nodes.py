@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import fcntl
 import mmap
 import os
 import stat
@@ -14,6 +15,7 @@ import pytest
 from cluster import Cluster
 from here import Here
 from mounts.inotify_watcher import Watcher
+from mounts.test_keeper import is_locked
 from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
 from spool.offline_host import OfflineHost
 from tools import fails_with, run, wait_until
@@ -164,6 +166,18 @@ def test_descriptor_has_the_permissions_of_the_current_file(here: Here, log: Pat
         assert not service_may(f"/usr/bin/python3 -c 'import os; os.fchmod({writer}, 0)'", writer)
         assert not service_may(f"echo refused >> {again}", writer)
     await_contents(here, b"old\n", b"new\n")
+
+
+def test_reader_of_a_rotated_file_leaves_the_log_alone(here: Here, log: Path) -> None:
+    append(log, b"old\n")
+    with opened(log, os.O_RDONLY) as reader:
+        rotated = log.with_name(cut(here, b"old\n"))
+        os.fchmod(reader, 0o400)
+    assert [stat.S_IMODE(file.stat().st_mode) for file in (rotated, log)] == [0o400, 0o644]
+    with opened(log) as writer:
+        fcntl.lockf(writer, fcntl.LOCK_EX)
+        assert rotated.read_bytes() == b"old\n"
+        assert is_locked(here.m2 / "app.log", fcntl.lockf)
 
 
 @pytest.mark.parametrize("earlier_files", [0, 1])

@@ -147,3 +147,15 @@ def test_overlong_line_is_split_and_the_stream_goes_on(here: Here) -> None:
     assert process.returncode != 0 and b"was split" in errors
     first, *parts, last = (here.m / "app.log").read_bytes().splitlines()
     assert (first, b"".join(parts), last) == (b"first", b"x" * 3 * MIB, b"last")
+
+
+def test_own_removal_keeps_a_log_that_an_earlier_daemon_has_written(here: Here) -> None:
+    here.cluster.cli("trash", "keep", "off")
+    with here.cluster.mounted("keep_removed", here.name) as point, opened(point / "app.log") as log:
+        write_synced(log, b"one\n")
+        here.cluster.cli("mount-restart", point)
+        (point / "app.log").unlink()
+        write_synced(log, b"two\n")
+    wait_until(lambda: here.cluster.json("trash", "ls", here.name)["files"])
+    here.cluster.cli("trash", "restore", f"{here.name}/app.log")
+    assert (here.m / "app.log").read_bytes() == b"one\ntwo\n"
