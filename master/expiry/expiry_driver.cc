@@ -104,7 +104,8 @@ void ExpiryDriver::Publish(const ExpiryJob::Report& report) {
     absl::MutexLock lock(&mutex_);
     before = std::exchange(reports_[report.directory], report);
   }
-  const bool blocks = report.is_blocked && !before.is_blocked;
+  const bool blocks = (report.is_blocked && !before.is_blocked) ||
+                      (report.not_rotated.files > 0 && before.not_rotated.files == 0);
   const bool lags = report.clock_lag > kMaxClockLag && before.clock_lag <= kMaxClockLag;
   if (!blocks && !lags) return;
   const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
@@ -146,6 +147,11 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryDriver::Describe(const KeyValueReader& tabl
                 StrCat(" cannot meet its limit of ", BytesToString(rule.rule.above_bytes()), ": ",
                        DescribeTotal(report.open), " in use, ", DescribeTotal(report.retained),
                        " retained; rotate the open logs (appendfs rotate), or raise the limit"));
+  } else if (report.not_rotated.files > 0) {
+    set_problem(v1::ExpiryInfo::BLOCKED,
+                StrCat(" cannot rotate ", DescribeTotal(report.not_rotated),
+                       " of quiet logs to remove their old lines: raise the file limit with "
+                       "'appendfs quota', or remove files"));
   } else if (report.not_uploaded.files > 0 && context_.is_archive_failing()) {
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" waits for the upload of ", DescribeTotal(report.not_uploaded),

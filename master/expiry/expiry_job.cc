@@ -125,6 +125,7 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::ContinueScan() {
         .open = plan.open,
         .retained = plan.retained,
         .not_uploaded = plan.not_uploaded,
+        .not_rotated = plan.due.empty() ? plan.not_rotated : ExpiryPlan::Total(),
         .is_blocked = plan.is_blocked,
         .clock_lag = rule.after_seconds() == 0 ? Duration() : rules_.at(rule.id()).clock.lag()};
   }

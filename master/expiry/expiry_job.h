@@ -34,6 +34,7 @@ class ExpiryJob {
     InodeId directory;
     uint64_t rule_id = 0;
     ExpiryPlan::Total left, open, retained, not_uploaded;
+    ExpiryPlan::Total not_rotated;  // zero while other removals may still free the quota
     bool is_blocked = false;
     Duration clock_lag{};
   };

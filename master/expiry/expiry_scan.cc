@@ -84,6 +84,9 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   if (is_first_link) {
     AddFile(plan_.left, entry.bytes);
     if (is_old) ++plan_.open_and_due;
+    if (is_spared && entry.bytes != 0 && !is_open && !is_retained &&
+        IsDueByAge(file, rule_.rule, options_.time_ns))
+      AddFile(plan_.not_rotated, entry.bytes);
     if (is_retained || is_kept_open || tail || (is_spared && entry.bytes != 0))
       AddFile(is_retained ? plan_.retained : plan_.open, entry.bytes);
   }

@@ -40,6 +40,7 @@ struct ExpiryPlan {
   Total open, retained;              // those among them that cannot be removed
   Total not_uploaded;  // files that are due, and wait for the archive; they are not in `left`
   uint64_t open_and_due = 0;  // files that are due by age, and stay only while they are open
+  Total not_rotated;          // current logs that are due by age, but cannot be rotated
   bool more_by_age = false, more_by_size = false;  // another scan will find more
   bool is_blocked = false;                         // `left` exceeds the size limit for good
 };

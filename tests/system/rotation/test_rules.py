@@ -101,7 +101,11 @@ def test_expiry_takes_only_the_lines_of_a_quiet_log(make_cluster: Callable[..., 
     for name in ("quiet.log", "job.log"):
         (web / name).write_bytes(b"old\n")
     cluster.cli("rotate", "/web", "--above", "1G")
+    cluster.cli("quota", "set", "/web", "--files", "2")
+    wait_until(lambda: os.statvfs(web).f_ffree == 0)
     cluster.cli("expire", "/web", "--after", "1s", "--yes")
+    wait_until(lambda: "cannot rotate" in cluster.cli("admin", "status", check=False).stdout)
+    cluster.cli("quota", "rm", "/web")
     wait_until(lambda: (web / "quiet.log").read_bytes() == b"")
     wait_until(lambda: sorted(os.listdir(web)) == ["quiet.log", "unused.log"])
     assert run("stat", "-c", "%u:%g %a", *web.iterdir()).stdout == "33:4 640\n" * 2
