@@ -154,12 +154,18 @@ void FileHandle::OnLost(const absl::Status& why) { state_->Lose(why); }
 
 void FileHandle::OnEndReported(uint64_t size) {
   if (access_ == WriteAccess::kNone) return;
+  if (WritesAtOffsets(access_)) state_->write_state->RaiseKernelSize(size);
   absl::MutexLock order(&order_);  // a write's two saved positions must stay until it is queued
   absl::MutexLock lock(&state_->mutex);
   const bool has_changed = state_->core.OnEndReported(size);
   if (!journal_ || !WritesAtOffsets(access_)) return;
   if (has_changed) journal_->SaveReportedEnd(size);
   journal_->SavePosition(state_->core.position());
+}
+
+uint64_t FileHandle::EndOfOwnWrites() const {
+  absl::MutexLock lock(&state_->mutex);
+  return WritesAtOffsets(access_) ? state_->core.position().GapBegin() : 0;
 }
 
 absl::Status FileHandle::CheckLocks() const {

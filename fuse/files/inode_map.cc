@@ -209,7 +209,13 @@ FileStatus InodeMap::ForEntry(FileStatus status) {
   if (!status.rotated) return status;
   absl::MutexLock lock(&mutex_);
   const auto node = nodes_.find(status.inode);
-  if (node == nodes_.end() || !node->second.has_name) status.inode = SealedNodeOf(status.inode);
+  if (node != nodes_.end() && node->second.has_name) {
+    const Permissions own = Permissions::Of(status);
+    if (node->second.log_permissions.value_or(own) == own) return status;
+    node->second.has_name = false;
+    Save(node->first, node->second);
+  }
+  status.inode = SealedNodeOf(status.inode);
   return status;
 }
 
@@ -236,7 +242,7 @@ FileStatus InodeMap::Observe(FileStatus status, uint64_t seen) {
   if (keeps_status_ || node.is_log_node) node.last_status = std::make_unique<FileStatus>(status);
   if (node.cached != nullptr) node.cached->last_status = status;
   Save(status.inode, node);
-  if (node.is_log_node && !node.has_name && node.log_permissions) {
+  if (node.is_log_node && node.log_permissions) {
     status.mode = node.log_permissions->mode;
     status.uid = node.log_permissions->uid;
     status.gid = node.log_permissions->gid;

@@ -75,7 +75,7 @@ class InodeMap {
   // Records whether the kernel has a log node under the rotated name, where the option `inotify`
   // moves it. Shippers read that name from /proc/self/fd, and the kernel marks it as deleted once a
   // lookup returns the sealed node. So the node stands for the rotated file while it has readers,
-  // until an open needs the difference.
+  // until a request needs the difference.
   void SetHasName(InodeId inode, bool has_name);
   // Returns `status` with the id that its directory entry must have.
   FileStatus ForEntry(FileStatus status);

@@ -77,11 +77,8 @@ absl::StatusOr<InodeId> ChooseFileToChange(fuse_req_t request, InodeId node,
   // The kernel does not refresh a node's attributes before it changes them.
   APPENDFS_RETURN_IF_ERROR(state.CheckForRotation(node));
   const bool is_log_node = state.inodes.FindLogNode(node).has_value();
-  InodeId inode = node;
-  // A reader means the file that it has read.
-  if (!is_log_node || !UsesReadOnlyDescriptor(fuse_req_ctx(request)->pid)) {
-    APPENDFS_ASSIGN_OR_RETURN(inode, MeantInode(request, node));
-  }
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode,
+                            needs_check ? InodeToChange(request, node) : MeantInode(request, node));
   if (!needs_check) return inode;
   APPENDFS_RETURN_IF_ERROR(guard.CheckChange(inode, change));
   if (!is_log_node) return inode;
@@ -255,8 +252,20 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
     return;
   }
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
-  if (info != nullptr)
-    FileOf(request, info)->OnEndReported(state.inodes.Observe(*status, seen).size);
+  if (info != nullptr) {
+    const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+    FileStatus end = state.inodes.Observe(*status, seen);
+    // A size lacks spooled records, and the writer's next write there would be an overwrite.
+    const uint64_t own_end = end.rotated ? 0 : handle->EndOfOwnWrites();
+    const bool counts_spool = state.spool.active() && own_end > end.size;
+    if (counts_spool) end.size = own_end;
+    handle->OnEndReported(end.size);
+    if (counts_spool) {
+      const struct stat attributes = ToStat(end);
+      fuse_reply_attr(request, &attributes, 0);
+      return;
+    }
+  }
   ReplyAttributes(request, *status, cache_version, seen);
 }
 

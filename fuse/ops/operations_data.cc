@@ -43,7 +43,8 @@ absl::StatusOr<Buffer> ReadDirectly(MountState& state, InodeId node, File& file,
                                     size_t size, bool fills_pages) {
   if (!fills_pages) {
     // No queued record can reach a rotated file.
-    if (IsSealedNode(node) || state.inodes.FindLogNode(node))
+    if (IsSealedNode(node) ||
+        state.inodes.FindLogNode(state.offline == nullptr ? node : state.offline->NumberOf(file)))
       return file.Read(FileOffset(begin), size);
     return ReadAfterQueue(file, FileOffset(begin), size);
   }

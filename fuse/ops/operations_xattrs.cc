@@ -97,8 +97,11 @@ absl::StatusOr<InodeId> CheckSettable(fuse_req_t request, fuse_ino_t node, std::
   if (ClassOf(name) == Class::kVirtual)
     return MakeError(v1::NOT_PERMITTED, StrCat("attribute ", name, " can only be read"));
   if (ClassOf(name) != Class::kUser) return UnsupportedError(name);
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, MeantInode(request, MeantNode(request, node)));
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, InodeToChange(request, MeantNode(request, node)));
   const OutageGuard guard(request);
+  // The kernel has checked the permissions of the log's current file.
+  if (const auto log_node = StateOf(request).inodes.FindLogNode(inode))
+    APPENDFS_RETURN_IF_ERROR(guard.Require(inode, ToKnownNode(log_node->rotated), kMayWrite));
   guard.LimitWait();
   APPENDFS_RETURN_IF_ERROR(guard.CheckXattrChange(inode));
   return inode;

@@ -138,7 +138,7 @@ InodeId MeantNode(fuse_req_t request, fuse_ino_t kernel_id, const fuse_file_info
   MountState& state = StateOf(request);
   InodeId node = state.inodes.ToId(kernel_id);
   const InodeId redirect = state.offline == nullptr ? InodeId() : state.offline->RedirectOf(node);
-  if (redirect && state.LogOf(redirect) != state.LogOf(node)) {
+  if (redirect && (info == nullptr || !FileOf(request, info)->is_through_log())) {
     if (info != nullptr)
       node = FileOf(request, info)->target();
     else if (UsesWritableDescriptor(fuse_req_ctx(request)->pid))
@@ -150,13 +150,25 @@ InodeId MeantNode(fuse_req_t request, fuse_ino_t kernel_id, const fuse_file_info
 
 absl::StatusOr<InodeId> MeantInode(fuse_req_t request, InodeId node) {
   MountState& state = StateOf(request);
-  const std::optional<InodeMap::LogNode> log_node = state.inodes.FindLogNode(node);
-  if (!log_node || (log_node->has_name && !UsesWritableDescriptor(fuse_req_ctx(request)->pid)))
-    return InodeOfNode(node);
+  if (!state.inodes.FindLogNode(node)) return InodeOfNode(node);
   const absl::StatusOr<FileStatus> current = state.StatLog(node);
   if (HasReason(current.status(), v1::NO_ENTRY)) return node;
   APPENDFS_RETURN_IF_ERROR(current.status());
   return current->inode;
+}
+
+absl::StatusOr<InodeId> InodeToChange(fuse_req_t request, InodeId node) {
+  MountState& state = StateOf(request);
+  const pid_t caller = fuse_req_ctx(request)->pid;
+  if (const std::optional<InodeMap::LogNode> log_node = state.inodes.FindLogNode(node)) {
+    if (UsesReadOnlyDescriptor(caller)) return node;
+    // Only the kernel's retry can tell the rotated name from a bind mount.
+    if (log_node->has_name && !UsesWritableDescriptor(caller)) {
+      state.inodes.SetHasName(node, false);
+      return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has a new node"));
+    }
+  }
+  return MeantInode(request, node);
 }
 
 }  // namespace appendfs::fuse

@@ -55,11 +55,14 @@ class OutageGuard {
 };
 
 // Returns the id that a request for the attributes of `node` means. That is another one if the
-// request is for a descriptor whose path has led to another log after an outage, because the kernel
+// request is for a descriptor whose path has led to a new file after an outage, because the kernel
 // knows both files as one node. `info` may be null.
 InodeId MeantNode(fuse_req_t request, fuse_ino_t node, const fuse_file_info* info = nullptr);
 // Returns the inode whose owner, mode or extended attributes such a request means. For a log node
 // that is the log's current file. Blocks.
 absl::StatusOr<InodeId> MeantInode(fuse_req_t request, InodeId node);
+// Like MeantInode, for a change. A read-only descriptor means the file that it reads. NO_ENTRY
+// means that the kernel must look the path up again.
+absl::StatusOr<InodeId> InodeToChange(fuse_req_t request, InodeId node);
 
 }  // namespace appendfs::fuse

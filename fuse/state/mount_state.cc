@@ -194,10 +194,7 @@ bool MountState::IsOtherFile(InodeId node, InodeId other) const {
 
 absl::StatusOr<std::shared_ptr<File>> MountState::FileToRead(
     InodeId node, const std::shared_ptr<FileHandle>& handle) {
-  // A path that was opened during an outage may have led to a later file of the log.
-  if (handle->is_through_log() ||
-      (IsOtherFile(node, handle->target()) && LogOf(node) == LogOf(handle->target())))
-    return client.OpenToRead(node);
+  if (handle->is_through_log()) return client.OpenToRead(node);
   return std::shared_ptr<File>(handle, &handle->file());
 }
 

@@ -58,10 +58,10 @@ TEST_F(WriteCoreTest, OverwriteOfTheRemainder_IsRefused) {
   EXPECT_EQ(core_.remainder().bytes, "bc");
 }
 
-TEST_F(WriteCoreTest, WriteAtAReportedSizeWithoutTheRemainder_FollowsIt) {
+TEST_F(WriteCoreTest, WriteAtAReportedSizeWithoutTheRemainder_IsRefused) {
   Write(0, "a\nb");
   ends_.current = 2;
-  EXPECT_EQ(Write(2, "c\n"), Records{"bc\n"});
+  EXPECT_EQ(Write(2, "c\n"), Records{"refused"});
 }
 
 TEST_F(WriteCoreTest, LargestAtomicWrite_IsOneRecordAfterAnyRemainder) {
@@ -105,9 +105,10 @@ TEST_F(WriteCoreTest, EndsOfARotatedFile_AppendWithoutTheCluster) {
   EXPECT_EQ(Write(20, "d\n"), Records{"d\n"});
 }
 
-TEST_F(WriteCoreTest, SeekReturnsASizeWithoutSpooledRecords_OneWriteThereAppends) {
+TEST_F(WriteCoreTest, StatLowersTheSizeDuringASeek_OneWriteThereAppends) {
   Write(0, "a\nb\n");
-  core_.OnEndReported(2);
+  core_.OnEndReported(4);
+  ends_.current = 2;
   EXPECT_EQ(Write(2, "c\n"), Records{"c\n"});
   EXPECT_EQ(Write(2, "overwrite\n"), Records{"refused"});
 }

@@ -248,7 +248,6 @@ def test_bind_mount_logs_through_an_outage(
     log = host.point / "app.log"
     append(log, b"old\n")
     with bound(log, tmp_path / "bound") as point, contextlib.ExitStack() as stack:
-        inode = point.stat().st_ino
         cut(here, b"old\n")
         if sees_successor:
             log.stat()
@@ -258,7 +257,9 @@ def test_bind_mount_logs_through_an_outage(
             held = stack.enter_context(opened(point, UPDATE))
             write_synced(held, b"3\n")
         append(point, b"4\n")
-        assert (os.pread(held, 100, 0), os.fstat(held).st_ino) == (b"old\n", inode)
+        # Without the successor, the host cannot tell that open from one by the log's name.
+        assert os.pread(held, 4, 0) == (b"old\n" if sees_successor else b"1\n2\n")
+        assert point.read_bytes() == b"old\n"
     await_contents(here, b"old\n", b"1\n2\n3\n4\n")
 
 
@@ -294,12 +295,16 @@ def test_size_from_before_an_outage_allows_appends_but_no_overwrite(
 ) -> None:
     log = host.point / "app.log"
     with opened(log, os.O_WRONLY | os.O_CREAT) as writer, outage(host):
-        for _ in range(3):
-            os.pwritev(writer, [b"line\n"], 0, os.RWF_APPEND)
+        for end in (5, 10):
+            os.write(writer, b"line\n")
             assert log.stat().st_size == 0
+            assert os.lseek(writer, 0, os.SEEK_END) == end
         with fails_with(errno.EPERM):
             os.pwrite(writer, b"header\n", 0)
-    await_contents(here, b"line\n" * 3)
+        for _ in range(2):
+            assert log.stat().st_size == 0
+            os.pwritev(writer, [b"line\n"], 0, os.RWF_APPEND)
+    await_contents(here, b"line\n" * 4)
 
 
 def test_shipper_finds_the_rotated_name_and_gets_its_events(here: Here) -> None:
@@ -323,3 +328,15 @@ def test_shipper_finds_the_rotated_name_and_gets_its_events(here: Here) -> None:
             os.unlink(here.m2 / rotated.name)
             earlier.until("DELETE_SELF")
             later.until("DELETE_SELF")
+
+
+def test_chmod_of_a_bind_mount_reaches_the_log_beside_a_shipper(here: Here, tmp_path: Path) -> None:
+    append(here.m2 / "app.log", b"old\n")
+    with here.cluster.mounted("inotify", here.name) as point:
+        log = point / "app.log"
+        with bound(log, tmp_path / "bound") as file, Watcher(log) as watcher, open(log, "rb"):
+            watcher.until("MODIFY")
+            rotated = point / cut(here, b"old\n")
+            watcher.until("MOVE_SELF")
+            file.chmod(0o600)
+            assert [stat.S_IMODE(one.stat().st_mode) for one in (rotated, log)] == [0o644, 0o600]
