@@ -117,7 +117,8 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
   if (state.IsOtherFile(node, inode)) return state.Stat(node);
   changed.inode = node;
   // The library may have forgotten the new size when the temporary handle was closed.
-  if (truncates) changed.size = std::max(changed.size, static_cast<uint64_t>(requested.st_size));
+  if (truncates && !changed.rotated)
+    changed.size = std::max(changed.size, static_cast<uint64_t>(requested.st_size));
   return changed;
 }
 
