@@ -107,6 +107,9 @@ class OfflineNamespace {
 
   // --- for the Reconciler ---
   std::vector<InodeId> PendingNumbers();
+  // Returns the names of the logs that are open for writing. With `without_log_id`, adds up to that
+  // many recently used files for which none is known.
+  std::vector<KnownName> NamesToRefresh(size_t without_log_id);
   std::optional<PendingPath> FindEntry(InodeId number);
   bool MustWait(const PendingPath& entry);
   bool TakesRecords(InodeId number);

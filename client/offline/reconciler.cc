@@ -11,6 +11,8 @@ constexpr Duration kResolveInterval = std::chrono::milliseconds(200);
 constexpr Duration kResolveRetryInterval = std::chrono::seconds(1);
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
 constexpr int kMaxVerifiedPerRound = 200;
+constexpr Duration kRefreshInterval = std::chrono::seconds(5);
+constexpr size_t kMaxInheritedRefreshes = 1000;
 
 }  // namespace
 
@@ -24,6 +26,8 @@ Reconciler::Reconciler(Client& cluster, ClientComponents& components, OfflineNam
       resolving_(MakeThreadExecutor("afs-reconcile")),
       saving_(MakeThreadExecutor("afs-names")) {
   components_.spool()->spool().KeepReserve();
+  // The names of release 0.3.0 have no log ids, which the nodes that it has left need.
+  if (local_.journal().is_successor()) to_refresh_ = local_.NamesToRefresh(kMaxInheritedRefreshes);
   ResolveLater(*resolving_);
   SaveLater(*saving_);
 }
@@ -58,6 +62,7 @@ void Reconciler::ResolveLater(Executor& thread) {
       trouble_ = std::move(trouble);
     }
     VerifyMissingNames();
+    RefreshNames();
     ResolveLater(thread);
   });
 }
@@ -72,6 +77,34 @@ void Reconciler::SaveLater(Executor& thread) {
     }
     SaveLater(thread);
   });
+}
+
+// During an outage, an open of a log that is already open shares its queue and is not checked
+// again. A service never looks its log up, so the name and the mode could be arbitrarily old.
+void Reconciler::RefreshNames() {
+  if (outage_.is_offline() || local_.has_pending()) return;
+  if (const Duration now = components_.clock().Monotonic();
+      to_refresh_.empty() && now >= next_refresh_) {
+    next_refresh_ = now + kRefreshInterval;
+    to_refresh_ = local_.NamesToRefresh(/*without_log_id=*/0);
+  }
+  for (int count = 0; count < kMaxVerifiedPerRound && !to_refresh_.empty(); ++count) {
+    const KnownName& known = to_refresh_.back();
+    const auto remembered = [&known](const KnownNames& names) {
+      const KnownNode* const node = names.Find(known.parent, known.name);
+      return node == nullptr ? InodeId() : node->inode;
+    };
+    InodeId before;
+    local_.UpdateNames([&](KnownNames& names) { before = remembered(names); });
+    const auto status = outage_.Try([&] { return cluster_.Lookup(known.parent, known.name); });
+    if (!status || stop_.fired()) return;
+    local_.UpdateNames([&](KnownNames& names) {
+      if (remembered(names) != before) return;  // a program's request has brought a newer answer
+      if (status->ok()) names.OnSeen({known.parent, known.name, ToKnownNode(**status)});
+      if (HasReason(status->status(), v1::NO_ENTRY)) names.OnMissing(known.parent, known.name);
+    });
+    to_refresh_.pop_back();
+  }
 }
 
 void Reconciler::VerifyMissingNames() {

@@ -15,7 +15,8 @@
 namespace appendfs {
 
 // The background work of an OfflineClient. It detects the end of an outage, runs the PathMover,
-// checks the names that were guessed to be missing, and saves the remembered names. Thread-safe.
+// checks the names that were guessed to be missing, and refreshes and saves the remembered names.
+// Thread-safe.
 class Reconciler final : PathMover::Cluster {
  public:
   // `cluster` is the regular client that owns `components`.
@@ -45,6 +46,7 @@ class Reconciler final : PathMover::Cluster {
   void ResolveLater(Executor& thread);
   void SaveLater(Executor& thread);
   void VerifyMissingNames();
+  void RefreshNames();
 
   Client& cluster_;
   ClientComponents& components_;
@@ -52,6 +54,9 @@ class Reconciler final : PathMover::Cluster {
   OutageDetector& outage_;
   PathMover mover_;
   Interruption stop_;
+  // These two are used only on the resolving thread.
+  std::vector<KnownName> to_refresh_;
+  Duration next_refresh_{};
 
   mutable absl::Mutex mutex_;
   std::string trouble_ ABSL_GUARDED_BY(mutex_);

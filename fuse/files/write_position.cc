@@ -21,7 +21,8 @@ WritePosition::WriteKind WritePosition::Classify(uint64_t offset, const FileEnds
     if (wrote_all_) return WriteKind::kGap;
   }
   if (!is_exact && IsReportedEnd(offset, ends)) return WriteKind::kAppend;
-  if (ends.rotated && may_be_stale_ && offset >= *ends.rotated) return WriteKind::kAppend;
+  if (ends.rotated && may_be_stale_ && offset >= *ends.rotated && offset >= next_)
+    return WriteKind::kAppend;
   // After a lost record, a program cannot learn the exact end of a rotated log.
   if (ends.rotated == offset && has_sought_) return WriteKind::kAppend;
   if (ends.is_through_log) return WriteKind::kRefused;
@@ -39,8 +40,8 @@ bool WritePosition::IsReportedEnd(uint64_t offset, const FileEnds& ends) const {
   // A program that writes at offset 0 has probably not sought to the end, so check the true size.
   if (offset == 0) return false;
   if (ends.rotated && (offset == ends.current || offset == ends.last_write)) return true;
-  // Any program's stat(2) can lower the kernel's size, so without a seek this is an overwrite.
-  if (offset < next_) return has_sought_ && offset == ends.current;
+  // Any program's stat(2) can lower the kernel's size, so even a write there is an overwrite.
+  if (offset < next_) return false;
   if (offset == ends.largest || offset == ends.current || offset == reported_end_) return true;
   // A concurrent stat(2) may have raised the kernel's size before lseek(2) returned it.
   return has_sought_ && reported_end_ < offset && offset < ends.rotated.value_or(ends.largest);

@@ -30,6 +30,7 @@ absl::Status RestoreFile(MountState& state, const HandleJournal::Opened& opened)
   if (access == WriteAccess::kNone)
     state.followers.OnOpen(opened.inode, opened.id, opened.process, journal.LoadFollower());
   if (state.kernel_names != nullptr) state.kernel_names->OnOpen(node);
+  if (handle->RemainderObserver()) state.line_holders.Add(state.LogOf(node), handle);
   state.files.Add(opened.id, handle);
   return absl::OkStatus();
 }

@@ -44,7 +44,7 @@ bool HasCachedHandle(MountState& state, InodeId node) {
 OpenedFile OpenLogNode(MountState& state, const OutageGuard& guard, InodeId node,
                        const InodeMap::LogNode& log_node, int flags) {
   const FileStatus& rotated = log_node.rotated;
-  if ((AccessFor(flags) & kMayRead) != 0 && log_node.has_other_permissions && rotated.nlink > 0)
+  if ((AccessFor(flags) & kMayRead) != 0 && log_node.has_other_permissions)
     APPENDFS_RETURN_IF_ERROR(guard.Require(node, ToKnownNode(rotated), kMayRead));
   if ((flags & O_TRUNC) != 0) return RotatedFileError(node);
   if (!IsWritable(flags)) return OpenInodeAs(state, guard, node, flags);

@@ -145,6 +145,9 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))
     state.local_changes->OnWrite(inode, size);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  QueueRemaindersBeforeWrite(request, node, *handle, info->lock_owner);
+  if (mode.observer && size > 0 && bytes[size - 1] != '\n')
+    state.line_holders.Add(state.LogOf(inode), handle);
   handle->Write(
       static_cast<uint64_t>(offset), std::string_view(bytes, size), std::move(mode),
       [reply = DeferredReply(request)](const absl::StatusOr<size_t>& written) {
@@ -165,12 +168,14 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   const FileLock locked{.inode = handle->target(), .owner = info->lock_owner};
   MountState& state = StateOf(request);
   FileLocks& locks = state.client.locks();
-  // Locks belong to the log, but reading one of its rotated files must not release a writer's.
+  // Locks belong to the log, but reading another of its files must not release a writer's.
   const auto has_locked_here = [&](const FileHandle& other) {
-    return other.node() == handle->node() && other.TracksLock(locked);
+    return other.TracksLock({.inode = other.target(), .owner = locked.owner}) &&
+           !state.IsOtherFile(other.inode(), handle->inode()) &&
+           IsSealedNode(other.node()) == IsSealedNode(handle->node());
   };
-  const bool had_locks =
-      locks.HasAny(locked) && (!IsSealedNode(handle->node()) || state.files.AnyOf(has_locked_here));
+  const bool had_locks = locks.HasAny(locked) && (handle->access() != WriteAccess::kNone ||
+                                                  state.files.AnyOf(has_locked_here));
   handle->ForgetRecordLocks(info->lock_owner);
   // Every child that exits closes an inherited descriptor, which must not end its parent's line.
   handle->QueueRemainder(had_locks ? std::nullopt : std::optional(info->lock_owner));

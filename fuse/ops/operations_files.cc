@@ -133,6 +133,7 @@ void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
   std::shared_ptr<FileHandle> handle = state.files.Remove(info->fh);
   if (handle == nullptr) return;
   handle->QueueRemainder();
+  state.line_holders.Remove(*handle);
   if (state.inherited != nullptr) state.inherited->OnRelease(*handle);
   state.followers.OnRelease(InodeOfNode(node), info->fh);
   // Each process released its record locks when it closed the file. The remaining locks belong to
@@ -171,7 +172,9 @@ void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   MountState& state = StateOf(request);
   const InodeId node = state.inodes.ToId(kernel_id), inode = InodeOfNode(node);
   state.inodes.Adopt(node);
-  QueueRemaindersBeforeOpen(request, kernel_id, info->flags);
+  if (absl::Status queued = QueueRemaindersBeforeOpen(request, kernel_id, info->flags);
+      !queued.ok())
+    return ReplyStatus(request, queued);
   absl::StatusOr<std::shared_ptr<File>> file = OpenNode(request, node, info->flags);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);

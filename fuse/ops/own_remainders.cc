@@ -11,20 +11,25 @@
 namespace appendfs::fuse {
 namespace {
 
-// Returns the node's handles with a remainder that the calling process may have written, or with
-// `of_any_process`, that any has.
-std::vector<std::shared_ptr<FileHandle>> FindOwnRemainders(fuse_req_t request, fuse_ino_t node,
-                                                           bool of_any_process = false) {
+// Returns the handles of the node's log that have a remainder.
+std::vector<std::shared_ptr<FileHandle>> FindRemainders(fuse_req_t request, fuse_ino_t kernel_id) {
   MountState& state = StateOf(request);
-  const InodeId inode = state.inodes.ToId(node);
-  if (!state.options.lines || !state.inodes.HasOffsetWriter(inode)) return {};
-  std::vector<std::shared_ptr<FileHandle>> handles = state.files.All();
+  const InodeId node = state.inodes.ToId(kernel_id);
+  if (!state.options.lines || IsSealedNode(node) || state.line_holders.empty()) return {};
+  const InodeId log = state.LogOf(node);
+  std::vector<std::shared_ptr<FileHandle>> handles = state.line_holders.Find(log);
+  // A file that was made during an outage had no log id at first.
+  return handles.empty() && log != node ? state.line_holders.Find(node) : handles;
+}
+
+// Returns those whose remainder the calling process may have written.
+std::vector<std::shared_ptr<FileHandle>> FindOwnRemainders(fuse_req_t request, fuse_ino_t node) {
+  std::vector<std::shared_ptr<FileHandle>> handles = FindRemainders(request, node);
   std::erase_if(handles, [&](const std::shared_ptr<FileHandle>& handle) {
-    if (state.IsOtherFile(inode, handle->inode())) return true;
     const std::optional<pid_t> thread = handle->RemainderObserver();
     if (!thread) return true;
     const pid_t writer = ProcessOf(*thread);
-    return !of_any_process && writer != 0 && writer != ProcessOf(fuse_req_ctx(request)->pid);
+    return writer != 0 && writer != ProcessOf(fuse_req_ctx(request)->pid);
   });
   return handles;
 }
@@ -36,9 +41,12 @@ void ShowRemainder(FileHandle& handle) {
 }
 
 void ShowRemaindersToStat(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
-  if (info != nullptr) return ShowRemainder(*FileOf(request, info));
+  if (info != nullptr) ShowRemainder(*FileOf(request, info));
   const std::vector<std::shared_ptr<FileHandle>> handles = FindOwnRemainders(request, node);
-  if (handles.empty() || !UsesWritableDescriptor(fuse_req_ctx(request)->pid)) return;
+  if (handles.empty()) return;
+  if (info != nullptr ? FileOf(request, info)->access() == WriteAccess::kNone
+                      : !UsesWritableDescriptor(fuse_req_ctx(request)->pid))
+    return;
   for (const std::shared_ptr<FileHandle>& handle : handles) handle->QueueRemainder();
 }
 
@@ -47,12 +55,20 @@ void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node) {
     handle->QueueRemainder();
 }
 
-void QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags) {
-  if ((flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY) return;
+absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags) {
+  if ((flags & O_TRUNC) != 0 && !FindRemainders(request, node).empty())
+    return MakeError(v1::NOT_PERMITTED, "only appending is allowed");
   // `touch` opens with O_NONBLOCK and writes nothing.
-  const bool needs_size = (flags & O_TRUNC) != 0 || (flags & (O_APPEND | O_NONBLOCK)) == 0;
-  for (const std::shared_ptr<FileHandle>& handle : FindOwnRemainders(request, node, needs_size))
-    handle->QueueRemainder();
+  if ((flags & O_ACCMODE) != O_RDONLY && (flags & (O_APPEND | O_NONBLOCK)) == 0)
+    for (const std::shared_ptr<FileHandle>& handle : FindRemainders(request, node))
+      handle->QueueRemainder();
+  return absl::OkStatus();
+}
+
+void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,
+                                uint64_t owner) {
+  for (const std::shared_ptr<FileHandle>& other : FindRemainders(request, node))
+    if (other.get() != &handle) other->QueueRemainder(owner);
 }
 
 }  // namespace appendfs::fuse

@@ -15,8 +15,11 @@ void ShowRemainder(FileHandle& handle);
 void ShowRemaindersToStat(fuse_req_t request, fuse_ino_t node, fuse_file_info* info);
 // For setattr. A later append would overwrite the mtime that `cp -p` sets before it closes a file.
 void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node);
-// For an open. A second writer comes after these bytes if it is the same process, and needs the
-// true size unless it only appends.
-void QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags);
+// For an open. A writer without O_APPEND needs the true size, whichever process it is. O_TRUNC
+// fails if a line is held, because the file is not empty then.
+absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags);
+// For a write, which must not overtake what its process has written through another descriptor.
+void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,
+                                uint64_t owner);
 
 }  // namespace appendfs::fuse

@@ -19,6 +19,7 @@
 #include "fuse/files/inode_map.h"
 #include "fuse/files/kernel_leases.h"
 #include "fuse/files/kernel_names.h"
+#include "fuse/files/line_holders.h"
 #include "fuse/files/local_changes.h"
 #include "fuse/files/lookup_pins.h"
 #include "fuse/kernel/current_call.h"
@@ -130,6 +131,7 @@ struct MountState {
   // Handle ids are never reused, not even by the next daemon.
   std::atomic<uint64_t> next_handle = journal == nullptr ? 1 : journal->first_unused_number();
   HandleSet<FileHandle> files;
+  LineHolders line_holders;
   HandleSet<DirectoryHandle> directories;
   FollowerTracker followers{clock, [this](uint64_t handle, uint64_t size) {
                               if (journal != nullptr)

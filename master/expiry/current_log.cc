@@ -69,7 +69,7 @@ absl::StatusOr<ExpiryTreatment> ChooseExpiryTreatment(const KeyValueReader& tabl
     const bool is_abandoned = time_ns > ExpiryOrderNs(file) + kKeepEmptyLogNs;
     return ExpiryTreatment{is_abandoned && !is_irreplaceable ? kRemove : kKeep};
   }
-  const absl::Status may_rotate = PlanRotatedName(tables, directory, name, file, time_ns).status();
+  absl::Status may_rotate = PlanRotatedName(tables, directory, name, file, time_ns).status();
   if (may_rotate.ok()) return ExpiryTreatment{kRotateFirst, nearest->rule.id()};
   if (HasReason(may_rotate, v1::INPUT_OUTPUT)) return may_rotate;
   // Unlike a used-up quota, a name that is too long would keep the old lines forever.

@@ -105,11 +105,10 @@ TEST_F(WriteCoreTest, EndsOfARotatedFile_AppendWithoutTheCluster) {
   EXPECT_EQ(Write(20, "d\n"), Records{"d\n"});
 }
 
-TEST_F(WriteCoreTest, StatLowersTheSizeDuringASeek_OneWriteThereAppends) {
+TEST_F(WriteCoreTest, StatLowersTheSizeAfterASeek_WriteThereIsRefused) {
   Write(0, "a\nb\n");
   core_.OnEndReported(4);
   ends_.current = 2;
-  EXPECT_EQ(Write(2, "c\n"), Records{"c\n"});
   EXPECT_EQ(Write(2, "overwrite\n"), Records{"refused"});
 }
 

@@ -126,3 +126,15 @@ def test_size_without_the_unfinished_line_allows_no_overwrite(here: Here) -> Non
             os.pwrite(log, b"count=1", 5)
         os.pwritev(log, [b"\n"], 0, os.RWF_APPEND)
     assert files_of_log(here) == [b"head\ncount=0\n"]
+
+
+def test_writer_keeps_its_order_between_an_old_descriptor_and_the_name(here: Here) -> None:
+    with opened(here.m / "log", REDIRECT) as old:
+        os.write(old, b"one\n")
+        rotate(here)
+        with opened(here.m / "log", APPEND) as new:
+            os.write(old, b"tw")
+            assert bash("echo x > log", cwd=here.m, check=False).returncode != 0
+            bash("echo other >> log", cwd=here.m)
+            os.write(new, b"o\n")
+    assert files_of_log(here) == [b"one\n", b"other\ntwo\n"]

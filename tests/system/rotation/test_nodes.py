@@ -162,10 +162,12 @@ def test_descriptor_has_the_permissions_of_the_current_file(here: Here, log: Pat
         os.chmod(rotated, 0o600)
         assert not service_may(f"cat {again}", writer)
         assert log.with_name(rotated.name).stat().st_uid == 0
+        rotated.unlink()
+        assert not service_may(f"cat {again}", writer)
         os.chown(here.m2 / "app.log", 0, 0)
         assert not service_may(f"/usr/bin/python3 -c 'import os; os.fchmod({writer}, 0)'", writer)
         assert not service_may(f"echo refused >> {again}", writer)
-    await_contents(here, b"old\n", b"new\n")
+    await_contents(here, b"new\n")
 
 
 def test_reader_of_a_rotated_file_leaves_the_log_alone(here: Here, log: Path) -> None:
@@ -173,9 +175,11 @@ def test_reader_of_a_rotated_file_leaves_the_log_alone(here: Here, log: Path) ->
     with opened(log, os.O_RDONLY) as reader:
         rotated = log.with_name(cut(here, b"old\n"))
         os.fchmod(reader, 0o400)
+        earlier = os.dup(reader)
     assert [stat.S_IMODE(file.stat().st_mode) for file in (rotated, log)] == [0o400, 0o644]
     with opened(log) as writer:
         fcntl.lockf(writer, fcntl.LOCK_EX)
+        os.close(earlier)
         assert rotated.read_bytes() == b"old\n"
         assert is_locked(here.m2 / "app.log", fcntl.lockf)
 
@@ -261,6 +265,19 @@ def test_bind_mount_logs_through_an_outage(
         assert os.pread(held, 4, 0) == (b"old\n" if sees_successor else b"1\n2\n")
         assert point.read_bytes() == b"old\n"
     await_contents(here, b"old\n", b"1\n2\n3\n4\n")
+
+
+def test_host_learns_that_its_open_log_was_replaced(here: Here, host: OfflineHost) -> None:
+    with opened(host.point / "app.log") as held:
+        write_synced(held, b"old\n")
+        cut(here, b"old\n")
+        os.rename(here.m2 / "app.log", here.m2 / "moved")
+        append(here.m2 / "app.log", b"1\n")
+        saved = f" =app.log {(here.m2 / 'app.log').stat().st_ino} "
+        wait_until(lambda: saved in (host.spool / "names").read_text())
+        with outage(host):
+            append(host.point / "app.log", b"2\n")
+    await_contents(here, b"old\n", b"1\n2\n")
 
 
 def test_new_daemon_knows_the_names_of_the_last_second(here: Here, host: OfflineHost) -> None:
