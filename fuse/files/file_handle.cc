@@ -163,9 +163,14 @@ void FileHandle::OnEndReported(uint64_t size) {
   journal_->SavePosition(state_->core.position());
 }
 
-uint64_t FileHandle::EndOfOwnWrites() const {
-  absl::MutexLock lock(&state_->mutex);
-  return WritesAtOffsets(access_) ? state_->core.position().GapBegin() : 0;
+uint64_t FileHandle::SeekToEnd(const FileStatus& status, bool has_spool) {
+  uint64_t end = status.size;
+  if (has_spool && !status.rotated && WritesAtOffsets(access_)) {
+    absl::MutexLock lock(&state_->mutex);
+    end = std::max(end, state_->core.position().GapBegin());
+  }
+  OnEndReported(end);
+  return end;
 }
 
 absl::Status FileHandle::CheckLocks() const {

@@ -76,8 +76,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void OnLost(const absl::Status& why);
   // Records the size that lseek(2) with SEEK_END is about to return. A write there is an append.
   void OnEndReported(uint64_t size);
-  // Returns where the last write has ended, for a handle that was opened without O_APPEND, or 0.
-  uint64_t EndOfOwnWrites() const;
+  // Returns and records the result of that seek. A size lacks spooled records, and a write there
+  // would be an overwrite, so a handle without O_APPEND gets at least the end of its last write.
+  uint64_t SeekToEnd(const FileStatus& status, bool has_spool);
   // Implements ftruncate(2). Succeeds if the file already has this size. Extends the file with
   // zeros if it is empty or was written entirely through this handle. Otherwise returns
   // NOT_PERMITTED. Blocks.

@@ -254,14 +254,9 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   }
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
   if (info != nullptr) {
-    const std::shared_ptr<FileHandle> handle = FileOf(request, info);
     FileStatus end = state.inodes.Observe(*status, seen);
-    // A size lacks spooled records, and the writer's next write there would be an overwrite.
-    const uint64_t own_end = end.rotated ? 0 : handle->EndOfOwnWrites();
-    const bool counts_spool = state.spool.active() && own_end > end.size;
-    if (counts_spool) end.size = own_end;
-    handle->OnEndReported(end.size);
-    if (counts_spool) {
+    const uint64_t sought = FileOf(request, info)->SeekToEnd(end, state.spool.active());
+    if (std::exchange(end.size, sought) != sought) {
       const struct stat attributes = ToStat(end);
       fuse_reply_attr(request, &attributes, 0);
       return;

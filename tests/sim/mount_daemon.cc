@@ -357,8 +357,7 @@ absl::StatusOr<uint64_t> ServingDaemon::Stat(const OpenFile& file, bool seeks) {
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, client_.Stat(file.handle->inode()));
   if (status.rotated) file.write_state->rotated_size = status.size;
   file.write_state->RaiseKernelSize(status.size);
-  if (seeks) file.handle->OnEndReported(status.size);
-  return status.size;
+  return seeks ? file.handle->SeekToEnd(status, deps_.shared.spool != nullptr) : status.size;
 }
 
 void ServingDaemon::Release(uint64_t id) {
