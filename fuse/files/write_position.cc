@@ -37,6 +37,9 @@ WritePosition::WriteKind WritePosition::Classify(uint64_t offset, const FileEnds
 
 bool WritePosition::IsReportedEnd(uint64_t offset, const FileEnds& ends) const {
   if (ends.rotated == offset) return true;
+  // The handle's own seek has returned this offset, which after a rotation is before its last
+  // write.
+  if (offset < next_ && has_sought_ && offset == reported_end_) return true;
   // A program that writes at offset 0 has probably not sought to the end, so check the true size.
   if (offset == 0) return false;
   if (ends.rotated && (offset == ends.current || offset == ends.last_write)) return true;
