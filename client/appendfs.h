@@ -88,8 +88,11 @@ struct FileStatus {
   // `size` is the largest size that this client has seen, but a server has since reported a smaller
   // one. Call Stat to get the true size.
   bool doubtful_size = false;
-  bool rotated = false;  // the file is final, and its log continues in another file
-  InodeId log;           // for a file of a rotated log, File::log(); otherwise unset
+  bool rotated = false;     // the file is final, and its log continues in another file
+  InodeId log;              // for a file of a rotated log, File::log(); otherwise unset
+  uint64_t log_offset = 0;  // as in File
+  // No byte before `log_offset` was appended after this time. 0 if the master does not report it.
+  uint64_t log_time_ns = 0;
 };
 
 struct AttributeChange {

@@ -93,10 +93,10 @@ client_offline_sources = files(
   'offline/pending_paths.cc',
   'offline/reconciler.cc')
 
-# Selects logs by path or pattern, and follows them across rotations. It uses only the interfaces of
-# client/appendfs.h and client/change_watcher.h.
+# Selects logs by path or pattern, and follows them across rotations.
 client_follow_sources = files(
   'follow/follow_cursor.cc',
+  'follow/log_files.cc',
   'follow/log_follower.cc',
   'follow/name_cache.cc',
   'follow/path_follower.cc',

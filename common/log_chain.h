@@ -1,5 +1,8 @@
 #pragma once
 
+#include <algorithm>
+#include <string_view>
+
 #include "common/ids.h"
 #include "common/status.h"
 #include "proto/types.pb.h"
@@ -16,6 +19,22 @@ inline InodeId LogIdOf(const v1::Attributes& file) {
 // Returns true if a rotation has created the file.
 inline bool IsSuccessor(const v1::Attributes& file) {
   return LogIdOf(file) != InodeId(file.inode());
+}
+
+// What a rotation adds to the name of a file. Each 0 stands for a digit.
+inline constexpr std::string_view kRotationStampShape = ".00000000T000000Z";
+
+// Returns true for a name such as "app.log.20260301T000000Z". Only the attributes of its file show
+// whether the cluster has rotated it.
+inline bool HasRotationStamp(std::string_view name) {
+  return name.size() > kRotationStampShape.size() &&
+         std::equal(
+             kRotationStampShape.rbegin(), kRotationStampShape.rend(), name.rbegin(),
+             [](char shape, char c) { return shape == '0' ? c >= '0' && c <= '9' : c == shape; });
+}
+
+inline std::string_view WithoutRotationStamp(std::string_view name) {
+  return HasRotationStamp(name) ? name.substr(0, name.size() - kRotationStampShape.size()) : name;
 }
 
 // Returns true for the error of a file that was rotated before it was opened. If a name has led to

@@ -22,6 +22,9 @@
   READ(GetXattr, GetXattrRequest, GetXattrResponse, get_xattr, get_xattr)                           \
   READ(ListXattrs, ListXattrsRequest, ListXattrsResponse, list_xattrs, list_xattrs)                 \
   READ(GetPlan, GetPlanRequest, FilePlan, get_plan, plan)                                           \
+  READ(ListLogs, ListLogsRequest, ListLogsResponse, list_logs, list_logs)                           \
+  READ(ListLostNames, ListLostNamesRequest, ListLostNamesResponse, list_lost_names,                 \
+       list_lost_names)                                                                             \
   MUTATION(SetAttributes, SetAttributesRequest, Entry, set_attributes, entry)                       \
   MUTATION(MakeNode, MakeNodeRequest, MakeNodeResponse, make_node, make_node)                       \
   MUTATION(Link, LinkRequest, Entry, link, entry)                                                   \

@@ -175,7 +175,7 @@ absl::Status LogFollower::Expand(size_t target) {
   for (const PathMatch& match : matches) paths.emplace_back(match.path);
   std::ranges::sort(paths);
   std::multimap<InodeId, std::pair<Log*, std::string>> rotated;
-  for (const auto& [path, entry] : matches) {
+  for (const auto& [path, entry, directory] : matches) {
     const bool may_be_rotated =
         options_.follows_names && entry.type == v1::REGULAR && !logs_.contains(path);
     const std::optional<std::string> name =

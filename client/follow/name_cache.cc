@@ -4,7 +4,9 @@
 #include <iterator>
 #include <utility>
 
+#include "client/log_queries.h"
 #include "client/meta/path.h"
+#include "common/log_chain.h"
 
 namespace appendfs {
 namespace {
@@ -84,10 +86,11 @@ absl::StatusOr<std::optional<DirectoryEntry>> NameCache::Find(Directory& directo
                                                               const std::string& name) {
   if (const auto known = directory.names.find(name); known != directory.names.end())
     return known->second;
-  APPENDFS_RETURN_IF_ERROR(ListIfBusy(directory));
-  if (directory.listing) {
-    const auto at = std::ranges::lower_bound(*directory.listing, name, {}, &DirectoryEntry::name);
-    return at != directory.listing->end() && at->name == name ? std::optional(*at) : std::nullopt;
+  APPENDFS_ASSIGN_OR_RETURN(const auto* const listing,
+                            ListIfBusy(directory, /*skips_rotated=*/!HasRotationStamp(name)));
+  if (listing != nullptr) {
+    const auto at = std::ranges::lower_bound(*listing, name, {}, &DirectoryEntry::name);
+    return at != listing->end() && at->name == name ? std::optional(*at) : std::nullopt;
   }
   const absl::StatusOr<FileStatus> found = client_.Lookup(directory.status.inode, name);
   if (!found.ok() && !HasReason(found.status(), v1::NO_ENTRY)) return found.status();
@@ -96,12 +99,39 @@ absl::StatusOr<std::optional<DirectoryEntry>> NameCache::Find(Directory& directo
   return entry;
 }
 
-absl::Status NameCache::ListIfBusy(Directory& directory) {
-  if (directory.listing || ++directory.requests <= kMaxSingleRequests) return absl::OkStatus();
-  return Load(directory);
+absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::ListIfBusy(Directory& directory,
+                                                                         bool skips_rotated) {
+  const bool is_listed = directory.listing || (skips_rotated && directory.short_listing);
+  if (!is_listed && ++directory.requests <= kMaxSingleRequests) return nullptr;
+  return Load(directory, skips_rotated);
 }
 
-absl::Status NameCache::Load(Directory& directory) {
+absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::Load(Directory& directory,
+                                                                   bool skips_rotated) {
+  auto& listing = skips_rotated && !directory.listing ? directory.short_listing : directory.listing;
+  if (!listing) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        listing, ReadAll(directory, {skips_rotated, options_.with_status, /*with_lengths=*/true}));
+    directory.names.clear();
+  }
+  return &*listing;
+}
+
+absl::StatusOr<DirectoryPage> NameCache::ReadPage(InodeId directory, const std::string& after,
+                                                  uint32_t limit, Detail detail) {
+  auto* const master = dynamic_cast<LogQueries*>(&client_);
+  if (master == nullptr) return client_.ReadDirectory(directory, after, limit, detail.with_status);
+  v1::ReadDirectoryRequest request;
+  request.set_inode(directory.value());
+  request.set_after(after);
+  request.set_limit(limit);
+  request.set_with_entries(detail.with_status);
+  request.set_skips_rotated(detail.skips_rotated);
+  return master->ListEntries(std::move(request), detail.with_lengths);
+}
+
+absl::StatusOr<std::vector<DirectoryEntry>> NameCache::ReadAll(Directory& directory,
+                                                               Detail detail) {
   const InodeId inode = directory.status.inode;
   for (int attempt = 1;; ++attempt) {
     std::vector<DirectoryEntry> entries;
@@ -109,35 +139,35 @@ absl::Status NameCache::Load(Directory& directory) {
     for (bool is_complete = false; !is_complete; ++pages) {
       APPENDFS_ASSIGN_OR_RETURN(
           DirectoryPage page,
-          client_.ReadDirectory(inode, entries.empty() ? "" : entries.back().name, kNamesPerPage,
-                                options_.with_status));
+          ReadPage(inode, entries.empty() ? "" : entries.back().name, kNamesPerPage, detail));
       is_complete = page.end || page.entries.empty();
       std::ranges::move(page.entries, std::back_inserter(entries));
     }
-    // Rotations between two pages could hide a file from a follower.
-    if (options_.watcher != nullptr && pages > 1 && attempt < kMaxListingAttempts) {
-      APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, client_.Stat(inode));
-      if (std::exchange(directory.status.ctime_ns, now.ctime_ns) != now.ctime_ns) continue;
-    }
-    directory.names.clear();
-    directory.listing = std::move(entries);
-    return absl::OkStatus();
+    if (pages == 1 || attempt == kMaxListingAttempts) return entries;
+    // A rename between two pages could hide a file.
+    APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, client_.Stat(inode));
+    if (std::exchange(directory.status.ctime_ns, now.ctime_ns) == now.ctime_ns) return entries;
   }
 }
 
-absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::List(InodeId directory) {
+absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::List(InodeId directory,
+                                                                   bool skips_rotated) {
   APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
   APPENDFS_RETURN_IF_ERROR(Check(*entered, Use::kRead));
-  if (!entered->listing) APPENDFS_RETURN_IF_ERROR(Load(*entered));
-  return &*entered->listing;
+  return Load(*entered, skips_rotated);
+}
+
+absl::StatusOr<std::vector<DirectoryEntry>> NameCache::ListAfresh(InodeId directory) {
+  APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
+  return ReadAll(*entered, {.with_status = true});
 }
 
 absl::StatusOr<std::vector<DirectoryEntry>> NameCache::ListPrefix(InodeId directory,
                                                                   std::string_view prefix) {
   APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
-  APPENDFS_RETURN_IF_ERROR(ListIfBusy(*entered));
+  APPENDFS_ASSIGN_OR_RETURN(const auto* const all, ListIfBusy(*entered, /*skips_rotated=*/true));
   std::vector<DirectoryEntry> entries;
-  if (const auto& all = entered->listing) {
+  if (all != nullptr) {
     for (auto at = std::ranges::upper_bound(*all, prefix, {}, &DirectoryEntry::name);
          at != all->end() && at->name.starts_with(prefix); ++at)
       entries.push_back(*at);
@@ -146,7 +176,7 @@ absl::StatusOr<std::vector<DirectoryEntry>> NameCache::ListPrefix(InodeId direct
   for (std::string after(prefix); after.starts_with(prefix);) {
     APPENDFS_ASSIGN_OR_RETURN(
         const DirectoryPage page,
-        client_.ReadDirectory(directory, after, kPrefixNamesPerPage, /*with_status=*/false));
+        ReadPage(directory, after, kPrefixNamesPerPage, {.skips_rotated = true}));
     for (const DirectoryEntry& entry : page.entries)
       if (entry.name.starts_with(prefix)) entries.push_back(entry);
     if (page.end || page.entries.empty()) break;

@@ -30,6 +30,8 @@ class NameCache {
   };
   NameCache(Client& client, Options options) : client_(client), options_(std::move(options)) {}
 
+  Client& client() const { return client_; }
+
   struct Found {
     InodeId directory;  // of the last component
     std::string name;
@@ -38,10 +40,14 @@ class NameCache {
   };
   // Errors: NO_ENTRY, NOT_DIRECTORY, SYMLINK_LOOP, ACCESS_DENIED and those of the cluster.
   absl::StatusOr<Found> Resolve(std::string_view path, bool follow_last);
-  // Returns all entries in name order. They stay valid until the directory is dropped.
-  absl::StatusOr<const std::vector<DirectoryEntry>*> List(InodeId directory);
-  // Returns the entries whose names extend `prefix`. No later Resolve shows an older state of the
-  // directory.
+  // Returns the entries in name order. They stay valid until the directory is dropped. With
+  // `skips_rotated`, the rotated files whose names end in a time stamp may be left out.
+  absl::StatusOr<const std::vector<DirectoryEntry>*> List(InodeId directory,
+                                                          bool skips_rotated = false);
+  // Returns all entries as they are now, each with the status that the master knows.
+  absl::StatusOr<std::vector<DirectoryEntry>> ListAfresh(InodeId directory);
+  // Returns the entries whose names extend `prefix`, as with `skips_rotated`. No later Resolve
+  // shows an older state of the directory.
   absl::StatusOr<std::vector<DirectoryEntry>> ListPrefix(InodeId directory,
                                                          std::string_view prefix);
   // Returns a number that changes when the directory is dropped.
@@ -52,12 +58,15 @@ class NameCache {
 
  private:
   class Walk;
+  struct Detail {
+    bool skips_rotated = false, with_status = false, with_lengths = false;
+  };
   struct Directory {
     FileStatus status;
     uint64_t version = 0;
     int requests = 0;  // for single names and prefixes
-    std::optional<std::vector<DirectoryEntry>> listing;
-    std::map<std::string, std::optional<DirectoryEntry>> names;  // used only without a listing
+    std::optional<std::vector<DirectoryEntry>> listing, short_listing;  // see `skips_rotated`
+    std::map<std::string, std::optional<DirectoryEntry>> names;         // if no listing covers them
     std::map<InodeId, std::string> symlinks;
   };
 
@@ -65,8 +74,13 @@ class NameCache {
   absl::Status Check(const Directory& directory, Use use) const;
   absl::StatusOr<std::optional<DirectoryEntry>> Find(Directory& directory, const std::string& name);
   // Lists the directory if that is cheaper than more requests for single names.
-  absl::Status ListIfBusy(Directory& directory);
-  absl::Status Load(Directory& directory);
+  // Returns that listing, or null.
+  absl::StatusOr<const std::vector<DirectoryEntry>*> ListIfBusy(Directory& directory,
+                                                                bool skips_rotated);
+  absl::StatusOr<const std::vector<DirectoryEntry>*> Load(Directory& directory, bool skips_rotated);
+  absl::StatusOr<std::vector<DirectoryEntry>> ReadAll(Directory& directory, Detail detail);
+  absl::StatusOr<DirectoryPage> ReadPage(InodeId directory, const std::string& after,
+                                         uint32_t limit, Detail detail);
 
   Client& client_;
   const Options options_;

@@ -29,9 +29,13 @@ bool IsAbsent(const absl::Status& status) {
          HasReason(status, v1::SYMLINK_LOOP) || HasReason(status, v1::NAME_TOO_LONG);
 }
 
+// Returns false if no name that ends in the time stamp of a rotation can match.
+bool MayMatchStamp(std::string_view glob) { return glob.find_last_of("*?]Z") == glob.size() - 1; }
+
 class PatternExpansion {
  public:
-  PatternExpansion(NameCache& names, bool recurses) : names_(names), recurses_(recurses) {}
+  PatternExpansion(NameCache& names, bool recurses, std::vector<NameScope>* scopes)
+      : names_(names), recurses_(recurses), scopes_(scopes) {}
 
   // Adds the matches of `done` + `rest`. `done` is literal.
   absl::Status Add(const std::string& done, const std::string& rest) {
@@ -41,9 +45,10 @@ class PatternExpansion {
   absl::Status AddTree(const std::string& path, InodeId directory, bool with_hidden) {
     const absl::StatusOr<const std::vector<DirectoryEntry>*> entries = names_.List(directory);
     if (!entries.ok()) return Skip(path, entries.status());
+    AddScope({directory, path, with_hidden ? "" : "*", /*is_glob=*/true});
     for (const DirectoryEntry& entry : **entries) {
       if (entry.name.starts_with('.') && !with_hidden) continue;
-      if (entry.type == v1::REGULAR) matches.push_back({path + entry.name, entry});
+      if (entry.type == v1::REGULAR) matches.push_back({path + entry.name, entry, directory});
       if (entry.type == v1::DIRECTORY)
         APPENDFS_RETURN_IF_ERROR(AddTree(StrCat(path, entry.name, "/"), entry.inode, with_hidden));
     }
@@ -60,16 +65,23 @@ class PatternExpansion {
 
  private:
   absl::Status TryAdd(const std::string& done, const std::string& rest);
+  void AddScope(NameScope scope) {
+    if (scopes_ != nullptr) scopes_->push_back(std::move(scope));
+  }
 
   NameCache& names_;
   const bool recurses_;
+  std::vector<NameScope>* const scopes_;
 };
 
 absl::Status PatternExpansion::TryAdd(const std::string& done, const std::string& rest) {
   const size_t wildcard = rest.find_first_of(kWildcards);
   if (wildcard == std::string::npos) {
     APPENDFS_ASSIGN_OR_RETURN(auto found, names_.Resolve(done + rest, /*follow_last=*/false));
-    if (found.entry) matches.push_back({done + rest, *std::move(found.entry)});
+    const std::string path = done + rest;
+    if (!found.name.empty())
+      AddScope({found.directory, path.substr(0, path.rfind('/') + 1), found.name});
+    if (found.entry) matches.push_back({path, *std::move(found.entry), found.directory});
     return absl::OkStatus();
   }
   const size_t begin = rest.rfind('/', wildcard) + 1;  // without a slash, npos + 1 wraps to 0
@@ -85,12 +97,15 @@ absl::Status PatternExpansion::TryAdd(const std::string& done, const std::string
   const bool is_deep = recurses_ && pattern == "**";
   if (is_deep && after.empty())
     return AddTree(directory, parent.entry->inode, /*with_hidden=*/false);
-  APPENDFS_ASSIGN_OR_RETURN(const auto* const entries, names_.List(parent.entry->inode));
+  APPENDFS_ASSIGN_OR_RETURN(const auto* const entries,
+                            names_.List(parent.entry->inode, /*skips_rotated=*/!after.empty() ||
+                                                                 !MayMatchStamp(pattern)));
+  if (after.empty()) AddScope({parent.entry->inode, directory, pattern, /*is_glob=*/true});
   if (is_deep) APPENDFS_RETURN_IF_ERROR(Add(directory, after.substr(1)));
   for (const DirectoryEntry& entry : *entries) {
     if (!MatchesGlob(pattern, entry.name)) continue;
     if (after.empty())
-      matches.push_back({directory + entry.name, entry});
+      matches.push_back({directory + entry.name, entry, parent.entry->inode});
     else if (is_deep ? entry.type == v1::DIRECTORY : entry.type != v1::REGULAR)
       APPENDFS_RETURN_IF_ERROR(Add(directory + entry.name, is_deep ? "/**" + after : after));
   }
@@ -99,6 +114,10 @@ absl::Status PatternExpansion::TryAdd(const std::string& done, const std::string
 
 }  // namespace
 
+bool NameScope::Selects(const std::string& candidate) const {
+  return name.empty() || (is_glob ? MatchesGlob(name, candidate) : name == candidate);
+}
+
 bool HasWildcard(std::string_view path) { return path.find_first_of(kWildcards) != path.npos; }
 
 bool HasDoubleStar(std::string_view pattern) {
@@ -106,21 +125,23 @@ bool HasDoubleStar(std::string_view pattern) {
 }
 
 absl::StatusOr<std::vector<PathMatch>> ExpandPattern(NameCache& names, const std::string& pattern,
-                                                     bool recurses) {
-  PatternExpansion expansion(names, recurses);
+                                                     bool recurses,
+                                                     std::vector<NameScope>* scopes) {
+  PatternExpansion expansion(names, recurses, scopes);
   APPENDFS_RETURN_IF_ERROR(expansion.Add("", pattern));
   return std::move(expansion.matches);
 }
 
-absl::StatusOr<std::vector<PathMatch>> ListTree(NameCache& names, const std::string& path) {
-  PatternExpansion expansion(names, /*recurses=*/true);
+absl::StatusOr<std::vector<PathMatch>> ListTree(NameCache& names, const std::string& path,
+                                                std::vector<NameScope>* scopes) {
+  PatternExpansion expansion(names, /*recurses=*/true, scopes);
   const absl::StatusOr<NameCache::Found> top = names.Resolve(path, /*follow_last=*/true);
   APPENDFS_RETURN_IF_ERROR(expansion.Skip(path, top.status()));
   if (top.ok() && top->entry && top->entry->type == v1::DIRECTORY)
     APPENDFS_RETURN_IF_ERROR(expansion.AddTree(path.ends_with('/') ? path : path + "/",
                                                top->entry->inode, /*with_hidden=*/true));
   else if (top.ok() && top->entry)
-    expansion.matches.push_back({path, *top->entry});
+    expansion.matches.push_back({path, *top->entry, top->directory});
   return std::move(expansion.matches);
 }
 

@@ -18,6 +18,17 @@ struct PathMatch {
   // A symlink is not followed. The inode is unset if the path lies below an unreadable directory;
   // it may then contain the rest of the pattern.
   DirectoryEntry entry;
+  InodeId directory;  // the one that has `entry`
+};
+
+// The names in one directory that a path or pattern selects, whether or not they exist.
+struct NameScope {
+  InodeId directory;
+  std::string path;  // of the directory, with a slash at its end
+  std::string name;  // empty for all names
+  bool is_glob = false;
+
+  bool Selects(const std::string& candidate) const;
 };
 
 // Returns the paths that match a pattern (glob(7)), in bytewise order within each directory. A
@@ -25,9 +36,11 @@ struct PathMatch {
 // stands for any number of directories, and at the end for all files below. Fails if the cluster
 // does, rather than return an incomplete list.
 absl::StatusOr<std::vector<PathMatch>> ExpandPattern(NameCache& names, const std::string& pattern,
-                                                     bool recurses);
+                                                     bool recurses,
+                                                     std::vector<NameScope>* scopes = nullptr);
 
 // Returns the regular files at or below `path`, as `grep -r` finds them.
-absl::StatusOr<std::vector<PathMatch>> ListTree(NameCache& names, const std::string& path);
+absl::StatusOr<std::vector<PathMatch>> ListTree(NameCache& names, const std::string& path,
+                                                std::vector<NameScope>* scopes = nullptr);
 
 }  // namespace appendfs

@@ -358,13 +358,22 @@ absl::StatusOr<DirectoryPage> ClientImpl::ReadDirectory(InodeId inode, std::stri
   v1::ReadDirectoryRequest request;
   request.set_after(std::string(after));
   request.set_limit(limit);
+  request.set_inode(inode.value());
+  request.set_with_entries(with_status);
+  return ListEntries(std::move(request), /*with_lengths=*/true);
+}
+
+absl::StatusOr<DirectoryPage> ClientImpl::ListEntries(v1::ReadDirectoryRequest request,
+                                                      bool with_lengths) {
+  const InodeId inode(request.inode());
+  const bool with_status = request.with_entries();
+  const bool may_be_whole = request.after().empty() && !request.skips_rotated();
   // A listing is often followed by a stat of each entry, so fill the cache.
   request.set_with_entries(with_status || meta_cache_ != nullptr);
   const MetaCache::Version version = components_->CacheVersion();
   APPENDFS_ASSIGN_OR_RETURN(v1::ReadDirectoryResponse response,
                             CallForInode(inode, std::move(request)));
-  if (meta_cache_)
-    meta_cache_->CachePage(version, inode, response, after.empty() && response.end());
+  if (meta_cache_) meta_cache_->CachePage(version, inode, response, may_be_whole && response.end());
   DirectoryPage page;
   page.end = response.end();
   page.parent = InodeId(response.parent());
@@ -379,6 +388,10 @@ absl::StatusOr<DirectoryPage> ClientImpl::ReadDirectory(InodeId inode, std::stri
     if (with_status) entries.push_back(std::move(*listed.mutable_entry()));
   }
   if (!with_status) return page;
+  if (!with_lengths) {
+    for (size_t i = 0; i < entries.size(); ++i) page.entries[i].status = StatusAtMaster(entries[i]);
+    return page;
+  }
   if (meta_cache_) {
     statuses_.Listed(entries);
     for (size_t i = 0; i < entries.size(); ++i)

@@ -9,6 +9,7 @@
 #include "client/appendfs.h"
 #include "client/impl/client_components.h"
 #include "client/log_access.h"
+#include "client/log_queries.h"
 #include "client/meta/path.h"
 
 namespace appendfs {
@@ -16,7 +17,7 @@ namespace appendfs {
 // Implements Client. Each operation is one request to the master under a live session, retried
 // until the deadline. The metadata cache serves requests while its lease is valid, and is updated
 // with this client's own mutations. Thread-safe.
-class ClientImpl final : public Client, public LogAccess, PathNodes {
+class ClientImpl final : public Client, public LogAccess, public LogQueries, PathNodes {
  public:
   explicit ClientImpl(std::unique_ptr<ClientComponents> components)
       : components_(std::move(components)),
@@ -41,6 +42,15 @@ class ClientImpl final : public Client, public LogAccess, PathNodes {
                                           absl::FunctionRef<bool()> opens) override;
   absl::StatusOr<FileStatus> Stat(InodeId inode) override;
   absl::StatusOr<FileStatus> StatLog(InodeId log) override { return components_->StatLog(log); }
+  absl::StatusOr<DirectoryPage> ListEntries(v1::ReadDirectoryRequest request,
+                                            bool with_lengths) override;
+  absl::StatusOr<v1::ListLogsResponse> ListLogs(v1::ListLogsRequest request) override {
+    return session_.Call(std::move(request), Deadline());
+  }
+  absl::StatusOr<v1::ListLostNamesResponse> ListLostNames(
+      v1::ListLostNamesRequest request) override {
+    return session_.Call(std::move(request), Deadline());
+  }
   std::optional<FileStatus> AllButSize(InodeId inode) const override {
     return statuses_.AllButSize(inode);
   }

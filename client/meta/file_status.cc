@@ -46,6 +46,8 @@ FileStatus ToFileStatus(const v1::Entry& entry, const std::optional<TailLength>&
   status.growing = entry.has_tail();
   status.rotated = attributes.rotated();
   status.log = InodeId(attributes.log_id());
+  status.log_offset = attributes.log_offset();
+  status.log_time_ns = attributes.log_time_ns();
   if (!tail) return status;
   status.size = std::max(status.size, entry.tail().base_offset() + tail->length);
   bool was_set = attributes.mtime_set_ns() != 0;
@@ -54,6 +56,14 @@ FileStatus ToFileStatus(const v1::Entry& entry, const std::optional<TailLength>&
   else if (!was_set)
     status.mtime_ns = std::max(status.mtime_ns, tail->mtime_ns);
   status.ctime_ns = std::max(status.ctime_ns, tail->mtime_ns);
+  return status;
+}
+
+FileStatus StatusAtMaster(const v1::Entry& entry) {
+  const bool is_final = entry.attributes().rotated() && entry.tail().length() != 0;
+  if (entry.tail().state() != v1::PARKED && !is_final) return ToFileStatus(entry, std::nullopt);
+  FileStatus status = ToFileStatus(entry, TailLength{.length = entry.tail().length()});
+  status.growing = false;
   return status;
 }
 

@@ -21,6 +21,9 @@ namespace appendfs {
 // Merges the master's attributes of an inode with the length and mtime from its tail's primary. The
 // later mtime wins, unless an mtime was set explicitly after the tail's last append.
 FileStatus ToFileStatus(const v1::Entry& entry, const std::optional<TailLength>& tail);
+// Returns what the master alone knows. The size and the times are exact unless the result is
+// `growing`, which a file with a parked tail is not.
+FileStatus StatusAtMaster(const v1::Entry& entry);
 
 // Completes the master's entries with current tail lengths. Thread-safe; calls block until their
 // deadline (Clock::Monotonic) at the latest.

@@ -12,6 +12,7 @@ class CallObserver {
   virtual ~CallObserver() = default;
   virtual Duration Now() const = 0;
   virtual void OnAnswered(v1::MasterCall::CallCase call, Duration began) = 0;
+  virtual void OnRowsRead(uint64_t /*rows*/) {}
 };
 
 }  // namespace appendfs

@@ -117,6 +117,10 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
         if (entry.has_entry()) FilterEntry(*entry.mutable_entry());
       return;
     }
+    case Is::kListLogs:
+      for (v1::ListLogsResponse::Log& log : *answer.mutable_list_logs()->mutable_logs())
+        for (v1::DirectoryEntry& file : *log.mutable_files()) FilterEntry(*file.mutable_entry());
+      return;
     case Is::kPlan: return FilterPlan(*answer.mutable_plan());
     case Is::kOpenTail:
       if (!answer.open_tail().has_tail()) return;  // a sealed file has no tail chunk
@@ -130,6 +134,7 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
     case Is::kStatFs:
     case Is::kGetXattr:
     case Is::kListXattrs:
+    case Is::kListLostNames:
     case Is::kSetXattr:
     case Is::kRemoveXattr:
     case Is::kRelease:

@@ -216,6 +216,26 @@ absl::Status GuestRequestFilter::LimitRequest(v1::ReportReplicaRequest& request)
   return MakeError(v1::UNKNOWN_CHUNK, StrCat("there is no chunk ", request.handle()));
 }
 
+// Files are only found in the directory, but late ranges belong to the log.
+template <>
+absl::Status GuestRequestFilter::LimitRequest(v1::ListLogsRequest& request) const {
+  if (request.until_ns() == 0) return absl::OkStatus();
+  for (const v1::ListLogsRequest::Query& query : request.queries()) {
+    APPENDFS_RETURN_IF_ERROR(CheckInode(InodeId(query.log_id())));
+    APPENDFS_RETURN_IF_ERROR(CheckLog(InodeId(query.log_id())));
+  }
+  return absl::OkStatus();
+}
+
+// Lost names outlive their directory, and CheckInode lets any removed directory pass.
+template <>
+absl::Status GuestRequestFilter::LimitRequest(v1::ListLostNamesRequest& request) const {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_in_root,
+                            IsInGuestRoot(guest_, InodeId(request.inode()), tables_));
+  if (is_in_root) return absl::OkStatus();
+  return MakeError(v1::NO_ENTRY, StrCat("inode ", request.inode(), ": no such file or directory"));
+}
+
 // These requests only need the read right, which every guest has.
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::CloseSessionRequest&) const {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -46,6 +47,8 @@ struct LeaderContext {
   Archiver* archiver = nullptr;
   Locks* locks = nullptr;              // null if there are no file locks
   RotationDriver* rotation = nullptr;  // null if logs are not rotated
+  // Gets the number of rows that a client's request has read. Optional.
+  std::function<void(uint64_t)> on_rows_read;
 };
 
 }  // namespace appendfs

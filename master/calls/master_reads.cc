@@ -4,11 +4,46 @@
 #include <vector>
 
 #include "master/state/chunk_pages.h"
+#include "master/state/log_listing.h"
+#include "master/state/lost_names.h"
 #include "master/state/reads.h"
 #include "master/state/rotation_rules.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
+namespace {
+
+// A snapshot of the tables for one request, which reports how many rows were read from it. A key
+// that is missing and the start of a scan cost as much, and count too.
+class CountedSnapshot final : public KeyValueReader {
+ public:
+  explicit CountedSnapshot(const LeaderContext& context)
+      : context_(context), tables_(context.log.Snapshot()) {}
+  ~CountedSnapshot() override {
+    if (context_.on_rows_read) context_.on_rows_read(rows_);
+  }
+
+  absl::StatusOr<std::optional<std::string>> Get(Table table, std::string_view key) const override {
+    ++rows_;
+    return tables_->Get(table, key);
+  }
+  absl::Status Scan(
+      Table table, std::string_view prefix, std::string_view from,
+      const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+    ++rows_;
+    return tables_->Scan(table, prefix, from, [&](std::string_view key, std::string_view value) {
+      ++rows_;
+      return visit(key, value);
+    });
+  }
+
+ private:
+  const LeaderContext& context_;
+  const std::unique_ptr<KeyValueReader> tables_;
+  mutable uint64_t rows_ = 0;
+};
+
+}  // namespace
 
 void MasterReads::FillTail(v1::Entry& entry) const {
   if (!entry.has_tail()) return;
@@ -18,20 +53,20 @@ void MasterReads::FillTail(v1::Entry& entry) const {
 
 absl::StatusOr<v1::Entry> MasterReads::Read(const v1::LookupRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
-  APPENDFS_ASSIGN_OR_RETURN(
-      v1::Entry entry, Lookup(*context_.log.Snapshot(), InodeId(request.parent()), request.name()));
+  APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, Lookup(CountedSnapshot(context_),
+                                                    InodeId(request.parent()), request.name()));
   FillTail(entry);
   return entry;
 }
 
 absl::StatusOr<v1::Entry> MasterReads::Read(const v1::GetAttributesRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
-  const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+  const CountedSnapshot tables(context_);
   const InodeId inode(request.inode());
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, request.of_log()
-                                                              ? GetCurrentFile(*tables, inode)
-                                                              : GetInode(*tables, inode));
-  APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, EntryOf(*tables, record));
+                                                              ? GetCurrentFile(tables, inode)
+                                                              : GetInode(tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, EntryOf(tables, record));
   FillTail(entry);
   return entry;
 }
@@ -40,7 +75,7 @@ absl::StatusOr<v1::ReadLinkResponse> MasterReads::Read(const v1::ReadLinkRequest
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   v1::ReadLinkResponse response;
   APPENDFS_ASSIGN_OR_RETURN(*response.mutable_target(),
-                            ReadLinkTarget(*context_.log.Snapshot(), InodeId(request.inode())));
+                            ReadLinkTarget(CountedSnapshot(context_), InodeId(request.inode())));
   return response;
 }
 
@@ -48,10 +83,21 @@ absl::StatusOr<v1::ReadDirectoryResponse> MasterReads::Read(
     const v1::ReadDirectoryRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   APPENDFS_ASSIGN_OR_RETURN(v1::ReadDirectoryResponse response,
-                            ReadDirectoryPage(*context_.log.Snapshot(), request));
+                            ReadDirectoryPage(CountedSnapshot(context_), request));
   for (v1::DirectoryEntry& entry : *response.mutable_entries())
     if (entry.has_entry()) FillTail(*entry.mutable_entry());
   return response;
+}
+
+absl::StatusOr<v1::ListLogsResponse> MasterReads::Read(const v1::ListLogsRequest& request) const {
+  APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
+  return ListLogs(CountedSnapshot(context_), request);
+}
+
+absl::StatusOr<v1::ListLostNamesResponse> MasterReads::Read(
+    const v1::ListLostNamesRequest& request) const {
+  APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
+  return ListLostNames(CountedSnapshot(context_), request);
 }
 
 absl::StatusOr<v1::GetXattrResponse> MasterReads::Read(const v1::GetXattrRequest& request) const {
@@ -59,7 +105,7 @@ absl::StatusOr<v1::GetXattrResponse> MasterReads::Read(const v1::GetXattrRequest
   v1::GetXattrResponse response;
   APPENDFS_ASSIGN_OR_RETURN(
       *response.mutable_value(),
-      GetXattr(*context_.log.Snapshot(), InodeId(request.inode()), request.name()));
+      GetXattr(CountedSnapshot(context_), InodeId(request.inode()), request.name()));
   return response;
 }
 
@@ -67,7 +113,7 @@ absl::StatusOr<v1::ListXattrsResponse> MasterReads::Read(
     const v1::ListXattrsRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> names,
-                            ListXattrs(*context_.log.Snapshot(), InodeId(request.inode())));
+                            ListXattrs(CountedSnapshot(context_), InodeId(request.inode())));
   v1::ListXattrsResponse response;
   response.mutable_names()->Assign(names.begin(), names.end());
   return response;
@@ -76,7 +122,7 @@ absl::StatusOr<v1::ListXattrsResponse> MasterReads::Read(
 absl::StatusOr<v1::StatFsResponse> MasterReads::Read(const v1::StatFsRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   v1::StatFsResponse response;
-  APPENDFS_ASSIGN_OR_RETURN(uint64_t files, CountInodes(*context_.log.Snapshot()));
+  APPENDFS_ASSIGN_OR_RETURN(uint64_t files, CountInodes(CountedSnapshot(context_)));
   ChunkManager::Space space = context_.chunks.space();
   response.set_files(files);
   response.set_total_bytes(space.total_bytes / kReplicationFactor);
@@ -86,9 +132,9 @@ absl::StatusOr<v1::StatFsResponse> MasterReads::Read(const v1::StatFsRequest& re
 
 absl::StatusOr<v1::FilePlan> MasterReads::ReadPlan(InodeId inode, const v1::ChunkPage* page,
                                                    uint32_t from_index) const {
-  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan,
-                            page != nullptr ? GetPlanPage(*context_.log.Snapshot(), inode, *page)
-                                            : GetPlan(*context_.log.Snapshot(), inode, from_index));
+  APPENDFS_ASSIGN_OR_RETURN(
+      v1::FilePlan plan, page != nullptr ? GetPlanPage(CountedSnapshot(context_), inode, *page)
+                                         : GetPlan(CountedSnapshot(context_), inode, from_index));
   if (const v1::Chunk* last = LastChunkOf(plan))
     context_.chunks.ExpediteRecovery(ChunkHandle(last->handle()));
   for (v1::Chunk& chunk : *plan.mutable_chunks()) context_.chunks.FillLocations(chunk);

@@ -15,7 +15,14 @@ const prometheus::Histogram::BucketBoundaries kSeconds = {0.00005, 0.0002, 0.001
 
 }  // namespace
 
-CallMetrics::CallMetrics(const Clock& clock) : clock_(clock) {
+CallMetrics::CallMetrics(const Clock& clock)
+    : clock_(clock),
+      rows_read_(
+          prometheus::BuildCounter()
+              .Name("appendfs_master_rows_read_total")
+              .Help("Metadata rows that were read for the lookups, listings and opens of clients.")
+              .Register(registry_)
+              .Add({})) {
   auto& family = prometheus::BuildHistogram()
                      .Name("appendfs_master_call_seconds")
                      .Help("Latency of client calls in the master, from arrival to response.")

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <prometheus/collectable.h>
+#include <prometheus/counter.h>
 #include <prometheus/registry.h>
 
 #include <map>
@@ -19,11 +20,13 @@ class CallMetrics final : public CallObserver, public prometheus::Collectable {
 
   Duration Now() const override { return clock_.Monotonic(); }
   void OnAnswered(v1::MasterCall::CallCase call, Duration began) override;
+  void OnRowsRead(uint64_t rows) override { rows_read_.Increment(static_cast<double>(rows)); }
   std::vector<prometheus::MetricFamily> Collect() const override { return registry_.Collect(); }
 
  private:
   const Clock& clock_;
   prometheus::Registry registry_;
+  prometheus::Counter& rows_read_;
   // The latency histograms, keyed by the call's field number; constant after construction.
   std::map<int, prometheus::Histogram*> seconds_;
 };

@@ -9,6 +9,7 @@
 #include "common/rpc/server.h"
 #include "master/archive/archiver.h"
 #include "master/auth/identities.h"
+#include "master/base/call_observer.h"
 #include "master/base/master_addresses.h"
 #include "master/calls/client_stream.h"
 #include "master/calls/client_streams.h"
@@ -142,6 +143,7 @@ absl::Status LeaderState::OpenChunks() {
       opened_.incarnation, options_.chunk_bytes, &dependencies_.events, &dependencies_.disk_space,
       lease_, dependencies_.masters, identities_.get(), peers_.get(), dependencies_.credentials});
   context_->locks = locks_.get();
+  context_->on_rows_read = [this](uint64_t rows) { dependencies_.calls.OnRowsRead(rows); };
   return absl::OkStatus();
 }
 

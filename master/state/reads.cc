@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "master/state/log_index.h"
 #include "master/state/names.h"
 #include "master/state/retention.h"
 #include "master/tables/layout.h"
@@ -48,11 +49,14 @@ absl::StatusOr<v1::ReadDirectoryResponse> ReadDirectoryPage(
   v1::ReadDirectoryResponse response;
   response.set_parent(directory.attributes().parent());
   response.set_end(true);
+  APPENDFS_ASSIGN_OR_RETURN(const bool uses_index,
+                            request.skips_rotated() ? HasLogIndex(tables, directory) : false);
+  const std::string prefix = uses_index ? IndexedNamesPrefix(inode) : layout::IdKey(inode);
   absl::Status damage;
   APPENDFS_RETURN_IF_ERROR(tables.Scan(
-      Table::kDentries, layout::IdKey(inode), layout::DentryKey(inode, request.after()),
+      uses_index ? Table::kMeta : Table::kDentries, prefix, prefix + request.after(),
       [&](std::string_view key, std::string_view value) {
-        std::string_view name = layout::DentryName(key);
+        std::string_view name = key.substr(prefix.size());
         if (name.empty() || name == request.after()) return true;
         if (response.entries_size() == limit) {
           response.set_end(false);

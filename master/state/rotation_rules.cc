@@ -103,14 +103,18 @@ absl::Status CheckIsLog(const KeyValueReader& tables, const v1::InodeRecord& fil
   return HasReason(may_grow, v1::NOT_PERMITTED) ? refuse("it is sealed") : may_grow;
 }
 
+std::string WithRotationStamp(std::string_view name, uint64_t second) {
+  return StrCat(
+      name, absl::FormatTime(".%Y%m%dT%H%M%SZ", absl::FromUnixSeconds(static_cast<int64_t>(second)),
+                             absl::UTCTimeZone()));
+}
+
 absl::StatusOr<RotatedName> PlanRotatedName(const KeyValueReader& tables,
                                             const v1::InodeRecord& directory, std::string_view name,
                                             const v1::InodeRecord& file, uint64_t now_ns) {
   // Names sort in the order of the log, even after a step of the clock.
   const uint64_t stamp = std::max(now_ns / 1'000'000'000, file.last_stamp() + 1);
-  std::string rotated = StrCat(
-      name, absl::FormatTime(".%Y%m%dT%H%M%SZ", absl::FromUnixSeconds(static_cast<int64_t>(stamp)),
-                             absl::UTCTimeZone()));
+  std::string rotated = WithRotationStamp(name, stamp);
   if (rotated.size() > kMaxNameBytes)
     return MakeError(v1::NAME_TOO_LONG,
                      StrCat("its name is too long for a time stamp: rename it to at most ",

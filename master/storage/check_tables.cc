@@ -6,6 +6,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/hash/hash.h"
 #include "master/state/chunk_objects.h"
+#include "master/state/log_index.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -111,6 +112,8 @@ class Checker {
           if (attributes.type() == v1::REGULAR) return CheckFile(inode, record, names);
           if (attributes.type() == v1::DIRECTORY) {
             CheckDirectory(inode, attributes, names);
+            if (!IsLogIndexCorrect(tables_, record).value_or(false))
+              Fault(StrCat("the log index of directory ", inode, " differs from its entries"));
           } else {
             CheckLinks(inode, attributes, names);
           }

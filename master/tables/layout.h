@@ -79,6 +79,13 @@
 //   rotation         empty: there has been a rotation rule or a rotation
 //   log.N            number: the current file of the rotated log with the id N, a binary number;
 //                    deleted with that file
+//   reader_tables    ReaderTablesRecord, which says whether the next four kinds of rows are valid.
+//                    D is a directory and L a log; they and all other numbers here are binary
+//   index.DnNAME     DentryRecord: an entry of D, unless it is a rotated file with a time stamp
+//   index.DlLONAME   DentryRecord: a file of the rotated log L. O is the complement of its offset
+//   lost.DS          LostName with the sequence S
+//   lost_slot.N      the key of a lost name, which is deleted when the slot is used again
+//   late.LO          LateRangesRecord: what was noted while the file at the offset O was current
 //   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0
@@ -152,6 +159,11 @@ inline constexpr std::string_view kArchiveDataKey = "archive_data";
 inline constexpr std::string_view kArchiveDamageKey = "archive_damage";
 inline constexpr std::string_view kArchiveRemovalsKey = "archive_removals";
 inline constexpr std::string_view kRotationKey = "rotation";
+inline constexpr std::string_view kReaderTablesKey = "reader_tables";
+inline constexpr std::string_view kLogIndexPrefix = "index.";
+inline constexpr std::string_view kLostNamePrefix = "lost.";
+inline constexpr std::string_view kLostSlotPrefix = "lost_slot.";
+inline constexpr std::string_view kLatePrefix = "late.";
 
 // Encodes a number for a key, or for a value of the meta table: 8 bytes, big-endian.
 std::string EncodeNumber(uint64_t number);

@@ -161,6 +161,8 @@ absl::StatusOr<v1::Entry> EntryOf(const KeyValueReader& tables, const v1::InodeR
                                  layout::ChunkKey(inode, record.chunk_count() - 1)));
   if (!tail) return Damaged(StrCat("inode ", inode, " has no last chunk"));
   *entry.mutable_tail() = std::move(*tail->mutable_chunk());
+  // Readers add up the sizes of rotated files, which are final even while a recovery seals them.
+  if (record.attributes().rotated()) entry.mutable_tail()->set_length(record.tail_bytes());
   return entry;
 }
 

@@ -161,12 +161,17 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.KeepAliveResponse.removed", 12},
     {"appendfs.v1.OpenSessionRequest.follows_logs", 12},
     {"appendfs.v1.OpenSessionRequest.keeps_removed", 12},
-    {"appendfs.v1.OpenSessionResponse.owner_gid", 12},
-    {"appendfs.v1.OpenSessionResponse.owner_uid", 12},
     {"appendfs.v1.OpenTailRequest.follows_log", 12},
     {"appendfs.v1.OpenTailRequest.reserves_next", 12},
     {"appendfs.v1.OpenTailResponse.inode", 12},
     {"appendfs.v1.ReleaseResponse.removed", 12},
+    {"appendfs.v1.Attributes.log_time_ns", 13},
+    {"appendfs.v1.GetAttributesRequest.late", 13},
+    {"appendfs.v1.MasterCall.list_logs", 13},
+    {"appendfs.v1.MasterCall.list_lost_names", 13},
+    {"appendfs.v1.OpenSessionResponse.owner_gid", 13},
+    {"appendfs.v1.OpenSessionResponse.owner_uid", 13},
+    {"appendfs.v1.ReadDirectoryRequest.skips_rotated", 13},
 };
 constexpr int kUnknownField = 15'000;
 

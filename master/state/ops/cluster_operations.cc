@@ -7,6 +7,7 @@
 
 #include "master/state/identity_table.h"
 #include "master/state/incarnations.h"
+#include "master/state/lost_names.h"
 #include "master/state/ops/mutations.h"
 #include "master/state/ops/operation.h"
 #include "master/state/spool_records.h"
@@ -116,6 +117,7 @@ absl::Status ApplyStartMaster(Operation& operation) {
   if (recorded != layout::EncodeNumber(before))
     APPENDFS_RETURN_IF_ERROR(ClearNoLocksFlags(operation.tables));
   PutNumber(operation.tables, layout::kLocksRecordedKey, before + 1);
+  APPENDFS_RETURN_IF_ERROR(TakeOverReaderTables(operation.tables, before + 1, operation.now_ns()));
   operation.result.set_id(before + 1);
   return RecordIncarnation(operation.tables, before + 1, operation.now_ns());
 }

@@ -14,7 +14,8 @@ struct Target {
 };
 
 // Add, remove or replace one directory entry, and update the parent directory: its times, its
-// number of entries, and its nlink, which counts subdirectories. The parent must exist.
+// number of entries, its nlink, which counts subdirectories, its log index and its lost names. The
+// parent must exist, and so must a file that loses the name.
 absl::Status AddName(Operation& operation, InodeId parent, std::string_view name, Target target);
 absl::Status RemoveName(Operation& operation, InodeId parent, std::string_view name, Target target);
 absl::Status ReplaceName(Operation& operation, InodeId parent, std::string_view name, Target before,

@@ -85,6 +85,7 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kSetArchive:
       PutRecord(operation.tables, Table::kMeta, layout::kArchiveKey, op.set_archive().record());
       return absl::OkStatus();
+    case v1::MetaOp::kNoteLate:
     case v1::MetaOp::OP_NOT_SET: break;
   }
   return MakeError(v1::INVALID, "this master does not support the operation");

@@ -4,6 +4,7 @@
 
 #include "common/log_chain.h"
 #include "master/state/archive_rules.h"
+#include "master/state/lost_names.h"
 #include "master/state/ops/directory_rules.h"
 #include "master/state/ops/mutations.h"
 #include "master/state/ops/trash_table.h"
@@ -151,6 +152,7 @@ absl::Status DropLink(Operation& operation, InodeId inode, InodeId parent, std::
       removal.set_client_id(mutation->client_id());
     removal.set_time_ns(operation.now_ns());
     removal.set_name(std::string(name));
+    removal.set_parent(parent.value());
   }
   attributes.set_nlink(attributes.nlink() - 1);
   attributes.set_ctime_ns(operation.now_ns());
@@ -246,6 +248,10 @@ absl::Status ApplyPurgeOrphans(const v1::PurgeOrphansOp& request, Operation& ope
       continue;
     }
     operation.tables.Delete(Table::kOrphans, layout::IdKey(inode));
+    if (const v1::Removal& removal = record->removal(); removal.parent() != 0)
+      APPENDFS_RETURN_IF_ERROR(RecordLostName(operation.tables, InodeId(removal.parent()),
+                                              removal.name(), *record, v1::LostName::CLOSED,
+                                              operation.now_ns()));
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep_seconds,
                               OrphanKeepSeconds(operation.tables, *record, *orphan));
     if (keep_seconds != 0) {

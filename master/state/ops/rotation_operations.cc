@@ -13,6 +13,7 @@
 #include "master/state/directory_policy.h"
 #include "master/state/format.h"
 #include "master/state/last_restore.h"
+#include "master/state/log_index.h"
 #include "master/state/ops/directories.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
@@ -124,13 +125,13 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
       const RotatedName name,
       PlanRotatedName(tables, directory, request.name(), file, operation.now_ns()));
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, request.name(), {inode, v1::REGULAR}));
-  APPENDFS_RETURN_IF_ERROR(AddName(operation, parent, name.name, {inode, v1::REGULAR}));
 
   const InodeId log = LogIdOf(file.attributes());
   const uint64_t log_offset = file.attributes().log_offset();
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord successor, CreateSuccessor(operation, file));
   successor.mutable_attributes()->set_log_id(log.value());
   successor.mutable_attributes()->set_log_offset(log_offset + size);
+  successor.mutable_attributes()->set_log_time_ns(LastAppendNs(file));
   successor.set_last_stamp(name.stamp);
   *successor.mutable_memory() =
       InheritDedupTable(parked ? parked->memory() : file.memory(), log_offset);
@@ -145,6 +146,11 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
   file.mutable_attributes()->set_rotated(true);
   file.mutable_attributes()->set_ctime_ns(operation.now_ns());
   PutInode(tables, file);
+  // Only now do both files have the attributes by which their names are indexed.
+  const Target current{InodeId(successor.attributes().inode()), v1::REGULAR};
+  APPENDFS_RETURN_IF_ERROR(AddName(operation, parent, name.name, {inode, v1::REGULAR}));
+  APPENDFS_RETURN_IF_ERROR(ReplaceName(operation, parent, request.name(), current, current));
+  APPENDFS_RETURN_IF_ERROR(AdvanceLogIndex(tables, parent));
   FormatForRotation(tables);
 
   rotated.set_name(name.name);

@@ -1,0 +1,65 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/appendfs.h"
+#include "client/follow/name_cache.h"
+#include "client/read/time_range.h"
+
+namespace appendfs {
+
+// Finds the files of logs by log id, and what is missing between them (docs/design/following.md).
+
+inline InodeId LogOf(const FileStatus& file) { return file.log ? file.log : file.inode; }
+
+struct LogQuery {
+  InodeId log;
+  bool is_rotated = true;    // false if the caller knows that the log has only one file
+  uint64_t from_offset = 0;  // leaves out the rotated files that end at or before it
+  std::string name;          // if set, adds the rotated files of other logs that have had this name
+};
+
+// Bytes of a log among which are lines that waited in a spool. Times are seconds since the epoch,
+// and both of their ends are included.
+struct LateRange {
+  InodeId log;
+  uint64_t begin = 0, end = 0;  // offsets in the log
+  uint64_t first_written = 0, last_written = 0, first_delivered = 0, last_delivered = 0;
+};
+
+struct LogFiles {
+  // The files of former logs and then the log's own, oldest first, each once and with its status.
+  // The current file is among them only if the log was rotated, and its size may be too low. Some
+  // files may be outside the time range.
+  std::vector<DirectoryEntry> files;
+  std::vector<LateRange> late;  // what was written in a time range that has an end
+};
+
+// Returns the files in `directory` for each query, with one request for a thousand logs. The caller
+// checks the modes of the files.
+absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId directory,
+                                                   const std::vector<LogQuery>& queries,
+                                                   const TimeRange& times = {});
+
+// Bytes of a log that a reader cannot get.
+struct LogGap {
+  InodeId log;
+  uint64_t begin = 0, end = 0;  // offsets in the log
+  bool may_be_longer = false;   // the log's final length is unknown; `end` may equal `begin`
+  uint64_t after_ns = 0, until_ns = 0;  // bounds of their append times; 0 if unknown
+  bool precedes_reader = false;         // the bytes were gone when the reader first started
+};
+
+// Returns what is missing before `file`. `previous` is the nearest earlier file of its log, or
+// null.
+std::optional<LogGap> GapBefore(const FileStatus& file, const FileStatus* previous);
+// Returns the gaps before the files that may have had lines of the time range.
+std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times);
+// Returns a message that names the bytes and their times, to follow the log's path.
+std::string DescribeGap(const LogGap& gap);
+
+}  // namespace appendfs
