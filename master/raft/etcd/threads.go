@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 	"unsafe"
 )
 
@@ -18,6 +19,9 @@ const (
 	spareProcessors = 3
 	// Linux's default, in nanoseconds.
 	normalTimerSlack = 50000
+	// How long init waits for all processors. On two loaded cores, 14,000 loads of the library took
+	// 0.3 s in the median and 0.9 s at most.
+	maxResetWait = time.Second
 )
 
 // The number of runOnThread calls in progress.
@@ -30,12 +34,18 @@ var hosted struct {
 // (raft_library.cc). A thread that overslept while it held a processor would delay a garbage
 // collection, and with it all of Raft. So this occupies all processors at once, which takes every
 // idle thread, and resets the slack on each. Later threads inherit it from these.
+//
+// The runtime does not promise to run all these goroutines at once: it occasionally leaves one
+// queued, and a garbage collection stops some while it waits for the others. So the loop needs a
+// deadline, and a call at which it can be preempted, which RawSyscall is not. time.Since gives both.
 func init() {
 	runtime.GOMAXPROCS(minProcessors)
 	var arrived int32
+	start := time.Now()
 	reset := func() {
 		syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, normalTimerSlack, 0)
-		for atomic.AddInt32(&arrived, 1); atomic.LoadInt32(&arrived) < minProcessors; {
+		atomic.AddInt32(&arrived, 1)
+		for atomic.LoadInt32(&arrived) < minProcessors && time.Since(start) < maxResetWait {
 			syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0)
 		}
 	}

@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -102,6 +103,15 @@ def test_leader_is_lost_another_leads_and_it_returns(three, how):
         lost.process.wait(60)
         lost.start()
     wait_until(lambda: all_vote(three))
+
+
+def test_raft_library_loads_although_go_stops_some_of_its_threads() -> None:
+    """A master hung at its start if Go's runtime did not run all goroutines of the library's
+    initialization at once. A tiny memory limit forces that, by constant garbage collections."""
+    load = "import ctypes, sys; ctypes.CDLL(sys.argv[1]).raft_layout()"
+    for _ in range(3):
+        run(sys.executable, "-c", load, STAGE / "lib/appendfs/appendfs-raft.so",
+            env=environment(GOMEMLIMIT="1"), timeout=60)
 
 
 def test_leader_whose_disk_is_full_hands_over_and_nobody_hears_of_it(three, tmp_path):
