@@ -14,6 +14,7 @@ fuse_kernel_sources = files(
 
 # Open files and directories, and the inodes that the kernel caches.
 fuse_files_sources = files(
+  'files/creation_gate.cc',
   'files/directory_handle.cc',
   'files/follower_tracker.cc',
   'files/inode_map.cc',
@@ -57,7 +58,8 @@ fuse_inotify_sources = files(
   'inotify/notifier.cc',
   'inotify/notifier_filter.cc',
   'inotify/notifier_process.cc',
-  'inotify/watch_scanner.cc')
+  'inotify/watch_scanner.cc',
+  'inotify/watch_warner.cc')
 
 # The FUSE callbacks.
 fuse_ops_sources = files(

@@ -208,8 +208,8 @@ void AddOptions(Program& program, CommandLine& line) {
   for (CommandLine::NamedOption& option : line.named)
     program.Add(std::string("--") + option.name, option.value, option.help);
   program.AddFlag("--logger", line.logger,
-                  "Use the options for hosts that write logs: lines, a spool, offline, ack=spool "
-                  "and keep_removed");
+                  "Use the options for hosts that write logs: lines, a spool, offline, ack=spool, "
+                  "keep_removed and, where it can work, inotify");
   program.AddFlag("--lines", line.lines,
                   "End records at newlines, so that hosts never tear each other's lines");
   program.AddFlag("--allow-other", line.allow_other,
@@ -404,7 +404,9 @@ int Run(const CommandLine& line) {
   if (!line.mount_namespace.empty()) status = EnterMountNamespace(line.mount_namespace);
   if (status.ok()) status = ResolveMountpoint(*options);
   if (status.ok() && options->logger && !options->remount) {
-    status = ExpandLoggerOption(*options);
+    // In another namespace, the notifier might not find this program's libraries.
+    const bool can_notify = line.mount_namespace.empty() && CanRunNotifier(options->read_only);
+    status = ExpandLoggerOption(*options, can_notify);
     if (status.ok()) status = CheckConsistency(*options);
   }
   if (status.ok()) status = CheckLogDirectory(*options);

@@ -39,6 +39,7 @@
 #include "fuse/daemon/session.h"
 #include "fuse/daemon/stop_signals.h"
 #include "fuse/inotify/inotify_relay.h"
+#include "fuse/inotify/watch_warner.h"
 #include "fuse/keeper/keeper.h"
 #include "fuse/keeper/restore_handles.h"
 #include "fuse/kernel/kernel_flags.h"
@@ -401,8 +402,10 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
     // After a lazy unmount, the mount point and its socket may belong to another mount.
     const bool is_attached = !inherited || session->IsAtMountpoint();
     const absl::Status watching = inotify && is_attached ? inotify->Start() : absl::OkStatus();
-    if (!watching.ok() && !inherited) return Fail(watching);
+    if (!watching.ok() && !inherited && !options.logger) return Fail(watching);
     LOG_IF(ERROR, !watching.ok()) << watching.message();
+    std::optional<WatchWarner> warner;
+    if (!inotify || !watching.ok()) warner.emplace(state, session->device_number());
     const std::unique_ptr<ControlServer> control =
         is_attached ? StartControlServer(state, supervised) : nullptr;
     const std::unique_ptr<RequestTimeoutGuard> timeout_guard = StartRequestTimeoutGuard(state);

@@ -140,6 +140,7 @@ std::string DescribeOptions(const MountOptions& options) {
   if (options.offline) list += ",offline";
   if (options.lines) list += ",lines";
   if (options.keep_removed) list += ",keep_removed";
+  if (options.inotify) list += ",inotify";
   list += options.keeper ? ",keeper" : ",nokeeper";
   if (options.allow_other) list += *options.allow_other ? ",allow_other" : ",noallow_other";
   for (const std::string& option : options.kernel_options) list += StrCat(",", option);
@@ -152,6 +153,9 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   report.set_source(state.options.source);
   report.set_mountpoint(state.options.mountpoint);
   report.set_options(DescribeOptions(state.options));
+  // As a comment in mount(8)'s syntax, the watcher is also shown by older releases of `appendfs`.
+  if (const pid_t watcher = *state.unserved_watcher; watcher != 0)
+    *report.mutable_options() += StrCat(",x-unserved-watcher=", watcher);
   report.set_pid(state.journal == nullptr ? getpid() : getppid());
   report.set_daemon_pid(getpid());
   report.set_restarts(state.journal == nullptr ? 0 : state.journal->restarts);

@@ -24,7 +24,7 @@ KernelNames::Entry& KernelNames::Put(const EntryName& name, InodeId node, v1::Fi
     journal_->records.Put(
         {RecordKind::kKernelName, inode.value()},
         {name.directory.value(), static_cast<uint64_t>(type), uint64_t{node != inode}}, name.name);
-  latest = {{inode, type, name, node}};
+  latest = {{inode, type, name, node, latest.known.found_at}};
   Entry& entry = entries_[name];
   if (entry.node != node) entry = {inode, node, type};
   return entry;
@@ -32,7 +32,10 @@ KernelNames::Entry& KernelNames::Put(const EntryName& name, InodeId node, v1::Fi
 
 void KernelNames::OnLookup(const EntryName& name, const FileStatus& status) {
   absl::MutexLock lock(&mutex_);
-  Put(name, status.inode, status.type).looked_up = clock_.Monotonic();
+  const Duration now = clock_.Monotonic();
+  if (const auto [latest, is_new] = latest_.try_emplace(InodeOfNode(status.inode)); is_new)
+    latest->second.known.found_at = now;
+  Put(name, status.inode, status.type).looked_up = now;
 }
 
 void KernelNames::Set(const EntryName& name, const FileStatus& status) {
@@ -65,7 +68,9 @@ std::optional<KernelNames::Known> KernelNames::Find(const EntryName& name) const
   absl::MutexLock lock(&mutex_);
   const auto entry = entries_.find(name);
   if (entry == entries_.end()) return std::nullopt;
-  return Known{entry->second.inode, entry->second.type, name, entry->second.node};
+  const auto latest = latest_.find(entry->second.inode);
+  return Known{entry->second.inode, entry->second.type, name, entry->second.node,
+               latest == latest_.end() ? std::nullopt : latest->second.known.found_at};
 }
 
 std::optional<KernelNames::Known> KernelNames::Find(InodeId inode) const {

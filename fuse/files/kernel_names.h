@@ -59,6 +59,9 @@ class KernelNames {
     v1::FileType type = v1::FILE_TYPE_UNSPECIFIED;
     EntryName name;
     InodeId node;  // differs from `inode` for a sealed node
+    // When a program's lookup revealed the inode. Unset if this mount has created it, or if the
+    // notifier or an earlier daemon knew it first.
+    std::optional<Duration> found_at;
   };
   std::optional<Known> Find(const EntryName& name) const;
   // Returns the inode's most recent name, even if the entry has been erased since.

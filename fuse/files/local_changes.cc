@@ -23,6 +23,7 @@ LocalChanges::Scope::~Scope() {
 
 void LocalChanges::Scope::Created(const FileStatus& status) {
   if (changes_ == nullptr) return;
+  changes_->names_.Set(names_[0], status);  // first, so that Known::found_at stays unset
   changes_->names_.OnLookup(names_[0], status);
   FileStatus listed = status;
   listed.inode = InodeOfNode(status.inode);

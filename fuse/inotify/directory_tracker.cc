@@ -30,7 +30,7 @@ void DirectoryTracker::SetWatches(const Watches& watches) {
     if (inode == state_.inodes.root() || (known && known->type == v1::DIRECTORY)) {
       directories[inode].watch = watch;
     } else if (known) {
-      files[inode] = {watch.mask, known->name};
+      files[inode] = {watch.mask, known->name, known->type};
       directories.try_emplace(known->name.directory);
     }
   }
@@ -63,6 +63,9 @@ std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
   const std::set<EntryName> unsettled = state_.local_changes->UnsettledNames();
   for (auto& [inode, listing] : fresh) {
     Directory& directory = directories_[inode];
+    for (const auto& [name, status] : listing)
+      if (status.type == v1::REGULAR)
+        directory.newest_file = std::max(directory.newest_file, status.inode);
     Listing old = directory.listing ? *std::move(directory.listing)
                                     : ListingAtWatch(inode, directory, listing);
     for (auto name = unsettled.lower_bound({inode, ""});
@@ -85,6 +88,7 @@ std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
   has_update_ |=
       std::erase_if(new_files_, [&](const auto& file) { return file.second <= now; }) > 0;
   if (!std::exchange(has_update_, false)) return std::nullopt;
+  UpdateGate(events);
   return Update{std::move(events), FilesToPoll()};
 }
 
@@ -160,22 +164,24 @@ Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directo
                                          const Listing& now) const {
   Listing then = now;
   // A missed IN_CREATE costs a shipper the whole file, and a superfluous one costs it a stat. So a
-  // recent entry counts as new unless a program of this host has already looked it up.
+  // recent entry counts as new, unless this mount has created it or the watcher may have it open.
   if (directory.watch.mask != 0)
     std::erase_if(then, [&](const auto& entry) {
       const auto known = state_.kernel_names->Find(entry.first);
       return entry.second.ctime_ns >= directory.watch.since_ns &&
-             (!known || known->inode != entry.second.inode);
+             (!known || known->inode != entry.second.inode ||
+              (known->found_at &&
+               state_.kernel_names->UseOf(entry.first, InodeId()) != KernelNames::Use::kInUse));
     });
   for (const auto& [file, watched] : files_) {
     if (watched.name.directory != inode) continue;
     const auto entry = now.find(watched.name);
     const auto known = state_.kernel_names->Find(watched.name);
     // Skip a file that is still there, or one that has lost its name through this mount.
-    if ((entry != now.end() && entry->second.inode == file) || !known || known->inode != file)
-      continue;
-    std::erase_if(then, [&known](const auto& other) { return other.second.inode == known->inode; });
-    then[watched.name] = {.inode = file, .type = known->type};
+    if (entry != now.end() && entry->second.inode == file) continue;
+    if (!known || (known->inode != file && !known->found_at)) continue;
+    std::erase_if(then, [old = file](const auto& other) { return other.second.inode == old; });
+    then[watched.name] = {.inode = file, .type = watched.type};
   }
   return then;
 }
@@ -190,6 +196,16 @@ bool DirectoryTracker::IsWanted(const Event& event) const {
          (event.kind != Event::Kind::kCreate &&
           (files_.contains(event.status.inode) || state_.inodes.Knows(event.status.inode) ||
            state_.inodes.Knows(SealedNodeOf(event.status.inode))));
+}
+
+void DirectoryTracker::UpdateGate(const std::vector<Event>& events) const {
+  std::map<InodeId, InodeId> newest_files;
+  for (const auto& [inode, directory] : directories_)
+    if (directory.watch.mask != 0 && directory.listing) newest_files[inode] = directory.newest_file;
+  std::vector<InodeId> created;
+  for (const Event& event : events)
+    if (event.kind == Event::Kind::kCreate) created.push_back(event.status.inode);
+  state_.creation_gate->OnListed(std::move(newest_files), created);
 }
 
 PolledFiles DirectoryTracker::FilesToPoll() const {

@@ -31,6 +31,7 @@ class DirectoryTracker {
   };
   // Returns nullopt if nothing has changed. Blocks while the master is unavailable.
   std::optional<Update> Poll();
+  bool is_idle() const { return directories_.empty(); }
 
  private:
   struct Directory {
@@ -38,6 +39,7 @@ class DirectoryTracker {
     std::optional<Listing> listing;
     std::optional<uint64_t> cache_version;  // from before the listing; unset if that is outdated
     Duration next_listing{};
+    InodeId newest_file;  // the highest inode number of a regular file in any listing so far
   };
 
   void ApplyLocalChange(const LocalChanges::Change& change);
@@ -48,6 +50,7 @@ class DirectoryTracker {
   // before they were found.
   Listing ListingAtWatch(InodeId inode, const Directory& directory, const Listing& now) const;
   bool IsWanted(const Event& event) const;
+  void UpdateGate(const std::vector<Event>& events) const;
   PolledFiles FilesToPoll() const;
 
   MountState& state_;
@@ -55,6 +58,7 @@ class DirectoryTracker {
   struct WatchedFile {
     uint32_t mask = 0;
     EntryName name;  // the kernel's name for the file at the last scan
+    v1::FileType type = v1::REGULAR;
   };
   std::map<InodeId, WatchedFile> files_;
   // Files that were just created in a watched directory, and until when they are polled for a

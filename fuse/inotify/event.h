@@ -18,7 +18,7 @@ struct Event {
   Kind kind = Kind::kModify;
   FileStatus status;
   EntryName name;      // for kModify, empty if the file has no known name
-  EntryName new_name;  // only for kRename
+  EntryName new_name;  // for kRename; for kCreate, where a directory's entry is moved meanwhile
 };
 
 // Returns the stand-in for the old name of a renamed or removed file. It is used if another file

@@ -84,10 +84,10 @@ std::unique_ptr<NotifierProcess> EventSender::MakeNotifier() const {
 
 absl::Status EventSender::Start() {
   std::unique_ptr<NotifierProcess> notifier = MakeNotifier();
-  APPENDFS_RETURN_IF_ERROR(notifier->Start());
+  absl::Status started = notifier->Start();
   absl::MutexLock lock(&mutex_);
   AddThread(std::move(notifier));
-  return absl::OkStatus();
+  return started;
 }
 
 void EventSender::AddThread(std::unique_ptr<NotifierProcess> notifier) {
@@ -95,8 +95,10 @@ void EventSender::AddThread(std::unique_ptr<NotifierProcess> notifier) {
 }
 
 void EventSender::Post(Event event) {
+  const InodeId created = event.kind == Event::Kind::kCreate ? event.status.inode : InodeId();
   absl::MutexLock lock(&mutex_);
   if (!queue_.Add(std::move(event))) {
+    if (created) state_.creation_gate->OnAnnounced(created);
     LOG_EVERY_T(WARNING, 60) << "dropping inotify events: " << EventQueue::kMaxEvents
                              << " are waiting for the kernel";
   }
@@ -125,6 +127,7 @@ void EventSender::Run(NotifierProcess& notifier) {
     if (!queue_.empty()) changed_.Signal();
     mutex_.Unlock();
     Deliver(notifier, *event);
+    if (event->kind == Event::Kind::kCreate) state_.creation_gate->OnAnnounced(event->status.inode);
     mutex_.Lock();
     --busy_threads_;
     queue_.Finish(*event);
@@ -154,6 +157,10 @@ void EventSender::Deliver(NotifierProcess& notifier, Event event) {
   const bool frees_name = event.kind == Event::Kind::kRename || event.kind == Event::Kind::kRemove;
   if (frees_name && !AwaitWriters(*state_.calls, inode)) return;
   Result result = CallWithRetries(notifier, event);
+  if (result.conflict == Conflict::kDirectoryInPlace) {
+    event.new_name = PlaceholderName(event.name.directory, inode);
+    result = CallWithRetries(notifier, event);
+  }
   if (frees_name && result.conflict == Conflict::kNameInUse) {
     event.name = PlaceholderName(event.name.directory, event.status.inode);
     result = CallWithRetries(notifier, event);
@@ -176,7 +183,8 @@ EventSender::Result EventSender::CallWithRetries(NotifierProcess& notifier, cons
     // For a file handle, ESTALE means that the inode is gone, and its watches with it.
     if (!event.name.directory && result.error == ESTALE) return {};
     const bool retries =
-        result.conflict == Conflict::kJustLookedUp || IsWorthRetrying(result.error);
+        result.conflict == Conflict::kJustLookedUp || IsWorthRetrying(result.error) ||
+        (result.conflict == Conflict::kDirectoryInPlace && event.new_name.directory);
     if (!retries || attempt == kMaxCallAttempts || !SleepUnlessInterrupted(pause)) return result;
   }
 }

@@ -25,7 +25,7 @@ class EventSender {
       : state_(state), filter_(filter), stop_(stop) {}
   ~EventSender();
 
-  // Starts the first notifier.
+  // Starts the first notifier. After a failure, each event tries again.
   absl::Status Start();
   // Queues an event. Never blocks.
   void Post(Event event);

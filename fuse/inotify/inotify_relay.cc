@@ -1,12 +1,10 @@
 #include "fuse/inotify/inotify_relay.h"
 
+#include <glog/logging.h>
 #include <pthread.h>
-#include <sys/sysmacros.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -26,12 +24,6 @@ constexpr Duration kRestartGap = std::chrono::seconds(5);
 // On a host with very many descriptors, scans slow down so that they take at most 2 % of a CPU.
 constexpr int kScanPauseFactor = 50;
 
-Duration ThreadCpuTime() {
-  timespec time = {};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-  return std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec);
-}
-
 }  // namespace
 
 // The state of the thread that scans for watches. That thread is detached and shares ownership,
@@ -39,17 +31,22 @@ Duration ThreadCpuTime() {
 struct InotifyRelay::Scans {
   void Run(dev_t device) {
     pthread_setname_np(pthread_self(), "inotify-scan");
-    Duration cost{};
     do {
-      const Duration before = ThreadCpuTime();
       Watches watches = scanner.Scan(device, SystemClock().WallNanos());
-      cost = ThreadCpuTime() - before;
       absl::MutexLock lock(&mutex);
       latest = std::move(watches);
-    } while (stop.Sleep(std::max(kScanInterval, cost * kScanPauseFactor)));
+    } while (stop.Sleep(std::max(kScanInterval, scanner.last_cost() * kScanPauseFactor)));
   }
-  std::optional<Watches> Take() {
+  void Stop(const absl::Status& why) {
+    stop.Fire(why);
     absl::MutexLock lock(&mutex);
+    latest.emplace();  // ends the wait in Take
+  }
+  // Returns the result of a new scan, for which it waits up to `timeout`.
+  std::optional<Watches> Take(Duration timeout) {
+    const auto is_ready = [this]() ABSL_SHARED_LOCKS_REQUIRED(mutex) { return latest.has_value(); };
+    absl::MutexLock lock(&mutex);
+    mutex.AwaitWithTimeout(absl::Condition(&is_ready), absl::FromChrono(timeout));
     return std::exchange(latest, std::nullopt);
   }
 
@@ -76,6 +73,11 @@ absl::StatusOr<std::unique_ptr<InotifyRelay>> InotifyRelay::Create(MountState& s
       geteuid() == 0 ? relay->sender_.Start()
                      : MakeError(v1::ACCESS_DENIED, StrCat("this is uid ", geteuid()));
   if (started.ok()) return relay;
+  // Logging matters more than events.
+  if (state.options.logger && geteuid() == 0) {
+    LOG(WARNING) << started.message() << "; retrying with the next inotify event";
+    return relay;
+  }
   return MakeError(ReasonOf(started),
                    StrCat("option inotify needs root outside a user namespace (",
                           FromAbsl(started.message()), "); mount as root or without the option"));
@@ -83,21 +85,21 @@ absl::StatusOr<std::unique_ptr<InotifyRelay>> InotifyRelay::Create(MountState& s
 
 InotifyRelay::~InotifyRelay() {
   const absl::Status why = MakeError(v1::INTERRUPTED, "the mount is ending");
-  scans_->stop.Fire(why);
   stop_.Fire(why);
+  scans_->Stop(why);
   if (thread_.joinable()) thread_.join();
 }
 
 absl::Status InotifyRelay::Start() {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<MountEntry> table, ReadMountTable());
   const std::optional<MountEntry> mount = FindMount(table, state_.options.mountpoint);
-  unsigned major_number = 0, minor_number = 0;
-  if (!mount || std::sscanf(mount->device.c_str(), "%u:%u", &major_number, &minor_number) != 2)
+  const std::optional<dev_t> device = mount ? ParseDeviceNumber(mount->device) : std::nullopt;
+  if (!device)
     return MakeError(v1::NO_ENTRY, StrCat("option inotify: ", state_.options.mountpoint,
                                           " is missing from /proc/self/mountinfo"));
   if (state_.journal != nullptr && state_.journal->restarts > 0)
     scans_->scanner.StartAt(state_.clock.WallNanos() - kRestartGap.count());
-  std::thread(&Scans::Run, scans_, makedev(major_number, minor_number)).detach();
+  std::thread(&Scans::Run, scans_, *device).detach();
   thread_ = std::thread([this] { Run(); });
   return absl::OkStatus();
 }
@@ -107,7 +109,9 @@ void InotifyRelay::Run() {
   const InterruptionScope interruption(&stop_);
   Duration next_prune{};
   while (stop_.Sleep(kRelayInterval)) {
-    if (const std::optional<Watches> watches = scans_->Take()) tracker_.SetWatches(*watches);
+    // Most mounts have no watcher, and need not wake up ten times per second.
+    const Duration wait = tracker_.is_idle() ? kScanInterval : Duration::zero();
+    if (const std::optional<Watches> watches = scans_->Take(wait)) tracker_.SetWatches(*watches);
     if (std::optional<DirectoryTracker::Update> update = tracker_.Poll())
       poller_.SetFiles(std::move(update->files), std::move(update->events));
     poller_.Poll();

@@ -22,7 +22,7 @@ namespace appendfs::fuse {
 // does not wait for the cluster or for requests on the mount, so it may run after Session::Serve.
 class InotifyRelay {
  public:
-  // Starts the first notifier, and fails if this process lacks the privileges for it.
+  // Starts the first notifier, and fails if that is impossible, unless root mounts with `logger`.
   static absl::StatusOr<std::unique_ptr<InotifyRelay>> Create(MountState& state,
                                                               GrowthPoller::Connect connect);
   ~InotifyRelay();

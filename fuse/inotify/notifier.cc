@@ -1,6 +1,7 @@
 #include "fuse/inotify/notifier.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <linux/openat2.h>
 #include <poll.h>
 #include <sys/fsuid.h>
@@ -11,6 +12,7 @@
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -71,6 +73,15 @@ int SetMtime(const UniqueFd& file) {
   return ErrnoOfCall(utimensat(file.get(), "", times, AT_EMPTY_PATH));
 }
 
+// Repeats the creation of a directory that the kernel already knows; see
+// NotifierFilter::AnswerDirectoryLookup.
+int RemakeDirectory(int parent, const NotifierCall& call) {
+  struct statx unused = {};
+  constexpr int kOnlyLookUp = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
+  if (statx(parent, call.new_path.name, kOnlyLookUp, 0, &unused) != 0) return errno;
+  return ErrnoOfCall(mkdirat(parent, call.path.name, 0));
+}
+
 int MakeCall(int root, const NotifierCall& call) {
   const char* const name = call.path.name;
   if (name[0] == '\0') return SetMtime(OpenByHandle(call.inode));
@@ -79,6 +90,7 @@ int MakeCall(int root, const NotifierCall& call) {
   switch (call.kind) {
     case Event::Kind::kModify: return SetMtime(OpenBelow(parent.get(), name, call.inode));
     case Event::Kind::kCreate:
+      if (call.new_path.name[0] != '\0') return RemakeDirectory(parent.get(), call);
       if (S_ISDIR(call.type)) return ErrnoOfCall(mkdirat(parent.get(), name, 0));
       if (S_ISLNK(call.type)) return ErrnoOfCall(symlinkat(".", parent.get(), name));
       return ErrnoOfCall(mknodat(parent.get(), name, call.type, 0));
@@ -129,13 +141,46 @@ class MountClone {
 
 bool Respond(int error) { return send(STDIN_FILENO, &error, sizeof error, MSG_NOSIGNAL) > 0; }
 
+bool EnterNotifierGroup() {
+  setfsgid(kNotifierGroup);
+  // setfsgid reports no errors, but returns the previous group.
+  return static_cast<gid_t>(setfsgid(kNotifierGroup)) == kNotifierGroup;
+}
+
+// The notifier clones the mount, and acts on the files of all users.
+bool HasNotifierCapabilities() {
+  constexpr uint32_t kNeeded = 1u << CAP_DAC_OVERRIDE | 1u << CAP_FOWNER | 1u << CAP_SYS_ADMIN;
+  __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3, .pid = 0};
+  __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {};
+  return syscall(SYS_capget, &header, sets) == 0 && (sets[0].effective & kNeeded) == kNeeded;
+}
+
+bool TryNotifierCalls(bool read_only) {
+  const UniqueFd clone(open_tree(AT_FDCWD, "/", OPEN_TREE_CLONE | AT_NO_AUTOMOUNT));
+  // EINVAL is about the root mount, which may be unbindable.
+  if (clone.get() < 0 && errno != EINVAL) return false;
+  // A call that exists and is allowed rejects the size 0.
+  const auto is_available = [](long number) {
+    return syscall(number, -1L, "", 0L, 0L, 0L) != 0 && errno == EINVAL;
+  };
+  return is_available(SYS_openat2) && (!read_only || is_available(SYS_mount_setattr)) &&
+         access("/proc/self/exe", X_OK) == 0 && EnterNotifierGroup();
+}
+
 }  // namespace
+
+bool CanRunNotifier(bool read_only) {
+  if (geteuid() != 0 || !HasNotifierCapabilities()) return false;
+  // A child makes the calls, because a seccomp filter may kill the caller.
+  const pid_t child = fork();
+  if (child == 0) _exit(TryNotifierCalls(read_only) ? 0 : 1);
+  int status = 0;
+  return child > 0 && Retry([&] { return waitpid(child, &status, 0); }) == child && status == 0;
+}
 
 int RunNotifier(const char* mountpoint) {
   prctl(PR_SET_NAME, kNotifierName);
-  setfsgid(kNotifierGroup);
-  // setfsgid reports no errors, but returns the previous group.
-  if (static_cast<gid_t>(setfsgid(kNotifierGroup)) != kNotifierGroup) {
+  if (!EnterNotifierGroup()) {
     Respond(EPERM);
     return 1;
   }

@@ -36,6 +36,9 @@ struct NotifierCall {
   Path path, new_path;
 };
 
+// Returns true if this process has the privileges for a notifier, and the kernel its system calls.
+bool CanRunNotifier(bool read_only);
+
 // The notifier's main function. Its standard input is a SOCK_SEQPACKET socket to the daemon. Sends
 // one response when it is ready, and then serves calls until the daemon closes the socket.
 int RunNotifier(const char* mountpoint);

@@ -179,15 +179,21 @@ std::optional<NotifierFilter::Reply> NotifierFilter::AnswerLookup(Script& script
   const Event& event = script.event;
   const bool is_new_name = name == event.new_name;
   if (!is_new_name && name != event.name) return std::nullopt;
+  const std::optional<KernelNames::Known> old = state_.kernel_names->Find(name);
+  const bool is_same = old && old->inode == InodeOfNode(event.status.inode);
+  if (event.kind == Event::Kind::kCreate && event.status.type == v1::DIRECTORY &&
+      (event.new_name.directory || (is_same && state_.inodes.Knows(event.status.inode))))
+    return AnswerDirectoryLookup(script, name);
   const bool exists = !is_new_name && event.kind != Event::Kind::kCreate;
 
   KernelNames::Use use =
       state_.kernel_names->UseOf(name, exists ? InodeOfNode(event.status.inode) : InodeId());
-  // Inode numbers grow, so the kernel's entry is that of a removed directory, which a watch pins.
-  if (const auto old = state_.kernel_names->Find(name); old && event.kind == Event::Kind::kCreate &&
-                                                        old->type == v1::DIRECTORY &&
-                                                        old->inode < event.status.inode)
+  // Inode numbers grow, so the kernel's entry is outdated, and any lookup would drop it.
+  if (old && event.kind == Event::Kind::kCreate && old->inode < InodeOfNode(event.status.inode))
     use = KernelNames::Use::kNone;
+  // A program has opened the file before its event. Without the event a shipper would lose the
+  // whole file, whereas the program loses only the name in /proc/self/fd (see CreationGate).
+  if (is_same && use == KernelNames::Use::kInUse) use = KernelNames::Use::kNone;
   // A directory has only one entry, so mkdir would move it here from wherever the kernel has it.
   if (event.status.type == v1::DIRECTORY && state_.inodes.Knows(event.status.inode))
     use = KernelNames::Use::kInUse;
@@ -202,6 +208,26 @@ std::optional<NotifierFilter::Reply> NotifierFilter::AnswerLookup(Script& script
   if (exists) return EntryReply(name, event.status);
   state_.kernel_names->Erase(name);
   return Reply{ENOENT};
+}
+
+// Dropping the entry of a new directory would detach the mounts below it. But the kernel moves a
+// directory's entry to wherever a reply names its inode, with the mounts and without an event
+// (d_splice_alias). So a lookup moves it to a placeholder name, and the mkdir moves it back.
+NotifierFilter::Reply NotifierFilter::AnswerDirectoryLookup(Script& script, const EntryName& name) {
+  const Event& event = script.event;
+  KernelNames& names = *state_.kernel_names;
+  if (name == event.new_name) {
+    const std::optional<KernelNames::Known> old = names.Find(event.name);
+    if (old && old->inode == event.status.inode) {
+      names.Erase(event.name);
+      return EntryReply(name, event.status);
+    }
+    script.conflict = Conflict::kNameInUse;
+  } else if (names.Find(name)) {
+    // The entry has not been moved yet, or a program's lookup has moved it back.
+    script.conflict = Conflict::kDirectoryInPlace;
+  }
+  return Reply{script.conflict == Conflict::kNone ? ENOENT : ENOMEM};
 }
 
 NotifierFilter::Reply NotifierFilter::EntryReply(const EntryName& name, const FileStatus& status) {

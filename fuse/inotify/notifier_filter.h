@@ -57,7 +57,7 @@ class NotifierFilter final : public RequestFilter {
   uint64_t token() const { return token_; }
 
   // Why the filter made a call fail: the kernel would have dropped an entry that a program needs.
-  enum class Conflict { kNone, kJustLookedUp, kNameInUse, kNewNameInUse };
+  enum class Conflict { kNone, kJustLookedUp, kNameInUse, kNewNameInUse, kDirectoryInPlace };
   // Begin and End bracket one call of the notifier with this process id. Without
   // `yield_to_lookups`, the conflict kJustLookedUp is ignored. The event's status has the id of the
   // node.
@@ -82,6 +82,7 @@ class NotifierFilter final : public RequestFilter {
   // These return nullopt if the script does not cover the request.
   std::optional<Reply> Answer(Script& script, const fuse_in_header& header, std::string_view body);
   std::optional<Reply> AnswerLookup(Script& script, const EntryName& name);
+  Reply AnswerDirectoryLookup(Script& script, const EntryName& name);
   Reply EntryReply(const EntryName& name, const FileStatus& status);
   Reply AttributesReply(const FileStatus& status);
   void Send(int device, uint64_t unique, const Reply& reply);

@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <sys/sysmacros.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -45,7 +46,19 @@ void AddWatch(Watches& watches, uint64_t inode, const Watch& watch) {
   merged.since_ns = std::min(merged.since_ns, watch.since_ns);
 }
 
+Duration ThreadCpuTime() {
+  timespec time = {};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec);
+}
+
 }  // namespace
+
+std::optional<dev_t> ParseDeviceNumber(const std::string& text) {
+  unsigned major_number = 0, minor_number = 0;
+  if (std::sscanf(text.c_str(), "%u:%u", &major_number, &minor_number) != 2) return std::nullopt;
+  return makedev(major_number, minor_number);
+}
 
 void WatchScanner::OnReader(pid_t thread) {
   absl::MutexLock lock(&mutex_);
@@ -82,6 +95,7 @@ void WatchScanner::ScanProcess(pid_t pid, dev_t device, Process& process) const 
 }
 
 Watches WatchScanner::Scan(dev_t device, uint64_t now_ns) {
+  const Duration before = ThreadCpuTime();
   absl::flat_hash_set<pid_t> readers, active;
   {
     absl::MutexLock lock(&mutex_);
@@ -109,7 +123,14 @@ Watches WatchScanner::Scan(dev_t device, uint64_t now_ns) {
   }
   processes_ = std::move(alive);
   last_scan_ns_ = now_ns;
+  last_cost_ = ThreadCpuTime() - before;
   return all;
+}
+
+pid_t WatchScanner::FirstWatcher() const {
+  for (const auto& [pid, process] : processes_)
+    if (!process.watches.empty()) return pid;
+  return 0;
 }
 
 }  // namespace appendfs::fuse

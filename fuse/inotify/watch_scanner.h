@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -21,6 +22,9 @@ struct Watch {
   uint64_t since_ns = 0;  // a wall-clock time before which none of them existed
 };
 using Watches = std::map<uint64_t, Watch>;  // by st_ino
+
+// Parses a device number in the form "0:53".
+std::optional<dev_t> ParseDeviceNumber(const std::string& text);
 
 // Finds the inotify watches on one file system in /proc/PID/fdinfo, because the kernel does not
 // report them to a FUSE daemon. Each Scan reads the processes that are new, have watches, or have
@@ -40,6 +44,10 @@ class WatchScanner {
   Watches Scan(dev_t device, uint64_t now_ns);
   // Makes the watches of the first scan count as added at this time. Call it before Scan.
   void StartAt(uint64_t wall_ns) { last_scan_ns_ = wall_ns; }
+  // Returns a process that had a watch in the last scan, or 0.
+  pid_t FirstWatcher() const;
+  // Returns the CPU time of the last scan.
+  Duration last_cost() const { return last_cost_; }
 
  private:
   struct Process {
@@ -56,6 +64,7 @@ class WatchScanner {
   std::map<pid_t, Process> processes_;
   uint64_t scans_ = 0;
   uint64_t last_scan_ns_ = 0;
+  Duration last_cost_{};
 
   absl::Mutex mutex_;
   absl::flat_hash_set<pid_t> readers_ ABSL_GUARDED_BY(mutex_);

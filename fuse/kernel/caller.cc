@@ -165,6 +165,17 @@ bool OpensToAppend(pid_t thread) {
   return (flags & (kAppendFlags | O_ACCMODE | O_EXCL | O_PATH)) == kAppendFlags;
 }
 
+bool IsInOpenByPath(pid_t thread, int flags) {
+  // The kernel's __FMODE_EXEC. Reading the thread's call could wait for its exec lock.
+  constexpr int kOpenForExec = 0x20;
+  if ((flags & kOpenForExec) != 0) return false;
+  const long number = AwaitSystemCall(thread).number;
+#ifdef SYS_open
+  if (number == SYS_open) return true;
+#endif
+  return number == SYS_openat || number == SYS_openat2;
+}
+
 bool IsInFstat(pid_t thread) { return IsFstat(CurrentSystemCall(thread)); }
 
 bool MayBeInStat(pid_t thread) {

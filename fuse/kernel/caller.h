@@ -40,6 +40,10 @@ bool DiesOfSignal(pid_t thread);
 // takes its exec lock, and takes that lock only when the program has no other threads left.
 bool OpensToAppend(pid_t thread);
 
+// Returns true if the thread opens a path, so that the kernel retries after ESTALE. `flags` are
+// those of the open request that the thread is waiting for.
+bool IsInOpenByPath(pid_t thread, int flags);
+
 // Returns true if the thread is in fstat(2), as opposed to a stat(2) by path. The kernel sends the
 // same request for both. The conditions of OpensToAppend apply.
 bool IsInFstat(pid_t thread);

@@ -168,9 +168,19 @@ void RefuseOpen(fuse_req_t request, const absl::Status& why) {
   ReplyStatus(request, why);
 }
 
+// Waits at the CreationGate, and returns true if the caller must look the name up again. A writer
+// never waits for a watcher.
+bool NeedsNewEntry(fuse_req_t request, InodeId inode, int flags) {
+  const MountState& state = StateOf(request);
+  const pid_t caller = fuse_req_ctx(request)->pid;
+  return state.creation_gate != nullptr && !IsWritable(flags) && !state.pins.IsRetrying(caller) &&
+         state.creation_gate->AwaitAnnouncement(inode) && IsInOpenByPath(caller, flags);
+}
+
 void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   MountState& state = StateOf(request);
   const InodeId node = state.inodes.ToId(kernel_id), inode = InodeOfNode(node);
+  if (NeedsNewEntry(request, inode, info->flags)) return ReplyStale(request);
   state.inodes.Adopt(node);
   if (absl::Status queued = QueueRemaindersBeforeOpen(request, kernel_id, info->flags);
       !queued.ok())

@@ -55,14 +55,17 @@ std::string DefaultSpoolDirectory(std::string_view mountpoint) {
   return parent.empty() ? "" : StrCat(parent, "/appendfs-logger/", EscapeMountpoint(mountpoint));
 }
 
-absl::Status ExpandLoggerOption(MountOptions& options) {
-  if (!options.logger || options.read_only) return absl::OkStatus();
+absl::Status ExpandLoggerOption(MountOptions& options, bool can_notify) {
+  if (!options.logger) return absl::OkStatus();
   const auto is_given = [&options](std::string_view name) {
     return std::ranges::any_of(options.applied, [name](std::string_view option) {
       option = option.substr(0, option.find('='));
       return option == name || option == StrCat("no", name);
     });
   };
+  if (can_notify && !is_given("inotify"))
+    APPENDFS_RETURN_IF_ERROR(ApplyOption("inotify", std::nullopt, options));
+  if (options.read_only) return absl::OkStatus();
   if (options.spool.empty()) {
     const std::string directory = DefaultSpoolDirectory(options.mountpoint);
     if (directory.empty())

@@ -12,6 +12,7 @@
 #include "client/offline/offline_access.h"
 #include "client/restart/restart_journal.h"
 #include "common/executor.h"
+#include "fuse/files/creation_gate.h"
 #include "fuse/files/directory_handle.h"
 #include "fuse/files/file_handle.h"
 #include "fuse/files/follower_tracker.h"
@@ -97,6 +98,8 @@ struct MountState {
         kernel_names(options.inotify ? std::make_unique<KernelNames>(inodes, clock, journal)
                                      : nullptr),
         local_changes(options.inotify ? std::make_unique<LocalChanges>(*kernel_names, clock)
+                                      : nullptr),
+        creation_gate(options.inotify ? std::make_unique<CreationGate>(*kernel_names, clock)
                                       : nullptr) {}
 
   ~MountState() {
@@ -140,9 +143,13 @@ struct MountState {
   std::atomic<int> waiting_followers = 0;  // requests that RetryForFollower is retrying
   SpoolMonitor spool;
   const std::unique_ptr<InheritedDescriptors> inherited;  // null without a spool
-  // Both are null without the option `inotify`.
+  // These three are null without the option `inotify`.
   const std::unique_ptr<KernelNames> kernel_names;
   const std::unique_ptr<LocalChanges> local_changes;
+  const std::unique_ptr<CreationGate> creation_gate;
+  // A process that has an inotify watch on the mount although that option is off, or 0.
+  const std::shared_ptr<std::atomic<pid_t>> unserved_watcher =
+      std::make_shared<std::atomic<pid_t>>(0);
   RootStatus root_status{journal};
   // Ends the waits of calls that have a shorter limit than the mount's timeout.
   const std::unique_ptr<Executor> call_timers = MakeThreadExecutor("call-timers");

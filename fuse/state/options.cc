@@ -91,6 +91,7 @@ bool IsSkipped(std::string_view name) {
 bool* FindFeature(std::string_view name, MountOptions& options) {
   if (name.starts_with("no")) name.remove_prefix(2);
   if (name == "offline") return &options.offline;
+  if (name == "inotify") return &options.inotify;
   if (name == "lines") return &options.lines;
   if (name == "keep_removed") return &options.keep_removed;
   return name == "logger" ? &options.logger : nullptr;
@@ -167,9 +168,8 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
 
   const bool is_switch = name == "ro" || name == "rw" || name == "allow_other" ||
                          name == "noallow_other" || name == "debug" || name == "foreground" ||
-                         name == "remount" || name == "inotify" || name == "keeper" ||
-                         name == "nokeeper" || FindFeature(name, options) != nullptr ||
-                         Contains(kKernelOptions, name);
+                         name == "remount" || name == "keeper" || name == "nokeeper" ||
+                         FindFeature(name, options) != nullptr || Contains(kKernelOptions, name);
   if (!is_switch && options.sloppy) return absl::OkStatus();
   if (!is_switch)
     return MakeError(v1::INVALID, StrCat("unknown mount option \"", name,
@@ -181,8 +181,6 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
     options.allow_other = name == "allow_other";
   } else if (name == "foreground") {
     options.foreground = true;
-  } else if (name == "inotify") {
-    options.inotify = true;
   } else if (name == "keeper" || name == "nokeeper") {
     options.keeper = options.requires_keeper = name == "keeper";
   } else if (bool* const feature = FindFeature(name, options)) {

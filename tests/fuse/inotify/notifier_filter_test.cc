@@ -90,16 +90,17 @@ TEST_F(NotifierFilterTest, Removal_NeedsALookupThatTheKernelMayNotCache) {
   EXPECT_EQ(Request(FUSE_UNLINK, "log"), 0);
 }
 
-TEST_F(NotifierFilterTest, CreationOfAFileThatIsOpen_IsRefusedWithoutDroppingItsEntry) {
+TEST_F(NotifierFilterTest, CreationUnderAnOpenName_IsRefusedOnlyForAnOlderFile) {
   const FileStatus file = MakeLocalNode("log", v1::REGULAR);
   state_.inodes.AddHandle(file.inode, client_.OpenInode(file.inode, false).value());
   state_.kernel_names->OnOpen(file.inode);
   const Event create = {Event::Kind::kCreate, file, {kRootInode, "log"}};
-  filter_.Begin(kNotifier, create, false);
+  Event late = create;
+  late.status.inode = InodeId(file.inode.value() - 1);
+  filter_.Begin(kNotifier, late, false);
   EXPECT_EQ(Request(FUSE_LOOKUP, "log"), ENOMEM);
   EXPECT_EQ(filter_.End(kNotifier), NotifierFilter::Conflict::kNameInUse);
 
-  state_.inodes.RemoveHandle(file.inode);
   filter_.Begin(kNotifier, create, false);
   EXPECT_EQ(Request(FUSE_LOOKUP, "log"), ENOENT);
 }

@@ -15,6 +15,8 @@ from cluster import STAGE, Cluster, mounts_below
 from here import Here
 from mounts.inotify_watcher import Watcher, find_daemon, find_notifiers
 from mounts.keeper_load import kill_daemon
+from rotation.logger_mount import logger_mount
+from rotation.logs import opened, rotate, write_synced
 from tools import fails_with, run, wait_until
 
 
@@ -49,6 +51,15 @@ def paused(pid: int) -> Iterator[None]:
         yield
     finally:
         os.kill(pid, signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def delayed_events(point: Path) -> Iterator[None]:
+    """Stops the notifiers. The daemon adds more while they are stuck, up to its limit."""
+    with contextlib.ExitStack() as pauses:
+        for notifier in find_notifiers(point):
+            pauses.enter_context(paused(notifier))
+        yield
 
 
 @contextlib.contextmanager
@@ -148,9 +159,7 @@ def test_late_events_spare_newer_files(here: Here, local: Path, inotify_mount: P
         append(here.m / name, "old\n")
     with Watcher(local) as watcher, contextlib.ExitStack() as files:
         watcher.await_discovery(here.m)
-        with contextlib.ExitStack() as pauses:
-            for notifier in find_notifiers(inotify_mount):
-                pauses.enter_context(paused(notifier))
+        with delayed_events(inotify_mount):
             os.rename(here.m / "log", here.m / "log.1")
             os.unlink(here.m / "removed")
             for name in ("log", "removed"):
@@ -159,10 +168,86 @@ def test_late_events_spare_newer_files(here: Here, local: Path, inotify_mount: P
             os.listdir(local)  # the kernel caches the entries of a listing
         watcher.until("MOVED_TO log.1")
         watcher.await_discovery(here.m)
-        assert os.readlink(f"/proc/self/fd/{reader.fileno()}") == str(local / "log")
+        assert reader.read() == "new\n"
     for directory in (local, here.m2):
         contents = {path.name: path.read_text() for path in directory.iterdir()}
         assert contents == {"log": "new\n", "log.1": "old\n", "removed": "new\n"}
+
+
+def test_events_come_although_programs_have_opened_the_new_names(
+    here: Here, local: Path, inotify_mount: Path
+) -> None:
+    append(here.m / "log")
+    with Watcher(local, local / "log") as watcher, contextlib.ExitStack() as files:
+        watcher.await_discovery(here.m)
+        with delayed_events(inotify_mount):
+            rotated = os.path.basename(rotate(here.cluster, f"{here.name}/log"))
+            writer = files.enter_context(opened(local / "log"))
+            reader = files.enter_context(opened(local / rotated, os.O_RDONLY))
+        watcher.until_all({f"MOVED_TO {rotated}", "MOVE_SELF", "CREATE log"})
+        write_synced(writer, b"new\n")
+        append(Path(f"/dev/fd/{writer}"))
+        assert os.read(reader, 100) == b"line\n"
+    assert (here.m / "log").read_text() == "new\nline\n"
+
+
+def test_early_reader_keeps_the_name_of_its_file(here: Here, local: Path) -> None:
+    with Watcher(local) as watcher:
+        watcher.await_discovery(here.m)
+        for name in "abc":
+            (here.m / name).touch()
+            with opened(local / name, os.O_RDONLY) as reader:
+                watcher.until(f"CREATE {name}")
+                assert os.readlink(f"/proc/self/fd/{reader}") == str(local / name)
+
+
+def test_new_directory_that_is_in_use_is_reported_and_keeps_its_mounts(
+    here: Here, local: Path, inotify_mount: Path, tmp_path: Path
+) -> None:
+    with Watcher(local) as watcher, contextlib.ExitStack() as stack:
+        watcher.await_discovery(here.m)
+        with delayed_events(inotify_mount):
+            (here.m / "job" / "scratch").mkdir(parents=True)
+            held = stack.enter_context(opened(local / "job", os.O_RDONLY))
+            run("mount", "--bind", tmp_path, local / "job" / "scratch")
+            stack.callback(run, "umount", local / "job" / "scratch")
+        assert watcher.until("CREATE job") == ["CREATE job"]
+        assert os.readlink(f"/proc/self/fd/{held}") == str(local / "job")
+        assert (local / "job" / "scratch").samefile(tmp_path)
+
+
+def test_new_watches_get_the_changes_that_a_lookup_has_seen_first(here: Here, local: Path) -> None:
+    append(here.m / "log")
+    with Watcher(local, local / "log") as watcher:
+        os.rename(here.m / "log", here.m / "log.1")
+        (here.m / "log").touch()
+        (local / "log").stat()
+        watcher.until_all({"MOVE_SELF", "CREATE log"})
+
+
+@pytest.mark.parametrize("options", ["rw", "ro"])
+def test_logger_includes_inotify(here: Here, options: str) -> None:
+    with logger_mount(here.cluster, f"logger-{options}", here.name, options=options) as mount:
+        with Watcher(mount.point) as watcher:
+            watcher.await_discovery(here.m)
+
+
+def test_logger_without_the_privileges_mounts_and_warns_of_a_watcher(
+    here: Here, tmp_path: Path
+) -> None:
+    cluster, program = here.cluster, tmp_path / "confined"
+    program.write_text(
+        f'#!/bin/sh\nexec setpriv --bounding-set -setgid {STAGE}/sbin/mount.appendfs "$@"\n'
+    )
+    program.chmod(0o755)
+    with logger_mount(cluster, "confined", here.name, program=program) as mount:
+        assert not find_notifiers(mount.point)
+        with Watcher(mount.point):
+            wait_until(lambda: f"warning: pid {os.getpid()} watches"
+                       in cluster.cli("mount-stats", mount.point).stdout)
+            assert cluster.json("mount-stats", mount.point)["unserved_watcher_pid"] == os.getpid()
+            log = cluster.dir / "log" / "confined.log"
+            wait_until(lambda: f"(pid {os.getpid()}) watches {mount.point}" in log.read_text())
 
 
 def test_many_growing_files(here: Here, local: Path) -> None:

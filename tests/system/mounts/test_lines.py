@@ -113,14 +113,15 @@ def test_logger_gives_each_mount_a_spool_and_yields_to_other_options(
     here: Here, var_spool: Path
 ) -> None:
     cluster = here.cluster
-    with cluster.mounted("logger") as plain, cluster.mounted("nooffline,logger,ack=commit") as own:
-        implied = {"lines", "offline", "keep_removed", "ack=spool"}
+    overridden = "nooffline,noinotify,logger,ack=commit"
+    with cluster.mounted("logger") as plain, cluster.mounted(overridden) as own:
+        implied = {"lines", "offline", "keep_removed", "ack=spool", "inotify"}
         assert implied <= options_of(cluster, plain)
         assert implied & options_of(cluster, own) == {"keep_removed"}
         assert len(os.listdir(var_spool / "appendfs-logger")) == 2
         bash(f"echo one >> {plain}{here.name}/log")
     with cluster.mounted("logger,ro") as reader:
-        assert not implied & options_of(cluster, reader)
+        assert implied & options_of(cluster, reader) == {"inotify"}
     assert (here.m / "log").read_bytes() == b"one\n"
 
 

@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 
 from here import Here
+from rotation.logger_mount import logger_mount
+from rotation.logs import opened, rotate, write_synced
 from software.numbered import complete, line, lines, numbers
 from software.recipes import write_recipe
 from tools import daemon, run, wait_until
@@ -100,6 +102,22 @@ def test_rsyslog_reads_with_inotify(here: Here, tmp_path: Path) -> None:
                 append(log, start + 200, start + 300)
                 wait_until(lambda count=start + 300: len(numbers(collected.read_text())) >= count)
     assert sorted(numbers(collected.read_text())) == list(range(800))
+
+
+def test_default_imfile_follows_rotations_on_a_logger_mount(here: Here, tmp_path: Path) -> None:
+    log, collected = here.m / "application.log", tmp_path / "collected.log"
+    with logger_mount(here.cluster, "imfile", here.name) as mount, opened(log) as writer:
+        conf = write_recipe(tmp_path, "rsyslog-inotify.conf", {
+            "/var/spool/rsyslog": tmp_path, "/mnt/logs": mount.point,
+            "/var/log/collected.log": collected,
+        })
+        with rsyslogd(conf, tmp_path):
+            for start in range(0, 400, 100):
+                # A service on the shipper's host has the new file open before its event.
+                with opened(mount.point / log.name):
+                    write_synced(writer, lines(start, start + 100).encode())
+                    wait_complete(collected, start + 100)
+                rotate(here.cluster, f"{here.name}/{log.name}")
 
 
 def syslog_ng(conf, tmp_path):
