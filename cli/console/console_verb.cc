@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
+#include "cli/console/download_stream.h"
 #include "cli/console/file_pages.h"
 #include "cli/console/grep_page.h"
 #include "cli/console/grep_stream.h"
@@ -53,6 +54,7 @@ constexpr time_t kKeyRenewalSeconds = 600;
 //
 //   /grep      the search form
 //   /matches   the results of a search, as a stream (GrepStream)
+//   /download  all matches of a search, as text (DownloadStream)
 //   /lines     the lines around a match
 //   /text      the tail of a file; from the leader if the user may not read files
 //   /local/*   the assets of these pages
@@ -68,7 +70,8 @@ class ConsoleRouter {
 
  private:
   HttpServer::Page ShowGrepForm(const HttpServer::Query& query) const;
-  LoopbackServer::Response StartSearch(const HttpServer::Query& query);
+  template <class Stream>
+  LoopbackServer::Response StartSearch(const HttpServer::Query& query, const char* content_type);
   HttpServer::Page ShowLeaderPage(const std::string& path, const HttpServer::Query& query);
 
   LeaderPageClient& leader_;
@@ -104,7 +107,8 @@ LoopbackServer::Response ConsoleRouter::Route(const std::string& path,
   const InterruptionScope scope(&shutdown_);
   if (path.starts_with(kAssetPrefix)) return {ShowAsset(path.substr(kAssetPrefix.size()))};
   if (path == "/grep") return {ShowGrepForm(query)};
-  if (path == "/matches") return StartSearch(query);
+  if (path == "/matches") return StartSearch<GrepStream>(query, "application/x-ndjson");
+  if (path == "/download") return StartSearch<DownloadStream>(query, "text/plain; charset=utf-8");
   if (path == "/lines") return {ShowLines(files_, query)};
   if (path == "/text" && files_.MayReadFiles().ok()) return {ShowTail(files_, query)};
   return {ShowLeaderPage(path, query)};
@@ -120,7 +124,9 @@ HttpServer::Page ConsoleRouter::ShowGrepForm(const HttpServer::Query& query) con
   return ToPage(GrepPage(GrepForm::FromQuery(query), clock_.WallNanos()));
 }
 
-LoopbackServer::Response ConsoleRouter::StartSearch(const HttpServer::Query& query) {
+template <class Stream>
+LoopbackServer::Response ConsoleRouter::StartSearch(const HttpServer::Query& query,
+                                                    const char* content_type) {
   absl::StatusOr<GrepRequest> request = GrepForm::FromQuery(query).ToRequest(clock_.WallNanos());
   if (!request.ok()) return {PlainText(400, FromAbsl(request.status().message()))};
   const absl::StatusOr<Client*> client = files_.Get();
@@ -134,9 +140,8 @@ LoopbackServer::Response ConsoleRouter::StartSearch(const HttpServer::Query& que
     delete stream;
     --searches_;
   };
-  return {
-      {200, "application/x-ndjson", ""},
-      std::shared_ptr<ResponseStream>(new GrepStream(**client, *std::move(request)), end_search)};
+  return {{200, content_type, ""},
+          std::shared_ptr<ResponseStream>(new Stream(**client, *std::move(request)), end_search)};
 }
 
 HttpServer::Page ConsoleRouter::ShowLeaderPage(const std::string& path,

@@ -69,35 +69,50 @@ std::string_view FirstLines(std::string_view text, bool is_cut) {
   return text.substr(0, end);
 }
 
-}  // namespace
-
-absl::StatusOr<FileExcerpt> ReadExcerpt(File& file, uint64_t size, uint64_t offset) {
+// `read` returns a range of a text that starts at the offset `first`.
+absl::StatusOr<FileExcerpt> CutExcerpt(
+    uint64_t first, uint64_t offset,
+    absl::FunctionRef<absl::StatusOr<std::string>(uint64_t begin, uint64_t end)> read) {
   constexpr uint64_t kMaxBytes = FileExcerpt::kMaxBytes;
-  const uint64_t begin = offset - std::min(offset, kMaxBytes);
+  const uint64_t begin = offset - std::min(offset - first, kMaxBytes);
   // One more byte shows whether the text continues.
   const uint64_t end =
       offset + std::min(kMaxBytes + 1, std::numeric_limits<uint64_t>::max() - offset);
-  APPENDFS_ASSIGN_OR_RETURN(
-      const std::string magic,
-      ReadRange(file, 0, std::min<uint64_t>(size, Decompressor::kMagicBytes)));
-  const std::unique_ptr<Decompressor> decompressor = Decompressor::For(magic);
-  APPENDFS_ASSIGN_OR_RETURN(const std::string window,
-                            decompressor ? DecompressRange(file, size, *decompressor, begin, end)
-                                         : ReadRange(file, begin, std::min(end, size)));
+  APPENDFS_ASSIGN_OR_RETURN(const std::string window, read(begin, end));
   if (begin + window.size() <= offset)
     return MakeError(v1::INVALID, StrCat("the file has no line at byte ", offset));
 
   const std::string_view text = window;
   const std::string_view rest = text.substr(offset - begin, kMaxBytes);
   FileExcerpt excerpt;
-  excerpt.before = LastLines(text.substr(0, offset - begin), /*is_cut=*/begin > 0);
+  excerpt.before = LastLines(text.substr(0, offset - begin), /*is_cut=*/begin > first);
   excerpt.begin = offset - excerpt.before.size();
   excerpt.line = FirstLine(rest);
   excerpt.after =
       FirstLines(rest.substr(excerpt.line.size()), /*is_cut=*/begin + text.size() == end);
   excerpt.has_more = excerpt.end() < begin + text.size();
+  return excerpt;
+}
+
+}  // namespace
+
+absl::StatusOr<FileExcerpt> ReadExcerpt(File& file, uint64_t size, uint64_t offset) {
+  APPENDFS_ASSIGN_OR_RETURN(
+      const std::string magic,
+      ReadRange(file, 0, std::min<uint64_t>(size, Decompressor::kMagicBytes)));
+  const std::unique_ptr<Decompressor> decompressor = Decompressor::For(magic);
+  const auto read = [&](uint64_t begin, uint64_t end) {
+    return decompressor ? DecompressRange(file, size, *decompressor, begin, end)
+                        : ReadRange(file, begin, std::min(end, size));
+  };
+  APPENDFS_ASSIGN_OR_RETURN(FileExcerpt excerpt, CutExcerpt(0, offset, read));
   excerpt.is_compressed = decompressor != nullptr;
   return excerpt;
+}
+
+absl::StatusOr<FileExcerpt> ReadLogExcerpt(const AdjacentFiles& files, uint64_t offset) {
+  return CutExcerpt(files.begin(), offset,
+                    [&files](uint64_t begin, uint64_t end) { return files.Read(begin, end); });
 }
 
 absl::StatusOr<FileEnd> ReadTail(File& file, uint64_t size, uint64_t after) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "cli/console/adjacent_files.h"
 #include "client/appendfs.h"
 #include "common/web/file_parts.h"
 
@@ -27,6 +28,8 @@ struct FileExcerpt {
 // Reads the excerpt for the line at `offset` from the first `size` bytes of a file. Returns INVALID
 // if the text ends before that line.
 absl::StatusOr<FileExcerpt> ReadExcerpt(File& file, uint64_t size, uint64_t offset);
+// Like ReadExcerpt, for plain text that continues across rotations. Offsets count in the log.
+absl::StatusOr<FileExcerpt> ReadLogExcerpt(const AdjacentFiles& files, uint64_t offset);
 
 // Reads from offset `after` up to `size`, but at most the last FileEnd::kMaxBytes.
 absl::StatusOr<FileEnd> ReadTail(File& file, uint64_t size, uint64_t after);

@@ -1,5 +1,6 @@
 #include "cli/console/file_pages.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "cli/console/file_excerpt.h"
@@ -76,7 +77,9 @@ absl::StatusOr<ReadSource> OpenRotatedFile(Client& client, const std::string& pa
   absl::StatusOr<ReadSource> source = OpenReadSource(client, path);
   if (source.ok() ? source->file->inode() == inode : !HasReason(source.status(), v1::NO_ENTRY))
     return source;
-  APPENDFS_ASSIGN_OR_RETURN(const Resolved parent, FollowWithoutSize(client, Split(path).parent));
+  APPENDFS_ASSIGN_OR_RETURN(
+      const Resolved parent,
+      FollowWithoutSize(client, Split(source.ok() ? source->path : path).parent));
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Entry> entries,
                             ListNames(client, parent.status, parent.path));
   for (const Entry& entry : entries) {
@@ -90,8 +93,11 @@ absl::StatusOr<ReadSource> OpenRotatedFile(Client& client, const std::string& pa
 }
 
 // Returns the position of a line, and when it was appended if that is known.
-std::string DescribeLine(File& file, const FileExcerpt& excerpt, uint64_t offset) {
-  const std::string position = StrCat("The marked line is at byte ", FormatCount(offset));
+std::string DescribeLine(File& file, const FileExcerpt& excerpt, uint64_t offset,
+                         const std::string& rotated_name) {
+  const std::string position =
+      StrCat("The marked line is at byte ", FormatCount(offset), rotated_name.empty() ? "" : " of ",
+             PrintableName(rotated_name));
   if (excerpt.is_compressed) return position + " of the decompressed text.";
   const auto times = file.AppendTimes(FileOffset(offset), FileOffset(offset + 1));
   if (!times.ok() || times->empty() || !times->front().exact) return position + ".";
@@ -99,26 +105,62 @@ std::string DescribeLine(File& file, const FileExcerpt& excerpt, uint64_t offset
                 TimeWithZone(times->front().second * 1'000'000'000), ".");
 }
 
+Html LinesLink(const std::string& path, InodeId inode, uint64_t offset, Markup text) {
+  return HtmlOf("<a href=\""_html, LinesUrl(path, inode, offset), "\">"_html, text, "</a>"_html);
+}
+
+// Returns the links to the text before and after an excerpt of a log, or says why there is none.
+Html RenderLogLinks(const AdjacentFiles& files, const FileExcerpt& excerpt) {
+  const auto link = [&files](uint64_t to, Markup text) {
+    const SelectedFile& file = files.FileAt(to);
+    return LinesLink(file.path, file.status.inode, to - file.status.log_offset, text);
+  };
+  const auto missing = [](Markup which) {
+    return HtmlOf("<span class=\"none\">"_html, which,
+                  " lines were removed, compressed or moved away, or may not be read.</span>"_html);
+  };
+  Html html;
+  if (excerpt.begin > files.begin())
+    html << link(excerpt.begin, "earlier lines"_html);
+  else if (excerpt.begin > 0)
+    html << missing("The preceding"_html);
+  if (excerpt.has_more)
+    html << link(excerpt.end(), "later lines"_html);
+  else if (files.ends_at_gap())
+    html << missing("The following"_html);
+  return html;
+}
+
 absl::StatusOr<Html> RenderLines(LazyClient& files, const std::string& path, InodeId inode,
                                  uint64_t offset) {
   APPENDFS_ASSIGN_OR_RETURN(Client* const client, files.Get());
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, OpenRotatedFile(*client, path, inode));
-  APPENDFS_ASSIGN_OR_RETURN(const FileExcerpt excerpt,
-                            ReadExcerpt(*source.file, source.size, offset));
-  const auto link = [&](uint64_t to, Markup text) {
-    return HtmlOf("<a href=\""_html, LinesUrl(source.path, inode, to), "\">"_html, text,
-                  "</a>"_html);
-  };
+  APPENDFS_ASSIGN_OR_RETURN(FileExcerpt excerpt, ReadExcerpt(*source.file, source.size, offset));
+  std::string log_path = source.path;
+  Html links;
+  if (excerpt.is_compressed) {
+    if (excerpt.begin > 0)
+      links << LinesLink(source.path, inode, excerpt.begin, "earlier lines"_html);
+    if (excerpt.has_more) links << LinesLink(source.path, inode, excerpt.end(), "later lines"_html);
+  } else {
+    const uint64_t at = source.file->log_offset() + offset;
+    APPENDFS_ASSIGN_OR_RETURN(
+        const AdjacentFiles adjacent,
+        AdjacentFiles::Find(*client, source,
+                            at - std::min<uint64_t>(at, FileExcerpt::kMaxBytes + 1)));
+    APPENDFS_ASSIGN_OR_RETURN(excerpt, ReadLogExcerpt(adjacent, at));
+    log_path = adjacent.log_path();
+    links = RenderLogLinks(adjacent, excerpt);
+  }
   Html html;
   // The span keeps the parser from dropping a newline at the start of the <pre>.
-  html << Breadcrumbs(source.path) << "<p class=\"about\">"_html
-       << DescribeLine(*source.file, excerpt, offset)
+  html << Breadcrumbs(log_path) << "<p class=\"about\">"_html
+       << DescribeLine(*source.file, excerpt, offset,
+                       log_path == source.path ? "" : Split(source.path).name)
        << "</p><pre id=\"context\" tabindex=\"0\" aria-label=\"Lines of the file\"><span>"_html
        << Html().AddLines(excerpt.before) << "</span><mark>"_html << Html().AddLines(excerpt.line)
        << "</mark>"_html << Html().AddLines(excerpt.after) << "</pre><nav class=\"more\">"_html;
-  if (excerpt.begin > 0) html << link(excerpt.begin, "earlier lines"_html);
-  if (excerpt.has_more) html << link(excerpt.end(), "later lines"_html);
-  return html << "</nav>"_html;
+  return html << links << "</nav>"_html;
 }
 
 }  // namespace

@@ -12,9 +12,9 @@ namespace appendfs::cli {
 // Handles /text?path=&after=&cursor=: the tail section of a file's page.
 HttpServer::Page ShowTail(LazyClient& files, const HttpServer::Query& query);
 
-// Handles /lines?path=&inode=&offset=: the line at that offset and its context. If the file was
-// renamed within its directory, as by log rotation, the page shows it under its new name. It never
-// shows another file that has taken the name.
+// Handles /lines?path=&inode=&offset=: the line at that offset and its context, which continues
+// in the other files of its log. The page finds a file that was rotated or renamed within its
+// directory, and never takes another file that has got the name for it.
 HttpServer::Page ShowLines(LazyClient& files, const HttpServer::Query& query);
 // Returns the relative URL of that page.
 std::string LinesUrl(const std::string& path, InodeId inode, uint64_t offset);

@@ -35,12 +35,14 @@ GrepForm GrepForm::FromQuery(const HttpServer::Query& query) {
           .is_regex = query.contains("regex"),
           .ignore_case = query.contains("icase"),
           .is_live = query.contains("live"),
-          .before = ValueOf(query, "before")};
+          .before = ValueOf(query, "before"),
+          .excluded = ValueOf(query, "exclude")};
 }
 
 std::string GrepForm::ToQuery() const {
   return StrCat("q=", QueryValue(pattern), "&path=", QueryValue(path), "&names=", QueryValue(names),
                 "&since=", QueryValue(since), "&until=", QueryValue(until),
+                excluded.empty() ? "" : "&exclude=", QueryValue(excluded),
                 is_regex ? "&regex=on" : "", ignore_case ? "&icase=on" : "",
                 is_live ? "&live=on" : "", before.empty() ? "" : "&before=", QueryValue(before));
 }
@@ -61,6 +63,7 @@ absl::StatusOr<GrepRequest> GrepForm::ToRequest(uint64_t now_ns) const {
   if (!names.empty()) request.files.rules.push_back({names, /*include=*/true});
   LineSearch& search = request.search;
   search.patterns = {pattern};
+  if (!excluded.empty()) search.excluded = {excluded};
   search.syntax.dialect = is_regex ? Dialect::kExtended : Dialect::kFixed;
   search.syntax.ignore_case = ignore_case;
   search.positions = true;

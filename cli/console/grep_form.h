@@ -25,7 +25,7 @@ struct GrepForm {
   absl::StatusOr<GrepRequest> ToRequest(uint64_t now_ns) const;
   // Returns false if the form does not ask for a search yet.
   bool IsFilledIn() const {
-    return !pattern.empty() || !since.empty() || !until.empty() || is_live;
+    return !pattern.empty() || !excluded.empty() || !since.empty() || !until.empty() || is_live;
   }
 
   std::string pattern;       // empty matches every line
@@ -36,6 +36,7 @@ struct GrepForm {
   bool ignore_case = false;
   bool is_live = false;  // go on with the lines that are appended later
   std::string before;    // the MatchKey at which the previous page has ended, joined by dashes
+  std::string excluded;  // hides the lines that match it; read like `pattern`
 };
 
 // A search in the files at or below the form's path.

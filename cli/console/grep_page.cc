@@ -13,7 +13,7 @@ namespace {
 
 // `attributes` go into the input's tag.
 Html TextField(Markup label, Markup attributes, const std::string& value, bool is_wide = false) {
-  return HtmlOf(is_wide ? "<label class=\"wide\">"_html : "<label>"_html, label,
+  return HtmlOf(is_wide ? "<label class=\"half\">"_html : "<label>"_html, label,
                 "<input type=\"text\" spellcheck=\"false\" autocapitalize=\"off\" "_html,
                 attributes, " value=\""_html, value, "\"></label>"_html);
 }
@@ -28,6 +28,8 @@ Html RenderForm(const GrepForm& form) {
       "<form class=\"grep\" action=\"grep\">"_html,
       TextField("Text"_html, form.IsFilledIn() ? "name=\"q\""_html : "name=\"q\" autofocus"_html,
                 form.pattern, /*is_wide=*/true),
+      TextField("Exclude lines with"_html, "name=\"exclude\""_html, form.excluded,
+                /*is_wide=*/true),
       TextField("Directory, file or pattern"_html, "name=\"path\""_html, form.path),
       TextField("File names"_html, "name=\"names\" placeholder=\"*.log\""_html, form.names),
       TextField("Since"_html, "name=\"since\" placeholder=\"10m, 14:02, yesterday\""_html,
@@ -59,14 +61,17 @@ Html RenderResults(GrepForm form, const LineSearch& search, uint64_t now_ns) {
   if (search.until_ns != 0) form.until = StrCat("@", search.until_ns / kNanosPerSecond);
   return HtmlOf(RenderRange(search),
                 "<div id=\"progress\"><output>Searching…</output>"
-                "<button type=\"button\">Stop</button></div><ul id=\"warnings\">"_html,
-                warnings,
+                "<button type=\"button\">Stop</button>"_html,
+                form.is_live ? "<button type=\"button\" id=\"pause\">Pause</button>"_html : ""_html,
+                "</div><ul id=\"warnings\">"_html, warnings,
                 "</ul><figure id=\"histogram\" hidden><nav aria-label=\"Matches over time\"></nav>"
                 "<figcaption></figcaption></figure><div id=\"found\" hidden><div>"
                 "<ol id=\"results\" data-lines=\""_html,
                 GrepStream::kPageLines, "\" data-url=\"matches?"_html, form.ToQuery(),
                 "\"></ol><nav id=\"pages\" class=\"more\"></nav></div>"
-                "<aside id=\"counts\"><h2></h2><ul></ul></aside></div>"_html);
+                "<aside id=\"counts\"><h2></h2><ul></ul>"
+                "<a id=\"download\" download=\"matches.log\" href=\"download?"_html,
+                form.ToQuery(), "\">Download all matches</a></aside></div>"_html);
 }
 
 Html RenderLimits(uint64_t now_ns) {
@@ -74,7 +79,8 @@ Html RenderLimits(uint64_t now_ns) {
       "<footer>A page shows "_html, FormatCount(GrepStream::kPageLines),
       " matching lines, newest first, and "_html, FormatCount(kMaxSnippetBytes),
       " bytes of each. The chart and the counts include all matches; click a bar or a "
-      "file to narrow the search. Regular expressions are those of <code>grep -E</code>. "
+      "log to narrow the search. A log includes its rotated files. Regular expressions are those "
+      "of <code>grep -E</code>. "
       "Times say when a line was appended, whatever timestamp its text has; it is now "_html,
       TimeWithZone(now_ns), ".</footer>"_html);
 }

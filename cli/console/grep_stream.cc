@@ -8,13 +8,12 @@
 
 #include "cli/console/file_pages.h"
 #include "cli/console/line_snippet.h"
+#include "cli/files/log_search.h"
 #include "cli/files/match_follower.h"
-#include "cli/files/time_options.h"
 #include "cli/support/format.h"
 #include "cli/support/globs.h"
 #include "cli/support/json.h"
 #include "cli/support/paths.h"
-#include "cli/support/read_source.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/util/local_time.h"
@@ -34,32 +33,46 @@ std::string EventLine(const Json& event) { return ToText(event) + "\n"; }
 // Returns a time that the form accepts, whatever the zone.
 std::string FormTime(uint64_t second) { return FormatLocalTime("%Y-%m-%d %H:%M:%S %Ez", second); }
 
+// Returns the fields of a match event that have the line's text.
+Json SnippetFields(std::string_view line, const LineMatcher& matcher) {
+  Json fields = {{"parts", LineSnippet(line, matcher)}};
+  if (line.find('\x1b') == line.npos) return fields;
+  fields["runs"] = Json::array();
+  for (const SnippetRun& run : ColoredSnippet(line, matcher))
+    fields["runs"].push_back(
+        {{"text", run.text}, {"classes", run.classes}, {"match", run.is_match}});
+  return fields;
+}
+
 }  // namespace
 
 struct GrepStream::Match {
   MatchKey key;
   bool has_time = false;
-  uint64_t number = 0;             // of the line; 0 if it is unknown
-  std::string line;                // only if it is short
-  std::vector<std::string> parts;  // otherwise; most short lines are never shown
+  uint64_t number = 0;  // of the line; 0 if it is unknown
+  std::string path;     // of the file
+  std::string line;     // only if it is short
+  Json snippet;         // otherwise; most short lines are never shown
 };
 
 struct GrepStream::Findings {
   // `fallback_second` places a line without a time.
-  void Add(InodeId inode, const FoundLine& line, const std::optional<AppendTime>& time,
-           uint64_t fallback_second, const GrepRequest& request, const LineMatcher& matcher) {
+  void Add(const LogLine& in_log, uint64_t fallback_second, const GrepRequest& request,
+           const LineMatcher& matcher) {
+    const FoundLine& line = in_log.found;
+    const std::optional<AppendTime>& time = in_log.time;
     const bool has_time = time && time->exact;
     const MatchKey key{
         time ? std::min(time->second, has_time ? UINT64_MAX : fallback_second) : fallback_second,
-        inode.value(), line.offset};
+        in_log.file->inode().value(), line.offset};
     ++count;
     if (has_time) ++by_second[time->second];
     if (request.before && key >= *request.before) return;
-    Match& match = newest.emplace_back(Match{key, has_time, line.number});
+    Match& match = newest.emplace_back(Match{key, has_time, line.number, std::string(in_log.path)});
     if (line.bytes.size() <= kMaxSnippetBytes)
       match.line = line.bytes;
     else
-      match.parts = LineSnippet(line.bytes, matcher);
+      match.snippet = SnippetFields(line.bytes, matcher);
     if (newest.size() > kPageLines + 1) newest.pop_front();
   }
 
@@ -68,51 +81,43 @@ struct GrepStream::Findings {
   std::deque<Match> newest;  // one more than a page, which shows that there are older ones
 };
 
-// Passes the lines that a search finds in one file to the stream, a few times a second.
-class GrepStream::MatchCollector final : public LineListener {
+// Passes the lines that a search finds in one log to the stream, a few times a second.
+class GrepStream::MatchCollector final : public LogListener {
  public:
-  MatchCollector(GrepStream& stream, const SelectedFile& file, const ReadSource& source,
-                 const LineMatcher& matcher)
-      : stream_(stream), file_(file), source_(source), matcher_(matcher) {}
+  MatchCollector(GrepStream& stream, const SelectedLog& log, const LineMatcher& matcher)
+      : stream_(stream), log_(log), matcher_(matcher), file_(log.files.begin()) {}
 
-  absl::Status OnLine(const FoundLine& line) override {
-    // Inexact times only add lines, so a file without matches needs no warning.
-    if (std::exchange(needs_warning_, false))
-      stream_.AddWarning(MakeError(v1::NOT_SUPPORTED, InexactTimesWarning(file_.path)),
-                         /*is_failure=*/false);
-    std::optional<AppendTime> time;
-    if (!is_encoded_) {
-      APPENDFS_ASSIGN_OR_RETURN(
-          time, times_.At(*source_.file, line.offset + line.bytes.size() - 1, source_.size));
-    }
-    const GrepRequest& request = stream_.request_;
-    findings_.Add(source_.file->inode(),
-                  {line.bytes, line.offset, request.search.since_ns == 0 ? line.number : 0}, time,
-                  file_.status.mtime_ns / kNanosOfSecond, request, matcher_);
+  absl::Status OnLine(const LogLine& line) override {
+    // Findings keeps its last matches, and keys are certain to increase only within a file.
+    for (; file_->status.inode != line.file->inode(); ++file_) Report();
+    findings_.Add(line, file_->status.mtime_ns / kNanosOfSecond, stream_.request_, matcher_);
     return absl::OkStatus();
   }
   absl::Status Flush() override {
     if (findings_.count != 0 && clock_.Monotonic() >= next_report_) Report();
     return absl::OkStatus();
   }
-  void OnInexactTimes() override { needs_warning_ = true; }
-  void OnEncoded() override { is_encoded_ = true; }
+  void OnWarning(const std::string& text) override {
+    stream_.AddWarning(MakeError(v1::NOT_SUPPORTED, text), /*is_failure=*/false);
+  }
+  void OnFailure(const absl::Status& status) override {
+    stream_.AddWarning(status, /*is_failure=*/true);
+  }
 
   void Report() {
-    stream_.Add(file_.path, std::exchange(findings_, {}), matcher_);
+    if (findings_.count == 0) return;
+    stream_.Add(log_.path, std::exchange(findings_, {}), matcher_);
     next_report_ = clock_.Monotonic() + kProgressInterval;
   }
 
  private:
   GrepStream& stream_;
-  const SelectedFile& file_;
-  const ReadSource& source_;
+  const SelectedLog& log_;
   const LineMatcher& matcher_;
   const SystemClock clock_{};
-  AppendTimeCursor times_;
+  std::vector<SelectedFile>::const_iterator file_;  // of the latest match
   Findings findings_;
   Duration next_report_{};
-  bool needs_warning_ = false, is_encoded_ = false;
 };
 
 GrepStream::GrepStream(Client& client, GrepRequest request)
@@ -147,14 +152,20 @@ absl::Status GrepStream::Search() {
   const std::string& path = request_.form.path;
   const auto fail = [this](const absl::Status& why) { AddWarning(why, /*is_failure=*/true); };
   const auto warn = [this](const absl::Status& why) { AddWarning(why, /*is_failure=*/false); };
+  NameCache names(client_, {.check_access = CheckUserAccess});
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
-                            ExpandLogPatterns(client_, {path}, /*with_status=*/true));
+                            ExpandPatterns(names, {path}, /*recurses=*/true));
   if (matches.front().path == path)
     APPENDFS_RETURN_IF_ERROR(WithPath(path, FollowWithoutSize(client_, path).status()));
+  const SelectOptions select{.files = request_.files,
+                             .times = {request_.search.since_ns, request_.search.until_ns},
+                             .whole_logs = true,
+                             .decodes = true,
+                             .fail = fail,
+                             .warn = warn};
   if (!is_live) {
-    FileSelector selector(client_, request_.files, /*needs_mtime=*/true, fail, warn);
-    for (const PathMatch& match : matches) selector.Add(match);
-    SearchFiles(selector.files(), *search);
+    APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client_, {path}, select));
+    SearchLogs(std::move(selection.logs), *search);
     return cancellation_.status();
   }
   APPENDFS_ASSIGN_OR_RETURN(
@@ -165,40 +176,33 @@ absl::Status GrepStream::Search() {
            .needs_times = true,
            .warn = [warn](const std::string& text) { warn(MakeError(v1::NOT_SUPPORTED, text)); },
            .fail = fail}));
-  SearchFiles(follower->TakeExisting(), *search);
+  SearchLogs(SelectLogsOf(client_, follower->TakeExisting(), select), *search);
   return Follow(*follower, search->matcher());
 }
 
-void GrepStream::SearchFiles(std::vector<SelectedFile> files, FileSearch& search) {
+void GrepStream::SearchLogs(std::vector<SelectedLog> logs, FileSearch& search) {
   // The first results are then mostly the ones that stay on the page.
-  std::ranges::stable_sort(files, std::greater(),
-                           [](const SelectedFile& file) { return file.status.mtime_ns; });
+  std::ranges::stable_sort(logs, std::greater(),
+                           [](const SelectedLog& log) { return log.files.back().status.mtime_ns; });
   {
     absl::MutexLock lock(&mutex_);
-    files_ = files.size();
+    files_ = 0;
+    for (const SelectedLog& log : logs) *files_ += log.files.size();
   }
   std::atomic<size_t> next = 0;
   std::vector<std::thread> threads;
   for (size_t i = 0; i < kConcurrentSearchedFiles; ++i)
     threads.emplace_back([&] {
       const InterruptionScope scope(&cancellation_);
-      for (size_t at = next++; at < files.size() && !cancellation_.fired(); at = next++) {
-        if (const absl::Status searched = SearchFile(files[at], search); !searched.ok())
-          AddWarning(WithPath(files[at].path, searched), /*is_failure=*/true);
+      for (size_t at = next++; at < logs.size() && !cancellation_.fired(); at = next++) {
+        MatchCollector collector(*this, logs[at], search.matcher());
+        SearchLog(client_, search, logs[at], {.times = true}, collector);
+        collector.Report();
         absl::MutexLock lock(&mutex_);
-        ++searched_files_;
+        searched_files_ += logs[at].files.size();
       }
     });
   for (std::thread& thread : threads) thread.join();
-}
-
-absl::Status GrepStream::SearchFile(const SelectedFile& file, FileSearch& search) {
-  if (HasOlderMtime(file, request_.search.since_ns)) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, OpenSelectedFile(client_, file));
-  MatchCollector collector(*this, file, source, search.matcher());
-  const absl::Status searched = search.Run(*source.file, source.size, collector).status();
-  collector.Report();
-  return searched.ok() ? source.end_unknown : searched;
 }
 
 absl::Status GrepStream::Follow(MatchFollower& follower, const LineMatcher& matcher) {
@@ -209,12 +213,10 @@ absl::Status GrepStream::Follow(MatchFollower& follower, const LineMatcher& matc
   while (true) {
     std::map<std::string, Findings> found;
     const uint64_t now = SystemClock().WallNanos() / kNanosOfSecond;
-    const absl::Status polled =
-        follower.Poll(std::chrono::seconds(1), [&](const MatchFollower::Match& match) {
-          found[match.path].Add(match.inode, {match.line.bytes, match.line.offset}, match.time, now,
-                                request_, matcher);
-          return absl::OkStatus();
-        });
+    const absl::Status polled = follower.Poll(std::chrono::seconds(1), [&](const LogLine& line) {
+      found[std::string(line.log_path)].Add(line, now, request_, matcher);
+      return absl::OkStatus();
+    });
     for (const auto& [path, findings] : found) Add(path, findings, matcher);
     APPENDFS_RETURN_IF_ERROR(polled);
     APPENDFS_RETURN_IF_ERROR(cancellation_.status());
@@ -240,16 +242,19 @@ void GrepStream::Add(const std::string& path, const Findings& findings,
       if (match->key < page_.begin()->first) continue;
       page_.erase(page_.begin());
     }
-    page_[match->key] = EventLine(
-        {{"type", "match"},
-         {"key", match->key},
-         {"time", match->has_time ? Json(FormatLocalTime("%Y-%m-%d %H:%M:%S", second)) : Json()},
-         {"path", PrintableName(path)},
-         {"path_link", StrCat("files?path=", QueryValue(path))},
-         {"label", match->number != 0 ? StrCat("line ", FormatCount(match->number))
-                                      : StrCat("byte ", FormatCount(offset))},
-         {"link", LinesUrl(path, InodeId(inode), offset)},
-         {"parts", match->parts.empty() ? LineSnippet(match->line, matcher) : match->parts}});
+    Json event = {
+        {"type", "match"},
+        {"key", match->key},
+        {"time", match->has_time ? Json(FormatLocalTime("%Y-%m-%d %H:%M:%S", second)) : Json()},
+        {"path", PrintableName(match->path)},
+        {"path_link", StrCat("files?path=", QueryValue(match->path))},
+        {"log", PrintableName(path)},
+        {"log_link", StrCat("files?path=", QueryValue(path))},
+        {"label", match->number != 0 ? StrCat("line ", FormatCount(match->number))
+                                     : StrCat("byte ", FormatCount(offset))},
+        {"link", LinesUrl(match->path, InodeId(inode), offset)}};
+    event.update(match->snippet.is_null() ? SnippetFields(match->line, matcher) : match->snippet);
+    page_[match->key] = EventLine(event);
   }
 }
 
@@ -260,6 +265,13 @@ void GrepStream::AddWarning(const absl::Status& warning, bool is_failure) {
   const std::string text = warnings_ > kMaxWarnings ? "Further warnings are not shown."
                                                     : EscapeControls(FromAbsl(warning.message()));
   unsent_warnings_ += EventLine({{"type", "warning"}, {"text", text}});
+}
+
+void GrepStream::SetOutage(const absl::Status& outage) {
+  absl::MutexLock lock(&mutex_);
+  outage_ = outage;
+  if (outage.ok())
+    recovered_at_ = FormatLocalTime("%H:%M:%S", SystemClock().WallNanos() / kNanosOfSecond);
 }
 
 std::string GrepStream::ResultEvents() {
@@ -302,7 +314,7 @@ std::string GrepStream::SummaryEvent() const {
         {{"label", PrintableName(path)}, {"count", count}, {"link", "grep?" + narrower.ToQuery()}});
   }
   event["files_label"] =
-      StrCat(Counted(counts_.size(), "file"), " with matches",
+      StrCat(Counted(counts_.size(), "log"), " with matches",
              counts_.size() > files.size() ? StrCat("; the top ", files.size()) : "");
   event["note"] = untimed_lines_ == 0 ? ""
                                       : StrCat("Not in the chart, because their time is unknown: ",
@@ -318,8 +330,16 @@ std::string GrepStream::SummaryEvent() const {
 }
 
 std::string GrepStream::ProgressEvent() const {
-  const std::string text = is_following_ ? DescribeResult() + " Waiting for new lines…"
-                           : !files_     ? "Listing the files…"
+  if (!outage_.ok())
+    return EventLine({{"type", "progress"},
+                      {"text", StrCat(DescribeResult(), " New lines cannot be read: ",
+                                      EscapeControls(FromAbsl(outage_.message())), ". Retrying…")},
+                      {"outage", true}});
+  const std::string recovery =
+      recovered_at_.empty() ? "" : StrCat(" The cluster has been back since ", recovered_at_, ".");
+  const std::string text = is_following_
+                               ? StrCat(DescribeResult(), recovery, " Waiting for new lines…")
+                           : !files_ ? "Listing the files…"
                                      : StrCat(Counted(lines_, "line"), " so far, ", searched_files_,
                                               " of ", Counted(*files_, "file"), " searched…");
   return EventLine({{"type", "progress"}, {"text", text}});

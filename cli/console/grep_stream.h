@@ -25,11 +25,13 @@ class MatchFollower;
 // one JSON object per line, which grep.js displays according to its "type":
 //
 //   match      "key" (MatchKey) and "time", which is null if it is unknown; "path" and "path_link"
-//              of the file; "label" and "link" of the line's context; "parts" (LineSnippet)
-//   summary    "bars" of the histogram and "files" with the most matches, each with a "label", a
+//              of the file, "log" and "log_link" of its log; "label" and "link" of the line's
+//              context; "parts" (LineSnippet), and for a line with escape sequences "runs"
+//              (ColoredSnippet)
+//   summary    "bars" of the histogram and "files", the top logs by matches, each with a "label", a
 //              "count" and a "link" that narrows the search; "note"; links "newest" and "older"
 //   warning    "text": a file could not be searched, or not exactly in the time range
-//   progress   "text"; sent at least every 200 ms
+//   progress   "text", and "outage" if no new lines can arrive; sent at least every 200 ms
 //   end        "text", and "failed"; the last object, which a live search does not reach
 //
 // Matches come in any order, and the page keeps the kPageLines with the highest keys. The summary
@@ -51,15 +53,15 @@ class GrepStream final : public ResponseStream {
  private:
   class MatchCollector;
   struct Match;
-  // Some consecutive matches of one file.
+  // Some consecutive matches of one log.
   struct Findings;
 
   absl::Status Search();
-  void SearchFiles(std::vector<SelectedFile> files, FileSearch& search);
-  absl::Status SearchFile(const SelectedFile& file, FileSearch& search);
+  void SearchLogs(std::vector<SelectedLog> logs, FileSearch& search);
   absl::Status Follow(MatchFollower& follower, const LineMatcher& matcher);
   void Add(const std::string& path, const Findings& findings, const LineMatcher& matcher);
   void AddWarning(const absl::Status& warning, bool is_failure);
+  void SetOutage(const absl::Status& outage);
   std::string ResultEvents() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::string SummaryEvent() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   std::string ProgressEvent() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
@@ -76,7 +78,7 @@ class GrepStream final : public ResponseStream {
   bool has_older_ ABSL_GUARDED_BY(mutex_) = false;    // a match did not fit into `page_`
   bool has_changed_ ABSL_GUARDED_BY(mutex_) = false;  // since the last summary
   MatchHistogram histogram_ ABSL_GUARDED_BY(mutex_);
-  std::map<std::string, uint64_t> counts_ ABSL_GUARDED_BY(mutex_);  // by path
+  std::map<std::string, uint64_t> counts_ ABSL_GUARDED_BY(mutex_);  // by log
   std::string unsent_warnings_ ABSL_GUARDED_BY(mutex_);
   uint64_t lines_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t untimed_lines_ ABSL_GUARDED_BY(mutex_) = 0;
@@ -85,6 +87,8 @@ class GrepStream final : public ResponseStream {
   uint64_t warnings_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t failures_ ABSL_GUARDED_BY(mutex_) = 0;  // files and directories not searched completely
   bool is_following_ ABSL_GUARDED_BY(mutex_) = false;
+  absl::Status outage_ ABSL_GUARDED_BY(mutex_);
+  std::string recovered_at_ ABSL_GUARDED_BY(mutex_);  // when the last outage ended
   std::optional<absl::Status> result_ ABSL_GUARDED_BY(mutex_);
   bool has_ended_ ABSL_GUARDED_BY(mutex_) = false;  // the last event has been returned
   std::thread thread_;  // declared last, because it uses the other members

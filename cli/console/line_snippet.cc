@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/escape.h"
+#include "common/web/color_codes.h"
 
 namespace appendfs::cli {
 namespace {
@@ -17,11 +18,13 @@ size_t CharacterStart(std::string_view line, size_t at) {
   return at;
 }
 
-}  // namespace
-
-std::vector<std::string> LineSnippet(std::string_view line, const LineMatcher& matcher) {
+std::string_view WithoutLineEnd(std::string_view line) {
   line = StripNewline(line);
-  if (line.ends_with('\r')) line.remove_suffix(1);
+  return line.substr(0, line.size() - (line.ends_with('\r') ? 1 : 0));
+}
+
+// Returns the offset at which each part of the snippet begins, and then the end of the last.
+std::vector<size_t> SnippetBounds(std::string_view line, const LineMatcher& matcher) {
   const std::vector<std::string_view> matches =
       matcher.FindMatches(line.substr(0, kMaxHighlightedBytes));
   const auto offset_of = [line](std::string_view match) {
@@ -35,21 +38,47 @@ std::vector<std::string> LineSnippet(std::string_view line, const LineMatcher& m
   }
   const size_t end = CharacterStart(line, std::min(line.size(), begin + kMaxSnippetBytes));
 
-  std::vector<std::string> parts;
-  size_t at = begin;
-  const auto add_part = [&](size_t to) {
-    parts.push_back(EscapeControls(line.substr(at, to - at), "\t"));
-    at = to;
-  };
+  std::vector<size_t> bounds = {begin};
   for (const std::string_view match : matches) {
     if (offset_of(match) >= end) break;
-    add_part(offset_of(match));
-    add_part(std::min(end, offset_of(match) + match.size()));
+    bounds.push_back(offset_of(match));
+    bounds.push_back(std::min(end, offset_of(match) + match.size()));
   }
-  add_part(end);
-  if (begin > 0) parts.front().insert(0, "…");
-  if (end < line.size()) parts.back() += "…";
+  bounds.push_back(end);
+  return bounds;
+}
+
+}  // namespace
+
+std::vector<std::string> LineSnippet(std::string_view line, const LineMatcher& matcher) {
+  line = WithoutLineEnd(line);
+  const std::vector<size_t> bounds = SnippetBounds(line, matcher);
+  std::vector<std::string> parts;
+  for (size_t i = 0; i + 1 < bounds.size(); ++i)
+    parts.push_back(EscapeControls(line.substr(bounds[i], bounds[i + 1] - bounds[i]), "\t"));
+  if (bounds.front() > 0) parts.front().insert(0, "…");
+  if (bounds.back() < line.size()) parts.back() += "…";
   return parts;
+}
+
+std::vector<SnippetRun> ColoredSnippet(std::string_view line, const LineMatcher& matcher) {
+  line = WithoutLineEnd(line);
+  const std::vector<size_t> bounds = SnippetBounds(line, matcher);
+  std::vector<SnippetRun> runs;
+  if (bounds.front() > 0) runs.push_back({"…"});
+  const auto add = [&](std::string_view run, const std::string& classes) {
+    const auto at = static_cast<size_t>(run.data() - line.data());
+    for (size_t i = 0; i + 1 < bounds.size() && bounds[i] < at + run.size(); ++i) {
+      const size_t begin = std::max(at, bounds[i]), end = std::min(at + run.size(), bounds[i + 1]);
+      if (begin < end)
+        runs.push_back(
+            {EscapeControls(line.substr(begin, end - begin), "\t"), classes, i % 2 == 1});
+    }
+  };
+  // The snippet may end inside a code.
+  ForEachColorRun(line.substr(0, bounds.back() + kMaxSnippetBytes), add);
+  if (bounds.back() < line.size()) runs.push_back({"…"});
+  return runs;
 }
 
 }  // namespace appendfs::cli

@@ -16,4 +16,11 @@ inline constexpr size_t kMaxSnippetBytes = 1000;
 // UTF-8, with control characters escaped.
 std::vector<std::string> LineSnippet(std::string_view line, const LineMatcher& matcher);
 
+struct SnippetRun {
+  std::string text, classes;  // see ForEachColorRun
+  bool is_match = false;
+};
+// Like LineSnippet, but applies the line's color codes instead of showing them.
+std::vector<SnippetRun> ColoredSnippet(std::string_view line, const LineMatcher& matcher);
+
 }  // namespace appendfs::cli

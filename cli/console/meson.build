@@ -6,7 +6,9 @@ console_assets = custom_target('console_assets',
 
 # `appendfs console`: the web console on the user's machine.
 cli_console_sources = files(
+  'adjacent_files.cc',
   'console_verb.cc',
+  'download_stream.cc',
   'file_excerpt.cc',
   'file_pages.cc',
   'grep_form.cc',

@@ -213,6 +213,12 @@ absl::StatusOr<Transferred> Put(Client& client, const std::string& local, const 
 absl::StatusOr<Transferred> Fetch(Client& client, const std::string& path, uint64_t offset,
                                   uint64_t length, Sink sink, bool show_progress) {
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource from, OpenReadSource(client, path));
+  return FetchFrom(from, path, offset, length, sink, show_progress);
+}
+
+absl::StatusOr<Transferred> FetchFrom(const ReadSource& from, const std::string& path,
+                                      uint64_t offset, uint64_t length, Sink sink,
+                                      bool show_progress) {
   offset = std::min(offset, from.size);
   Progress progress(path, std::min(length, from.size - offset), show_progress);
   return Copy(from, path, offset, length, sink, progress);
@@ -234,26 +240,25 @@ absl::StatusOr<Transferred> Get(Client& client, const std::string& path, const s
                                                 ": is a symbolic link; remove it, or name it as "
                                                 "the target to write through the link"));
   }
+  // Opening the target may block, as for a FIFO, and the log may be rotated meanwhile.
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource from, OpenReadSource(client, path));
   APPENDFS_ASSIGN_OR_RETURN(
       LocalTarget out,
       LocalTarget::CreateAt(target, {.mode = found.status.mode & 0777,
                                      .overwrite = OverwritePolicy::kUnlessInMount}));
   return Save(std::move(out), target.ToString(), /*metadata=*/{},
-              [&](Sink sink) { return Fetch(client, path, 0, kWholeFile, sink, show_progress); });
+              [&](Sink sink) { return FetchFrom(from, path, 0, kWholeFile, sink, show_progress); });
 }
 
-absl::StatusOr<Transferred> GetTo(Client& client, const std::string& path, const LocalPath& target,
+absl::StatusOr<Transferred> GetTo(Client& client, const Resolved& listed, const LocalPath& target,
                                   const LocalFile& file, Progress& progress) {
   const OverwritePolicy existing =
       file.replace ? OverwritePolicy::kUnlessInMount : OverwritePolicy::kNever;
   APPENDFS_ASSIGN_OR_RETURN(
       LocalTarget out, LocalTarget::CreateAt(target, {.mode = file.mode, .overwrite = existing}));
-  APPENDFS_ASSIGN_OR_RETURN(const ReadSource from, OpenReadSource(client, path));
-  // The copy gets the owner and mode of what was listed, so it must not hold another file's bytes.
-  if (from.path != path)
-    return MakeError(v1::NOT_PERMITTED,
-                     StrCat(PrintableName(path),
-                            ": was replaced by a symbolic link during the copy; copy it again"));
+  const std::string& path = listed.path;
+  APPENDFS_ASSIGN_OR_RETURN(auto opened, OpenListedFile(client, path, listed.status));
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource from, MakeReadSource(path, std::move(opened)));
   return Save(std::move(out), target.ToString(), file.metadata,
               [&](Sink sink) { return Copy(from, path, 0, kWholeFile, sink, progress); });
 }

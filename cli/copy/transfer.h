@@ -9,6 +9,7 @@
 #include "cli/support/local_io.h"
 #include "cli/support/paths.h"
 #include "cli/support/progress.h"
+#include "cli/support/read_source.h"
 #include "client/appendfs.h"
 
 namespace appendfs::cli {
@@ -37,20 +38,23 @@ absl::Status SetMetadata(Client& client, InodeId inode, const FileMetadata& meta
 // Passes bytes [offset, offset + length) of the file to `sink`, or fewer if the file ends before.
 absl::StatusOr<Transferred> Fetch(Client& client, const std::string& path, uint64_t offset,
                                   uint64_t length, Sink sink, bool show_progress);
+absl::StatusOr<Transferred> FetchFrom(const ReadSource& from, const std::string& path,
+                                      uint64_t offset, uint64_t length, Sink sink,
+                                      bool show_progress);
 
 // Copies the current contents of a file to a local file, which is replaced only when the copy is
 // complete.
 absl::StatusOr<Transferred> Get(Client& client, const std::string& path, const std::string& local,
                                 bool show_progress);
 
-// Options of `GetTo`, which copies a file from a tree listing to exactly `target`. Its `path` must
-// contain no symlinks.
+// Options of `GetTo`, which copies a file from a tree listing to exactly `target`. It opens the
+// inode of the listing, whatever has happened to its path since.
 struct LocalFile {
   uint32_t mode = 0666;                  // mode of the new file, before the umask is applied
   bool replace = false;                  // if false, an existing file causes ENTRY_EXISTS
   std::optional<FileMetadata> metadata;  // overrides `mode` and the metadata of a replaced file
 };
-absl::StatusOr<Transferred> GetTo(Client& client, const std::string& path, const LocalPath& target,
+absl::StatusOr<Transferred> GetTo(Client& client, const Resolved& listed, const LocalPath& target,
                                   const LocalFile& file, Progress& progress);
 
 }  // namespace appendfs::cli

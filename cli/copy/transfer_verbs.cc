@@ -158,7 +158,17 @@ absl::Status NoLocalDirectoryError(const std::string& target) {
                           PrintableName(target), "'"));
 }
 
-ExitCode GetAll(const Context& context, Client& client, const std::vector<std::string>& sources,
+// A file that a pattern has matched is copied even if a rotation has taken its path since.
+absl::StatusOr<Resolved> ResolveSource(Client& client, const PathMatch& source) {
+  absl::StatusOr<Resolved> top = Follow(client, source.path);
+  const bool has_moved =
+      top.ok() ? top->status.inode != source.entry.inode : HasReason(top.status(), v1::NO_ENTRY);
+  if (source.entry.type != v1::REGULAR || !has_moved) return top;
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, StatusOfMatch(client, source));
+  return Resolved{source.path, status};
+}
+
+ExitCode GetAll(const Context& context, Client& client, const std::vector<PathMatch>& sources,
                 const CopyArguments& arguments) {
   const std::string target = arguments.rest.empty() ? "." : arguments.target();
   const bool into = IsLocalDirectory(target);
@@ -167,8 +177,9 @@ ExitCode GetAll(const Context& context, Client& client, const std::vector<std::s
   std::vector<Tree> trees;
   std::vector<std::string> paths;  // the source paths with symlinks resolved
   uint64_t bytes = 0;
-  for (const std::string& from : sources) {
-    const absl::StatusOr<Resolved> top = Follow(client, from);
+  for (const PathMatch& source : sources) {
+    const std::string& from = source.path;
+    const absl::StatusOr<Resolved> top = ResolveSource(client, source);
     if (!top.ok())
       trees.push_back({.failures = {top.status()}});
     else if (top->status.type == v1::DIRECTORY && !arguments.recursive)
@@ -181,7 +192,7 @@ ExitCode GetAll(const Context& context, Client& client, const std::vector<std::s
   std::vector<std::pair<const Tree*, std::string>> copies;
   std::vector<LocalPath> targets;
   for (size_t i = 0; i < sources.size(); ++i) {
-    targets.push_back({target, into ? NameOfCopy(sources[i]) : ""});
+    targets.push_back({target, into ? NameOfCopy(sources[i].path) : ""});
     copies.emplace_back(&trees[i], targets.back().ToString());
   }
   if (const absl::Status differ = CheckNamesDiffer(copies); !differ.ok())
@@ -219,7 +230,9 @@ ExitCode RunGet(const Context& context, const CopyArguments& get) {
   const absl::StatusOr<std::unique_ptr<Client>> client = context.Connect();
   if (!client.ok()) return context.Report(client.status());
   context.WarnOfDoubleStar(typed);
-  const absl::StatusOr<std::vector<std::string>> sources = ExpandGlobs(**client, typed);
+  NameCache names(**client, {.check_access = CheckUserAccess});
+  const absl::StatusOr<std::vector<PathMatch>> sources =
+      ExpandPatterns(names, typed, /*recurses=*/false);
   if (!sources.ok()) return context.Report(sources.status());
   const bool prints = get.is_single_file() && IsStandardOutput(get.target());
   if (prints && sources->size() > 1)
@@ -228,8 +241,9 @@ ExitCode RunGet(const Context& context, const CopyArguments& get) {
                             ": matches several files; use 'appendfs cat' to print them all")));
   // A pattern is copied like several files, so that the number of its matches does not decide
   // whether a local file is overwritten.
-  if (prints || (get.is_single_file() && *sources == typed && !get.needs_tree_copy()))
-    return context.Report(GetOne(context, **client, sources->front(), get));
+  const bool is_literal = sources->size() == 1 && sources->front().path == get.first;
+  if (prints || (get.is_single_file() && is_literal && !get.needs_tree_copy()))
+    return context.Report(GetOne(context, **client, sources->front().path, get));
   return GetAll(context, **client, *sources, get);
 }
 

@@ -133,7 +133,7 @@ Tree ListTree(Client& client, const Resolved& top) {
     if (tree.items[i].type != v1::DIRECTORY) continue;
     const TreeItem directory = tree.items[i];
     const std::string path = PathOf(top.path, directory);
-    const auto entries = ListDirectory(client, directory.status, path);
+    const auto entries = ListForReading(client, directory.status, path);
     if (!entries.ok()) {
       tree.failures.push_back(entries.status());
       continue;

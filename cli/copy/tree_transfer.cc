@@ -223,9 +223,10 @@ void GetTree(Client& client, const std::string& path, const Tree& tree, const Lo
     } else {
       LocalFile file{.mode = item.metadata.mode & 0777, .replace = options.replaces};
       if (options.preserve_metadata) file.metadata = item.metadata;
-      pool.Add(to.ToString(), [&client, from, to, file](Progress& progress) {
-        return GetTo(client, from, to, file, progress);
-      });
+      pool.Add(to.ToString(),
+               [&client, listed = Resolved{from, item.status}, to, file](Progress& progress) {
+                 return GetTo(client, listed, to, file, progress);
+               });
     }
   }
 }

@@ -3,15 +3,21 @@
 #include <fnmatch.h>
 
 #include <algorithm>
+#include <utility>
 
-#include "cli/support/access.h"
+#include "cli/files/log_grouper.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
+#include "cli/support/globs.h"
+#include "cli/support/path_walk.h"
 #include "cli/support/paths.h"
+#include "cli/support/read_source.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
 namespace {
+
+constexpr size_t kMaxFilesOpenedEarly = 16;
 
 // As in grep(1), a glob is compared with the base name of a file in a directory, and with an
 // argument as a whole and from each slash on.
@@ -41,6 +47,129 @@ bool IsExcludedDirectory(const GrepSelection& selection, const std::string& path
   return false;
 }
 
+// Follows all symlinks. It does not fetch the size: data known to be committed can be read even if
+// the file's length is unavailable.
+absl::StatusOr<SelectedFile> ResolveSelected(Client& client, const std::string& path) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> parts, SplitComponents(path));
+  PathWalk walk(client);
+  APPENDFS_RETURN_IF_ERROR(walk.Walk(parts));
+  return SelectedFile{.path = path,
+                      .status = walk.status(),
+                      .mtime_known = !walk.status().growing,
+                      .directory = walk.parent(),
+                      .entry_path = walk.path()};
+}
+
+// Turns paths into the list of their files.
+class FileSelector {
+ public:
+  FileSelector(NameCache& names, const SelectOptions& options)
+      : client_(names.client()), names_(names), options_(options), selection_(options.files) {}
+
+  void Add(const PathMatch& match);
+  std::vector<SelectedFile> TakeFiles() { return std::move(files_); }
+  bool has_directory() const { return has_directory_; }
+
+ private:
+  absl::Status AddListed(const PathMatch& match);
+  // Adds a path after following its symlinks.
+  absl::Status AddResolved(const std::string& path, bool is_argument, int attempt = 1);
+  void AddDirectory(const std::string& path, const FileStatus& directory, bool is_argument);
+  void Report(const std::string& path, const absl::Status& status) {
+    if (!status.ok()) options_.fail(WithPath(path, status));
+  }
+
+  Client& client_;
+  NameCache& names_;
+  const SelectOptions& options_;
+  const GrepSelection& selection_;
+  std::vector<SelectedFile> files_;
+  std::vector<InodeId> ancestors_;  // the directories that are being listed
+  bool has_directory_ = false;
+};
+
+void FileSelector::Add(const PathMatch& match) {
+  if (match.entry.type != v1::REGULAR)
+    Report(match.path, AddResolved(match.path, /*is_argument=*/true));
+  else if (IsIncluded(selection_, match.path, /*is_argument=*/true))
+    Report(match.path, AddListed(match));
+}
+
+absl::Status FileSelector::AddListed(const PathMatch& match) {
+  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, StatusOfMatch(client_, match));
+  // A file that was rotated after the listing was still selected as the current one of its log.
+  if (!match.entry.status && status.rotated && options_.ReadsLogs()) {
+    const absl::StatusOr<FileStatus> now = client_.Lookup(match.directory, match.entry.name);
+    if (now.ok() && now->log == status.log) status = *now;
+  }
+  files_.push_back({.path = match.path,
+                    .status = status,
+                    .mtime_known = match.entry.status || !status.growing,
+                    .directory = match.directory,
+                    .entry_path = match.path});
+  return absl::OkStatus();
+}
+
+absl::Status FileSelector::AddResolved(const std::string& path, bool is_argument, int attempt) {
+  absl::StatusOr<SelectedFile> file = ResolveSelected(client_, path);
+  const bool is_included = IsIncluded(selection_, path, is_argument);
+  if (!file.ok()) return is_argument || is_included ? file.status() : absl::OkStatus();
+  if (file->status.type == v1::DIRECTORY) {
+    if (!selection_.recursive)
+      return MakeError(v1::IS_DIRECTORY,
+                       StrCat(PrintableName(path), ": is a directory",
+                              options_.has_recursive_flag ? "; -r searches it" : ""));
+    has_directory_ = true;
+    AddDirectory(path, file->status, is_argument);
+    return absl::OkStatus();
+  }
+  if (file->status.type != v1::REGULAR)
+    return MakeError(v1::INVALID, StrCat(PrintableName(path), ": is not a regular file"));
+  if (!is_included) return absl::OkStatus();
+  if (file->status.log && !options_.ReadsLogs()) {
+    // In "app.log.* app.log", a rotation after the pattern's listing would hide a file.
+    const auto listed = names_.Resolve(file->entry_path, /*follow_last=*/false);
+    if (listed.ok() && listed->entry && listed->entry->inode < file->status.inode)
+      return AddListed({path, *listed->entry, listed->directory});
+  }
+  // A file that is updated by renaming a new one over it must not seem to have vanished.
+  if (!options_.ReadsLogs() && files_.size() < kMaxFilesOpenedEarly) {
+    const auto open = OpenListedFile(client_, path, file->status);
+    if (HasReason(open.status(), v1::INPUT_OUTPUT) && attempt < kMaxLookupAttempts)
+      return AddResolved(path, is_argument, attempt + 1);
+    APPENDFS_ASSIGN_OR_RETURN(file->open, open);
+  }
+  files_.push_back(*std::move(file));
+  return absl::OkStatus();
+}
+
+void FileSelector::AddDirectory(const std::string& path, const FileStatus& directory,
+                                bool is_argument) {
+  if (IsExcludedDirectory(selection_, path, is_argument)) return;
+  if (std::find(ancestors_.begin(), ancestors_.end(), directory.inode) != ancestors_.end())
+    return options_.warn(MakeError(
+        v1::SYMLINK_LOOP, StrCat(PrintableName(path),
+                                 ": skipped, because it leads to a directory that contains it")));
+  const auto entries = ListForReading(client_, directory, path);
+  if (!entries.ok()) return Report(path, entries.status());
+  ancestors_.push_back(directory.inode);
+  for (const Entry& entry : *entries) {
+    const std::string below = Join(path, entry.name);
+    if (entry.status.type == v1::DIRECTORY)
+      AddDirectory(below, entry.status, /*is_argument=*/false);
+    else if (entry.status.type == v1::SYMLINK && selection_.follow_symlinks)
+      Report(below, AddResolved(below, /*is_argument=*/false));
+    else if (entry.status.type == v1::REGULAR &&
+             IsIncluded(selection_, below, /*is_argument=*/false))
+      files_.push_back({.path = below,
+                        .status = entry.status,
+                        .mtime_known = entry.end_unknown.ok(),
+                        .directory = directory.inode,
+                        .entry_path = below});
+  }
+  ancestors_.pop_back();
+}
+
 }  // namespace
 
 bool GrepSelection::Includes(const std::string& path) const {
@@ -49,83 +178,51 @@ bool GrepSelection::Includes(const std::string& path) const {
   return IsIncluded(*this, path, /*is_argument=*/false);
 }
 
+bool GrepSelection::ExcludesRotated(const std::string& path, const std::string& log_path) const {
+  for (auto rule = rules.rbegin(); rule != rules.rend(); ++rule)
+    if (GrepGlobMatches(rule->glob, path, /*is_argument=*/false))
+      return !rule->include && !GrepGlobMatches(rule->glob, log_path, /*is_argument=*/false);
+  return false;
+}
+
+absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::string>& paths,
+                                     const SelectOptions& options) {
+  // With the status from the listing, an old file needs no request of its own.
+  NameCache names(client, {.check_access = CheckUserAccess,
+                           .with_status = options.whole_logs || options.times.since_ns != 0});
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
+                            ExpandPatterns(names, paths, /*recurses=*/true));
+  FileSelector selector(names, options);
+  for (const PathMatch& match : matches) selector.Add(match);
+  return Selection{GroupIntoLogs(names, selector.TakeFiles(), options),
+                   matches.size() > 1 || selector.has_directory()};
+}
+
+std::vector<SelectedLog> SelectLogsOf(Client& client, std::vector<SelectedFile> files,
+                                      const SelectOptions& options) {
+  NameCache names(client, {.check_access = CheckUserAccess});
+  const auto locate = [&](SelectedFile& file) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const auto found, names.Resolve(file.path, /*follow_last=*/false));
+    file.directory = found.directory;
+    if (!found.entry || found.entry->type != v1::SYMLINK) return absl::OkStatus();
+    APPENDFS_ASSIGN_OR_RETURN(const SelectedFile target, ResolveSelected(client, file.path));
+    file.directory = target.directory;
+    file.entry_path = target.entry_path;
+    return absl::OkStatus();
+  };
+  for (SelectedFile& file : files) {
+    file.entry_path = file.path;
+    if (!options.ReadsLogs()) continue;
+    if (const absl::Status located = locate(file); !located.ok())
+      options.fail(WithPath(file.path, located));
+  }
+  return GroupIntoLogs(names, std::move(files), options);
+}
+
 SelectedFile ToSelectedFile(const PathMatch& match) {
   if (match.entry.type != v1::REGULAR || !match.entry.status)
     return {match.path, {}, /*mtime_known=*/false};
   return {match.path, *match.entry.status};
-}
-
-bool HasOlderMtime(const SelectedFile& file, uint64_t since_ns) {
-  return file.mtime_known && file.status.mtime_ns < since_ns - since_ns % 1'000'000'000 &&
-         MayOpen(file.status, Access::kRead, file.path).ok();
-}
-
-bool IsOlderThan(const SelectedFile& file, uint64_t since_ns) {
-  return HasOlderMtime(file, since_ns) &&
-         file.status.ctime_ns < since_ns - since_ns % 1'000'000'000;
-}
-
-absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& file) {
-  if (!file.status.inode) return OpenReadSource(client, file.path);
-  APPENDFS_RETURN_IF_ERROR(MayOpen(file.status, Access::kRead, file.path));
-  absl::StatusOr<std::shared_ptr<File>> opened = client.OpenToRead(file.status.inode);
-  if (!opened.ok()) return file.max_size ? opened.status() : OpenReadSource(client, file.path);
-  if (file.max_size)
-    return ReadSource{file.path, *std::move(opened), *file.max_size, absl::OkStatus()};
-  return MakeReadSource(file.path, *std::move(opened));
-}
-
-void FileSelector::Add(const PathMatch& match) {
-  SelectedFile file = ToSelectedFile(match);
-  if (!file.status.inode) return AddResolved(match.path, /*is_argument=*/true);
-  if (IsIncluded(selection_, match.path, /*is_argument=*/true)) files_.push_back(std::move(file));
-}
-
-void FileSelector::AddResolved(const std::string& path, bool is_argument) {
-  // Do not fetch the size: data known to be committed can be searched even if the file's length is
-  // unavailable.
-  const absl::StatusOr<Resolved> top = FollowWithoutSize(client_, path);
-  if (!top.ok()) {
-    if (is_argument || IsIncluded(selection_, path, is_argument))
-      failed_(WithPath(path, top.status()));
-    return;
-  }
-  if (top->status.type == v1::REGULAR) {
-    if (!IsIncluded(selection_, path, is_argument)) return;
-    absl::StatusOr<FileStatus> now = top->status;
-    if (needs_mtime_) now = client_.Stat(top->status.inode);
-    return files_.push_back({path, now.ok() ? *now : top->status, /*mtime_known=*/now.ok()});
-  }
-  if (top->status.type != v1::DIRECTORY)
-    return failed_(MakeError(v1::INVALID, StrCat(PrintableName(path), ": is not a regular file")));
-  if (!selection_.recursive)
-    return failed_(MakeError(v1::IS_DIRECTORY,
-                             StrCat(PrintableName(path), ": is a directory; -r searches it")));
-  has_directory_ = true;
-  AddDirectory(path, top->status, is_argument);
-}
-
-void FileSelector::AddDirectory(const std::string& path, const FileStatus& directory,
-                                bool is_argument) {
-  if (IsExcludedDirectory(selection_, path, is_argument)) return;
-  if (std::find(ancestors_.begin(), ancestors_.end(), directory.inode) != ancestors_.end())
-    return warn_(MakeError(v1::SYMLINK_LOOP,
-                           StrCat(PrintableName(path),
-                                  ": skipped, because it leads to a directory that contains it")));
-  const auto entries = ListDirectory(client_, directory, path);
-  if (!entries.ok()) return failed_(WithPath(path, entries.status()));
-  ancestors_.push_back(directory.inode);
-  for (const Entry& entry : *entries) {
-    const std::string below = Join(path, entry.name);
-    if (entry.status.type == v1::DIRECTORY)
-      AddDirectory(below, entry.status, /*is_argument=*/false);
-    else if (entry.status.type == v1::SYMLINK && selection_.follow_symlinks)
-      AddResolved(below, /*is_argument=*/false);
-    else if (entry.status.type == v1::REGULAR &&
-             IsIncluded(selection_, below, /*is_argument=*/false))
-      files_.push_back({below, entry.status, /*mtime_known=*/entry.end_unknown.ok()});
-  }
-  ancestors_.pop_back();
 }
 
 }  // namespace appendfs::cli

@@ -6,12 +6,9 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "cli/files/line_printer.h"
+#include "cli/files/log_search.h"
 #include "cli/files/match_follower.h"
 #include "cli/files/merge_by_time.h"
-#include "cli/files/time_options.h"
-#include "cli/support/globs.h"
-#include "cli/support/paths.h"
-#include "cli/support/read_source.h"
 #include "client/search/file_search.h"
 #include "client/search/ordered_jobs.h"
 #include "common/interruption.h"
@@ -21,7 +18,6 @@ namespace appendfs::cli {
 namespace {
 
 constexpr size_t kConcurrentFiles = 4;
-constexpr size_t kFollowOutputBytes = 64 << 10;
 
 // Returns true for the errors that -s hides. Damage and outages are always reported.
 bool IsUnreadable(const absl::Status& status) {
@@ -31,69 +27,94 @@ bool IsUnreadable(const absl::Status& status) {
   return false;
 }
 
-// One fragment of a file's search output.
+// One fragment of a log's search output.
 struct GrepOutput {
   std::string text;
   bool found = false;
-  bool has_lines = false;   // the file has had lines to print up to here
-  bool is_inexact = false;  // the file has matches that may be outside the time range
-  size_t file = 0;
+  bool has_lines = false;  // the log has had lines to print up to here
+  size_t log = 0;
+  std::string warning;
   absl::Status error;
 };
 
-void SearchTarget(Client& client, FileSearch& search, const SelectedFile& target,
-                  const GrepOptions& options, bool with_name,
-                  absl::FunctionRef<bool(GrepOutput)> emit) {
-  LinePrinter lines(target.path, options, with_name, search.matcher(), [&](std::string text) {
-    return emit({.text = std::move(text), .found = true, .has_lines = true});
-  });
-  absl::StatusOr<uint64_t> count = uint64_t{0};
-  absl::Status error;
-  if (!HasOlderMtime(target, options.search.since_ns)) {
-    const absl::StatusOr<ReadSource> from = OpenSelectedFile(client, target);
-    if (from.ok() && options.timestamps) lines.TakeTimesFrom(*from->file, from->size);
-    count = from.ok() ? search.Run(*from->file, from->size, lines) : from.status();
-    error = count.ok() ? from->end_unknown : count.status();
-    error.Update(lines.damage());
-  }
-  GrepOutput last{
-      .text = lines.Take(), .has_lines = lines.has_lines(), .error = WithPath(target.path, error)};
-  last.found = count.value_or(0) > 0 || last.has_lines;
-  last.is_inexact = last.found && lines.has_inexact_times();
-  // If the file's length is unknown or the file is damaged, matches are still valid, but the
-  // absence of matches is not certain.
-  const bool without = options.print == GrepOptions::Print::kFilesWithout;
-  if (count.ok() && (error.ok() || !without)) last.text += lines.Summary(*count);
-  emit(std::move(last));
-}
+// Searches one log, and passes the output to the thread that prints it.
+class GrepJob final : private LogListener {
+ public:
+  GrepJob(FileSearch& search, const GrepOptions& options, bool has_several, size_t number,
+          OrderedJobs<GrepOutput>::Give give)
+      : search_(search),
+        options_(options),
+        number_(number),
+        give_(give),
+        printer_(options, has_several, search.matcher(), [this](std::string text) {
+          return Give({.text = std::move(text)}) ? absl::OkStatus()
+                                                 : MakeError(v1::INTERRUPTED, "search cancelled");
+        }) {}
 
-// Like MergeByTime, but prints one file after the other.
-absl::StatusOr<bool> SearchInOrder(Client& client, const std::vector<SelectedFile>& files,
-                                   FileSearch& search, const MergeOptions& merge, Sink sink) {
-  const GrepOptions& options = merge.format;
+  void Run(Client& client, const SelectedLog& log) {
+    const bool prints_lines = options_.print == GrepOptions::Print::kLines;
+    const LineDetails details{.times = options_.timestamps,
+                              .numbers = prints_lines && (options_.numbers || options_.json)};
+    const std::optional<uint64_t> count = SearchLog(client, search_, log, details, *this);
+    GrepOutput last{.text = printer_.Take(), .found = count.value_or(0) > 0};
+    // If a file's length is unknown or a file is damaged, matches are still valid, but the absence
+    // of matches is not certain.
+    if (count && !(has_failed_ && options_.print == GrepOptions::Print::kFilesWithout))
+      last.text += printer_.Summary(log.path, *count);
+    Give(std::move(last));
+  }
+
+ private:
+  absl::Status OnLine(const LogLine& line) override { return printer_.Print(line); }
+  absl::Status Flush() override { return printer_.Flush(); }
+  void OnWarning(const std::string& text) override {
+    Give({.text = printer_.Take(), .warning = text});
+  }
+  void OnFailure(const absl::Status& status) override {
+    has_failed_ = true;
+    Give({.text = printer_.Take(), .error = status});
+  }
+  bool Give(GrepOutput output) {
+    output.has_lines = printer_.has_lines();
+    output.found |= output.has_lines;
+    output.log = number_;
+    return give_(std::move(output));
+  }
+
+  FileSearch& search_;
+  const GrepOptions& options_;
+  const size_t number_;
+  const OrderedJobs<GrepOutput>::Give give_;
+  LinePrinter printer_;
+  bool has_failed_ = false;
+};
+
+// Like MergeByTime, but prints one log after the other. Returns true if a line has matched.
+absl::StatusOr<bool> SearchInOrder(Client& client, const Selection& selection, FileSearch& search,
+                                   const GrepOptions& options, const MergeOptions& merge,
+                                   Sink sink) {
   Interruption cancellation;
-  OrderedJobs<GrepOutput> jobs(files.size(), kConcurrentFiles, [&](size_t number, auto emit) {
-    const InterruptionScope scope(&cancellation);
-    SearchTarget(client, search, files[number], options, merge.with_names, [&](GrepOutput output) {
-      output.file = number;
-      return emit(std::move(output));
-    });
-  });
+  OrderedJobs<GrepOutput> jobs(selection.logs.size(), kConcurrentFiles,
+                               [&](size_t number, auto give) {
+                                 const InterruptionScope scope(&cancellation);
+                                 GrepJob(search, options, selection.has_several, number, give)
+                                     .Run(client, selection.logs[number]);
+                               });
   // Cancel the running searches before the destructor of `jobs` waits for them.
   const absl::Cleanup stop = [&] {
     cancellation.Fire(MakeError(v1::INTERRUPTED, "search cancelled"));
   };
   bool found = false;
-  std::optional<size_t> printed_file;
+  std::optional<size_t> printed_log;
   while (std::optional<GrepOutput> output = jobs.Next()) {
     if (output->has_lines) {
-      if (printed_file && *printed_file != output->file)
+      if (printed_log && *printed_log != output->log)
         output->text.insert(0, LinePrinter::Separator(options));
-      printed_file = output->file;
+      printed_log = output->log;
     }
     if (!output->text.empty()) APPENDFS_RETURN_IF_ERROR(sink(output->text));
     if (!output->error.ok()) merge.fail(output->error);
-    if (output->is_inexact) merge.warn(InexactTimesWarning(files[output->file].path));
+    if (!output->warning.empty()) merge.warn(output->warning);
     found = found || output->found;
     if (found && options.print == GrepOptions::Print::kNothing) break;
   }
@@ -101,39 +122,33 @@ absl::StatusOr<bool> SearchInOrder(Client& client, const std::vector<SelectedFil
 }
 
 absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::string>& paths,
-                                     FileSearch& search, const MergeOptions& merge, Sink sink,
+                                     FileSearch& search, const GrepOptions& options,
+                                     const SelectOptions& select, MergeOptions merge, Sink sink,
                                      const std::function<bool()>& stop) {
-  const GrepOptions& options = merge.format;
+  const bool needs_times =
+      options.timestamps || options.json || options.search.since_ns > SystemClock().WallNanos();
   APPENDFS_ASSIGN_OR_RETURN(
       const std::unique_ptr<MatchFollower> follower,
       MatchFollower::Create(client, search, paths,
-                            {options.files,
-                             options.timestamps || options.json ||
-                                 options.search.since_ns > SystemClock().WallNanos(),
-                             merge.warn, merge.fail}));
-  APPENDFS_ASSIGN_OR_RETURN(bool found,
-                            MergeByTime(client, follower->TakeExisting(), search, merge, sink));
-  std::string out;
-  const auto print = [&](const MatchFollower::Match& match) {
-    if (match.time && match.time->second < options.search.since_ns / 1'000'000'000)
-      return absl::OkStatus();
-    LinePrinter printer(match.path, options, merge.with_names, search.matcher(),
-                        [&out](const std::string& text) {
-                          out += text;
-                          return true;
-                        });
-    if (match.time) printer.SetTime(*match.time);
-    APPENDFS_RETURN_IF_ERROR(printer.OnLine(match.line));
-    out += printer.Take();
-    found = true;
-    return out.size() < kFollowOutputBytes ? absl::OkStatus() : sink(std::exchange(out, {}));
+                            {options.files, needs_times, merge.warn, merge.fail}));
+  const bool has_several =
+      paths.size() > 1 || options.files.recursive || HasWildcard(paths.front());
+  LinePrinter printer(options, has_several, search.matcher(), sink);
+  merge.on_end = [&follower](const SelectedLog& log, const TrailingContext& context) {
+    follower->ContinueContext(log.path, context);
+  };
+  APPENDFS_RETURN_IF_ERROR(MergeByTime(
+      client, SelectLogsOf(client, follower->TakeExisting(), select), search, merge, printer));
+  const auto print = [&](const LogLine& line) {
+    const bool is_early = line.time && line.time->second < options.search.since_ns / 1'000'000'000;
+    return is_early ? absl::OkStatus() : printer.Print(line);
   };
   while (!stop || !stop()) {
     const absl::Status polled = follower->Poll(std::chrono::seconds(1), print);
-    if (!out.empty()) APPENDFS_RETURN_IF_ERROR(sink(std::exchange(out, {})));
+    APPENDFS_RETURN_IF_ERROR(printer.Flush());
     APPENDFS_RETURN_IF_ERROR(polled);
   }
-  return found;
+  return printer.has_lines();
 }
 
 }  // namespace
@@ -152,33 +167,34 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
   const auto warn = [&](const absl::Status& status) {
     if (!options.hide_unreadable || !IsUnreadable(status)) report(status);
   };
-  MergeOptions merge{.format = options,
-                     .warn = [&](const std::string& text) { report(MakeError(v1::INVALID, text)); },
-                     .fail =
-                         [&](const absl::Status& status) {
-                           result.failed = true;
-                           warn(status);
-                         }};
-  const auto prints_names = [&options](bool has_several) {
-    return options.names == GrepOptions::Names::kAlways ||
-           (options.names == GrepOptions::Names::kIfMultipleFiles && has_several);
-  };
+  const MergeOptions merge{
+      .warn = [&](const std::string& text) { report(MakeError(v1::INVALID, text)); },
+      .fail =
+          [&](const absl::Status& status) {
+            result.failed = true;
+            warn(status);
+          }};
+  const SelectOptions select{.files = options.files,
+                             .times = {options.search.since_ns, options.search.until_ns},
+                             .whole_logs = options.whole_logs,
+                             .decodes = true,
+                             .has_recursive_flag = true,
+                             .fail = merge.fail,
+                             .warn = warn};
   if (options.follow) {
-    merge.with_names =
-        prints_names(paths.size() > 1 || options.files.recursive || HasWildcard(paths.front()));
-    APPENDFS_ASSIGN_OR_RETURN(result.found,
-                              SearchAndFollow(client, paths, *search, merge, sink, stop));
+    APPENDFS_ASSIGN_OR_RETURN(
+        result.found, SearchAndFollow(client, paths, *search, options, select, merge, sink, stop));
     return result;
   }
-  const bool has_since = options.search.since_ns > 0;
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
-                            ExpandLogPatterns(client, paths, /*with_status=*/has_since));
-  FileSelector selector(client, options.files, /*needs_mtime=*/has_since, merge.fail, warn);
-  for (const PathMatch& match : matches) selector.Add(match);
-  merge.with_names = prints_names(matches.size() > 1 || selector.has_directory());
-  APPENDFS_ASSIGN_OR_RETURN(
-      result.found, options.merge ? MergeByTime(client, selector.files(), *search, merge, sink)
-                                  : SearchInOrder(client, selector.files(), *search, merge, sink));
+  APPENDFS_ASSIGN_OR_RETURN(const Selection selection, SelectLogs(client, paths, select));
+  if (!options.merge) {
+    APPENDFS_ASSIGN_OR_RETURN(result.found,
+                              SearchInOrder(client, selection, *search, options, merge, sink));
+    return result;
+  }
+  LinePrinter printer(options, selection.has_several, search->matcher(), sink);
+  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, selection.logs, *search, merge, printer));
+  result.found = printer.has_lines();
   return result;
 }
 

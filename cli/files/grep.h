@@ -28,6 +28,7 @@ struct GrepOptions {
   bool json = false;             // print a JSON object for each line, count or file
   bool colors = false;
   bool escape_names = false;  // escape file names for a terminal; scripts get the raw names
+  bool whole_logs = false;    // as in SelectOptions
 };
 
 struct GrepResult {

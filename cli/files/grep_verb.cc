@@ -130,12 +130,12 @@ absl::StatusOr<bool> UsesColors(const std::string& when) {
 absl::Status CheckMerge(const GrepArguments& grep) {
   const GrepOptions& options = grep.options;
   const std::string_view flag = options.follow ? "--follow" : "--merge";
-  if (options.merge &&
-      (options.search.only_count || options.separators || options.numbers || grep.max_count))
+  if (options.merge && (options.search.only_count || grep.before || grep.around ||
+                        options.numbers || grep.max_count))
     return MakeError(v1::INVALID,
                      StrCat("grep: ", flag,
                             " prints single lines, and cannot be combined with -c, -l, "
-                            "-L, -q, -m, -n, -A, -B or -C"));
+                            "-L, -q, -m, -n, -B or -C"));
   if (options.follow && (options.search.until_ns > 0 || options.files.follow_symlinks))
     return MakeError(v1::INVALID, "grep: --follow cannot be combined with --until or -R");
   return absl::OkStatus();

@@ -28,57 +28,62 @@ std::string DisplayName(const std::string& path, const GrepOptions& options) {
 
 }  // namespace
 
-LinePrinter::LinePrinter(const std::string& path, const GrepOptions& options, bool with_name,
-                         const LineMatcher& matcher, Emit emit)
-    : path_(path), options_(options), matcher_(matcher), emit_(std::move(emit)) {
-  if (with_name) name_ = DisplayName(path, options);
-}
+LinePrinter::LinePrinter(const GrepOptions& options, bool has_several, const LineMatcher& matcher,
+                         Emit emit)
+    : options_(options),
+      with_names_(options.names == GrepOptions::Names::kAlways ||
+                  (options.names == GrepOptions::Names::kIfMultipleFiles && has_several)),
+      matcher_(matcher),
+      emit_(std::move(emit)) {}
 
 std::string_view LinePrinter::Separator(const GrepOptions& options) {
   return options.separators && !options.json ? "--\n" : "";
 }
 
-void LinePrinter::SetTime(const AppendTime& time) {
-  const std::optional<uint64_t> second = time.exact ? std::optional(time.second) : std::nullopt;
+void LinePrinter::SetTime(const std::optional<AppendTime>& time) {
+  const std::optional<uint64_t> second =
+      time && time->exact ? std::optional(time->second) : std::nullopt;
   if (std::exchange(second_, second) != second && second && (options_.timestamps || options_.json))
     time_ = FormatLocalTime(absl::RFC3339_sec, *second);
 }
 
-absl::Status LinePrinter::OnLine(const FoundLine& line) {
-  if (timed_file_ != nullptr) {
-    APPENDFS_ASSIGN_OR_RETURN(
-        const AppendTime time,
-        times_.At(*timed_file_, line.offset + line.bytes.size() - 1, timed_size_));
-    SetTime(time);
-  }
-  if (end_ && *end_ != line.offset) text_ += Separator(options_);
-  end_ = line.offset + line.bytes.size();
-  const std::string_view text = StripNewline(line.bytes);
+void LinePrinter::SetName(const LogLine& line) {
+  std::string_view path = with_names_ ? line.log_path : "";
+  // A position is of no use without the file in which it counts.
+  if ((options_.numbers || options_.offsets) && line.is_rotated &&
+      options_.names != GrepOptions::Names::kNever)
+    path = line.path;
+  if (path == path_) return;
+  path_ = path;
+  name_ = path.empty() ? "" : DisplayName(path_, options_);
+}
+
+absl::Status LinePrinter::Print(const LogLine& line) {
+  SetTime(line.time);
+  SetName(line);
+  const std::pair begin(line.file->log(), line.file->log_offset() + line.found.offset);
+  if (end_ && *end_ != begin) text_ += Separator(options_);
+  end_.emplace(begin.first, begin.second + line.found.bytes.size());
+  const std::string_view text = StripNewline(line.found.bytes);
   // With -v, the pattern matches the context and not the selected lines.
-  const bool has_matches = line.is_context == options_.search.invert;
+  const bool has_matches = line.found.is_context == options_.search.invert;
   if (!options_.only_matching)
-    Print(line, text, options_.colors && has_matches);
+    PrintText(line, text, options_.colors && has_matches);
   else if (has_matches)
     for (const std::string_view match : matcher_.FindMatches(text))
-      Print(line, match, options_.colors);
+      PrintText(line, match, options_.colors);
   return text_.size() < kFlushBytes ? absl::OkStatus() : Flush();
 }
 
-absl::Status LinePrinter::Flush() {
-  if (text_.empty() || emit_(Take())) return absl::OkStatus();
-  return MakeError(v1::INTERRUPTED, "search cancelled");
-}
+absl::Status LinePrinter::Flush() { return text_.empty() ? absl::OkStatus() : emit_(Take()); }
 
-absl::Status LinePrinter::OnDamage(const absl::Status& damage) {
-  damage_ = damage;
-  return absl::OkStatus();
-}
-
-void LinePrinter::Print(const FoundLine& line, std::string_view text, bool highlight) {
+void LinePrinter::PrintText(const LogLine& in_log, std::string_view text, bool highlight) {
+  const FoundLine& line = in_log.found;
   const uint64_t offset = line.offset + static_cast<uint64_t>(text.data() - line.bytes.data());
   if (options_.json) {
     Json json;
-    AddBytes(json, "path", path_);
+    AddBytes(json, "path", in_log.path);
+    if (in_log.is_rotated) AddBytes(json, "log", in_log.log_path);
     json["offset"] = offset;
     if (options_.timestamps || options_.merge) json["time"] = second_ ? Json(time_) : Json(nullptr);
     if (options_.search.since_ns == 0 && !options_.merge) json["line"] = line.number;
@@ -114,19 +119,19 @@ void LinePrinter::AddColored(std::string_view text) {
   text_.append(printed, text.data() + text.size());
 }
 
-std::string LinePrinter::Summary(uint64_t count) const {
+std::string LinePrinter::Summary(const std::string& path, uint64_t count) const {
   using Print = GrepOptions::Print;
   const bool is_file = (options_.print == Print::kFilesWith && count > 0) ||
                        (options_.print == Print::kFilesWithout && count == 0);
   if (!is_file && options_.print != Print::kCounts) return "";
   if (options_.json) {
     Json json;
-    AddBytes(json, "path", path_);
+    AddBytes(json, "path", path);
     if (!is_file) json["count"] = count;
     return ToText(json) + "\n";
   }
-  return is_file ? DisplayName(path_, options_) + "\n"
-                 : StrCat(name_, name_.empty() ? "" : ":", count, "\n");
+  const std::string name = DisplayName(path, options_);
+  return is_file ? name + "\n" : StrCat(with_names_ ? name + ":" : "", count, "\n");
 }
 
 }  // namespace appendfs::cli

@@ -25,7 +25,8 @@ absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
   std::unique_ptr<MatchFollower> self(new MatchFollower(search, std::move(options)));
   const Options& own = self->options_;
   FollowOptions follow = FollowLinesOptions(own.warn);
-  follow.range_bytes = kMaxReadBytes;
+  // Chunkservers return no context, so the client has to see every line for it.
+  if (!search.options().HasContext()) follow.range_bytes = kMaxReadBytes;
   follow.includes = [&own](const std::string& path) { return own.files.Includes(path); };
   // A search of many logs would drown in a message for each rotation.
   follow.on_event = [warn = follow.on_event](const std::string& path, FollowEvent event) {
@@ -73,7 +74,11 @@ absl::Status MatchFollower::SearchPending(OnMatch on_match) {
   const uint64_t end = record.offset.bytes() + record.range_bytes;
   absl::Status reported;
   const auto report = [&](const FoundLine& line) {
-    Match match{pending_path_, file.inode(), line, std::nullopt};
+    LogLine match{pending_path_,
+                  /*is_rotated=*/false,
+                  pending_path_,
+                  &file,
+                  {line.bytes, line.offset, /*number=*/0, line.is_context}};
     if (std::exchange(timed_file_, file.inode()) != file.inode()) times_ = {};
     // The first line of a file may have begun in its predecessor.
     const uint64_t last =
@@ -89,8 +94,12 @@ absl::Status MatchFollower::SearchPending(OnMatch on_match) {
     CallingListener listener(report);
     searched = search_.RunLines(file, {record.offset.bytes(), end}, listener).status();
     record.range_bytes = end - record.offset.bytes();
-  } else if (search_.Selects(StripNewline(record.bytes))) {
-    searched = report({record.bytes, record.offset.bytes()});
+  } else {
+    const auto saved = contexts_.extract(pending_path_);
+    TrailingContext context = saved ? saved.mapped() : TrailingContext();
+    if (FoundLine line{record.bytes, record.offset.bytes()}; context.Selects(search_, line))
+      searched = report(line);
+    ContinueContext(pending_path_, context);
   }
   APPENDFS_RETURN_IF_ERROR(reported);
   if (HasReason(searched, v1::INTERRUPTED)) return searched;

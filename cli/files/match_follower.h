@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,6 +10,7 @@
 
 #include "cli/files/file_selector.h"
 #include "cli/files/follow_setup.h"
+#include "cli/files/trailing_context.h"
 #include "client/read/timed_line_reader.h"
 #include "client/search/file_search.h"
 
@@ -35,13 +37,12 @@ class MatchFollower {
   // Returns, once, the files that existed at the start, each limited to the lines that Poll skips.
   std::vector<SelectedFile> TakeExisting() { return std::move(existing_); }
 
-  struct Match {
-    const std::string& path;
-    InodeId inode;
-    FoundLine line;
-    std::optional<AppendTime> time;
-  };
-  using OnMatch = absl::FunctionRef<absl::Status(const Match&)>;
+  // Takes over the context of -A from the search of a log's existing lines.
+  void ContinueContext(const std::string& path, const TrailingContext& context) {
+    if (context.is_pending()) contexts_[path] = context;
+  }
+
+  using OnMatch = absl::FunctionRef<absl::Status(const LogLine&)>;
   // Waits for new lines, for about `wait`, and reports their matches. An outage is not an error.
   absl::Status Poll(std::chrono::milliseconds wait, OnMatch on_match);
 
@@ -58,6 +59,7 @@ class MatchFollower {
   std::unique_ptr<LogFollower> follower_;
   std::optional<FollowedRecord> pending_;
   std::string pending_path_;
+  std::map<std::string, TrailingContext> contexts_;  // the pending ones, by the path of the log
   InodeId timed_file_;
   AppendTimeCursor times_;  // of `timed_file_`
 };

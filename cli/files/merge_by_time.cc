@@ -8,176 +8,163 @@
 #include <tuple>
 #include <utility>
 
-#include "cli/files/line_printer.h"
+#include "cli/files/log_search.h"
+#include "cli/files/merge_input.h"
 #include "cli/support/format.h"
-#include "cli/support/paths.h"
-#include "cli/support/read_source.h"
 #include "client/follow/rotation_tracker.h"
 #include "client/meta/path.h"
 #include "client/search/ordered_jobs.h"
-#include "client/search/timed_match_reader.h"
+#include "common/interruption.h"
+#include "common/log_chain.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
 namespace {
 
-constexpr uint64_t kMergeBufferBytes = 64 << 20;  // shared by the readers of all files
-constexpr size_t kMergeOutputBytes = 64 << 10;
-constexpr size_t kMergeOpenThreads = 8;  // opening a file takes several round trips
+constexpr uint64_t kMergeBufferBytes = 64 << 20;  // shared by the readers of all logs
+constexpr size_t kMergeOpenThreads = 8;           // opening a file takes several round trips
 
-// One file that still has lines.
-struct MergeInput {
-  std::string path;
-  ReadSource source;
-  std::unique_ptr<TimedLines> lines;       // at the next line to print; null if there is none
-  std::optional<uint64_t> encoded_second;  // the mtime of a compressed file, which has no `lines`
-  bool warned = false;
-};
+using MergeInputs = std::vector<std::unique_ptr<MergeInput>>;
 
-class Merger {
- public:
-  Merger(FileSearch& search, const MergeOptions& options, Sink sink)
-      : search_(search), options_(options), sink_(sink) {}
-
-  absl::StatusOr<MergeInput> Open(Client& client, const SelectedFile& file,
-                                  uint64_t read_bytes) const;
-  // Prints the input's lines of its current span, and returns true if it has more lines after them.
-  absl::StatusOr<bool> PrintSpan(MergeInput& input);
-  absl::StatusOr<bool> Finish() {
-    APPENDFS_RETURN_IF_ERROR(sink_(out_));
-    return has_printed_;
-  }
-
- private:
-  // Takes output, and returns false if the sink has failed.
-  bool Emit(const std::string& text);
-
-  FileSearch& search_;
-  const MergeOptions& options_;
-  const Sink sink_;
-  std::string out_;
-  absl::Status broken_;
-  bool has_printed_ = false;
-};
-
-absl::StatusOr<MergeInput> Merger::Open(Client& client, const SelectedFile& file,
-                                        uint64_t read_bytes) const {
-  MergeInput input{.path = file.path};
-  APPENDFS_ASSIGN_OR_RETURN(input.source, OpenSelectedFile(client, file));
-  const auto& [path, opened, size, end_unknown] = input.source;
-  const LineSearch& search = options_.format.search;
-  APPENDFS_ASSIGN_OR_RETURN(ByteRange range,
-                            FindRecordRange(*opened, size, {search.since_ns, search.until_ns}));
-  if (range.begin == size) return input;
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(*opened, size));
-  if (is_encoded) {
-    APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, opened->Stat());
-    input.encoded_second = status.mtime_ns / 1'000'000'000;
-    return input;
-  }
-  APPENDFS_ASSIGN_OR_RETURN(range, AlignToLines(*opened, size, range));
-  if (options_.selects_all)
-    input.lines = std::make_unique<TimedLineReader>(opened, range, read_bytes);
-  else
-    input.lines = std::make_unique<TimedMatchReader>(opened, search_, range, read_bytes);
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_line, input.lines->Next());
-  if (!has_line) input.lines.reset();
-  return input;
+// Returns the path from which a file was rotated, or else its own. Only the name shows this for
+// compressed copies and for the files of logrotate.
+std::string PathBeforeRotation(const SelectedLog& log) {
+  constexpr size_t kDateDigits = 8;
+  if (log.files.back().status.rotated) return std::string(WithoutRotationStamp(log.path));
+  if (log.files.back().status.log) return log.path;
+  const std::string_view name = LastComponent(log.path);
+  // "worker.1.log" is a log of its own, unlike "worker.log.1" and "worker-20260301.log".
+  for (const std::string& original : LogNamesOf(name))
+    if (name.starts_with(original) || name.size() > original.size() + kDateDigits)
+      return log.path.substr(0, log.path.size() - name.size()) + original;
+  return log.path;
 }
 
-bool Merger::Emit(const std::string& text) {
-  has_printed_ |= !text.empty();
-  out_ += text;
-  if (out_.size() >= kMergeOutputBytes && broken_.ok()) broken_ = sink_(std::exchange(out_, {}));
-  return broken_.ok();
-}
-
-absl::StatusOr<bool> Merger::PrintSpan(MergeInput& input) {
-  LinePrinter printer(input.path, options_.format, options_.with_names, search_.matcher(),
-                      [this](const std::string& text) { return Emit(text); });
-  absl::StatusOr<bool> has_line = false;
-  if (input.encoded_second) {
-    const absl::Status searched =
-        search_.Run(*input.source.file, input.source.size, printer).status();
-    if (!searched.ok() || !printer.damage().ok())
-      has_line = searched.ok() ? printer.damage() : searched;
-    if (printer.has_lines())
-      options_.warn(StrCat(PrintableName(input.path),
-                           ": is compressed or in UTF-16, so the append times of its lines are "
-                           "unknown; all of them are printed at the file's modification time"));
-  } else {
-    const AppendTime span = input.lines->time();
-    if (!span.exact && !std::exchange(input.warned, true))
-      options_.warn(StrCat(PrintableName(input.path),
-                           ": some lines are in a chunk without a time index, so they may be out "
-                           "of order or from outside the time range"));
-    printer.SetTime(span);
-    do {
-      if (!printer.OnLine({input.lines->line(), input.lines->offset()}).ok()) break;
-      has_line = input.lines->Next();
-    } while (has_line.value_or(false) && input.lines->time().second == span.second &&
-             input.lines->time().exact == span.exact);
-  }
-  if (!Emit(printer.Take())) return broken_;
-  if (!has_line.ok()) options_.fail(WithPath(input.path, has_line.status()));
-  return has_line.value_or(false);
-}
-
-// Puts the files of each log together, at the place of the first, and oldest first. Inode numbers
+// Puts the files of each log together, at the place of the first, and oldest first. Log ids
 // increase with time, but a compressed copy is newer than the files that follow it.
-void OrderRotatedFiles(std::vector<MergeInput>& inputs) {
-  std::map<std::string, size_t> places;
-  std::multimap<std::tuple<size_t, bool, uint64_t, InodeId>, MergeInput> ordered;
-  for (MergeInput& input : inputs) {
-    const std::string_view name = LastComponent(input.path);
-    const std::vector<std::string> logs = LogNamesOf(name);
-    const std::string log =
-        logs.empty() ? input.path : input.path.substr(0, input.path.size() - name.size()) + logs[0];
-    const size_t place = places.try_emplace(log, places.size()).first->second;
-    const std::tuple key(place, !input.encoded_second, input.encoded_second.value_or(0),
-                         input.source.file->inode());
+void OrderRotatedFiles(MergeInputs& inputs) {
+  std::map<std::string, size_t> by_path;
+  std::map<InodeId, size_t> by_id;
+  std::multimap<std::tuple<size_t, bool, InodeId, uint64_t>, std::unique_ptr<MergeInput>> ordered;
+  for (std::unique_ptr<MergeInput>& input : inputs) {
+    const FileStatus& file = input->log().files.back().status;
+    size_t place = by_path.emplace(PathBeforeRotation(input->log()), ordered.size()).first->second;
+    place = by_id.emplace(LogOf(file), place).first->second;
+    const std::tuple key(place, input->encoded() == nullptr, LogOf(file), file.log_offset);
     ordered.emplace(key, std::move(input));
   }
   inputs.clear();
   for (auto& [key, input] : ordered) inputs.push_back(std::move(input));
 }
 
+// One call of MergeByTime.
+class Merger final : private LogListener {
+ public:
+  Merger(Client& client, FileSearch& search, const MergeOptions& options, LinePrinter& printer)
+      : client_(client), search_(search), options_(options), printer_(printer) {}
+
+  // Returns the inputs that have lines, each at its first.
+  MergeInputs Open(const std::vector<SelectedLog>& logs);
+  // Prints the input's lines of one second, and returns true if it has more lines after them.
+  absl::StatusOr<bool> PrintSecond(MergeInput& input);
+
+ private:
+  void PrintEncoded(const ReadSource& source);
+  // Reports what MergeInput::Next has met.
+  void AfterStep(MergeInput& input, bool has_more);
+
+  absl::Status OnLine(const LogLine& line) override { return printed_ = printer_.Print(line); }
+  absl::Status Flush() override { return absl::OkStatus(); }
+  void OnWarning(const std::string&) override {}  // PrintEncoded has a more precise one
+  void OnFailure(const absl::Status& status) override {
+    if (printed_.ok()) options_.fail(status);
+  }
+
+  Client& client_;
+  FileSearch& search_;
+  const MergeOptions& options_;
+  LinePrinter& printer_;
+  absl::Status printed_;
+};
+
+MergeInputs Merger::Open(const std::vector<SelectedLog>& logs) {
+  std::vector<const SelectedLog*> recent;
+  const auto is_old = [this](const SelectedFile& file) {
+    return IsOlderThan(file, search_.options().since_ns);
+  };
+  for (const SelectedLog& log : logs)
+    if (!std::ranges::all_of(log.files, is_old)) recent.push_back(&log);
+  const uint64_t buffer_bytes = std::clamp<uint64_t>(
+      kMergeBufferBytes / std::max<size_t>(recent.size(), 1), 4 << 10, 1 << 20);
+  const auto cancellation = std::make_shared<Interruption>();
+  const OnInterruption cancel(
+      [cancellation] { cancellation->Fire(MakeError(v1::INTERRUPTED, "search cancelled")); });
+  using Opened = std::pair<std::unique_ptr<MergeInput>, bool>;
+  OrderedJobs<Opened> opening(recent.size(), kMergeOpenThreads, [&](size_t number, auto give) {
+    if (cancellation->fired()) return;
+    const InterruptionScope scope(cancellation.get());
+    auto input = std::make_unique<MergeInput>(client_, search_, *recent[number],
+                                              options_.selects_all, buffer_bytes);
+    const bool has_lines = input->Next();
+    give({std::move(input), has_lines});
+  });
+  MergeInputs inputs;
+  while (std::optional<Opened> opened = opening.Next()) {
+    AfterStep(*opened->first, opened->second);
+    if (opened->second) inputs.push_back(std::move(opened->first));
+  }
+  return inputs;
+}
+
+void Merger::AfterStep(MergeInput& input, bool has_more) {
+  for (const std::string& warning : input.TakeWarnings()) options_.warn(warning);
+  for (const absl::Status& failure : input.TakeFailures()) options_.fail(failure);
+  if (!has_more && options_.on_end) options_.on_end(input.log(), input.context());
+}
+
+void Merger::PrintEncoded(const ReadSource& source) {
+  const SelectedFile file{
+      .path = source.path, .mtime_known = false, .max_size = source.size, .open = source.file};
+  if (SearchLog(client_, search_, {source.path, {file}}, {}, *this).value_or(0) > 0)
+    options_.warn(StrCat(PrintableName(source.path),
+                         ": is compressed or in UTF-16, so the append times of its lines are "
+                         "unknown; all of them are printed at the file's modification time"));
+}
+
+absl::StatusOr<bool> Merger::PrintSecond(MergeInput& input) {
+  const uint64_t second = input.line().time->second;
+  bool has_more = true;
+  while (has_more && input.line().time->second == second) {
+    if (input.encoded() != nullptr)
+      PrintEncoded(*input.encoded());
+    else
+      printed_ = printer_.Print(input.line());
+    APPENDFS_RETURN_IF_ERROR(printed_);
+    has_more = input.Next();
+  }
+  AfterStep(input, has_more);
+  return has_more;
+}
+
 }  // namespace
 
-absl::StatusOr<bool> MergeByTime(Client& client, std::vector<SelectedFile> files,
-                                 FileSearch& search, const MergeOptions& options, Sink sink) {
-  std::erase_if(files, [&options](const SelectedFile& file) {
-    return IsOlderThan(file, options.format.search.since_ns);
-  });
-  const uint64_t read_bytes =
-      std::clamp<uint64_t>(kMergeBufferBytes / std::max<size_t>(files.size(), 1), 4 << 10, 1 << 20);
-  Merger merger(search, options, sink);
-  std::vector<MergeInput> inputs;
-  using Opened = absl::StatusOr<MergeInput>;
-  OrderedJobs<Opened> opening(files.size(), kMergeOpenThreads, [&](size_t number, auto give) {
-    Opened opened = merger.Open(client, files[number], read_bytes);
-    give(opened.ok() ? std::move(opened) : WithPath(files[number].path, opened.status()));
-  });
-  while (std::optional<Opened> opened = opening.Next()) {
-    const absl::Status error = opened->ok() ? (*opened)->source.end_unknown : opened->status();
-    if (!error.ok()) options.fail(error);
-    if (opened->ok() && ((*opened)->lines || (*opened)->encoded_second))
-      inputs.push_back(**std::move(opened));
-  }
+absl::Status MergeByTime(Client& client, const std::vector<SelectedLog>& logs, FileSearch& search,
+                         const MergeOptions& options, LinePrinter& printer) {
+  Merger merger(client, search, options, printer);
+  MergeInputs inputs = merger.Open(logs);
   OrderRotatedFiles(inputs);
-  std::set<std::pair<uint64_t, size_t>>
-      next;  // the second of each input's next line, and its index
-  for (const MergeInput& input : inputs)
-    next.emplace(input.lines ? input.lines->time().second : *input.encoded_second, next.size());
-  while (!next.empty()) {
+  std::set<std::pair<uint64_t, size_t>> next;  // the second of each input's line, and its index
+  for (const auto& input : inputs) next.emplace(input->line().time->second, next.size());
+  while (!next.empty() && InterruptionStatus().ok()) {
     const size_t index = next.extract(next.begin()).value().second;
-    APPENDFS_ASSIGN_OR_RETURN(const bool has_more, merger.PrintSpan(inputs[index]));
+    APPENDFS_ASSIGN_OR_RETURN(const bool has_more, merger.PrintSecond(*inputs[index]));
     if (has_more)
-      next.emplace(inputs[index].lines->time().second, index);
+      next.emplace(inputs[index]->line().time->second, index);
     else
-      inputs[index] = {};
+      inputs[index].reset();
   }
-  return merger.Finish();
+  APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+  return printer.Flush();
 }
 
 }  // namespace appendfs::cli

@@ -1,19 +1,17 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "cli/copy/transfer.h"
 #include "cli/files/cat_filter.h"
+#include "cli/files/log_reader.h"
 #include "cli/files/merge_by_time.h"
 #include "cli/files/time_options.h"
 #include "cli/files/verbs.h"
 #include "cli/support/failures.h"
-#include "cli/support/globs.h"
-#include "cli/support/paths.h"
 #include "cli/support/read_source.h"
 #include "common/util/units.h"
 
@@ -36,37 +34,22 @@ absl::Status WriteToStdout(std::string_view bytes) {
   return WriteAll(STDOUT_FILENO, bytes, "standard output");
 }
 
-absl::Status ToStdout(Client& client, const std::string& path, uint64_t offset, uint64_t length,
-                      Sink sink) {
-  // Show no progress bar if the data itself goes to the terminal.
-  bool bar = Progress::IsTerminal() && isatty(STDOUT_FILENO) == 0;
-  return Fetch(client, path, offset, length, sink, bar).status();
+// There is no progress bar if the data itself goes to the terminal.
+bool ShowsProgressBar() { return Progress::IsTerminal() && isatty(STDOUT_FILENO) == 0; }
+
+absl::Status PrintWholeFile(Client& client, const SelectedFile& file, Sink sink) {
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, OpenSelectedFile(client, file));
+  return FetchFrom(source, file.path, 0, kWholeFile, sink, ShowsProgressBar()).status();
 }
 
-absl::Status PrintTimeRange(const Context& context, Client& client, const std::string& path,
-                            const TimeRange& times, Sink sink) {
-  APPENDFS_ASSIGN_OR_RETURN(const ReadSource from, OpenReadSource(client, path));
-  const absl::StatusOr<ByteRange> range = FindRecordRange(*from.file, from.size, times);
-  if (!range.ok()) return WithPath(path, range.status());
-  if (!range->exact) context.Warn(InexactTimesWarning(path));
-  if (range->begin < from.size && IsEncoded(*from.file, from.size).value_or(false))
-    context.Warn(EncodedFileWarning(path));
-  // Each read covers a whole read-ahead window and is fetched in parallel. With smaller reads, the
-  // read-ahead would fetch several times the size of a short range.
-  const uint64_t read_bytes = ClientOptions().readahead_bytes;
-  for (uint64_t at = range->begin; at < range->end;) {
-    const absl::StatusOr<Buffer> bytes =
-        from.file->Read(FileOffset(at), std::min(read_bytes, range->end - at));
-    if (!bytes.ok()) return WithPath(path, bytes.status());
-    if (bytes->empty())
-      return WithPath(path, MakeError(v1::INPUT_OUTPUT, "unexpected end of file"));
-    APPENDFS_RETURN_IF_ERROR(sink(bytes->view()));
-    at += bytes->size();
-  }
-  return range->end == from.size ? from.end_unknown : absl::OkStatus();
+absl::Status PrintLogPart(const Context& context, const LogPart& part, Sink sink) {
+  if (!part.range.exact) context.Warn(InexactTimesWarning(part.source.path));
+  if (part.is_encoded) context.Warn(EncodedFileWarning(part.source.path));
+  if (!part.late_warning.empty()) context.Warn(part.late_warning);
+  return CopyRange(part.source, part.range, sink);
 }
 
-ExitCode RunMerge(const Context& context, Client& client, std::vector<SelectedFile> files,
+ExitCode RunMerge(const Context& context, Client& client, const std::vector<SelectedLog>& logs,
                   const CatArguments& cat, const TimeRange& times, Sink sink) {
   const GrepOptions format{.search = {.patterns = {""},
                                       .syntax = {.dialect = Dialect::kFixed, .bytes = true},
@@ -82,11 +65,11 @@ ExitCode RunMerge(const Context& context, Client& client, std::vector<SelectedFi
   if (!search.ok()) return context.Report(search.status());
   Failures failures(context);
   const MergeOptions options{
-      .format = format,
       .selects_all = true,
       .warn = [&context](const std::string& text) { context.Warn(text); },
       .fail = [&failures](const absl::Status& status) { failures.Report(status); }};
-  failures.Report(MergeByTime(client, std::move(files), **search, options, sink).status());
+  LinePrinter printer(format, /*has_several=*/true, (*search)->matcher(), sink);
+  failures.Report(MergeByTime(client, logs, **search, options, printer));
   return failures.EndWith(ExitCode::kDone);
 }
 
@@ -94,24 +77,28 @@ ExitCode PrintFiles(const Context& context, const CatArguments& cat, const TimeR
                     Sink sink) {
   const absl::StatusOr<std::unique_ptr<Client>> connected = context.Connect();
   if (!connected.ok()) return context.Report(connected.status());
-  const absl::StatusOr<std::vector<PathMatch>> matches =
-      ExpandLogPatterns(**connected, cat.paths, /*with_status=*/times.since_ns > 0);
-  if (!matches.ok()) return context.Report(matches.status());
-  std::vector<SelectedFile> files;
-  std::vector<std::string> paths;
-  for (const PathMatch& match : *matches) {
-    files.push_back(ToSelectedFile(match));
-    paths.push_back(match.path);
+  Client& client = **connected;
+  Failures failures(context);
+  const absl::StatusOr<Selection> selection = SelectLogs(
+      client, cat.paths,
+      {.times = times,
+       .decodes = cat.merge,
+       .fail = [&failures](const absl::Status& status) { failures.Report(status); },
+       .warn = [&context](
+                   const absl::Status& status) { context.Warn(std::string(status.message())); }});
+  if (!selection.ok()) return context.Report(selection.status());
+  if (cat.merge)
+    return failures.EndWith(RunMerge(context, client, selection->logs, cat, times, sink));
+  for (const SelectedLog& log : selection->logs) {
+    if (!times.is_set()) {
+      failures.Report(PrintWholeFile(client, log.files.front(), sink));
+      continue;
+    }
+    LogReader reader(client, log, times, LogReader::Unit::kRecords);
+    while (const std::optional<absl::StatusOr<LogPart>> part = reader.Next())
+      failures.Report(part->ok() ? PrintLogPart(context, **part, sink) : part->status());
   }
-  if (cat.merge) return RunMerge(context, **connected, std::move(files), cat, times, sink);
-  auto file = files.begin();
-  return context.ForEach(**connected, paths, /*as_list=*/paths.size() > 1 || paths != cat.paths,
-                         [&](Client& client, const std::string& path, Output&) {
-                           if (IsOlderThan(*file++, times.since_ns)) return absl::OkStatus();
-                           return times.is_set()
-                                      ? PrintTimeRange(context, client, path, times, sink)
-                                      : ToStdout(client, path, 0, kWholeFile, sink);
-                         });
+  return failures.EndWith(ExitCode::kDone);
 }
 
 ExitCode RunCat(const Context& context, const CatArguments& cat) {
@@ -137,7 +124,7 @@ void AddPrintVerbs(CLI::App& app, Context& context) {
     return context.Run([range](Client& client, Output&) -> absl::Status {
       APPENDFS_ASSIGN_OR_RETURN(uint64_t offset, ParseBytes(range->offset));
       APPENDFS_ASSIGN_OR_RETURN(uint64_t length, ParseBytes(range->length));
-      return ToStdout(client, range->path, offset, length, WriteToStdout);
+      return Fetch(client, range->path, offset, length, WriteToStdout, ShowsProgressBar()).status();
     });
   });
   verb->add_option("PATH", range->path, "File to read")->required();

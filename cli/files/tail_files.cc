@@ -10,6 +10,7 @@
 #include "cli/files/cursor_file.h"
 #include "cli/files/file_selector.h"
 #include "cli/files/follow_setup.h"
+#include "cli/files/log_reader.h"
 #include "cli/support/format.h"
 #include "cli/support/globs.h"
 #include "cli/support/paths.h"

@@ -61,4 +61,15 @@ std::string EncodedFileWarning(const std::string& path) {
                 "'appendfs cat --merge' and 'appendfs grep' decode most such formats");
 }
 
+std::string LateLinesWarning(const std::string& path, const LateRange& late) {
+  const auto between = [](uint64_t first, uint64_t last) {
+    return StrCat("between ", FormatLocalTime("%Y-%m-%d %H:%M:%S", first), " and ",
+                  FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", last));
+  };
+  return StrCat(PrintableName(path), ": includes lines that were written ",
+                between(late.first_written, late.last_written), " and delivered from a spool ",
+                between(late.first_delivered, late.last_delivered),
+                "; lines from outside the time range may be among them");
+}
+
 }  // namespace appendfs::cli

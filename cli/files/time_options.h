@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "cli/support/context.h"
+#include "client/follow/log_files.h"
 #include "client/read/time_range.h"
 
 namespace appendfs::cli {
@@ -28,5 +29,8 @@ std::string InexactTimesWarning(const std::string& path);
 
 // Returns the warning for a subcommand that prints the raw bytes of a file that IsEncoded.
 std::string EncodedFileWarning(const std::string& path);
+
+// Returns the warning for the lines that a late range has added to a time range.
+std::string LateLinesWarning(const std::string& path, const LateRange& late);
 
 }  // namespace appendfs::cli

@@ -11,6 +11,7 @@ namespace appendfs::cli {
 namespace {
 
 constexpr uint32_t kEntriesPerPage = 1000;
+constexpr int kMaxListings = 3;
 
 // Fetches the status of an entry for which the listing timed out. After the first transient
 // failure, `answered` is false and later entries use their last known status, so that they do not
@@ -70,6 +71,17 @@ absl::StatusOr<std::vector<Entry>> ReadAllowed(Client& client, const FileStatus&
 absl::StatusOr<std::vector<Entry>> ListDirectory(Client& client, const FileStatus& directory,
                                                  const std::string& path) {
   return ReadAllowed(client, directory, path, /*with_status=*/true);
+}
+
+absl::StatusOr<std::vector<Entry>> ListForReading(Client& client, FileStatus directory,
+                                                  const std::string& path) {
+  for (int attempt = 1;; ++attempt) {
+    APPENDFS_ASSIGN_OR_RETURN(std::vector<Entry> entries, ListDirectory(client, directory, path));
+    if (entries.size() < kEntriesPerPage || attempt == kMaxListings) return entries;
+    const absl::StatusOr<FileStatus> now = client.Stat(directory.inode);
+    if (!now.ok()) return WithPath(path, now.status());
+    if (std::exchange(directory, *now).ctime_ns == now->ctime_ns) return entries;
+  }
 }
 
 absl::StatusOr<std::vector<Entry>> ListNames(Client& client, const FileStatus& directory,

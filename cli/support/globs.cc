@@ -5,14 +5,13 @@
 
 #include "cli/support/access.h"
 #include "cli/support/paths.h"
+#include "cli/support/read_source.h"
 
 namespace appendfs::cli {
-namespace {
 
-absl::StatusOr<std::vector<PathMatch>> ExpandAll(Client& client,
-                                                 const std::vector<std::string>& paths,
-                                                 bool recurses, bool with_status) {
-  NameCache names(client, {.check_access = CheckUserAccess, .with_status = with_status});
+absl::StatusOr<std::vector<PathMatch>> ExpandPatterns(NameCache& names,
+                                                      const std::vector<std::string>& paths,
+                                                      bool recurses) {
   std::vector<PathMatch> expanded;
   for (const std::string& path : paths) {
     absl::StatusOr<std::vector<PathMatch>> matches =
@@ -24,7 +23,15 @@ absl::StatusOr<std::vector<PathMatch>> ExpandAll(Client& client,
   return expanded;
 }
 
-}  // namespace
+absl::StatusOr<FileStatus> StatusOfMatch(Client& client, const PathMatch& match) {
+  if (match.entry.status) return *match.entry.status;
+  // Unlike Stat, a lookup needs no chunkserver.
+  absl::StatusOr<FileStatus> status = client.Lookup(match.directory, match.entry.name);
+  if (status.ok() ? status->inode != match.entry.inode : HasReason(status.status(), v1::NO_ENTRY))
+    status = client.Stat(match.entry.inode);
+  if (HasReason(status.status(), v1::NO_ENTRY)) return VanishedFileError(match.path, {});
+  return status;
+}
 
 absl::Status CheckUserAccess(const FileStatus& status, NameCache::Use use) {
   if (MayOpen(status, use == NameCache::Use::kRead ? Access::kRead : Access::kSearch, "").ok())
@@ -34,8 +41,9 @@ absl::Status CheckUserAccess(const FileStatus& status, NameCache::Use use) {
 
 absl::StatusOr<std::vector<std::string>> ExpandGlobs(Client& client,
                                                      const std::vector<std::string>& paths) {
+  NameCache names(client, {.check_access = CheckUserAccess});
   APPENDFS_ASSIGN_OR_RETURN(std::vector<PathMatch> matches,
-                            ExpandAll(client, paths, /*recurses=*/false, /*with_status=*/false));
+                            ExpandPatterns(names, paths, /*recurses=*/false));
   std::vector<std::string> expanded;
   expanded.reserve(matches.size());
   for (PathMatch& match : matches) expanded.push_back(std::move(match.path));
@@ -45,7 +53,8 @@ absl::StatusOr<std::vector<std::string>> ExpandGlobs(Client& client,
 absl::StatusOr<std::vector<PathMatch>> ExpandLogPatterns(Client& client,
                                                          const std::vector<std::string>& paths,
                                                          bool with_status) {
-  return ExpandAll(client, paths, /*recurses=*/true, with_status);
+  NameCache names(client, {.check_access = CheckUserAccess, .with_status = with_status});
+  return ExpandPatterns(names, paths, /*recurses=*/true);
 }
 
 }  // namespace appendfs::cli

@@ -18,6 +18,15 @@ absl::Status CheckUserAccess(const FileStatus& status, NameCache::Use use);
 absl::StatusOr<std::vector<std::string>> ExpandGlobs(Client& client,
                                                      const std::vector<std::string>& paths);
 
+// Like ExpandGlobs, but also returns the directory entry of each match of a pattern.
+absl::StatusOr<std::vector<PathMatch>> ExpandPatterns(NameCache& names,
+                                                      const std::vector<std::string>& paths,
+                                                      bool recurses);
+
+// Returns the status of the file that has matched, even if it has lost that path since. The size is
+// as in Client::Lookup.
+absl::StatusOr<FileStatus> StatusOfMatch(Client& client, const PathMatch& match);
+
 // Like ExpandGlobs, for the subcommands that read logs: "**" recurses. With `with_status`, most
 // matches have their status from the listing, so that an old file needs no request of its own.
 absl::StatusOr<std::vector<PathMatch>> ExpandLogPatterns(Client& client,

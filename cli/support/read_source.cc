@@ -5,6 +5,7 @@
 #include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "cli/support/paths.h"
+#include "client/follow/log_files.h"
 #include "client/meta/path.h"
 #include "common/str_cat.h"
 
@@ -37,6 +38,23 @@ absl::StatusOr<ReadSource> OpenReadSource(Client& client, std::string_view path)
     source.path = std::move(found.path);
     return source;
   }
+}
+
+absl::StatusOr<std::shared_ptr<File>> OpenListedFile(Client& client, std::string_view path,
+                                                     const FileStatus& status) {
+  APPENDFS_RETURN_IF_ERROR(MayOpen(status, Access::kRead, path));
+  absl::StatusOr<std::shared_ptr<File>> file = client.OpenToRead(status.inode);
+  if (HasReason(file.status(), v1::NO_ENTRY)) return VanishedFileError(path, status);
+  if (!file.ok()) return WithPath(path, file.status());
+  return file;
+}
+
+absl::Status VanishedFileError(std::string_view path, const FileStatus& status) {
+  const LogGap gap{.log = LogOf(status),
+                   .begin = status.log_offset,
+                   .end = status.log_offset + status.size,
+                   .may_be_longer = !status.rotated};
+  return MakeError(v1::INPUT_OUTPUT, StrCat(PrintableName(path), ": ", DescribeGap(gap)));
 }
 
 }  // namespace appendfs::cli

@@ -22,4 +22,12 @@ struct ReadSource {
 absl::StatusOr<ReadSource> MakeReadSource(std::string path, std::shared_ptr<File> file);
 absl::StatusOr<ReadSource> OpenReadSource(Client& client, std::string_view path);
 
+// Opens a file that was found earlier by its inode, because `path` may lead to another file by now.
+// Errors include ACCESS_DENIED and VanishedFileError.
+absl::StatusOr<std::shared_ptr<File>> OpenListedFile(Client& client, std::string_view path,
+                                                     const FileStatus& status);
+// Names the bytes of a file that was removed before it was read. The reason is INPUT_OUTPUT, so
+// that `grep -s` does not hide the loss.
+absl::Status VanishedFileError(std::string_view path, const FileStatus& status);
+
 }  // namespace appendfs::cli

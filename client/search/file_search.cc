@@ -10,6 +10,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "client/search/chunk_search.h"
 #include "client/search/decompressor.h"
+#include "client/search/excluding_matcher.h"
 #include "client/search/line_joiner.h"
 #include "client/search/ordered_jobs.h"
 #include "client/search/part_joiner.h"
@@ -59,6 +60,11 @@ absl::StatusOr<std::unique_ptr<FileSearch>> FileSearch::Create(Client& client, L
                                                                uint64_t small_file) {
   APPENDFS_ASSIGN_OR_RETURN(CompiledPatterns patterns,
                             CompilePatterns(search.patterns, search.syntax));
+  if (!search.excluded.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(const CompiledPatterns excluded,
+                              CompilePatterns(search.excluded, search.syntax));
+    patterns.matcher = std::make_shared<ExcludingMatcher>(patterns.matcher, excluded.matcher);
+  }
   return std::unique_ptr<FileSearch>(
       new FileSearch(client, std::move(search), std::move(patterns), small_file));
 }
@@ -98,9 +104,8 @@ absl::StatusOr<uint64_t> FileSearch::RunRange(File& file, ByteRange range, Buffe
                                               Decompressor* decompressor, LineListener& listener) {
   LineJoiner joiner(search_, matcher(), listener);
   joiner.StartAt(range.begin);
-  const bool needs_servers = filter_ || (search_.since_ns > 0 && !range.exact);
   absl::Status damage;
-  if (range.end - range.begin <= small_file_ || !needs_servers || decompressor)
+  if (!UsesServers(range) || decompressor)
     APPENDFS_RETURN_IF_ERROR(
         SearchHere(file, range, std::move(begin), decompressor, joiner, damage));
   else
@@ -109,6 +114,17 @@ absl::StatusOr<uint64_t> FileSearch::RunRange(File& file, ByteRange range, Buffe
   APPENDFS_RETURN_IF_ERROR(joiner.Finish());
   if (!damage.ok()) APPENDFS_RETURN_IF_ERROR(listener.OnDamage(damage));
   return search_.limit > 0 ? std::min(search_.limit, joiner.count()) : joiner.count();
+}
+
+absl::Status FileSearch::Continue(File& file, ByteRange range, LineJoiner& joiner) {
+  if (UsesServers(range)) return SearchChunks(file, range, joiner);
+  absl::Status no_damage;
+  return SearchHere(file, range, Buffer(), /*decompressor=*/nullptr, joiner, no_damage);
+}
+
+bool FileSearch::UsesServers(ByteRange range) const {
+  return range.end - range.begin > small_file_ &&
+         (filter_ || (search_.since_ns > 0 && !range.exact));
 }
 
 absl::Status FileSearch::SearchHere(File& file, ByteRange range, Buffer begin,

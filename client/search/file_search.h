@@ -41,9 +41,13 @@ class FileSearch {
   absl::StatusOr<uint64_t> RunLines(File& file, ByteRange range, LineListener& listener) {
     return RunRange(file, range, Buffer(), /*decompressor=*/nullptr, listener);
   }
+  // Like RunLines, for a text that spans several files. `joiner` carries the count, the context and
+  // an incomplete line from one range to the next, and the caller finishes it.
+  absl::Status Continue(File& file, ByteRange range, LineJoiner& joiner);
   // Returns true if the search selects a line, which is given without its newline.
   bool Selects(std::string_view line) const { return matcher().Matches(line) != search_.invert; }
 
+  const LineSearch& options() const { return search_; }
   const LineMatcher& matcher() const { return *patterns_.matcher; }
   const std::string& warning() const { return patterns_.warning; }
 
@@ -52,6 +56,7 @@ class FileSearch {
 
   absl::StatusOr<uint64_t> RunRange(File& file, ByteRange range, Buffer begin,
                                     Decompressor* decompressor, LineListener& listener);
+  bool UsesServers(ByteRange range) const;
   // Reads and searches the range on the client. `begin` has its first bytes, or none. If a
   // compressed file cannot be read to its end, sets `damage` and returns OK.
   absl::Status SearchHere(File& file, ByteRange range, Buffer begin, Decompressor* decompressor,

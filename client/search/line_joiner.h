@@ -63,6 +63,7 @@ class LineJoiner {
   absl::Status EndLine(std::string_view rest);
   void SetBegun(std::string_view begun) { begun_ = begun; }
 
+  uint64_t line_ends() const { return line_ends_; }
   uint64_t count() const { return count_; }
   // Returns true if the limit is reached and the context of the last line has been reported.
   bool is_enough() const { return IsAtLimit() && !context_.is_pending(); }

@@ -26,6 +26,7 @@ struct LineSearch {
   // `since_ns`, line numbers count from the start of the range.
   uint64_t since_ns = 0, until_ns = 0;
   uint64_t lines_before = 0, lines_after = 0;  // context to report around each selected line
+  std::vector<std::string> excluded;  // patterns; a line that has one of them does not match
 
   bool HasContext() const { return !only_count && (lines_before > 0 || lines_after > 0); }
 };

@@ -23,7 +23,8 @@ void RefuseRequest(httplib::Response& response, int status, const std::string& w
 
 bool SendNext(ResponseStream& stream, httplib::DataSink& sink) {
   const std::optional<std::string> bytes = stream.Next();
-  if (bytes) return sink.write(bytes->data(), bytes->size());
+  // httplib would take an empty write for the end of the body.
+  if (bytes) return bytes->empty() ? sink.is_writable() : sink.write(bytes->data(), bytes->size());
   sink.done();
   return true;
 }

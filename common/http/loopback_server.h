@@ -15,7 +15,7 @@ namespace appendfs {
 class ResponseStream {
  public:
   virtual ~ResponseStream() = default;
-  // Returns the next bytes, never none, or nullopt at the end. Must return within a fraction of a
+  // Returns the next bytes, maybe none, or nullopt at the end. Must return within a fraction of a
   // second, because the server notices a disconnect only between two calls.
   virtual std::optional<std::string> Next() = 0;
 };

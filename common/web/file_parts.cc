@@ -57,11 +57,11 @@ Html TextPart(const TextView& view) {
   if (!view.is_update && controls > 3 && controls * 20 > end.bytes.size() &&
       end.bytes.find('\0') != end.bytes.npos)
     return html << "<p class=\"none\">Binary data is not shown.</p></section>"_html;
+  const Html lines = Html().AddLines(end.bytes);
   // The parser drops a newline at the start of a <pre>.
   return html << "<pre tabindex=\"0\" aria-label=\"Tail of the file\">"_html
-              << (end.bytes.starts_with('\n') || end.bytes.starts_with("\r\n") ? "\n"_html
-                                                                               : ""_html)
-              << Html().AddLines(end.bytes) << "</pre></section>"_html;
+              << (lines.text().starts_with('\n') ? "\n"_html : ""_html) << lines
+              << "</pre></section>"_html;
 }
 
 Html DeferredTextPart(const std::string& path) {

@@ -5,6 +5,7 @@
 #include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
+#include "common/web/color_codes.h"
 
 namespace appendfs {
 namespace {
@@ -16,9 +17,14 @@ constexpr char kDigits[] = "0123456789abcdef";
 Html& Html::operator<<(std::string_view text) { return AddText(text, ""); }
 
 Html& Html::AddLines(std::string_view text) {
-  // Bidirectional controls would make a line of a log read differently from its bytes.
-  return AddText(EscapeControls(absl::StrReplaceAll(ToAbsl(text), {{"\r\n", "\n"}}), "\n\t"),
-                 "\n\t");
+  const std::string lines = absl::StrReplaceAll(ToAbsl(text), {{"\r\n", "\n"}});
+  ForEachColorRun(lines, [this](std::string_view run, const std::string& classes) {
+    if (!classes.empty()) *this << "<span class=\""_html << classes << "\">"_html;
+    // Bidirectional controls would make a line of a log read differently from its bytes.
+    AddText(EscapeControls(run, "\n\t"), "\n\t");
+    if (!classes.empty()) *this << "</span>"_html;
+  });
+  return *this;
 }
 
 Html& Html::AddText(std::string_view text, std::string_view preserved) {

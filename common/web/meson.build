@@ -2,6 +2,7 @@
 # the assets.
 web_assets = files('assets/icon.svg', 'assets/page.css', 'assets/page.js')
 web_lib = static_library('appendfs_web',
+  'color_codes.cc',
   'file_parts.cc',
   'html.cc',
   'template.cc',

@@ -20,10 +20,11 @@ function isNewer(a, b) {
 }
 
 function addMatch(results, match) {
-  const parts = match.parts.map((text, i) => (i % 2 ? element('mark', text) : text));
+  const runs = match.runs ?? match.parts.map((text, i) => ({ text, classes: '', match: i % 2 }));
+  const parts = runs.map((run) => Object.assign(element(run.match ? 'mark' : 'span', run.text), { className: run.classes }));
   const time = link(match.link, match.time ?? 'time unknown');
   time.title = `Show the lines around ${match.label}`;
-  const file = Object.assign(link(match.path_link, match.path), { className: 'file', title: match.path });
+  const file = Object.assign(link(match.log_link, match.log), { className: 'file', title: match.path });
   const line = element('li', time, file, element('code', ...parts));
   keys.set(line, match.key);
   const older = [...results.children].find((shown) => isNewer(match.key, keys.get(shown)));
@@ -69,6 +70,39 @@ function showSummary(summary) {
   document.getElementById('found').hidden = false;
 }
 
+// Shows matches and summaries, or holds them back while the view is paused. The search goes on, so
+// that the status line still counts matches and shows an outage.
+class View {
+  #results;
+  #held = null;  // the newest page of matches and the last summary, while paused
+
+  constructor(results) { this.#results = results; }
+
+  get isPaused() { return this.#held !== null; }
+
+  addMatch(match) {
+    if (!this.isPaused) {
+      addMatch(this.#results, match);
+      return;
+    }
+    const { matches } = this.#held;
+    matches.push(match);
+    matches.sort((a, b) => (isNewer(a.key, b.key) ? -1 : 1)).splice(this.#results.dataset.lines);
+  }
+
+  showSummary(summary) {
+    if (this.isPaused) this.#held.summary = summary;
+    else showSummary(summary);
+  }
+
+  togglePause() {
+    const held = this.#held;
+    this.#held = held ? null : { matches: [] };
+    held?.matches.forEach((match) => this.addMatch(match));
+    if (held?.summary) showSummary(held.summary);
+  }
+}
+
 async function* readEvents(url, signal) {
   const response = await fetch(url, { signal });
   if (!response.ok) {
@@ -92,13 +126,24 @@ async function runSearch(results) {
   const controller = new AbortController();
   stop.addEventListener('click', () => controller.abort());
   addEventListener('pagehide', () => controller.abort());
+  const view = new View(results);
+  const pause = document.getElementById('pause');
   let end;
+  pause?.addEventListener('click', () => {
+    view.togglePause();
+    pause.textContent = view.isPaused ? 'Resume' : 'Pause';
+    if (end) pause.remove();
+  });
   try {
     for await (const event of readEvents(results.dataset.url, controller.signal)) {
-      if (event.type === 'match') addMatch(results, event);
-      if (event.type === 'summary') showSummary(event);
+      if (event.type === 'match') view.addMatch(event);
+      if (event.type === 'summary') view.showSummary(event);
       if (event.type === 'warning') document.getElementById('warnings').append(element('li', event.text));
-      if (event.type === 'progress' && status.textContent !== event.text) status.textContent = event.text;
+      if (event.type === 'progress') {
+        const text = view.isPaused ? `Paused. ${event.text}` : event.text;
+        if (status.textContent !== text) status.textContent = text;
+        status.classList.toggle('error', Boolean(event.outage));
+      }
       if (event.type === 'end') end = event;
     }
   } catch (error) {
@@ -108,6 +153,7 @@ async function runSearch(results) {
   status.textContent = end.text;
   status.classList.toggle('error', Boolean(end.failed));
   stop.remove();
+  if (!view.isPaused) pause?.remove();
 }
 
 const results = document.getElementById('results');

@@ -64,8 +64,9 @@ async function follow(section) {
   if (fresh.dataset.note) pre.append(`\n… ${fresh.dataset.note} …\n\n`);
   if (left > 0) pre.append(`\n… ${left.toLocaleString()} bytes are not shown …\n\n`);
   if (!text && !isReplaced) return;
-  pre.append(text);
-  while (pre.childNodes.length > 1 && pre.textContent.length > maxText) pre.firstChild.remove();
+  pre.append(...fresh.querySelector('pre').childNodes);
+  for (let excess = pre.textContent.length - maxText; excess > 0 && pre.childNodes.length > 1;)
+    excess -= pre.removeChild(pre.firstChild).textContent.length;
   section.querySelector('small').replaceWith(fresh.querySelector('small'));
   if (atEnd) pre.scrollTop = pre.scrollHeight;
 }

@@ -34,5 +34,27 @@ TEST(LineSnippet, LongLine_IsCutAroundTheFirstMatchAtCharacters) {
               ElementsAre("", std::string(kMaxSnippetBytes, 'a'), "…"));
 }
 
+// Returns the runs as "[classes]text", with a star before each match.
+std::string ColoredSnippetOf(const std::string& line, const std::string& pattern) {
+  std::string runs;
+  for (const SnippetRun& run :
+       ColoredSnippet(line, *CompilePatterns({pattern}, {}).value().matcher))
+    runs += (run.is_match ? "*[" : "[") + run.classes + "]" + run.text;
+  return runs;
+}
+
+TEST(ColoredSnippet, Codes_StyleTheTextAndTheMatches) {
+  EXPECT_EQ(ColoredSnippetOf("\x1b[01;31m\x1b[Kan error\x1b[22;104m:\x1b[m 31\n", "error|31"),
+            "[bold fg-red]an *[bold fg-red]error[fg-red bg-blue]:[] *[]31");
+  EXPECT_EQ(ColoredSnippetOf("\x1b[38;5;46mx\x1b[38;2;1;4;200my\x1b[39mz", ""),
+            "[fg-green]x[fg-blue]y[]z");
+}
+
+TEST(ColoredSnippet, OtherOrMalformedCodes_HideNoText) {
+  EXPECT_EQ(ColoredSnippetOf("\x1b[8mx\x1b[99999999999my\x1b[2J\x1b[31", ""),
+            "[]x[]y\\x1b[2J\\x1b[31");
+  EXPECT_EQ(ColoredSnippetOf("\x1b[38;5mx", ""), "[fg-gray]x");
+}
+
 }  // namespace
 }  // namespace appendfs::cli

@@ -28,7 +28,7 @@ TEST(Html, Text_IsEscapedAndMarkupIsNot) {
        << "\">"_html << std::string("<script>") << "</b>"_html;
   EXPECT_EQ(html.text(),
             "<b title=\"&quot; onclick=&#39;x&#39;&amp;\\x0a\\xff\">&lt;script&gt;</b>");
-  EXPECT_EQ(Html().AddLines("a\tb\n</pre>\x1b[0m\n").text(), "a\tb\n&lt;/pre&gt;\\x1b[0m\n");
+  EXPECT_EQ(Html().AddLines("a\tb\n</pre>\x1b[2J\n").text(), "a\tb\n&lt;/pre&gt;\\x1b[2J\n");
   EXPECT_EQ(Html().AddLines("\xc2\x85").text(), "\\xc2\\x85");
 }
 

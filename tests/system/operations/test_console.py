@@ -247,7 +247,7 @@ def search_and_read(browser: Any, console: Console, width: int) -> None:
     browser.find_element("css selector", "main [name=q]").send_keys("<img", "\n")
     wait_until(lambda: shown(browser, "#progress") == "1 matching line; 1 file searched.")
     assert shown(browser, "#results .file") == f"/shown/{MARKUP}"
-    assert shown(browser, "#results code").startswith(f"</code>{MARKUP}\\x1b[0m")
+    assert shown(browser, "#results code").startswith(f"</code>{MARKUP}www")
     assert shown(browser, "#results mark") == "<img"
     check_page(browser, width)
 

@@ -1,0 +1,81 @@
+#include "cli/files/compressed_copies.h"
+
+#include <algorithm>
+#include <iterator>
+#include <string>
+
+#include "absl/time/time.h"
+#include "cli/files/log_reader.h"
+#include "client/meta/path.h"
+#include "client/search/decompressor.h"
+#include "common/log_chain.h"
+
+namespace appendfs::cli {
+namespace {
+
+// Returns the size of the file's text modulo 2^32, which is what gzip stores in its last four bytes
+// (RFC 1952). Other formats have to be decoded.
+absl::StatusOr<uint32_t> DecodedSizeOf(Client& client, const SelectedFile& file) {
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, OpenSelectedFile(client, file));
+  APPENDFS_ASSIGN_OR_RETURN(const Buffer magic,
+                            source.file->Read(FileOffset(0), Decompressor::kMagicBytes));
+  const std::unique_ptr<Decompressor> decoder = Decompressor::For(magic.view());
+  if (!decoder) return static_cast<uint32_t>(source.size);
+  uint32_t size = 0;
+  if (magic.view().starts_with("\x1f\x8b") && source.size > sizeof size) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        const Buffer last, source.file->Read(FileOffset(source.size - sizeof size), sizeof size));
+    for (const char byte : last.view()) size = size >> 8 | static_cast<uint32_t>(byte) << 24;
+    return size;
+  }
+  APPENDFS_RETURN_IF_ERROR(CopyRange(source, {0, source.size}, [&](std::string_view bytes) {
+    return decoder->Decompress(bytes, [&size](std::string_view text) {
+      size += static_cast<uint32_t>(text.size());
+      return absl::OkStatus();
+    });
+  }));
+  return size;
+}
+
+}  // namespace
+
+CompressedCopies::CompressedCopies(Client& client, const std::vector<SelectedFile>& files)
+    : client_(client) {
+  for (const SelectedFile& file : files) {
+    const std::string_view name = LastComponent(file.entry_path);
+    const std::string_view original = name.substr(0, name.rfind('.'));
+    if (HasRotationStamp(original)) copies_[file.directory].emplace(original, &file);
+  }
+}
+
+bool CompressedCopies::Fill(const LogGap& gap, const SelectedLog& log, const SelectedFile& current,
+                            uint64_t since_ns) const {
+  if (!copies_.contains(current.directory)) return false;
+  const auto& copies = copies_.at(current.directory);
+  const std::string name(LastComponent(current.entry_path));
+  // Stamps sort by time, so the missing files had names between those of their neighbours.
+  std::string after = name + ".", before = name + "/";
+  for (const SelectedFile& file : log.files) {
+    const std::string own(LastComponent(file.entry_path));
+    if (LogOf(file.status) != gap.log || own == name || WithoutRotationStamp(own) != name) continue;
+    if (file.status.log_offset < gap.begin)
+      after = own;
+    else
+      before = std::min(before, own);
+  }
+  const absl::Time since = absl::FromUnixSeconds(static_cast<int64_t>(since_ns / 1'000'000'000));
+  const std::string oldest = name + absl::FormatTime(".%Y%m%dT%H%M%SZ", since, absl::UTCTimeZone());
+  uint32_t bytes = 0;
+  for (auto copy = std::make_reverse_iterator(copies.lower_bound(before));
+       copy != copies.rend() && copy->first > after; ++copy) {
+    if (WithoutRotationStamp(copy->first) != name) continue;
+    if (copy->first < oldest) return bytes > 0;
+    const absl::StatusOr<uint32_t> size = DecodedSizeOf(client_, *copy->second);
+    if (!size.ok()) return false;
+    bytes += *size;
+    if (bytes == static_cast<uint32_t>(gap.end - gap.begin)) return true;
+  }
+  return false;
+}
+
+}  // namespace appendfs::cli

@@ -1,0 +1,148 @@
+#include "cli/files/log_reader.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "cli/files/time_options.h"
+#include "cli/support/access.h"
+#include "cli/support/paths.h"
+#include "client/search/file_search.h"
+
+namespace appendfs::cli {
+
+bool IsOlderThan(const SelectedFile& file, uint64_t since_ns) {
+  const uint64_t changed_ns = std::max(file.status.mtime_ns, file.status.ctime_ns);
+  return file.mtime_known && changed_ns < since_ns - since_ns % 1'000'000'000 &&
+         MayOpen(file.status, Access::kRead, file.path).ok();
+}
+
+absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& file) {
+  std::shared_ptr<File> open = file.open;
+  if (!open) {
+    APPENDFS_ASSIGN_OR_RETURN(open, OpenListedFile(client, file.path, file.status));
+  }
+  if (file.max_size) return ReadSource{file.path, std::move(open), *file.max_size};
+  return MakeReadSource(file.path, std::move(open));
+}
+
+absl::Status CopyRange(const ReadSource& source, ByteRange range, Sink sink) {
+  // Each read covers a whole read-ahead window and is fetched in parallel. With smaller reads, the
+  // read-ahead would fetch several times the size of a short range.
+  const uint64_t read_bytes = ClientOptions().readahead_bytes;
+  for (uint64_t at = range.begin; at < range.end;) {
+    const absl::StatusOr<Buffer> bytes =
+        source.file->Read(FileOffset(at), std::min(read_bytes, range.end - at));
+    if (!bytes.ok()) return WithPath(source.path, bytes.status());
+    if (bytes->empty())
+      return WithPath(source.path, MakeError(v1::INPUT_OUTPUT, "unexpected end of file"));
+    APPENDFS_RETURN_IF_ERROR(sink(bytes->view()));
+    at += bytes->size();
+  }
+  return absl::OkStatus();
+}
+
+std::optional<absl::StatusOr<LogPart>> LogReader::Next() {
+  for (; queued_.empty() && next_file_ < log_.files.size(); ++next_file_) {
+    if (const absl::Status status = QueueFile(next_file_); !status.ok())
+      queued_.emplace_back(WithPath(log_.files[next_file_].path, status));
+    sources_.erase(sources_.begin(), sources_.lower_bound(next_file_));
+  }
+  if (queued_.empty()) return std::nullopt;
+  absl::StatusOr<LogPart> part = std::move(queued_.front());
+  queued_.pop_front();
+  return part;
+}
+
+const absl::StatusOr<ReadSource>& LogReader::Open(size_t index) {
+  if (!sources_.contains(index))
+    sources_.emplace(index, OpenSelectedFile(client_, log_.files[index]));
+  return sources_.at(index);
+}
+
+bool LogReader::FollowsPrevious(size_t index) const {
+  if (index == 0 || index >= log_.files.size()) return false;
+  const FileStatus &previous = log_.files[index - 1].status, &file = log_.files[index].status;
+  return LogOf(previous) == LogOf(file) && !GapBefore(file, &previous);
+}
+
+// Append times never decrease within a log.
+bool LogReader::IsAfterRange(const FileStatus& file) const {
+  return LogOf(file) == ended_log_ && std::ranges::none_of(log_.late, [&](const LateRange& late) {
+           return late.log == ended_log_ && late.end > file.log_offset &&
+                  (!file.rotated || late.begin < file.log_offset + file.size);
+         });
+}
+
+absl::Status LogReader::QueueFile(size_t index) {
+  const SelectedFile& file = log_.files[index];
+  if (IsOlderThan(file, times_.since_ns) || IsAfterRange(file.status)) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, Open(index));
+  APPENDFS_ASSIGN_OR_RETURN(const ByteRange range,
+                            FindRecordRange(*source.file, source.size, times_));
+  if (range.begin == source.size) return source.end_unknown;
+  // If the end of the file is damaged, the range may still be readable.
+  if (IsEncoded(*source.file, source.size).value_or(false)) {
+    queued_.emplace_back(LogPart{source, range, /*is_encoded=*/true});
+    return source.end_unknown;
+  }
+  if (range.end < source.size) ended_log_ = LogOf(file.status);
+  std::vector<LogPart> parts = FindLateParts(source, range.end);
+  if (range.begin < range.end) parts.insert(parts.begin(), {source, range});
+  for (const LogPart& part : parts) {
+    if (unit_ == Unit::kRecords)
+      queued_.emplace_back(part);
+    else
+      APPENDFS_RETURN_IF_ERROR(QueueLines(index, part));
+  }
+  return range.end == source.size || !log_.late.empty() ? source.end_unknown : absl::OkStatus();
+}
+
+std::vector<LogPart> LogReader::FindLateParts(const ReadSource& source, uint64_t offset) const {
+  const uint64_t base = source.file->log_offset();
+  std::vector<LogPart> parts;
+  for (const LateRange& late : log_.late) {
+    const uint64_t begin = std::max(late.begin, base + offset);
+    const uint64_t end = std::min(late.end, base + source.size);
+    if (late.log != source.file->log() || begin >= end) continue;
+    offset = end - base;
+    parts.push_back({.source = source,
+                     .range = {begin - base, offset},
+                     .late_warning = LateLinesWarning(log_.path, late)});
+  }
+  return parts;
+}
+
+absl::Status LogReader::QueueLines(size_t index, LogPart part) {
+  File& file = *part.source.file;
+  const uint64_t size = part.source.size;
+  APPENDFS_ASSIGN_OR_RETURN(part.range, AlignToLines(file, size, part.range));
+  if (part.range.end == size && FollowsPrevious(index + 1)) {
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t last_line, FindLineStart(file, size));
+    if (last_line < size && Open(index + 1).ok() && Open(index + 1)->size > 0)
+      part.range.end = last_line;
+  }
+  if (part.range.begin >= part.range.end) return absl::OkStatus();
+  if (part.range.begin == 0)
+    if (const absl::Status status = QueueLineStart(index); !status.ok())
+      queued_.emplace_back(status);
+  queued_.emplace_back(std::move(part));
+  return absl::OkStatus();
+}
+
+absl::Status LogReader::QueueLineStart(size_t index) {
+  std::deque<LogPart> fragments;
+  // If an earlier file is in the time range and cannot be opened, that has been reported.
+  for (; FollowsPrevious(index) && Open(index - 1).ok(); --index) {
+    const ReadSource& source = *Open(index - 1);
+    const absl::StatusOr<uint64_t> begin = FindLineStart(*source.file, source.size);
+    if (!begin.ok()) return WithPath(source.path, begin.status());
+    if (*begin == source.size || IsEncoded(*source.file, source.size).value_or(false)) break;
+    fragments.push_front({.source = source, .range = {*begin, source.size}, .is_fragment = true});
+    if (*begin > 0) break;
+  }
+  std::ranges::move(fragments, std::back_inserter(queued_));
+  return absl::OkStatus();
+}
+
+}  // namespace appendfs::cli

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "absl/functional/function_ref.h"
+
+namespace appendfs {
+
+// Splits text at its ANSI color codes (SGR in console_codes(4)), and passes each non-empty run
+// between them to `visit`, with its classes from page.css. Other escape sequences stay in the text.
+//
+// Logs are untrusted, so no code can hide text: a style ends with its line, and every color becomes
+// one of a few that are readable on the page.
+void ForEachColorRun(
+    std::string_view text,
+    absl::FunctionRef<void(std::string_view run, const std::string& classes)> visit);
+
+}  // namespace appendfs

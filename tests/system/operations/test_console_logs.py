@@ -1,0 +1,92 @@
+"""The console during an incident: whole logs, excluding, pausing, downloading and colors."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from urllib.parse import urljoin
+
+import pytest
+
+from here import Here
+from operations.test_console import MARKUP, Console, check_page, console_of, resize, shown
+from reading.test_whole_logs import app_log, rotated
+from tools import wait_until
+
+
+@pytest.fixture(name="console")
+def make_console(here: Here) -> Iterator[Console]:
+    with console_of(here.cluster.master, here.cluster.identity()) as running:
+        yield running
+
+
+def test_context_continues_across_rotations_and_ends_at_a_gap(here: Here, console: Console) -> None:
+    log = app_log(here, "before\n", "needle\n")
+    (match,) = console.matches(q="needle", path=log)
+    app_log(here, "", "after\n", "last\n")
+    assert "before\n</span><mark>needle\n</mark>after\nlast\n" in console.get(match["link"])[1]
+    first, second, third = rotated(here)
+    (again,) = console.matches(q="needle", path=here.name, names="*.log", since="1h")
+    assert (again["log"], again["path"]) == (log, f"{here.name}/{second.name}")
+    first.unlink()
+    third.unlink()
+    page = console.get(match["link"])[1]
+    assert "<span></span><mark>needle\n</mark></pre>" in page
+    assert "preceding lines were removed" in page and "following lines were removed" in page
+
+
+def test_download_has_all_matches_and_shows_a_failure(here: Here, console: Console) -> None:
+    log = app_log(here, "error old\nerror NOISE\n" * 20_000, "error new\n")
+    text = console.get("download", q="error", exclude="noise", icase="on", path=log)[1]
+    lines = [line.split(" ", 1)[1] for line in text.splitlines()]
+    assert lines == [f"{log}:error old"] * 20_000 + [f"{log}:error new"]
+    (here.m / "damaged.gz").write_bytes(b"\x1f\x8b\x08" + bytes(20))
+    text = console.get("download", q="new", path=here.name)[1]
+    assert "error new" in text and f"appendfs: {here.name}/damaged.gz: " in text
+    assert text.endswith("appendfs: the result is incomplete\n")
+
+
+def is_red(browser: Any, selector: str) -> bool:
+    red, green, blue = map(int, browser.execute_script(
+        r"return getComputedStyle(document.querySelector(arguments[0])).color.match(/\d+/g)",
+        selector,
+    ))
+    return red > max(green, blue) + 100
+
+
+def test_live_view_in_a_browser(here: Here, console: Console, browser: Any, tmp_path: Path) -> None:
+    log = app_log(here, f"\x1b[1;31merror {MARKUP}\x1b[0m \x1b[2J\n", "error noise\n")
+    resize(browser, 400)
+    browser.get(urljoin(console.url, f"grep?q=error&path={here.name}&live=on"))
+    browser.find_element("name", "exclude").send_keys("noise", "\n")
+    wait_until(lambda: "1 matching line; 2 files searched. Waiting" in shown(browser, "#progress"))
+    first = f"error {MARKUP} \\x1b[2J"
+    assert (shown(browser, "#results .file"), shown(browser, "#results code")) == (log, first)
+    assert is_red(browser, "#results mark") and not is_red(browser, "#results code :last-child")
+
+    browser.find_element("id", "pause").click()
+    app_log(here, "", "error noise\nerror new\n")
+    wait_until(lambda: shown(browser, "#progress").startswith("Paused. 2 matching lines"))
+    assert shown(browser, "#results code") == first
+    check_page(browser, 400)
+    browser.find_element("id", "pause").click()
+    assert shown(browser, "#results code") == "error new"
+    assert shown(browser, "#counts ul").split() == [log, "2"]
+
+    browser.execute_cdp_cmd(
+        "Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(tmp_path)}
+    )
+    browser.find_element("id", "download").click()
+    saved = tmp_path / "matches.log"
+    wait_until(lambda: saved.exists() and saved.read_text().count(f" {log}:") == 2)
+
+    browser.find_element("css selector", "#results li:last-child a").click()
+    wait_until(lambda: "error new" in shown(browser, "#context"))
+    assert is_red(browser, "#context mark span")
+    check_page(browser, 400)
+    browser.find_element("link text", "app.log").click()
+    wait_until(lambda: "error new" in shown(browser, "#text pre"))
+    app_log(here, f"\x1b[38;5;196m{MARKUP}\nplain\n")
+    wait_until(lambda: shown(browser, "#text pre span") == MARKUP)
+    assert is_red(browser, "#text pre span")
+    check_page(browser, 400)
+    browser.get("about:blank")
