@@ -32,7 +32,7 @@ class DownloadStream final : public ResponseStream {
   Interruption cancellation_;
   absl::Mutex mutex_;
   std::string unsent_ ABSL_GUARDED_BY(mutex_);
-  bool has_ended_ ABSL_GUARDED_BY(mutex_) = false;  // the search is complete, or nobody wants it
+  bool has_ended_ ABSL_GUARDED_BY(mutex_) = false;  // the search is complete or cancelled
   std::thread thread_;  // declared last, because it uses the other members
 };
 
