@@ -54,6 +54,15 @@ struct OutgoingBatch {
   std::string grant;     // capability token, copied from AppendTail::grant
 };
 
+// When a program wrote the last record of a batch.
+struct WriteTime {
+  static constexpr Duration kUnknown = Duration::min();
+
+  uint64_t wall_ns = 0;           // set by the spool
+  Duration monotonic = kUnknown;  // unknown if an earlier process has spooled the batch
+  uint32_t span_ms = 0;           // the first record is less than this much older; 0 if unknown
+};
+
 // A batch as stored in a spool. Its boundaries and sequence number are final, however often and by
 // whichever process it is sent.
 struct SpooledBatch {
@@ -62,6 +71,7 @@ struct SpooledBatch {
   Buffer bytes;
   uint32_t crc32c = 0;
   uint32_t records = 0;
+  WriteTime written{};
 };
 
 // Maps a spool's batches to the client ids that they are sent under. A batch keeps the id under

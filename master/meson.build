@@ -26,6 +26,7 @@ master_state_sources = files(
   'state/grant_key_table.cc',
   'state/identity_table.cc',
   'state/incarnations.cc',
+  'state/late_ranges.cc',
   'state/log_index.cc',
   'state/log_listing.cc',
   'state/lost_names.cc',

@@ -16,7 +16,7 @@ void AppendBatches::UseJournal(QueueJournal& journal, InodeId inode, ClientId cl
   client_ = client;
 }
 
-uint64_t AppendBatches::Restore(Duration deadline, bool abandons) {
+uint64_t AppendBatches::Restore(Duration now, Duration deadline, bool abandons) {
   const uint64_t bytes_before = bytes_;
   for (const QueueJournal::SavedBatch& saved : journal_->Load(inode_)) {
     const QueueJournal::SavedRecord& first = saved.records.front();
@@ -28,7 +28,8 @@ uint64_t AppendBatches::Restore(Duration deadline, bool abandons) {
         if (handle != 0 && !outcome.ok() && !HasReason(outcome.status(), v1::SPOOLED))
           journal->OnLoadedRecordFailed(handle, outcome.status());
       };
-      Append(record.bytes, done, record.entry);
+      Append(record.bytes, done, record.entry,
+             record.queued_at == Duration::zero() ? now : std::min(now, record.queued_at));
     }
     if (!saved.sequence || PLANTED(kRenumberRestored)) continue;
     Batch& batch = batches_.back();
@@ -58,18 +59,24 @@ void AppendBatches::Open(size_t bytes, std::optional<FileOffset> expected, Durat
   batch.bytes->reserve(std::clamp<uint64_t>(last_batch_bytes_, bytes, batch_bytes_));
 }
 
-void AppendBatches::Add(std::string_view record, Appended done, const WriteContext& context) {
-  Append(record, std::move(done), journal_ == nullptr ? 0 : AddToJournal(record, context));
+void AppendBatches::Add(std::string_view record, Appended done, const WriteContext& context,
+                        Duration now) {
+  Append(record, std::move(done), journal_ == nullptr ? 0 : AddToJournal(record, context, now),
+         now);
 }
 
-uint64_t AppendBatches::AddToJournal(std::string_view record, const WriteContext& context) {
+uint64_t AppendBatches::AddToJournal(std::string_view record, const WriteContext& context,
+                                     Duration now) {
   const Batch& batch = batches_.back();
-  if (!batch.expected) return journal_->Add(inode_, std::nullopt, record, context);
-  return journal_->Add(inode_, *batch.expected + batch.size(), record, context);
+  if (!batch.expected) return journal_->Add(inode_, std::nullopt, record, context, now);
+  return journal_->Add(inode_, *batch.expected + batch.size(), record, context, now);
 }
 
-void AppendBatches::Append(std::string_view record, Appended done, uint64_t entry) {
+void AppendBatches::Append(std::string_view record, Appended done, uint64_t entry,
+                           Duration queued_at) {
   Batch& batch = batches_.back();
+  batch.first_queued = batch.records.empty() ? queued_at : std::min(batch.first_queued, queued_at);
+  batch.written.monotonic = std::max(batch.written.monotonic, queued_at);
   if (batch.entries.first == 0) batch.entries.first = entry;
   batch.entries.last = entry;
   batch.records.push_back(
@@ -112,6 +119,7 @@ void AppendBatches::Load(SpooledBatch batch) {
   loaded.expected = batch.expected;
   loaded.spooled_bytes = std::move(batch.bytes);
   loaded.crc32c = batch.crc32c;
+  loaded.written = batch.written;
   loaded.deadline = Duration::max();
   loaded.spooled = loaded.closed = true;
   loaded.predecessor = PredecessorOf(at);
@@ -236,7 +244,8 @@ void AppendBatches::TakeCompletions(std::vector<AppendCompletion>& answers,
     }
     bytes_ -= batch.size();
     if (batch.spooled) {
-      shipped.push_back({batch.sequence, batch.size(), *std::move(batch.outcome), batch.unproven});
+      shipped.push_back(
+          {batch.sequence, batch.size(), *std::move(batch.outcome), batch.unproven, batch.written});
     } else {
       ReleaseFlushes(batch);
       // A success proves that the spooled batches before it were stored too. A failure does not, so
@@ -307,11 +316,14 @@ std::vector<AppendBatches::Spilled> AppendBatches::Spill() {
     bytes_ -= batch.size();
     if (!batch.sent()) AssignSequence(batch);
     const auto records = static_cast<uint32_t>(batch.records.size());
-    spilled.push_back({{batch.sequence, batch.expected, batch.payload(), batch.crc32c, records},
-                       std::move(batch.records),
-                       std::move(batch.flushes),
-                       std::move(batch.spool_flushes),
-                       batch.deadline});
+    const Duration span = batch.written.monotonic - batch.first_queued;
+    batch.written.span_ms = static_cast<uint32_t>(span / std::chrono::milliseconds(1) + 1);
+    spilled.push_back(
+        {{batch.sequence, batch.expected, batch.payload(), batch.crc32c, records, batch.written},
+         std::move(batch.records),
+         std::move(batch.flushes),
+         std::move(batch.spool_flushes),
+         batch.deadline});
   }
   batches_ = std::move(rest);
   next_ = sent;

@@ -36,6 +36,8 @@ class AppendBatches {
     std::vector<AppendCompletion::Record> records;
     std::vector<FlushCallback> flushes, spool_flushes;
     Duration deadline{};
+    Duration first_queued{};  // the time of the first record, unless the batch is from the spool
+    WriteTime written;
     Duration spool_by = Duration::max();  // deadline for spilling, set by FlushToSpool
     bool spooled = false;                 // the batch was loaded from the spool
     bool closed = false;
@@ -63,6 +65,7 @@ class AppendBatches {
     // With SEQUENCE_FORGOTTEN: this client has not seen a later batch of its own accepted, so the
     // batches that displaced this one may be another writer's, and it may not be in the file.
     bool unproven = false;
+    WriteTime written{};
   };
   struct Flusher {
     FlushCallback done;
@@ -83,7 +86,7 @@ class AppendBatches {
   void UseJournal(QueueJournal& journal, InodeId inode, ClientId client);
   // Queues what an earlier process left in the journal for this file, and returns its size. If
   // `abandons` is set, batches that were sent under another client id end in doubt.
-  uint64_t Restore(Duration deadline, bool abandons);
+  uint64_t Restore(Duration now, Duration deadline, bool abandons);
 
   // --- queueing --------------------------------------------------------------
   // Returns true if there is an open batch and this record can be added to it.
@@ -91,7 +94,8 @@ class AppendBatches {
   // Closes the open batch and opens a new one for a record of `bytes`.
   void Open(size_t bytes, std::optional<FileOffset> expected, Duration deadline);
   // Adds a record to the open batch.
-  void Add(std::string_view record, Appended done, const WriteContext& context = {});
+  void Add(std::string_view record, Appended done, const WriteContext& context = {},
+           Duration now = {});
   // Queues a record that is never sent. It completes with `status` after the records before it.
   void AddFailed(const absl::Status& status, Appended done, Duration deadline);
   // Runs `done` when all queued records have completed.
@@ -165,8 +169,8 @@ class AppendBatches {
 
  private:
   Sequence PredecessorOf(size_t index) const;
-  uint64_t AddToJournal(std::string_view record, const WriteContext& context);
-  void Append(std::string_view record, Appended done, uint64_t entry);
+  uint64_t AddToJournal(std::string_view record, const WriteContext& context, Duration now);
+  void Append(std::string_view record, Appended done, uint64_t entry, Duration queued_at);
   void AssignSequence(Batch& batch);
   void ClearInFlight(Batch& batch);
   // Stops counting the batch's flushes, because they are about to run or to move elsewhere.

@@ -371,9 +371,14 @@ void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
   spooled_bytes_ -= shipped.bytes;
   if (shipped.outcome.ok()) OnAppended(*shipped.outcome, shipped.bytes);
   waiters_->OnShipped(shipped, due_);
-  if (shared_.verifier != nullptr)
-    return shared_.verifier->Add(
-        inode_, {shipped.sequence, shipped.bytes, shipped.outcome.status(), shipped.unproven});
+  if (shared_.verifier != nullptr) {
+    DeliveryVerifier::Delivery delivery{shipped.sequence, shipped.bytes, shipped.outcome.status(),
+                                        shipped.unproven};
+    // A batch with a forgotten offset has left the window of an earlier sender, which noted it.
+    if (shipped.outcome.ok() && late_batches_.OnDelivered(shipped.written, shared_.clock))
+      delivery.late = {*shipped.outcome, shipped.written};
+    return shared_.verifier->Add(inode_, std::move(delivery));
+  }
   const bool taken =
       shipped.outcome.ok() || HasReason(shipped.outcome.status(), v1::SEQUENCE_FORGOTTEN);
   shared_.spool->Done(inode_, shipped.sequence, shipped.bytes,

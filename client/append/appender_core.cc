@@ -136,7 +136,7 @@ bool AppenderCore::Queue(std::string_view record, std::optional<FileOffset> expe
                     (queue_.back().size() + record.size() < options_.small_batch_bytes ||
                      !RegainsAlignment(space_, queue_));
   if (!fits) queue_.Open(record.size(), expected, now + options_.timeout);
-  queue_.Add(record, std::move(done), context);
+  queue_.Add(record, std::move(done), context, now);
   if (!fits && spill_policy_.possible()) return true;  // Poll must set the timer for spooling
   // The first record needs a Poll even during the backoff before the next OpenTail request, because
   // an idle file has no timer running.
@@ -207,9 +207,8 @@ AppendQueueReport AppenderCore::Report(Duration now) const {
 Duration AppenderCore::SpillTime() const {
   const Batch* first = spill_policy_.possible() ? queue_.FirstQueued() : nullptr;
   if (first == nullptr) return Duration::max();
-  SpillPolicy::Queued queued{.since = first->deadline - options_.timeout,
-                             .whole = first->closed,
-                             .awaited = queue_.awaited()};
+  SpillPolicy::Queued queued{
+      .since = first->first_queued, .whole = first->closed, .awaited = queue_.awaited()};
   for (const Batch& batch : queue_)
     if (!batch.outcome) queued.by = std::min(queued.by, batch.spool_by);
   return spill_policy_.Due(queued);

@@ -169,7 +169,7 @@ class AppenderCore {
   uint64_t Restore(Duration now) {
     space_.BeginAt(std::nullopt);
     // With a spool, a batch's sequence number determines its client id.
-    return queue_.Restore(now + options_.timeout, /*abandons=*/senders_ == nullptr);
+    return queue_.Restore(now, now + options_.timeout, /*abandons=*/senders_ == nullptr);
   }
 
   // Queues a record. Returns true if Poll has work to do now.

@@ -11,7 +11,7 @@ namespace appendfs {
 namespace {
 
 // The positions of the numbers in kQueuedRecord and kBatch.
-enum QueuedRecordField { kRequestField, kHandleField, kHasOffsetField, kOffsetField };
+enum QueuedRecordField { kRequestField, kHandleField, kHasOffsetField, kOffsetField, kTimeField };
 enum BatchField { kLastEntryField, kSequenceField, kClientField, kDoneField, kReasonField };
 
 constexpr SharedRecords::Key kFirstQueuedRecord{RecordKind::kQueuedRecord, 0, 0};
@@ -44,7 +44,7 @@ QueueJournal::QueueJournal(SharedRecords& records, RequestJournal& requests)
 }
 
 uint64_t QueueJournal::Add(InodeId inode, std::optional<FileOffset> expected,
-                           std::string_view record, const WriteContext& context) {
+                           std::string_view record, const WriteContext& context, Duration now) {
   const SharedRecords::Key key{RecordKind::kQueuedRecord, inode.value(), ++last_entry_};
   std::optional<SharedRecords::Record> remainder;
   if (context.is_from_remainder)
@@ -53,7 +53,7 @@ uint64_t QueueJournal::Add(InodeId inode, std::optional<FileOffset> expected,
   if (remainder) RewriteRemainder(*remainder, 0, key);
   records_.Put(key,
                {context.request, context.handle, uint64_t{expected.has_value()},
-                expected.value_or(FileOffset()).bytes()},
+                expected.value_or(FileOffset()).bytes(), static_cast<uint64_t>(now.count())},
                record);
   if (remainder) RewriteRemainder(*remainder, record.size());
   return key.part;
@@ -189,8 +189,9 @@ std::vector<QueueJournal::SavedBatch> QueueJournal::Load(InodeId inode) {
     }
     std::optional<FileOffset> expected;
     if (record.number(kHasOffsetField) != 0) expected = FileOffset(record.number(kOffsetField));
-    batches.back().records.push_back(
-        {entry, record.number(kHandleField), expected, std::move(record.bytes)});
+    batches.back().records.push_back({entry, record.number(kHandleField), expected,
+                                      std::move(record.bytes),
+                                      Duration(record.number(kTimeField))});
   }
   return batches;
 }

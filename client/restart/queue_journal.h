@@ -12,6 +12,7 @@
 #include "client/restart/request_journal.h"
 #include "client/restart/shared_records.h"
 #include "client/write_context.h"
+#include "common/clock.h"
 #include "common/ids.h"
 #include "common/status.h"
 
@@ -48,7 +49,7 @@ class QueueJournal {
 
   // Adds a record and returns its entry number.
   uint64_t Add(InodeId inode, std::optional<FileOffset> expected, std::string_view record,
-               const WriteContext& context);
+               const WriteContext& context, Duration now);
   // Removes a record that was never sent.
   void Withdraw(InodeId inode, uint64_t entry);
   void SetSequence(InodeId inode, Entries entries, Sequence sequence, ClientId client);
@@ -81,6 +82,7 @@ class QueueJournal {
     uint64_t entry = 0, handle = 0;
     std::optional<FileOffset> expected;
     std::string bytes;
+    Duration queued_at{};  // monotonic; zero if release 0.3.0 has queued the record
   };
   // A numbered batch, or without `sequence` a single record that belongs to no batch yet.
   struct SavedBatch {

@@ -16,7 +16,7 @@ enum class RecordKind : uint64_t {
   // The file is registered at the master.
   kOpenFile = 3,  // (inode): is final, final size, log id, log offset, is rotated
 
-  kQueuedRecord = 4,  // (log id, entry): request, handle, has offset, expected offset; the record
+  kQueuedRecord = 4,  // (log id, entry): request, handle, has offset, offset, time; the record
   kBatch = 5,         // (log id, first entry): last entry, sequence, client, is done, reason; error
   kWriteError = 6,    // (handle): reason; error. A record failed after its write had returned.
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/spool/write_time.h"
+
 namespace appendfs {
 namespace {
 
@@ -10,6 +12,7 @@ namespace {
 // verifier's thread.
 constexpr Duration kVerifyTimeout = std::chrono::seconds(2);
 constexpr Duration kVerifyRetry = std::chrono::milliseconds(100);
+constexpr Duration kMinTransitMargin = std::chrono::milliseconds(100);
 
 }  // namespace
 
@@ -21,7 +24,8 @@ DeliveryVerifier::DeliveryVerifier(MasterClient& master, const Clock& clock, Exe
       thread_(thread),
       spool_(spool),
       session_(session),
-      check_session_(std::move(check_session)) {}
+      check_session_(std::move(check_session)),
+      transit_margin_(kMinTransitMargin) {}
 
 void DeliveryVerifier::Add(InodeId inode, Delivery delivery) {
   absl::MutexLock lock(&mutex_);
@@ -97,7 +101,7 @@ absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deli
   }
   const auto is_appended = [](const Delivery& one) { return one.outcome.ok(); };
   if (std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_name, HasName(inode, deadline));
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_name, Report(inode, deliveries, deadline));
   for (Delivery& one : deliveries)
     if (!has_name && is_appended(one))
       one.outcome =
@@ -105,16 +109,46 @@ absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deli
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> DeliveryVerifier::HasName(InodeId inode, Duration deadline) {
+v1::GetAttributesRequest DeliveryVerifier::MakeRequest(
+    InodeId inode, const std::vector<Delivery>& deliveries) const {
+  constexpr std::chrono::milliseconds kUnit(1);
   v1::GetAttributesRequest request;
   request.set_client_id(session_.id().value());
   request.set_inode(inode.value());
   request.set_of_log(true);
-  const absl::StatusOr<v1::Entry> entry = master_.Call(request, deadline);
-  if (entry.ok()) return entry->attributes().nlink() > 0;
-  if (HasReason(entry.status(), v1::NO_ENTRY)) return false;
-  if (HasReason(entry.status(), v1::SESSION_EXPIRED)) check_session_();
-  return entry.status();
+  for (const Delivery& one : deliveries) {
+    if (!one.late) continue;
+    for (const WriteAges& ages : PossibleAges(one.late->written, clock_)) {
+      v1::LateDelivery& late = *request.add_late();
+      late.set_begin(one.late->offset.bytes());
+      late.set_end(late.begin() + one.bytes);
+      late.set_oldest_age_ms(ages.oldest / kUnit + 1 + transit_margin_ / kUnit);
+      late.set_newest_age_ms(ages.newest / kUnit);
+    }
+  }
+  return request;
+}
+
+// The master counts the ages from the arrival of the request. One that was slower than the margin,
+// as across a failover, may have dated the records too late, and is repeated with new ages.
+absl::StatusOr<bool> DeliveryVerifier::Report(InodeId inode,
+                                              const std::vector<Delivery>& deliveries,
+                                              Duration deadline) {
+  do {
+    const Duration start = clock_.Monotonic();
+    const v1::GetAttributesRequest request = MakeRequest(inode, deliveries);
+    const absl::StatusOr<v1::Entry> entry = master_.Call(request, deadline);
+    if (HasReason(entry.status(), v1::NO_ENTRY)) return false;
+    if (HasReason(entry.status(), v1::SESSION_EXPIRED)) check_session_();
+    APPENDFS_RETURN_IF_ERROR(entry.status());
+    const Duration elapsed = clock_.Monotonic() - start;
+    if (elapsed < transit_margin_ / 4)
+      transit_margin_ = std::max(transit_margin_ / 2, kMinTransitMargin);
+    if (request.late().empty() || elapsed <= transit_margin_)
+      return entry->attributes().nlink() > 0;
+    transit_margin_ *= 2;
+  } while (clock_.Monotonic() < deadline);
+  return MakeError(v1::TIMED_OUT, "the master is responding slowly");
 }
 
 }  // namespace appendfs

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
@@ -20,14 +21,22 @@ namespace appendfs {
 // verifier asks the master after the append whether the file still has a name. Asking before would
 // miss a batch that was already in flight when the network was cut.
 //
+// The same request reports when late batches were written (docs/design/time-index.md). So they stay
+// in the spool until the master has stored that.
+//
 // Owned by the ClientSpool. Thread-safe; Add never blocks or calls back.
 class DeliveryVerifier {
  public:
+  struct Late {
+    FileOffset offset;  // in the log
+    WriteTime written;
+  };
   struct Delivery {  // the outcome of one spooled batch; see AppendBatches::Shipped
     Sequence sequence;
     uint64_t bytes = 0;
     absl::Status outcome;
     bool unproven = false;
+    std::optional<Late> late{};
   };
 
   // `thread` runs the blocking requests. `check_session` is called when the spool needs a new
@@ -50,7 +59,11 @@ class DeliveryVerifier {
   void Run();
   // Replaces each outcome by the verdict: OK, or why the batch belongs in refused/.
   absl::Status Verify(InodeId inode, std::vector<Delivery>& deliveries, Duration deadline);
-  absl::StatusOr<bool> HasName(InodeId inode, Duration deadline);
+  // Reports the late ones among `deliveries`, and returns whether the log still has a name.
+  absl::StatusOr<bool> Report(InodeId inode, const std::vector<Delivery>& deliveries,
+                              Duration deadline);
+  v1::GetAttributesRequest MakeRequest(InodeId inode,
+                                       const std::vector<Delivery>& deliveries) const;
 
   MasterClient& master_;
   const Clock& clock_;
@@ -58,6 +71,7 @@ class DeliveryVerifier {
   Spool& spool_;
   SpoolSession& session_;
   const std::function<void()> check_session_;
+  Duration transit_margin_;  // the time that a request may take; used only by VerifyPending
 
   mutable absl::Mutex mutex_;
   absl::Status last_error_ ABSL_GUARDED_BY(mutex_);

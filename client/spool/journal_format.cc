@@ -59,6 +59,7 @@ std::string Encode(const Record& record) {
   PutNumber(header, 24, record.sequence.value());
   PutNumber(header, 32, record.expected ? record.expected->bytes() : kAnywhere);
   PutNumber(header, 40, record.records);
+  PutNumber(header, 44, record.span_ms);
   PutNumber(header, 48, record.written_ns);
   PutNumber(header, 56, record.moved_to.value());
   PutNumber(header, 0, Crc32c(std::string_view(header).substr(4)));
@@ -78,6 +79,7 @@ std::optional<Record> Decode(std::string_view header) {
   const auto expected = GetNumber<uint64_t>(header, 32);
   if (expected != kAnywhere) record.expected = FileOffset(expected);
   record.records = GetNumber<uint32_t>(header, 40);
+  record.span_ms = GetNumber<uint32_t>(header, 44);
   record.written_ns = GetNumber<uint64_t>(header, 48);
   if (GetNumber<uint32_t>(header, 4) == 3)
     record.moved_to = InodeId(GetNumber<uint64_t>(header, 56));

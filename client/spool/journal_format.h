@@ -30,7 +30,8 @@ namespace appendfs {
 //            4 kind: 1 batch, 2 mark, 3 move  8 payload length
 //           12 payload CRC32C                16 inode
 //           24 sequence                      32 offset at which the file must end, or ~0
-//           40 records in the batch          48 when it was written, ns since the epoch
+//           40 records in the batch          44 ms from its first to its last record; 0: unknown
+//           48 time of its last record, ns since the epoch
 //           56 a move's target, or zero      64 payload: the batch's bytes
 //
 // A mark means that the inode's batches up to its sequence must not be sent again. A batch that was
@@ -64,6 +65,7 @@ struct Record {
   uint32_t records = 0;
   uint64_t written_ns = 0;
   InodeId moved_to;  // set only in a move
+  uint32_t span_ms = 0;
 };
 
 std::string SegmentHeader(uint32_t version = kBaseVersion);

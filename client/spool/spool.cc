@@ -68,17 +68,20 @@ bool Spool::HasSpace(uint64_t bytes, bool is_provisional) {
 void Spool::Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
                 bool urgent, ClientId lock_session) {
   absl::MutexLock lock(&mutex_);
-  for (const SpooledBatch& batch : batches) {
+  for (SpooledBatch& batch : batches) {
+    WriteTime& written = batch.written;
+    const Duration age = written.monotonic == WriteTime::kUnknown
+                             ? Duration::zero()
+                             : clock_.Monotonic() - written.monotonic;
+    written.wall_ns = clock_.WallNanos();
+    written.wall_ns -= std::min<uint64_t>(written.wall_ns, age.count());
     requested_bytes_ += batch.bytes.size();
     if (IsProvisional(inode)) requested_provisional_bytes_ += batch.bytes.size();
   }
   Known& known = files_[inode];
   known.file = std::move(file);
   ++known.requests;
-  requests_.push_back({.inode = inode,
-                       .put = std::move(batches),
-                       .wall_ns = clock_.WallNanos(),
-                       .lock_session = lock_session});
+  requests_.push_back({.inode = inode, .put = std::move(batches), .lock_session = lock_session});
   urgent_ |= urgent;
   was_used_ = true;
   Wake();
@@ -89,7 +92,7 @@ void Spool::Done(InodeId inode, Sequence sequence, uint64_t bytes, const absl::S
   const auto known = files_.find(inode);
   if (known == files_.end()) return;
   ++known->second.requests;
-  requests_.push_back({inode, {}, sequence, refusal, 0});
+  requests_.push_back({inode, {}, sequence, refusal});
   if (refusal.ok()) shipped_bytes_ += bytes;
   const Duration now = clock_.Monotonic();
   if (const Duration passed = now - rate_since_; passed >= kRateOver) {
@@ -197,7 +200,7 @@ void Spool::Work() {
     for (SpooledBatch& batch : request.put) {
       put += batch.bytes.size();
       if (IsProvisional(request.inode)) put_provisional += batch.bytes.size();
-      core_->Put(request.inode, std::move(batch), request.wall_ns);
+      core_->Put(request.inode, std::move(batch));
     }
     if (!request.done) continue;
     if (!request.refusal.ok()) core_->Refuse(request.inode, request.done, request.refusal);

@@ -103,7 +103,6 @@ class Spool {
     std::vector<SpooledBatch> put;
     Sequence done;
     absl::Status refusal;
-    uint64_t wall_ns = 0;
     InodeId moved_from;  // with `base`, the arguments of Move
     Sequence base;
     ClientId lock_session;

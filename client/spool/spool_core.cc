@@ -24,14 +24,15 @@ constexpr uint64_t kMinSegments = 16;
 constexpr uint32_t kInvalidEmptyCrc =
     1;  // this CRC never matches an empty payload, so it marks a lost batch
 
-spool_format::Record ToRecord(InodeId inode, const SpooledBatch& batch, uint64_t written_ns) {
+spool_format::Record ToRecord(InodeId inode, const SpooledBatch& batch) {
   return {.inode = inode,
           .sequence = batch.sequence,
           .expected = batch.expected,
           .bytes = static_cast<uint32_t>(batch.bytes.size()),
           .crc32c = batch.crc32c,
           .records = batch.records,
-          .written_ns = written_ns};
+          .written_ns = batch.written.wall_ns,
+          .span_ms = batch.written.span_ms};
 }
 
 }  // namespace
@@ -93,7 +94,11 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
 void SpoolCore::Recover(std::vector<SpoolJournal::Found> found) {
   for (const auto& [record, location] : SpoolJournal::PendingBatches(std::move(found))) {
     queues_[record.inode].written.push_back(
-        {record.sequence, location, record.bytes, record.records, record.written_ns});
+        {record.sequence,
+         location,
+         record.bytes,
+         record.records,
+         {.wall_ns = record.written_ns, .span_ms = record.span_ms}});
     journal_->Hold(location);
     held_bytes_ += record.bytes;
     changed_.insert(record.inode);
@@ -121,9 +126,9 @@ uint64_t SpoolCore::RecordsInDoubt() const {
   return records;
 }
 
-void SpoolCore::Put(InodeId inode, SpooledBatch batch, uint64_t wall_ns) {
+void SpoolCore::Put(InodeId inode, SpooledBatch batch) {
   unwritten_bytes_ += batch.bytes.size();
-  queues_[inode].unwritten.push_back({std::move(batch), wall_ns});
+  queues_[inode].unwritten.push_back({std::move(batch)});
   unwritten_.insert(inode);
   changed_.insert(inode);
 }
@@ -149,7 +154,7 @@ void SpoolCore::Move(InodeId from, InodeId to, Sequence base) {
   Queue& target = queues_[to];
   for (Written one : std::exchange(source->second.written, {})) {
     one.sequence = Sequence(base.value() + one.sequence.value());
-    target.unwritten.push_back({{.sequence = one.sequence}, one.written_ns, one});
+    target.unwritten.push_back({{.sequence = one.sequence, .written = one.time}, one});
   }
   for (Unwritten& one : std::exchange(source->second.unwritten, {})) {
     one.batch.sequence = Sequence(base.value() + one.batch.sequence.value());
@@ -187,8 +192,9 @@ absl::StatusOr<SpooledBatch> SpoolCore::Get(const Queue& queue, size_t index) co
   if (index >= queue.written.size()) return queue.unwritten[index - queue.written.size()].batch;
   APPENDFS_ASSIGN_OR_RETURN(SpoolJournal::Entry entry,
                             journal_->Read(queue.written[index].location));
-  return SpooledBatch{queue.written[index].sequence, entry.record.expected, std::move(entry.bytes),
-                      entry.record.crc32c, entry.record.records};
+  return SpooledBatch{queue.written[index].sequence, entry.record.expected,
+                      std::move(entry.bytes),        entry.record.crc32c,
+                      entry.record.records,          queue.written[index].time};
 }
 
 absl::Status SpoolCore::SaveRefused(InodeId inode, const Queue& queue) {
@@ -268,8 +274,7 @@ std::vector<SpoolJournal::Entry> SpoolCore::EntriesToWrite() const {
         if (move->sequence >= one.batch.sequence) break;
         entries.push_back({*move, Buffer()});
       }
-      if (!one.moved)
-        entries.push_back({ToRecord(inode, one.batch, one.written_ns), one.batch.bytes});
+      if (!one.moved) entries.push_back({ToRecord(inode, one.batch), one.batch.bytes});
     }
   }
   return entries;
@@ -299,7 +304,7 @@ absl::Status SpoolCore::Write(Output& output) {
       }
       const auto bytes = static_cast<uint32_t>(one.batch.bytes.size());
       queue.written.push_back(
-          {one.batch.sequence, *location, bytes, one.batch.records, one.written_ns});
+          {one.batch.sequence, *location, bytes, one.batch.records, one.batch.written});
       journal_->Hold(*location++);
       held_bytes_ += bytes;
       output.durable_bytes += bytes;
@@ -386,7 +391,7 @@ absl::StatusOr<bool> SpoolCore::CompactOldest() {
                                      .sequence = one.sequence,
                                      .crc32c = kInvalidEmptyCrc,
                                      .records = one.records,
-                                     .written_ns = one.written_ns},
+                                     .written_ns = one.time.wall_ns},
                                     Buffer()};
       APPENDFS_RETURN_IF_ERROR(entry.status());
       entry->record.inode = inode;  // the copy may outlive the move of this batch
@@ -547,9 +552,9 @@ SpoolContents SpoolCore::GetContents() const {
       hold(queue.unwritten.front().batch.sequence, queue.unwritten.back().batch.sequence);
     contents.batches += queue.size();
     if (!queue.written.empty())
-      oldest = std::min(oldest, queue.written.front().written_ns);
+      oldest = std::min(oldest, queue.written.front().time.wall_ns);
     else if (!queue.unwritten.empty())
-      oldest = std::min(oldest, queue.unwritten.front().written_ns);
+      oldest = std::min(oldest, queue.unwritten.front().batch.written.wall_ns);
   }
   if (contents.batches > 0) contents.oldest_ns = oldest;
   return contents;

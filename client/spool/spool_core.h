@@ -79,7 +79,7 @@ class SpoolCore {
   // Returns the number of records that an earlier client may or may not have sent.
   uint64_t RecordsInDoubt() const;
 
-  void Put(InodeId inode, SpooledBatch batch, uint64_t wall_ns);
+  void Put(InodeId inode, SpooledBatch batch);
   // Records the file's path, in case its records end up in refused/.
   void SetPath(InodeId inode, const std::string& path) { refused_.paths().Set(inode, path); }
   void SetLockSession(InodeId inode, ClientId session) { locks_.Set(inode, session); }
@@ -118,12 +118,11 @@ class SpoolCore {
     Sequence sequence;
     SpoolJournal::Location location;
     uint32_t bytes = 0, records = 0;
-    uint64_t written_ns = 0;
+    WriteTime time;
   };
   struct Unwritten {
     SpooledBatch batch;
-    uint64_t written_ns = 0;
-    // Set if the journal has the batch, but not yet its move. `batch` then has only the sequence.
+    // Set if the journal has the batch, but not yet its move. `batch` then has no bytes.
     std::optional<Written> moved;
   };
   struct Queue {

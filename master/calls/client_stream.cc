@@ -11,6 +11,7 @@
 #include "master/calls/lease_check.h"
 #include "master/calls/path_claims.h"
 #include "master/state/chunk_pages.h"
+#include "master/state/late_ranges.h"
 
 namespace appendfs {
 namespace {
@@ -323,7 +324,19 @@ void ClientStream::Serve(CallContext call_context, const v1::LookupRequest& requ
 void ClientStream::Serve(CallContext call_context, const v1::GetAttributesRequest& request) {
   if (call_context.watched && !request.of_log())
     leases_.Watch(watcher_, {InodeId(request.inode())});
-  AnswerTo(call_context, request)(calls_.Read(request));
+  absl::StatusOr<v1::Entry> entry = calls_.Read(request);
+  if (!entry.ok() || !request.of_log() || request.late().empty())
+    return AnswerTo(call_context, request)(std::move(entry));
+  v1::MetaOp op;
+  op.set_now_ns(calls_.context().clock.WallNanos());
+  *op.mutable_note_late() = ToNoteLateOp(request, op.now_ns());
+  auto noted = [entry = std::move(entry), reply = AnswerTo(call_context, request)](
+                   absl::StatusOr<v1::MetaResult> result) mutable {
+    // The client retries at the next leader. A refusal must not keep its spool from draining.
+    if (IsTransient(result.status())) entry = result.status();
+    std::move(reply)(std::move(entry));
+  };
+  calls_.context().log.Propose(std::move(op), std::move(noted));
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::ReadDirectoryRequest& request) {

@@ -247,6 +247,7 @@ absl::Status GuestRequestFilter::LimitRequest(v1::ReportLinkRequest&) const {
 }
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::GetAttributesRequest& request) const {
+  if (guest_.guest_export.rights() < v1::RIGHTS_APPEND) request.clear_late();
   return request.of_log() ? CheckLog(InodeId(request.inode())) : absl::OkStatus();
 }
 template <>

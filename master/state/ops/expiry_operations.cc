@@ -10,6 +10,7 @@
 #include "master/state/expiry_rules.h"
 #include "master/state/format.h"
 #include "master/state/last_restore.h"
+#include "master/state/late_ranges.h"
 #include "master/state/ops/directories.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
@@ -64,6 +65,7 @@ absl::Status RemoveExpiredEntry(Operation& operation, const v1::ExpireOp::File& 
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, entry.name(), {inode, v1::REGULAR}));
   if (file.attributes().nlink() > 1) return DropLink(operation, inode, parent, entry.name());
   operation.result.mutable_expired()->add_unlinked(inode.value());
+  APPENDFS_RETURN_IF_ERROR(ExpireLateRanges(operation.tables, file));
   if (!entry.by_size()) return DropLink(operation, inode, parent, entry.name());
   // A size limit is meant to free space, which the trash would not do.
   if (!entry.has_reader()) return Purge(operation, file);

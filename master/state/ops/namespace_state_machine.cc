@@ -6,6 +6,7 @@
 
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "master/state/late_ranges.h"
 #include "master/state/ops/mutations.h"
 #include "master/state/ops/operation.h"
 #include "master/state/reads.h"
@@ -85,7 +86,7 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kSetArchive:
       PutRecord(operation.tables, Table::kMeta, layout::kArchiveKey, op.set_archive().record());
       return absl::OkStatus();
-    case v1::MetaOp::kNoteLate:
+    case v1::MetaOp::kNoteLate: return PutLateRanges(operation.tables, op.note_late());
     case v1::MetaOp::OP_NOT_SET: break;
   }
   return MakeError(v1::INVALID, "this master does not support the operation");

@@ -4,6 +4,7 @@
 
 #include "common/log_chain.h"
 #include "master/state/archive_rules.h"
+#include "master/state/late_ranges.h"
 #include "master/state/lost_names.h"
 #include "master/state/ops/directory_rules.h"
 #include "master/state/ops/mutations.h"
@@ -121,6 +122,7 @@ absl::Status Purge(Operation& operation, const v1::InodeRecord& inode_record) {
   InodeId inode(inode_record.attributes().inode());
   APPENDFS_RETURN_IF_ERROR(DiscardChunksOf(operation, inode));
   APPENDFS_RETURN_IF_ERROR(DiscardXattrs(operation, inode_record));
+  APPENDFS_RETURN_IF_ERROR(PurgeLateRanges(operation.tables, inode_record));
   APPENDFS_RETURN_IF_ERROR(ReleaseQuota(operation.tables, inode_record));
   operation.tables.Delete(Table::kInodes, layout::IdKey(inode));
   if (const v1::Attributes& file = inode_record.attributes(); IsSuccessor(file) && !file.rotated())

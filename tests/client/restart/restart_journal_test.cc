@@ -26,7 +26,7 @@ struct Process {
     journal.requests.AdoptNotes();
     journal.queue.Recover();
     queue.UseJournal(journal.queue, kLog, client);
-    queue.Restore(Duration::max(), /*abandons=*/true);
+    queue.Restore(Duration::zero(), Duration::max(), /*abandons=*/true);
     mutations.Restart(client);
   }
 

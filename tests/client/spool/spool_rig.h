@@ -44,7 +44,9 @@ class SpoolCoreTest : public testing::Test {
     return {Sequence(sequence), std::nullopt, Buffer::From(bytes), Crc32c(bytes), 1};
   }
   void Put(uint64_t inode, uint64_t sequence, const std::string& bytes) {
-    core_->Put(InodeId(inode), Batch(sequence, bytes), ++wall_);
+    SpooledBatch batch = Batch(sequence, bytes);
+    batch.written.wall_ns = ++wall_;
+    core_->Put(InodeId(inode), std::move(batch));
   }
   void Done(uint64_t inode, uint64_t sequence) { core_->Done(InodeId(inode), Sequence(sequence)); }
   SpoolCore::Output Work() {
