@@ -15,7 +15,7 @@ class ChangeWatcher {
  public:
   virtual ~ChangeWatcher() = default;
 
-  // Returns the status as Client::Lookup would. AwaitChanges reports the next change of the inode's
+  // Returns the status as StatusAtMaster does. AwaitChanges reports the next change of the inode's
   // attributes or, for a directory, of its entries.
   virtual absl::StatusOr<FileStatus> Watch(InodeId inode) = 0;
   // Like Watch for a regular file, but PollFiles reports all its changes, until Forget.

@@ -96,8 +96,13 @@ client_offline_sources = files(
 # Selects logs by path or pattern, and follows them across rotations.
 client_follow_sources = files(
   'follow/follow_cursor.cc',
+  'follow/followed_file.cc',
+  'follow/followed_log.cc',
   'follow/log_files.cc',
+  'follow/log_finder.cc',
   'follow/log_follower.cc',
+  'follow/log_set.cc',
+  'follow/lost_name_feed.cc',
   'follow/name_cache.cc',
   'follow/path_follower.cc',
   'follow/path_pattern.cc',

@@ -126,11 +126,15 @@ func (f *Follower) Scan() bool {
 // Bytes returns the line from the last Scan, without the newline, or nil if there is none. Later
 // calls to Scan do not overwrite it.
 func (f *Follower) Bytes() []byte {
-	if len(f.line) == 0 {
-		return nil
+	if f.IsPiece() || len(f.line) == 0 {
+		return f.line
 	}
 	return f.line[:len(f.line)-1]
 }
+
+// IsPiece reports whether the line from the last Scan continues in the next. FollowName and
+// FollowLogs return a line above 16 MiB in pieces.
+func (f *Follower) IsPiece() bool { return len(f.line) > 0 && f.line[len(f.line)-1] != '\n' }
 
 // Text returns Bytes as a string.
 func (f *Follower) Text() string { return string(f.Bytes()) }
@@ -151,6 +155,17 @@ func (f *Follower) Path() string { return f.path }
 // Gaps returns how often lines may have been skipped, because a file was removed before it was read
 // to its end, or repeated, because a restore has cut a file before the cursor.
 func (f *Follower) Gaps() int { return f.gaps }
+
+// GapMessage names the log and the bytes of a gap. The number counts from 0, and is below Gaps. The
+// result is empty after Close, and for all but the last 10,000 gaps.
+func (f *Follower) GapMessage(number int) string {
+	f.mutex.Lock()
+	defer f.mutex.Unlock()
+	if f.handle == nil {
+		return ""
+	}
+	return C.GoString(C.appendfs_gap_message(f.handle, C.uint64_t(number)))
+}
 
 // Cursor returns the position after the last line, for FollowLogs. It also works after the
 // Follower's own context is done, but not after Close or for a Follower from Follow.

@@ -11,7 +11,8 @@ namespace {
 
 std::string_view DescribeFollowEvent(FollowEvent event) {
   switch (event) {
-    case FollowEvent::kStarted: break;
+    case FollowEvent::kStarted:
+    case FollowEvent::kSkipped: break;
     case FollowEvent::kMissing: return "no such file; waiting for it to appear";
     case FollowEvent::kAppeared: return "has appeared; following it";
     case FollowEvent::kReplaced: return "has been replaced; following the new file";
@@ -19,16 +20,18 @@ std::string_view DescribeFollowEvent(FollowEvent event) {
       return "was renamed, removed or replaced, and -f keeps following the old file; use -F to "
              "follow the name across rotations";
     case FollowEvent::kUnreadable: return "permission denied; waiting for a readable file";
-    case FollowEvent::kSkipped:
-      return "lines may be missing: one of its files was removed, compressed or moved away, and "
-             "may have had lines that were not read";
-    case FollowEvent::kRewound:
-      return "has changed before the cursor's position, as after a restore; reading it again";
+    case FollowEvent::kRewound: return kRewoundMessage;
   }
   return "";
 }
 
 }  // namespace
+
+std::string DescribeOutage(const absl::Status& cause) {
+  if (cause.ok()) return "the cluster is back; continuing with the lines that were delayed";
+  return StrCat("lost the cluster, so new lines are delayed; retrying: ",
+                FromAbsl(cause.message()));
+}
 
 FollowOptions FollowLinesOptions(const Warn& warn) {
   FollowOptions options{.max_record_bytes = kMaxSearchLineBytes, .check_access = CheckUserAccess};
@@ -43,6 +46,11 @@ FollowOptions FollowLinesOptions(const Warn& warn) {
     if (const std::string_view text = DescribeFollowEvent(event); warn && !text.empty())
       warn(StrCat(PrintableName(path), ": ", text));
   };
+  if (!warn) return options;
+  options.on_gap = [warn](const std::string& path, const LogGap& gap) {
+    warn(StrCat(PrintableName(path), ": ", DescribeGap(gap)));
+  };
+  options.on_outage = [warn](const absl::Status& cause) { warn(DescribeOutage(cause)); };
   return options;
 }
 

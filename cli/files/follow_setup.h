@@ -10,6 +10,9 @@ namespace appendfs::cli {
 
 using Warn = std::function<void(const std::string&)>;
 
+// Returns the message for a call of FollowOptions::on_outage.
+std::string DescribeOutage(const absl::Status& cause);
+
 // Returns the options with which subcommands follow lines: the user's permissions apply, files that
 // are not plain text are skipped, and `warn`, which may be empty, gets a message for each event.
 FollowOptions FollowLinesOptions(const Warn& warn);

@@ -60,6 +60,9 @@ struct Calls {
   const char* (*record_path)(const appendfs_follower*);
   uint64_t (*gaps)(const appendfs_follower*);
   const char* (*cursor)(appendfs_follower*);
+
+  // Functions added in version 5.
+  const char* (*gap_message)(const appendfs_follower*, uint64_t);
 };
 
 // Stores an error for appendfs_error() and appendfs_reason(), and sets errno.

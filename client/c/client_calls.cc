@@ -52,6 +52,7 @@ constexpr Calls kCalls = {
     .record_path = RecordPath,
     .gaps = Gaps,
     .cursor = Exported<Cursor>::Call,
+    .gap_message = GapMessage,
 };
 
 }  // namespace

@@ -21,21 +21,35 @@ absl::StatusOr<appendfs_follower*> Follow(appendfs_file* file, uint64_t from, ch
 
 namespace {
 
-absl::StatusOr<appendfs_follower*> FollowTarget(appendfs_client* client, LogFollower::Target target,
-                                                const char* cursor, uint64_t from, char delimiter) {
+constexpr size_t kMaxGapMessages = 10'000;
+
+void AddGap(appendfs_follower& follower, const std::string& path, std::string_view text) {
+  follower.gap_messages[follower.gaps++] = StrCat(path, ": ", text);
+  if (follower.gap_messages.size() > kMaxGapMessages)
+    follower.gap_messages.erase(follower.gap_messages.begin());
+}
+
+absl::StatusOr<appendfs_follower*> StartFollower(appendfs_client* client,
+                                                 LogFollower::Target target, FollowOptions options,
+                                                 uint64_t from) {
   const std::string path = target.path;
   if (!path.starts_with('/'))
     return MakeError(v1::INVALID, StrCat("'", path, "': the path must be absolute"));
   auto follower = std::make_unique<appendfs_follower>(appendfs_follower{.client = client->client});
-  FollowOptions options{.delimiter = delimiter, .cursor = cursor == nullptr ? "" : cursor};
+  options.skips_rotated = [from](const std::string&, const FileStatus&) {
+    return from == APPENDFS_END;
+  };
   options.find_start = [from](const std::string&, const FileStatus&,
                               const std::shared_ptr<File>& file) -> absl::StatusOr<ByteRange> {
     if (from != APPENDFS_END) return ByteRange{from, 0};
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
     return ByteRange{size, size};
   };
-  options.on_event = [&gaps = follower->gaps](const std::string&, FollowEvent event) {
-    if (event == FollowEvent::kSkipped || event == FollowEvent::kRewound) ++gaps;
+  options.on_event = [&self = *follower](const std::string& log, FollowEvent event) {
+    if (event == FollowEvent::kRewound) AddGap(self, log, kRewoundMessage);
+  };
+  options.on_gap = [&self = *follower](const std::string& log, const LogGap& gap) {
+    AddGap(self, log, DescribeGap(gap));
   };
   auto by_name = LogFollower::Create(*client->client, {std::move(target)}, std::move(options));
   if (!by_name.ok()) return WithPath(path, by_name.status());
@@ -61,7 +75,7 @@ absl::StatusOr<bool> Advance(appendfs_follower& follower, std::chrono::milliseco
 
 absl::StatusOr<appendfs_follower*> FollowName(appendfs_client* client, const char* path,
                                               uint64_t from, char delimiter) {
-  return FollowTarget(client, {path}, /*cursor=*/nullptr, from, delimiter);
+  return StartFollower(client, {path}, {.delimiter = delimiter}, from);
 }
 
 absl::StatusOr<appendfs_follower*> FollowLogs(appendfs_client* client, const char* pattern,
@@ -70,12 +84,19 @@ absl::StatusOr<appendfs_follower*> FollowLogs(appendfs_client* client, const cha
     return MakeError(v1::INVALID, "a follower of several logs starts at 0 or at APPENDFS_END");
   const auto kind =
       HasWildcard(pattern) ? LogFollower::Target::Kind::kPattern : LogFollower::Target::Kind::kPath;
-  return FollowTarget(client, {pattern, kind}, cursor, from, delimiter);
+  FollowOptions options{.delimiter = delimiter, .cursor = cursor == nullptr ? "" : cursor};
+  if (from == 0) options.history.emplace();
+  return StartFollower(client, {pattern, kind}, std::move(options), from);
 }
 
 const char* RecordPath(const appendfs_follower* follower) { return follower->path.c_str(); }
 
 uint64_t Gaps(const appendfs_follower* follower) { return follower->gaps; }
+
+const char* GapMessage(const appendfs_follower* follower, uint64_t number) {
+  const auto found = follower->gap_messages.find(number);
+  return found == follower->gap_messages.end() ? "" : found->second.c_str();
+}
 
 absl::StatusOr<const char*> Cursor(appendfs_follower* follower) {
   if (follower->reader)

@@ -30,6 +30,7 @@ absl::StatusOr<appendfs_follower*> FollowLogs(appendfs_client* client, const cha
                                               const char* cursor, uint64_t from, char delimiter);
 const char* RecordPath(const appendfs_follower* follower);
 uint64_t Gaps(const appendfs_follower* follower);
+const char* GapMessage(const appendfs_follower* follower, uint64_t number);
 absl::StatusOr<const char*> Cursor(appendfs_follower* follower);
 absl::StatusOr<ssize_t> Next(appendfs_follower* follower, const char** record, int wait_ms);
 uint64_t Position(const appendfs_follower* follower);

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -72,9 +73,10 @@ struct appendfs_follower {
   // Exactly one of these is set: `reader` follows a file, and `by_name` follows names.
   std::unique_ptr<appendfs::RecordReader> reader;
   std::unique_ptr<appendfs::LogFollower> by_name;
-  std::string record, path;  // the last record returned, and its log
-  std::string cursor;        // the last result of appendfs_cursor
-  uint64_t gaps = 0;         // see appendfs_gaps
+  std::string record, path;                      // the last record returned, and its log
+  std::string cursor;                            // the last result of appendfs_cursor
+  uint64_t gaps = 0;                             // see appendfs_gaps
+  std::map<uint64_t, std::string> gap_messages;  // the latest, by number
 };
 
 struct appendfs_directory {

@@ -183,6 +183,10 @@ uint64_t appendfs_gaps(const appendfs_follower* follower) {
   const auto* calls = LoadedClientIfOurs(follower);
   return calls ? calls->gaps(follower) : 0;
 }
+const char* appendfs_gap_message(const appendfs_follower* follower, uint64_t number) {
+  const auto* calls = LoadedClientIfOurs(follower);
+  return calls ? calls->gap_message(follower, number) : "";
+}
 const char* appendfs_cursor(appendfs_follower* follower) {
   const auto* calls = LoadedClient(follower);
   return calls ? calls->cursor(follower) : nullptr;

@@ -24,13 +24,16 @@ bool ParseCursorWord(absl::string_view word, FollowCursor& cursor) {
   for (size_t i = 2; i < fields.size(); ++i)
     if (!absl::SimpleAtoi(fields[i], &numbers[i - 2])) return false;
   if (fields[0] == "t") {
-    cursor.targets.push_back({bytes, {}});
+    if (fields.size() > 2)
+      cursor.lost_names[InodeId(numbers[0])] = numbers[1];
+    else
+      cursor.targets.push_back({bytes, {}});
     return true;
   }
   if (cursor.targets.empty()) return false;
   std::vector<FollowCursor::Log>& logs = cursor.targets.back().logs;
   if (fields[0] == "l") {
-    logs.push_back({bytes, InodeId(numbers[0]), {}});
+    logs.push_back({bytes, InodeId(numbers[0]), {}, InodeId(numbers[1])});
     return true;
   }
   if (fields[0] != "f" || logs.empty()) return false;
@@ -61,13 +64,16 @@ std::string FollowCursor::ToText() const {
   for (const Target& target : targets) {
     text += StrCat(" t,", absl::WebSafeBase64Escape(target.path));
     for (const Log& log : target.logs) {
-      text += StrCat(" l,", absl::WebSafeBase64Escape(log.path), ",", log.newest.value());
+      text += StrCat(" l,", absl::WebSafeBase64Escape(log.path), ",", log.newest.value(), ",",
+                     log.directory.value());
       for (const Position& file : log.files)
         text += StrCat(" f,", absl::WebSafeBase64Escape(file.prefix), ",", file.inode.value(), ",",
                        file.offset, ",", file.crc32c, ",", file.log.value(), ",", file.log_offset,
                        file.may_vanish ? ",1" : ",0");
     }
   }
+  for (const auto& [directory, next] : lost_names)
+    text += StrCat(" t,,", directory.value(), ",", next);
   return StrCat(text, " ", Crc32c(text));
 }
 

@@ -20,53 +20,59 @@ bool IsRotatedName(std::string_view log, std::string_view name);
 // the shortest first.
 std::vector<std::string> LogNamesOf(std::string_view name);
 
-// Finds the files that have had a path. Not thread-safe.
+// Returns true for a name such as "app.log.1.gz".
+bool IsCompressedName(std::string_view name);
+
+// Returns "app" for "app.log". Every rotated name starts with it.
+std::string_view StemOf(std::string_view log);
+
+// Resolves a path, and guesses which other files have had it. Not thread-safe.
 //
-// The master keeps no history of renames, so a file that was created and rotated between two polls
-// has to be recognized afterwards. It has a rotated name (IsRotatedName) in the same directory, and
-// a higher inode number than every such file of the previous poll, because the master allocates
-// inode numbers in increasing order and never reuses one.
+// The guess is for what the master's lost names do not show: a symlink that was pointed at one
+// dated file after the other, and renames that the master has forgotten or, in release 0.3.0, never
+// recorded. Such a file has a rotated name (IsRotatedName) in the same directory, and a higher
+// inode number than every such file before, because the master allocates them in increasing order.
 class RotationTracker {
  public:
-  // Symlinks in `path` are resolved again by every poll. With `requires_file`, the first poll fails
-  // if the path names something other than a regular file. Otherwise that counts as missing.
-  RotationTracker(NameCache& names, std::string path, bool requires_file)
-      : names_(names), path_(std::move(path)), requires_file_(requires_file) {}
+  struct Location {
+    InodeId directory;  // unset if the directory is missing
+    std::string name;
+    InodeId file;                        // unset if no regular file has the name
+    bool is_rotated_by_symlink = false;  // "app.log" leads to a name such as "app.log.20250301"
 
-  // Makes the first poll that finds the directory report the rotated files that are `unfinished` or
-  // have a higher inode number than `newest`.
-  void Resume(InodeId newest, std::vector<InodeId> unfinished) {
+    bool operator==(const Location&) const = default;
+  };
+
+  // With `requires_file`, Locate fails at first if the path names something other than a regular
+  // file. Otherwise that counts as missing.
+  RotationTracker(NameCache& names, std::string path, bool requires_file)
+      : names_(&names), path_(std::move(path)), requires_file_(requires_file) {}
+
+  // Makes the first FindMissed return the files with a higher inode number than `newest`.
+  void Resume(InodeId newest) {
     newest_ = newest;
-    unfinished_ = std::move(unfinished);
+    is_resuming_ = true;
   }
   InodeId newest() const { return newest_; }
 
-  struct Files {
-    std::vector<InodeId> missed;  // created and rotated since the previous poll; oldest first
-    InodeId current;              // the regular file that has the path; unset if there is none
-  };
-  // A failed poll can be retried, and misses nothing.
-  absl::StatusOr<Files> Poll();
+  absl::StatusOr<Location> Locate() const;
+  // Records the result of Locate.
+  void Advance(const Location& now);
+  // Like Advance, and returns the files that were created and rotated since the previous call,
+  // oldest first.
+  absl::StatusOr<std::vector<InodeId>> FindMissed(const Location& now);
 
  private:
-  struct Location {
-    InodeId directory;  // unset if the directory is missing
-    std::string name;   // the name from which the rotated names are derived
-    InodeId file;       // unset if the file is missing
-    bool operator==(const Location&) const = default;
-  };
-  absl::StatusOr<Location> Locate();
+  // Returns the name from which the rotated names are derived.
+  std::string_view LogName(const Location& location) const;
   // Returns the inodes of the files with a rotated name, in increasing order.
-  absl::StatusOr<std::vector<InodeId>> ListRotated(const Location& location);
-  // Returns nullopt if the path changed during the poll, which then has to be repeated.
-  absl::StatusOr<std::optional<Files>> TryPoll();
-  Files OnRotation(const Location& now, const std::vector<InodeId>& rotated);
+  absl::StatusOr<std::vector<InodeId>> ListRotated(const Location& location) const;
 
-  NameCache& names_;
-  const std::string path_;
-  const bool requires_file_;
-  std::optional<std::vector<InodeId>> unfinished_;  // from Resume
-  std::optional<Location> last_;                    // the result of the previous poll
+  NameCache* names_;
+  std::string path_;
+  bool requires_file_;
+  bool is_resuming_ = false;
+  std::optional<Location> last_;
   InodeId newest_;  // files up to this inode number are not reported as missed
   // The directory's version at the last listing. It is listed again only after a change.
   std::optional<uint64_t> listed_version_;

@@ -46,12 +46,12 @@ class InvalidationWatcher final : public ChangeWatcher {
   absl::StatusOr<FileStatus> Watch(InodeId inode) override {
     APPENDFS_ASSIGN_OR_RETURN(const v1::Entry entry, Fetch(inode));
     watched_.insert(inode);
-    return ToFileStatus(entry, std::nullopt);
+    return StatusAtMaster(entry);
   }
   absl::StatusOr<FileStatus> Follow(InodeId file) override {
     APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, Fetch(file));
     followed_.insert(file);
-    const FileStatus status = ToFileStatus(entry, std::nullopt);
+    const FileStatus status = StatusAtMaster(entry);
     Use(file, std::move(entry));
     return status;
   }
@@ -114,9 +114,8 @@ void InvalidationWatcher::Use(InodeId inode, v1::Entry entry) {
   open_.erase(inode);
   stale_.erase(inode);
   const v1::Chunk& tail = entry.tail();
-  if (!entry.has_tail()) return unreported_.push_back(ToFileStatus(entry, std::nullopt));
-  if (tail.state() == v1::PARKED)
-    return unreported_.push_back(ToFileStatus(entry, TailLength{.length = tail.length()}));
+  if (const FileStatus status = StatusAtMaster(entry); !status.growing)
+    return unreported_.push_back(status);
   for (const v1::ServerAddress& replica : tail.replicas())
     if (tail.state() == v1::OPEN && replica.server_id() == tail.primary_id() &&
         !replica.address().empty()) {

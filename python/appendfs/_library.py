@@ -68,6 +68,7 @@ FUNCTIONS: dict[str, tuple[Any, list[Any]]] = {
     "record_path": (c_char_p, [c_void_p]),
     "cursor": (c_char_p, [c_void_p]),
     "gaps": (c_uint64, [c_void_p]),
+    "gap_message": (c_char_p, [c_void_p, c_uint64]),
     "position": (c_uint64, [c_void_p]),
     "unfollow": (None, [c_void_p]),
     "stat": (c_int, [c_void_p, c_char_p, POINTER(Status), c_size_t]),

@@ -27,7 +27,7 @@ extern "C" {
 
 /* The interface version of this header. It increases when something is added. Nothing is ever
  * removed. */
-#define APPENDFS_INTERFACE 4
+#define APPENDFS_INTERFACE 5
 /* Returns the interface version of the library loaded at run time, which may be newer. */
 int appendfs_interface(void);
 /* Returns the library's release, such as "0.1.0". */
@@ -210,7 +210,8 @@ int appendfs_append_at(appendfs_file* file, const void* record, size_t size, uin
 
 /* Like appendfs_follow_name, for a path or for all files that match a pattern such as
  * "/web/host?.log", including later ones. With a `cursor` from appendfs_cursor, it continues where
- * that follower was. With NULL, the files that exist now start at `from`: 0 or APPENDFS_END. */
+ * that follower was. With NULL, the logs that exist now start at `from`: 0, which is the beginning
+ * of their oldest rotated file, or APPENDFS_END. */
 appendfs_follower* appendfs_follow_logs(appendfs_client* client, const char* pattern,
                                         const char* cursor, uint64_t from, char delimiter);
 /* Returns the path of the last record's log, or "" after appendfs_follow. It is valid until the
@@ -222,6 +223,12 @@ const char* appendfs_cursor(appendfs_follower* follower);
 /* Returns how often records may have been skipped, because a file was removed before it was read to
  * its end, or repeated, because a restore has cut a file before the cursor. */
 uint64_t appendfs_gaps(const appendfs_follower* follower);
+
+/* --- since interface 5 ----------------------------------------------------------------------- */
+/* Returns a message that names the log and the bytes of a gap. `number` counts from 0, and is below
+ * appendfs_gaps. Only the last 10,000 messages are kept, and any other number gives "". The text is
+ * valid until the next call of appendfs_next. */
+const char* appendfs_gap_message(const appendfs_follower* follower, uint64_t number);
 
 #ifdef __cplusplus
 }

@@ -234,6 +234,17 @@ TEST_F(LogFollowerTest, NewFileIsUnreadable_WaitsForPermission) {
   EXPECT_EQ(events_, (std::vector{Event::kUnreadable, Event::kAppeared}));
 }
 
+TEST_F(LogFollowerTest, OverlongRecord_ComesInPiecesAndIsResumed) {
+  options_.max_record_bytes = 300'000;
+  const std::string bytes = Create("app.log", std::string(1'000'000, 'x') + "\nnext\n").bytes;
+  Start();
+  const std::string piece = Next();
+  EXPECT_EQ(piece.size(), options_.max_record_bytes);
+  Stop();
+  Start();
+  EXPECT_TRUE(piece + Drain() == bytes);
+}
+
 TEST_F(LogFollowerTest, Directory_IsRefusedAtTheStart) {
   Create("web", "", v1::DIRECTORY);
   const auto created = LogFollower::Create(client_, {{"/web"}}, {});

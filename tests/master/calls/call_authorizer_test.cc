@@ -31,7 +31,8 @@ const std::map<std::string, v1::Rights> kNeeded = {
     {"remove_xattr", v1::RIGHTS_WRITE},  {"open", v1::RIGHTS_READ},
     {"release", v1::RIGHTS_READ},        {"get_plan", v1::RIGHTS_READ},
     {"open_tail", v1::RIGHTS_APPEND},    {"report_replica", v1::RIGHTS_READ},
-    {"report_link", v1::RIGHTS_READ}};
+    {"report_link", v1::RIGHTS_READ},    {"list_logs", v1::RIGHTS_READ},
+    {"list_lost_names", v1::RIGHTS_READ}};
 
 // Returns one call of each kind for this client and inode.
 std::map<std::string, v1::MasterCall> AllCalls(ClientId client, InodeId inode,

@@ -300,6 +300,22 @@ def test_following_a_pattern_from_a_cursor(here, client):
         client.follow_logs(pattern, cursor[:-1])
 
 
+def test_follower_passes_a_long_line_and_names_a_gap(here, client):
+    log, long_line = f"{here.name}/a.log", b"50%\r" * 4_300_000 + b"\n"
+    (here.m / "a.log").write_bytes(long_line + b"next\n")
+    here.cluster.cli("rotate", log, "--now")
+    lines = client.follow_logs(log, wait=0)
+    assert list(lines) == [long_line[:16 << 20], long_line[16 << 20:], b"next\n"]
+    cursor, end = lines.cursor, len(long_line) + 5
+    lines.close()
+    here.cluster.cli("append", log, input="gone\n")
+    here.cluster.cli("rotate", log, "--now")
+    max(here.m.glob("a.log.*")).unlink()
+    resumed = client.follow_logs(log, cursor, wait=0)
+    assert (list(resumed), resumed.gaps, resumed.gap_message(1)) == ([], 1, "")
+    assert f"{log}: lines may be missing: bytes {end} to {end + 5} " in resumed.gap_message(0)
+
+
 def test_locks_hold_between_handles_and_mounts(here, client):
     name = f"{here.name}/log"
     first, second = (client.open(name, "ab", buffering=0) for _ in range(2))

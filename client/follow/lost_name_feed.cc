@@ -1,0 +1,96 @@
+#include "client/follow/lost_name_feed.h"
+
+#include <limits>
+
+#include "client/log_queries.h"
+
+namespace appendfs {
+namespace {
+
+constexpr uint64_t kFromNow = std::numeric_limits<uint64_t>::max();
+
+}  // namespace
+
+void LostNameFeed::Resume(const FollowCursor& cursor) {
+  is_first_start_ = false;
+  for (const auto& [directory, next] : cursor.lost_names)
+    (directory ? directories_[directory].next : previous_round_) = next;
+}
+
+void LostNameFeed::Save(FollowCursor& cursor) const {
+  if (previous_round_ == 0) return;
+  cursor.lost_names[InodeId()] = previous_round_;
+  for (const auto& [inode, directory] : directories_)
+    if (const uint64_t next = directory.is_complete ? directory.next : 0; next != previous_round_)
+      cursor.lost_names[inode] = next;
+}
+
+absl::StatusOr<v1::ListLostNamesResponse> LostNameFeed::Fetch(InodeId directory, uint64_t from) {
+  auto* const master = dynamic_cast<LogQueries*>(&names_.client());
+  v1::ListLostNamesResponse all;
+  v1::ListLostNamesRequest request;
+  request.set_inode(directory.value());
+  request.set_from_sequence(from);
+  for (bool has_more = master != nullptr; has_more;) {
+    const absl::StatusOr<v1::ListLostNamesResponse> page = master->ListLostNames(request);
+    if (HasReason(page.status(), v1::INVALID) || HasReason(page.status(), v1::NO_ENTRY))
+      return v1::ListLostNamesResponse();
+    APPENDFS_RETURN_IF_ERROR(page.status());
+    all.MergeFrom(*page);
+    has_more = page->has_more();
+    request.set_from_sequence(page->next_sequence());
+  }
+  return all;
+}
+
+absl::Status LostNameFeed::BeginRound() {
+  last_names_.clear();
+  // After a lost connection this watches the root again, which gives up sooner than Fetch.
+  APPENDFS_RETURN_IF_ERROR(names_.VersionOf(names_.client().root()).status());
+  APPENDFS_ASSIGN_OR_RETURN(const auto now, Fetch(names_.client().root(), kFromNow));
+  round_ = now.next_sequence();
+  return absl::OkStatus();
+}
+
+void LostNameFeed::EndRound(const std::set<InodeId>& in_use) {
+  std::erase_if(directories_, [&in_use](const auto& one) { return !in_use.contains(one.first); });
+  for (auto& [inode, directory] : directories_) directory.is_complete = directory.next != 0;
+  last_names_.clear();
+  previous_round_ = round_;
+  is_first_start_ = false;
+}
+
+absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::Poll(InodeId inode) {
+  Directory& directory = directories_.try_emplace(inode, Directory{previous_round_}).first->second;
+  const absl::StatusOr<uint64_t> version = names_.VersionOf(inode);
+  if (!HasReason(version.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(version.status());
+  if (directory.version == version.value_or(0)) return std::vector<v1::LostName>();
+  const uint64_t from = directory.next != 0 ? directory.next : kFromNow;
+  APPENDFS_ASSIGN_OR_RETURN(const auto news,
+                            is_supported() ? Fetch(inode, from) : v1::ListLostNamesResponse());
+  directory.is_complete &= is_first_start_
+                               ? news.next_sequence() != 0
+                               : news.complete_from() <= from && from <= news.next_sequence();
+  directory.next = news.next_sequence();
+  directory.version = version.value_or(0);
+  return std::vector(news.names().begin(), news.names().end());
+}
+
+bool LostNameFeed::IsComplete(InodeId directory) const {
+  const auto found = directories_.find(directory);
+  return found != directories_.end() && found->second.is_complete;
+}
+
+absl::StatusOr<std::optional<v1::LostName>> LostNameFeed::FindLast(InodeId directory, InodeId log) {
+  if (!last_names_.contains(directory)) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto all, Fetch(directory, 0));
+    std::map<InodeId, v1::LostName>& by_log = last_names_[directory];
+    for (const v1::LostName& lost : all.names())
+      if (lost.sequence() >= all.complete_from()) by_log[InodeId(lost.log_id())] = lost;
+  }
+  const std::map<InodeId, v1::LostName>& by_log = last_names_.at(directory);
+  const auto found = by_log.find(log);
+  return found == by_log.end() ? std::nullopt : std::optional(found->second);
+}
+
+}  // namespace appendfs

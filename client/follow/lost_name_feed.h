@@ -1,0 +1,55 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "client/follow/follow_cursor.h"
+#include "client/follow/name_cache.h"
+#include "proto/master.pb.h"
+
+namespace appendfs {
+
+// Reads the renames and removals that the master has recorded for a follower's directories, each
+// once (master/state/lost_names.h). Not thread-safe.
+class LostNameFeed {
+ public:
+  explicit LostNameFeed(NameCache& names) : names_(names) {}
+
+  void Resume(const FollowCursor& cursor);
+  void Save(FollowCursor& cursor) const;
+
+  // Call these around each search for directories. A directory that a round finds for the first
+  // time is read from the beginning of the previous round, and those not `in_use` are forgotten.
+  absl::Status BeginRound();
+  void EndRound(const std::set<InodeId>& in_use);
+
+  // Returns false with a master of release 0.3.0.
+  bool is_supported() const { return round_ != 0; }
+  // Returns what is new in the directory. Sends a request only if the directory has changed.
+  absl::StatusOr<std::vector<v1::LostName>> Poll(InodeId directory);
+  // Returns true if Poll has missed nothing since the last complete round.
+  bool IsComplete(InodeId directory) const;
+  // Returns the last name that the log has lost in the directory, however long ago.
+  absl::StatusOr<std::optional<v1::LostName>> FindLast(InodeId directory, InodeId log);
+
+ private:
+  struct Directory {
+    uint64_t next = 0;  // the sequence at which to continue; 0 if it is unknown
+    std::optional<uint64_t> version;
+    bool is_complete = true;
+  };
+
+  // Returns all pages in one response, which is empty if the master cannot provide them.
+  absl::StatusOr<v1::ListLostNamesResponse> Fetch(InodeId directory, uint64_t from);
+
+  NameCache& names_;
+  std::map<InodeId, Directory> directories_;
+  std::map<InodeId, std::map<InodeId, v1::LostName>> last_names_;  // FindLast's, for one round
+  uint64_t previous_round_ = 0, round_ = 0;  // the next sequence at the beginning of each
+  bool is_first_start_ = true;
+};
+
+}  // namespace appendfs
