@@ -36,6 +36,7 @@ cli_files_sources = files(
   'files/cat_filter.cc',
   'files/compressed_copies.cc',
   'files/cursor_file.cc',
+  'files/cursor_saver.cc',
   'files/file_selector.cc',
   'files/follow_setup.cc',
   'files/grep.cc',
@@ -53,6 +54,7 @@ cli_files_sources = files(
   'files/print_verbs.cc',
   'files/status_format.cc',
   'files/tail_files.cc',
+  'files/tail_start.cc',
   'files/tail_verb.cc',
   'files/time_options.cc',
   'files/usage_verb.cc')

@@ -7,14 +7,16 @@
 #include <optional>
 #include <utility>
 
-#include "cli/files/cursor_file.h"
+#include "cli/files/cursor_saver.h"
 #include "cli/files/file_selector.h"
 #include "cli/files/follow_setup.h"
 #include "cli/files/log_reader.h"
+#include "cli/files/tail_start.h"
+#include "cli/files/time_options.h"
 #include "cli/support/format.h"
-#include "cli/support/globs.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
+#include "client/search/line_matcher.h"
 #include "common/escape.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
@@ -42,11 +44,20 @@ class TailRun {
   }
 
  private:
+  // Both fail only if the output does.
+  absl::Status PrintLog(const SelectedLog& log);
+  absl::Status PrintPart(const SelectedLog& log, const LogPart& part);
+  // Prints `json_line_`, unless it is empty.
+  void EndJsonLine();
+  FollowOptions MakeFollowOptions();
   absl::Status Start(const std::vector<std::string>& paths);
   // Adds the header of `path` if the output switches to it.
   void SwitchTo(std::string_view path);
-  absl::Status Flush() { return out_.empty() ? absl::OkStatus() : sink_(std::exchange(out_, {})); }
-  // Saves the cursor, after the lines that precede it have been written.
+  absl::Status Flush();
+  void Warn(const std::string& text) const {
+    if (options_.warn) options_.warn(text);
+  }
+  // Saves the cursor, after the lines that precede it have been written and read.
   absl::Status Save(bool is_last);
 
   Client& client_;
@@ -61,7 +72,12 @@ class TailRun {
   std::optional<std::string> last_path_;
   std::string out_;
   absl::Status first_;
-  std::optional<CursorFile> cursor_;
+  struct {
+    std::string path, bytes;
+    FileOffset offset;
+  } json_line_;  // may continue in the next file
+  size_t started_files_ = 0;
+  std::optional<CursorSaver> cursor_;
   Duration next_save_{};
   std::unique_ptr<LogFollower> follower_;
 };
@@ -78,45 +94,103 @@ void TailRun::SwitchTo(std::string_view path) {
   last_path_ = path;
 }
 
+absl::Status TailRun::Flush() {
+  if (cursor_) cursor_->OnWritten(out_.size());
+  return out_.empty() ? absl::OkStatus() : sink_(std::exchange(out_, {}));
+}
+
+void TailRun::EndJsonLine() {
+  if (!json_line_.bytes.empty())
+    out_ += LineObject(json_line_.offset, std::exchange(json_line_.bytes, {}), json_line_.path);
+}
+
+absl::Status TailRun::PrintPart(const SelectedLog& log, const LogPart& part) {
+  const std::string& path = part.source.path;
+  if (!part.range.exact) Warn(InexactTimesWarning(path));
+  if (part.range.begin < part.source.size && part.is_encoded) Warn(EncodedFileWarning(path));
+  if (part.range.begin < part.range.end && !part.late_warning.empty()) Warn(part.late_warning);
+  SwitchTo(log.path);
+  FileOffset at(part.range.begin);
+  absl::Status written;
+  const absl::Status copied = CopyRange(part.source, part.range, [&](std::string_view bytes) {
+    if (!json_) out_ += bytes;
+    while (json_ && !bytes.empty()) {
+      // An offset in a rotated file is useless without the path of that file.
+      if (json_line_.bytes.empty())
+        json_line_ = {json_has_paths_ || log.is_rotated ? path : "", "", at};
+      const std::string_view line = FirstLine(bytes);
+      json_line_.bytes += line;
+      if (line.ends_with('\n')) EndJsonLine();
+      bytes.remove_prefix(line.size());
+      at = at + line.size();
+    }
+    return written = Flush();
+  });
+  APPENDFS_RETURN_IF_ERROR(written);
+  if (!part.is_fragment) EndJsonLine();
+  Fail(copied).IgnoreError();
+  return absl::OkStatus();
+}
+
+absl::Status TailRun::PrintLog(const SelectedLog& log) {
+  LogReader reader(client_, log, options_.times, LogReader::Unit::kLines);
+  std::vector<LogPart> parts;
+  std::vector<absl::Status> errors;
+  while (std::optional<absl::StatusOr<LogPart>> part = reader.Next()) {
+    if (!part->ok())
+      errors.push_back(part->status());
+    else if (options_.from_line == 1)
+      APPENDFS_RETURN_IF_ERROR(PrintPart(log, **part));
+    else
+      parts.push_back(**std::move(part));
+  }
+  if (const absl::Status trimmed = TrimToTail(parts, options_); !trimmed.ok()) {
+    errors.push_back(WithPath(log.path, trimmed));
+    parts.clear();
+  }
+  for (const LogPart& part : parts) APPENDFS_RETURN_IF_ERROR(PrintPart(log, part));
+  EndJsonLine();
+  if (errors.empty()) SwitchTo(log.path);
+  APPENDFS_RETURN_IF_ERROR(Flush());
+  for (const absl::Status& error : errors) Fail(error).IgnoreError();
+  return absl::OkStatus();
+}
+
 absl::Status TailRun::Print(const std::vector<std::string>& paths) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
-                            ExpandLogPatterns(client_, paths, options_.times.since_ns > 0));
-  has_several_files_ = matches.size() > 1;
-  TailOptions named = options_;
-  // The lines of a pattern's matches have a path in JSON, however many matches there are.
-  named.with_path = options_.headers.value_or(has_several_files_) || has_several_files_ ||
-                    matches.front().path != paths.front();
-  for (const PathMatch& match : matches) {
-    absl::Status written;
-    const auto write = [&](std::string_view text) {
-      SwitchTo(match.path);
-      out_ += text;
-      return written = Flush();
-    };
-    absl::Status printed = IsOlderThan(ToSelectedFile(match), options_.times.since_ns)
-                               ? absl::OkStatus()
-                               : Tail(client_, match.path, named, json_, write);
-    if (printed.ok()) printed = write("");
-    APPENDFS_RETURN_IF_ERROR(written);
-    Fail(printed).IgnoreError();
+  const SelectOptions select{
+      .times = options_.times,
+      .fail = [this](const absl::Status& status) { Fail(status).IgnoreError(); },
+      .warn = [this](const absl::Status& status) { Warn(std::string(status.message())); }};
+  APPENDFS_ASSIGN_OR_RETURN(const Selection selection, SelectLogs(client_, paths, select));
+  has_several_files_ = selection.has_several;
+  for (const SelectedLog& log : selection.logs) {
+    // The lines of a pattern's matches have a path in JSON, however many matches there are.
+    json_has_paths_ =
+        options_.headers.value_or(false) || has_several_files_ || log.path != paths.front();
+    APPENDFS_RETURN_IF_ERROR(PrintLog(log));
   }
   return absl::OkStatus();
 }
 
-absl::Status TailRun::Start(const std::vector<std::string>& paths) {
+FollowOptions TailRun::MakeFollowOptions() {
   FollowOptions follow = FollowLinesOptions(options_.warn);
-  follow.follows_names = options_.by_name || !options_.cursor_file.empty();
-  if (!options_.cursor_file.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(cursor_, CursorFile::Open(options_.cursor_file));
-    follow.cursor = cursor_->cursor();
-  }
-  const auto files = std::make_shared<size_t>(0);
-  follow.find_start = [this, files](
-                          const std::string& path, const FileStatus&,
-                          const std::shared_ptr<File>& file) -> absl::StatusOr<ByteRange> {
+  follow.follows_names = options_.by_name || cursor_;
+  if (cursor_) follow.cursor = cursor_->saved();
+  if (options_.times.is_set() || (cursor_ && options_.from_line == 1))
+    follow.history = options_.times;
+  follow.find_start = [this](const std::string& path, const FileStatus&,
+                             const std::shared_ptr<File>& file) -> absl::StatusOr<ByteRange> {
     APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, MakeReadSource(path, file));
-    ++*files;
+    ++started_files_;
     return FindTail(*file, source.size, path, options_);
+  };
+  follow.find_log_start = [this](const std::string& path, const std::vector<FileStatus>& files) {
+    ++started_files_;
+    return FindFollowStart(client_, path, files, options_);
+  };
+  follow.skips_rotated = [this](const std::string& path, const FileStatus& file) {
+    return (options_.from_line == 0 && options_.lines == 0) ||
+           IsOlderThan({path, file}, options_.times.since_ns);
   };
   follow.on_event = [this, warn = follow.on_event](const std::string& path, FollowEvent event) {
     if (event == FollowEvent::kStarted) SwitchTo(path);
@@ -124,32 +198,48 @@ absl::Status TailRun::Start(const std::vector<std::string>& paths) {
       first_.Update(MakeError(v1::INPUT_OUTPUT, "the output has a gap or repeats lines"));
     if (event != FollowEvent::kMissing || options_.follow) return warn(path, event);
     // At the first start, the path is more likely mistyped than between two rotations.
-    if (cursor_->cursor().empty())
+    if (cursor_->saved().empty())
       Fail(WithPath(path, MakeError(v1::NO_ENTRY, "no such file or directory"))).IgnoreError();
-    else if (options_.warn)
-      options_.warn(StrCat(PrintableName(path), ": no such file"));
+    else
+      Warn(StrCat(PrintableName(path), ": no such file"));
   };
   follow.on_failure = [this](const std::string& path, const absl::Status& status) {
     Fail(WithPath(path, status)).IgnoreError();
   };
+  return follow;
+}
+
+absl::Status TailRun::Start(const std::vector<std::string>& paths) {
+  if (!options_.cursor_file.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(CursorFile file, CursorFile::Open(options_.cursor_file));
+    cursor_.emplace(std::move(file), STDOUT_FILENO);
+  }
   APPENDFS_ASSIGN_OR_RETURN(auto targets, ToFollowTargets(paths));
   APPENDFS_ASSIGN_OR_RETURN(follower_,
-                            LogFollower::Create(client_, std::move(targets), std::move(follow)));
+                            LogFollower::Create(client_, std::move(targets), MakeFollowOptions()));
   const bool is_pattern = HasWildcard(paths.front());
-  has_several_files_ = paths.size() > 1 || (is_pattern && (*files != 1 || cursor_));
+  has_several_files_ = paths.size() > 1 || (is_pattern && (started_files_ != 1 || cursor_));
   json_has_paths_ = paths.size() > 1 || is_pattern || options_.by_name || cursor_ ||
                     options_.headers.value_or(false);
+  // If no line gets through, the next run must start here too, and not at the then last lines.
+  if (cursor_ && cursor_->saved().empty()) APPENDFS_RETURN_IF_ERROR(Save(/*is_last=*/false));
+  next_save_ = {};
   return absl::OkStatus();
 }
 
 absl::Status TailRun::Save(bool is_last) {
   APPENDFS_RETURN_IF_ERROR(Flush());
-  if (!cursor_ || (!is_last && clock_.Monotonic() < next_save_)) return absl::OkStatus();
-  next_save_ = clock_.Monotonic() + kCursorInterval;
-  const InterruptionScope uninterrupted(nullptr);
-  const absl::StatusOr<std::string> cursor = follower_->Cursor();
-  if (!is_last && IsTemporarilyUnavailable(cursor.status())) return absl::OkStatus();
-  return cursor.ok() ? cursor_->Save(*cursor) : cursor.status();
+  if (!cursor_) return absl::OkStatus();
+  if (is_last || clock_.Monotonic() >= next_save_) {
+    next_save_ = clock_.Monotonic() + kCursorInterval;
+    const InterruptionScope uninterrupted(nullptr);
+    absl::StatusOr<std::string> cursor = follower_->Cursor();
+    if (cursor.ok())
+      cursor_->Add(*std::move(cursor));
+    else if (is_last || !IsTemporarilyUnavailable(cursor.status()))
+      return cursor.status();
+  }
+  return is_last ? cursor_->Finish(client_.options().timeout) : cursor_->SaveRead();
 }
 
 absl::Status TailRun::Follow(const std::vector<std::string>& paths,

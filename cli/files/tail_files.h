@@ -10,11 +10,11 @@
 
 namespace appendfs::cli {
 
-// Like `Tail`, for files and patterns, and also for following them and for a cursor. As in tail(1),
-// a header with the file name is printed whenever the output switches files. Followed files are
-// printed in whole lines, until `stop`, polled about once a second, returns true or the thread is
-// interrupted. A file that fails is passed to `report` while the others continue, and the first
-// failure is returned.
+// Prints the last lines of files and patterns, follows them, or continues at a cursor. As in
+// tail(1), a header with the file name is printed whenever the output switches files. Followed
+// files are printed in whole lines, until `stop`, polled about once a second, returns true or the
+// thread is interrupted. A file that fails is passed to `report` while the others continue, and the
+// first failure is returned.
 absl::Status TailFiles(Client& client, const std::vector<std::string>& paths,
                        const TailOptions& options, bool json, Sink sink,
                        const std::function<bool()>& stop,

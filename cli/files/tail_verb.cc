@@ -21,33 +21,6 @@
 namespace appendfs::cli {
 namespace {
 
-constexpr uint64_t kTailBlockBytes = 64 << 10;
-constexpr uint64_t kReadBytes = 1 << 20;
-
-// Prints the bytes from `start` to `size`, raw or as one JSON object per line.
-absl::Status PrintRest(File& file, FileOffset start, uint64_t size, const std::string& path,
-                       bool json, Sink sink) {
-  std::string line;  // the incomplete line, for JSON
-  FileOffset at = start;
-  while (at.bytes() < size) {
-    APPENDFS_ASSIGN_OR_RETURN(Buffer data, file.Read(at, std::min(kReadBytes, size - at.bytes())));
-    if (data.empty()) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
-    at = at + data.size();
-    if (!json) {
-      APPENDFS_RETURN_IF_ERROR(sink(data.view()));
-      continue;
-    }
-    for (char c : data.view()) {
-      line += c;
-      if (c != '\n') continue;
-      APPENDFS_RETURN_IF_ERROR(sink(LineObject(start, line, path)));
-      start = start + line.size();
-      line.clear();
-    }
-  }
-  return line.empty() ? absl::OkStatus() : sink(LineObject(start, line, path));
-}
-
 // Returns true if `argument` is an option that takes the next argument as its value.
 bool TakesValue(const std::string& argument) {
   static const std::set<std::string> flags = {"--follow", "--retry",   "--json",
@@ -130,71 +103,6 @@ std::string LineObject(FileOffset offset, std::string_view line, std::string_vie
   if (!line.empty() && line.back() == '\n') line.remove_suffix(1);
   AddBytes(json, "text", line);
   return ToText(json) + "\n";
-}
-
-absl::StatusOr<FileOffset> FindLastLines(File& file, uint64_t size, uint64_t lines,
-                                         uint64_t start) {
-  if (lines == 0 || size == 0) return FileOffset(size);
-  uint64_t end = size;
-  while (end > start) {
-    uint64_t begin = end - std::min(end - start, kTailBlockBytes);
-    APPENDFS_ASSIGN_OR_RETURN(Buffer block, file.Read(FileOffset(begin), end - begin));
-    if (block.size() != end - begin) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
-    std::string_view bytes = block.view();
-    if (end == size) bytes.remove_suffix(1);  // the last byte cannot start a new line
-    for (size_t i = bytes.size(); i-- > 0;)
-      if (bytes[i] == '\n' && --lines == 0) return FileOffset(begin + i + 1);
-    end = begin;
-  }
-  return FileOffset(start);
-}
-
-absl::StatusOr<FileOffset> FindLine(File& file, uint64_t size, uint64_t number, uint64_t start) {
-  uint64_t at = start;
-  while (number > 1 && at < size) {
-    APPENDFS_ASSIGN_OR_RETURN(Buffer block,
-                              file.Read(FileOffset(at), std::min(kReadBytes, size - at)));
-    if (block.empty()) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
-    for (size_t i = 0; i < block.size() && number > 1; ++i, ++at)
-      if (block.view()[i] == '\n') --number;
-  }
-  return FileOffset(at);
-}
-
-absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
-                                   const TailOptions& options) {
-  APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindLineRange(file, size, options.times));
-  if (!range.exact && options.warn) options.warn(InexactTimesWarning(path));
-  if ((options.follow || !options.cursor_file.empty()) && options.times.is_set() &&
-      range.begin == size) {
-    // An incomplete last line will be completed within the time range.
-    APPENDFS_ASSIGN_OR_RETURN(range.begin, FindLineStart(file, size));
-  }
-  const uint64_t length = range.end - range.begin;
-  if (options.counts_bytes) {
-    range.begin += options.from_line > 0 ? std::min(options.from_line - 1, length)
-                                         : length - std::min(options.lines, length);
-    return range;
-  }
-  APPENDFS_ASSIGN_OR_RETURN(const FileOffset start,
-                            options.from_line > 0
-                                ? FindLine(file, range.end, options.from_line, range.begin)
-                                : FindLastLines(file, range.end, options.lines, range.begin));
-  range.begin = start.bytes();
-  return range;
-}
-
-absl::Status Tail(Client& client, const std::string& path, const TailOptions& options, bool json,
-                  Sink sink) {
-  APPENDFS_ASSIGN_OR_RETURN(ReadSource from, OpenReadSource(client, path));
-  const absl::StatusOr<ByteRange> range = FindTail(*from.file, from.size, path, options);
-  if (!range.ok()) return WithPath(path, range.status());
-  const FileOffset start(range->begin);
-  if (options.warn && range->begin < from.size && IsEncoded(*from.file, from.size).value_or(false))
-    options.warn(EncodedFileWarning(path));
-  absl::Status printed =
-      PrintRest(*from.file, start, range->end, options.with_path ? path : "", json, sink);
-  return printed.ok() && range->end == from.size ? from.end_unknown : WithPath(path, printed);
 }
 
 std::vector<std::string> WithLineCountAsOption(std::vector<std::string> arguments) {

@@ -83,21 +83,10 @@ void AddTailVerb(CLI::App& app, Context& context);
 // "-100f" becomes "-n 100 -f", and "--follow=name" becomes "-F".
 std::vector<std::string> WithLineCountAsOption(std::vector<std::string> arguments);
 
-// Returns the offset of the last `lines` lines between the offsets `start` and `size`. A final line
-// without a newline counts.
-absl::StatusOr<FileOffset> FindLastLines(File& file, uint64_t size, uint64_t lines,
-                                         uint64_t start = 0);
-
-// Returns the offset of line `number`, counted from 1 at the offset `start`, or `size` if there
-// are fewer lines before that.
-absl::StatusOr<FileOffset> FindLine(File& file, uint64_t size, uint64_t number, uint64_t start = 0);
-
 struct TailOptions {
   uint64_t lines = 10;
-  uint64_t from_line = 0;     // if nonzero, start at this line (from 1) and ignore `lines`
-  bool counts_bytes = false;  // `lines` and `from_line` count bytes
-  bool with_path = false;     // include the path in each JSON object
-  // The next four are for `TailFiles`.
+  uint64_t from_line = 0;       // if nonzero, start at this line (from 1) and ignore `lines`
+  bool counts_bytes = false;    // `lines` and `from_line` count bytes
   bool follow = false;          // keep printing complete lines as they are committed
   bool by_name = false;         // with `follow`: cross rotations, and pick up new matches
   std::string cursor_file;      // a local file from which to resume, and to which to save
@@ -106,16 +95,9 @@ struct TailOptions {
   std::function<void(const std::string&)> warn;
   TimeRange times;  // lines and bytes are counted within this range
 };
-// Returns the part of the first `size` bytes that `options` select. `path` is used in warnings.
-absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
-                                   const TailOptions& options);
 
 // Returns a line as a JSON object with path (unless empty), offset, bytes and text.
 std::string LineObject(FileOffset offset, std::string_view line, std::string_view path);
-
-// Prints the last lines of a file. With JSON, prints one object per line.
-absl::Status Tail(Client& client, const std::string& path, const TailOptions& options, bool json,
-                  Sink sink);
 
 // --- grep_verb.cc ---
 

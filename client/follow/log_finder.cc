@@ -155,10 +155,12 @@ absl::Status LogFinder::AddHistory(PathFollower& path, LogFiles history) {
 absl::StatusOr<bool> LogFinder::FindOnlyFile(FollowedLog& log) {
   const FollowedLog::Whereabouts& where = log.whereabouts();
   const auto [inode, is_single_file] = log.key();
-  if (log.last_file() != nullptr || (!is_single_file && log.search_offset() > 0) ||
-      HasLeftDirectory(where.lost_name))
+  if (log.last_file() != nullptr || (!is_single_file && log.search_offset() > 0)) return false;
+  // A hard link may remain, but is only worth a listing if the file has more to read.
+  const std::optional<v1::LostName>& lost = where.lost_name;
+  if (HasLeftDirectory(lost) && !lost->may_be_longer() && lost->log_end() <= log.position().offset)
     return false;
-  bool exists = where.lost_name && where.lost_name->inode() == inode.value();
+  bool exists = lost && !HasLeftDirectory(lost) && lost->inode() == inode.value();
   for (auto directory = where.directories.begin(); !exists && directory != where.directories.end();
        ++directory) {
     // The usual names spare most followers a listing of the whole directory.

@@ -269,7 +269,7 @@ absl::Status LogSet::ClaimAll(bool has_own_role) {
     APPENDFS_RETURN_IF_ERROR(path.Fail(Claim(path)));
     naming.is_starting = false;
   }
-  return finder_.AddHistories(order_, covered_);
+  return absl::OkStatus();
 }
 
 absl::Status LogSet::Claim(PathFollower& path) {
@@ -439,6 +439,7 @@ absl::StatusOr<bool> LogSet::Update() {
   if (follows_names) APPENDFS_RETURN_IF_ERROR(ReadLostNames(round));
   APPENDFS_RETURN_IF_ERROR(ClaimAll(/*has_own_role=*/true));
   APPENDFS_RETURN_IF_ERROR(ClaimAll(/*has_own_role=*/false));
+  APPENDFS_RETURN_IF_ERROR(finder_.AddHistories(order_, covered_));
   APPENDFS_RETURN_IF_ERROR(ClaimStamped(round));
   APPENDFS_ASSIGN_OR_RETURN(const bool needs_names,
                             follows_names ? finder_.FindMissingFiles() : false);

@@ -42,7 +42,8 @@ class Verbs : public ::testing::Test {
       printed_ << bytes;
       return absl::OkStatus();
     };
-    return cli::Tail(client_, "/log", {.lines = lines}, json, sink);
+    return TailFiles(client_, {"/log"}, {.lines = lines}, json, sink, nullptr,
+                     [](const absl::Status&) {});
   }
 
   absl::Status List(const std::string& path, bool details = false) {

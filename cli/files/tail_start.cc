@@ -1,0 +1,125 @@
+#include "cli/files/tail_start.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cli/files/time_options.h"
+
+namespace appendfs::cli {
+namespace {
+
+constexpr uint64_t kBackwardBlockBytes = 64 << 10, kForwardBlockBytes = 1 << 20;
+
+// Both pass up to `count` newlines of the range, and reduce `count` by those. They return the
+// offset after the last one, or else the far end of the range.
+absl::StatusOr<uint64_t> PassNewlinesBackward(File& file, ByteRange range, uint64_t& count) {
+  while (count > 0 && range.end > range.begin) {
+    const uint64_t at = range.end - std::min(range.end - range.begin, kBackwardBlockBytes);
+    APPENDFS_ASSIGN_OR_RETURN(const Buffer block, file.Read(FileOffset(at), range.end - at));
+    if (block.size() != range.end - at)
+      return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
+    for (size_t i = block.size(); i-- > 0;)
+      if (block.view()[i] == '\n' && --count == 0) return at + i + 1;
+    range.end = at;
+  }
+  return range.end;
+}
+
+absl::StatusOr<uint64_t> PassNewlinesForward(File& file, ByteRange range, uint64_t& count) {
+  uint64_t at = range.begin;
+  while (count > 0 && at < range.end) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        const Buffer block,
+        file.Read(FileOffset(at), std::min(kForwardBlockBytes, range.end - at)));
+    if (block.empty()) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
+    for (size_t i = 0; i < block.size() && count > 0; ++i, ++at)
+      if (block.view()[i] == '\n') --count;
+  }
+  return at;
+}
+
+uint64_t CountToPass(const TailOptions& options) {
+  return options.from_line > 0 ? options.from_line - 1 : options.lines;
+}
+
+// Like the two above, in the direction and the unit of `options`.
+absl::StatusOr<uint64_t> PassCount(File& file, ByteRange range, bool is_last,
+                                   const TailOptions& options, uint64_t& count) {
+  const bool is_forward = options.from_line > 0;
+  if (options.counts_bytes) {
+    const uint64_t bytes = std::min(count, range.end - range.begin);
+    count -= bytes;
+    return is_forward ? range.begin + bytes : range.end - bytes;
+  }
+  if (is_forward) return PassNewlinesForward(file, range, count);
+  if (is_last && count > 0 && range.end > range.begin) --range.end;  // no line starts after it
+  return PassNewlinesBackward(file, range, count);
+}
+
+}  // namespace
+
+absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
+                                   const TailOptions& options) {
+  APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindLineRange(file, size, options.times));
+  if (!range.exact && options.warn) options.warn(InexactTimesWarning(path));
+  if (options.times.is_set() && range.begin == size) {
+    // An incomplete last line will be completed within the time range.
+    APPENDFS_ASSIGN_OR_RETURN(range.begin, FindLineStart(file, size));
+  }
+  uint64_t count = CountToPass(options);
+  APPENDFS_ASSIGN_OR_RETURN(range.begin, PassCount(file, range, /*is_last=*/true, options, count));
+  return range;
+}
+
+absl::Status TrimToTail(std::vector<LogPart>& parts, const TailOptions& options) {
+  uint64_t count = CountToPass(options);
+  for (size_t step = 0; step < parts.size(); ++step) {
+    const size_t index = options.from_line > 0 ? step : parts.size() - 1 - step;
+    LogPart& part = parts[index];
+    APPENDFS_ASSIGN_OR_RETURN(
+        part.range.begin,
+        PassCount(*part.source.file, part.range, index + 1 == parts.size(), options, count));
+    if (count > 0 && step + 1 < parts.size()) continue;
+    parts.erase(parts.begin(), parts.begin() + static_cast<ptrdiff_t>(index));
+    break;
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path,
+                                         const std::vector<FileStatus>& files,
+                                         const TailOptions& options) {
+  if (!options.times.is_set() && options.from_line == 1) return LogStart();
+  SelectedLog log{.path = path, .is_rotated = files.size() > 1};
+  for (const FileStatus& file : files)
+    log.files.push_back({path, file, /*mtime_known=*/!file.growing});
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource current, OpenSelectedFile(client, log.files.back()));
+  log.files.back().mtime_known &= current.size == files.back().size;
+  log.files.back().max_size = current.size;
+  log.files.back().open = current.file;
+
+  LogReader reader(client, log, options.times, LogReader::Unit::kLines);
+  std::vector<LogPart> parts;
+  while (parts.empty() || options.from_line != 1) {
+    std::optional<absl::StatusOr<LogPart>> part = reader.Next();
+    if (!part) break;
+    if (part->ok())
+      parts.push_back(**std::move(part));
+    else if (!HasReason(part->status(), v1::NO_ENTRY))
+      return part->status();
+    else if (options.warn)
+      options.warn(std::string(part->status().message()));
+  }
+  if (parts.empty()) {
+    // An incomplete last line will be completed within the time range.
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t begin, FindLineStart(*current.file, current.size));
+    parts.push_back({current, {begin, current.size}});
+  }
+  APPENDFS_RETURN_IF_ERROR(TrimToTail(parts, options));
+  const LogPart& first = parts.front();
+  if (!first.range.exact && options.warn) options.warn(InexactTimesWarning(path));
+  const auto file = std::ranges::find(files, first.source.file->inode(), &FileStatus::inode);
+  return LogStart{static_cast<size_t>(file - files.begin()), first.range.begin};
+}
+
+}  // namespace appendfs::cli

@@ -1,0 +1,289 @@
+"""Followers and cursors go by log id: they get each line once, or name the bytes that are gone."""
+
+import base64
+import json
+import os
+import re
+import signal
+import socket
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cluster import APPENDFS, EMULATING_APPENDFS, Cluster, environment
+from here import Here
+from reading.test_fleet_following import master_requests, next_second
+from reading.test_tail_rotation import Tail
+from tools import daemon, run, wait_until
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    """One in which files come to rest at once, and are purged when they are removed."""
+    own = Cluster()
+    try:
+        own.cli("admin", "config", "set", "park-after", "1s")
+        own.cli("trash", "keep", "off")
+        yield own
+    finally:
+        own.close()
+
+
+class Logs:
+    """Writes and rotates the logs of a test, and reads them with a cursor."""
+
+    def __init__(self, here: Here, directory: Path) -> None:
+        self.here, self.cursor = here, directory / "cursor"
+        self.cli = here.cluster.cli
+
+    def path(self, name: str) -> str:
+        return f"{self.here.name}/{name}"
+
+    def write(self, name: str, *files: str) -> None:
+        """Appends each text, with a rotation between two."""
+        for number, text in enumerate(files):
+            if number:
+                self.cli("rotate", self.path(name), "--now")
+            self.cli("append", self.path(name), input=text)
+
+    def rotated(self, name: str = "app.log") -> list[Path]:
+        return sorted(self.here.m.glob(f"{name}.*Z"))
+
+    def remove_at_rest(self, name: str) -> None:
+        def is_at_rest() -> bool:
+            chunks = self.here.cluster.admin_file(self.path(name))["chunks"]
+            return all(chunk["state"] in ("parked", "sealed") for chunk in chunks)
+
+        wait_until(is_at_rest)
+        self.cli("rm", self.path(name))
+
+    def resume(self, *names: str) -> tuple[str, list[tuple[int, int]], bool]:
+        """Returns the output, the gaps, and whether the command has failed."""
+        done = self.cli("tail", "-qn+1", "--cursor", self.cursor, *map(self.path, names), check=False)
+        return done.stdout, gaps_in(done.stderr), done.returncode != 0
+
+
+def gaps_in(errors: str) -> list[tuple[int, int]]:
+    gaps = [(int(begin), int(end)) for begin, end in re.findall(r"bytes (\d+) to (\d+)", errors)]
+    assert len(gaps) == errors.count("missing"), errors
+    return gaps
+
+
+@pytest.fixture
+def logs(here: Here, tmp_path: Path) -> Logs:
+    return Logs(here, tmp_path)
+
+
+@pytest.mark.parametrize("names", [["app.log"], ["*.log"], ["*"], ["*Z", "app.log", "**"]])
+def test_cursor_reads_each_line_once_and_names_each_gap(logs: Logs, names: list[str]) -> None:
+    logs.write("app.log", "0\n", "1\n", "2\ncut ")
+    logs.rotated()[0].unlink()
+    assert logs.resume(*names) == ("1\n2\n", [], False)
+    logs.write("app.log", "", "here\n", "3\n", "4\n", "5\n")
+    logs.rotated()[-2].unlink()
+    logs.rotated()[-1].rename(logs.here.m / "renamed")
+    assert logs.resume(*names) == ("cut here\n4\n5\n", [(15, 17)], True)
+    logs.write("app.log", "", "6\n")
+    for file in logs.rotated()[1:]:
+        file.unlink()
+    assert logs.resume(*names) == ("6\n", [], False)
+    logs.remove_at_rest("app.log")
+    for _ in range(2):
+        assert logs.resume(*names) == ("", [], False)
+
+
+def test_cursor_learns_of_logs_that_came_and_went(logs: Logs) -> None:
+    logs.write("read.log", "1\n")
+    logs.write("grown.log", "2\n")
+    assert logs.resume("*.log") == ("2\n1\n", [], False)
+    for name in ("grown.log", "unseen.log", "finished.log", "other.txt"):
+        logs.write(name, "text\n")
+    logs.cli("mv", logs.path("finished.log"), logs.path("finished.done"))
+    for name in ("read.log", "grown.log", "unseen.log", "other.txt"):
+        logs.remove_at_rest(name)
+    assert logs.resume("*.log") == ("text\n", [(2, 7), (0, 5)], True)
+    assert logs.resume("*.log") == ("", [], False)
+
+
+def test_log_is_found_under_a_remaining_hard_link(logs: Logs) -> None:
+    logs.write("app.log", "1\n")
+    logs.resume("*.log")
+    logs.write("app.log", "2\n")
+    os.link(logs.here.m / "app.log", logs.here.m / "kept")
+    logs.cli("rm", logs.path("app.log"))
+    assert logs.resume("*.log") == ("2\n", [], False)
+
+
+def test_read_log_is_no_gap_when_its_directory_is_removed(logs: Logs) -> None:
+    logs.cli("mkdir", logs.path("job"))
+    logs.write("job/out.log", "1\n")
+    assert logs.resume("*/*.log") == ("1\n", [], False)
+    logs.remove_at_rest("job/out.log")
+    logs.cli("rm", "-r", logs.path("job"))
+    assert logs.resume("*/*.log") == ("", [], False)
+
+
+@pytest.mark.parametrize("by_cluster", [True, False])
+@pytest.mark.parametrize("pattern", ["worker.log", "*.log"])
+def test_numbered_logs_stay_apart(logs: Logs, pattern: str, by_cluster: bool) -> None:
+    def read() -> list[tuple[str, str]]:
+        lines = logs.cli("tail", "--json", "--cursor", logs.cursor, logs.path(pattern)).stdout
+        return [(Path(one["path"]).name, one["text"]) for one in map(json.loads, lines.splitlines())]
+
+    names = ["worker.1.log", "worker.log"]
+    for name in names:
+        logs.write(name, "first\n")
+    read()
+    for turn in "12":
+        for name in names:
+            if by_cluster:
+                logs.cli("rotate", logs.path(name), "--now")
+            else:
+                logs.cli("mv", logs.path(name), logs.path(f"{name}-{turn}"))
+            logs.write(name, f"{name} {turn}\n")
+    selected = [name for name in names if Path(name).match(pattern)]
+    assert read() == [(name, f"{name} {turn}") for name in selected for turn in "12"]
+
+
+def test_stopped_follower_names_the_files_that_were_compressed(logs: Logs, tmp_path: Path) -> None:
+    logs.write("app.log", "1\n")
+    with Tail(tmp_path).running(logs.here, "-F", logs.path("app.log")) as tail:
+        tail.await_output("1\n")
+        tail.process.send_signal(signal.SIGSTOP)
+        logs.write("app.log", "", "2\n", "3\n", "4\n")
+        run("gzip", *logs.rotated())
+        tail.process.send_signal(signal.SIGCONT)
+        tail.await_output("1\n4\n")
+        assert gaps_in(tail.errors.read_text()) == [(2, 6)]
+
+
+def test_followed_logs_expire_and_leave_no_gap(logs: Logs, tmp_path: Path) -> None:
+    logs.write("job.log", "1\nno newline")
+    with Tail(tmp_path).running(logs.here, "-qF", logs.path("*.log")) as tail:
+        tail.await_output("1\n")
+        logs.cli("expire", logs.here.name, "--after", "1s", "--yes")
+        wait_until(lambda: not logs.cli("ls", logs.here.name).stdout)
+        tail.await_output("1\nno newline\n")
+        logs.cli("expire", logs.here.name, "--lift")
+        logs.write("next.log", "2\n")
+        tail.await_output("1\nno newline\n2\n")
+        assert not gaps_in(tail.errors.read_text())
+
+
+@pytest.mark.parametrize("follow", ["-f", "-F"])
+def test_time_range_and_count_run_across_files(logs: Logs, tmp_path: Path, follow: str) -> None:
+    logs.write("app.log", "old\n", "old\n")
+    since = ("--since", next_second(), logs.path("app.log"))
+    logs.write("app.log", "1\n2\n", "3\n", "4\n", "")
+    for count, lines in {"-n+1": "1234", "-n3": "234", "-n+4": "4", "-c4": "34", "-n9": "1234"}.items():
+        expected = "".join(f"{line}\n" for line in lines)
+        assert logs.cli("tail", count, *since).stdout == expected
+        with Tail(tmp_path).running(logs.here, follow, count, *since) as tail:
+            tail.await_output(expected)
+
+
+def test_rotated_file_alone_means_only_itself(logs: Logs) -> None:
+    logs.write("app.log", "1\n", "2\n", "3\n")
+    name = logs.rotated()[1].name
+    assert logs.resume(name) == ("2\n", [], False)
+    assert logs.resume(name) == ("", [], False)
+    logs.rotated()[1].unlink()
+    assert logs.resume(name) == ("", [], False)
+
+
+def test_unreadable_rotated_file_is_a_gap(logs: Logs, tmp_path: Path) -> None:
+    logs.here.m.chmod(0o755)
+    logs.write("app.log", "1\n", "secret\n", "3\n")
+    logs.rotated()[1].chmod(0o600)
+    arguments = ("-F", "--since", "1h", logs.path("app.log"))
+    with Tail(tmp_path).running(logs.here, *arguments, user=1234) as tail:
+        tail.await_output("1\n3\n")
+        assert gaps_in(tail.errors.read_text()) == [(2, 9)]
+
+
+def test_start_at_the_end_opens_no_rotated_file(logs: Logs) -> None:
+    logs.write("app.log", *["line\n"] * 60)
+    before = master_requests(logs.here)
+    assert logs.cli("tail", "-qn0", "--cursor", logs.cursor, logs.path("*.log*")).stdout == ""
+    assert master_requests(logs.here) - before < 60
+
+
+def test_client_finds_the_same_without_the_masters_help(logs: Logs) -> None:
+    def as_previous_release(*arguments: Any, **options: Any) -> Any:
+        variables = environment(APPENDFS_MASTER=logs.here.cluster.master, APPENDFS_PROTOCOL="1-12")
+        return run(EMULATING_APPENDFS, *arguments, env=variables, **options)
+
+    logs.cli = as_previous_release
+    logs.write("app.log", "1\n", "2\n")
+    assert logs.resume("*.log") == ("1\n2\n", [], False)
+    assert " t,," not in logs.cursor.read_text()
+    logs.write("app.log", "3\n", "4\n", "5\n", "6\n")
+    logs.rotated()[2].unlink()
+    assert logs.resume("*.log") == ("3\n5\n6\n", [(6, 8)], True)
+
+
+def crc32c(data: bytes) -> int:
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc ^ 0xFFFFFFFF
+
+
+def test_cursor_of_release_0_3_continues(logs: Logs) -> None:
+    """It has a word for each open file of a log, and only the inode of one that is not open yet."""
+    def encoded(name: str) -> str:
+        return base64.urlsafe_b64encode(logs.path(name).encode()).decode().rstrip("=")
+
+    logs.write("app.log", "1\n", "2\n3\n", "4\n", "5\n", "6\n")
+    log, second, third, fourth = (
+        logs.here.cluster.json("stat", logs.path(file.name))["inode"] for file in logs.rotated())
+    logs.resume("*.log*")
+    uuid, read = logs.cursor.read_text().split()[1], crc32c(b"2\n")
+    text = (f"afc1 {uuid} t,{encoded('*.log*')} l,{encoded('app.log')},{fourth} "
+            f"f,,{second},2,{read},{log},2,0 f,,{third},0,0,{log},6,0 f,,{fourth},0,0,0,0,0")
+    logs.cursor.write_text(f"{text} {crc32c(text.encode())}\n")
+    output, gaps, has_failed = logs.resume("*.log*")
+    assert (sorted(output.split()), gaps, has_failed) == (list("3456"), [], False)
+    assert logs.resume("*.log*") == ("", [], False)
+
+
+@pytest.mark.parametrize("options", [["-F"], []])
+@pytest.mark.parametrize("is_pipe", [True, False])
+def test_cursor_stays_before_lines_that_were_not_taken(
+    logs: Logs, options: list[str], is_pipe: bool
+) -> None:
+    logs.write("app.log", "skipped\n1\n2\n")
+    reader, writer = os.pipe() if is_pipe else (end.detach() for end in socket.socketpair())
+    with daemon(APPENDFS, "tail", *options, "-n2", "--cursor", logs.cursor, logs.path("app.log"),
+                stdout=writer, stderr=subprocess.DEVNULL,
+                env=environment(APPENDFS_MASTER=logs.here.cluster.master)) as process:
+        os.close(writer)
+        assert os.read(reader, 1) == b"1"
+        os.close(reader)
+        assert process.wait(60) != 0
+    assert logs.resume("app.log") == ("1\n2\n", [], False)
+
+
+@pytest.mark.parametrize("signal_name", ["KILL", "STOP"])
+def test_follower_reports_an_outage_and_its_end(
+    make_cluster: Callable[..., Cluster], tmp_path: Path, signal_name: str
+) -> None:
+    logs = Logs(Here(make_cluster(), "outage"), tmp_path)
+    logs.write("app.log", "1\n")
+    with Tail(tmp_path).running(logs.here, "-F", logs.path("app.log")) as tail:
+        tail.await_output("1\n")
+        logs.here.cluster.kill("master", signal_name)
+        tail.await_warning("lost the cluster")
+        assert "is back" not in tail.errors.read_text()
+        if signal_name == "STOP":
+            logs.here.cluster.kill("master", "CONT")
+        else:
+            logs.here.cluster.restart("master")
+        tail.await_warning("the cluster is back")
+        logs.write("app.log", "2\n")
+        tail.await_output("1\n2\n")
