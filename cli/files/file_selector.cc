@@ -219,10 +219,4 @@ std::vector<SelectedLog> SelectLogsOf(Client& client, std::vector<SelectedFile> 
   return GroupIntoLogs(names, std::move(files), options);
 }
 
-SelectedFile ToSelectedFile(const PathMatch& match) {
-  if (match.entry.type != v1::REGULAR || !match.entry.status)
-    return {match.path, {}, /*mtime_known=*/false};
-  return {match.path, *match.entry.status};
-}
-
 }  // namespace appendfs::cli

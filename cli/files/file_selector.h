@@ -53,6 +53,4 @@ absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::stri
 std::vector<SelectedLog> SelectLogsOf(Client& client, std::vector<SelectedFile> files,
                                       const SelectOptions& options);
 
-SelectedFile ToSelectedFile(const PathMatch& match);
-
 }  // namespace appendfs::cli

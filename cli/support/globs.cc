@@ -50,11 +50,4 @@ absl::StatusOr<std::vector<std::string>> ExpandGlobs(Client& client,
   return expanded;
 }
 
-absl::StatusOr<std::vector<PathMatch>> ExpandLogPatterns(Client& client,
-                                                         const std::vector<std::string>& paths,
-                                                         bool with_status) {
-  NameCache names(client, {.check_access = CheckUserAccess, .with_status = with_status});
-  return ExpandPatterns(names, paths, /*recurses=*/true);
-}
-
 }  // namespace appendfs::cli

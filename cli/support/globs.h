@@ -27,10 +27,4 @@ absl::StatusOr<std::vector<PathMatch>> ExpandPatterns(NameCache& names,
 // as in Client::Lookup.
 absl::StatusOr<FileStatus> StatusOfMatch(Client& client, const PathMatch& match);
 
-// Like ExpandGlobs, for the subcommands that read logs: "**" recurses. With `with_status`, most
-// matches have their status from the listing, so that an old file needs no request of its own.
-absl::StatusOr<std::vector<PathMatch>> ExpandLogPatterns(Client& client,
-                                                         const std::vector<std::string>& paths,
-                                                         bool with_status);
-
 }  // namespace appendfs::cli

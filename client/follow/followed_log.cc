@@ -168,10 +168,11 @@ bool FollowedLog::NeedsFiles() const {
     if (begin > std::max(end, listed_to_) && !part.is_initial) return true;
     end = part.end();
   }
-  return last->status().rotated;
+  return last->status().rotated || has_later_file_;
 }
 
 void FollowedLog::OnListed() {
+  has_later_file_ = false;
   if (!parts_.empty()) listed_to_ = parts_.rbegin()->first;
   has_news_ = true;
 }
@@ -184,8 +185,10 @@ void FollowedLog::End(const std::optional<v1::LostName>& last) {
               : LogGap{.may_be_longer = true};
 }
 
-void FollowedLog::OnLostName(uint64_t length) {
-  if (!end_ || length <= std::max(end_->end, next_offset())) return;
+void FollowedLog::OnLostName(const v1::LostName& lost) {
+  // Those files must be known before the path's next log is read, to keep each writer's order.
+  has_later_file_ = last_file() != nullptr && InodeId(lost.inode()) > last_file()->status().inode;
+  if (!end_ || lost.log_end() <= std::max(end_->end, next_offset())) return;
   end_.reset();
   is_finished_ = false;
 }

@@ -82,8 +82,8 @@ class FollowedLog {
   // Declares that the log has no current file. `last` has its final length, if that is known.
   void End(const std::optional<v1::LostName>& last);
   void OnStatus(const FileStatus& status);
-  // Takes the log's length at a rename or removal. A log that had ended earlier needs files again.
-  void OnLostName(uint64_t length);
+  // Takes a rename or removal, which may show that the log has files that the reader lacks.
+  void OnLostName(const v1::LostName& lost);
 
   // Asks for the log's length now.
   absl::Status FetchSize();
@@ -151,6 +151,7 @@ class FollowedLog {
   uint64_t listed_to_ = 0;
   std::optional<LogGap> end_;  // from End; only its end is valid
   Duration grew_at_ = SystemClock().Monotonic();
+  bool has_later_file_ = false;  // a lost name has shown a rotation before the watcher has
   bool ends_record_ = false, is_finished_ = false, has_news_ = false, is_rotated_ = false;
 };
 

@@ -228,7 +228,7 @@ absl::Status LogSet::ReadLostNames(Round& round) {
       if (latest && latest->sequence() > lost.sequence()) continue;
       latest = lost;
       NoteDirectory(*log, directory);
-      log->OnLostName(lost.log_end());
+      log->OnLostName(lost);
     }
   }
   return absl::OkStatus();
