@@ -315,6 +315,16 @@ class Cluster(Questions):
         for process in lost:
             wait_until(lambda name=process["name"]: self.process(name)["state"] == "dead")
 
+    @contextlib.contextmanager
+    def servers_paused(self):
+        """Stops all servers with SIGSTOP while the block runs."""
+        with contextlib.ExitStack() as stack:
+            for process in self.status()["processes"]:
+                if process["role"] != "mount":
+                    stack.callback(os.kill, process["pid"], signal.SIGCONT)
+                    os.kill(process["pid"], signal.SIGSTOP)
+            yield
+
     def sync_chunks(self):
         """Until all that was written is synced in the chunk files. Before, a server makes good
         from its journal what is damaged there, and nothing is lost."""

@@ -35,6 +35,14 @@ def wait_until(condition, timeout=60, what=None):
         time.sleep(min(0.02 + waited / 10, 1))
 
 
+def next_second() -> int:
+    """Waits for a new second, which separates earlier append times from later ones."""
+    second, margin = int(time.time()) + 1, 0.05  # the servers may read a coarse clock
+    while (left := second + margin - time.time()) > 0:
+        time.sleep(left)
+    return second
+
+
 def run(*command, check=True, timeout=60, **options):
     """A program to its end, output captured as text. Fails the test with its output
     unless it succeeds."""

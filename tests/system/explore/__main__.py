@@ -15,13 +15,15 @@ from pathlib import Path
 import own_mounts
 from chaos import network
 from cluster import STAGE
+from explore.campaign import Campaign, Fleet, Suite
 from explore.episode import Outcome, run_episode
-from explore.habits.events import EVENTS
-from explore.habits.programs import HABITS
-from explore.habits.sequences import PAIRS, Campaign, draw_events
+from explore.habits.sequences import SUITE as HABITS
 from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan, smaller_plans
+from explore.readers.sequences import SUITE as READERS
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+DEFAULT_MINUTES = 10
+READERS_SHARE = 0.2  # of the time of a run with fresh seeds
 
 
 class Runner:
@@ -90,11 +92,14 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, default=4)
     parser.add_argument("--shrink-minutes", type=float, default=5)
     parser.add_argument("--replay", type=Path)
-    parser.add_argument("--habits", type=names_of(HABITS), nargs="?", const=list(HABITS))
-    parser.add_argument("--events", type=names_of(EVENTS), action="append")
+    suites = parser.add_mutually_exclusive_group()
+    for option, programs in (("--habits", HABITS.programs), ("--readers", READERS.programs)):
+        suites.add_argument(option, type=names_of(programs), nargs="?", const=programs)
+    events = READERS.events if parser.parse_known_args()[0].readers else HABITS.events
+    parser.add_argument("--events", type=names_of(events), action="append")
     arguments = parser.parse_args()
-    if arguments.replay and (arguments.habits or arguments.events):
-        parser.error("--replay runs an episode; it cannot be combined with --habits or --events")
+    if arguments.replay and (arguments.habits or arguments.readers or arguments.events):
+        parser.error("--replay cannot be combined with --habits, --readers or --events")
     if arguments.jobs < 1 or arguments.minutes is not None and not arguments.minutes > 0:
         parser.error("--jobs and --minutes must be positive")
     return arguments
@@ -121,14 +126,14 @@ def replay(file: Path, evidence: Path) -> bool:
     return not outcome.failure
 
 
-def explore(arguments: argparse.Namespace, evidence: Path) -> bool:
+def explore(arguments: argparse.Namespace, minutes: float, evidence: Path) -> bool:
     first = random.SystemRandom().getrandbits(32) if arguments.seed is None else arguments.seed
     is_single = arguments.seed is not None and arguments.minutes is None
     seeds = iter([first]) if is_single else itertools.count(first)
     began, runner = time.monotonic(), Runner(arguments.jobs)
     outcomes: list[Outcome] = []
     failures: dict[str, tuple[int, Outcome]] = {}  # the first of each kind
-    for seed, outcome in runner.explore(seeds, began + 60 * (arguments.minutes or 10), evidence):
+    for seed, outcome in runner.explore(seeds, began + 60 * minutes, evidence):
         outcomes.append(outcome)
         result = f"FAILED: {outcome.failure[:300]}" if outcome.failure else "passed"
         print(f"[{time.monotonic() - began:5.0f} s] seed {seed}, {outcome.seconds:.0f} s: {result}",
@@ -148,17 +153,25 @@ def explore(arguments: argparse.Namespace, evidence: Path) -> bool:
     return not failures
 
 
-def explore_habits(arguments: argparse.Namespace, evidence: Path) -> bool:
+def explore_suite(suite: Suite[Fleet], arguments: argparse.Namespace, evidence: Path) -> bool:
     seed, minutes = arguments.seed, arguments.minutes or 0
     if arguments.events:
         given = [tuple(events) for events in arguments.events]
     elif seed is None:
-        given, minutes = PAIRS, minutes or 2
+        given, minutes = list(itertools.product(suite.events, repeat=2)), minutes or 2
     else:
-        given = [] if minutes else [draw_events(seed)]
+        given = [] if minutes else [suite.draw_events(seed)]
     first = random.SystemRandom().getrandbits(32) if seed is None else seed
-    habits = [name for name in HABITS if name in (arguments.habits or HABITS)]
-    return Campaign(given, first, 60 * minutes, habits, arguments.jobs, evidence).run()
+    chosen = getattr(arguments, suite.name) or suite.programs
+    programs = [name for name in suite.programs if name in chosen]
+    return Campaign(suite, given, first, 60 * minutes, programs, arguments.jobs, evidence).run()
+
+
+def explore_fresh_seeds(arguments: argparse.Namespace, evidence: Path) -> bool:
+    minutes, first = arguments.minutes or DEFAULT_MINUTES, random.SystemRandom().getrandbits(32)
+    readers_passed = Campaign(READERS, [], first, 60 * minutes * READERS_SHARE, READERS.programs,
+                              arguments.jobs, evidence).run()
+    return explore(arguments, minutes * (1 - READERS_SHARE), evidence) and readers_passed
 
 
 def main() -> int:
@@ -171,10 +184,14 @@ def main() -> int:
     try:
         if arguments.replay:
             passed = replay(arguments.replay, evidence)
+        elif arguments.readers:
+            passed = explore_suite(READERS, arguments, evidence)
         elif arguments.habits or arguments.events:
-            passed = explore_habits(arguments, evidence)
+            passed = explore_suite(HABITS, arguments, evidence)
+        elif arguments.seed is None:
+            passed = explore_fresh_seeds(arguments, evidence)
         else:
-            passed = explore(arguments, evidence)
+            passed = explore(arguments, arguments.minutes or DEFAULT_MINUTES, evidence)
     finally:
         if any(evidence.iterdir()):
             print(f"the plan, the transcript and the logs of each failure: {evidence}")

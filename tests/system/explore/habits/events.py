@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import signal
 from collections.abc import Callable, Iterator
 
 from cluster import PATIENCE
@@ -73,16 +72,6 @@ def expiry(trial: Trial) -> None:
     trial.cluster.cli("admin", "config", "reset", "park-after")
 
 
-@contextlib.contextmanager
-def servers_paused(trial: Trial) -> Iterator[None]:
-    with contextlib.ExitStack() as stack:
-        for process in trial.cluster.status()["processes"]:
-            if process["role"] != "mount":
-                stack.callback(os.kill, process["pid"], signal.SIGCONT)
-                os.kill(process["pid"], signal.SIGSTOP)
-        yield
-
-
 def kill_daemons(trial: Trial) -> None:
     for mount in trial.fleet.mounts:
         kill_daemon(mount.keeper)
@@ -90,7 +79,7 @@ def kill_daemons(trial: Trial) -> None:
 
 @event
 def outage(trial: Trial) -> None:
-    trial.write_during(servers_paused(trial))
+    trial.write_during(trial.cluster.servers_paused())
 
 
 @event
@@ -103,7 +92,7 @@ def kill(trial: Trial) -> None:
 def kill_in_outage(trial: Trial) -> None:
     @contextlib.contextmanager
     def obstacle() -> Iterator[None]:
-        with servers_paused(trial):
+        with trial.cluster.servers_paused():
             kill_daemons(trial)
             yield
 

@@ -1,0 +1,1 @@
+"""Reading commands and library followers, stopped while events change their logs."""
