@@ -104,6 +104,7 @@ TEXT
 usage: ./dev explore [--seed S] [--minutes N] [--jobs N] [--stage DIR] [--shrink-minutes N]
        ./dev explore --replay FILE [--stage DIR]
        ./dev explore --habits [A,B] [--events A,B] [--seed S] [--minutes N] [--jobs N] [--stage DIR]
+       ./dev explore --readers [A,B] and the same options
 
 Runs short episodes with random features, actions and faults on real processes and mounts, and
 checks them against a model of the documented promises. A failure is shrunk to a list of steps.
@@ -122,6 +123,10 @@ then through random sequences for --minutes (default: 2), and compares them with
   --habits [A,B]       the programs (default: all)
   --events A,B         run only this sequence; may be repeated
   --seed S             skip the pairs; without --minutes, run only the sequence of this seed
+
+--readers does the same with reading commands and library followers. They are stopped during the
+events, and must print the whole log or name what is missing. A plain run without --seed gives them
+a fifth of its time.
 TEXT
       ;;
     soak)
@@ -189,6 +194,7 @@ open one, or N chunkservers with three.
   log-handler  appendfs.LogHandler beside logging.FileHandler
   master       a master with a million files: memory, restart, chunk reports
   masters      a failover among three masters
+  old-files    the master's work for grep --since and tail -F, with 1 and 100 rotated files per log
   peers        MooseFS, GlusterFS, CephFS and NATS, one at a time; installs them and needs root
   reads        first and repeated reads of sealed and unsealed files
   rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
