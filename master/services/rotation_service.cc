@@ -12,6 +12,7 @@
 #include "common/protocol.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 #include "common/util/units.h"
 #include "master/calls/lease_check.h"
 #include "master/rotation/rotation_driver.h"
@@ -214,12 +215,25 @@ class RotationService final : public v1::Rotation::CallbackService {
     return op;
   }
 
+  // The last chunk may be in a short recovery, such as the one that parks it. `op` names the inode,
+  // so a retry cannot rotate the log twice.
+  absl::StatusOr<v1::RotatedFile> RotateWithRetries(const v1::RotateOp& op) {
+    const Duration deadline = context_.clock.Monotonic() + std::chrono::seconds(3);
+    for (Backoff backoff = Backoff::ForReplicas();;) {
+      absl::StatusOr<v1::RotatedFile> rotated = context_.rotation->Rotate({op}).front();
+      const bool is_busy = HasReason(rotated.status(), v1::QUORUM_LOST) ||
+                           HasReason(rotated.status(), v1::TIMED_OUT);
+      const Duration left = deadline - context_.clock.Monotonic();
+      if (!is_busy || left <= Duration::zero()) return rotated;
+      backoff.Pause(left);
+    }
+  }
+
   absl::StatusOr<v1::RotateFileResponse> Rotate(const v1::RotateFileRequest& request,
                                                 const v1::RotateOp& op) {
     v1::RotateFileResponse response;
     if (!ListOlderClients(response) && !request.confirmed()) return response;
-    std::vector<absl::StatusOr<v1::RotatedFile>> results = context_.rotation->Rotate({op});
-    APPENDFS_ASSIGN_OR_RETURN(const v1::RotatedFile rotated, std::move(results.front()));
+    APPENDFS_ASSIGN_OR_RETURN(const v1::RotatedFile rotated, RotateWithRetries(op));
     response.set_applied(true);
     if (rotated.successor() != 0)
       response.set_rotated_path(
