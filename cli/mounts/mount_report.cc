@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 
 #include "absl/strings/str_format.h"
@@ -20,13 +19,6 @@ std::string HumanMicros(uint64_t micros) {
   if (micros < 60'000'000) return absl::StrFormat("%.1fs", static_cast<double>(micros) / 1e6);
   const absl::Duration whole = absl::Seconds(static_cast<int64_t>(micros / 1'000'000));
   return FormatDuration(whole < absl::Hours(1) ? whole : absl::Trunc(whole, absl::Minutes(1)));
-}
-
-// Returns a process that watches the mount with inotify although that option is off, or 0.
-int UnservedWatcher(const v1::GetMountStatsResponse& stats) {
-  constexpr std::string_view kPrefix = ",x-unserved-watcher=";
-  const size_t at = stats.options().rfind(kPrefix);
-  return at == std::string::npos ? 0 : std::atoi(stats.options().c_str() + at + kPrefix.size());
 }
 
 Json ToJson(const MountReport& report) {
@@ -89,7 +81,7 @@ Json ToJson(const v1::GetMountStatsResponse& stats) {
                {"queued_records", stats.queued_records()},
                {"queued_bytes", stats.queued_bytes()},
                {"removed_files_written", stats.removed_files_written()},
-               {"unserved_watcher_pid", UnservedWatcher(stats)},
+               {"unserved_watcher_pid", stats.unserved_watcher_pid()},
                {"cached_bytes", stats.cached_bytes()},
                {"cache_hits", stats.cache_hits()},
                {"cache_misses", stats.cache_misses()}});
@@ -224,7 +216,7 @@ void PrintMountStats(const v1::GetMountStatsResponse& stats, bool one_line, Outp
   if (stats.removed_files_written() != 0)
     output.out << "removed: appended to " << Counted(stats.removed_files_written(), "file")
                << " that had been removed; the mount's log has the names\n";
-  if (const int watcher = UnservedWatcher(stats); watcher != 0)
+  if (const int watcher = stats.unserved_watcher_pid(); watcher != 0)
     output.out << "warning: pid " << watcher
                << " watches this mount with inotify, and misses rotations and the changes of other "
                   "hosts; mount again as root with -o inotify, or let it poll\n";

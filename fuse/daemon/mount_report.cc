@@ -153,9 +153,7 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   report.set_source(state.options.source);
   report.set_mountpoint(state.options.mountpoint);
   report.set_options(DescribeOptions(state.options));
-  // As a comment in mount(8)'s syntax, the watcher is also shown by older releases of `appendfs`.
-  if (const pid_t watcher = *state.unserved_watcher; watcher != 0)
-    *report.mutable_options() += StrCat(",x-unserved-watcher=", watcher);
+  report.set_unserved_watcher_pid(*state.unserved_watcher);
   report.set_pid(state.journal == nullptr ? getpid() : getppid());
   report.set_daemon_pid(getpid());
   report.set_restarts(state.journal == nullptr ? 0 : state.journal->restarts);
