@@ -22,43 +22,56 @@
 namespace appendfs {
 namespace {
 
-// The common abbreviations that stand for only one offset, in minutes. CST and IST do not.
+// The abbreviations that have one usual meaning, with their offsets in minutes. AST, CST, IST and
+// SST have several.
 constexpr std::pair<std::string_view, int> kZoneAbbreviations[] = {
-    {"AKST", -540}, {"AKDT", -480}, {"PST", -480}, {"PDT", -420}, {"MDT", -360},
-    {"CDT", -300},  {"EDT", -240},  {"WEST", 60},  {"BST", 60},   {"CEST", 120},
-    {"EEST", 180},  {"MSK", 180},   {"HKT", 480},  {"JST", 540},  {"KST", 540},
-    {"AEST", 600},  {"AEDT", 660},  {"NZST", 720}, {"NZDT", 780}};
+    {"HST", -600}, {"HDT", -540}, {"AKST", -540}, {"AKDT", -480}, {"PST", -480}, {"PDT", -420},
+    {"MST", -420}, {"MDT", -360}, {"CDT", -300},  {"EST", -300},  {"EDT", -240}, {"NST", -210},
+    {"ADT", -180}, {"NDT", -150}, {"WET", 0},     {"WEST", 60},   {"BST", 60},   {"CET", 60},
+    {"MET", 60},   {"WAT", 60},   {"CEST", 120},  {"MEST", 120},  {"EET", 120},  {"CAT", 120},
+    {"SAST", 120}, {"EEST", 180}, {"EAT", 180},   {"IDT", 180},   {"MSK", 180},  {"PKT", 300},
+    {"WIB", 420},  {"WITA", 480}, {"AWST", 480},  {"HKT", 480},   {"WIT", 540},  {"JST", 540},
+    {"KST", 540},  {"ACST", 570}, {"ChST", 600},  {"AEST", 600},  {"ACDT", 630}, {"AEDT", 660},
+    {"NZST", 720}, {"NZDT", 780}};
 
-std::optional<absl::TimeZone> FindZone(const std::string& name, absl::Time now) {
+// Returns the offset that the local zone has under this abbreviation around `near`.
+std::optional<absl::TimeZone> FindLocalAbbreviation(const std::string& name, absl::Time near) {
+  for (const int days : {0, -1, 1, -90, -180, -270}) {
+    const std::tm local = LocalTimeParts(near + absl::Hours(24) * days);
+    if (local.tm_zone != nullptr && name == local.tm_zone)
+      return absl::FixedTimeZone(static_cast<int>(local.tm_gmtoff));
+  }
+  return std::nullopt;
+}
+
+// `near` is within a day of the time that the name belongs to.
+std::optional<absl::TimeZone> FindZone(const std::string& name, absl::Time near) {
   absl::TimeZone zone = absl::UTCTimeZone();
-  if (absl::EqualsIgnoreCase(name, "UTC")) return zone;
+  if (absl::EqualsIgnoreCase(name, "UTC") || name == "GMT") return zone;
   // The name selects a file of the time zone database, so it must not lead out of that.
   if (name.empty() || !absl::ascii_isupper(static_cast<uint8_t>(name[0])) ||
       name.find_first_of(".:") != name.npos)
     return std::nullopt;
-  if (absl::LoadTimeZone(name, &zone)) return zone;
-  for (const int months : {0, 3, 6, 9}) {
-    const std::tm local = LocalTimeParts(now - absl::Hours(24 * 30) * months);
-    if (local.tm_zone != nullptr && name == local.tm_zone)
-      return absl::FixedTimeZone(static_cast<int>(local.tm_gmtoff));
-  }
-  for (const auto& [abbreviation, minutes] : kZoneAbbreviations)
-    if (abbreviation == name) return absl::FixedTimeZone(minutes * 60);
-  return std::nullopt;
+  const auto* const usual =
+      std::ranges::find(kZoneAbbreviations, name, [](auto& one) { return one.first; });
+  const bool is_usual = usual != std::end(kZoneAbbreviations);
+  // CET, EET, MET and WET are also zones of the database, but those have summer time.
+  if (!is_usual && absl::LoadTimeZone(name, &zone)) return zone;
+  // libc takes an unknown name, as in TZ=PST, for an abbreviation of UTC.
+  const std::optional<absl::TimeZone> local = FindLocalAbbreviation(name, near);
+  if (!is_usual || (local && local->At(near).offset != 0)) return local;
+  return absl::FixedTimeZone(usual->second * 60);
 }
 
-// Removes the name of a time zone from `text`, where it is last or, as date(1) prints it, before
-// the year. Also reduces each run of spaces to one.
-std::optional<absl::TimeZone> TakeZone(std::string& text, absl::Time now) {
-  std::vector<std::string> words = absl::StrSplit(text, ' ', absl::SkipEmpty());
-  std::optional<absl::TimeZone> zone;
-  for (size_t back = 1; !zone && back <= 2 && back < words.size(); ++back) {
-    const auto word = words.end() - static_cast<int>(back);
-    zone = FindZone(*word, now);
-    if (zone) words.erase(word);
-  }
-  text = absl::StrJoin(words, " ");
-  return zone;
+// Removes an offset such as -03, +0545 or +01:00 from `word`, where it is alone or follows a time.
+std::optional<absl::TimeZone> TakeUtcOffset(std::string& word) {
+  const size_t sign = word.find_last_of("+-Z");
+  absl::Time epoch;
+  if (sign == word.npos || (sign != 0 && word.find(':') > sign) ||
+      !absl::ParseTime("%Ez", word.substr(sign), &epoch, nullptr))
+    return std::nullopt;
+  word.erase(sign);
+  return absl::FixedTimeZone(static_cast<int>(-absl::ToUnixSeconds(epoch)));
 }
 
 // Removes a leading weekday from `text`, and returns its abbreviation or an empty string.
@@ -91,8 +104,9 @@ std::optional<absl::Time> ParsePrintedTime(const std::string& text, absl::TimeZo
                                            absl::CivilDay today) {
   absl::Time time;
   if (absl::StartsWith(text, "infinite")) return std::nullopt;
-  for (const char* format : {"%b %d %H:%M:%E*S %E4Y", "%b %d %I:%M:%S %p %E4Y",
-                             "%d %b %E4Y %H:%M:%S", "%d/%b/%E4Y:%H:%M:%S", "%E4Y%m%dT%H%M%S"})
+  for (const char* format :
+       {"%b %d %H:%M:%E*S %E4Y", "%b %d %I:%M:%S %p %E4Y", "%d %b %E4Y %H:%M:%S",
+        "%d %b %E4Y %I:%M:%S %p", "%d %b %H:%M:%S %E4Y", "%d/%b/%E4Y:%H:%M:%S", "%E4Y%m%dT%H%M%S"})
     for (const char* offset : {"", " %Ez"})
       if (absl::ParseTime(StrCat(format, offset), text, zone, &time, nullptr)) return time;
   // Without a year, it is the latest such day that is not far in the future.
@@ -121,6 +135,28 @@ std::optional<absl::Time> ParseInZone(std::string_view text, absl::TimeZone zone
   if (time && !weekday.empty() && absl::FormatTime("%a", *time, zone) != weekday)
     return std::nullopt;
   return time;
+}
+
+// Removes a time zone from `text`, where it is last or, as date(1) prints it, before the year. Of
+// an offset and a name, the offset counts. Also reduces each run of spaces to one.
+std::optional<absl::TimeZone> TakeZone(std::string& text, absl::Time now) {
+  std::vector<std::string> words = absl::StrSplit(text, ' ', absl::SkipEmpty());
+  std::optional<absl::TimeZone> offset, named;
+  for (size_t back = 1; !offset && back <= 2 && back <= words.size(); ++back)
+    offset = TakeUtcOffset(words[words.size() - back]);
+  std::erase(words, "");
+  for (size_t back = 1; !named && back <= 2 && back < words.size(); ++back) {
+    const std::string name = words[words.size() - back];
+    if (!absl::ascii_isalpha(static_cast<uint8_t>(name[0]))) continue;
+    std::vector<std::string> rest = words;
+    rest.erase(rest.end() - static_cast<int>(back));
+    const absl::TimeZone utc = absl::UTCTimeZone();
+    const auto near = ParseInZone(absl::StrJoin(rest, " "), utc, absl::ToCivilDay(now, utc));
+    named = FindZone(name, near.value_or(now));
+    if (named) words = std::move(rest);
+  }
+  text = absl::StrJoin(words, " ");
+  return offset ? offset : named;
 }
 
 std::optional<absl::Time> ParseCalendarTime(std::string text, absl::Time now) {
@@ -176,7 +212,7 @@ absl::StatusOr<uint64_t> ParseTimeNs(std::string_view text, uint64_t now_ns) {
   const std::string_view stripped = FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
   std::optional<absl::Time> time = ParseRelativeTime(stripped, now);
   if (!time) time = ParseCalendarTime(std::string(stripped), now);
-  for (const std::string_view name : {" CST", " IST"})
+  for (const std::string_view name : {" AST", " CST", " IST", " SST"})
     if (!time && stripped.find(name) != stripped.npos)
       return MakeError(v1::INVALID, StrCat("'", EscapeControls(text), "':", name,
                                            " names several time zones; write an offset such as "

@@ -16,7 +16,7 @@ DEB_PACKAGES=(build-essential debhelper dh-python)
 
 # What `setup` and `test` add to both.
 TEST_PACKAGES=(
-  libgtest-dev libgmock-dev libbenchmark-dev
+  libgtest-dev libgmock-dev libbenchmark-dev tzdata
   procps iproute2 btrfs-progs e2fsprogs python3-pytest python3-pytest-xdist
   # the log software of docs/log-software.md, and what reads logs
   rsyslog bsdutils nginx-light logrotate rsync apache2-utils bsdextrautils tar gzip xz-utils zstd sed vim-tiny

@@ -2,9 +2,16 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdio>
+#include <cstdlib>
+#include <fstream>
+#include <optional>
 #include <string>
+#include <vector>
 
+#include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
@@ -66,6 +73,97 @@ TEST(TimeParserTest, Malformed_IsRefusedWithExamples) {
     EXPECT_EQ(ParsedTime(text), std::string("'") + text +
                                     "' is not a time; write 10m, 14:02, yesterday or "
                                     "'2026-03-01 14:02:30'");
+}
+
+class TimeZonesTest : public testing::Test {
+ protected:
+  TimeZonesTest() {
+    if (const char* zone = std::getenv("TZ")) original_ = zone;
+  }
+  ~TimeZonesTest() override {
+    original_ ? setenv("TZ", original_->c_str(), 1) : unsetenv("TZ");
+    tzset();
+  }
+
+  static std::vector<std::string> AllZones() {
+    std::vector<std::string> zones;
+    std::ifstream database("/usr/share/zoneinfo/tzdata.zi");
+    for (std::string line; std::getline(database, line);)
+      if (line.starts_with("Z ")) zones.push_back(line.substr(2, line.find(' ', 2) - 2));
+    return zones;
+  }
+
+  // Returns times in winter and summer, under former rules, and on both sides of each clock change
+  // of 2025.
+  static std::string SampleSeconds(const std::string& name) {
+    std::string seconds = "1736897400 1752539400 1342353600";
+    absl::TimeZone zone;
+    EXPECT_TRUE(absl::LoadTimeZone(name, &zone)) << name;
+    absl::Time time = absl::FromCivil(absl::CivilYear(2025), zone);
+    for (absl::TimeZone::CivilTransition change;
+         zone.NextTransition(time, &change) && change.to.year() == 2025; time += absl::Hours(24)) {
+      time = zone.At(std::min(change.from, change.to)).trans;
+      seconds += StrCat(" ", absl::ToUnixSeconds(time) - 600, " ", absl::ToUnixSeconds(time) + 600);
+    }
+    return seconds;
+  }
+
+  // Returns a row for each time: its Unix time, and then how programs print it in the local zone.
+  static std::vector<std::vector<std::string>> PrintWithDate(const std::string& seconds) {
+    const std::string command = StrCat("printf '@%s\\n' ", seconds, " | LC_ALL=C date -f - '+@%s|",
+                                       "%a %b %e %T %Z %Y|"   // date
+                                       "%a %b %e %r %Z %Y|"   // date in en_US
+                                       "%a %d %b %Y %r %Z|"   // %c in en_US
+                                       "%a %e %b %T %Z %Y|"   // date in en_GB
+                                       "%a, %d %b %Y %T %z|"  // date -R
+                                       "%FT%T%:z|"            // date -Iseconds
+                                       "%a %b %-d %T %Y %z|"  // git log
+                                       "%F %T %z %Z|"         // Go
+                                       "%a %F %T %Z|"         // journalctl -o short-full
+                                       "%FT%T%z'");           // journalctl -o short-iso
+    std::vector<std::vector<std::string>> rows;
+    FILE* const date = popen(command.c_str(), "r");
+    if (date == nullptr) return rows;
+    for (char line[1024]; std::fgets(line, sizeof line, date) != nullptr;)
+      rows.push_back(absl::StrSplit(line, '|'));
+    EXPECT_EQ(pclose(date), 0);
+    return rows;
+  }
+
+  std::optional<std::string> original_;
+};
+
+TEST_F(TimeZonesTest, OutputOfGnuDate_InEveryZone_IsTheSameInstant) {
+  const std::vector<std::string> zones = AllZones();
+  ASSERT_GT(zones.size(), 300u) << "install tzdata";
+  for (const std::string& zone : zones) {
+    setenv("TZ", zone.c_str(), 1);
+    const auto rows = PrintWithDate(SampleSeconds(zone));
+    ASSERT_GE(rows.size(), 3u);
+    for (const auto& row : rows)
+      for (const std::string& text : row)
+        ASSERT_EQ(ParsedTime(text), ParsedTime(row[0])) << "TZ=" << zone << " " << text;
+
+    // Elsewhere, PST and CDT are those of North America, and MSK has its present offset.
+    if (zone == "Asia/Manila" || zone == "America/Havana") continue;
+    setenv("TZ", "Pacific/Kiritimati", 1);
+    for (const auto& row : rows)
+      for (const std::string& text : row) {
+        const std::string parsed = ParsedTime(text);
+        if (row[1].ends_with("MSK 2012") || parsed.find("several time zones") != parsed.npos)
+          continue;
+        ASSERT_EQ(parsed, ParsedTime(row[0])) << "from " << zone << ": " << text;
+      }
+  }
+}
+
+TEST_F(TimeZonesTest, Abbreviation_OutOfSeason_KeepsItsOffset) {
+  for (const char* zone : {"UTC", "Europe/Berlin", "CET", "CET-1CEST", "CEST"}) {
+    setenv("TZ", zone, 1);
+    EXPECT_EQ(ParsedTime("2025-07-01 12:00 CET"), "2025-07-01 11:00:00") << zone;
+    EXPECT_EQ(ParsedTime("2025-01-01 12:00 CEST"), "2025-01-01 10:00:00") << zone;
+    EXPECT_EQ(ParsedTime("2025-07-01 12:00 Europe/Berlin"), "2025-07-01 10:00:00") << zone;
+  }
 }
 
 }  // namespace
