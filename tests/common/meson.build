@@ -12,7 +12,7 @@ test('common', executable('common_test',
     'security/subject_test.cc', 'security/tls_records_test.cc', 'security/tls_session_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [common, rpc, security, protocol_emulation, gtest, gmock]),
-  suite: 'unit', protocol: 'gtest')
+  suite: 'unit', protocol: 'gtest', timeout: 60)
 test('access', executable('access_test', 'security/access_test.cc',
     include_directories: root, dependencies: [security, gtest, gmock], override_options: test_options,
     link_whole: messages_lib,

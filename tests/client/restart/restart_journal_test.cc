@@ -26,7 +26,7 @@ struct Process {
     journal.requests.AdoptNotes();
     journal.queue.Recover();
     queue.UseJournal(journal.queue, kLog, client);
-    queue.Restore(Duration::zero(), Duration::max(), /*abandons=*/true);
+    queue.Restore(std::chrono::seconds(9), Duration::max(), /*abandons=*/true);
     mutations.Restart(client);
   }
 
@@ -206,7 +206,7 @@ TEST_F(RestartJournalTest, Locks_ComeBackWithTheirUsersAndLosses) {
 TEST_F(RestartJournalTest, DeathDuringRelease_ProvisionalBatchNumberIsNotReused) {
   QueueJournal& queue = first_.journal.queue;
   const InodeId provisional(uint64_t{1} << 62);
-  const uint64_t entry = queue.Add(provisional, std::nullopt, "a", {});
+  const uint64_t entry = queue.Add(provisional, std::nullopt, "a", {}, Duration::zero());
   queue.SetSequence(provisional, {entry, entry}, Sequence(4), kClient);
   const auto release = [&] {
     queue.SaveLastBatch(provisional, Sequence(4));
@@ -215,6 +215,20 @@ TEST_F(RestartJournalTest, DeathDuringRelease_ProvisionalBatchNumberIsNotReused)
   };
   for (KillableMemory& memory : DeathsDuring(release))
     EXPECT_EQ(Process(memory).journal.queue.LastBatch(provisional), Sequence(4));
+}
+
+TEST(RestoredQueueTest, Records_KeepTheirWriteTimes) {
+  KillableMemory memory;
+  {
+    Process first(memory);
+    first.queue.Open(1, std::nullopt, Duration::max());
+    for (const int second : {2, 3})
+      first.queue.Add(
+          "x", [](const auto&) {}, {}, std::chrono::seconds(second));
+  }
+  const WriteTime written = Process(memory).queue.Spill().at(0).batch.written;
+  EXPECT_EQ(written.monotonic, std::chrono::seconds(3));
+  EXPECT_EQ(written.span_ms, 1001u);
 }
 
 }  // namespace

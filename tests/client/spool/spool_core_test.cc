@@ -329,7 +329,7 @@ TEST_F(SpoolCoreTest, DamagedRecord_OnlyItsBatchIsLost) {
 TEST_F(SpoolCoreTest, CopiedJournalInADamagedBatch_IsNotTakenForRecords) {
   ASSERT_TRUE(disk_.MakeDirectory("/other").ok());
   const auto other = *SpoolCore::Open(disk_, "/other", options_);
-  other->Put(InodeId(9), Batch(7, "forged"), 1);
+  other->Put(InodeId(9), Batch(7, "forged"));
   other->Work(now_);
   const std::string copy = *ReadWholeFile(disk_, "/other/journal-0000000000000001");
   for (const bool is_last : {true, false}) {

@@ -45,13 +45,15 @@ class FakeSpoolMaster final : public FakeMasterClient {
     if (request.delivered()) closed.insert(request.client_id());
     return v1::CloseSessionResponse();
   }
-  Result<v1::Entry> Call(const v1::GetAttributesRequest&, Duration) override {
+  Result<v1::Entry> Call(const v1::GetAttributesRequest& request, Duration) override {
+    if (on_attributes) on_attributes(request);
     if (!links.ok()) return links.status();
     v1::Entry entry;
     entry.mutable_attributes()->set_nlink(*links);
     return entry;
   }
 
+  std::function<void(const v1::GetAttributesRequest&)> on_attributes;
   bool opens = true;
   std::map<uint64_t, uint64_t> owners;
   std::set<uint64_t> closed;
@@ -234,6 +236,24 @@ TEST_F(DeliveryVerifierTest, AppendedBatch_StaysUntilTheMasterConfirmsThatTheFil
   Run();
   EXPECT_TRUE(spool_->empty());
   EXPECT_EQ(Refused(), "");
+}
+
+TEST_F(DeliveryVerifierTest, LateBatch_WithASlowRequest_IsReportedUntilItsAgeCoversTheDelay) {
+  const WriteTime written{clock_.WallNanos(), clock_.Monotonic(), 1};
+  bool is_covered = false;
+  master_.on_attributes = [&](const v1::GetAttributesRequest& request) {
+    clock_.Advance(std::chrono::milliseconds(700));
+    ASSERT_EQ(request.late_size(), 1);
+    const v1::LateDelivery& late = request.late(0);
+    EXPECT_EQ(late.begin(), 10u);
+    EXPECT_EQ(late.end(), 14u);
+    const uint64_t age_ms = (clock_.WallNanos() - written.wall_ns) / 1'000'000;
+    is_covered = late.newest_age_ms() <= age_ms && age_ms <= late.oldest_age_ms();
+  };
+  verifier_.Add(InodeId(5), {old_batch_, 4, absl::OkStatus(), false, {{FileOffset(10), written}}});
+  Run();
+  EXPECT_TRUE(is_covered);
+  EXPECT_TRUE(spool_->empty());
 }
 
 TEST_F(DeliveryVerifierTest, AppendedToAFileWithoutAName_IsRefused) {

@@ -89,7 +89,8 @@ TEST(HandleJournal, DeathDuringWrite_PositionAdvancesExactlyIfTheRecordIsQueued)
 
   for (KillableMemory& left : memory.DeathsDuring(*first.records, [&] {
          handle.SavePosition(4, before, after);
-         first.journal.queue.Add(InodeId(5), std::nullopt, "abc", {.request = 4, .handle = 1});
+         first.journal.queue.Add(InodeId(5), std::nullopt, "abc", {.request = 4, .handle = 1},
+                                 Duration::zero());
        })) {
     FakeDaemon second(left);
     second.Recover({4});
@@ -108,7 +109,7 @@ TEST(HandleJournal, DeathWhileTheRemainderIsQueued_KeepsEachByteOnce) {
 
   for (KillableMemory& left : memory.DeathsDuring(*first.records, [&] {
          first.journal.queue.Add(InodeId(5), std::nullopt, "line\n",
-                                 {.handle = 1, .is_from_remainder = true});
+                                 {.handle = 1, .is_from_remainder = true}, Duration::zero());
        })) {
     FakeDaemon second(left);
     second.Recover({});

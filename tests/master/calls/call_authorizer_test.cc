@@ -99,6 +99,21 @@ TEST_F(CallGateTest, EachCall_RequiresTheListedRights) {
   }
 }
 
+TEST_F(CallGateTest, LateDeliveries_NeedTheAppendRight) {
+  const InodeId file(Make(web_, "f").inode());
+  const Caller reader = Invite(ExportWith(v1::RIGHTS_READ));
+  const Caller writer = Invite(ExportWith(v1::RIGHTS_APPEND));
+  Begin();
+  const auto count_passed = [&](const Caller& guest) {
+    v1::MasterCall call = AllCalls(OpenSession(guest.identity), file).at("get_attributes");
+    call.mutable_get_attributes()->set_of_log(true);
+    call.mutable_get_attributes()->add_late()->set_end(1);
+    return Limited(guest, call).get_attributes().late_size();
+  };
+  EXPECT_EQ(count_passed(reader), 0);
+  EXPECT_EQ(count_passed(writer), 1);
+}
+
 TEST_F(CallGateTest, EachCallAboutAnOutsideInode_FindsNothing) {
   const InodeId file(Make(kRootInode, "f").inode());
   const InodeId beside(Make(kRootInode, "website", v1::DIRECTORY).inode());
