@@ -11,7 +11,7 @@ from cluster import Cluster
 from explore.readers.model import File, Model
 from rotation.logger_mount import LoggerMount, logger_mount
 from rotation.logs import opened, rotate, write_synced
-from tools import next_second, wait_until
+from tools import next_second
 
 # Readers reach the first log first, and it is large enough to block them on their output.
 LOGS = ("access.log", "worker.1.log", "worker.log")
@@ -80,8 +80,7 @@ class Directory:
 
     def rotate_all(self) -> None:
         for name in LOGS:
-            # The master refuses while it recovers the last chunk, as it does to park it.
-            rotated = Path(wait_until(lambda: rotate(self.cluster, f"{self.path}/{name}"))).name
+            rotated = Path(rotate(self.cluster, f"{self.path}/{name}")).name
             self.model.rotate(self.model.present()[name], rotated, time.time())
 
     def rotated(self, name: str) -> list[File]:
