@@ -64,7 +64,7 @@ struct GrepStream::Findings {
     const bool has_time = time && time->exact;
     const MatchKey key{
         time ? std::min(time->second, has_time ? UINT64_MAX : fallback_second) : fallback_second,
-        in_log.file->inode().value(), line.offset};
+        in_log.file.inode.value(), line.offset};
     ++count;
     if (has_time) ++by_second[time->second];
     if (request.before && key >= *request.before) return;
@@ -89,7 +89,7 @@ class GrepStream::MatchCollector final : public LogListener {
 
   absl::Status OnLine(const LogLine& line) override {
     // Findings keeps its last matches, and keys are certain to increase only within a file.
-    for (; file_->status.inode != line.file->inode(); ++file_) Report();
+    for (; file_->status.inode != line.file.inode; ++file_) Report();
     findings_.Add(line, file_->status.mtime_ns / kNanosOfSecond, stream_.request_, matcher_);
     return absl::OkStatus();
   }
@@ -175,7 +175,8 @@ absl::Status GrepStream::Search() {
           {.files = request_.files,
            .needs_times = true,
            .warn = [warn](const std::string& text) { warn(MakeError(v1::NOT_SUPPORTED, text)); },
-           .fail = fail}));
+           .fail = fail,
+           .on_outage = [this](const absl::Status& cause) { SetOutage(cause); }}));
   SearchLogs(SelectLogsOf(client_, follower->TakeExisting(), select), *search);
   return Follow(*follower, search->matcher());
 }
@@ -331,10 +332,11 @@ std::string GrepStream::SummaryEvent() const {
 
 std::string GrepStream::ProgressEvent() const {
   if (!outage_.ok())
-    return EventLine({{"type", "progress"},
-                      {"text", StrCat(DescribeResult(), " New lines cannot be read: ",
-                                      EscapeControls(FromAbsl(outage_.message())), ". Retrying…")},
-                      {"outage", true}});
+    return EventLine(
+        {{"type", "progress"},
+         {"text", StrCat(DescribeResult(), " Lost the cluster, so new lines are delayed: ",
+                         EscapeControls(FromAbsl(outage_.message())), ". Retrying…")},
+         {"outage", true}});
   const std::string recovery =
       recovered_at_.empty() ? "" : StrCat(" The cluster has been back since ", recovered_at_, ".");
   const std::string text = is_following_

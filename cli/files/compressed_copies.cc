@@ -13,9 +13,12 @@
 namespace appendfs::cli {
 namespace {
 
+// A larger copy from before the time range is not worth decoding just to avoid a warning.
+constexpr uint64_t kMaxOldCopyBytes = 1 << 20;
+
 // Returns the size of the file's text modulo 2^32, which is what gzip stores in its last four bytes
 // (RFC 1952). Other formats have to be decoded.
-absl::StatusOr<uint32_t> DecodedSizeOf(Client& client, const SelectedFile& file) {
+absl::StatusOr<uint32_t> DecodedSizeOf(Client& client, const SelectedFile& file, bool is_old) {
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, OpenSelectedFile(client, file));
   APPENDFS_ASSIGN_OR_RETURN(const Buffer magic,
                             source.file->Read(FileOffset(0), Decompressor::kMagicBytes));
@@ -28,6 +31,8 @@ absl::StatusOr<uint32_t> DecodedSizeOf(Client& client, const SelectedFile& file)
     for (const char byte : last.view()) size = size >> 8 | static_cast<uint32_t>(byte) << 24;
     return size;
   }
+  if (is_old && source.size > kMaxOldCopyBytes)
+    return MakeError(v1::TOO_LARGE, "the copy is too large to decode");
   APPENDFS_RETURN_IF_ERROR(CopyRange(source, {0, source.size}, [&](std::string_view bytes) {
     return decoder->Decompress(bytes, [&size](std::string_view text) {
       size += static_cast<uint32_t>(text.size());
@@ -69,8 +74,8 @@ bool CompressedCopies::Fill(const LogGap& gap, const SelectedLog& log, const Sel
   for (auto copy = std::make_reverse_iterator(copies.lower_bound(before));
        copy != copies.rend() && copy->first > after; ++copy) {
     if (WithoutRotationStamp(copy->first) != name) continue;
-    if (copy->first < oldest) return bytes > 0;
-    const absl::StatusOr<uint32_t> size = DecodedSizeOf(client_, *copy->second);
+    const absl::StatusOr<uint32_t> size =
+        DecodedSizeOf(client_, *copy->second, /*is_old=*/copy->first < oldest);
     if (!size.ok()) return false;
     bytes += *size;
     if (bytes == static_cast<uint32_t>(gap.end - gap.begin)) return true;

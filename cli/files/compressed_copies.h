@@ -16,7 +16,7 @@ class CompressedCopies {
   // `client` and `files` must outlive this object.
   CompressedCopies(Client& client, const std::vector<SelectedFile>& files);
 
-  // Returns true if the copies have all bytes of a gap, or reach back to before `since_ns`.
+  // Returns true if the copies are known to have all bytes of a gap.
   bool Fill(const LogGap& gap, const SelectedLog& log, const SelectedFile& current,
             uint64_t since_ns) const;
 

@@ -61,7 +61,7 @@ void LinePrinter::SetName(const LogLine& line) {
 absl::Status LinePrinter::Print(const LogLine& line) {
   SetTime(line.time);
   SetName(line);
-  const std::pair begin(line.file->log(), line.file->log_offset() + line.found.offset);
+  const std::pair begin(line.file.log, line.file.log_offset + line.found.offset);
   if (end_ && *end_ != begin) text_ += Separator(options_);
   end_.emplace(begin.first, begin.second + line.found.bytes.size());
   const std::string_view text = StripNewline(line.found.bytes);

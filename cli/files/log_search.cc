@@ -173,7 +173,8 @@ LogSearch::Segment& LogSearch::SegmentAt(uint64_t offset) {
 
 absl::Status LogSearch::OnLine(const FoundLine& found) {
   const Segment& first = SegmentAt(found.offset);
-  LogLine line{log_.path, log_.is_rotated, first.source.path, first.source.file.get(), found};
+  LogLine line{log_.path, log_.is_rotated, first.source.path, FileInLog::Of(*first.source.file),
+               found};
   line.found.offset -= first.base;
   line.found.number =
       first.skipped_lines ? *first.skipped_lines + found.number - first.line_ends : 0;

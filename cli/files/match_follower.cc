@@ -18,22 +18,51 @@ class CallingListener final : public LineListener {
   const absl::FunctionRef<absl::Status(const FoundLine&)> call_;
 };
 
+// Returns the path that a rotation has given to a file of the log `path`, or else an empty string.
+absl::StatusOr<std::string> FindRotatedPath(Client& client, const std::string& path,
+                                            const File& file) {
+  APPENDFS_ASSIGN_OR_RETURN(const Resolved current, FollowWithoutSize(client, path));
+  APPENDFS_ASSIGN_OR_RETURN(const ParentEntry at, ResolveParent(client, current.path));
+  NameCache names(client, {});
+  APPENDFS_ASSIGN_OR_RETURN(
+      const std::vector<LogFiles> logs,
+      ListLogFiles(names, at.parent, {{.log = file.log(), .from_offset = file.log_offset()}}));
+  for (const DirectoryEntry& entry : logs.front().files)
+    if (entry.inode == file.inode() && entry.status->rotated)
+      return Join(at.parent_path, entry.name);
+  return "";
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
     Client& client, FileSearch& search, const std::vector<std::string>& paths, Options options) {
-  std::unique_ptr<MatchFollower> self(new MatchFollower(search, std::move(options)));
+  std::unique_ptr<MatchFollower> self(new MatchFollower(client, search, std::move(options)));
   const Options& own = self->options_;
   FollowOptions follow = FollowLinesOptions(own.warn);
   // Chunkservers return no context, so the client has to see every line for it.
   if (!search.options().HasContext()) follow.range_bytes = kMaxReadBytes;
   follow.includes = [&own](const std::string& path) { return own.files.Includes(path); };
-  // A search of many logs would drown in a message for each rotation.
-  follow.on_event = [warn = follow.on_event](const std::string& path, FollowEvent event) {
+  // A search of many logs would drown in a message for each rotation and each expired log.
+  follow.on_event = [warn = follow.on_event, paths](const std::string& path, FollowEvent event) {
+    if (event == FollowEvent::kMissing && std::ranges::count(paths, path) == 0) return;
     if (event != FollowEvent::kReplaced && event != FollowEvent::kAppeared) warn(path, event);
   };
   follow.on_failure = [&own](const std::string& path, const absl::Status& status) {
     own.fail(WithPath(path, status));
+  };
+  follow.on_gap = [warn = follow.on_gap, &contexts = self->contexts_](const std::string& path,
+                                                                      const LogGap& gap) {
+    contexts.erase(path);
+    warn(path, gap);
+  };
+  follow.on_outage = [follower = self.get()](const absl::Status& cause) {
+    follower->SetOutage(follower->is_follower_failing_, cause);
+  };
+  follow.skips_rotated = [&existing = self->existing_](const std::string& path,
+                                                       const FileStatus& status) {
+    existing.push_back({path, status});
+    return true;
   };
   follow.find_start = [&existing = self->existing_](
                           const std::string& path, const FileStatus& status,
@@ -70,43 +99,74 @@ absl::Status MatchFollower::Poll(std::chrono::milliseconds wait, OnMatch on_matc
 
 absl::Status MatchFollower::SearchPending(OnMatch on_match) {
   FollowedRecord& record = *pending_;
-  File& file = *record.file;
-  const uint64_t end = record.offset.bytes() + record.range_bytes;
   absl::Status reported;
-  const auto report = [&](const FoundLine& line) {
-    LogLine match{pending_path_,
-                  /*is_rotated=*/false,
-                  pending_path_,
-                  &file,
-                  {line.bytes, line.offset, /*number=*/0, line.is_context}};
-    if (std::exchange(timed_file_, file.inode()) != file.inode()) times_ = {};
-    // The first line of a file may have begun in its predecessor.
-    const uint64_t last =
-        std::min(line.offset + line.bytes.size(), std::max(end, file.known_size()));
-    if (options_.needs_times && last > 0)
-      if (const auto time = times_.At(file, last - 1, file.known_size()); time.ok())
-        match.time = *time;
-    record.offset = FileOffset(line.offset + line.bytes.size());
-    return reported = on_match(match);
+  const auto report = [&](const FoundLine& found) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const LogLine line, Locate(found));
+    SetOutage(is_search_failing_, absl::OkStatus());
+    record.offset = FileOffset(found.offset + found.bytes.size());
+    return reported = on_match(line);
   };
   absl::Status searched;
   if (record.range_bytes != 0) {
+    const uint64_t end = record.offset.bytes() + record.range_bytes;
     CallingListener listener(report);
-    searched = search_.RunLines(file, {record.offset.bytes(), end}, listener).status();
+    searched = search_.RunLines(*record.file, {record.offset.bytes(), end}, listener).status();
     record.range_bytes = end - record.offset.bytes();
+    if (record.range_bytes == 0) searched = absl::OkStatus();
   } else {
     const auto saved = contexts_.extract(pending_path_);
-    TrailingContext context = saved ? saved.mapped() : TrailingContext();
-    if (FoundLine line{record.bytes, record.offset.bytes()}; context.Selects(search_, line))
+    const TrailingContext before = saved ? saved.mapped() : TrailingContext();
+    TrailingContext after = before;
+    if (FoundLine line{record.bytes, record.offset.bytes()}; after.Selects(search_, line))
       searched = report(line);
-    ContinueContext(pending_path_, context);
+    ContinueContext(pending_path_, searched.ok() ? after : before);
   }
   APPENDFS_RETURN_IF_ERROR(reported);
   if (HasReason(searched, v1::INTERRUPTED)) return searched;
-  if (IsTemporarilyUnavailable(searched) && record.range_bytes != 0) return absl::OkStatus();
+  // The follower is not polled while a search is repeated, so it cannot notice this outage.
+  SetOutage(is_search_failing_, IsTemporarilyUnavailable(searched) ? searched : absl::OkStatus());
+  if (is_search_failing_) return absl::OkStatus();
   if (!searched.ok()) options_.fail(WithPath(pending_path_, searched));
   pending_.reset();
   return absl::OkStatus();
+}
+
+absl::StatusOr<LogLine> MatchFollower::Locate(const FoundLine& found) {
+  LogLine line{.log_path = pending_path_,
+               .path = pending_path_,
+               .file = {.log = pending_->log},
+               .found = found};
+  line.found.number = 0;
+  if (!pending_->file) return line;
+  File& file = *pending_->file;
+  line.file = FileInLog::Of(file);
+  const bool reads_logs = search_.options().since_ns != 0;
+  if (std::exchange(last_file_, file.inode()) != file.inode()) {
+    times_ = {};
+    rotated_path_.clear();
+    if (reads_logs && file.final_size())
+      rotated_path_ = FindRotatedPath(client_, pending_path_, file).value_or("");
+  }
+  if (!rotated_path_.empty()) line.path = rotated_path_;
+  line.is_rotated = reads_logs && (file.log_offset() > 0 || !rotated_path_.empty());
+  // The first line of a file may have begun in its predecessor.
+  uint64_t end = found.offset + found.bytes.size();
+  if (pending_->range_bytes == 0) end = std::min(end, file.known_size());
+  if (!options_.needs_times || end == 0) return line;
+  const absl::StatusOr<AppendTime> time = times_.At(file, end - 1, file.known_size());
+  if (IsTemporarilyUnavailable(time.status())) return time.status();
+  if (time.ok()) line.time = *time;
+  return line;
+}
+
+void MatchFollower::SetOutage(bool& is_failing, const absl::Status& cause) {
+  const bool had_outage = is_follower_failing_ || is_search_failing_;
+  is_failing = !cause.ok();
+  if (had_outage == (is_follower_failing_ || is_search_failing_)) return;
+  if (options_.on_outage)
+    options_.on_outage(cause);
+  else
+    options_.warn(DescribeOutage(cause));
 }
 
 }  // namespace appendfs::cli

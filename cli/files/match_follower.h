@@ -29,6 +29,8 @@ class MatchFollower {
     bool needs_times = false;
     Warn warn;
     std::function<void(const absl::Status&)> fail;  // receives the error that ends one log
+    // As in FollowOptions. Without it, an outage and its end are warnings.
+    std::function<void(const absl::Status&)> on_outage;
   };
   // The search needs LineSearch::positions. It and the client must outlive the follower.
   static absl::StatusOr<std::unique_ptr<MatchFollower>> Create(
@@ -47,12 +49,17 @@ class MatchFollower {
   absl::Status Poll(std::chrono::milliseconds wait, OnMatch on_match);
 
  private:
-  MatchFollower(FileSearch& search, Options options)
-      : search_(search), options_(std::move(options)) {}
+  MatchFollower(Client& client, FileSearch& search, Options options)
+      : client_(client), search_(search), options_(std::move(options)) {}
 
   // Searches `pending_`, and clears it unless that has to be repeated.
   absl::Status SearchPending(OnMatch on_match);
+  // Adds the file and the time to a line of `pending_`. Fails only during an outage.
+  absl::StatusOr<LogLine> Locate(const FoundLine& found);
+  // Updates one of the two causes of an outage, and reports when the first begins or the last ends.
+  void SetOutage(bool& is_failing, const absl::Status& cause);
 
+  Client& client_;
   FileSearch& search_;
   const Options options_;
   std::vector<SelectedFile> existing_;
@@ -60,8 +67,10 @@ class MatchFollower {
   std::optional<FollowedRecord> pending_;
   std::string pending_path_;
   std::map<std::string, TrailingContext> contexts_;  // the pending ones, by the path of the log
-  InodeId timed_file_;
-  AppendTimeCursor times_;  // of `timed_file_`
+  InodeId last_file_;                                // of the latest match
+  std::string rotated_path_;  // of `last_file_`; empty unless it is known to be rotated
+  AppendTimeCursor times_;    // of `last_file_`
+  bool is_follower_failing_ = false, is_search_failing_ = false;
 };
 
 }  // namespace appendfs::cli

@@ -78,7 +78,7 @@ absl::StatusOr<bool> MergeInput::NextInPart() {
 bool MergeInput::Select(const ReadSource& source, FoundLine found, const AppendTime& time,
                         bool is_match) {
   if (!is_match && !context_.Selects(search_, found)) return false;
-  line_ = {log_.path, log_.is_rotated, source.path, source.file.get(), found, time};
+  line_ = {log_.path, log_.is_rotated, source.path, FileInLog::Of(*source.file), found, time};
   if (!part_.late_warning.empty()) warnings_.push_back(std::exchange(part_.late_warning, {}));
   if (!time.exact && !std::exchange(has_inexact_times_, true))
     warnings_.push_back(

@@ -29,7 +29,8 @@ absl::StatusOr<FileStatus> StatusOfMatch(Client& client, const PathMatch& match)
   absl::StatusOr<FileStatus> status = client.Lookup(match.directory, match.entry.name);
   if (status.ok() ? status->inode != match.entry.inode : HasReason(status.status(), v1::NO_ENTRY))
     status = client.Stat(match.entry.inode);
-  if (HasReason(status.status(), v1::NO_ENTRY)) return VanishedFileError(match.path, {});
+  if (HasReason(status.status(), v1::NO_ENTRY))
+    return VanishedFileError(client, match.path, {.inode = match.entry.inode});
   return status;
 }
 

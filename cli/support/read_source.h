@@ -28,6 +28,6 @@ absl::StatusOr<std::shared_ptr<File>> OpenListedFile(Client& client, std::string
                                                      const FileStatus& status);
 // Names the bytes of a file that was removed before it was read. The reason is INPUT_OUTPUT, so
 // that `grep -s` does not hide the loss.
-absl::Status VanishedFileError(std::string_view path, const FileStatus& status);
+absl::Status VanishedFileError(Client& client, std::string_view path, const FileStatus& status);
 
 }  // namespace appendfs::cli

@@ -65,15 +65,17 @@ TEST_F(TreeTransferTest, Commit_DirectoryBecameALink_StaysInTheDirectory) {
   EXPECT_TRUE(std::filesystem::is_empty(outside_));
 }
 
-TEST_F(TreeTransferTest, Get_FileBecameALinkInTheCluster_IsNotCopied) {
+TEST_F(TreeTransferTest, Get_FileBecameALinkInTheCluster_CopiesTheListedFile) {
   const Tree tree = List();
   ASSERT_EQ(GetInto(tree), ExitCode::kDone);
+  const auto listed_bytes = std::filesystem::file_size(top_ + "/a");
   ASSERT_TRUE(std::filesystem::remove(top_ + "/a"));
   client_.Add("/secret", "of another user");
   ASSERT_TRUE(client_.Unlink(client_.Resolve("/d")->inode, "a").ok());
   client_.Add("/d/a", "/secret", v1::SYMLINK);
-  EXPECT_EQ(GetInto(tree), ExitCode::kRefused);
-  EXPECT_TRUE(std::filesystem::is_empty(top_));
+  ASSERT_NE(client_.Resolve("/secret")->size, listed_bytes);
+  EXPECT_EQ(GetInto(tree), ExitCode::kDone);
+  EXPECT_EQ(std::filesystem::file_size(top_ + "/a"), listed_bytes);
 }
 
 TEST_F(TreeTransferTest, Put_FilesBecameLinksOrFifos_AreNotRead) {

@@ -1,5 +1,7 @@
 """The console during an incident: whole logs, excluding, pausing, downloading and colors."""
 
+import json
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -43,6 +45,29 @@ def test_download_has_all_matches_and_shows_a_failure(here: Here, console: Conso
     text = console.get("download", q="new", path=here.name)[1]
     assert "error new" in text and f"appendfs: {here.name}/damaged.gz: " in text
     assert text.endswith("appendfs: the result is incomplete\n")
+
+
+def test_live_status_shows_an_outage_after_many_warnings(make_cluster: Any) -> None:
+    cluster = make_cluster(mounts=1, closed=False)
+    for number in range(25):
+        (cluster.m / f"{number}.gz").write_bytes(b"\x1f\x8b\x08" + bytes(20))
+    with console_of(cluster.master, {"APPENDFS_TIMEOUT": "5s"}) as console, console.open(
+        "matches", q="error", live="on"
+    ) as stream:
+        def await_event(text: str) -> Any:
+            deadline = time.monotonic() + 90
+            while text not in (event := json.loads(stream.readline())).get("text", ""):
+                assert time.monotonic() < deadline, event
+            return event
+
+        await_event("Further warnings")
+        await_event("Waiting for new lines")
+        cluster.stop()
+        assert await_event("Lost the cluster")["outage"]
+        cluster.start()
+        assert "outage" not in await_event("has been back since")
+        cluster.cli("append", "/app.log", input="error\n")
+        await_event("1 matching line")
 
 
 def is_red(browser: Any, selector: str) -> bool:

@@ -3,8 +3,10 @@
 import contextlib
 import json
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -136,6 +138,15 @@ def test_gap_is_named_unless_copies_fill_it(here: Here) -> None:
     assert output(here, "cat", "--since", next_second(), log) == ""
 
 
+def test_copies_do_not_hide_a_gap_between_them(here: Here) -> None:
+    log = app_log(here, "1\n", "")
+    since = next_second()
+    app_log(here, "2\n", "3\n", "")
+    rotated(here)[1].unlink()
+    run("gzip", *rotated(here))
+    assert "missing" in here.cluster.cli("grep", "--since", since, "", f"{log}*").stderr
+
+
 def test_mode_of_a_rotated_file_applies(here: Here) -> None:
     log = app_log(here, "private\n", "public\n")
     rotated(here)[0].chmod(0o600)
@@ -155,6 +166,15 @@ def test_file_is_read_after_a_rotation_and_named_after_a_removal(
         printed, errors = process.communicate(timeout=60)
     assert printed.endswith(b"x\nkept\n") and b"bytes 0 to 8 of the log" in errors
     assert process.returncode > 0
+
+
+def test_vanished_file_is_named_with_what_it_has_gained(here: Here) -> None:
+    add_earlier_logs(here)
+    app_log(here, "1\n")
+    with blocked(here, "cat", f"{here.name}/*.log") as process:
+        app_log(here, "2\n", "")
+        rotated(here)[0].unlink()
+        assert b"bytes 0 to 4 of the log" in process.communicate(timeout=60)[1]
 
 
 def test_get_copies_the_files_that_it_has_listed(here: Here, tmp_path: Path) -> None:
@@ -194,3 +214,33 @@ def test_follow_continues_the_context_of_each_log(here: Here, tmp_path: Path) ->
         app_log(here, "at b\n", "at c\n" + "fine\n" * 10_000 + "error 2\nat d\n")
         wait_until(lambda: "at d" in printed.read_text())
     assert printed.read_text() == "error 1\nat a\nat b\nat c\n--\nerror 2\nat d\n"
+
+
+def test_follow_names_the_rotated_file_of_an_offset(here: Here) -> None:
+    log = app_log(here, "hit 1\n")
+    with blocked(here, "grep", "--follow", "--json", *RECENT, "hit", log) as process:
+        process.stdout.readline()
+        process.send_signal(signal.SIGSTOP)
+        app_log(here, "", "fine\nhit 2\n", "")
+        process.send_signal(signal.SIGCONT)
+        line = json.loads(process.stdout.readline())
+    file = f"{here.name}/{rotated(here)[1].name}"
+    assert (line["path"], line["offset"], line["log"]) == (file, 5, log)
+
+
+def test_follow_reports_an_outage_in_the_middle_of_a_search(make_cluster: Any) -> None:
+    here = Here(make_cluster(closed=False, chunk_bytes=1 << 20), "web")
+    log, backlog = app_log(here, "\n"), f"{'x' * 9999}\n".encode() * 2500
+    with ThreadPoolExecutor() as pool, blocked(
+        here, "--timeout", "5s", "grep", "--follow", "", log
+    ) as process:
+        process.send_signal(signal.SIGSTOP)
+        here.cluster.cli("append", log, input=backlog, text=False)
+        process.send_signal(signal.SIGCONT)
+        process.stdout.peek()  # the backlog has more chunks than the search fetches ahead
+        here.cluster.stop()
+        printed = pool.submit(process.stdout.read, len(backlog))
+        assert pool.submit(any, (b"lost the" in line for line in process.stderr)).result(90)
+        here.cluster.start()
+        assert pool.submit(any, (b"is back" in line for line in process.stderr)).result(90)
+        assert printed.result(90) == backlog
