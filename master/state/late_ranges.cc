@@ -100,6 +100,33 @@ absl::Status LimitLateRows(KeyValueTransaction& tables, InodeId log) {
   return absl::OkStatus();
 }
 
+// Cuts the bytes of `file` out of its log's ranges.
+absl::Status CutLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& file) {
+  const v1::Attributes& attributes = file.attributes();
+  const uint64_t begin = attributes.log_offset();
+  const uint64_t end =
+      attributes.rotated() ? begin + attributes.sealed_bytes() + file.tail_bytes() : UINT64_MAX;
+  // After a rotation during the delivery, a row also has ranges of earlier files.
+  APPENDFS_ASSIGN_OR_RETURN(const auto rows, ReadLateRows(tables, LogIdOf(attributes), begin));
+  const auto overlaps = [&](const v1::LateRange& range) {
+    return range.begin() < end && begin < range.end();
+  };
+  for (const LateRow& row : rows) {
+    if (std::ranges::none_of(row.record.ranges(), overlaps)) continue;
+    v1::LateRangesRecord kept;
+    for (v1::LateRange range : row.record.ranges()) {
+      if (range.begin() >= begin) range.set_begin(std::max(range.begin(), end));
+      if (range.end() <= end) range.set_end(std::min(range.end(), begin));
+      if (range.begin() < range.end()) *kept.add_ranges() = range;
+    }
+    if (kept.ranges().empty())
+      tables.Delete(Table::kMeta, row.key);
+    else
+      PutRecord(tables, Table::kMeta, row.key, kept);
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 v1::NoteLateOp ToNoteLateOp(const v1::GetAttributesRequest& request, uint64_t now_ns) {
@@ -170,41 +197,21 @@ absl::StatusOr<std::vector<v1::LateRange>> FindLateRanges(const KeyValueReader& 
 }
 
 absl::Status ExpireLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& file) {
-  const v1::Attributes& attributes = file.attributes();
-  if (!attributes.rotated()) return absl::OkStatus();
-  const uint64_t begin = attributes.log_offset();
-  const uint64_t end = begin + attributes.sealed_bytes() + file.tail_bytes();
-  // After a rotation during the delivery, a row also has ranges of earlier files.
-  APPENDFS_ASSIGN_OR_RETURN(const auto rows, ReadLateRows(tables, LogIdOf(attributes), begin));
-  const auto overlaps = [&](const v1::LateRange& range) {
-    return range.begin() < end && begin < range.end();
-  };
-  for (const LateRow& row : rows) {
-    if (std::ranges::none_of(row.record.ranges(), overlaps)) continue;
-    v1::LateRangesRecord kept;
-    for (v1::LateRange range : row.record.ranges()) {
-      if (range.begin() >= begin) range.set_begin(std::max(range.begin(), end));
-      if (range.end() <= end) range.set_end(std::min(range.end(), begin));
-      if (range.begin() < range.end()) *kept.add_ranges() = range;
-    }
-    if (kept.ranges().empty())
-      tables.Delete(Table::kMeta, row.key);
-    else
-      PutRecord(tables, Table::kMeta, row.key, kept);
-  }
-  return absl::OkStatus();
+  return file.attributes().rotated() ? CutLateRanges(tables, file) : absl::OkStatus();
 }
 
 absl::Status PurgeLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& file) {
   const v1::Attributes& attributes = file.attributes();
-  if (attributes.type() != v1::REGULAR || attributes.rotated()) return absl::OkStatus();
-  if (!IsSuccessor(attributes)) {  // saves `rm -r` a scan and a tombstone for each file
+  if (attributes.type() != v1::REGULAR) return absl::OkStatus();
+  if (attributes.rotated()) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto current,
+                              tables.Get(Table::kMeta, layout::LogKey(LogIdOf(attributes))));
+    if (current) return absl::OkStatus();
+  } else if (!IsSuccessor(attributes)) {  // saves `rm -r` a scan for each file
     APPENDFS_ASSIGN_OR_RETURN(const auto row, tables.Get(Table::kMeta, LateKey(attributes)));
     if (!row) return absl::OkStatus();
   }
-  APPENDFS_ASSIGN_OR_RETURN(const auto rows, ReadLateRows(tables, LogIdOf(attributes)));
-  for (const LateRow& row : rows) tables.Delete(Table::kMeta, row.key);
-  return absl::OkStatus();
+  return CutLateRanges(tables, file);
 }
 
 }  // namespace appendfs

@@ -31,7 +31,7 @@ absl::StatusOr<std::vector<v1::LateRange>> FindLateRanges(const KeyValueReader& 
 // Cuts the bytes of `file` out of its log's ranges. Does nothing unless the file was rotated.
 absl::Status ExpireLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& file);
 
-// Deletes all ranges of a log. Does nothing unless `file` is the log's current file.
+// Likewise for a file that is purged, unless its log goes on, whose searches then report the gap.
 absl::Status PurgeLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& file);
 
 }  // namespace appendfs

@@ -142,12 +142,20 @@ TEST_F(LateRangesTest, ManyRotations_MergeTheOldestRows) {
   EXPECT_EQ(Listed(0, 1), "0-1 ");
 }
 
-TEST_F(LateRangesTest, Ranges_OutliveARemovedFile_ButNotTheirLog) {
+TEST_F(LateRangesTest, Ranges_OutliveARemovedFileWhileTheLogGoesOn) {
   Note(0, 10, 1);
   Remove(Rotate());
   Note(1000, 1010, 2);
   EXPECT_EQ(Listed(), "0-10 1000-1010 ");
+}
+
+TEST_F(LateRangesTest, CurrentFileIsPurged_TheOtherRangesGoWithTheirFiles) {
+  Note(0, 10, 1);
+  const std::string rotated = Rotate();
+  Note(1000, 1010, 2);
   Remove("app.log");
+  EXPECT_EQ(Listed(), "0-10 ");
+  Remove(rotated);
   Add(0, 1, 1);
   Send(Write(web_, "plain", 1));
   EXPECT_EQ(CountRows(), 1u);
