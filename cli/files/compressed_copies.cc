@@ -48,8 +48,11 @@ CompressedCopies::CompressedCopies(Client& client, const std::vector<SelectedFil
     : client_(client) {
   for (const SelectedFile& file : files) {
     const std::string_view name = LastComponent(file.entry_path);
-    const std::string_view original = name.substr(0, name.rfind('.'));
-    if (HasRotationStamp(original)) copies_[file.directory].emplace(original, &file);
+    const std::string_view original =
+        HasRotationStamp(name) ? name : name.substr(0, name.rfind('.'));
+    if (!HasRotationStamp(original) || file.status.rotated) continue;
+    copies_[file.directory].emplace(original, &file);
+    names_by_mtime_.emplace(file.status.mtime_ns, WithoutRotationStamp(original));
   }
 }
 
@@ -57,7 +60,11 @@ bool CompressedCopies::Fill(const LogGap& gap, const SelectedLog& log, const Sel
                             uint64_t since_ns) const {
   if (!copies_.contains(current.directory)) return false;
   const auto& copies = copies_.at(current.directory);
-  const std::string name(LastComponent(current.entry_path));
+  // The log may have been renamed since. A copy keeps the time of its file's last append.
+  const auto last = names_by_mtime_.find(gap.until_ns);
+  const std::string name(last != names_by_mtime_.end() && names_by_mtime_.count(gap.until_ns) == 1
+                             ? last->second
+                             : LastComponent(current.entry_path));
   // Stamps sort by time, so the missing files had names between those of their neighbours.
   std::string after = name + ".", before = name + "/";
   for (const SelectedFile& file : log.files) {

@@ -24,6 +24,7 @@ class CompressedCopies {
   Client& client_;
   // By directory, and by the name of the original.
   std::map<InodeId, std::map<std::string_view, const SelectedFile*>> copies_;
+  std::multimap<uint64_t, std::string_view> names_by_mtime_;  // without their stamps
 };
 
 }  // namespace appendfs::cli

@@ -69,6 +69,7 @@ class FileSelector {
   void Add(const PathMatch& match);
   std::vector<SelectedFile> TakeFiles() { return std::move(files_); }
   bool has_directory() const { return has_directory_; }
+  std::vector<NameScope>& scopes() { return scopes_; }
 
  private:
   absl::Status AddListed(const PathMatch& match);
@@ -84,6 +85,7 @@ class FileSelector {
   const SelectOptions& options_;
   const GrepSelection& selection_;
   std::vector<SelectedFile> files_;
+  std::vector<NameScope> scopes_;
   std::vector<InodeId> ancestors_;  // the directories that are being listed
   bool has_directory_ = false;
 };
@@ -152,6 +154,7 @@ void FileSelector::AddDirectory(const std::string& path, const FileStatus& direc
                                  ": skipped, because it leads to a directory that contains it")));
   const auto entries = ListForReading(client_, directory, path);
   if (!entries.ok()) return Report(path, entries.status());
+  scopes_.push_back({directory.inode, path.ends_with('/') ? path : path + "/"});
   ancestors_.push_back(directory.inode);
   for (const Entry& entry : *entries) {
     const std::string below = Join(path, entry.name);
@@ -190,15 +193,18 @@ absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::stri
   // With the status from the listing, an old file needs no request of its own.
   NameCache names(client, {.check_access = CheckUserAccess,
                            .with_status = options.whole_logs || options.times.since_ns != 0});
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
-                            ExpandPatterns(names, paths, /*recurses=*/true));
   FileSelector selector(names, options);
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
+                            ExpandPatterns(names, paths, /*recurses=*/true, &selector.scopes()));
   for (const PathMatch& match : matches) selector.Add(match);
-  return Selection{GroupIntoLogs(names, selector.TakeFiles(), options),
-                   matches.size() > 1 || selector.has_directory()};
+  std::vector<SelectedLog> logs =
+      GroupIntoLogs(names, selector.TakeFiles(), selector.scopes(), options);
+  const bool has_several = matches.size() > 1 || logs.size() > 1 || selector.has_directory();
+  return Selection{std::move(logs), has_several};
 }
 
-std::vector<SelectedLog> SelectLogsOf(Client& client, std::vector<SelectedFile> files,
+std::vector<SelectedLog> SelectLogsOf(Client& client, const std::vector<std::string>& paths,
+                                      std::vector<SelectedFile> files,
                                       const SelectOptions& options) {
   NameCache names(client, {.check_access = CheckUserAccess});
   const auto locate = [&](SelectedFile& file) -> absl::Status {
@@ -216,7 +222,20 @@ std::vector<SelectedLog> SelectLogsOf(Client& client, std::vector<SelectedFile> 
     if (const absl::Status located = locate(file); !located.ok())
       options.fail(WithPath(file.path, located));
   }
-  return GroupIntoLogs(names, std::move(files), options);
+  std::vector<NameScope> scopes;
+  const auto add_scopes = [&](const std::string& path) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const auto matches,
+                              ExpandPattern(names, path, /*recurses=*/true, &scopes));
+    for (const PathMatch& match : matches)
+      if (options.files.recursive)
+        APPENDFS_RETURN_IF_ERROR(ListTree(names, match.path, &scopes).status());
+    return absl::OkStatus();
+  };
+  for (const std::string& path : paths) {
+    const absl::Status added = options.ReadsLogs() ? add_scopes(path) : absl::OkStatus();
+    if (!added.ok()) options.fail(WithPath(path, added));
+  }
+  return GroupIntoLogs(names, std::move(files), scopes, options);
 }
 
 }  // namespace appendfs::cli

@@ -49,8 +49,9 @@ struct Selection {
 absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::string>& paths,
                                      const SelectOptions& options);
 
-// Like SelectLogs, for the files that a follower has found. They need no `directory`.
-std::vector<SelectedLog> SelectLogsOf(Client& client, std::vector<SelectedFile> files,
+// Like SelectLogs, for the files that a follower of `paths` has found. They need no `directory`.
+std::vector<SelectedLog> SelectLogsOf(Client& client, const std::vector<std::string>& paths,
+                                      std::vector<SelectedFile> files,
                                       const SelectOptions& options);
 
 }  // namespace appendfs::cli

@@ -1,6 +1,7 @@
 #include "cli/files/log_grouper.h"
 
 #include <algorithm>
+#include <list>
 #include <map>
 #include <set>
 #include <utility>
@@ -35,7 +36,7 @@ class LogGrouper {
   LogGrouper(NameCache& names, const std::vector<SelectedFile>& files, const SelectOptions& options)
       : names_(names), files_(files), options_(options), copies_(names.client(), files) {}
 
-  std::vector<SelectedLog> Run();
+  std::vector<SelectedLog> Run(const std::vector<NameScope>& scopes);
 
  private:
   using Position = std::pair<InodeId, uint64_t>;  // a log id, and an offset in that log
@@ -43,42 +44,54 @@ class LogGrouper {
     const SelectedFile* current = nullptr;  // null if only rotated files were selected
     std::map<Position, SelectedFile> files;
     std::vector<LateRange> late;
+    std::vector<LogGap> lost_ends;
   };
   static Position PositionOf(const FileStatus& file) { return {LogOf(file), file.log_offset}; }
 
   // Takes one selected file of each log.
   absl::Status ListInDirectory(InodeId directory, const std::vector<const SelectedFile*>& files);
-  void AddListed(Log& log, const DirectoryEntry& entry);
+  absl::Status AddVacantLogs(const NameScope& scope);
+  // `beside` is a selected file in the entry's directory.
+  void AddListed(Log& log, const SelectedFile& beside, const DirectoryEntry& entry);
   SelectedLog Assemble(Log& log);
-  void WarnAboutGaps(const SelectedLog& log, const SelectedFile& current);
+  void WarnAboutGaps(const SelectedLog& log, const SelectedFile& current,
+                     const std::vector<LogGap>& lost_ends);
 
   NameCache& names_;
   const std::vector<SelectedFile>& files_;
   const SelectOptions& options_;
   const CompressedCopies copies_;
-  std::map<InodeId, Log> logs_;  // by log id
-  std::set<InodeId> taken_;      // the files that a log of the result has
+  std::map<InodeId, Log> logs_;                     // by log id
+  std::list<std::pair<SelectedFile, Log>> vacant_;  // each with a file that stands for its name
+  std::set<InodeId> taken_;                         // the files that a log of the result has
 };
 
-std::vector<SelectedLog> LogGrouper::Run() {
+std::vector<SelectedLog> LogGrouper::Run(const std::vector<NameScope>& scopes) {
   for (const SelectedFile& file : files_) {
     Log& log = logs_[LogOf(file.status)];
     if (!file.status.rotated && log.current == nullptr) log.current = &file;
     log.files.emplace(PositionOf(file.status), file);
   }
   std::map<InodeId, std::vector<const SelectedFile*>> by_directory;
-  for (const auto& [id, log] : logs_) {
-    const SelectedFile* const file = log.current ? log.current : &log.files.begin()->second;
+  std::set<std::pair<InodeId, InodeId>> asked;  // hard links can put a log into several directories
+  for (const SelectedFile& file : files_) {
     // A rotated file needs only its late ranges.
-    if (file->directory && (log.current || options_.times.until_ns != 0))
-      by_directory[file->directory].push_back(file);
+    const InodeId log = LogOf(file.status);
+    const bool is_needed =
+        !file.status.rotated || (!logs_.at(log).current && options_.times.until_ns != 0);
+    if (file.directory && is_needed && asked.emplace(file.directory, log).second)
+      by_directory[file.directory].push_back(&file);
   }
-  for (const auto& [directory, files] : by_directory)
-    if (const absl::Status listed = ListInDirectory(directory, files); !listed.ok())
+  const auto check = [this](const std::string& path, const absl::Status& listed) {
+    if (!listed.ok())
       options_.fail(MakeError(
           ReasonOf(listed),
-          StrCat(PrintableName(files.front()->path),
+          StrCat(PrintableName(path),
                  ": cannot list the rotated files in its directory: ", listed.message())));
+  };
+  for (const auto& [directory, files] : by_directory)
+    check(files.front()->path, ListInDirectory(directory, files));
+  for (const NameScope& scope : scopes) check(scope.path + scope.name, AddVacantLogs(scope));
 
   std::vector<SelectedLog> result;
   for (const SelectedFile& file : files_) {
@@ -89,7 +102,30 @@ std::vector<SelectedLog> LogGrouper::Run() {
     else if (log.current == nullptr && taken_.insert(file.status.inode).second)
       result.push_back({file.path, {file}, log.late});
   }
+  for (auto& [name, log] : vacant_)
+    if (!log.files.empty()) result.push_back(Assemble(log));
+  std::erase_if(result, [](const SelectedLog& log) { return log.files.empty(); });
   return result;
+}
+
+absl::Status LogGrouper::AddVacantLogs(const NameScope& scope) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto names,
+                            ListVacantNames(names_, scope.directory, options_.times));
+  std::vector<LogQuery> queries;
+  for (const std::string& name : names)
+    if (scope.Selects(name) && options_.files.Includes(scope.path + name))
+      queries.push_back({.is_rotated = false, .name = name});
+  APPENDFS_ASSIGN_OR_RETURN(auto listed,
+                            ListLogFiles(names_, scope.directory, queries, options_.times));
+  for (size_t i = 0; i < queries.size(); ++i) {
+    auto& [name, log] = vacant_.emplace_back();
+    name.path = name.entry_path = scope.path + queries[i].name;
+    name.directory = scope.directory;
+    log = {&name, {}, std::move(listed[i].late), std::move(listed[i].lost_ends)};
+    std::ranges::sort(log.late, {}, &LateRange::begin);
+    for (const DirectoryEntry& entry : listed[i].files) AddListed(log, name, entry);
+  }
+  return absl::OkStatus();
 }
 
 absl::Status LogGrouper::ListInDirectory(InodeId directory,
@@ -102,9 +138,11 @@ absl::Status LogGrouper::ListInDirectory(InodeId directory,
   APPENDFS_ASSIGN_OR_RETURN(auto listed, ListLogFiles(names_, directory, queries, options_.times));
   for (size_t i = 0; i < queries.size(); ++i) {
     Log& log = logs_.at(queries[i].log);
-    log.late = std::move(listed[i].late);
+    log.late.insert(log.late.end(), listed[i].late.begin(), listed[i].late.end());
+    log.lost_ends.insert(log.lost_ends.end(), listed[i].lost_ends.begin(),
+                         listed[i].lost_ends.end());
     if (log.current == nullptr) continue;
-    for (const DirectoryEntry& entry : listed[i].files) AddListed(log, entry);
+    for (const DirectoryEntry& entry : listed[i].files) AddListed(log, *files[i], entry);
     // The first line of the range may have begun in a file that is older than the range.
     const SelectedFile& first = log.files.lower_bound({queries[i].log, 0})->second;
     const uint64_t since_ns = options_.times.since_ns;
@@ -114,15 +152,15 @@ absl::Status LogGrouper::ListInDirectory(InodeId directory,
   APPENDFS_ASSIGN_OR_RETURN(listed, ListLogFiles(names_, directory, predecessors));
   for (size_t i = 0; i < predecessors.size(); ++i)
     for (const DirectoryEntry& entry : listed[i].files)
-      AddListed(logs_.at(predecessors[i].log), entry);
+      AddListed(logs_.at(predecessors[i].log), *files.front(), entry);
   return absl::OkStatus();
 }
 
-void LogGrouper::AddListed(Log& log, const DirectoryEntry& entry) {
+void LogGrouper::AddListed(Log& log, const SelectedFile& beside, const DirectoryEntry& entry) {
   const SelectedFile& current = *log.current;
   const FileStatus& status = *entry.status;
   const std::string path =
-      current.entry_path.substr(0, current.entry_path.rfind('/') + 1) + entry.name;
+      beside.entry_path.substr(0, beside.entry_path.rfind('/') + 1) + entry.name;
   if (const auto known = log.files.find(PositionOf(status)); known != log.files.end()) {
     SelectedFile& file = known->second;
     if (status.rotated && !file.status.rotated) {  // it was rotated after it was selected
@@ -144,20 +182,21 @@ void LogGrouper::AddListed(Log& log, const DirectoryEntry& entry) {
   log.files[PositionOf(status)] = {.path = path,
                                    .status = status,
                                    .mtime_known = !status.growing,
-                                   .directory = current.directory,
+                                   .directory = beside.directory,
                                    .entry_path = path};
 }
 
 SelectedLog LogGrouper::Assemble(Log& log) {
   const SelectedFile& current = *log.current;
-  SelectedLog result{.path = current.path,
-                     .late = log.late,
-                     .is_rotated = current.status.log || log.files.size() > 1};
+  SelectedLog result{
+      .path = current.path,
+      .late = log.late,
+      .is_rotated = current.status.log || !current.status.inode || log.files.size() > 1};
   for (auto& [position, file] : log.files) result.files.push_back(std::move(file));
   std::stable_partition(
       result.files.begin(), result.files.end(),
       [&current](const SelectedFile& file) { return LogOf(file.status) != LogOf(current.status); });
-  if (options_.times.is_set()) WarnAboutGaps(result, current);
+  if (options_.times.is_set()) WarnAboutGaps(result, current, log.lost_ends);
   std::erase_if(result.files, [&](const SelectedFile& file) {
     return file.status.inode != current.status.inode &&
            options_.files.ExcludesRotated(file.path, current.path);
@@ -165,8 +204,9 @@ SelectedLog LogGrouper::Assemble(Log& log) {
   return result;
 }
 
-void LogGrouper::WarnAboutGaps(const SelectedLog& log, const SelectedFile& current) {
-  LogFiles listed{.late = log.late};
+void LogGrouper::WarnAboutGaps(const SelectedLog& log, const SelectedFile& current,
+                               const std::vector<LogGap>& lost_ends) {
+  LogFiles listed{.late = log.late, .lost_ends = lost_ends};
   for (const SelectedFile& file : log.files) listed.files.push_back({.status = file.status});
   for (const LogGap& gap : FindGaps(listed, options_.times))
     if (!options_.decodes || !copies_.Fill(gap, log, current, options_.times.since_ns))
@@ -177,9 +217,10 @@ void LogGrouper::WarnAboutGaps(const SelectedLog& log, const SelectedFile& curre
 }  // namespace
 
 std::vector<SelectedLog> GroupIntoLogs(NameCache& names, std::vector<SelectedFile> files,
+                                       const std::vector<NameScope>& scopes,
                                        const SelectOptions& options) {
   if (!options.ReadsLogs()) return AsSingleFiles(std::move(files));
-  return LogGrouper(names, files, options).Run();
+  return LogGrouper(names, files, options).Run(scopes);
 }
 
 }  // namespace appendfs::cli

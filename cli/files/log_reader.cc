@@ -101,14 +101,22 @@ absl::Status LogReader::QueueFile(size_t index) {
 std::vector<LogPart> LogReader::FindLateParts(const ReadSource& source, uint64_t offset) const {
   const uint64_t base = source.file->log_offset();
   std::vector<LogPart> parts;
+  LateRange joined;  // the times of the last part; an outage has a range for each second
   for (const LateRange& late : log_.late) {
     const uint64_t begin = std::max(late.begin, base + offset);
     const uint64_t end = std::min(late.end, base + source.size);
     if (late.log != source.file->log() || begin >= end) continue;
     offset = end - base;
-    parts.push_back({.source = source,
-                     .range = {begin - base, offset},
-                     .late_warning = LateLinesWarning(log_.path, late)});
+    if (parts.empty() || parts.back().range.end != begin - base) {
+      parts.push_back({source, {begin - base}});
+      joined = late;
+    }
+    joined.first_written = std::min(joined.first_written, late.first_written);
+    joined.last_written = std::max(joined.last_written, late.last_written);
+    joined.first_delivered = std::min(joined.first_delivered, late.first_delivered);
+    joined.last_delivered = std::max(joined.last_delivered, late.last_delivered);
+    parts.back().range.end = offset;
+    parts.back().late_warning = LateLinesWarning(log_.path, joined);
   }
   return parts;
 }

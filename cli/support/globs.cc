@@ -11,11 +11,12 @@ namespace appendfs::cli {
 
 absl::StatusOr<std::vector<PathMatch>> ExpandPatterns(NameCache& names,
                                                       const std::vector<std::string>& paths,
-                                                      bool recurses) {
+                                                      bool recurses,
+                                                      std::vector<NameScope>* scopes) {
   std::vector<PathMatch> expanded;
   for (const std::string& path : paths) {
     absl::StatusOr<std::vector<PathMatch>> matches =
-        HasWildcard(path) ? ExpandPattern(names, path, recurses) : std::vector<PathMatch>();
+        HasWildcard(path) ? ExpandPattern(names, path, recurses, scopes) : std::vector<PathMatch>();
     if (!matches.ok()) return WithPath(path, matches.status());
     if (matches->empty()) expanded.push_back({path, {}});
     std::ranges::move(*matches, std::back_inserter(expanded));

@@ -21,7 +21,8 @@ absl::StatusOr<std::vector<std::string>> ExpandGlobs(Client& client,
 // Like ExpandGlobs, but also returns the directory entry of each match of a pattern.
 absl::StatusOr<std::vector<PathMatch>> ExpandPatterns(NameCache& names,
                                                       const std::vector<std::string>& paths,
-                                                      bool recurses);
+                                                      bool recurses,
+                                                      std::vector<NameScope>* scopes = nullptr);
 
 // Returns the status of the file that has matched, even if it has lost that path since. The size is
 // as in Client::Lookup.

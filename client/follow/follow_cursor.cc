@@ -56,12 +56,16 @@ absl::StatusOr<FollowCursor> FollowCursor::Parse(std::string_view text) {
   FollowCursor cursor{.cluster_uuid = std::string(words[1])};
   for (size_t i = 2; i + 1 < words.size(); ++i)
     if (!ParseCursorWord(words[i], cursor)) return damaged;
+  if (!cursor.targets.empty() && cursor.targets.back().path.empty()) {
+    for (Log& log : cursor.targets.back().logs) cursor.ended = std::move(log.files);
+    cursor.targets.pop_back();
+  }
   return cursor;
 }
 
 std::string FollowCursor::ToText() const {
   std::string text = StrCat(kCursorVersion, " ", cluster_uuid);
-  for (const Target& target : targets) {
+  const auto add = [&text](const Target& target) {
     text += StrCat(" t,", absl::WebSafeBase64Escape(target.path));
     for (const Log& log : target.logs) {
       text += StrCat(" l,", absl::WebSafeBase64Escape(log.path), ",", log.newest.value(), ",",
@@ -71,7 +75,9 @@ std::string FollowCursor::ToText() const {
                        file.offset, ",", file.crc32c, ",", file.log.value(), ",", file.log_offset,
                        file.may_vanish ? ",1" : ",0");
     }
-  }
+  };
+  for (const Target& target : targets) add(target);
+  if (!ended.empty()) add({.logs = {{.files = ended}}});
   for (const auto& [directory, next] : lost_names)
     text += StrCat(" t,,", directory.value(), ",", next);
   return StrCat(text, " ", Crc32c(text));

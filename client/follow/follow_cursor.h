@@ -16,7 +16,7 @@ namespace appendfs {
 // Its text form is one line of words: "afc1", the cluster's UUID, one word for each target ("t")
 // followed by one for each of its logs ("l") and their files ("f"), and the CRC32C of all that.
 // A word's fields are separated by commas; paths and other bytes are in base64url. Each entry of
-// `lost_names` is a target with an empty path, which release 0.3.0 ignores.
+// `lost_names`, and `ended`, are targets with an empty path, which release 0.3.0 ignores.
 struct FollowCursor {
   static constexpr size_t kCheckedBytes = 64;
 
@@ -46,6 +46,7 @@ struct FollowCursor {
 
   std::string cluster_uuid;
   std::vector<Target> targets;
+  std::vector<Position> ended;  // of logs that are gone
   // The sequence of the next lost name, by directory. The unset inode stands for all others.
   std::map<InodeId, uint64_t> lost_names;
 };

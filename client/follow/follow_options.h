@@ -72,8 +72,8 @@ struct FollowOptions {
   // Called instead for a rotated file. True skips the file without opening it.
   std::function<bool(const std::string& path, const FileStatus&)> skips_rotated;
   // If set, a start without a cursor covers the rotated files of each log in this range. In place
-  // of `find_start`, `find_log_start` then gets them, oldest first and followed by the current
-  // file.
+  // of `find_start`, `find_log_start` then gets them, oldest first. The current file is the last,
+  // if it can be read.
   std::optional<TimeRange> history;
   std::function<absl::StatusOr<LogStart>(const std::string& path, const std::vector<FileStatus>&)>
       find_log_start;

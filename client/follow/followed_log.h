@@ -81,6 +81,10 @@ class FollowedLog {
   void OnListed();
   // Declares that the log has no current file. `last` has its final length, if that is known.
   void End(const std::optional<v1::LostName>& last);
+  // Asks the master whether the last file has been rotated or removed.
+  absl::Status RefreshLastFile() {
+    return parts_.empty() ? absl::OkStatus() : Refresh(parts_.rbegin()->second);
+  }
   void OnStatus(const FileStatus& status);
   // Takes a rename or removal, which may show that the log has files that the reader lacks.
   void OnLostName(const v1::LostName& lost);

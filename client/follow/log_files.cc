@@ -1,9 +1,11 @@
 #include "client/follow/log_files.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
+#include "client/follow/rotation_tracker.h"
 #include "client/log_queries.h"
 #include "client/meta/file_status.h"
 #include "common/log_chain.h"
@@ -14,10 +16,12 @@ namespace appendfs {
 namespace {
 
 constexpr int kQueriesPerRequest = 1000;
+// In seconds: how far the leader's clock may lag behind those that give appends their times.
+constexpr uint64_t kLeaderClockSlack = 300;
 
 uint64_t SecondOfTime(uint64_t time_ns) { return time_ns / 1'000'000'000; }
 
-// One call of ListLogFiles.
+// Finds the files of logs in one directory by their ids.
 class LogFileFinder {
  public:
   struct Found {
@@ -123,8 +127,70 @@ class LogFileFinder {
   std::map<std::string, std::set<InodeId>> logs_by_name_;
 };
 
+// The lost names of a directory from the start of a time range on.
+struct RecentlyLost {
+  std::map<InodeId, v1::LostName> last;  // by log
+  // The logs that have had a name, if they may have files left.
+  std::map<std::string, std::set<InodeId>> logs;
+};
+
+absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId directory,
+                                              const TimeRange& times) {
+  const uint64_t second =
+      std::max(SecondOfTime(times.since_ns), kLeaderClockSlack) - kLeaderClockSlack;
+  APPENDFS_ASSIGN_OR_RETURN(const auto all, names.ListLostNames(directory, second * 1'000'000));
+  RecentlyLost recent;
+  for (const v1::LostName& lost : all.names()) recent.last[InodeId(lost.log_id())] = lost;
+  for (const v1::LostName& lost : all.names()) {
+    const v1::LostName& last = recent.last.at(InodeId(lost.log_id()));
+    if (last.inode() != last.log_id() || last.kind() == v1::LostName::RENAMED)
+      recent.logs[lost.name()].emplace(lost.log_id());
+  }
+  return recent;
+}
+
+// Returns the only file of a log, if logrotate has renamed it from `name`.
+absl::StatusOr<std::optional<DirectoryEntry>> FindRenamedFile(NameCache& names, InodeId directory,
+                                                              const std::string& name,
+                                                              InodeId file) {
+  APPENDFS_ASSIGN_OR_RETURN(auto entries, names.ListPrefix(directory, StemOf(name)));
+  for (DirectoryEntry& entry : entries) {
+    if (entry.inode != file || !IsRotatedName(name, entry.name)) continue;
+    const absl::StatusOr<FileStatus> status =
+        entry.status ? *entry.status : names.client().Stat(file);
+    if (HasReason(status.status(), v1::NO_ENTRY)) break;
+    APPENDFS_ASSIGN_OR_RETURN(entry.status, status);
+    return entry;
+  }
+  return std::nullopt;
+}
+
+// `last` is the former log's last lost name, or null.
+void AddFormerLog(const std::string& name, const LogFileFinder::Found& found,
+                  const v1::LostName* last, LogFiles& log) {
+  if (found.files.empty()) return;
+  const DirectoryEntry& newest = found.files.rbegin()->second;
+  const FileStatus& file = *newest.status;
+  const bool has_new_name = !file.rotated && !IsRotatedName(name, newest.name);
+  for (const auto& [offset, entry] : found.files)
+    if (!has_new_name || (entry.status->rotated && WithoutRotationStamp(entry.name) == name))
+      log.files.push_back(entry);
+  log.late.insert(log.late.end(), found.late.begin(), found.late.end());
+  if (!file.rotated) return;
+
+  const uint64_t end = file.log_offset + file.size;
+  const bool is_known = last != nullptr && last->kind() != v1::LostName::RENAMED;
+  const LogGap gap{.log = LogOf(file),
+                   .begin = end,
+                   .end = is_known ? last->log_end() : end,
+                   .may_be_longer = !is_known || last->may_be_longer(),
+                   .after_ns = file.mtime_ns,
+                   .until_ns = is_known ? last->appended_ns() : 0};
+  if (gap.begin < gap.end || gap.may_be_longer) log.lost_ends.push_back(gap);
+}
+
 bool OverlapsTimes(const LogGap& gap, const TimeRange& times) {
-  return SecondOfTime(gap.until_ns) >= SecondOfTime(times.since_ns) &&
+  return SecondOfTime(std::max(gap.after_ns, gap.until_ns)) >= SecondOfTime(times.since_ns) &&
          (times.until_ns == 0 || SecondOfTime(gap.after_ns) <= SecondOfTime(times.until_ns - 1));
 }
 
@@ -135,24 +201,49 @@ absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId dir
                                                    const TimeRange& times) {
   LogFileFinder finder(names, directory, times);
   APPENDFS_ASSIGN_OR_RETURN(std::vector<LogFileFinder::Found> own, finder.Find(queries));
+  const bool has_names = std::ranges::any_of(queries, [](auto& one) { return !one.name.empty(); });
+  APPENDFS_ASSIGN_OR_RETURN(RecentlyLost lost,
+                            has_names ? ListRecentlyLost(names, directory, times) : RecentlyLost());
+  const auto last_lost = [&lost](InodeId log) {
+    return lost.last.contains(log) ? &lost.last.at(log) : nullptr;
+  };
   std::vector<LogQuery> former_queries;
-  for (const LogFileFinder::Found& found : own)
-    for (const InodeId log : found.former_logs) former_queries.push_back({.log = log});
+  for (size_t i = 0; i < queries.size(); ++i) {
+    const std::set<InodeId> rotated = own[i].former_logs;
+    for (const InodeId log : lost.logs[queries[i].name])
+      if (log != queries[i].log) own[i].former_logs.insert(log);
+    for (const InodeId log : own[i].former_logs)
+      former_queries.push_back(
+          {log, rotated.contains(log) || last_lost(log)->inode() != log.value()});
+  }
   APPENDFS_ASSIGN_OR_RETURN(std::vector<LogFileFinder::Found> former, finder.Find(former_queries));
 
   std::vector<LogFiles> logs(queries.size());
-  auto next_former = former.begin();
+  size_t next = 0;
   for (size_t i = 0; i < logs.size(); ++i) {
-    const auto add = [&](LogFileFinder::Found& found, bool is_own) {
-      for (auto& [offset, file] : found.files)
-        if (is_own || (file.status->rotated && WithoutRotationStamp(file.name) == queries[i].name))
-          logs[i].files.push_back(std::move(file));
-      logs[i].late.insert(logs[i].late.end(), found.late.begin(), found.late.end());
-    };
-    for (size_t n = 0; n < own[i].former_logs.size(); ++n) add(*next_former++, /*is_own=*/false);
-    add(own[i], /*is_own=*/true);
+    for (const InodeId log : own[i].former_logs) {
+      if (former[next].files.empty() && !former_queries[next].is_rotated) {
+        APPENDFS_ASSIGN_OR_RETURN(const auto file,
+                                  FindRenamedFile(names, directory, queries[i].name, log));
+        if (file) former[next].files[0] = *file;
+      }
+      AddFormerLog(queries[i].name, former[next++], last_lost(log), logs[i]);
+    }
+    for (auto& [offset, file] : own[i].files) logs[i].files.push_back(std::move(file));
+    logs[i].late.insert(logs[i].late.end(), own[i].late.begin(), own[i].late.end());
   }
   return logs;
+}
+
+absl::StatusOr<std::set<std::string>> ListVacantNames(NameCache& names, InodeId directory,
+                                                      const TimeRange& times) {
+  APPENDFS_ASSIGN_OR_RETURN(const RecentlyLost lost, ListRecentlyLost(names, directory, times));
+  std::set<std::string> vacant;
+  for (const auto& [name, logs] : lost.logs) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool exists, names.Has(directory, name));
+    if (!exists) vacant.insert(name);
+  }
+  return vacant;
 }
 
 std::optional<LogGap> GapBefore(const FileStatus& file, const FileStatus* previous) {
@@ -172,14 +263,15 @@ std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times) {
   for (const DirectoryEntry& entry : log.files) {
     const FileStatus& file = *entry.status;
     if (previous != nullptr && LogOf(*previous) != LogOf(file)) previous = nullptr;
-    const std::optional<LogGap> gap = GapBefore(file, std::exchange(previous, &file));
-    if (!gap) continue;
-    const auto has_late_lines = [&gap](const LateRange& late) {
-      return late.log == gap->log && late.begin < gap->end && gap->begin < late.end;
-    };
-    if (OverlapsTimes(*gap, times) || std::ranges::any_of(log.late, has_late_lines))
-      gaps.push_back(*gap);
+    if (const auto gap = GapBefore(file, std::exchange(previous, &file))) gaps.push_back(*gap);
   }
+  gaps.insert(gaps.end(), log.lost_ends.begin(), log.lost_ends.end());
+  std::erase_if(gaps, [&](const LogGap& gap) {
+    const auto has_late_lines = [&gap](const LateRange& late) {
+      return late.log == gap.log && late.begin < gap.end && gap.begin < late.end;
+    };
+    return !OverlapsTimes(gap, times) && std::ranges::none_of(log.late, has_late_lines);
+  });
   return gaps;
 }
 

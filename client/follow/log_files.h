@@ -1,8 +1,8 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,10 +17,10 @@ namespace appendfs {
 inline InodeId LogOf(const FileStatus& file) { return file.log ? file.log : file.inode; }
 
 struct LogQuery {
-  InodeId log;
+  InodeId log;               // unset if no log has `name` now
   bool is_rotated = true;    // false if the caller knows that the log has only one file
   uint64_t from_offset = 0;  // leaves out the rotated files that end at or before it
-  std::string name;          // if set, adds the rotated files of other logs that have had this name
+  std::string name;          // if set, adds the former logs of this name
 };
 
 // Bytes of a log among which are lines that waited in a spool. Times are seconds since the epoch,
@@ -31,20 +31,6 @@ struct LateRange {
   uint64_t first_written = 0, last_written = 0, first_delivered = 0, last_delivered = 0;
 };
 
-struct LogFiles {
-  // The files of former logs and then the log's own, oldest first, each once and with its status.
-  // The current file is among them only if the log was rotated, and its size may be too low. Some
-  // files may be outside the time range.
-  std::vector<DirectoryEntry> files;
-  std::vector<LateRange> late;  // what was written in a time range that has an end
-};
-
-// Returns the files in `directory` for each query, with one request for a thousand logs. The caller
-// checks the modes of the files.
-absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId directory,
-                                                   const std::vector<LogQuery>& queries,
-                                                   const TimeRange& times = {});
-
 // Bytes of a log that a reader cannot get.
 struct LogGap {
   InodeId log;
@@ -54,10 +40,32 @@ struct LogGap {
   bool precedes_reader = false;         // the bytes were gone when the reader first started
 };
 
+struct LogFiles {
+  // The files of former logs and then the log's own, oldest first, each once and with its status.
+  // The current file is among them only if the log was rotated, and its size may be too low. Some
+  // files may be outside the time range.
+  std::vector<DirectoryEntry> files;
+  std::vector<LateRange> late;    // what was written in a time range that has an end
+  std::vector<LogGap> lost_ends;  // of the rotated former logs whose current file is gone
+};
+
+// Returns the files in `directory` for each query, with one request for a thousand logs. The caller
+// checks the modes of the files.
+//
+// A former log has had the query's name, until it was removed or logrotate renamed it. One that was
+// renamed otherwise goes by its new name, and adds only the rotated files that have kept the old.
+absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId directory,
+                                                   const std::vector<LogQuery>& queries,
+                                                   const TimeRange& times = {});
+
+// Returns the names in `directory` that no file has now, but whose former logs may have files.
+absl::StatusOr<std::set<std::string>> ListVacantNames(NameCache& names, InodeId directory,
+                                                      const TimeRange& times);
+
 // Returns what is missing before `file`. `previous` is the nearest earlier file of its log, or
 // null.
 std::optional<LogGap> GapBefore(const FileStatus& file, const FileStatus* previous);
-// Returns the gaps before the files that may have had lines of the time range.
+// Returns the gaps that may have had lines of the time range.
 std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times);
 // Returns a message that names the bytes and their times, to follow the log's path.
 std::string DescribeGap(const LogGap& gap);

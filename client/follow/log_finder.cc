@@ -1,12 +1,14 @@
 #include "client/follow/log_finder.h"
 
 #include <algorithm>
+#include <iterator>
+#include <tuple>
 #include <utility>
 
 namespace appendfs {
 namespace {
 
-constexpr size_t kMaxRetiredLogs = 100'000;
+constexpr size_t kMaxRetiredLogs = 100'000, kMaxEndedLogsInCursor = 200;
 
 bool HasLeftDirectory(const std::optional<v1::LostName>& lost) {
   return lost && lost->kind() != v1::LostName::RENAMED;
@@ -50,6 +52,20 @@ void LogFinder::Retire(FollowedLog& log) {
   context_.names_are_due = true;  // its path may be unused now, or match its rotated files
 }
 
+void LogFinder::Save(FollowCursor& cursor) const {
+  const auto add = [&cursor](const FollowCursor::Position& end) {
+    if (end.log && end.inode != end.log && cursor.ended.size() < kMaxEndedLogsInCursor)
+      cursor.ended.push_back(end);
+  };
+  for (const auto& [key, log] : readers_)
+    if (log->is_finished() && !log->whereabouts().is_matched) add(log->position());
+  for (auto log = retired_.rbegin(); log != retired_.rend(); ++log) add(log->second);
+}
+
+void LogFinder::Resume(const FollowCursor& cursor) {
+  for (const FollowCursor::Position& end : cursor.ended) retired_[{end.log}] = end;
+}
+
 absl::Status LogFinder::Refuse(PathFollower& path, InodeId file) {
   path.OnUnreadable(file);
   // The mode may have changed since it was fetched.
@@ -82,72 +98,102 @@ absl::Status LogFinder::AddHistories(const std::vector<PathFollower*>& paths,
                                      std::set<InodeId>& covered) {
   std::map<InodeId, std::vector<PathFollower*>> by_directory;
   for (PathFollower* const path : paths) {
-    PathFollower::Naming& naming = path->naming();
-    naming.needs_history &= path->current() != nullptr && path->current()->last_file() != nullptr;
-    if (naming.needs_history) by_directory[naming.location.directory].push_back(path);
+    if (!path->naming().history_of) continue;
+    // Hard links may have led to the log in several directories.
+    for (const InodeId directory : path->current() != nullptr
+                                       ? path->current()->whereabouts().directories
+                                       : std::set{path->naming().location.directory})
+      if (directory) by_directory[directory].push_back(path);
   }
+  std::map<PathFollower*, LogFiles> histories;
   for (const auto& [directory, its_paths] : by_directory) {
     std::vector<LogQuery> queries;
     for (PathFollower* const path : its_paths) {
-      const FileStatus& file = path->current()->last_file()->status();
-      queries.push_back({.log = LogOf(file),
-                         .is_rotated = static_cast<bool>(file.log),
-                         .name = path->naming().location.name});
+      const PathFollower::Naming& naming = path->naming();
+      queries.push_back({LogOf(*naming.history_of), static_cast<bool>(naming.history_of->log)});
+      if (naming.location.directory == directory) queries.back().name = naming.location.name;
     }
-    auto histories = ListLogFiles(context_.names, directory, queries, *context_.options.history);
-    if (HasReason(histories.status(), v1::NO_ENTRY)) histories.emplace(queries.size());
-    APPENDFS_RETURN_IF_ERROR(histories.status());
+    const auto listed = ListLogFiles(context_.names, directory, queries, *context_.options.history);
+    if (HasReason(listed.status(), v1::NO_ENTRY)) continue;
+    APPENDFS_RETURN_IF_ERROR(listed.status());
     for (size_t i = 0; i < its_paths.size(); ++i) {
-      for (const DirectoryEntry& file : (*histories)[i].files) covered.insert(file.inode);
-      PathFollower& path = *its_paths[i];
-      APPENDFS_RETURN_IF_ERROR(path.Fail(AddHistory(path, std::move((*histories)[i]))));
-      path.naming().needs_history = false;
+      LogFiles& history = histories[its_paths[i]];
+      std::ranges::copy((*listed)[i].files, std::back_inserter(history.files));
+      std::ranges::copy((*listed)[i].lost_ends, std::back_inserter(history.lost_ends));
     }
+  }
+  for (PathFollower* const path : paths) {
+    if (!path->naming().history_of) continue;
+    for (const DirectoryEntry& file : histories[path].files) covered.insert(file.inode);
+    APPENDFS_RETURN_IF_ERROR(path->Fail(AddHistory(*path, std::move(histories[path]))));
+    path->naming().history_of.reset();
   }
   return absl::OkStatus();
 }
 
-absl::Status LogFinder::AddHistory(PathFollower& path, LogFiles history) {
-  const FollowOptions& options = context_.options;
-  FollowedLog& own = *path.current();
-  const FileStatus current = own.last_file()->status();
-  bool has_unreadable = false;
+std::vector<LogGap> LogFinder::FilterHistory(const FileStatus& current, LogFiles& history) const {
+  const TimeRange& times = *context_.options.history;
+  std::map<std::tuple<bool, InodeId, uint64_t>, DirectoryEntry> ordered;
+  for (DirectoryEntry& entry : std::exchange(history.files, {})) {
+    const FileStatus file = *entry.status;
+    const bool is_own = LogOf(file) == LogOf(current);
+    // Later files of the own log are found like those of any rotation.
+    if (is_own ? file.log_offset < current.log_offset : Find({LogOf(file)}) == nullptr)
+      ordered[{is_own, LogOf(file), file.log_offset}] = std::move(entry);
+  }
+  for (auto& [place, entry] : ordered) history.files.push_back(std::move(entry));
+  if (current.inode) history.files.push_back({.inode = current.inode, .status = current});
+
+  std::vector<LogGap> gaps = FindGaps(history, times);
+  // Without a time, the beginning of a log is its oldest file.
+  std::erase_if(gaps, [&times](const LogGap& gap) { return gap.begin == 0 && !times.is_set(); });
   std::erase_if(history.files, [&](const DirectoryEntry& entry) {
     const FileStatus& file = *entry.status;
-    // Later files of the own log are found like those of any rotation.
-    if (LogOf(file) == LogOf(current) ? file.log_offset >= current.log_offset
-                                      : Find({LogOf(file)}) != nullptr)
-      return true;
-    const bool is_unreadable = !context_.CheckReadable(file).ok();
-    has_unreadable |= is_unreadable;
-    return is_unreadable;
+    if (context_.CheckReadable(file).ok()) return false;
+    if (file.inode != current.inode &&
+        file.ctime_ns / 1'000'000'000 >= times.since_ns / 1'000'000'000)
+      gaps.push_back(
+          {.log = LogOf(file), .begin = file.log_offset, .end = file.log_offset + file.size});
+    return true;
   });
-  history.files.push_back({.inode = current.inode, .status = current});
+  return gaps;
+}
+
+absl::Status LogFinder::AddHistory(PathFollower& path, LogFiles history) {
+  const FollowOptions& options = context_.options;
+  const FileStatus current = *path.naming().history_of;
+  std::vector<LogGap> gaps = FilterHistory(current, history);
   std::vector<FileStatus> files;
-  for (const DirectoryEntry& entry : history.files) files.push_back(*entry.status);
-  APPENDFS_ASSIGN_OR_RETURN(const LogStart start, options.find_log_start
+  std::set<InodeId> continued;  // the logs whose current file is among them
+  for (const DirectoryEntry& entry : history.files) {
+    files.push_back(*entry.status);
+    if (!entry.status->rotated || entry.inode == current.inode)
+      continued.insert(LogOf(*entry.status));
+  }
+  APPENDFS_ASSIGN_OR_RETURN(const LogStart start, options.find_log_start && !files.empty()
                                                       ? options.find_log_start(path.path(), files)
                                                       : LogStart());
 
-  // The files of a former log are read one by one, because the rest of it has left the path.
-  for (size_t i = start.file; i + 1 < files.size(); ++i) {
-    FollowedLog* log = &own;
-    if (ReaderKey{LogOf(files[i])} != own.key()) {
-      const ReaderKey key{files[i].inode, /*is_single_file=*/true};
-      if (Find(key) != nullptr) continue;
-      log = &FindOrAdd(key, path);
-      path.Adopt(*log, &own);
+  FollowedLog* const own = Find(KeyOf(current));
+  for (size_t i = start.file; i < files.size(); ++i) {
+    const FileStatus& file = files[i];
+    // The files of any other log are read one by one, because the rest of it has left the path.
+    const bool is_single = !options.follows_names || !continued.contains(LogOf(file));
+    const ReaderKey key{is_single ? file.inode : LogOf(file), is_single};
+    const bool is_new = Find(key) == nullptr;
+    FollowedLog& log = FindOrAdd(key, path);
+    if (log.whereabouts().path != &path) continue;
+    if (is_new) {
+      path.Adopt(log, own);
+      log.whereabouts().last_directory = path.naming().location.directory;
     }
-    APPENDFS_RETURN_IF_ERROR(AddFile(*log, files[i], FollowedLog::Start::kWhole).status());
-    if (i == start.file) log->StartAt(files[i].log_offset + start.offset);
+    if (file.inode != current.inode)
+      APPENDFS_RETURN_IF_ERROR(AddFile(log, file, FollowedLog::Start::kWhole).status());
+    if (i == start.file) log.StartAt(file.log_offset + start.offset);
   }
-  if (start.file + 1 == files.size()) own.StartAt(current.log_offset + start.offset);
-
-  for (LogGap gap : FindGaps(history, *options.history)) {
+  for (LogGap& gap : gaps) {
     gap.precedes_reader = true;
-    // Without a time, the beginning of a log is its oldest file.
-    if (gap.begin > 0 || options.history->is_set() || has_unreadable)
-      context_.ReportGap(path.path(), gap);
+    context_.ReportGap(path.path(), gap);
   }
   return absl::OkStatus();
 }
@@ -249,6 +295,14 @@ absl::Status LogFinder::End(FollowedLog& log) {
   std::optional<v1::LostName> last = where.lost_name;
   if (!HasLeftDirectory(last) && where.last_directory && !log.key().is_single_file) {
     APPENDFS_ASSIGN_OR_RETURN(last, feed_.FindLast(where.last_directory, log.key().id));
+  }
+  // A file loses no name if its directory is moved, or a symlink to it is removed.
+  if (const InodeId inode = log.position().inode;
+      inode && !HasLeftDirectory(last) && feed_.is_supported()) {
+    const absl::StatusOr<FileStatus> file = context_.client.Stat(inode);
+    if (!HasReason(file.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(file.status());
+    if (file.ok() && (!file->rotated || log.key().is_single_file))
+      last.emplace().set_log_end(file->log_offset + file->size);
   }
   log.End(HasLeftDirectory(last) ? last : std::nullopt);
   where.is_missing = false;

@@ -28,6 +28,9 @@ class LogFinder {
   FollowedLog& FindOrAdd(ReaderKey key, PathFollower& path, bool is_old = false,
                          std::vector<FollowCursor::Position> saved = {});
   void Retire(FollowedLog& log);
+  // A cursor keeps some ended logs, so that one that returns does not repeat its rotated files.
+  void Save(FollowCursor& cursor) const;
+  void Resume(const FollowCursor& cursor);
 
   // Gives a file from a listing to its reader. Returns false if the file is gone.
   absl::StatusOr<bool> AddFile(FollowedLog& log, FileStatus file, FollowedLog::Start start,
@@ -44,6 +47,8 @@ class LogFinder {
 
  private:
   absl::Status AddHistory(PathFollower& path, LogFiles history);
+  // Removes the files that the path must not or cannot read, and returns the gaps.
+  std::vector<LogGap> FilterHistory(const FileStatus& current, LogFiles& history) const;
   // Finds the file of a log that was never rotated. Returns true if it exists.
   absl::StatusOr<bool> FindOnlyFile(FollowedLog& log);
   // Adds the logs that have a current file in the directory to `found`.

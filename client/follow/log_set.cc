@@ -44,6 +44,7 @@ absl::Status LogSet::Resume(std::string_view text) {
   is_starting_ = false;
   has_old_cursor_ = cursor.lost_names.empty();
   feed_.Resume(cursor);
+  finder_.Resume(cursor);
   bool is_used = false;
   for (const FollowCursor::Target& saved : cursor.targets) {
     const auto target = std::ranges::find(targets_, saved.path, &FollowTarget::path);
@@ -78,6 +79,7 @@ absl::StatusOr<std::string> LogSet::Cursor() {
   for (PathFollower* const path : order_)
     APPENDFS_RETURN_IF_ERROR(path->Save(cursor.targets[path->naming().target].logs));
   feed_.Save(cursor);
+  finder_.Save(cursor);
   return cursor.ToText();
 }
 
@@ -189,7 +191,7 @@ void LogSet::OrderByAge() {
 
 // --- logs that have had a path -------------------------------------------------
 
-PathFollower* LogSet::FindSelector(const Round& round, InodeId directory, const std::string& name) {
+PathFollower* LogSet::SelectName(const Round& round, InodeId directory, const std::string& name) {
   if (IsCompressedName(name)) return nullptr;
   for (auto [at, end] = round.scopes.equal_range(directory); at != end; ++at) {
     const auto& [names, target] = at->second;
@@ -198,6 +200,17 @@ PathFollower* LogSet::FindSelector(const Round& round, InodeId directory, const 
   }
   const auto named = round.named.find({directory, name});
   return named == round.named.end() ? nullptr : named->second;
+}
+
+absl::Status LogSet::AddVacantPaths(const Round& round) {
+  for (auto at = round.scopes.begin(); at != round.scopes.end();
+       at = round.scopes.upper_bound(at->first)) {
+    const auto vacant = ListVacantNames(context_.names, at->first, *context_.options.history);
+    if (HasReason(vacant.status(), v1::NO_ENTRY)) continue;
+    APPENDFS_RETURN_IF_ERROR(vacant.status());
+    for (const std::string& name : *vacant) SelectName(round, at->first, name);
+  }
+  return absl::OkStatus();
 }
 
 absl::Status LogSet::ReadLostNames(Round& round) {
@@ -219,7 +232,7 @@ absl::Status LogSet::ReadLostNames(Round& round) {
         const bool has_news = retired != nullptr
                                   ? lost.log_end() > retired->log_offset + retired->offset
                                   : lost.kind() != v1::LostName::CLOSED;
-        PathFollower* const path = has_news ? FindSelector(round, directory, lost.name()) : nullptr;
+        PathFollower* const path = has_news ? SelectName(round, directory, lost.name()) : nullptr;
         if (path == nullptr) continue;
         log = &finder_.FindOrAdd(key, *path, /*is_old=*/key.id <= newest_);
       }
@@ -282,6 +295,7 @@ absl::Status LogSet::Claim(PathFollower& path) {
   }
   if (!inode) {
     if (!follows_names) return MakeError(v1::NO_ENTRY, "no such file or directory");
+    if (path.naming().is_starting && context_.options.history) path.naming().history_of.emplace();
     path.OnMissing(FollowEvent::kMissing);
     return GuessFormerLogs(path, nullptr);
   }
@@ -324,16 +338,18 @@ absl::Status LogSet::ClaimFile(PathFollower& path, const FileStatus& file) {
       key = {file.inode, /*is_single_file=*/true};
     }
   }
+  // The last files of the path's former log must be known first, to keep each writer's order.
+  if (path.current() != nullptr) APPENDFS_RETURN_IF_ERROR(path.current()->RefreshLastFile());
   APPENDFS_RETURN_IF_ERROR(GuessFormerLogs(path, finder_.Find(key)));
   FollowedLog& log = finder_.FindOrAdd(key, path, /*is_old=*/key.id <= newest_);
   NoteDirectory(log, naming.location.directory);
   const bool is_initial = naming.is_starting && log.last_file() == nullptr;
   const bool needs_history =
       is_initial && context_.options.history && !(key.is_single_file && file.rotated);
+  if (needs_history) naming.history_of = file;
   APPENDFS_RETURN_IF_ERROR(log.Add(file, needs_history ? FollowedLog::Start::kWhole
                                          : is_initial  ? FollowedLog::Start::kInitial
                                                        : FollowedLog::Start::kContinues));
-  naming.needs_history |= needs_history;
   TakeOver(path, log);
   return absl::OkStatus();
 }
@@ -431,6 +447,8 @@ absl::StatusOr<bool> LogSet::Update() {
   for (auto& [inode, file] : rotated_) file.is_matched = false;
   for (size_t target = 0; target < targets_.size(); ++target)
     APPENDFS_RETURN_IF_ERROR(Expand(target, round));
+  if (is_starting_ && follows_names && context_.options.history)
+    APPENDFS_RETURN_IF_ERROR(AddVacantPaths(round));
   for (PathFollower* const path : order_) {
     path->naming().is_matched = round.matched.contains(path);
     if (!path->has_failed()) APPENDFS_RETURN_IF_ERROR(path->Fail(Locate(*path)));

@@ -69,9 +69,11 @@ class LogSet {
   // Puts the paths with rotated names before the path of their log, oldest first.
   void OrderByAge();
 
+  // Adds the matching paths that have no file at the start, but a history.
+  absl::Status AddVacantPaths(const Round& round);
   absl::Status ReadLostNames(Round& round);
-  // Returns the path that selects a name in a directory, or null.
-  PathFollower* FindSelector(const Round& round, InodeId directory, const std::string& name);
+  // Returns the path for a name in a directory, which is added if a pattern selects it, or null.
+  PathFollower* SelectName(const Round& round, InodeId directory, const std::string& name);
 
   // Gives the file that has the path to the reader of its log.
   absl::Status Claim(PathFollower& path);

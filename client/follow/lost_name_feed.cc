@@ -2,8 +2,6 @@
 
 #include <limits>
 
-#include "client/log_queries.h"
-
 namespace appendfs {
 namespace {
 
@@ -25,29 +23,11 @@ void LostNameFeed::Save(FollowCursor& cursor) const {
       cursor.lost_names[inode] = next;
 }
 
-absl::StatusOr<v1::ListLostNamesResponse> LostNameFeed::Fetch(InodeId directory, uint64_t from) {
-  auto* const master = dynamic_cast<LogQueries*>(&names_.client());
-  v1::ListLostNamesResponse all;
-  v1::ListLostNamesRequest request;
-  request.set_inode(directory.value());
-  request.set_from_sequence(from);
-  for (bool has_more = master != nullptr; has_more;) {
-    const absl::StatusOr<v1::ListLostNamesResponse> page = master->ListLostNames(request);
-    if (HasReason(page.status(), v1::INVALID) || HasReason(page.status(), v1::NO_ENTRY))
-      return v1::ListLostNamesResponse();
-    APPENDFS_RETURN_IF_ERROR(page.status());
-    all.MergeFrom(*page);
-    has_more = page->has_more();
-    request.set_from_sequence(page->next_sequence());
-  }
-  return all;
-}
-
 absl::Status LostNameFeed::BeginRound() {
   last_names_.clear();
-  // After a lost connection this watches the root again, which gives up sooner than Fetch.
+  // After a lost connection this watches the root again, which gives up sooner than other calls.
   APPENDFS_RETURN_IF_ERROR(names_.VersionOf(names_.client().root()).status());
-  APPENDFS_ASSIGN_OR_RETURN(const auto now, Fetch(names_.client().root(), kFromNow));
+  APPENDFS_ASSIGN_OR_RETURN(const auto now, names_.ListLostNames(names_.client().root(), kFromNow));
   round_ = now.next_sequence();
   return absl::OkStatus();
 }
@@ -66,8 +46,8 @@ absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::Poll(InodeId inode) {
   if (!HasReason(version.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(version.status());
   if (directory.version == version.value_or(0)) return std::vector<v1::LostName>();
   const uint64_t from = directory.next != 0 ? directory.next : kFromNow;
-  APPENDFS_ASSIGN_OR_RETURN(const auto news,
-                            is_supported() ? Fetch(inode, from) : v1::ListLostNamesResponse());
+  APPENDFS_ASSIGN_OR_RETURN(const auto news, is_supported() ? names_.ListLostNames(inode, from)
+                                                            : v1::ListLostNamesResponse());
   directory.is_complete &= is_first_start_
                                ? news.next_sequence() != 0
                                : news.complete_from() <= from && from <= news.next_sequence();
@@ -83,7 +63,7 @@ bool LostNameFeed::IsComplete(InodeId directory) const {
 
 absl::StatusOr<std::optional<v1::LostName>> LostNameFeed::FindLast(InodeId directory, InodeId log) {
   if (!last_names_.contains(directory)) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto all, Fetch(directory, 0));
+    APPENDFS_ASSIGN_OR_RETURN(const auto all, names_.ListLostNames(directory, 0));
     std::map<InodeId, v1::LostName>& by_log = last_names_[directory];
     for (const v1::LostName& lost : all.names())
       if (lost.sequence() >= all.complete_from()) by_log[InodeId(lost.log_id())] = lost;

@@ -42,9 +42,6 @@ class LostNameFeed {
     bool is_complete = true;
   };
 
-  // Returns all pages in one response, which is empty if the master cannot provide them.
-  absl::StatusOr<v1::ListLostNamesResponse> Fetch(InodeId directory, uint64_t from);
-
   NameCache& names_;
   std::map<InodeId, Directory> directories_;
   std::map<InodeId, std::map<InodeId, v1::LostName>> last_names_;  // FindLast's, for one round

@@ -64,6 +64,12 @@ absl::StatusOr<NameCache::Found> NameCache::Resolve(std::string_view path, bool 
   return Walk(*this).Run(path, follow_last);
 }
 
+absl::StatusOr<bool> NameCache::Has(InodeId directory, const std::string& name) {
+  APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<DirectoryEntry> entry, Find(*entered, name));
+  return entry.has_value();
+}
+
 absl::StatusOr<NameCache::Directory*> NameCache::Enter(InodeId inode) {
   if (const auto found = directories_.find(inode); found != directories_.end())
     return &found->second;
@@ -155,6 +161,25 @@ absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::List(InodeId direc
   APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
   APPENDFS_RETURN_IF_ERROR(Check(*entered, Use::kRead));
   return Load(*entered, skips_rotated);
+}
+
+absl::StatusOr<v1::ListLostNamesResponse> NameCache::ListLostNames(InodeId directory,
+                                                                   uint64_t from) {
+  auto* const master = dynamic_cast<LogQueries*>(&client_);
+  v1::ListLostNamesResponse all;
+  v1::ListLostNamesRequest request;
+  request.set_inode(directory.value());
+  request.set_from_sequence(from);
+  for (bool has_more = master != nullptr; has_more;) {
+    const absl::StatusOr<v1::ListLostNamesResponse> page = master->ListLostNames(request);
+    if (HasReason(page.status(), v1::INVALID) || HasReason(page.status(), v1::NO_ENTRY))
+      return v1::ListLostNamesResponse();
+    APPENDFS_RETURN_IF_ERROR(page.status());
+    all.MergeFrom(*page);
+    has_more = page->has_more();
+    request.set_from_sequence(page->next_sequence());
+  }
+  return all;
 }
 
 absl::StatusOr<std::vector<DirectoryEntry>> NameCache::ListAfresh(InodeId directory) {

@@ -12,6 +12,7 @@
 #include "absl/hash/hash.h"
 #include "client/appendfs.h"
 #include "client/change_watcher.h"
+#include "proto/master.pb.h"
 
 namespace appendfs {
 
@@ -40,6 +41,7 @@ class NameCache {
   };
   // Errors: NO_ENTRY, NOT_DIRECTORY, SYMLINK_LOOP, ACCESS_DENIED and those of the cluster.
   absl::StatusOr<Found> Resolve(std::string_view path, bool follow_last);
+  absl::StatusOr<bool> Has(InodeId directory, const std::string& name);
   // Returns the entries in name order. They stay valid until the directory is dropped. With
   // `skips_rotated`, the rotated files whose names end in a time stamp may be left out.
   absl::StatusOr<const std::vector<DirectoryEntry>*> List(InodeId directory,
@@ -50,6 +52,9 @@ class NameCache {
   // shows an older state of the directory.
   absl::StatusOr<std::vector<DirectoryEntry>> ListPrefix(InodeId directory,
                                                          std::string_view prefix);
+  // Returns all pages of ListLostNames in one response, which is empty if the master cannot provide
+  // them. They are not cached.
+  absl::StatusOr<v1::ListLostNamesResponse> ListLostNames(InodeId directory, uint64_t from);
   // Returns a number that changes when the directory is dropped.
   absl::StatusOr<uint64_t> VersionOf(InodeId directory);
 

@@ -32,8 +32,10 @@ class PathFollower {
     RotationTracker::Location location = {};
     size_t target = 0;
     Role role = Role::kOwn;
-    bool is_starting = false;    // its file existed at the follower's first start
-    bool needs_history = false;  // the earlier files of its log are still to be added
+    bool is_starting = false;  // its file existed at the follower's first start
+    // Set while the earlier files of its logs are still to be added: its current file, which has
+    // no inode if there is none.
+    std::optional<FileStatus> history_of = {};
     bool is_matched = false, is_denied = false;
   };
   // The LogFollower's state for the path.

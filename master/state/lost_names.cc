@@ -79,7 +79,7 @@ absl::Status RecordLostName(KeyValueTransaction& tables, InodeId directory, std:
   if (!state) return absl::OkStatus();
 
   v1::LostName lost;
-  lost.set_sequence(state->next_sequence());
+  lost.set_sequence(std::max(state->next_sequence(), now_ns / 1000));
   lost.set_kind(kind);
   lost.set_name(std::string(name));
   lost.set_inode(attributes.inode());

@@ -12,7 +12,8 @@
 namespace appendfs {
 
 // The latest renames and removals of logs (docs/design/following.md). They show a follower which
-// logs have had a path while it was not looking, and how long a removed log was.
+// logs have had a path while it was not looking, and how long a removed log was. A sequence is
+// at least its time in microseconds since the epoch, so that readers can ask from a time on.
 
 inline constexpr uint64_t kMaxLostNames = 100'000;  // in the whole cluster
 

@@ -62,7 +62,8 @@ class Logs:
 
     def resume(self, *names: str) -> tuple[str, list[tuple[int, int]], bool]:
         """Returns the output, the gaps, and whether the command has failed."""
-        done = self.cli("tail", "-qn+1", "--cursor", self.cursor, *map(self.path, names), check=False)
+        paths = map(self.path, names)
+        done = self.cli("tail", "-qn+1", "--cursor", self.cursor, *paths, check=False)
         return done.stdout, gaps_in(done.stderr), done.returncode != 0
 
 
@@ -131,7 +132,8 @@ def test_read_log_is_no_gap_when_its_directory_is_removed(logs: Logs) -> None:
 def test_numbered_logs_stay_apart(logs: Logs, pattern: str, by_cluster: bool) -> None:
     def read() -> list[tuple[str, str]]:
         lines = logs.cli("tail", "--json", "--cursor", logs.cursor, logs.path(pattern)).stdout
-        return [(Path(one["path"]).name, one["text"]) for one in map(json.loads, lines.splitlines())]
+        objects = map(json.loads, lines.splitlines())
+        return [(Path(one["path"]).name, one["text"]) for one in objects]
 
     names = ["worker.1.log", "worker.log"]
     for name in names:
@@ -178,11 +180,64 @@ def test_time_range_and_count_run_across_files(logs: Logs, tmp_path: Path, follo
     logs.write("app.log", "old\n", "old\n")
     since = ("--since", next_second(), logs.path("app.log"))
     logs.write("app.log", "1\n2\n", "3\n", "4\n", "")
-    for count, lines in {"-n+1": "1234", "-n3": "234", "-n+4": "4", "-c4": "34", "-n9": "1234"}.items():
+    counts = {"-n+1": "1234", "-n3": "234", "-n+4": "4", "-c4": "34", "-n9": "1234"}
+    for count, lines in counts.items():
         expected = "".join(f"{line}\n" for line in lines)
         assert logs.cli("tail", count, *since).stdout == expected
         with Tail(tmp_path).running(logs.here, follow, count, *since) as tail:
             tail.await_output(expected)
+
+
+def read_since(logs: Logs, *names: str) -> tuple[str, list[tuple[int, int]]]:
+    """Returns the lines and the gaps of the last hour, on which all commands must agree."""
+    logs.cursor.unlink(missing_ok=True)
+    commands = [["cat"], ["grep", "-h", "."], ["tail", "-q", "--cursor", str(logs.cursor)]]
+    runs = [logs.cli(*command, "--since", "1h", *map(logs.path, names)) for command in commands]
+    results = [(done.stdout, gaps_in(done.stderr)) for done in runs]
+    assert results == results[:1] * len(commands)
+    return results[0]
+
+
+def test_time_range_covers_the_former_logs_of_a_name(logs: Logs) -> None:
+    logs.write("a.log", "0\n")
+    logs.write("app.log", "1\n", "2\n", "gone\n")
+    logs.rotated()[1].rename(logs.here.m / "kept")
+    logs.remove_at_rest("app.log")
+    assert read_since(logs, "*.log") == ("0\n1\n2\n", [(4, 9)])
+    logs.write("app.log", "3\n")
+    logs.cli("mv", logs.path("app.log"), logs.path("app.log.1"))
+    assert read_since(logs, "*.log") == ("0\n1\n2\n3\n", [(4, 9)])
+    logs.write("app.log", "4\n")
+    assert read_since(logs, "app.log") == ("1\n2\n3\n4\n", [(4, 9)])
+
+
+def test_hard_link_elsewhere_hides_no_rotated_file(logs: Logs) -> None:
+    logs.write("app.log", "1\n", "2\n")
+    (logs.here.m / "links").mkdir()
+    os.link(logs.here.m / "app.log", logs.here.m / "links" / "app.log")
+    assert read_since(logs, "links/app.log", "app.log") == ("1\n2\n", [])
+
+
+def test_log_that_returns_continues(logs: Logs) -> None:
+    logs.cli("mkdir", logs.path("web"))
+    logs.write("web/app.log", "1\n", "2\n")
+    assert logs.resume("web/*.log") == ("1\n2\n", [], False)
+    logs.cli("mv", logs.path("web"), logs.path("away"))
+    assert logs.resume("web/*.log") == ("", [], False)
+    logs.cli("mv", logs.path("away"), logs.path("web"))
+    logs.write("web/app.log", "3\n")
+    assert logs.resume("web/*.log") == ("3\n", [], False)
+
+
+def test_unreadable_current_file_hides_no_rotated_file(logs: Logs, tmp_path: Path) -> None:
+    logs.here.m.chmod(0o755)
+    logs.write("app.log", "1\n", "2\n")
+    (logs.here.m / "app.log").chmod(0o600)
+    arguments = ("-F", "--since", "1h", logs.path("app.log"))
+    with Tail(tmp_path).running(logs.here, *arguments, user=1234) as tail:
+        tail.await_output("1\n")
+        (logs.here.m / "app.log").chmod(0o644)
+        tail.await_output("1\n2\n")
 
 
 def test_rotated_file_alone_means_only_itself(logs: Logs) -> None:
