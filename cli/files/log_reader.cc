@@ -74,13 +74,28 @@ bool LogReader::IsAfterRange(const FileStatus& file) const {
          });
 }
 
+bool LogReader::IsDatedBefore(uint64_t mtime_ns, uint64_t time_ns) const {
+  return unit_ == Unit::kSearchedLines && mtime_ns / 1'000'000'000 < time_ns / 1'000'000'000;
+}
+
 absl::Status LogReader::QueueFile(size_t index) {
   const SelectedFile& file = log_.files[index];
-  if (IsOlderThan(file, times_.since_ns) || IsAfterRange(file.status)) return absl::OkStatus();
+  const uint64_t until_ns = times_.until_ns + 999'999'999;  // rounded up
+  const uint64_t mtime_ns = file.status.mtime_ns;
+  if (IsOlderThan(file, times_.since_ns) ||
+      (IsAfterRange(file.status) && !IsDatedBefore(mtime_ns, until_ns)))
+    return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, Open(index));
-  APPENDFS_ASSIGN_OR_RETURN(const ByteRange range,
-                            FindRecordRange(*source.file, source.size, times_));
+  APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindRecordRange(*source.file, source.size, times_));
   if (range.begin == source.size) return source.end_unknown;
+  // Either the mtime was set back, or the file has grown since it was selected.
+  if (source.end_unknown.ok() && (IsDatedBefore(mtime_ns, times_.since_ns) ||
+                                  (range.end < source.size && IsDatedBefore(mtime_ns, until_ns)))) {
+    APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, source.file->Stat());
+    if (IsDatedBefore(now.mtime_ns, times_.since_ns)) return absl::OkStatus();
+    if (range.end < source.size && IsDatedBefore(now.mtime_ns, until_ns))
+      range = {range.begin, source.size, /*exact=*/times_.since_ns == 0};
+  }
   // If the end of the file is damaged, the range may still be readable.
   if (IsEncoded(*source.file, source.size).value_or(false)) {
     queued_.emplace_back(LogPart{source, range, /*is_encoded=*/true});

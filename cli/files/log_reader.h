@@ -38,7 +38,9 @@ absl::Status CopyRange(const ReadSource& source, ByteRange range, Sink sink);
 class LogReader {
  public:
   // A line counts as appended with its last record, even if that is in a later file.
-  enum class Unit { kRecords, kLines };
+  // With kSearchedLines, it is also no newer than its file's mtime, so that an old log which was
+  // copied with its times is found under those.
+  enum class Unit { kRecords, kLines, kSearchedLines };
   // `client` and `log` must outlive the reader.
   LogReader(Client& client, const SelectedLog& log, const TimeRange& times, Unit unit)
       : client_(client), log_(log), times_(times), unit_(unit) {}
@@ -50,6 +52,8 @@ class LogReader {
  private:
   bool IsAfterRange(const FileStatus& file) const;
   absl::Status QueueFile(size_t index);
+  // Returns true if a file's mtime puts all its lines before the second of `time_ns`.
+  bool IsDatedBefore(uint64_t mtime_ns, uint64_t time_ns) const;
   // Returns the late ranges in a file from `offset` on.
   std::vector<LogPart> FindLateParts(const ReadSource& source, uint64_t offset) const;
   absl::Status QueueLines(size_t index, LogPart part);

@@ -128,7 +128,7 @@ absl::Status FollowedLog::Refresh(Part& part) {
 
 void FollowedLog::Update(Part& part, const FileStatus& status) {
   FollowedFile& file = part.file;
-  has_news_ = true;
+  has_changed_ = true;
   is_rotated_ |= status.rotated;
   part.is_gone = status.type != v1::REGULAR;
   if (!part.is_gone) file.Update(status);
@@ -174,7 +174,7 @@ bool FollowedLog::NeedsFiles() const {
 void FollowedLog::OnListed() {
   has_later_file_ = false;
   if (!parts_.empty()) listed_to_ = parts_.rbegin()->first;
-  has_news_ = true;
+  has_changed_ = true;
 }
 
 void FollowedLog::End(const std::optional<v1::LostName>& last) {

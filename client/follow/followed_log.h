@@ -58,14 +58,14 @@ class FollowedLog {
   Whereabouts& whereabouts() { return whereabouts_; }
   void set_path(std::string path) {
     path_ = std::move(path);
-    has_news_ = true;
+    has_changed_ = true;
   }
   // Returns true if a file has shown that the log has several.
   bool is_rotated() const { return is_rotated_ && !key_.is_single_file; }
   // Returns the newest file that the reader has, or null.
   const FollowedFile* last_file() const;
   // Returns true once if a file or the log's end has been added.
-  bool TakeNews() { return std::exchange(has_news_, false); }
+  bool TakeChange() { return std::exchange(has_changed_, false); }
 
   // Adds a file unless the reader has passed it. Unless the file is final, its status must come
   // from ChangeWatcher::Follow. `path` replaces the log's in its records. Errors include
@@ -156,7 +156,7 @@ class FollowedLog {
   std::optional<LogGap> end_;  // from End; only its end is valid
   Duration grew_at_ = SystemClock().Monotonic();
   bool has_later_file_ = false;  // a lost name has shown a rotation before the watcher has
-  bool ends_record_ = false, is_finished_ = false, has_news_ = false, is_rotated_ = false;
+  bool ends_record_ = false, is_finished_ = false, has_changed_ = false, is_rotated_ = false;
 };
 
 }  // namespace appendfs

@@ -94,7 +94,7 @@ void LogFollower::ApplyChanges(const ChangeWatcher::Changes& changes) {
 absl::Status LogFollower::UpdateNames() {
   const Duration began = clock_.Monotonic();
   context_.names_are_due = false;
-  may_have_news_ = true;
+  may_have_changes_ = true;
   absl::StatusOr<bool> needs_names = logs_.Update();
   if (needs_names.value_or(false) && watcher_->CatchUp().ok()) {
     ApplyChanges(watcher_->AwaitChanges(Duration::zero()));
@@ -125,7 +125,7 @@ absl::Status LogFollower::Update(Duration wait, bool catches_up) {
     next_probe_ = status.ok() ? began + kMasterProbeInterval : Duration();
   }
   if (context_.names_are_due) wait = std::min(wait, next_name_update_ - clock_.Monotonic());
-  ApplyChanges(watcher_->AwaitChanges(may_have_news_ ? Duration::zero() : wait));
+  ApplyChanges(watcher_->AwaitChanges(may_have_changes_ ? Duration::zero() : wait));
   if (status.ok() && context_.names_are_due &&
       (catches_up || outage_since_ || clock_.Monotonic() >= next_name_update_))
     status = UpdateNames();
@@ -137,14 +137,14 @@ absl::Status LogFollower::Update(Duration wait, bool catches_up) {
     status.Update(UpdateSizes(changed));
   }
 
-  const auto take_news = [this](PathFollower* path) {
-    if (std::ranges::count_if(path->logs(), &FollowedLog::TakeNews) > 0) MarkReady(*path);
+  const auto take_change = [this](PathFollower* path) {
+    if (std::ranges::count_if(path->logs(), &FollowedLog::TakeChange) > 0) MarkReady(*path);
   };
   // Many logs, as at the start, are read in the order in which the caller has named them.
-  if (std::exchange(may_have_news_, false) || changed.size() * 2 > logs_.paths().size())
-    std::ranges::for_each(logs_.paths(), take_news);
+  if (std::exchange(may_have_changes_, false) || changed.size() * 2 > logs_.paths().size())
+    std::ranges::for_each(logs_.paths(), take_change);
   else
-    std::ranges::for_each(changed, take_news);
+    std::ranges::for_each(changed, take_change);
 
   TrackOutage(status, began);
   APPENDFS_RETURN_IF_ERROR(status);
@@ -161,7 +161,7 @@ absl::Status LogFollower::UpdateDuringBacklog() {
     return absl::OkStatus();
   std::set<PathFollower*> changed;
   absl::Status polled = UpdateSizes(changed);
-  may_have_news_ |= !changed.empty();
+  may_have_changes_ |= !changed.empty();
   next_backlog_poll_ = clock_.Monotonic() + kMaxNameRest;
   return polled;
 }

@@ -68,7 +68,7 @@ class LogFollower {
   FollowContext context_;
   LogSet logs_;
   std::deque<PathFollower*> ready_;  // the paths that may have records
-  bool may_have_news_ = false;       // so may others; see FollowedLog::TakeNews
+  bool may_have_changes_ = false;    // so may others; see FollowedLog::TakeChange
   Duration next_name_update_{}, next_idle_check_{}, next_probe_{}, next_backlog_poll_{};
   std::optional<Duration> failing_since_;  // restarts when the caller gets the error
   std::optional<Duration> outage_since_;

@@ -229,10 +229,10 @@ absl::Status LogSet::ReadLostNames(Round& round) {
       FollowedLog* log = finder_.Find(key);
       if (log == nullptr) {
         const FollowCursor::Position* const retired = finder_.FindRetired(key);
-        const bool has_news = retired != nullptr
-                                  ? lost.log_end() > retired->log_offset + retired->offset
-                                  : lost.kind() != v1::LostName::CLOSED;
-        PathFollower* const path = has_news ? SelectName(round, directory, lost.name()) : nullptr;
+        const bool has_unread = retired != nullptr
+                                    ? lost.log_end() > retired->log_offset + retired->offset
+                                    : lost.kind() != v1::LostName::CLOSED;
+        PathFollower* const path = has_unread ? SelectName(round, directory, lost.name()) : nullptr;
         if (path == nullptr) continue;
         log = &finder_.FindOrAdd(key, *path, /*is_old=*/key.id <= newest_);
       }

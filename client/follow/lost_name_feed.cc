@@ -46,14 +46,14 @@ absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::Poll(InodeId inode) {
   if (!HasReason(version.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(version.status());
   if (directory.version == version.value_or(0)) return std::vector<v1::LostName>();
   const uint64_t from = directory.next != 0 ? directory.next : kFromNow;
-  APPENDFS_ASSIGN_OR_RETURN(const auto news, is_supported() ? names_.ListLostNames(inode, from)
-                                                            : v1::ListLostNamesResponse());
+  APPENDFS_ASSIGN_OR_RETURN(const auto added, is_supported() ? names_.ListLostNames(inode, from)
+                                                             : v1::ListLostNamesResponse());
   directory.is_complete &= is_first_start_
-                               ? news.next_sequence() != 0
-                               : news.complete_from() <= from && from <= news.next_sequence();
-  directory.next = news.next_sequence();
+                               ? added.next_sequence() != 0
+                               : added.complete_from() <= from && from <= added.next_sequence();
+  directory.next = added.next_sequence();
   directory.version = version.value_or(0);
-  return std::vector(news.names().begin(), news.names().end());
+  return std::vector(added.names().begin(), added.names().end());
 }
 
 bool LostNameFeed::IsComplete(InodeId directory) const {

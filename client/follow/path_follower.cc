@@ -17,7 +17,7 @@ void PathFollower::Release(FollowedLog& log) {
 }
 
 void PathFollower::Notify(FollowEvent event) const {
-  // Each rotation replaces the files under rotated names, which is no news.
+  // Each rotation replaces the files under rotated names, which needs no message.
   if (naming_.role < Role::kRotated) context_.Notify(path_, event);
 }
 

@@ -9,12 +9,11 @@ from explore.readers.directory import Fleet, running_fleet
 from explore.readers.events import EVENTS
 from explore.readers.sequences import run_sequence
 
-FOLLOWERS = [name for name, command in READERS.items() if command.query.follows]
-SEQUENCES = {
-    "spool,rotation,importing,rename": list(READERS),
-    "rotation,removal,logrotate,compression": FOLLOWERS,
-    "recreation,rotation,expiry": FOLLOWERS,
-}
+SEQUENCES = [
+    "spool,rotation,importing,rename",
+    "rotation,removal,logrotate,compression",
+    "recreation,rotation,expiry",
+]
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +26,7 @@ def fleet() -> Iterator[Fleet]:
 @pytest.mark.seconds(600)
 @pytest.mark.parametrize("events", SEQUENCES)
 def test_readers_get_the_log_or_name_the_gap(fleet: Fleet, events: str) -> None:
-    differences = run_sequence(fleet, tuple(events.split(",")), SEQUENCES[events])
+    differences = run_sequence(fleet, tuple(events.split(",")), list(READERS))
     replay = f"replay: ./dev explore --readers --events {events}"
     assert not differences, "\n".join([*differences, replay])
 

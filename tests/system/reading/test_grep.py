@@ -200,13 +200,13 @@ def test_grep_json_is_an_object_for_each_line(logs: Cluster) -> None:
     assert text[:first["offset"]].count(b"\n") + 1 == first["line"]
 
 
-def test_grep_since_goes_by_appends_and_not_by_the_mtime(logs: Cluster) -> None:
+def test_grep_since_passes_over_old_files(logs: Cluster) -> None:
     for name in ("old", "new"):
         (logs.m / f"{name}.log").write_bytes(b"a line\n")
     an_hour_ago = time.time() - 3600
     os.utime(logs.m / "old.log", (an_hour_ago, an_hour_ago))
     found = logs.cli("grep", "--since", "30m", "line", "/old.log", "/new.log").stdout
-    assert found == "/old.log:a line\n/new.log:a line\n"
+    assert found == "/new.log:a line\n"
     found = logs.cli("grep", "--since", "100000 days", "line", "/old.log", "/new.log").stdout
     assert found == "/old.log:a line\n/new.log:a line\n"
 
