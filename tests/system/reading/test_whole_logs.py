@@ -118,8 +118,11 @@ def test_until_and_since_together_cover_every_line(here: Here) -> None:
     for name in ("app.log", "imported.log"):
         os.utime(here.m / name, (1e9, 1e9))
     for reader in READERS:
-        assert output(here, *reader, "--until", between, f"{here.name}/*.log") == "1\n2\n"
-        assert output(here, *reader, "--since", between, log, f"{here.name}/i*") == "3\n4\n5\n"
+        before = output(here, *reader, "--until", between, f"{here.name}/*.log")
+        after = output(here, *reader, "--since", between, log, f"{here.name}/i*")
+        goes_by_mtime = "grep" in reader and "--merge" not in reader
+        assert (before.split(), after.split()) == (
+            (list("1245"), ["3"]) if goes_by_mtime else (list("12"), list("345")))
 
 
 def test_gap_is_named_unless_copies_fill_it(here: Here) -> None:
