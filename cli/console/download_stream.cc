@@ -44,13 +44,14 @@ std::optional<std::string> DownloadStream::Next() {
 }
 
 void DownloadStream::Search(Client& client, const GrepRequest& request) {
-  const GrepOptions options{.search = request.search,
-                            .files = request.files,
-                            .names = GrepOptions::Names::kAlways,
-                            .timestamps = true,
-                            .merge = true,
-                            .escape_names = true,
-                            .whole_logs = true};
+  GrepOptions options{.search = request.search,
+                      .files = request.files,
+                      .names = GrepOptions::Names::kAlways,
+                      .timestamps = true,
+                      .merge = true,
+                      .escape_names = true,
+                      .whole_logs = true};
+  options.search.merge_uses_mtimes = true;
   const auto report = [this](const absl::Status& status) {
     Write(StrCat("appendfs: ", EscapeControls(FromAbsl(status.message())), "\n")).IgnoreError();
   };

@@ -6,6 +6,7 @@
 
 #include "absl/time/time.h"
 #include "cli/files/log_reader.h"
+#include "client/follow/rotation_tracker.h"
 #include "client/meta/path.h"
 #include "client/search/decompressor.h"
 #include "common/log_chain.h"
@@ -50,15 +51,36 @@ CompressedCopies::CompressedCopies(Client& client, const std::vector<SelectedFil
     const std::string_view name = LastComponent(file.entry_path);
     const std::string_view original =
         HasRotationStamp(name) ? name : name.substr(0, name.rfind('.'));
+    if (IsCompressedName(name) && !HasRotationStamp(original))
+      for (const std::string& log : LogNamesOf(name))
+        logrotate_copies_.emplace(std::pair(file.directory, log), &file);
     if (!HasRotationStamp(original) || file.status.rotated) continue;
     copies_[file.directory].emplace(original, &file);
     names_by_mtime_.emplace(file.status.mtime_ns, WithoutRotationStamp(original));
   }
 }
 
-bool CompressedCopies::Fill(const LogGap& gap, const SelectedLog& log, const SelectedFile& current,
-                            uint64_t since_ns) const {
-  if (!copies_.contains(current.directory)) return false;
+bool CompressedCopies::HasLogrotateCopy(const LogGap& gap, const SelectedFile& current) const {
+  if (gap.begin > 0 || gap.log == LogOf(current.status)) return false;
+  const auto [first, last] = logrotate_copies_.equal_range(
+      {current.directory, std::string(LastComponent(current.entry_path))});
+  return std::any_of(first, last, [&](const auto& entry) {
+    // A copy keeps its file's mtime, which lies in the time in which the file had the log's name.
+    const SelectedFile& copy = *entry.second;
+    if (copy.status.inode < gap.log || copy.status.mtime_ns < gap.after_ns ||
+        copy.status.mtime_ns > gap.until_ns)
+      return false;
+    return gap.may_be_longer || copy.status.mtime_ns == gap.until_ns ||
+           DecodedSizeOf(client_, copy, /*is_old=*/false).value_or(0) ==
+               static_cast<uint32_t>(gap.end);
+  });
+}
+
+std::optional<uint64_t> CompressedCopies::CountCopied(const LogGap& gap, const SelectedLog& log,
+                                                      const SelectedFile& current,
+                                                      uint64_t since_ns) const {
+  if (HasLogrotateCopy(gap, current)) return std::nullopt;
+  if (!copies_.contains(current.directory)) return 0;
   const auto& copies = copies_.at(current.directory);
   // The log may have been renamed since. A copy keeps the time of its file's last append.
   const auto last = names_by_mtime_.find(gap.until_ns);
@@ -77,17 +99,22 @@ bool CompressedCopies::Fill(const LogGap& gap, const SelectedLog& log, const Sel
   }
   const absl::Time since = absl::FromUnixSeconds(static_cast<int64_t>(since_ns / 1'000'000'000));
   const std::string oldest = name + absl::FormatTime(".%Y%m%dT%H%M%SZ", since, absl::UTCTimeZone());
-  uint32_t bytes = 0;
+  uint64_t bytes = 0;
   for (auto copy = std::make_reverse_iterator(copies.lower_bound(before));
        copy != copies.rend() && copy->first > after; ++copy) {
-    if (WithoutRotationStamp(copy->first) != name) continue;
+    // The copies of another log of this name are older than the gap's log, or newer than the gap.
+    const FileStatus& status = copy->second->status;
+    if (WithoutRotationStamp(copy->first) != name || status.inode < gap.log ||
+        (gap.until_ns != 0 && status.mtime_ns > gap.until_ns && status.mtime_ns < status.ctime_ns))
+      continue;
     const absl::StatusOr<uint32_t> size =
         DecodedSizeOf(client_, *copy->second, /*is_old=*/copy->first < oldest);
-    if (!size.ok()) return false;
+    if (!size.ok()) break;
     bytes += *size;
-    if (bytes == static_cast<uint32_t>(gap.end - gap.begin)) return true;
+    if (static_cast<uint32_t>(gap.end - gap.begin - bytes) == 0)
+      return gap.may_be_longer ? std::optional(bytes) : std::nullopt;
   }
-  return false;
+  return bytes < gap.end - gap.begin ? bytes : 0;
 }
 
 }  // namespace appendfs::cli

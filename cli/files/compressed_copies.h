@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -16,15 +17,21 @@ class CompressedCopies {
   // `client` and `files` must outlive this object.
   CompressedCopies(Client& client, const std::vector<SelectedFile>& files);
 
-  // Returns true if the copies are known to have all bytes of a gap.
-  bool Fill(const LogGap& gap, const SelectedLog& log, const SelectedFile& current,
-            uint64_t since_ns) const;
+  // Returns how many bytes of the gap are in copies, at least, or nullopt if all of them are. A
+  // copy does not show where in the gap it belongs.
+  std::optional<uint64_t> CountCopied(const LogGap& gap, const SelectedLog& log,
+                                      const SelectedFile& current, uint64_t since_ns) const;
 
  private:
+  // Returns true if the gap is a whole file that logrotate has compressed.
+  bool HasLogrotateCopy(const LogGap& gap, const SelectedFile& current) const;
+
   Client& client_;
   // By directory, and by the name of the original.
   std::map<InodeId, std::map<std::string_view, const SelectedFile*>> copies_;
   std::multimap<uint64_t, std::string_view> names_by_mtime_;  // without their stamps
+  // The other compressed files, by their directory and the name of their log.
+  std::multimap<std::pair<InodeId, std::string>, const SelectedFile*> logrotate_copies_;
 };
 
 }  // namespace appendfs::cli

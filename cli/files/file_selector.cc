@@ -72,6 +72,8 @@ class FileSelector {
   std::vector<NameScope>& scopes() { return scopes_; }
 
  private:
+  // Returns true if a path without a file selects a log that has earlier files.
+  absl::StatusOr<bool> AddVacant(const std::string& path);
   absl::Status AddListed(const PathMatch& match);
   // Adds a path after following its symlinks.
   absl::Status AddResolved(const std::string& path, bool is_argument, int attempt = 1);
@@ -91,10 +93,34 @@ class FileSelector {
 };
 
 void FileSelector::Add(const PathMatch& match) {
-  if (match.entry.type != v1::REGULAR)
-    Report(match.path, AddResolved(match.path, /*is_argument=*/true));
-  else if (IsIncluded(selection_, match.path, /*is_argument=*/true))
-    Report(match.path, AddListed(match));
+  if (match.entry.type == v1::REGULAR) {
+    if (IsIncluded(selection_, match.path, /*is_argument=*/true))
+      Report(match.path, AddListed(match));
+    return;
+  }
+  const absl::Status added = AddResolved(match.path, /*is_argument=*/true);
+  if (!HasReason(added, v1::NO_ENTRY) || !options_.ReadsLogs() ||
+      !AddVacant(match.path).value_or(false))
+    Report(match.path, added);
+}
+
+absl::StatusOr<bool> FileSelector::AddVacant(const std::string& path) {
+  std::vector<NameScope> scopes;
+  APPENDFS_RETURN_IF_ERROR(ExpandPattern(names_, path, /*recurses=*/true, &scopes).status());
+  for (const NameScope& scope : scopes) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto vacant,
+                              ListVacantNames(names_, scope.directory, options_.times));
+    for (const std::string& name : vacant) {
+      if (!scope.Selects(name)) continue;
+      APPENDFS_ASSIGN_OR_RETURN(
+          const auto logs, ListLogFiles(names_, scope.directory,
+                                        {{.is_rotated = false, .name = name}}, options_.times));
+      if (logs.front().files.empty()) continue;
+      scopes_.push_back(scope);
+      return true;
+    }
+  }
+  return false;
 }
 
 absl::Status FileSelector::AddListed(const PathMatch& match) {

@@ -173,6 +173,11 @@ void LogGrouper::AddListed(Log& log, const SelectedFile& beside, const Directory
     // A former log of this name may have been selected under its new name.
     const auto former = logs_.find(LogOf(status));
     if (former != logs_.end() && former->second.current != nullptr) return;
+    if (!MayOpen(status, Access::kRead, path).ok())
+      return log.lost_ends.push_back({.log = LogOf(status),
+                                      .begin = status.log_offset,
+                                      .end = status.log_offset + status.size,
+                                      .until_ns = status.ctime_ns});
     if (!taken_.insert(status.inode).second) return;
   } else if (status.log_offset > current.status.log_offset) {
     if (current.max_size) return;  // the follower reads it
@@ -208,10 +213,16 @@ void LogGrouper::WarnAboutGaps(const SelectedLog& log, const SelectedFile& curre
                                const std::vector<LogGap>& lost_ends) {
   LogFiles listed{.late = log.late, .lost_ends = lost_ends};
   for (const SelectedFile& file : log.files) listed.files.push_back({.status = file.status});
-  for (const LogGap& gap : FindGaps(listed, options_.times))
-    if (!options_.decodes || !copies_.Fill(gap, log, current, options_.times.since_ns))
-      options_.warn(
-          MakeError(v1::INPUT_OUTPUT, StrCat(PrintableName(log.path), ": ", DescribeGap(gap))));
+  for (const LogGap& gap : FindGaps(listed, options_.times)) {
+    const std::optional<uint64_t> copied =
+        options_.decodes ? copies_.CountCopied(gap, log, current, options_.times.since_ns) : 0;
+    if (!copied) continue;
+    options_.warn(MakeError(v1::INPUT_OUTPUT,
+                            StrCat(PrintableName(log.path), ": ", DescribeGap(gap),
+                                   *copied == 0 ? ""
+                                                : StrCat("; the selected copies have ", *copied,
+                                                         " bytes, which is not all of them"))));
+  }
 }
 
 }  // namespace

@@ -41,6 +41,8 @@ class LogSearch final : private LineListener {
 
   absl::Status SearchWholeFile(const ReadSource& source);
   absl::Status SearchPart(const LogPart& part);
+  // Returns Segment::base for a part that directly follows the last segment.
+  std::optional<uint64_t> ContinuedBase(const LogPart& part) const;
   absl::Status BeginSegment(const LogPart& part);
   // Ends the last line and its context, because the next bytes do not follow them.
   absl::Status EndText();
@@ -68,7 +70,10 @@ class LogSearch final : private LineListener {
 
 std::optional<uint64_t> LogSearch::Run(Client& client) {
   const LineSearch& options = search_.options();
-  if (log_.files.size() == 1 && log_.late.empty()) {  // this takes fewer reads
+  const FileStatus& first = log_.files.front().status;
+  const bool may_be_backdated =
+      (options.since_ns != 0 || options.until_ns != 0) && first.mtime_ns < first.ctime_ns;
+  if (log_.files.size() == 1 && log_.late.empty() && !may_be_backdated) {  // this takes fewer reads
     const SelectedFile& file = log_.files.front();
     if (IsOlderThan(file, options.since_ns)) return 0;
     const absl::StatusOr<ReadSource> source = OpenSelectedFile(client, file);
@@ -136,19 +141,30 @@ absl::Status LogSearch::SearchPart(const LogPart& part) {
   return absl::OkStatus();
 }
 
+std::optional<uint64_t> LogSearch::ContinuedBase(const LogPart& part) const {
+  if (segments_.empty()) return std::nullopt;
+  const Segment& last = segments_.back();
+  const File &before = *last.source.file, &file = *part.source.file;
+  const uint64_t begin = file.log_offset() + part.range.begin;
+  // After logrotate, the text continues in another log.
+  const bool follows = before.log() == file.log()
+                           ? before.log_offset() + last.end == begin
+                           : begin == 0 && last.end == last.source.size && !before.final_size();
+  return follows ? std::optional(last.base + last.end - part.range.begin) : std::nullopt;
+}
+
 absl::Status LogSearch::BeginSegment(const LogPart& part) {
   const File& file = *part.source.file;
-  const uint64_t begin = file.log_offset() + part.range.begin;
-  if (segments_.empty() || segments_.back().source.file->log() != file.log() ||
-      segments_.back().base + segments_.back().end != begin) {
+  const std::optional<uint64_t> base = ContinuedBase(part);
+  if (!base) {
     APPENDFS_RETURN_IF_ERROR(EndText());
-    joiner_.StartAt(begin);
+    joiner_.StartAt(file.log_offset() + part.range.begin);
   } else if (segments_.back().source.file->inode() == file.inode()) {
     segments_.back().end = part.range.end;
     return absl::OkStatus();
   }
   Segment& segment = segments_.emplace_back(
-      Segment{part.source, file.log_offset(), part.range.end, joiner_.line_ends()});
+      Segment{part.source, base.value_or(file.log_offset()), part.range.end, joiner_.line_ends()});
   if (search_.options().since_ns != 0 || (part.range.begin > 0 && !details_.numbers)) {
     segment.skipped_lines.reset();
     return absl::OkStatus();

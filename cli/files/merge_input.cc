@@ -14,7 +14,8 @@ MergeInput::MergeInput(Client& client, FileSearch& search, const SelectedLog& lo
       selects_all_(selects_all),
       buffer_bytes_(buffer_bytes),
       parts_(client, log, {search.options().since_ns, search.options().until_ns},
-             LogReader::Unit::kLines) {}
+             search.options().merge_uses_mtimes ? LogReader::Unit::kSearchedLines
+                                                : LogReader::Unit::kLines) {}
 
 bool MergeInput::Next() {
   while (true) {

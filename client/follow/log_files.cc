@@ -130,8 +130,9 @@ class LogFileFinder {
 // The lost names of a directory from the start of a time range on.
 struct RecentlyLost {
   std::map<InodeId, v1::LostName> last;  // by log
-  // The logs that have had a name, if they may have files left.
-  std::map<std::string, std::set<InodeId>> logs;
+  // The logs that have had a name, each with the time at which the previous one lost it. Leaves
+  // out single files that were simply removed.
+  std::map<std::string, std::map<InodeId, uint64_t>> logs;
 };
 
 absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId directory,
@@ -140,11 +141,15 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
       std::max(SecondOfTime(times.since_ns), kLeaderClockSlack) - kLeaderClockSlack;
   APPENDFS_ASSIGN_OR_RETURN(const auto all, names.ListLostNames(directory, second * 1'000'000));
   RecentlyLost recent;
+  std::map<std::string, uint64_t> vacated_ns;
   for (const v1::LostName& lost : all.names()) recent.last[InodeId(lost.log_id())] = lost;
   for (const v1::LostName& lost : all.names()) {
     const v1::LostName& last = recent.last.at(InodeId(lost.log_id()));
-    if (last.inode() != last.log_id() || last.kind() == v1::LostName::RENAMED)
-      recent.logs[lost.name()].emplace(lost.log_id());
+    if (lost.kind() == v1::LostName::CLOSED) continue;
+    const uint64_t after_ns = std::exchange(vacated_ns[lost.name()], lost.sequence() * 1000);
+    if (last.inode() != last.log_id() || lost.kind() == v1::LostName::MOVED ||
+        last.kind() == v1::LostName::RENAMED || IsRotatedName(lost.name(), last.name()))
+      recent.logs[lost.name()].emplace(InodeId(lost.log_id()), after_ns);
   }
   return recent;
 }
@@ -210,7 +215,7 @@ absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId dir
   std::vector<LogQuery> former_queries;
   for (size_t i = 0; i < queries.size(); ++i) {
     const std::set<InodeId> rotated = own[i].former_logs;
-    for (const InodeId log : lost.logs[queries[i].name])
+    for (const auto& [log, after_ns] : lost.logs[queries[i].name])
       if (log != queries[i].log) own[i].former_logs.insert(log);
     for (const InodeId log : own[i].former_logs)
       former_queries.push_back(
@@ -222,12 +227,23 @@ absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId dir
   size_t next = 0;
   for (size_t i = 0; i < logs.size(); ++i) {
     for (const InodeId log : own[i].former_logs) {
-      if (former[next].files.empty() && !former_queries[next].is_rotated) {
+      const v1::LostName* const last = last_lost(log);
+      const bool has_no_files = former[next].files.empty() && last != nullptr;
+      if (has_no_files && last->kind() != v1::LostName::RENAMED) {
+        // A range without a start would name every file that logrotate has ever removed.
+        if (queries[i].log && times.since_ns != 0 && (last->log_end() > 0 || last->may_be_longer()))
+          logs[i].lost_ends.push_back(
+              {.log = log,
+               .end = last->log_end(),
+               .may_be_longer = last->may_be_longer(),
+               .after_ns = std::min(lost.logs[queries[i].name][log], last->appended_ns()),
+               .until_ns = last->appended_ns()});
+      } else if (has_no_files) {
         APPENDFS_ASSIGN_OR_RETURN(const auto file,
                                   FindRenamedFile(names, directory, queries[i].name, log));
         if (file) former[next].files[0] = *file;
       }
-      AddFormerLog(queries[i].name, former[next++], last_lost(log), logs[i]);
+      AddFormerLog(queries[i].name, former[next++], last, logs[i]);
     }
     for (auto& [offset, file] : own[i].files) logs[i].files.push_back(std::move(file));
     logs[i].late.insert(logs[i].late.end(), own[i].late.begin(), own[i].late.end());

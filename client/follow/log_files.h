@@ -46,7 +46,7 @@ struct LogFiles {
   // files may be outside the time range.
   std::vector<DirectoryEntry> files;
   std::vector<LateRange> late;    // what was written in a time range that has an end
-  std::vector<LogGap> lost_ends;  // of the rotated former logs whose current file is gone
+  std::vector<LogGap> lost_ends;  // of the former logs whose current file is gone
 };
 
 // Returns the files in `directory` for each query, with one request for a thousand logs. The caller

@@ -294,7 +294,8 @@ absl::Status LogSet::Claim(PathFollower& path) {
     return absl::OkStatus();
   }
   if (!inode) {
-    if (!follows_names) return MakeError(v1::NO_ENTRY, "no such file or directory");
+    if (!follows_names && path.naming().is_matched)
+      return MakeError(v1::NO_ENTRY, "no such file or directory");
     if (path.naming().is_starting && context_.options.history) path.naming().history_of.emplace();
     path.OnMissing(FollowEvent::kMissing);
     return GuessFormerLogs(path, nullptr);
@@ -447,8 +448,7 @@ absl::StatusOr<bool> LogSet::Update() {
   for (auto& [inode, file] : rotated_) file.is_matched = false;
   for (size_t target = 0; target < targets_.size(); ++target)
     APPENDFS_RETURN_IF_ERROR(Expand(target, round));
-  if (is_starting_ && follows_names && context_.options.history)
-    APPENDFS_RETURN_IF_ERROR(AddVacantPaths(round));
+  if (is_starting_ && context_.options.history) APPENDFS_RETURN_IF_ERROR(AddVacantPaths(round));
   for (PathFollower* const path : order_) {
     path->naming().is_matched = round.matched.contains(path);
     if (!path->has_failed()) APPENDFS_RETURN_IF_ERROR(path->Fail(Locate(*path)));

@@ -204,11 +204,25 @@ def test_time_range_covers_the_former_logs_of_a_name(logs: Logs) -> None:
     logs.rotated()[1].rename(logs.here.m / "kept")
     logs.remove_at_rest("app.log")
     assert read_since(logs, "*.log") == ("0\n1\n2\n", [(4, 9)])
+    assert logs.cli("cat", "--since", "1h", logs.path("app.log")).stdout == "1\n2\n"
     logs.write("app.log", "3\n")
     logs.cli("mv", logs.path("app.log"), logs.path("app.log.1"))
     assert read_since(logs, "*.log") == ("0\n1\n2\n3\n", [(4, 9)])
     logs.write("app.log", "4\n")
     assert read_since(logs, "app.log") == ("1\n2\n3\n4\n", [(4, 9)])
+
+
+def test_time_range_crosses_logrotate_or_names_its_compressed_file(logs: Logs) -> None:
+    logs.write("app.log", "error\n")
+    logs.cli("mv", logs.path("app.log"), logs.path("app.log.1"))
+    logs.write("app.log", "trace\n")
+    grep = ("grep", "-h", "--since", "1h")
+    assert logs.cli(*grep, "-A1", "error", logs.path("app.log")).stdout.endswith("trace\n")
+    run("gzip", "--keep", logs.here.m / "app.log.1")
+    logs.remove_at_rest("app.log.1")
+    assert read_since(logs, "app.log") == ("trace\n", [(0, 6)])
+    done = logs.cli(*grep, ".", logs.path("app.log*"))
+    assert (sorted(done.stdout.split()), gaps_in(done.stderr)) == (["error", "trace"], [])
 
 
 def test_hard_link_elsewhere_hides_no_rotated_file(logs: Logs) -> None:

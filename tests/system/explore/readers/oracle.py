@@ -15,6 +15,8 @@ VANISHED = re.compile(r"/([^/\s]+): .*(no such file|stale|was removed|has been r
 FOLLOWER_NOTICE = re.compile(r"has been replaced|has appeared|waiting for it to appear")
 # A chunkserver closes the connection of a reader that is stopped for long.
 RETRY_NOTICE = "read failed, trying elsewhere"
+# A compressed copy has no offset, so a gap around it cannot be narrowed.
+COPIES_NOTICE = "the selected copies have"
 OUTAGE_NOTICE = re.compile(r"spool|delivered|the cluster")
 COMPRESSION_NOTICE = re.compile(r"\.gz: (?!lines may be missing).*(compressed|decoded)")
 
@@ -156,7 +158,7 @@ class Verdict:
             logs = {file.log for file in self._files if gap[1] in file.labels()}
             begin, end = int(gap[2] or gap[4]), int(gap[3]) if gap[3] else None
             return any([self._accept_gap([file for file in self._model.files if file.log is log],
-                                         begin, end) for log in logs])
+                                         begin, end, COPIES_NOTICE in message) for log in logs])
         if RETRY_NOTICE in message or self._query.follows and FOLLOWER_NOTICE.search(message):
             return True
         if vanished := VANISHED.search(message):
@@ -170,7 +172,7 @@ class Verdict:
         had_outage = any(line.is_late for line in self._model.lines.values())
         return had_outage and bool(OUTAGE_NOTICE.search(message))
 
-    def _accept_gap(self, files: list[File], begin: int, end: int | None) -> bool:
+    def _accept_gap(self, files: list[File], begin: int, end: int | None, has_copies: bool) -> bool:
         log, query = files[0].log, self._query
         lines = [line for line in log.lines if line.end > begin and line.begin < (end or math.inf)]
         lost = {line.file for line in lines}
@@ -182,6 +184,10 @@ class Verdict:
             return False
         if lines and lines[0].text[:begin - lines[0].begin] not in self._answer.other_output:
             return False
+        if has_copies:
+            lines = [line for line in lines if line not in self._copies]
+            if not lines and end is not None:
+                return False
         if any(file.lost_step is None for file in lost) or self._printed.keys() & lines:
             return False
         # The times of a lost file are known only from its rotation and from the lines before it.
