@@ -81,12 +81,26 @@ std::optional<uint64_t> CompressedCopies::CountCopied(const LogGap& gap, const S
                                                       uint64_t since_ns) const {
   if (HasLogrotateCopy(gap, current)) return std::nullopt;
   if (!copies_.contains(current.directory)) return 0;
-  const auto& copies = copies_.at(current.directory);
   // The log may have been renamed since. A copy keeps the time of its file's last append.
-  const auto last = names_by_mtime_.find(gap.until_ns);
-  const std::string name(last != names_by_mtime_.end() && names_by_mtime_.count(gap.until_ns) == 1
-                             ? last->second
-                             : LastComponent(current.entry_path));
+  const std::string_view own = LastComponent(current.entry_path);
+  std::vector<std::string> names = {std::string(own)};
+  for (const std::string& name : LogNamesOf(own))
+    if (own.starts_with(name)) names.push_back(name);
+  for (auto [at, end] = names_by_mtime_.equal_range(gap.until_ns); at != end; ++at)
+    names.emplace_back(at->second);
+  uint64_t first_count = 0;
+  for (const std::string& name : names) {
+    const std::optional<uint64_t> count = CountNamed(gap, log, current.directory, name, since_ns);
+    if (!count) return count;
+    if (first_count == 0) first_count = *count;
+  }
+  return first_count;
+}
+
+std::optional<uint64_t> CompressedCopies::CountNamed(const LogGap& gap, const SelectedLog& log,
+                                                     InodeId directory, const std::string& name,
+                                                     uint64_t since_ns) const {
+  const auto& copies = copies_.at(directory);
   // Stamps sort by time, so the missing files had names between those of their neighbours.
   std::string after = name + ".", before = name + "/";
   for (const SelectedFile& file : log.files) {

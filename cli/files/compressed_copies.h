@@ -23,6 +23,9 @@ class CompressedCopies {
                                       const SelectedFile& current, uint64_t since_ns) const;
 
  private:
+  // Like CountCopied, for the copies of the files that were rotated from `name`.
+  std::optional<uint64_t> CountNamed(const LogGap& gap, const SelectedLog& log, InodeId directory,
+                                     const std::string& name, uint64_t since_ns) const;
   // Returns true if the gap is a whole file that logrotate has compressed.
   bool HasLogrotateCopy(const LogGap& gap, const SelectedFile& current) const;
 

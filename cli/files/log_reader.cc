@@ -44,8 +44,11 @@ absl::Status CopyRange(const ReadSource& source, ByteRange range, Sink sink) {
 
 std::optional<absl::StatusOr<LogPart>> LogReader::Next() {
   for (; queued_.empty() && next_file_ < log_.files.size(); ++next_file_) {
+    const SelectedFile& file = log_.files[next_file_];
     if (const absl::Status status = QueueFile(next_file_); !status.ok())
-      queued_.emplace_back(WithPath(log_.files[next_file_].path, status));
+      queued_.emplace_back(HasReason(status, v1::NO_ENTRY)
+                               ? VanishedFileError(client_, file.path, file.status)
+                               : WithPath(file.path, status));
     sources_.erase(sources_.begin(), sources_.lower_bound(next_file_));
   }
   if (queued_.empty()) return std::nullopt;
@@ -142,11 +145,12 @@ absl::Status LogReader::QueueLines(size_t index, LogPart part) {
   APPENDFS_ASSIGN_OR_RETURN(part.range, AlignToLines(file, size, part.range));
   if (part.range.end == size && FollowsPrevious(index + 1)) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t last_line, FindLineStart(file, size));
+    if (last_line == size) starts_with_line_ = index + 1;
     if (last_line < size && Open(index + 1).ok() && Open(index + 1)->size > 0)
       part.range.end = last_line;
   }
   if (part.range.begin >= part.range.end) return absl::OkStatus();
-  if (part.range.begin == 0)
+  if (part.range.begin == 0 && index != starts_with_line_)
     if (const absl::Status status = QueueLineStart(index); !status.ok())
       queued_.emplace_back(status);
   queued_.emplace_back(std::move(part));

@@ -67,7 +67,8 @@ class LogReader {
   const TimeRange times_;
   const Unit unit_;
   size_t next_file_ = 0;
-  InodeId ended_log_;  // a file of this log has had bytes from after the time range
+  size_t starts_with_line_ = 0;  // a file whose predecessor ends in a newline, and may expire now
+  InodeId ended_log_;            // a file of this log has had bytes from after the time range
   std::map<size_t, absl::StatusOr<ReadSource>> sources_;  // the current file and its neighbours
   std::deque<absl::StatusOr<LogPart>> queued_;
 };

@@ -183,6 +183,7 @@ void FollowedLog::End(const std::optional<v1::LostName>& last) {
                        .may_be_longer = last->may_be_longer(),
                        .until_ns = last->appended_ns()}
               : LogGap{.may_be_longer = true};
+  if (parts_.empty() && at_.prefix.empty()) Finish();
 }
 
 void FollowedLog::OnLostName(const v1::LostName& lost) {

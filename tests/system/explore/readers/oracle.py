@@ -150,18 +150,20 @@ class Verdict:
 
     def _may_be_incomplete(self, file: File) -> bool:
         return file.lost_step is not None and (
-            file.was_growing or not file.lines or not self._printed.keys() >= set(file.lines))
+            file.was_growing or file.is_compressed or not file.lines
+            or not self._printed.keys() >= set(file.lines))
 
     def _accept(self, message: str) -> bool:
         """Returns whether the message is true, and records what it reports as missing."""
-        if gap := GAP.search(message):
+        # The model has no offsets for a compressed copy, which can only vanish as a whole.
+        if (gap := GAP.search(message)) and not gap[1].endswith(".gz"):
             logs = {file.log for file in self._files if gap[1] in file.labels()}
             begin, end = int(gap[2] or gap[4]), int(gap[3]) if gap[3] else None
             return any([self._accept_gap([file for file in self._model.files if file.log is log],
                                          begin, end, COPIES_NOTICE in message) for log in logs])
         if RETRY_NOTICE in message or self._query.follows and FOLLOWER_NOTICE.search(message):
             return True
-        if vanished := VANISHED.search(message):
+        if vanished := gap or VANISHED.search(message):
             files = [file for file in self._files if vanished[1] == file.name_at(self._query.step)
                      and self._may_be_incomplete(file)]
             self._reported_files.update(files)
