@@ -56,45 +56,55 @@ CompressedCopies::CompressedCopies(Client& client, const std::vector<SelectedFil
         logrotate_copies_.emplace(std::pair(file.directory, log), &file);
     if (!HasRotationStamp(original) || file.status.rotated) continue;
     copies_[file.directory].emplace(original, &file);
-    names_by_mtime_.emplace(file.status.mtime_ns, WithoutRotationStamp(original));
   }
 }
 
-bool CompressedCopies::HasLogrotateCopy(const LogGap& gap, const SelectedFile& current) const {
-  if (gap.begin > 0 || gap.log == LogOf(current.status)) return false;
-  const auto [first, last] = logrotate_copies_.equal_range(
-      {current.directory, std::string(LastComponent(current.entry_path))});
-  return std::any_of(first, last, [&](const auto& entry) {
+std::set<std::string> CompressedCopies::NamesOf(InodeId log, const SelectedFile& current) const {
+  const auto [lost, is_new] = lost_names_.try_emplace(current.directory);
+  if (is_new) {
+    // After an error, the gap is reported.
+    const auto all = NameCache(client_, {})
+                         .ListLostNames(current.directory, 0)
+                         .value_or(v1::ListLostNamesResponse());
+    for (const v1::LostName& one : all.names()) lost->second.emplace(one.log_id(), one.name());
+  }
+  std::set names = {std::string(LastComponent(current.entry_path))};
+  for (auto [at, end] = lost->second.equal_range(log); at != end; ++at) names.insert(at->second);
+  return names;
+}
+
+std::optional<uint64_t> CompressedCopies::FindLogrotateCopy(const LogGap& gap,
+                                                            const SelectedFile& current) const {
+  if (gap.log == LogOf(current.status)) return std::nullopt;
+  const std::pair key(current.directory, std::string(LastComponent(current.entry_path)));
+  for (auto [at, end] = logrotate_copies_.equal_range(key); at != end; ++at) {
     // A copy keeps its file's mtime, which lies in the time in which the file had the log's name.
-    const SelectedFile& copy = *entry.second;
-    if (copy.status.inode < gap.log || copy.status.mtime_ns < gap.after_ns ||
-        copy.status.mtime_ns > gap.until_ns)
-      return false;
-    return gap.may_be_longer || copy.status.mtime_ns == gap.until_ns ||
-           DecodedSizeOf(client_, copy, /*is_old=*/false).value_or(0) ==
-               static_cast<uint32_t>(gap.end);
-  });
+    const FileStatus& copy = at->second->status;
+    if (copy.inode < gap.log || copy.mtime_ns < gap.after_ns || copy.mtime_ns > gap.until_ns)
+      continue;
+    const absl::StatusOr<uint32_t> size = DecodedSizeOf(client_, *at->second, /*is_old=*/false);
+    if (!size.ok()) continue;
+    if (*size == static_cast<uint32_t>(gap.end - gap.begin)) return gap.end - gap.begin;
+    if (gap.may_be_longer || copy.mtime_ns == gap.until_ns) return *size;
+  }
+  return std::nullopt;
 }
 
 std::optional<uint64_t> CompressedCopies::CountCopied(const LogGap& gap, const SelectedLog& log,
                                                       const SelectedFile& current,
                                                       uint64_t since_ns) const {
-  if (HasLogrotateCopy(gap, current)) return std::nullopt;
-  if (!copies_.contains(current.directory)) return 0;
-  // The log may have been renamed since. A copy keeps the time of its file's last append.
-  const std::string_view own = LastComponent(current.entry_path);
-  std::vector<std::string> names = {std::string(own)};
-  for (const std::string& name : LogNamesOf(own))
-    if (own.starts_with(name)) names.push_back(name);
-  for (auto [at, end] = names_by_mtime_.equal_range(gap.until_ns); at != end; ++at)
-    names.emplace_back(at->second);
-  uint64_t first_count = 0;
-  for (const std::string& name : names) {
-    const std::optional<uint64_t> count = CountNamed(gap, log, current.directory, name, since_ns);
+  const std::optional<uint64_t> last = FindLogrotateCopy(gap, current);
+  if (last && (gap.may_be_longer || *last >= gap.end - gap.begin)) return std::nullopt;
+  if (!copies_.contains(current.directory)) return last.value_or(0);
+  LogGap rest = gap;
+  rest.end -= last.value_or(0);
+  uint64_t copied = 0;
+  for (const std::string& name : NamesOf(gap.log, current)) {
+    const std::optional<uint64_t> count = CountNamed(rest, log, current.directory, name, since_ns);
     if (!count) return count;
-    if (first_count == 0) first_count = *count;
+    copied = std::max(copied, *count);
   }
-  return first_count;
+  return copied + last.value_or(0);
 }
 
 std::optional<uint64_t> CompressedCopies::CountNamed(const LogGap& gap, const SelectedLog& log,

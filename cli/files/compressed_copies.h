@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -26,13 +27,15 @@ class CompressedCopies {
   // Like CountCopied, for the copies of the files that were rotated from `name`.
   std::optional<uint64_t> CountNamed(const LogGap& gap, const SelectedLog& log, InodeId directory,
                                      const std::string& name, uint64_t since_ns) const;
-  // Returns true if the gap is a whole file that logrotate has compressed.
-  bool HasLogrotateCopy(const LogGap& gap, const SelectedFile& current) const;
+  std::set<std::string> NamesOf(InodeId log, const SelectedFile& current) const;
+  // Returns the size of the file at the gap's end, if logrotate has compressed it.
+  std::optional<uint64_t> FindLogrotateCopy(const LogGap& gap, const SelectedFile& current) const;
 
   Client& client_;
   // By directory, and by the name of the original.
   std::map<InodeId, std::map<std::string_view, const SelectedFile*>> copies_;
-  std::multimap<uint64_t, std::string_view> names_by_mtime_;  // without their stamps
+  // The names that logs have lost, by directory and log id. Fetched at the first gap.
+  mutable std::map<InodeId, std::multimap<InodeId, std::string>> lost_names_;
   // The other compressed files, by their directory and the name of their log.
   std::multimap<std::pair<InodeId, std::string>, const SelectedFile*> logrotate_copies_;
 };

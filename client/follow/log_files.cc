@@ -142,10 +142,13 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
   APPENDFS_ASSIGN_OR_RETURN(const auto all, names.ListLostNames(directory, second * 1'000'000));
   RecentlyLost recent;
   std::map<std::string, uint64_t> vacated_ns;
+  std::map<uint64_t, std::string> first_names;  // by log
   for (const v1::LostName& lost : all.names()) recent.last[InodeId(lost.log_id())] = lost;
   for (const v1::LostName& lost : all.names()) {
     const v1::LostName& last = recent.last.at(InodeId(lost.log_id()));
-    if (lost.kind() == v1::LostName::CLOSED) continue;
+    // The files that pass through "app.log.1" are former logs of "app.log".
+    const std::string& first = first_names.try_emplace(lost.log_id(), lost.name()).first->second;
+    if (lost.kind() == v1::LostName::CLOSED || IsRotatedName(first, lost.name())) continue;
     const uint64_t after_ns = std::exchange(vacated_ns[lost.name()], lost.sequence() * 1000);
     if (last.inode() != last.log_id() || lost.kind() == v1::LostName::MOVED ||
         last.kind() == v1::LostName::RENAMED || IsRotatedName(lost.name(), last.name()))
