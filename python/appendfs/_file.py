@@ -194,15 +194,6 @@ class Follower(Iterator[bytes]):
         """Where the next record begins: give it as `start` to go on there."""
         return int(call("position", self._handle))
 
-    @property
-    def gaps(self) -> int:
-        """How often records may have been skipped or repeated; see appendfs_gaps(3)."""
-        return int(call("gaps", self._handle))
-
-    def gap_message(self, number: int) -> str:
-        """Names the log and the bytes of a gap. `number` counts from 0, and is below `gaps`."""
-        return os.fsdecode(call("gap_message", self._handle, number))
-
     def close(self) -> None:
         """Releases the followed files now, instead of when this object is collected."""
         self._handle.__del__()
@@ -230,6 +221,15 @@ class NameFollower(Follower):
         self._handle = Handle(call("follow_name", client, path, offset, delimiter), "unfollow")
         self._wait = wait
 
+    @property
+    def gaps(self) -> int:
+        """How often records may have been skipped or repeated; see appendfs_gaps(3)."""
+        return int(call("gaps", self._handle))
+
+    def gap_message(self, number: int) -> str:
+        """Names the log and the bytes of a gap. `number` counts from 0, and is below `gaps`."""
+        return os.fsdecode(call("gap_message", self._handle, number))
+
 
 class LogFollower(Follower):
     """A Follower of all logs that match a pattern. It can be resumed from its cursor."""
@@ -252,3 +252,12 @@ class LogFollower(Follower):
     def cursor(self) -> str:
         """The position after the last record. Store it together with your results."""
         return str(call("cursor", self._handle).decode())
+
+    @property
+    def gaps(self) -> int:
+        """How often records may have been skipped or repeated; see appendfs_gaps(3)."""
+        return int(call("gaps", self._handle))
+
+    def gap_message(self, number: int) -> str:
+        """Names the log and the bytes of a gap. `number` counts from 0, and is below `gaps`."""
+        return os.fsdecode(call("gap_message", self._handle, number))
