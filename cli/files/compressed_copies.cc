@@ -133,12 +133,12 @@ std::optional<uint64_t> CompressedCopies::CountNamed(const LogGap& gap, const Se
       continue;
     const absl::StatusOr<uint32_t> size =
         DecodedSizeOf(client_, *copy->second, /*is_old=*/copy->first < oldest);
-    if (!size.ok()) break;
+    if (!size.ok() || *size > gap.end - gap.begin - bytes) break;
     bytes += *size;
     if (static_cast<uint32_t>(gap.end - gap.begin - bytes) == 0)
       return gap.may_be_longer ? std::optional(bytes) : std::nullopt;
   }
-  return bytes < gap.end - gap.begin ? bytes : 0;
+  return bytes;
 }
 
 }  // namespace appendfs::cli
