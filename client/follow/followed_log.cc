@@ -7,6 +7,8 @@ namespace {
 
 // An open file outlives its removal, so a backlog of this many files is kept open.
 constexpr size_t kMaxOpenParts = 32;
+// A file that the follower has just found, such as a new and empty log, is likely to grow soon.
+constexpr Duration kMinOpenTime = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -357,7 +359,9 @@ bool FollowedLog::EndLastRecord() {
 }
 
 void FollowedLog::CloseIfAtRest() {
-  if (parts_.size() != 1 || !context_.closes_idle_files) return;
+  if (parts_.size() != 1 || !context_.closes_idle_files ||
+      SystemClock().Monotonic() - grew_at_ < kMinOpenTime)
+    return;
   FollowedFile& file = parts_.begin()->second.file;
   // A removed file would be purged as soon as its last writer closes it.
   if (file.is_drained() && !file.status().growing && file.status().nlink > 0)

@@ -84,13 +84,15 @@ def test_no_line_is_lost_doubled_or_torn(
         for host in hosts:
             stack.callback(host.mount.unmount)
         for log, output in outputs.items():
-            (web / log).touch()
+            errors = output.with_name(f"{output.name}.errors")
             stack.enter_context(daemon(
                 APPENDFS, "tail", "-F", "-n", "+1", f"/web/{log}",
-                stdout=stack.enter_context(open(output, "wb")), stderr=subprocess.DEVNULL,
+                stdout=stack.enter_context(open(output, "wb")),
+                stderr=stack.enter_context(open(errors, "wb")),
                 env=environment(APPENDFS_MASTER=cluster.master),
             ))
-            wait_until(lambda log=log: cluster.admin_file(f"/web/{log}")["openers"])
+            wait_until(lambda errors=errors: "waiting for it to appear" in errors.read_text())
+            (web / log).touch()
         with ThreadPoolExecutor(len(hosts)) as pool:
             running = [pool.submit(host.run, tmp_path) for host in hosts]
             try:
