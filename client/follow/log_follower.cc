@@ -146,7 +146,8 @@ absl::Status LogFollower::Update(Duration wait, bool catches_up) {
   else
     std::ranges::for_each(changed, take_change);
 
-  TrackOutage(status, began);
+  // Not from `began`: a request also times out if this process is suspended meanwhile.
+  TrackOutage(status, clock_.Monotonic());
   APPENDFS_RETURN_IF_ERROR(status);
   failing_since_.reset();
   if (const Duration now = clock_.Monotonic(); now >= next_idle_check_) CheckIdleLogs(now);
