@@ -167,11 +167,13 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.ReleaseResponse.removed", 12},
     {"appendfs.v1.Attributes.log_time_ns", 13},
     {"appendfs.v1.GetAttributesRequest.late", 13},
+    {"appendfs.v1.KeepAliveResponse.removed_rotated", 13},
     {"appendfs.v1.MasterCall.list_logs", 13},
     {"appendfs.v1.MasterCall.list_lost_names", 13},
     {"appendfs.v1.OpenSessionResponse.owner_gid", 13},
     {"appendfs.v1.OpenSessionResponse.owner_uid", 13},
     {"appendfs.v1.ReadDirectoryRequest.skips_rotated", 13},
+    {"appendfs.v1.ReleaseRequest.log_only", 13},
 };
 constexpr int kUnknownField = 15'000;
 
