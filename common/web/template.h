@@ -11,6 +11,7 @@ namespace appendfs {
 enum class MenuItem {
   kNone,
   kCluster,
+  kTop,
   kFiles,
   kGrep,
   kClients,

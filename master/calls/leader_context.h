@@ -16,6 +16,7 @@
 
 namespace appendfs {
 
+class ActivityMonitor;
 class Archiver;
 class Credentials;
 class ExpiryDriver;
@@ -49,6 +50,7 @@ struct LeaderContext {
   RotationDriver* rotation = nullptr;  // null if logs are not rotated
   // Gets the number of rows that a client's request has read. Optional.
   std::function<void(uint64_t)> on_rows_read;
+  ActivityMonitor* activity = nullptr;  // null if the busiest logs are not tracked
 };
 
 }  // namespace appendfs
