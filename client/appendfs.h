@@ -223,7 +223,8 @@ class File {
   // Returns the maximum uint64_t before the first append.
   virtual uint64_t RoomInChunk() const { return std::numeric_limits<uint64_t>::max(); }
   // Like RoomInChunk, but includes the next chunk if the master has reserved it. The client
-  // requests that while a stream of records approaches the end of a chunk.
+  // requests that while a stream of records approaches the end of a chunk. Returns 0 near a quota,
+  // and if the cluster is nearly full.
   virtual uint64_t SecuredRoom() const { return RoomInChunk(); }
   // Returns NOT_PERMITTED if this client knows that the file is sealed (`appendfs seal`), and
   // READ_ONLY if the client has read-only access.

@@ -99,6 +99,8 @@ class FileSystem {
   struct Space {
     uint64_t total_bytes = 0;
     uint64_t available_bytes = 0;
+    uint64_t total_inodes = 0;  // 0 if the file system has no limit
+    uint64_t available_inodes = 0;
   };
   virtual absl::StatusOr<Space> GetSpace(const std::string& path) = 0;
 

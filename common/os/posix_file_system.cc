@@ -282,7 +282,9 @@ class PosixFileSystem final : public FileSystem, public UncachedReader {
     if (Retry([&] { return ::statvfs(path.c_str(), &info); }) != 0)
       return ErrnoError("statfs", path, errno);
     return Space{.total_bytes = info.f_blocks * info.f_frsize,
-                 .available_bytes = info.f_bavail * info.f_frsize};
+                 .available_bytes = info.f_bavail * info.f_frsize,
+                 .total_inodes = info.f_files,
+                 .available_inodes = info.f_favail};
   }
 
   absl::StatusOr<std::unique_ptr<Lock>> LockFile(const std::string& path) override {
