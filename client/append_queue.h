@@ -27,4 +27,16 @@ struct AppendsGivenUp {
   uint64_t files = 0, records = 0, bytes = 0;
 };
 
+// The argument and the result of Client::DropBacklog.
+struct BacklogToDrop {
+  std::string file;  // a path or an inode number, as `appendfs spool ls` prints it
+  std::string user;  // for the audit log
+  bool is_dry_run = false;
+};
+struct BacklogDropped {
+  uint64_t records = 0, bytes = 0;  // totals of the undelivered records
+  uint64_t refused_bytes = 0;
+  bool is_audited = false;  // if false, the client reports the drop when a master responds
+};
+
 }  // namespace appendfs

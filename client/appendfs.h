@@ -232,7 +232,8 @@ class File {
   // Returns true if any queued record has been sent, and so may already be in the file.
   virtual bool in_doubt() const = 0;
   // Waits until the client's queue has space for a record of `bytes`, so that the next AppendAsync
-  // is unlikely to block. Errors: TIMED_OUT, INTERRUPTED.
+  // is unlikely to block. Errors: TIMED_OUT, INTERRUPTED; QUOTA_EXCEEDED or NO_SPACE if the file
+  // has used up its share of the spool.
   virtual absl::Status AwaitRoom(uint64_t bytes) = 0;
 
   // --- reading -----------------------------------------------------------
@@ -296,6 +297,9 @@ struct SpoolReport {
   uint64_t refused_files = 0, refused_records = 0;
   uint64_t perhaps_twice = 0;  // records possibly duplicated because an operator ran end-spool
   std::string trouble;         // error that blocks delivery or disk writes; empty if healthy
+  uint64_t refused_bytes = 0;  // size of the files in refused/
+  // What the directory's other files and the disk's free space leave of `limit_bytes`.
+  std::optional<uint64_t> usable_bytes;
   bool active() const { return !directory.empty(); }
 };
 
@@ -465,6 +469,13 @@ class Client {
   // Aborts the queued appends of all files. Records that were sent complete with IN_DOUBT, and the
   // others fail with `why`. The client remains usable.
   virtual AppendsGivenUp GiveUpAppends(const absl::Status& why) = 0;
+
+  // Deletes a log's undelivered and refused records from the spool, and reports that to the
+  // master's audit log. Blocks until no file in the spool directory contains them. Errors: NO_ENTRY
+  // if the spool does not know the log, TIMED_OUT, and those of the local disk.
+  virtual absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop&) {
+    return MakeError(v1::NOT_SUPPORTED, "there is no spool");
+  }
 };
 
 // Follows a growing file record by record, as `tail -f` does. A record ends with `delimiter`; an

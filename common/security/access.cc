@@ -104,6 +104,7 @@ constexpr Method kMethods[] = {
     {"Masters/List", kMaster | kInspector},
     {"Masters/Remove", kAuditedOperator},
     {"MountControl/Abort", kNoRole},  // MountControl is served only on the mount's local socket.
+    {"MountControl/DropBacklog", kNoRole},
     {"MountControl/GetStats", kNoRole},
     {"Presence/Ask", kMaster},
     {"Pressure/GetClusterPressure", kInspector},

@@ -186,6 +186,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.KeepAliveRequest.host", 13},
     {"appendfs.v1.OpenSessionRequest.host", 13},
     {"appendfs.v1.KeepAliveResponse.removed_rotated", 13},
+    {"appendfs.v1.KeepAliveRequest.dropped", 13},
+    {"appendfs.v1.KeepAliveResponse.drop_recorded", 13},
     {"appendfs.v1.MasterCall.list_logs", 13},
     {"appendfs.v1.MasterCall.list_lost_names", 13},
     {"appendfs.v1.OpenSessionResponse.owner_gid", 13},
