@@ -105,6 +105,7 @@ usage: ./dev explore [--seed S] [--minutes N] [--jobs N] [--stage DIR] [--shrink
        ./dev explore --replay FILE [--stage DIR]
        ./dev explore --habits [A,B] [--events A,B] [--seed S] [--minutes N] [--jobs N] [--stage DIR]
        ./dev explore --readers [A,B] and the same options
+       ./dev explore --storms [logger,plain] and the same options
 
 Runs short episodes with random features, actions and faults on real processes and mounts, and
 checks them against a model of the documented promises. A failure is shrunk to a list of steps.
@@ -127,6 +128,9 @@ then through random sequences for --minutes (default: 2), and compares them with
 --readers does the same with reading commands and library followers. They are stopped during the
 events, and must print the whole log or name what is missing. A plain run without --seed gives them
 a fifth of its time.
+
+--storms floods a log on each of the given mounts, beside quiet logs, while quotas and disks fill
+up. It starts with each single event instead of the pairs. A job needs about 2 GiB of memory.
 TEXT
       ;;
     soak)
@@ -199,6 +203,7 @@ open one, or N chunkservers with three.
   reads        first and repeated reads of sealed and unsealed files
   rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
   spool        logging to a mount with a spool while the cluster is down
+  storm        a quiet writer's fsync beside a log storm, on the same mount and on another
   stream       a large stream over links of limited speed
   tails        appends to a very large file, to slow logs, and after all servers were killed
   time-range   reading one minute of a large log

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
 from pathlib import Path
+from typing import Any
 
 import own_mounts
 from chaos import network
@@ -20,7 +21,9 @@ from explore.episode import Outcome, run_episode
 from explore.habits.sequences import SUITE as HABITS
 from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan, smaller_plans
 from explore.readers.sequences import SUITE as READERS
+from explore.storms.sequences import SUITE as STORMS
 
+SUITES: tuple[Suite[Any], ...] = (HABITS, READERS, STORMS)
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 DEFAULT_MINUTES = 10
 READERS_SHARE = 0.2  # of the time of a run with fresh seeds
@@ -93,13 +96,16 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--shrink-minutes", type=float, default=5)
     parser.add_argument("--replay", type=Path)
     suites = parser.add_mutually_exclusive_group()
-    for option, programs in (("--habits", HABITS.programs), ("--readers", READERS.programs)):
-        suites.add_argument(option, type=names_of(programs), nargs="?", const=programs)
-    events = READERS.events if parser.parse_known_args()[0].readers else HABITS.events
-    parser.add_argument("--events", type=names_of(events), action="append")
+    for suite in SUITES:
+        suites.add_argument(f"--{suite.name}", type=names_of(suite.programs), nargs="?",
+                            const=suite.programs)
+    known = parser.parse_known_args()[0]
+    chosen = next((suite for suite in SUITES if getattr(known, suite.name)), None)
+    parser.add_argument("--events", type=names_of((chosen or HABITS).events), action="append")
     arguments = parser.parse_args()
-    if arguments.replay and (arguments.habits or arguments.readers or arguments.events):
-        parser.error("--replay cannot be combined with --habits, --readers or --events")
+    arguments.suite = chosen or (HABITS if arguments.events else None)
+    if arguments.replay and arguments.suite:
+        parser.error("--replay cannot be combined with --habits, --readers, --storms or --events")
     if arguments.jobs < 1 or arguments.minutes is not None and not arguments.minutes > 0:
         parser.error("--jobs and --minutes must be positive")
     return arguments
@@ -157,6 +163,8 @@ def explore_suite(suite: Suite[Fleet], arguments: argparse.Namespace, evidence: 
     seed, minutes = arguments.seed, arguments.minutes or 0
     if arguments.events:
         given = [tuple(events) for events in arguments.events]
+    elif seed is None and not suite.reuses_fleet:  # a new cluster for each pair would take hours
+        given, minutes = [(event,) for event in suite.events], minutes or 2
     elif seed is None:
         given, minutes = list(itertools.product(suite.events, repeat=2)), minutes or 2
     else:
@@ -184,10 +192,8 @@ def main() -> int:
     try:
         if arguments.replay:
             passed = replay(arguments.replay, evidence)
-        elif arguments.readers:
-            passed = explore_suite(READERS, arguments, evidence)
-        elif arguments.habits or arguments.events:
-            passed = explore_suite(HABITS, arguments, evidence)
+        elif arguments.suite:
+            passed = explore_suite(arguments.suite, arguments, evidence)
         elif arguments.seed is None:
             passed = explore_fresh_seeds(arguments, evidence)
         else:

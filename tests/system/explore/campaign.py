@@ -26,7 +26,7 @@ Fleet = TypeVar("Fleet", bound=HasCluster)
 
 @dataclass
 class Suite(Generic[Fleet]):
-    """The habits or the readers. `run_sequence` returns the differences that it has found."""
+    """The habits, readers or storms. `run_sequence` returns the differences that it has found."""
 
     name: str
     programs: list[str]
@@ -34,6 +34,7 @@ class Suite(Generic[Fleet]):
     draw_events: Callable[[int], Events]
     running_fleet: Callable[[], AbstractContextManager[Fleet]]
     run_sequence: Callable[[Fleet, Events, list[str]], list[str]]
+    reuses_fleet: bool = True
 
 
 @dataclass
@@ -82,7 +83,8 @@ class Campaign(Generic[Fleet]):
             except (AssertionError, OSError, subprocess.SubprocessError) as error:
                 lines, has_stopped = [str(error)], True
             if lines:
-                lines.append(f"replay: ./dev explore --stage {STAGE} --{self.suite.name} "
+                chosen = f"{','.join(self.programs)} " * (self.programs != self.suite.programs)
+                lines.append(f"replay: ./dev explore --stage {STAGE} --{self.suite.name} {chosen}"
                              f"--events {names}")
                 saved = self.evidence / names
                 shutil.copytree(fleet.cluster.dir / "log", saved, dirs_exist_ok=True)
@@ -90,5 +92,5 @@ class Campaign(Generic[Fleet]):
             result = f"{time.monotonic() - began:.0f} s: {'FAILED' if lines else 'passed'}"
             print("\n    ".join([f"{label}{names}, {result}", *lines]), flush=True)
             yield not lines
-            if has_stopped:
+            if has_stopped or not self.suite.reuses_fleet:
                 return
