@@ -16,6 +16,9 @@ struct WriteContext {
   // The record is the start of the handle's saved remainder, which must lose these bytes.
   bool is_from_remainder = false;
   Interruption* interruption = nullptr;  // completes the record early when it fires; may be null
+  // The write returns early, because File::SecuredRoom allows it. Zeros for a gap and unfinished
+  // lines are queued despite any warning, and must not get past a quota.
+  bool relies_on_room = false;
 
   // Returns the context that File::AppendAsync documents for the calling thread.
   static WriteContext OfLibraryCall() {

@@ -117,6 +117,7 @@ master_jobs_sources = files(
   'jobs/catalogue.cc',
   'jobs/dedup_trimmer.cc',
   'jobs/quota_counter.cc',
+  'jobs/quota_trash_scan.cc',
   'jobs/retention_clock.cc',
   'jobs/settings.cc',
   'jobs/trash.cc',

@@ -10,6 +10,8 @@ v1::DiskInfo ToProto(const DiskState& disk) {
   to.set_id(disk.id);
   to.set_capacity_bytes(disk.total_bytes);
   to.set_available_bytes(disk.available_bytes);
+  to.set_total_inodes(disk.total_inodes);
+  to.set_available_inodes(disk.available_inodes);
   to.set_chunks(disk.chunks);
   to.set_compressed_bytes(disk.compressed_bytes);
   to.set_plain_bytes(disk.plain_bytes);

@@ -100,6 +100,9 @@ class Engine final : public StoreListener, private ChunkHost {
   std::vector<ReplicaSummary> List(ChunkHandle after, size_t limit) const;
   absl::StatusOr<ReplicaSummary> Inspect(ChunkHandle handle) const;
   bool store_failed() const { return store_failed_.load(std::memory_order_acquire); }
+  // The master's warning, which the server passes on to writers (AppendOutcome.nearly_full).
+  void SetClusterNearlyFull(bool is_nearly_full) { is_cluster_nearly_full_ = is_nearly_full; }
+  bool is_cluster_nearly_full() const { return is_cluster_nearly_full_; }
   // Counts how often replicas were lost with their disk. After each loss the master needs a new
   // full report.
   uint64_t losses() const { return losses_.load(std::memory_order_acquire); }
@@ -150,6 +153,7 @@ class Engine final : public StoreListener, private ChunkHost {
   std::atomic<bool> admits_clients_{true};
   std::atomic<bool> admits_peers_{true};
   std::atomic<bool> store_failed_{false};
+  std::atomic<bool> is_cluster_nearly_full_{false};
   std::atomic<uint64_t> losses_{0};
 
   OpenReplicas replicas_;

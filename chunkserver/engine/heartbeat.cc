@@ -338,6 +338,7 @@ absl::Status Heartbeat::SendHeartbeat(const std::vector<ChunkEvent>& events) {
     membership_.UpdatePosition(response.position());
     const auto& drained = response.drained_disks();
     store_.DrainDisks({drained.data(), static_cast<size_t>(drained.size())});
+    engine_.SetClusterNearlyFull(response.nearly_full());
     const auto& ending = response.ending_chunks();
     engine_.EndSoon({ending.data(), static_cast<size_t>(ending.size())});
     if (const auto& levels = response.compress(); !candidates.empty())

@@ -69,6 +69,7 @@ void AppendStreamServer::Answer(const ClientOutcome& outcome) {
     to.set_handle(outcome.handle.value());
     to.set_epoch(outcome.epoch.value());
     to.set_sequence(outcome.sequence.value());
+    to.set_nearly_full(server_.engine.is_cluster_nearly_full());
     if (!outcome.status.ok()) {
       *to.mutable_error() = ToProto(outcome.status);
       return;

@@ -191,6 +191,7 @@ struct DiskState {
   uint64_t id = 0;           // random id chosen when the directory was created; 0 if unreadable
   uint64_t total_bytes = 0;  // size of the underlying filesystem
   uint64_t available_bytes = 0;
+  uint64_t total_inodes = 0, available_inodes = 0;  // as in v1::DiskInfo
   uint64_t chunks = 0;
   uint64_t compressed_bytes = 0;  // size on disk of the compressed replicas
   uint64_t plain_bytes = 0;       // uncompressed size of the compressed replicas
@@ -343,8 +344,9 @@ class ChunkStore {
   virtual std::unique_ptr<StoredFrames> OpenFrames(ChunkHandle handle) const { return nullptr; }
 
   struct Usage {
-    uint64_t total_bytes = 0;      // size of the underlying filesystem
-    uint64_t available_bytes = 0;  // free space, excluding the reserved space
+    uint64_t total_bytes = 0;                         // size of the underlying filesystem
+    uint64_t available_bytes = 0;                     // free space, excluding the reserved space
+    uint64_t total_inodes = 0, available_inodes = 0;  // as in DiskState; only for a single disk
     uint64_t chunks = 0;
     uint64_t highest_handle = 0;  // highest handle ever stored
     // Durable data that is in memory and not yet in chunk files. With several disks this is the

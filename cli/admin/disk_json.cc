@@ -26,6 +26,8 @@ Json ToJson(const v1::DiskInfo& disk) {
           {"chunks", disk.chunks()},
           {"capacity_bytes", disk.capacity_bytes()},
           {"available_bytes", disk.available_bytes()},
+          {"total_inodes", disk.total_inodes()},
+          {"available_inodes", disk.available_inodes()},
           {"compressed_bytes", disk.compressed_bytes()},
           {"plain_bytes", disk.plain_bytes()},
           {"failure", disk.failure()},

@@ -204,10 +204,16 @@ void AddMaintenance(CLI::App& admin, Context& context) {
   how->require_option(1);
 }
 
+std::string UsedInodes(const v1::DiskInfo& disk) {
+  const uint64_t total = disk.total_inodes();
+  if (total == 0 || !disk.failure().empty()) return "-";
+  return StrCat(100 * (total - std::min(total, disk.available_inodes())) / total, "%");
+}
+
 void PrintDisks(const v1::ListServersResponse& servers, Output& output) {
   Json list = Json::array();
-  Table table("rllrrrl");
-  table.Add({"SERVER", "DIRECTORY", "STATE", "CHUNKS", "SIZE", "AVAILABLE", "USED"});
+  Table table("rllrrrlr");
+  table.Add({"SERVER", "DIRECTORY", "STATE", "CHUNKS", "SIZE", "AVAILABLE", "USED", "IUSED"});
   for (const v1::ServerInfo& server : servers.servers()) {
     for (const v1::DiskInfo& disk : server.disks()) {
       const std::string state = !server.alive()           ? "away"
@@ -226,13 +232,16 @@ void PrintDisks(const v1::ListServersResponse& servers, Output& output) {
                       {"chunks", disk.chunks()},
                       {"capacity_bytes", capacity},
                       {"available_bytes", disk.available_bytes()},
+                      {"total_inodes", disk.total_inodes()},
+                      {"available_inodes", disk.available_inodes()},
                       {"compressed_bytes", disk.compressed_bytes()},
                       {"plain_bytes", disk.plain_bytes()}});
       table.Add({StrCat(server.server_id()), PrintableName(disk.directory()), state,
                  StrCat(disk.chunks()), HumanBytes(capacity), HumanBytes(disk.available_bytes()),
                  capacity
                      ? StrCat(100 * (used / 1024) / std::max<uint64_t>(capacity / 1024, 1), "%")
-                     : disk.failure()});
+                     : disk.failure(),
+                 UsedInodes(disk)});
     }
   }
   output.out << (output.json ? ToPrettyText(list) + "\n" : table.Render());

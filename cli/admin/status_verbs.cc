@@ -10,11 +10,24 @@
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/run_command.h"
+#include "common/ids.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 
 namespace appendfs::cli {
 namespace {
+
+struct SpaceForFiles {
+  uint64_t total = 0, available = 0;
+};
+
+// Returns what `df` shows. An older master divides the raw space by the number of replicas.
+SpaceForFiles UsableSpaceOf(const v1::GetStatusResponse& status) {
+  if (status.has_usable_capacity_bytes())
+    return {status.usable_capacity_bytes(), status.usable_available_bytes()};
+  return {status.capacity_bytes() / kReplicationFactor,
+          status.available_bytes() / kReplicationFactor};
+}
 
 // Only a leader can report problems, but every master knows which of its peers are refused.
 absl::Status ExplainMissingLeader(const MasterAdminClient& master, const absl::Status& error) {
@@ -96,6 +109,8 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
             {"misplaced_chunks", status.misplaced_chunks()},
             {"capacity_bytes", status.capacity_bytes()},
             {"available_bytes", status.available_bytes()},
+            {"usable_capacity_bytes", UsableSpaceOf(status).total},
+            {"usable_available_bytes", UsableSpaceOf(status).available},
             {"compressed_bytes", status.compressed_bytes()},
             {"plain_bytes", status.plain_bytes()},
             {"closed", status.closed()},
@@ -194,8 +209,10 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
     line("", StrCat("  $ ", problem.command()));
   }
   line("servers", StrCat(status.servers_alive(), " of ", status.servers_known(), " alive"));
-  line("space", StrCat(BytesWithUnit(status.available_bytes()), " of ",
-                       BytesWithUnit(status.capacity_bytes()), " free"));
+  const SpaceForFiles space = UsableSpaceOf(status);
+  line("space", StrCat(BytesWithUnit(space.available), " of ", BytesWithUnit(space.total),
+                       " free for files (raw: ", BytesWithUnit(status.available_bytes()), " of ",
+                       BytesWithUnit(status.capacity_bytes()), ")"));
   if (status.plain_bytes() > 0)
     line("zstd", StrCat(BytesWithUnit(status.plain_bytes()), " of replicas compressed to ",
                         BytesWithUnit(status.compressed_bytes())));

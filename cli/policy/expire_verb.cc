@@ -122,6 +122,9 @@ Json DueFilesToJson(const v1::SetExpiryResponse& due) {
 
 void PrintDueFiles(const v1::SetExpiryResponse& due, Output& output) {
   const std::string_view will = due.applied() ? " will be " : " would be ";
+  if (due.lowered_above_bytes() != 0)
+    output.out << "files" << will << "removed above " << BytesWithUnit(due.lowered_above_bytes())
+               << ", so that appends do not reach the directory's quota\n";
   if (!due.files().empty()) {
     Table table("lrll");
     table.Add({"LAST APPEND", "SIZE", "DUE BY", "FILE"});

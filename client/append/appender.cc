@@ -285,9 +285,17 @@ uint64_t Appender::RoomInChunk() const {
 
 uint64_t Appender::SecuredRoom() const {
   absl::MutexLock lock(&mutex_);
+  const Duration now = shared_.clock.Monotonic();
+  if (is_near_quota_ || shared_.limits.AppliesTo(bool(last_tail_.handle), now)) return 0;
   const uint64_t log_bytes = KnownLogBytes();
   return std::max(core_.RoomInChunk(log_bytes, shared_.last_recovery.load()),
-                  core_.RoomWithReservation(log_bytes, shared_.clock.Monotonic()));
+                  core_.RoomWithReservation(log_bytes, now));
+}
+
+void Appender::OnOpened(const v1::FilePlan& plan) {
+  if (plan.nearly_full()) shared_.limits.OnNearlyFull(shared_.clock.Monotonic());
+  absl::MutexLock lock(&mutex_);
+  is_near_quota_ = plan.near_quota();
 }
 
 bool Appender::in_doubt() const {
@@ -446,6 +454,8 @@ void Appender::OnOutcome(const v1::AppendOutcome& outcome) {
     absl::StatusOr<FileOffset> result(FileOffset(outcome.has_log_offset()
                                                      ? outcome.log_offset()
                                                      : last_tail_.log_offset + outcome.offset()));
+    if (outcome.nearly_full()) shared_.limits.OnNearlyFull(shared_.clock.Monotonic());
+    if (is_near_quota_) shared_.limits.OnNearQuota(shared_.clock.Monotonic());
     if (outcome.has_error()) result = FromProto(outcome.error());
     core_.OnOutcome(ChunkHandle(outcome.handle()), Epoch(outcome.epoch()),
                     Sequence(outcome.sequence()), result, shared_.clock.Monotonic());
@@ -513,6 +523,7 @@ void Appender::RequestTail(const OpenTailParams& params) {
   request.set_asks_accepted(true);
   request.set_follows_log(true);
   request.set_has_in_doubt(core_.in_doubt());
+  request.set_returned_bytes(core_.ReturnedBytes());
   const AppendGuards::Guard guard = CurrentGuard();
   request.set_lock_client_id(guard.session.value());
   if (params.failed_reason == v1::TIMED_OUT && core_.tail() && shared_.on_silent_server)
@@ -571,6 +582,9 @@ void Appender::OnTailResponse(ClientId requested_as, const AppendGuards::Guard& 
     absl::MutexLock lock(&mutex_);
     Duration now = shared_.clock.Monotonic();
     RecordIfSealed(tail.status());
+    if (answer.ok()) is_near_quota_ = answer->near_quota();
+    if (HasReason(answer.status(), v1::QUOTA_EXCEEDED)) shared_.limits.OnNearQuota(now);
+    if (HasReason(answer.status(), v1::NO_SPACE)) shared_.limits.OnNearlyFull(now);
     if (requested_as != core_.client())
       tail = MakeError(v1::NOT_READY, "the client id has changed");
     else if (is_refused && !has_lost_lock)

@@ -12,6 +12,7 @@
 #include "client/append/append_guards.h"
 #include "client/append/append_stream.h"
 #include "client/append/appender_core.h"
+#include "client/append/limit_warnings.h"
 #include "client/append/queue_budget.h"
 #include "client/append/spool_waiters.h"
 #include "client/known_size.h"
@@ -66,6 +67,7 @@ class Appender final : public AppendSink,
     std::function<void(const std::string&)> on_silent_server;
     // When any file last got a new tail after its primary had become unreachable.
     std::atomic<Duration> last_recovery{Duration::min()};
+    LimitWarnings limits{};
     // Decides whether an acknowledged batch may be deleted from the spool. If null, the primary's
     // acknowledgement is enough.
     DeliveryVerifier* verifier = nullptr;
@@ -150,6 +152,8 @@ class Appender final : public AppendSink,
   }
   uint64_t RoomInChunk() const;
   uint64_t SecuredRoom() const;
+  // Takes the warnings about limits from the response to an open.
+  void OnOpened(const v1::FilePlan& plan);
   bool in_doubt() const;
   bool was_used() const;
   // Returns an error if the file is sealed or the client is read-only; see File::CheckAppendable.
@@ -238,6 +242,7 @@ class Appender final : public AppendSink,
   std::optional<AppendTail> attached_ ABSL_GUARDED_BY(mutex_);
   // The last value of `attached_`; its handle is unset before the first tail.
   AppendTail last_tail_ ABSL_GUARDED_BY(mutex_);
+  bool is_near_quota_ ABSL_GUARDED_BY(mutex_) = false;                          // as in v1::Chunk
   std::map<uint64_t, std::weak_ptr<KnownSize>> known_ ABSL_GUARDED_BY(mutex_);  // by log offset
   Duration last_append_ ABSL_GUARDED_BY(mutex_) = Duration::min();  // of the last acknowledgement
   Duration reported_removal_ ABSL_GUARDED_BY(mutex_) = Duration::min();

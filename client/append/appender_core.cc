@@ -137,6 +137,7 @@ bool AppenderCore::Queue(std::string_view record, std::optional<FileOffset> expe
                      !RegainsAlignment(space_, queue_));
   if (!fits) queue_.Open(record.size(), expected, now + options_.timeout);
   queue_.Add(record, std::move(done), context, now);
+  if (context.relies_on_room) last_returned_ = queue_.last_record();
   if (!fits && spill_policy_.possible()) return true;  // Poll must set the timer for spooling
   // The first record needs a Poll even during the backoff before the next OpenTail request, because
   // an idle file has no timer running.
@@ -158,6 +159,15 @@ void AppenderCore::FlushToSpool(FlushCallback done, Duration now) {
 bool AppenderCore::in_doubt() const {
   return std::any_of(queue_.begin(), queue_.end(),
                      [](const Batch& batch) { return batch.in_doubt(); });
+}
+
+uint64_t AppenderCore::ReturnedBytes() const {
+  if (spill_policy_.possible()) return 0;
+  uint64_t bytes = 0;
+  for (const Batch& batch : queue_)
+    if (!batch.outcome && !batch.records.empty() && batch.records.front().id <= last_returned_)
+      bytes += batch.size();
+  return bytes;
 }
 
 uint64_t AppenderCore::RoomInChunk(uint64_t file_bytes, Duration last_recovery) const {

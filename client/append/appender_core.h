@@ -239,6 +239,8 @@ class AppenderCore {
   ClientId client() const { return client_; }
   bool idle() const { return queue_.idle(); }
   uint64_t queued_bytes() const { return queue_.bytes(); }
+  // Returns the value for OpenTailRequest.returned_bytes. With a spool, no record is at risk.
+  uint64_t ReturnedBytes() const;
   // Returns how many bytes certainly fit into the current chunk after the queue, for a file known
   // to have `file_bytes`. Returns 0 if the chunk is full or has failed, and the maximum if no chunk
   // has been requested yet. A chunk that failed because its primary was unreachable counts again if
@@ -305,6 +307,7 @@ class AppenderCore {
   SendPolicy send_policy_{options_};
   SpillPolicy spill_policy_;
   AppendBatches queue_;
+  uint64_t last_returned_ = 0;  // the last record whose write returned before its outcome
 
   std::optional<AppendTail> tail_;
   ChunkSpaceEstimate space_;      // estimated free space in the tail chunk

@@ -471,6 +471,7 @@ void ClientComponents::AddParts(FileState& state, const v1::FilePlan* plan) {
   state.appender =
       FindOrMakeAppender(PLANTED(kAppenderPerFile) ? state.inode : state.log, state.inode, plan);
   state.appender->AddFile(state.log_offset, state.known);
+  if (plan != nullptr) state.appender->OnOpened(*plan);
 }
 
 // Schedules the periodic eviction of idle blocks, and the report of files without writers. Takes

@@ -287,6 +287,7 @@ void FileHandle::QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingW
                   });
     file_->FlushAsync([] {});  // the writer is waiting, so skip the batching delay
   } else {
+    context.relies_on_room = !write.mode.spooled;
     QueueAcknowledged(record, plan.expected, context);
   }
   if (plan.has_more_lines) QueueHeld(&WriteCore::TakeLines);

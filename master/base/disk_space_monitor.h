@@ -22,6 +22,8 @@ class DiskSpaceMonitor {
   // The reserved space, or a tenth of the disk if that is less. It is smaller than the reserve of a
   // chunkserver, which may share the disk.
   static constexpr uint64_t kReservedBytes = 64 << 20;
+  // The same for inodes. RocksDB creates a few files for each flush and compaction.
+  static constexpr uint64_t kReservedInodes = 32;
 
   // `files`, `clock` and `events` must outlive this object.
   DiskSpaceMonitor(FileSystem& files, std::string directory, const Clock& clock,
@@ -30,9 +32,12 @@ class DiskSpaceMonitor {
 
   // Returns NO_SPACE, with the directory and the remedy, if only the reserve is left.
   absl::Status Check();
+  // Returns a warning, with the directory and the remedy, if the reserve will soon be reached.
+  // Otherwise returns an empty string, also once it has been reached.
+  std::string Warning();
 
  private:
-  absl::Status Measure() const;
+  void Refresh() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   FileSystem& files_;
   const std::string directory_;
@@ -42,6 +47,7 @@ class DiskSpaceMonitor {
   absl::Mutex mutex_;
   Duration next_check_ ABSL_GUARDED_BY(mutex_) = Duration::min();
   absl::Status status_ ABSL_GUARDED_BY(mutex_);
+  std::string warning_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace appendfs

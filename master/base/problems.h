@@ -31,6 +31,7 @@ inline constexpr Kind kServerUnreachable{"server-unreachable", kDegraded,
                                          "admin events --kind server-unreachable"};
 inline constexpr Kind kServerSlow{"server-slow", kDegraded, "admin events --kind server-slow"};
 inline constexpr Kind kServerFull{"server-full", kDegraded, "admin disks"};
+inline constexpr Kind kSpaceLow{"space-low", kDegraded, "admin disks"};
 inline constexpr Kind kServerCloned{"server-cloned", kDegraded,
                                     "admin events --kind server-cloned"};
 inline constexpr Kind kWritesLost{"writes-lost", kDegraded, "admin events --kind recovery-stuck"};
@@ -54,6 +55,7 @@ inline constexpr Kind kMasterDown{"master-down", kDegraded, "admin masters"};
 inline constexpr Kind kMasterRefused{"master-refused", kDegraded, "admin events -n 20"};
 inline constexpr Kind kMasterBehind{"master-behind", kDegraded, "admin events -n 20"};
 inline constexpr Kind kEvenMasters{"even-masters", kDegraded, "admin masters"};
+inline constexpr Kind kMasterDiskLow{"master-disk-low", kDegraded, "admin masters"};
 inline constexpr Kind kFollowerDiskFull{"follower-disk-full", kDegraded, "admin masters"};
 inline constexpr Kind kMasterDiskFull{"master-disk-full", kCritical,
                                       "admin events --kind master-disk-full"};
@@ -66,6 +68,7 @@ inline constexpr Kind kMasterDamaged{"master-damaged", kDegraded, "admin masters
 inline constexpr Kind kMetadataRestored{"metadata-restored", kDegraded, "admin restored"};
 
 inline constexpr Kind kCredentials{"credentials", kDegraded, "admin events -n 20"};
+inline constexpr Kind kQuotaUsedUp{"quota-used-up", kDegraded, "quota ls"};
 inline constexpr Kind kExpiry{"expiry", kDegraded, "expire"};
 inline constexpr Kind kRotation{"rotation", kDegraded, "rotate"};
 inline constexpr Kind kArchive{"archive", kDegraded, "archive status"};

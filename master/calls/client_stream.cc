@@ -237,6 +237,12 @@ void ClientStream::Serve(CallContext call_context, const v1::MakeNodeRequest& re
     return std::vector<InodeId>{parent};
   };
   auto answer = AnswerChange(call_context, request, changed);
+  if (request.open() && request.type() == v1::REGULAR)
+    answer = [self = Self(),
+              next = std::move(answer)](absl::StatusOr<v1::MakeNodeResponse> made) mutable {
+      if (made.ok() && made->created()) self->calls_.WarnOfLimits(*made->mutable_entry());
+      std::move(next)(std::move(made));
+    };
   const bool expected = expected_.Erase({request.parent(), request.name()});
   if (!expected || !request.open() || !request.appends())
     return calls_.Mutate(request, std::move(answer));

@@ -51,7 +51,7 @@ struct LeaderContext {
   RotationDriver* rotation = nullptr;  // null if logs are not rotated
   // Gets the number of rows that a client's request has read. Optional.
   std::function<void(uint64_t)> on_rows_read;
-  Audit* audit = nullptr;  // null if there is no audit log
+  Audit* audit = nullptr;               // null if there is no audit log
   ActivityMonitor* activity = nullptr;  // null if the busiest logs are not tracked
 };
 

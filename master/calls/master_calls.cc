@@ -18,6 +18,7 @@
 #include "master/sessions/locks.h"
 #include "master/state/accepted_batches.h"
 #include "master/state/chunk_pages.h"
+#include "master/state/quota_left.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
 #include "master/state/rotation_rules.h"
@@ -358,7 +359,22 @@ absl::StatusOr<v1::FilePlan> MasterCalls::DoOpen(const v1::OpenRequest& request)
     context_.open_inodes.Close(client, inode);
   if (plan.ok() && IsSuccessor(plan->attributes()))
     context_.open_inodes.OpenSuccessor(client, inode, LogIdOf(plan->attributes()));
+  if (plan.ok() && !plan->sealed()) FillLimits(*plan);
   return plan;
+}
+
+void MasterCalls::FillLimits(v1::FilePlan& plan) const {
+  plan.set_near_quota(IsNearQuota(*context_.log.Snapshot(), InodeId(plan.attributes().inode()),
+                                  context_.chunk_bytes));
+  plan.set_nearly_full(context_.chunks.IsNearlyFull());
+}
+
+void MasterCalls::WarnOfLimits(v1::Entry& created) const {
+  if (created.has_opened()) return FillLimits(*created.mutable_opened());
+  v1::FilePlan plan;
+  *plan.mutable_attributes() = created.attributes();
+  FillLimits(plan);
+  if (plan.near_quota() || plan.nearly_full()) *created.mutable_opened() = std::move(plan);
 }
 
 void MasterCalls::FinishOpen(v1::FilePlan plan, Reply<v1::FilePlan> reply) {
@@ -473,6 +489,8 @@ absl::StatusOr<v1::OpenTailResponse> MasterCalls::MakeTailResponse(
   if (const ClientId holder(request.lock_client_id()); holder && context_.locks)
     APPENDFS_RETURN_IF_ERROR(context_.locks->CheckMayAppend(holder, InodeId(request.inode())));
   response.mutable_tail()->set_log_offset(file.log_offset());
+  response.mutable_tail()->set_near_quota(
+      IsNearQuota(tables, InodeId(file.inode()), context_.chunk_bytes));
   context_.chunks.FillLocations(*response.mutable_tail());
   return response;
 }

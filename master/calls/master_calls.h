@@ -142,6 +142,9 @@ class MasterCalls {
   // `timeout` is how long the caller will wait for the response.
   void OpenTail(const v1::OpenTailRequest& request, Duration timeout,
                 Reply<v1::OpenTailResponse> reply);
+  // Adds a plan to the entry of a file that was just created and opened, if its first append may be
+  // refused.
+  void WarnOfLimits(v1::Entry& created) const;
   // Starts to allocate or reopen the chunk that the client will append to, while the response about
   // the file is still in flight.
   void BeginTail(ClientId client, InodeId inode) const;
@@ -184,6 +187,7 @@ class MasterCalls {
                                                   const v1::OpenTailRequest& request) const;
   void OpenCurrentTail(const v1::OpenTailRequest& request, Duration deadline,
                        Reply<v1::OpenTailResponse> reply);
+  void FillLimits(v1::FilePlan& plan) const;
   absl::StatusOr<v1::OpenTailResponse> MakeTailResponse(const KeyValueReader& tables,
                                                         const v1::OpenTailRequest& request,
                                                         const v1::Attributes& file,

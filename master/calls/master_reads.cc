@@ -123,10 +123,10 @@ absl::StatusOr<v1::StatFsResponse> MasterReads::Read(const v1::StatFsRequest& re
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   v1::StatFsResponse response;
   APPENDFS_ASSIGN_OR_RETURN(uint64_t files, CountInodes(CountedSnapshot(context_)));
-  ChunkManager::Space space = context_.chunks.space();
+  const ClusterSpace space = context_.chunks.space();
   response.set_files(files);
-  response.set_total_bytes(space.total_bytes / kReplicationFactor);
-  response.set_available_bytes(space.available_bytes / kReplicationFactor);
+  response.set_total_bytes(space.total_bytes);
+  response.set_available_bytes(space.available_bytes);
   return response;
 }
 

@@ -15,6 +15,7 @@
 #include "master/base/known_masters.h"
 #include "master/base/leader_lease.h"
 #include "master/base/session_table.h"
+#include "master/chunks/cluster_space.h"
 #include "master/chunks/digest_options.h"
 #include "master/chunks/merge_options.h"
 #include "master/chunks/misplaced_options.h"
@@ -138,11 +139,12 @@ class ChunkManager {
   // Schedules the deletion of chunks that no file refers to any more (MetaResult.garbage).
   virtual void AddGarbage(std::vector<ChunkHandle> handles) = 0;
 
-  struct Space {
-    uint64_t total_bytes = 0, available_bytes = 0;  // raw bytes, summed over all live servers
-    bool is_reclaiming = true;                      // garbage is being deleted; false in safe mode
-  };
-  virtual Space space() const = 0;
+  virtual ClusterSpace space() const = 0;
+  // Returns ClusterSpace::is_nearly_full as of a moment ago. Takes no lock.
+  virtual bool IsNearlyFull() const { return false; }
+  // Returns the nearest quotas of the files whose appends were recently refused with
+  // QUOTA_EXCEEDED.
+  virtual std::vector<uint64_t> QuotasWithRefusals() const { return {}; }
 
   // --- for the server registry ---------------------------------------------
   using RegisterDone = absl::AnyInvocable<void(absl::StatusOr<v1::RegisterResponse>) &&>;

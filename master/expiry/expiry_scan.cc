@@ -140,7 +140,7 @@ absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
   std::ranges::sort_heap(oldest_, IsOlder);
   if (PLANTED(kExpireCountsTrash))
     plan_.left.bytes = PoliciesFor(*tables_, rule_.directory)->front().used_bytes();
-  const uint64_t limit = rule_.rule.above_bytes();
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables_, rule_));
   InodeId previous;
   for (ExpiryCandidate& file : oldest_) {
     if (file.inode != previous) {
@@ -157,7 +157,7 @@ absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
   }
   const bool is_above = limit != 0 && plan_.left.bytes > limit;
   plan_.more_by_size = is_above && !has_all_oldest_;
-  plan_.is_blocked = is_above && has_all_oldest_;
+  plan_.is_blocked = is_above && has_all_oldest_ && plan_.left.bytes > rule_.rule.above_bytes();
   return std::move(plan_);
 }
 

@@ -89,6 +89,10 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
   }
   APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, scan.Finish());
   APPENDFS_ASSIGN_OR_RETURN(change.response, DescribePlan(*tables, plan));
+  if (effective) {
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables, *effective));
+    if (limit != effective->rule.above_bytes()) change.response.set_lowered_above_bytes(limit);
+  }
   const bool removes = !change.response.files().empty() || change.response.open_files() != 0;
   change.response.set_applied(!request.dry_run() && (request.confirmed() || !removes));
   return change;

@@ -8,7 +8,6 @@
 
 #include "common/str_cat.h"
 #include "common/util/path_prefix.h"
-#include "master/state/archive_rules.h"
 #include "master/state/ops/trash_table.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -46,24 +45,20 @@ uint64_t SavedTime(const KeyValueReader& tables) {
   return GetNumber(tables, layout::kTrashTimeKey).value_or(0);
 }
 
-}  // namespace
-
-// Returns the bytes of a file that are only in the archive's bucket.
-absl::StatusOr<uint64_t> ColdBytesOf(const KeyValueReader& tables, InodeId inode) {
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_archive, MayHaveArchivedData(tables));
-  uint64_t bytes = 0;
-  if (!has_archive) return bytes;
+// Returns what purging a file frees on the chunkservers. Cold chunks are only in the archive.
+absl::StatusOr<ClusterSpace::Shortage> SpaceHeldBy(const KeyValueReader& tables, InodeId inode) {
+  ClusterSpace::Shortage held;
   APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, 0, [&](const v1::ChunkRecord& record) {
-    if (record.chunk().tier() == v1::TIER_COLD) bytes += record.chunk().length();
+    const v1::Chunk& chunk = record.chunk();
+    if (chunk.tier() == v1::TIER_COLD) return true;
+    held.bytes += chunk.length();
+    ++held.chunks;
     return true;
   }));
-  return bytes;
+  return held;
 }
 
-uint64_t BytesToFree(const ChunkManager::Space& space) {
-  const uint64_t wanted = space.total_bytes / 20;
-  return wanted > space.available_bytes ? wanted - space.available_bytes : 0;
-}
+}  // namespace
 
 Trash::Trash(MetaLog& log, ChunkManager& chunks, const Clock& clock,
              std::unique_ptr<Executor> executor, ClusterEvents& events)
@@ -136,9 +131,9 @@ void Trash::Tick(Executor& executor) {
 
 absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
   const Duration now = clock_.Monotonic();
-  const ChunkManager::Space space = chunks_.space();
+  const ClusterSpace space = chunks_.space();
   if (!space.is_reclaiming) measure_at_ = now + kSettle;
-  if (to_free_ == 0 && now >= measure_at_) to_free_ = BytesToFree(space);
+  if (!to_free_.any() && now >= measure_at_) to_free_ = space.shortage;
   if (now - scan_started_at_ >= (lacks_space_ ? kLowSpaceRescanInterval : kRescanInterval)) {
     after_.clear();
     scan_started_at_ = now;
@@ -151,7 +146,7 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
   const std::string after = after_;
   APPENDFS_RETURN_IF_ERROR(ScanTrash(*tables, after, [&](TrashEntry& entry) {
     const bool due = entry.until_ns <= time;
-    if (!due && to_free_ == 0) return false;
+    if (!due && !to_free_.any()) return false;
     reached_end = step.inodes_size() < kFilesPerStep && ++scanned_entries <= kMaxScannedPerStep;
     if (!reached_end) return false;
     const absl::StatusOr<bool> retained = IsRetained(*tables, entry.inode);
@@ -160,16 +155,16 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
     after_ = std::move(entry.key);
     if (*retained) return true;
     step.add_inodes(entry.inode.value());
-    if (to_free_ == 0) return true;
-    const absl::StatusOr<TrashedBytes> size = BytesOfTrashed(*tables, entry.inode);
-    const absl::StatusOr<uint64_t> cold = ColdBytesOf(*tables, entry.inode);
-    status = size.ok() ? cold.status() : size.status();
+    if (!to_free_.any()) return true;
+    const absl::StatusOr<ClusterSpace::Shortage> held = SpaceHeldBy(*tables, entry.inode);
+    status = held.status();
     if (!status.ok()) return false;
-    if (!due && *cold > 0 && *cold == size->bytes && !size->open_tail) {
+    if (!due && !held->any()) {
       step.mutable_inodes()->RemoveLast();  // purging it early would free no space
       return true;
     }
-    to_free_ -= std::min(to_free_, (size->bytes - *cold) * kReplicationFactor);
+    to_free_.bytes -= std::min(to_free_.bytes, held->bytes);
+    to_free_.chunks -= std::min(to_free_.chunks, held->chunks);
     measure_at_ = now + kSettle;
     early |= !due;
     return true;
@@ -181,8 +176,22 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
                   StrCat("free space is low: purging the oldest ", step.inodes_size(),
                          " files in the trash before they expire")});
   }
-  if (reached_end) lacks_space_ = to_free_ != 0;
-  if (reached_end && step.inodes().empty()) to_free_ = 0;
+  if (reached_end) lacks_space_ = to_free_.any();
+  if (reached_end && step.inodes().empty()) to_free_ = {};
+  // Without a live chunkserver, nothing has confirmed that the metadata is current.
+  if (step.inodes().empty() && space.is_reclaiming && space.total_bytes != 0)
+    return NextStepForQuotas(*tables);
+  return step;
+}
+
+absl::StatusOr<v1::PurgeTrashOp> Trash::NextStepForQuotas(const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::PurgeTrashOp step,
+                            quota_scan_.NextStep(tables, clock_.Monotonic()));
+  if (!step.inodes().empty())
+    events_.Emit(
+        {"trash-purged-early", ClusterEvent::Level::kWarning,
+         StrCat("a quota with an expiry limit of its size is almost used up: purging its oldest ",
+                step.inodes_size(), " files in the trash before they expire")});
   return step;
 }
 

@@ -10,16 +10,13 @@
 #include "common/executor.h"
 #include "master/base/events.h"
 #include "master/chunks/chunk_manager.h"
+#include "master/jobs/quota_trash_scan.h"
 #include "master/jobs/trash_clock.h"
 #include "master/tables/meta_log.h"
 #include "proto/meta_log.pb.h"
 #include "proto/trash.pb.h"
 
 namespace appendfs {
-
-// Returns how many raw bytes must be purged early to bring free space back to 5% of the cluster's
-// capacity, or 0 if there is enough.
-uint64_t BytesToFree(const ChunkManager::Space& space);
 
 // Manages the trash through the metadata log. Purges files when they expire, or earlier (oldest
 // first) when free space runs out, and serves users' requests. Works in small steps, so that other
@@ -49,6 +46,7 @@ class Trash {
   void Tick(Executor& executor);
   // Returns the next batch of files to purge automatically.
   absl::StatusOr<v1::PurgeTrashOp> NextStep(uint64_t time);
+  absl::StatusOr<v1::PurgeTrashOp> NextStepForQuotas(const KeyValueReader& tables);
   // Returns the time of the trash clock. Emits a warning event when it starts to lag behind the
   // wall clock.
   uint64_t ReadClock();
@@ -66,7 +64,8 @@ class Trash {
   // The following members, up to `lacks_space_`, are only used on the executor.
   TrashClock time_;
   uint64_t saved_time_ = 0;  // the time last saved in the metadata
-  uint64_t to_free_ = 0;
+  QuotaTrashScan quota_scan_;
+  ClusterSpace::Shortage to_free_;
   Duration measure_at_{};
   // The key up to which the trash has been scanned. The files that remain before it are under
   // retention (master/state/retention.h), and are checked again by a later scan.

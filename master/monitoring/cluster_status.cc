@@ -12,6 +12,7 @@
 #include "master/base/problems.h"
 #include "master/expiry/expiry_driver.h"
 #include "master/monitoring/masters_health.h"
+#include "master/monitoring/quota_health.h"
 #include "master/rotation/rotation_driver.h"
 #include "master/state/reads.h"
 #include "master/tables/records.h"
@@ -22,10 +23,11 @@ namespace appendfs {
 namespace {
 
 void AddDiskSpace(const LeaderContext& context, v1::GetStatusResponse& status) {
-  const absl::Status disk_space =
-      context.disk_space ? context.disk_space->Check() : absl::OkStatus();
-  if (!disk_space.ok())
-    problems::Add(status, problems::kMasterDiskFull, std::string(disk_space.message()));
+  if (context.disk_space == nullptr) return;
+  if (const absl::Status space = context.disk_space->Check(); !space.ok())
+    problems::Add(status, problems::kMasterDiskFull, std::string(space.message()));
+  else if (std::string warning = context.disk_space->Warning(); !warning.empty())
+    problems::Add(status, problems::kMasterDiskLow, std::move(warning));
 }
 
 void AddMasters(const LeaderContext& context, v1::GetStatusResponse& status) {
@@ -126,6 +128,7 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   AddMasters(context, status);
   AddVersions(context, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
+  AddQuotaProblems(*context.log.Snapshot(), context.chunks.QuotasWithRefusals(), status);
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));
   if (context.rotation) APPENDFS_RETURN_IF_ERROR(context.rotation->FillStatus(status));
   if (context.archiver) APPENDFS_RETURN_IF_ERROR(context.archiver->FillStatus(status));

@@ -74,6 +74,12 @@ void AddCluster(const v1::GetStatusResponse& status, std::vector<MetricFamily>& 
         status.capacity_bytes());
   gauge("appendfs_cluster_available_bytes", "Raw free space on all live chunkservers.",
         status.available_bytes());
+  gauge("appendfs_cluster_usable_capacity_bytes",
+        "File data that fits on the live chunkservers with full replication.",
+        status.usable_capacity_bytes());
+  gauge("appendfs_cluster_usable_available_bytes",
+        "Free part of the usable capacity, by the scarcer of bytes and inodes.",
+        status.usable_available_bytes());
 }
 
 void AddExpiry(const v1::ExpiryStatus& expiry, std::vector<MetricFamily>& all) {

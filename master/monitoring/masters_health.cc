@@ -103,6 +103,11 @@ std::vector<v1::Problem> FindMasterProblems(const v1::ListMastersResponse& list)
       add(problems::kFollowerDiskFull,
           StrCat("the disk of ", Describe(master), " is full: free some space; until then it ",
                  "cannot become the leader, and it exits if its log cannot be written"));
+  for (const v1::MasterState& master : list.masters())
+    if (!IsDown(master) && !master.leads() && master.disk_low())
+      add(problems::kMasterDiskLow,
+          StrCat("the disk of ", Describe(master),
+                 " is almost full, in bytes or inodes: free space on it"));
   const bool all_are_damaged =
       list.masters_size() > 1 &&
       std::ranges::none_of(list.masters(),

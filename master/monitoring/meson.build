@@ -14,6 +14,7 @@ master_monitoring_sources = files(
   'json_lines_file.cc',
   'master_metrics.cc',
   'membership_event_reporter.cc',
+  'quota_health.cc',
   'masters_health.cc',
   'pages/card_table.cc',
   'pages/chart.cc',
@@ -29,5 +30,4 @@ master_monitoring_sources = files(
   'preview/preview.cc',
   'preview/server_bytes.cc',
   'rate_history.cc',
-  'rate_sampler.cc',
-  'usable_capacity.cc')
+  'rate_sampler.cc')

@@ -186,6 +186,7 @@ void MemberLinks::OnMessage(MemberId from, const v1::ConsensusMessage& message) 
   peer_status.checksum = message.tables();
   peer_status.majority_checksum = message.most();
   peer_status.disk_full = message.disk_full();
+  peer_status.disk_low = message.disk_low();
   peer_status.identity_error = message.identity_error();
   peers_[from].waiting_servers =
       std::vector<ServerId>(message.sought_by().begin(), message.sought_by().end());
@@ -207,9 +208,10 @@ void MemberLinks::SetChecksums(const v1::TablesSum& own, const v1::TablesSum& ma
   *local_status_.mutable_most() = majority_checksum;
 }
 
-void MemberLinks::SetDiskFull(bool is_full) {
+void MemberLinks::SetDiskState(bool is_full, bool is_low) {
   absl::MutexLock lock(&mutex_);
   local_status_.set_disk_full(is_full);
+  local_status_.set_disk_low(is_low);
 }
 
 void MemberLinks::SetIdentityError(const std::string& error) {

@@ -94,6 +94,7 @@ class MemberLinks {
     uint32_t protocol = 0;  // the peer's newest protocol version
     uint64_t identity = 0;  // identity number on the peer's latest connection; 0 if none
     bool disk_full = false;
+    bool disk_low = false;
     std::string identity_error;  // see Credentials::reload_error
   };
   void OnHello(const v1::ConsensusHello& hello, const std::string& program_version,
@@ -109,7 +110,7 @@ class MemberLinks {
   // These setters update the status that this master sends with each heartbeat.
   void SetSyncLatencies(uint64_t max_us, uint64_t median_us);
   void SetChecksums(const v1::TablesSum& own, const v1::TablesSum& majority_checksum);
-  void SetDiskFull(bool is_full);
+  void SetDiskState(bool is_full, bool is_low);
   void SetIdentityError(const std::string& error);
   bool is_own_disk_full() const;
   void SetWaitingServers(const std::vector<ServerId>& servers);

@@ -347,6 +347,7 @@ v1::ListMastersResponse RaftMember::List() const {
     state.set_protocol(peer.protocol);
     state.set_identity(peer.identity);
     state.set_disk_full(peer.disk_full);
+    state.set_disk_low(peer.disk_low);
     state.set_identity_error(peer.identity_error);
   }
   return list;

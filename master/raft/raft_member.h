@@ -91,7 +91,7 @@ class RaftMember final : public LeaderLease, LockedConsensusCore::Listener, Memb
   // NOT_READY if that takes too long, or if a snapshot is being fetched.
   absl::Status CatchUp() const;
   // Sets whether this master's disk is too full for new metadata. List() reports it on all masters.
-  void SetDiskFull(bool is_full) { links_.SetDiskFull(is_full); }
+  void SetDiskState(bool is_full, bool is_low) { links_.SetDiskState(is_full, is_low); }
   void SetIdentityError(const std::string& error) { links_.SetIdentityError(error); }
   // Sets the chunkservers that are looking for the leader at this master. The other masters read
   // them with ServersWaitingAt().

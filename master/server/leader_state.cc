@@ -180,7 +180,7 @@ void LeaderState::StartExpiry() {
       .may_delete =
           [this] {
             // Without a live chunkserver, nothing has confirmed that the metadata is current.
-            const ChunkManager::Space space = chunks_->space();
+            const ClusterSpace space = chunks_->space();
             return space.is_reclaiming && space.total_bytes != 0;
           },
       .is_archive_failing = [this] { return archiver_->IsFailing(); },

@@ -99,7 +99,7 @@ void ReplicatedMaster::Run(absl::AnyInvocable<void() &&> work) {
 }
 
 void ReplicatedMaster::PeriodicCheck(Executor& watch) {
-  member_->SetDiskFull(!context_.disk_space.Check().ok());
+  member_->SetDiskState(!context_.disk_space.Check().ok(), !context_.disk_space.Warning().empty());
   if (context_.credentials) member_->SetIdentityError(context_.credentials->reload_error());
   member_->SetWaitingServers(context_.waiting.List());
   if (!member_->Leads()) {

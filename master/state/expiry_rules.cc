@@ -57,6 +57,17 @@ absl::StatusOr<bool> IsExpiryPaused(const KeyValueReader& tables, const v1::Expi
   return restored_ns != rule.restored_ns();
 }
 
+absl::StatusOr<uint64_t> EffectiveSizeLimit(const KeyValueReader& tables,
+                                            const DirectoryExpiry& rule) {
+  const uint64_t above = rule.rule.above_bytes();
+  if (above == 0) return above;
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> quotas, QuotasOf(tables, rule.directory));
+  if (quotas.empty()) return above;
+  const v1::QuotaRecord& nearest = quotas.front().record;
+  if (nearest.removed() || InodeId(nearest.directory()) != rule.directory) return above;
+  return SizeLimitUnderQuota(above, nearest.max_bytes());
+}
+
 absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes, uint64_t now_ns,
                               v1::InodeRecord& file) {
   if (tail_bytes == file.tail_bytes()) return absl::OkStatus();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -32,6 +33,17 @@ absl::StatusOr<std::optional<DirectoryExpiry>> NearestExpiryRule(const KeyValueR
 // Returns true if the metadata was restored since the rule was set. The restored tables may lack
 // later appends, retention and changes of the rule, so only an operator can resume it.
 absl::StatusOr<bool> IsExpiryPaused(const KeyValueReader& tables, const v1::ExpiryRule& rule);
+
+// Returns the size down to which a rule with the limit `above_bytes` removes files, if its
+// directory has a quota of `quota_bytes`. Appends stop at the quota, so the files would never
+// exceed a limit of the same size. A limit above the quota stays, or lowering a quota would delete
+// files.
+inline uint64_t SizeLimitUnderQuota(uint64_t above_bytes, uint64_t quota_bytes) {
+  return above_bytes > quota_bytes ? above_bytes
+                                   : std::min(above_bytes, quota_bytes - quota_bytes / 10);
+}
+absl::StatusOr<uint64_t> EffectiveSizeLimit(const KeyValueReader& tables,
+                                            const DirectoryExpiry& rule);
 
 // Records the time if the file's last chunk has grown to `tail_bytes`. Call before storing the new
 // size in `file`.

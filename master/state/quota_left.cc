@@ -43,4 +43,11 @@ absl::StatusOr<v1::QuotaInfo> TightestLimits(const KeyValueReader& tables, Inode
   return tightest;
 }
 
+bool IsNearQuota(const KeyValueReader& tables, InodeId file, uint64_t chunk_bytes) {
+  const absl::StatusOr<std::vector<Quota>> all = QuotasOf(tables, file);
+  if (!all.ok()) return true;  // the next chunk would fail too
+  const v1::QuotaInfo tightest = TightestLimits(*all);
+  return Left(tightest.max_bytes(), tightest.used_bytes()) <= chunk_bytes;
+}
+
 }  // namespace appendfs

@@ -17,4 +17,7 @@ absl::StatusOr<v1::QuotaInfo> TightestLimits(const KeyValueReader& tables, Inode
 // none.
 v1::QuotaInfo TightestLimits(const std::vector<Quota>& quotas);
 
+// Returns true if the file's quotas leave it at most one more chunk.
+bool IsNearQuota(const KeyValueReader& tables, InodeId file, uint64_t chunk_bytes);
+
 }  // namespace appendfs

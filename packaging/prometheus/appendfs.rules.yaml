@@ -273,6 +273,15 @@ groups:
           summary: "the 99th percentile sync latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           description: "Appends wait for the faster two of three replicas, so one slow disk has little effect, but two slow down appends."
 
+      - alert: AppendfsUsableSpaceLow
+        expr: appendfs_cluster_usable_available_bytes < 0.1 * appendfs_cluster_usable_capacity_bytes
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "the cluster has {{ $value | humanize1024 }}B of usable space left"
+          description: "Remove old logs or add disks or servers. `appendfs admin disks` shows which disks lack bytes or inodes. Below 5 % the trash is purged early."
+
       - alert: AppendfsSpaceLow
         expr: appendfs_disk_available_bytes < 0.1 * appendfs_disk_capacity_bytes and appendfs_disk_failed == 0
         for: 15m

@@ -36,7 +36,7 @@ class FakeChunkManager final : public ChunkManager {
     absl::MutexLock lock(&mutex_);
     garbage_.insert(garbage_.end(), handles.begin(), handles.end());
   }
-  Space space() const override {
+  ClusterSpace space() const override {
     absl::MutexLock lock(&mutex_);
     return space_;
   }
@@ -70,7 +70,7 @@ class FakeChunkManager final : public ChunkManager {
     std::move(done)(std::move(response));
   }
 
-  void SetSpace(Space space) {
+  void SetSpace(ClusterSpace space) {
     absl::MutexLock lock(&mutex_);
     space_ = space;
   }
@@ -104,7 +104,7 @@ class FakeChunkManager final : public ChunkManager {
 
  private:
   mutable absl::Mutex mutex_;
-  Space space_ ABSL_GUARDED_BY(mutex_) = {3000, 1500};
+  ClusterSpace space_ ABSL_GUARDED_BY(mutex_) = {1000, 500};
   std::vector<ChunkHandle> garbage_ ABSL_GUARDED_BY(mutex_);
   uint64_t reported_ ABSL_GUARDED_BY(mutex_) = 0;
   InodeId prepared_ ABSL_GUARDED_BY(mutex_);

@@ -149,7 +149,8 @@ class Questions:
         def healthy():
             status = self.admin_status()
             assert all(
-                reason.startswith("disk ") or "has no free space" in reason
+                reason.startswith(("disk ", "usable space is low"))
+                or "has no free space" in reason
                 for reason in status["reasons"]
             ), status
             return True

@@ -68,8 +68,12 @@ absl::Status ChangeValidator::CheckCreate(const CreateReplica& create,
                                           PendingGroup::Change& change) {
   const ChunkHandle handle = create.identity.handle;
   if (!change.replica) {
-    if (!store_.deleted.Contains(handle) || PLANTED(kReviveDeleted)) return absl::OkStatus();
-    return MakeError(v1::ENTRY_EXISTS, StrCat("chunk=", handle, " was deleted here"));
+    if (store_.deleted.Contains(handle) && !PLANTED(kReviveDeleted))
+      return MakeError(v1::ENTRY_EXISTS, StrCat("chunk=", handle, " was deleted here"));
+    APPENDFS_RETURN_IF_ERROR(store_.CheckInodes());
+    store_.inodes.ExpectChunkFile(handle);
+    store_.inodes.ExpectSidecar(handle);
+    return absl::OkStatus();
   }
   if (change.replica->damaged()) return DamagedReplica(*change.replica);
   const ReplicaIdentity& held = change.replica->identity();

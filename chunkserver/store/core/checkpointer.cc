@@ -77,6 +77,7 @@ absl::Status Checkpointer::ApplyReplica(const ApplyPlan& plan, bool sync) {
   if (auto replica = store_.Find(plan.handle)) {
     const uint64_t before = replica->unapplied();
     FinishApply(plan, *replica, file->number);
+    store_.inodes.OnChunkFile(plan.handle);
     if (sync && replica->cuts() == plan.cuts) replica->SetSynced(plan.to);
     store_.unapplied_bytes -= before - replica->unapplied();
   }
@@ -189,6 +190,7 @@ absl::StatusOr<size_t> Checkpointer::CheckpointReplicas(std::span<const ChunkHan
     if (!replica) continue;
     grown += replica->has_sidecar() && !replica->sealed();
     replica->SetCheckpointed(sidecar);
+    store_.inodes.OnSidecar(sidecar.identity.handle);
     if (sidecar.sealed || sidecar.damaged) {
       store_.manifest.erase(sidecar.identity.handle);
     } else {

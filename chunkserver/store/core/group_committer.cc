@@ -224,6 +224,9 @@ std::vector<StoreCompletion> GroupCommitter::CompleteGroup(std::unique_ptr<Pendi
     } else if (change.journaled) {
       CompleteChange(change, sequence);
     }
+    // The replica was deleted, or its creation has failed.
+    if (!change.replica && !store_.replicas.contains(change.handle()))
+      store_.inodes.Forget(change.handle());
     if (change.internal) continue;
     StoreCompletion& completion = completions.emplace_back();
     completion.token = change.token;
@@ -279,6 +282,7 @@ void GroupCommitter::CompleteChange(PendingGroup::Change& change, uint64_t seque
     store_.to_apply.insert(handle);
   } else if (const auto* in_place = std::get_if<InPlaceRecord>(&change.record)) {
     replica.Apply(*in_place, sequence);
+    store_.inodes.OnChunkFile(handle);
   } else if (const auto* fence = std::get_if<FenceReplica>(&change.record)) {
     replica.Apply(*fence, sequence);
   } else if (const auto* conform = std::get_if<ConformRecord>(&change.record)) {

@@ -13,6 +13,7 @@ absl::Status ImportInstaller::Begin(ChunkHandle handle) {
   auto replica = store_.Find(handle);
   if (replica && !replica->damaged())
     return MakeError(v1::ENTRY_EXISTS, StrCat("chunk=", handle, " is held here already"));
+  if (!replica) APPENDFS_RETURN_IF_ERROR(store_.CheckInodes());
   if (store_.in_flight.contains(handle) || !store_.importing.insert(handle).second)
     return MakeError(v1::NOT_READY, StrCat("chunk=", handle, " is being changed"));
   return absl::OkStatus();
@@ -72,6 +73,7 @@ absl::Status ImportInstaller::Install(const Sidecar& from, const std::string& da
   if (const auto replica = store_.Find(handle)) store_.CountCompressed(*replica, -1);
   store_.replicas[handle] = std::make_shared<StoredReplica>(sidecar);
   store_.highest_handle = std::max(store_.highest_handle, handle.value());
+  store_.inodes.OnImported(handle);
   store_.deleted.Erase(handle);
   return absl::OkStatus();
 }

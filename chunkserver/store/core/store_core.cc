@@ -130,6 +130,8 @@ absl::StatusOr<bool> OpenStore(StoreState& store, const Clock& clock) {
       store.CountCompressed(*replica);
       if (replica->unapplied() > 0 || replica->file_too_long()) store.to_apply.insert(handle);
       if (replica->dirty()) store.dirty.insert(handle);
+      if (replica->applied() == 0) store.inodes.ExpectChunkFile(handle);
+      if (!replica->has_sidecar()) store.inodes.ExpectSidecar(handle);
       if (replica->has_sidecar() && !replica->sealed() && !replica->damaged())
         store.manifest[handle] = replica->checkpointed();
     }
@@ -225,6 +227,10 @@ ChunkStore::Usage StoreCore::usage() const {
   usage.available_bytes = store_.space.available_bytes > reserved && !store_.out_of_space
                               ? store_.space.available_bytes - reserved
                               : 0;
+  usage.total_inodes = store_.inodes.total();
+  usage.available_inodes = store_.inodes.available();
+  // Placement and the choice of a disk go by free bytes, also in older masters.
+  if (store_.inodes.is_exhausted()) usage.available_bytes = 0;
   usage.chunks = store_.replicas.size();
   usage.highest_handle = store_.highest_handle;
   usage.unapplied_bytes = store_.unapplied_bytes;
@@ -263,11 +269,17 @@ absl::Status StoreCore::MakeSegment() {
 absl::Status StoreCore::RefreshSpace() {
   // Open files keep working after the directory is removed or mounted over, so check by path.
   APPENDFS_RETURN_IF_ERROR(store_.CheckIsOurs());
+  uint64_t created_files = 0;
+  {
+    absl::MutexLock lock(&store_.mutex);
+    created_files = store_.inodes.created();
+  }
   auto found = store_.fs.GetSpace(store_.directory);
   APPENDFS_RETURN_IF_ERROR(store_.FailUnlessFull(found.status()));
   const FileSystem::Space space = *found;
   absl::MutexLock lock(&store_.mutex);
   store_.space = space;
+  store_.inodes.OnMeasured(space, created_files);
   // Data in the journal will need space again when it is written to chunk files.
   store_.accepted_since_refresh = store_.unapplied_bytes;
   return absl::OkStatus();

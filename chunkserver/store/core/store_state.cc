@@ -20,6 +20,12 @@ absl::StatusOr<std::shared_ptr<StoredReplica>> StoreState::FindUndamaged(ChunkHa
   return replica;
 }
 
+absl::Status StoreState::CheckInodes() const {
+  if (!inodes.is_exhausted()) return absl::OkStatus();
+  return MakeError(v1::NO_SPACE,
+                   StrCat(directory, " has no free inodes for another chunk; remove small files"));
+}
+
 absl::Status StoreState::failure() const {
   absl::MutexLock lock(&mutex);
   return failed;

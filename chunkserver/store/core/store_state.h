@@ -12,6 +12,7 @@
 #include "absl/synchronization/mutex.h"
 #include "chunkserver/store/chunk_store.h"
 #include "chunkserver/store/core/chunk_file_cache.h"
+#include "chunkserver/store/core/inode_budget.h"
 #include "chunkserver/store/directory_files.h"
 #include "chunkserver/store/journal/journal.h"
 #include "chunkserver/store/journal/record.h"
@@ -56,6 +57,9 @@ class StoreState {
   // Queues a record for a later group. An `internal` record comes from the store itself and
   // produces no completion.
   void Enqueue(JournalRecord record, uint64_t token, bool internal) STORE_LOCKED;
+
+  // Returns NO_SPACE if the disk lacks the inodes for another replica.
+  absl::Status CheckInodes() const STORE_LOCKED;
 
   // The error that made the store fail, or OK.
   absl::Status failure() const;
@@ -161,6 +165,7 @@ class StoreState {
   uint64_t checkpointed ABSL_GUARDED_BY(mutex) = kNone;
 
   FileSystem::Space space ABSL_GUARDED_BY(mutex);
+  InodeBudget inodes ABSL_GUARDED_BY(mutex);
   uint64_t accepted_since_refresh ABSL_GUARDED_BY(mutex) =
       0;  // bytes accepted since `space` was updated
   // True while writes fail with ENOSPC, whatever free space the filesystem reports (as on a

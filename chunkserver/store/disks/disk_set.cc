@@ -424,6 +424,8 @@ std::vector<DiskState> DiskSet::disks() const {
       state.id = disk->store->disk_id();
       state.total_bytes = usage.total_bytes;
       state.available_bytes = disk->healthy() ? usage.available_bytes : 0;
+      state.total_inodes = usage.total_inodes;
+      state.available_inodes = usage.available_inodes;
       state.chunks = disk->chunks;
       state.compressed_bytes = usage.compressed_bytes;
       state.plain_bytes = usage.plain_bytes;

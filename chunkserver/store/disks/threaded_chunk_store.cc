@@ -127,6 +127,8 @@ std::vector<DiskState> ThreadedChunkStore::disks() const {
            .id = core_->disk_id(),
            .total_bytes = usage.total_bytes,
            .available_bytes = usage.available_bytes,
+           .total_inodes = usage.total_inodes,
+           .available_inodes = usage.available_inodes,
            .chunks = usage.chunks,
            .compressed_bytes = usage.compressed_bytes,
            .plain_bytes = usage.plain_bytes,

@@ -151,6 +151,7 @@ ServerTable::Registration ServerTable::Register(ServerId id, const v1::RegisterR
   server.last_failed_create = Duration::min();
   server.capacity_bytes = request.capacity_bytes();
   server.available_bytes = request.available_bytes();
+  server.has_current_disks = false;
   result.number = server.registration;
   return result;
 }
@@ -214,6 +215,7 @@ bool ServerTable::Heartbeat(const v1::HeartbeatRequest& request, Duration now) {
   server.last_contact = now;
   server.capacity_bytes = request.capacity_bytes();
   server.available_bytes = request.available_bytes();
+  server.has_current_disks = true;
   server.chunks = request.chunks();
   server.disks.assign(request.disks().begin(), request.disks().end());
   if (request.has_pressure()) server.pressure = request.pressure();

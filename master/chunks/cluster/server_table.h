@@ -58,6 +58,7 @@ struct ServerState {
   int lag_count = 0;                // number of lags in quick succession
   uint64_t capacity_bytes = 0, available_bytes = 0, chunks = 0;
   std::vector<v1::DiskInfo> disks;  // the disks in the server's last heartbeat
+  bool has_current_disks = false;   // that heartbeat belongs to the current registration
   std::optional<v1::ServerPressure> pressure;
   uint32_t open_chunks = 0;  // replicas of open chunks, by the master's count
   uint32_t primaries = 0;

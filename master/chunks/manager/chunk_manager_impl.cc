@@ -5,11 +5,13 @@
 #include <utility>
 
 #include "master/chunks/cluster/locations.h"
+#include "master/chunks/cluster/usable_space.h"
 
 namespace appendfs {
 namespace {
 
 constexpr Duration kTick = std::chrono::milliseconds(20);
+constexpr Duration kSpaceCheckInterval = std::chrono::milliseconds(100);
 
 }  // namespace
 
@@ -115,6 +117,11 @@ void ChunkManagerImpl::Tick() {
     quarantine_.OnTick(now);
     gc_driver_.OnTick(now);
     cluster_.chunks.UpdateSummary();
+    if (now >= next_space_check_) {
+      next_space_check_ = now + kSpaceCheckInterval;
+      is_nearly_full_ =
+          UsableSpace(cluster_.servers, cluster_.options().chunk_bytes).is_nearly_full;
+    }
   }
   ScheduleTick();
 }
@@ -204,16 +211,16 @@ void ChunkManagerImpl::AddGarbage(std::vector<ChunkHandle> handles) {
   gc_driver_.Add(std::move(handles));
 }
 
-ChunkManager::Space ChunkManagerImpl::space() const {
+ClusterSpace ChunkManagerImpl::space() const {
   absl::MutexLock lock(&cluster_.mutex);
-  Space space;
+  ClusterSpace space = UsableSpace(cluster_.servers, cluster_.options().chunk_bytes);
   space.is_reclaiming = cluster_.MayDelete();
-  for (const ServerState& server : cluster_.servers.all()) {
-    if (!server.alive) continue;
-    space.total_bytes += server.capacity_bytes;
-    space.available_bytes += server.available_bytes;
-  }
   return space;
+}
+
+std::vector<uint64_t> ChunkManagerImpl::QuotasWithRefusals() const {
+  absl::MutexLock lock(&cluster_.mutex);
+  return tail_driver_.QuotasWithRefusals();
 }
 
 void ChunkManagerImpl::Register(const v1::RegisterRequest& request, RegisterDone done) {
@@ -227,7 +234,9 @@ absl::Status ChunkManagerImpl::ReportChunks(const v1::ReportChunksRequest& reque
 
 v1::HeartbeatResponse ChunkManagerImpl::Heartbeat(const v1::HeartbeatRequest& request) {
   absl::MutexLock lock(&cluster_.mutex);
-  return heartbeat_monitor_.OnHeartbeat(request);
+  v1::HeartbeatResponse response = heartbeat_monitor_.OnHeartbeat(request);
+  response.set_nearly_full(is_nearly_full_);
+  return response;
 }
 
 v1::ListServersResponse ChunkManagerImpl::ListServers() const {

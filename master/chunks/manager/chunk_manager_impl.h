@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <span>
 #include <string>
@@ -64,7 +65,9 @@ class ChunkManagerImpl final : public ChunkManager {
   v1::ListQuarantineResponse ListQuarantine(ChunkHandle after) const override;
   void OnRestored(InodeId inode) override;
   void AddGarbage(std::vector<ChunkHandle> handles) override;
-  Space space() const override;
+  ClusterSpace space() const override;
+  bool IsNearlyFull() const override { return is_nearly_full_; }
+  std::vector<uint64_t> QuotasWithRefusals() const override;
   void Register(const v1::RegisterRequest& request, RegisterDone done) override;
   absl::Status ReportChunks(const v1::ReportChunksRequest& request) override;
   v1::HeartbeatResponse Heartbeat(const v1::HeartbeatRequest& request) override;
@@ -112,6 +115,8 @@ class ChunkManagerImpl final : public ChunkManager {
   Fleet fleet_;
   StatusReporter status_reporter_;
   ReplicaInspector replica_inspector_;
+  std::atomic<bool> is_nearly_full_ = false;
+  Duration next_space_check_ ABSL_GUARDED_BY(cluster_.mutex){};
 };
 
 }  // namespace appendfs

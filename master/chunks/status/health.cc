@@ -6,8 +6,10 @@
 
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/units.h"
 #include "master/base/problems.h"
 #include "master/chunks/cluster/placement.h"
+#include "master/chunks/cluster/usable_space.h"
 
 namespace appendfs {
 namespace {
@@ -79,7 +81,14 @@ void AddLiveServerProblems(const ServerState& server, uint64_t chunk_bytes,
                    : "): check its machine for swapping, CPU limits and packet loss"),
         server.id);
   }
-  if (server.available_bytes <= chunk_bytes && HasDisk(server))
+  if (server.available_bytes > chunk_bytes || !HasDisk(server)) return;
+  if (SpaceOf(server).has_disk_without_inodes)
+    problems::Add(status, problems::kServerFull,
+                  StrCat(Describe(server), " has no free inodes for another chunk: remove small ",
+                         "files and run 'appendfs trash purge --all', or add a disk or a ",
+                         "chunkserver; see 'appendfs admin disks'"),
+                  server.id);
+  else
     problems::Add(status, problems::kServerFull,
                   StrCat(Describe(server), " has no free space for another chunk: ",
                          Mebibytes(server.available_bytes), " of ",
@@ -112,6 +121,18 @@ std::string NewChunkError(const ServerTable& servers, uint64_t chunk_bytes, Dura
 }
 
 }  // namespace
+
+void EvaluateSpace(const ClusterSpace& space, uint64_t stored_bytes,
+                   v1::GetStatusResponse& status) {
+  if (!IsSpaceLow(space, stored_bytes)) return;
+  problems::Add(
+      status, problems::kSpaceLow,
+      StrCat("usable space is low, ", BytesWithUnit(space.available_bytes), " of ",
+             BytesWithUnit(space.total_bytes), " free",
+             space.lacks_inodes ? ", because the chunkservers are running out of inodes" : "",
+             ": remove files and run 'appendfs trash purge --all', or add a disk or a chunkserver; "
+             "see 'appendfs admin disks'"));
+}
 
 void EvaluateHealth(const ServerTable& servers, const UnhealthyChunkCounts& chunks,
                     uint64_t chunk_bytes, bool safe_mode, Duration now,

@@ -4,6 +4,7 @@
 
 #include "common/clock.h"
 #include "master/chunks/cluster/server_table.h"
+#include "master/chunks/cluster_space.h"
 #include "proto/admin.pb.h"
 
 namespace appendfs {
@@ -16,6 +17,9 @@ struct UnhealthyChunkCounts {
   uint64_t damaged = 0;                // number of damaged replicas, not of chunks
   uint64_t misplaced = 0;
 };
+
+// Adds a problem if the usable space is low. `stored_bytes` is the cluster's file data.
+void EvaluateSpace(const ClusterSpace& space, uint64_t stored_bytes, v1::GetStatusResponse& status);
 
 // Adds the problems of the chunkservers and the chunks to `status`, and derives its health.
 void EvaluateHealth(const ServerTable& servers, const UnhealthyChunkCounts& chunks,

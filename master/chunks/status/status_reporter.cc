@@ -10,6 +10,7 @@
 #include "master/base/problems.h"
 #include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/placement.h"
+#include "master/chunks/cluster/usable_space.h"
 #include "master/chunks/repair/replica_counts.h"
 
 namespace appendfs {
@@ -114,6 +115,7 @@ StatusReporter::AtRest StatusReporter::CountAtRest() const {
   size_t counted = 0;
   for (const auto& [chunk, totals] : groups) {
     CountGroup(chunk, totals.chunks, best_spread, count);
+    count.bytes += totals.bytes;
     if (++counted % kGroupsCountedPerLock != 0) continue;
     cluster_.mutex.Unlock();
     count.exposure.Merge();
@@ -176,7 +178,7 @@ void StatusReporter::CountOpen(UnhealthyChunkCounts& count, ExposureCounter& exp
 // --- the complete status -------------------------------------------------------------------------
 
 void StatusReporter::Fill(v1::GetStatusResponse& status) const {
-  auto [at_rest, parked, unhealthy, exposure] = CountAtRest();
+  auto [at_rest, parked, stored_bytes, unhealthy, exposure] = CountAtRest();
   absl::MutexLock lock(&cluster_.mutex);
   const Duration now = cluster_.Now();
   CountOpen(unhealthy, exposure);
@@ -205,9 +207,13 @@ void StatusReporter::Fill(v1::GetStatusResponse& status) const {
   status.set_quarantined_replicas(quarantined.replicas);
   status.set_quarantined_bytes(quarantined.bytes);
   AddServers(status);
+  const ClusterSpace space = UsableSpace(cluster_.servers, cluster_.options().chunk_bytes);
+  status.set_usable_capacity_bytes(space.total_bytes);
+  status.set_usable_available_bytes(space.available_bytes);
   if (cluster_.rollback().empty()) {
     EvaluateHealth(cluster_.servers, unhealthy, cluster_.options().chunk_bytes, cluster_.safe_mode,
                    now, status);
+    if (!cluster_.safe_mode) EvaluateSpace(space, stored_bytes, status);
     AddForeignServers(now, status);
     recovery_driver_.AddProblems(status);
     monitors_.links.AddProblems(status);

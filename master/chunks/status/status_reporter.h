@@ -63,7 +63,7 @@ class StatusReporter {
 
  private:
   struct AtRest {  // counts of the sealed and parked chunks
-    uint64_t all = 0, parked = 0;
+    uint64_t all = 0, parked = 0, bytes = 0;
     UnhealthyChunkCounts unhealthy;
     ExposureCounter exposure;
   };

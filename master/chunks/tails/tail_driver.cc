@@ -171,16 +171,11 @@ void TailDriver::ReadInode(InodeId inode) {
   cluster_.Post([this, inode] {
     std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
     absl::StatusOr<std::optional<v1::InodeRecord>> record = FindInode(*tables, inode);
-    uint64_t bytes_left = UINT64_MAX;
+    absl::StatusOr<uint64_t> left = UINT64_MAX;
     if (record.ok() && *record) {
-      absl::StatusOr<uint64_t> left = QuotaLeft(*tables, **record);
-      const absl::Status may_grow = CheckMayGrow(*tables, **record);
-      // The writer has acknowledged the records for a reserved chunk to its program, so it gets
-      // that chunk even if the quota has been used up or lowered since.
-      if (absl::MutexLock lock(&cluster_.mutex); may_grow.ok() && UseReservation(**record))
-        left = UINT64_MAX;
-      bytes_left = left.value_or(0);
-      if (!left.ok() || !may_grow.ok()) record = left.ok() ? may_grow : left.status();
+      left = QuotaLeft(*tables, **record);
+      if (const absl::Status may_grow = CheckMayGrow(*tables, **record); !may_grow.ok())
+        record = left.ok() ? may_grow : left.status();
     }
     absl::StatusOr<std::optional<v1::ChunkRecord>> tail;
     const bool at_rest =
@@ -188,6 +183,8 @@ void TailDriver::ReadInode(InodeId inode) {
     if (at_rest) tail = FindChunk(*tables, ChunkHandle((*record)->tail_handle()));
     tables.reset();
     absl::MutexLock lock(&cluster_.mutex);
+    if (record.ok() && *record) left = AdmitGrowth(**record, std::move(left));
+    if (!left.ok()) return opener_.OnInode(inode, left.status(), cluster_.Now());
     if (at_rest && tail.ok() && *tail && !OpenChunkOf(inode)) {
       recovery_driver_.Unpark(**tail);
       // The chunk has been sealed since it was read. The next chunk needs its final length and
@@ -195,8 +192,30 @@ void TailDriver::ReadInode(InodeId inode) {
       if (!OpenChunkOf(inode)) return opener_.OnInodeChanged(inode);
     }
     if (at_rest && !tail.ok()) record = tail.status();
-    opener_.OnInode(inode, std::move(record), cluster_.Now(), bytes_left);
+    opener_.OnInode(inode, std::move(record), cluster_.Now(), *left);
   });
+}
+
+absl::StatusOr<uint64_t> TailDriver::AdmitGrowth(const v1::InodeRecord& file,
+                                                 absl::StatusOr<uint64_t> left) {
+  // The writer has acknowledged the records for a reserved chunk to its program, so it gets that
+  // chunk even if the quota has been used up or lowered since.
+  if (UseReservation(file)) return UINT64_MAX;
+  const InodeId log = LogIdOf(file.attributes());
+  if (left.ok()) overruns_.OnWithinQuota(log);
+  if (!HasReason(left.status(), v1::QUOTA_EXCEEDED)) return left;
+
+  const TailOpener::Demand demand = opener_.DemandOf(InodeId(file.attributes().inode()));
+  // An empty log gets no overdraft, or a client could escape the quota by creating files.
+  const bool has_data = file.chunk_count() != 0 || file.attributes().log_offset() != 0;
+  // A parked chunk is reopened with the capacity that it had.
+  const bool is_parked = file.tail_handle() != 0 && !file.tail_sealed();
+  const uint64_t capacity = opener_.CapacityFor(demand.returned_bytes);
+  if (demand.returned_bytes != 0 && has_data &&
+      overruns_.TryOverdraw(log, is_parked ? chunk_bytes() : capacity))
+    return capacity;
+  if (demand.has_records) overruns_.OnRefused(file.quota(), cluster_.Now());
+  return left;
 }
 
 // --- the next chunk --------------------------------------------------------------------------

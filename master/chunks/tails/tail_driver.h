@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
@@ -10,6 +11,7 @@
 #include "master/chunks/recovery/recovery_driver.h"
 #include "master/chunks/recovery/recovery_result.h"
 #include "master/chunks/repair/gc_driver.h"
+#include "master/chunks/tails/quota_overruns.h"
 #include "master/chunks/tails/tail_opener.h"
 #include "proto/registry.pb.h"
 
@@ -46,12 +48,18 @@ class TailDriver final : private TailOpener::Host {
   void OnFull(OpenChunk& chunk, const v1::ServerEvent& event) CLUSTER_LOCKED;
   void OnHandles() CLUSTER_LOCKED { opener_.OnHandles(cluster_.Now()); }
   void OnTick(Duration now) CLUSTER_LOCKED { opener_.OnTick(now); }
+  std::vector<uint64_t> QuotasWithRefusals() const CLUSTER_LOCKED {
+    return overruns_.RecentlyRefusing(cluster_.Now());
+  }
 
  private:
   OpenChunk* OpenChunkOf(InodeId inode) override CLUSTER_LOCKED;
   const ChunkRecovery* RecoveryOf(const OpenChunk& chunk) override CLUSTER_LOCKED;
   void Recover(OpenChunk& chunk, std::string_view why, bool full) override CLUSTER_LOCKED;
   void ReadInode(InodeId inode) override;
+  // Returns how many bytes the file's next chunk may take, given what its quotas have `left`.
+  absl::StatusOr<uint64_t> AdmitGrowth(const v1::InodeRecord& file,
+                                       absl::StatusOr<uint64_t> left) CLUSTER_LOCKED;
   // Implements OpenTailRequest.reserves_next.
   void ReserveNext(InodeId inode, ChunkManager::TailDone done);
   // Returns false if the servers or the quota's `bytes_left` lack the space.
@@ -94,6 +102,7 @@ class TailDriver final : private TailOpener::Host {
     std::optional<std::pair<InodeId, ChunkHandle>> used_after;
   };
   absl::flat_hash_map<InodeId, Reservation> reservations_ ABSL_GUARDED_BY(cluster_.mutex);
+  QuotaOverruns overruns_ ABSL_GUARDED_BY(cluster_.mutex);
 };
 
 }  // namespace appendfs

@@ -46,11 +46,30 @@ void TailOpener::Open(const v1::OpenTailRequest& request, Duration deadline, Don
     run = std::make_unique<Run>();
     run->inode = inode;
   }
-  run->waiters.push_back({ClientId(request.client_id()), ChunkHandle(request.failed_handle()),
-                          Epoch(request.failed_epoch()), request.failed_reason(), deadline,
-                          std::move(done)});
+  run->waiters.push_back({ClientId(request.client_id()),
+                          ChunkHandle(request.failed_handle()),
+                          Epoch(request.failed_epoch()),
+                          request.failed_reason(),
+                          deadline,
+                          std::move(done),
+                          {request.asks_accepted(), request.returned_bytes()}});
   if (run->state == State::kIdle) Advance(*run, now);
   EraseIfDone(inode);
+}
+
+TailOpener::Demand TailOpener::DemandOf(InodeId inode) {
+  Demand sum;
+  const Run* run = Find(inode);
+  if (run == nullptr) return sum;
+  for (const Waiter& waiter : run->waiters) {
+    sum.has_records |= waiter.demand.has_records;
+    sum.returned_bytes += std::min(waiter.demand.returned_bytes, host_.chunk_bytes());
+  }
+  return sum;
+}
+
+uint64_t TailOpener::CapacityFor(uint64_t bytes_left) const {
+  return std::min(host_.chunk_bytes(), std::max(bytes_left, kMinCapacity));
 }
 
 void TailOpener::Hold(InodeId inode, Duration deadline, Done done, Duration now) {
@@ -177,7 +196,7 @@ void TailOpener::OnInode(InodeId inode, absl::StatusOr<std::optional<v1::InodeRe
     AnswerOpen(*run, *chunk);
   } else {
     run->record = *std::move(*record);
-    run->capacity = std::min(host_.chunk_bytes(), std::max(bytes_left, kMinCapacity));
+    run->capacity = CapacityFor(bytes_left);
     // A chunk that was prepared for a new file lacks the dedup table that a successor inherits.
     if (run->record.chunk_count() == 0 && IsSuccessor(run->record.attributes()) &&
         !PLANTED(kPreparedSuccessor))

@@ -82,6 +82,15 @@ class TailOpener {
   void OnAllocated(InodeId inode, ChunkHandle handle, const absl::Status& status, Duration now);
   void OnTick(Duration now);
 
+  // What the waiting requests for an inode have queued.
+  struct Demand {
+    bool has_records = false;     // false if the master only opens the tail in advance
+    uint64_t returned_bytes = 0;  // see OpenTailRequest
+  };
+  Demand DemandOf(InodeId inode);
+  // Returns the capacity of a new chunk, if the file's quota allows `bytes_left`.
+  uint64_t CapacityFor(uint64_t bytes_left) const;
+
   size_t runs() const { return runs_.size(); }
 
  private:
@@ -92,6 +101,7 @@ class TailOpener {
     v1::Reason failed_reason;
     Duration deadline;
     Done done;
+    Demand demand;
   };
   enum class State {
     kIdle,        // there is an open chunk, or its recovery is awaited

@@ -9,7 +9,6 @@
 #include "master/monitoring/pages/chart.h"
 #include "master/monitoring/pages/masters_page.h"
 #include "master/monitoring/pages/server_pages.h"
-#include "master/monitoring/usable_capacity.h"
 
 namespace appendfs {
 namespace {
@@ -63,13 +62,8 @@ std::string TimeUntilFull(const StatusView& view, uint64_t free) {
 }
 
 Html CapacityTile(const StatusView& view) {
-  std::vector<uint64_t> all, free;
-  for (const v1::ServerInfo& server : view.servers.servers()) {
-    if (!server.alive()) continue;
-    all.push_back(server.capacity_bytes());
-    free.push_back(server.available_bytes());
-  }
-  const uint64_t usable = UsableBytes(free), capacity = UsableBytes(all);
+  const uint64_t usable = view.status.usable_available_bytes();
+  const uint64_t capacity = view.status.usable_capacity_bytes();
   const auto bytes = [](uint64_t number) { return FormatSize(static_cast<double>(number)); };
   Html more =
       HtmlOf("free for files, of "_html, bytes(capacity), " "_html, FillBar(capacity, usable),

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/time/clock.h"
+#include "chunkserver/store/core/inode_budget.h"
 #include "chunkserver/store/layout.h"
 #include "tests/chunkserver/store/store_test_util.h"
 #include "tests/sim/sim_file_system.h"
@@ -73,6 +74,21 @@ class FullDiskTest : public ::testing::Test {
   std::unique_ptr<ChunkStore> store_;
   uint64_t token_ = 0;
 };
+
+TEST_F(FullDiskTest, Create_WithoutInodesForItsFiles_IsRefusedUntilSomeAreFree) {
+  fs_.SetSpace(kDirectory, {.total_bytes = 1 << 30,
+                            .available_bytes = 1 << 30,
+                            .total_inodes = 1000,
+                            .available_inodes = InodeBudget::kReserved + InodeBudget::kPerReplica});
+  Reopen();
+  ASSERT_TRUE(Do(MakeCreate(kA)).ok());
+  EXPECT_TRUE(HasReason(Do(MakeCreate(kB)), v1::NO_SPACE));
+  EXPECT_EQ(store_->usage().available_bytes, 0u);
+  EXPECT_TRUE(Do(MakeAppend(kA, 0, RandomBytes(1, 10))).ok());
+  ASSERT_TRUE(Do(DeleteReplica{kA}).ok());
+  ASSERT_TRUE(WaitUntil([&] { return store_->usage().available_bytes > 0; }));
+  EXPECT_TRUE(Do(MakeCreate(kB)).ok());
+}
 
 TEST_F(FullDiskTest, Delete_OnFullDisk_RemovesFileAndFreesSpaceForOthers) {
   const std::string bytes = RandomBytes(1, 300 << 10);

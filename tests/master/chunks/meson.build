@@ -3,6 +3,7 @@ test('master_chunks', executable('master_chunks_test',
     'repair_copies_test.cc', 'repair_planner_test.cc', 'tables_test.cc',
     'copyset_placement_test.cc', 'copyset_planner_test.cc', 'sealed_chunk_map_test.cc',
     'fault_detectors_test.cc', 'recovery_lost_writes_test.cc',
+    'quota_overruns_test.cc', 'usable_space_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [master_chunks, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

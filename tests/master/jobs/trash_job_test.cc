@@ -293,7 +293,7 @@ TEST_F(TrashJobTest, LowSpace_PurgesTheOldestEarly_AndNoMoreThanNeeded) {
   Remove("b");
   clock_.Advance(std::chrono::seconds(1));
   const uint64_t last = Remove("c");
-  chunks_.SetSpace({3000, 110});  // 40 bytes short; a 10-byte file has three replicas
+  chunks_.SetSpace({.shortage = {.bytes = 14}});  // each file has 10 bytes
   Step();
   EXPECT_EQ(Listed(), std::vector{last});
   Step();
@@ -307,7 +307,7 @@ TEST_F(TrashJobTest, SpaceFromExpiredFiles_IsWaitedFor) {
   Remove("a");
   clock_.Advance(hours(2));
   const uint64_t later = Remove("b");
-  chunks_.SetSpace({3000, 130});
+  chunks_.SetSpace({.shortage = {.bytes = 7}});
   Step();
   Step();
   EXPECT_EQ(Listed(), std::vector{later});
@@ -315,9 +315,9 @@ TEST_F(TrashJobTest, SpaceFromExpiredFiles_IsWaitedFor) {
 
 TEST_F(TrashJobTest, WhileDeletionIsSuspended_NothingIsPurgedEarly) {
   const uint64_t file = Remove("a");
-  chunks_.SetSpace({3000, 130, /*is_reclaiming=*/false});
+  chunks_.SetSpace({.shortage = {.bytes = 7}, .is_reclaiming = false});
   Step();
-  chunks_.SetSpace({3000, 130});
+  chunks_.SetSpace({.shortage = {.bytes = 7}});
   Step();
   EXPECT_EQ(Listed(), std::vector{file}) << "what was purged before is deleted only now";
   clock_.Advance(minutes(1));
@@ -333,7 +333,7 @@ TEST_F(TrashJobTest, OnlyEarlyPurges_EmitAnEvent) {
   EXPECT_TRUE(diary_.events().empty()) << "its time had come";
   Remove("b");
   Remove("c");
-  chunks_.SetSpace({3000, 110});
+  chunks_.SetSpace({.shortage = {.bytes = 14}});
   Step();
   const std::vector<ClusterEvent> events = diary_.events();
   ASSERT_EQ(events.size(), 1u);
@@ -346,7 +346,7 @@ TEST_F(TrashJobTest, OnlyEarlyPurges_EmitAnEvent) {
 // position.
 TEST_F(TrashJobTest, ShorterExpiryDuringLowSpace_IsPurgedSoon) {
   Remove("a");
-  chunks_.SetSpace({3000, 110});
+  chunks_.SetSpace({.shortage = {.bytes = 14}});
   Step();
   ASSERT_TRUE(Listed().empty());
   v1::SetTrashRequest keep;
@@ -359,10 +359,14 @@ TEST_F(TrashJobTest, ShorterExpiryDuringLowSpace_IsPurgedSoon) {
   EXPECT_TRUE(Listed().empty());
 }
 
-TEST(TrashRoom, BytesToFree_ATwentiethStaysFree) {
-  EXPECT_EQ(BytesToFree({0, 0}), 0u);
-  EXPECT_EQ(BytesToFree({1000, 50}), 0u);
-  EXPECT_EQ(BytesToFree({1000, 20}), 30u);
+TEST_F(TrashJobTest, FewInodes_PurgesOnlyTheMissingChunks) {
+  Remove("a");
+  Remove("b");
+  clock_.Advance(std::chrono::seconds(1));
+  const uint64_t last = Remove("c");
+  chunks_.SetSpace({.shortage = {.chunks = 2}});
+  Step();
+  EXPECT_EQ(Listed(), std::vector{last});
 }
 
 }  // namespace

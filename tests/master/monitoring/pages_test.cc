@@ -10,7 +10,6 @@
 #include "common/util/units.h"
 #include "master/monitoring/pages/chart.h"
 #include "master/monitoring/preview/file_end.h"
-#include "master/monitoring/usable_capacity.h"
 #include "master/state/name_search.h"
 #include "tests/master/master_fixture.h"
 
@@ -76,15 +75,6 @@ TEST(Chart, Curve_EndsAtTheRightWithItsValue) {
   EXPECT_TRUE(Has(text, "<strong>5.0/s</strong>"));
   EXPECT_TRUE(Has(text, "peak 10/s"));
   EXPECT_FALSE(Has(Draw({"Load", {}, 3, FormatRate}).text(), "polyline"));
-}
-
-TEST(UsableBytes, IsAThirdUnlessFewServersHaveMost) {
-  EXPECT_EQ(UsableBytes({}), 0u);
-  EXPECT_EQ(UsableBytes({100, 100, 100}), 100u);
-  EXPECT_EQ(UsableBytes({60, 60, 60, 60}), 80u);
-  EXPECT_EQ(UsableBytes({1000, 10, 10}), 10u) << "each chunk needs two of the small ones";
-  EXPECT_EQ(UsableBytes({1000, 1000, 10, 20}), 30u);
-  EXPECT_EQ(UsableBytes({50, 100, 0}), 50u) << "two replicas have to do";
 }
 
 // Serves each chunk from one string, starting at the chunk's file offset.

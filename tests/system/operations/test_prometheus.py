@@ -158,6 +158,7 @@ def test_prometheus_scrapes_the_cluster_and_an_alert_goes_off(make_cluster, tmp_
     ):
         wait_until(all_are_up, what="every server scraped")
         wait_until(rules_are_well, what="rules that can be evaluated")
-        wait_until(lambda: not firing() - {"AppendfsSpaceLow"}, what="all but this disk is well")
+        of_this_disk = {"AppendfsSpaceLow", "AppendfsUsableSpaceLow"}
+        wait_until(lambda: not firing() - of_this_disk, what="all but this disk is well")
         cluster.kill("cs2")
         wait_until(lambda: {"AppendfsProcessDown", "AppendfsServerLost"} <= firing(), what="alerts")

@@ -152,7 +152,7 @@ def test_a_full_disk_purges_early_and_operators_hear_of_it(make_cluster):
     (cluster.m / "a.log").write_bytes(b"x" * 100_000)
     (cluster.m / "a.log").unlink()
     assert len(trashed(cluster, "/")) == 1
-    for name in ("cs1", "cs2", "cs3"):
+    for name in ("cs1", "cs2"):  # the free space of cs3 alone is of no use
         disk = os.statvfs(cluster.dir / name)
         used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize
         run("mount", "-o", f"remount,size={used + kept_free + (4 << 20)}", cluster.dir / name)
