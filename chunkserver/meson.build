@@ -88,6 +88,8 @@ chunkserver_engine_sources = files(
 chunkserver_search_sources = files(
   'search/line_searcher.cc',
   'search/replica_search.cc',
+  'search/search_pool.cc',
+  'search/search_queue.cc',
   'search/word_table.cc')
 
 # Compresses replicas at rest in the background.

@@ -81,7 +81,8 @@ absl::StatusOr<v1::TimeIndexResponse> ArchivedChunk::ReadTimes(
 }
 
 absl::StatusOr<FoundLines> ArchivedChunk::Search(v1::SearchRequest request,
-                                                 const LineFinder& finder, const Clock& clock) {
+                                                 const LineFinder& finder, const Clock& clock,
+                                                 ReplicaSearch::Schedule schedule) {
   constexpr Duration kColdSearchSlice = std::chrono::seconds(1);
   ObjectReader& object = ObjectAt(request.offset());
   const uint64_t begin = OffsetOf(object), bytes = object.object().length();
@@ -90,7 +91,7 @@ absl::StatusOr<FoundLines> ArchivedChunk::Search(v1::SearchRequest request,
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<StoredFrames> frames, object.OpenFrames());
   const auto read = [&](uint64_t offset, uint32_t length) { return Read(begin + offset, length); };
   ReplicaSearch search(request, finder, read, clock, clock.Monotonic() + kColdSearchSlice, {});
-  APPENDFS_ASSIGN_OR_RETURN(FoundLines found, search.Run(std::move(frames)));
+  APPENDFS_ASSIGN_OR_RETURN(FoundLines found, search.Run(std::move(frames), schedule));
   found.header.set_committed_length(length());
   return found;
 }

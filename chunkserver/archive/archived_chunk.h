@@ -6,6 +6,7 @@
 
 #include "chunkserver/archive/object_reader.h"
 #include "chunkserver/engine/chunk_searcher.h"
+#include "chunkserver/search/replica_search.h"
 #include "common/s3/presigned_client.h"
 #include "proto/archive_data.pb.h"
 
@@ -34,7 +35,7 @@ class ArchivedChunk {
   absl::StatusOr<v1::TimeIndexResponse> ReadTimes(const v1::TimeIndexRequest& request);
   // Searches no further than the end of the object in which the request starts.
   absl::StatusOr<FoundLines> Search(v1::SearchRequest request, const LineFinder& finder,
-                                    const Clock& clock);
+                                    const Clock& clock, ReplicaSearch::Schedule schedule);
   // Reads everything, and also compares it with the chunk's SHA-256, if it has one.
   absl::Status Verify();
 

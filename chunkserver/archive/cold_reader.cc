@@ -87,10 +87,12 @@ void ColdChunkCache::Trim() {
 
 ColdReader::ColdReader(const Dependencies& dependencies)
     : dependencies_(dependencies),
-      cache_(dependencies.leader, dependencies.bucket, dependencies.clock) {}
+      cache_(dependencies.leader, dependencies.bucket, dependencies.clock),
+      searches_("cold-searches", kColdReadThreads, dependencies.clock) {}
 
 void ColdReader::Stop() {
   stopping_ = true;
+  searches_.Stop();
   pool_.Stop();
 }
 
@@ -108,22 +110,34 @@ void ColdReader::Serve(Request request, Answer answer) {
         if (const auto late = pending.lock())
           late->Give(NotFetchedYetError(handle, cache_.ReceivedBytes(handle) > before));
       });
-  pool_.PostWithThreads(kColdReadThreads, [this, first, request = std::move(request)] {
+  const bool is_search = request.call.has_search();
+  const SearchId search = request.search;
+  auto work = [this, first, request = std::move(request)](const absl::Status& admitted,
+                                                          ShouldYield should_yield) {
     if (first->is_given) return;  // the client has retried meanwhile
-    first->Give(stopping_ ? request.local_error : Run(request));
+    if (!admitted.ok()) return first->Give(admitted);
+    first->Give(stopping_ ? request.local_error : Run(request, should_yield));
     cache_.Trim();
-  });
+  };
+  if (is_search) return searches_.Post(search, std::move(work));
+  pool_.PostWithThreads(kColdReadThreads,
+                        [work = std::move(work)] { work(absl::OkStatus(), [] { return false; }); });
 }
 
-absl::StatusOr<ColdReader::Reply> ColdReader::Run(const Request& request) {
+absl::StatusOr<ColdReader::Reply> ColdReader::Run(const Request& request,
+                                                  ShouldYield should_yield) {
   const auto chunk = cache_.Get(request.handle, dependencies_.membership.self().server);
   if (HasReason(chunk.status(), v1::UNKNOWN_CHUNK)) return request.local_error;
   if (chunk.ok() && request.guest_file &&
       request.guest_file != InodeId((*chunk)->location().chunk().inode()))
     return MakeError(v1::ACCESS_DENIED,
                      StrCat("chunk=", request.handle, ": the guest's grant is for another file"));
-  absl::StatusOr<Reply> reply = chunk.ok() ? RunCall(request.call, *chunk) : chunk.status();
-  if (reply.ok()) return reply;
+  absl::Status turn;
+  absl::StatusOr<Reply> reply = !chunk.ok() ? chunk.status()
+                                : request.call.has_search()
+                                    ? RunSearch(request, **chunk, should_yield, turn)
+                                    : RunCall(request.call, *chunk);
+  if (reply.ok() || !turn.ok()) return reply;
   // The retry gets new URLs, and does not find damaged bytes in the cache.
   cache_.Erase(request.handle);
   if (chunk.ok()) ReportFailedRead(request.handle);
@@ -148,12 +162,6 @@ absl::StatusOr<ColdReader::Reply> ColdReader::RunCall(const v1::DataCall& call,
   if (call.has_time_index()) {
     APPENDFS_ASSIGN_OR_RETURN(*reply.header.mutable_time_index(),
                               chunk->ReadTimes(call.time_index()));
-  } else if (call.has_search()) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto finder, dependencies_.searcher.FinderFor(call.search()));
-    APPENDFS_ASSIGN_OR_RETURN(FoundLines found,
-                              chunk->Search(call.search(), *finder, dependencies_.clock));
-    *reply.header.mutable_search() = std::move(found.header);
-    reply.payload = std::move(found.payload);
   } else {
     if (StartsStream(call.read())) APPENDFS_RETURN_IF_ERROR(chunk->PrefetchFirstObject());
     APPENDFS_ASSIGN_OR_RETURN(ReadResult read,
@@ -163,6 +171,26 @@ absl::StatusOr<ColdReader::Reply> ColdReader::RunCall(const v1::DataCall& call,
     reply.payload = std::move(read.payload);
     if (chunk->TakeReadAhead(call.read().offset())) ReadAhead(chunk, call.read().offset());
   }
+  return reply;
+}
+
+absl::StatusOr<ColdReader::Reply> ColdReader::RunSearch(const Request& request,
+                                                        ArchivedChunk& chunk,
+                                                        ShouldYield should_yield,
+                                                        absl::Status& turn) {
+  LineSearcher& searcher = dependencies_.searcher;
+  // The request holds a thread of each pool, and another search may be waiting for either.
+  const auto schedule = [&](ReplicaSearch::Match match) {
+    turn = searcher.RunInTurn(request.search, [&](ShouldYield should_yield_cpu) {
+      match([&] { return should_yield_cpu() || should_yield(); });
+    });
+    return turn;
+  };
+  APPENDFS_ASSIGN_OR_RETURN(const auto finder, searcher.FinderFor(request.call.search()));
+  APPENDFS_ASSIGN_OR_RETURN(FoundLines found, chunk.Search(request.call.search(), *finder,
+                                                           dependencies_.clock, schedule));
+  Reply reply{.payload = std::move(found.payload)};
+  *reply.header.mutable_search() = std::move(found.header);
   return reply;
 }
 

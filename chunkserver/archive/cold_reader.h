@@ -79,6 +79,7 @@ class ColdReader {
     v1::DataCall call;                  // a read, a search or a time lookup
     std::optional<InodeId> guest_file;  // for a guest, the only file that it may read
     absl::Status local_error;  // the response if the chunk is not read from the bucket here
+    SearchId search;           // set if `call` is a search
   };
   struct Reply {
     v1::DataAnswer header;
@@ -91,16 +92,22 @@ class ColdReader {
   void Serve(Request request, Answer answer);
 
  private:
-  absl::StatusOr<Reply> Run(const Request& request);
+  absl::StatusOr<Reply> Run(const Request& request, ShouldYield should_yield);
   void ReportFailedRead(ChunkHandle handle);
   absl::StatusOr<Reply> RunCall(const v1::DataCall& call,
                                 const std::shared_ptr<ArchivedChunk>& chunk);
+  // Sets `turn` to the error if the search has failed only because this server is busy.
+  absl::StatusOr<Reply> RunSearch(const Request& request, ArchivedChunk& chunk,
+                                  ShouldYield should_yield, absl::Status& turn);
   void ReadAhead(const std::shared_ptr<ArchivedChunk>& chunk, uint64_t offset);
 
   const Dependencies dependencies_;
   std::atomic<bool> enabled_ = false, stopping_ = false;
   ColdChunkCache cache_;
-  WorkerPool pool_{"cold-reads", 0};  // declared last, because its work uses the other members
+  // The pools are declared last, because their work uses the other members. Searches have their
+  // own, because they hold a thread while they wait for their turn on a CPU.
+  SearchPool searches_;
+  WorkerPool pool_{"cold-reads", 0};
 };
 
 }  // namespace appendfs

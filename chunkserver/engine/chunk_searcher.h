@@ -5,10 +5,14 @@
 
 #include "absl/functional/any_invocable.h"
 #include "common/buffer.h"
+#include "common/ids.h"
 #include "common/status.h"
 #include "proto/search.pb.h"
 
 namespace appendfs {
+
+// The same for all requests of one search, such as one run of `appendfs grep`.
+using SearchId = StrongId<struct SearchTag>;
 
 struct FoundLines {
   v1::SearchResponse header;
@@ -22,7 +26,7 @@ class ChunkSearcher {
   virtual ~ChunkSearcher() = default;
   // Runs the search and calls `answer` on a background thread that yields the CPU to reads and
   // appends.
-  virtual void Search(const v1::SearchRequest& request, Answer answer) = 0;
+  virtual void Search(SearchId search, const v1::SearchRequest& request, Answer answer) = 0;
 };
 
 }  // namespace appendfs

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "absl/hash/hash.h"
 #include "chunkserver/archive/cold_reader.h"
 #include "common/str_cat.h"
 
@@ -31,6 +32,11 @@ int64_t BytesToCharge(const v1::DataCall& call) {
     case v1::DataCall::CALL_NOT_SET: break;
   }
   return kCallBytes;
+}
+
+// The pattern distinguishes the searches of one client, such as those in the tabs of a console.
+SearchId SearchIdOf(const CallStream* stream, const v1::SearchRequest& request) {
+  return SearchId(absl::HashOf(stream, request.pattern()));
 }
 
 void SetRequest(v1::DataCall& call, const v1::ReadRequest& read) { *call.mutable_read() = read; }
@@ -119,6 +125,7 @@ void CallStream::RefuseUnlessCold(PendingCall pending, const Request& request,
   if (!lacks_replica || !server_.cold || !server_.cold->enabled()) return Refuse(pending, why);
   ColdReader::Request cold{.handle = ChunkHandle(request.handle()), .local_error = why};
   SetRequest(cold.call, request);
+  if (cold.call.has_search()) cold.search = SearchIdOf(this, cold.call.search());
   // The client takes the chunk for the file's tail, and must update its chunk list.
   if (cold.call.read().fresh()) return Refuse(pending, why);
   if (authorizer_.is_guest()) {
@@ -181,7 +188,7 @@ void CallStream::Search(PendingCall pending, const v1::SearchRequest& request) {
   const absl::Status allowed =
       authorizer_.Check(ChunkHandle(request.handle()), request.grant(), v1::RIGHTS_READ);
   if (!allowed.ok()) return RefuseUnlessCold(pending, request, allowed);
-  server_.searcher.Search(request,
+  server_.searcher.Search(SearchIdOf(this, request), request,
                           [self = Self(), pending, request](absl::StatusOr<FoundLines> found) {
                             if (!found.ok())
                               return self->RefuseUnlessCold(pending, request, found.status());

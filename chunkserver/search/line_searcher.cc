@@ -1,22 +1,17 @@
 #include "chunkserver/search/line_searcher.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <ctime>
 #include <thread>
 #include <utility>
 
+#include "absl/synchronization/notification.h"
 #include "chunkserver/search/replica_search.h"
 
 namespace appendfs {
 namespace {
 
-constexpr int kSearchNiceness = 10;  // searches get a tenth of the CPU share of other threads
 constexpr Duration kSearchSlice = std::chrono::milliseconds(100);
-constexpr size_t kMaxQueuedSearches = 256;
-// A search that was queued for longer than this timeout fails, and the client tries another server.
-constexpr Duration kQueueTimeout = std::chrono::seconds(10);
 constexpr size_t kMaxCachedPatterns = 8;
 constexpr unsigned kMaxThreads = 16;  // disks and memory cannot keep more threads busy
 
@@ -31,45 +26,47 @@ Duration ProcessorTime() {
 LineSearcher::LineSearcher(ChunkReader& reader, ChunkStore& store)
     : reader_(reader),
       store_(store),
-      workers_("search", static_cast<int>(std::clamp(std::thread::hardware_concurrency() / 2, 1u,
-                                                     kMaxThreads))) {}
+      pool_("search", std::clamp(std::thread::hardware_concurrency() / 2, 1u, kMaxThreads),
+            clock_) {}
 
 LineSearcher::~LineSearcher() {
   absl::MutexLock lock(&mutex_);
   stopping_ = true;
 }
 
-void LineSearcher::Search(const v1::SearchRequest& request, Answer answer) {
-  {
-    absl::MutexLock lock(&mutex_);
-    if (!stopping_ && queued_ < kMaxQueuedSearches) {
-      ++queued_;
-      workers_.Post([this, request, answer = std::move(answer),
-                     now = clock_.Monotonic()]() mutable { Run(request, std::move(answer), now); });
-      return;
-    }
-  }
-  std::move(answer)(MakeError(v1::NOT_READY, "too many searches are queued on this chunkserver"));
+void LineSearcher::Search(SearchId search, const v1::SearchRequest& request, Answer answer) {
+  Post(search, [this, request, answer = std::move(answer)](const absl::Status& admitted,
+                                                           ShouldYield should_yield) mutable {
+    std::move(answer)(admitted.ok() ? SearchNow(request, should_yield) : admitted);
+  });
 }
 
-void LineSearcher::Run(const v1::SearchRequest& request, Answer answer, Duration queued_at) {
-  bool stopping = false;
-  {
-    absl::MutexLock lock(&mutex_);
-    --queued_;
-    stopping = stopping_;
-  }
-  if (stopping)
-    return std::move(answer)(MakeError(v1::SHUTTING_DOWN, "the chunkserver is stopping"));
-  if (clock_.Monotonic() - queued_at > kQueueTimeout)
-    return std::move(answer)(MakeError(v1::TIMED_OUT, "this server is busy"));
-  setpriority(PRIO_PROCESS, 0, kSearchNiceness);  // on Linux, affects only this thread
-  const Duration before = ProcessorTime();
-  std::move(answer)(SearchNow(request));
+absl::Status LineSearcher::RunInTurn(SearchId search, absl::FunctionRef<void(ShouldYield)> match) {
+  absl::Status result;
+  absl::Notification done;
+  Post(search, [&](const absl::Status& admitted, ShouldYield should_yield) {
+    if (admitted.ok()) match(should_yield);
+    result = admitted;
+    done.Notify();
+  });
+  done.WaitForNotification();  // the pool's queue has the timeout
+  return result;
+}
+
+// With a single CPU, the thread pauses after its work, so that half of the machine still stays
+// free.
+void LineSearcher::Post(SearchId search, SearchPool::Work work) {
   static const bool has_one_processor = std::thread::hardware_concurrency() < 2;
-  if (!has_one_processor) return;
-  absl::MutexLock lock(&mutex_);
-  mutex_.AwaitWithTimeout(absl::Condition(&stopping_), absl::FromChrono(ProcessorTime() - before));
+  if (!has_one_processor) return pool_.Post(search, std::move(work));
+  pool_.Post(search, [this, work = std::move(work)](const absl::Status& admitted,
+                                                    ShouldYield should_yield) mutable {
+    const Duration before = ProcessorTime();
+    std::move(work)(admitted, should_yield);
+    if (!admitted.ok()) return;
+    absl::MutexLock lock(&mutex_);
+    mutex_.AwaitWithTimeout(absl::Condition(&stopping_),
+                            absl::FromChrono(ProcessorTime() - before));
+  });
 }
 
 absl::StatusOr<std::shared_ptr<const LineFinder>> LineSearcher::FinderFor(
@@ -90,7 +87,8 @@ absl::StatusOr<std::shared_ptr<const LineFinder>> LineSearcher::FinderFor(
   return finder;
 }
 
-absl::StatusOr<FoundLines> LineSearcher::SearchNow(const v1::SearchRequest& request) {
+absl::StatusOr<FoundLines> LineSearcher::SearchNow(const v1::SearchRequest& request,
+                                                   ShouldYield should_yield) {
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<const LineFinder> finder, FinderFor(request));
   const ChunkHandle handle(request.handle());
   if (request.since_ns() > 0) {
@@ -120,7 +118,10 @@ absl::StatusOr<FoundLines> LineSearcher::SearchNow(const v1::SearchRequest& requ
   };
   ReplicaSearch search(request, *finder, read, clock_, clock_.Monotonic() + kSearchSlice,
                        ReplicaSearch::Bounds());
-  return search.Run(store_.OpenFrames(handle));
+  return search.Run(store_.OpenFrames(handle), [&](ReplicaSearch::Match match) {
+    match(should_yield);
+    return absl::OkStatus();
+  });
 }
 
 }  // namespace appendfs

@@ -8,27 +8,30 @@
 #include "absl/synchronization/mutex.h"
 #include "chunkserver/engine/chunk_reader.h"
 #include "chunkserver/engine/chunk_searcher.h"
+#include "chunkserver/search/search_pool.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
 #include "common/search/line_finder.h"
-#include "common/util/worker_pool.h"
 
 namespace appendfs {
 
 // Runs the search requests of a chunkserver on a pool of low-priority threads, one per two CPUs, so
 // that half of the machine stays free. Each request gets a short time slice and may return a
-// partial result, so concurrent searches share the pool fairly. Thread-safe.
+// partial result, so searches take turns (search_queue.h). Thread-safe.
 class LineSearcher final : public ChunkSearcher {
  public:
   LineSearcher(ChunkReader& reader, ChunkStore& store);
   ~LineSearcher() override;  // fails the queued searches, then joins the threads
-  void Search(const v1::SearchRequest& request, Answer answer) override;
+  void Search(SearchId search, const v1::SearchRequest& request, Answer answer) override;
+  // Runs `match` on the pool in a turn of `search`, and waits for it. For searches whose own
+  // threads wait for a bucket.
+  absl::Status RunInTurn(SearchId search, absl::FunctionRef<void(ShouldYield)> match);
   // Returns the compiled pattern of the request.
   absl::StatusOr<std::shared_ptr<const LineFinder>> FinderFor(const v1::SearchRequest& request);
 
  private:
-  void Run(const v1::SearchRequest& request, Answer answer, Duration queued_at);
-  absl::StatusOr<FoundLines> SearchNow(const v1::SearchRequest& request);
+  void Post(SearchId search, SearchPool::Work work);
+  absl::StatusOr<FoundLines> SearchNow(const v1::SearchRequest& request, ShouldYield should_yield);
 
   ChunkReader& reader_;
   ChunkStore& store_;
@@ -44,9 +47,8 @@ class LineSearcher final : public ChunkSearcher {
 
   absl::Mutex mutex_;
   std::deque<CachedPattern> pattern_cache_ ABSL_GUARDED_BY(mutex_);
-  size_t queued_ ABSL_GUARDED_BY(mutex_) = 0;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
-  WorkerPool workers_;  // declared last, since its threads use the other members
+  SearchPool pool_;  // declared last, since its threads use the other members
 };
 
 }  // namespace appendfs

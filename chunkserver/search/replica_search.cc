@@ -13,6 +13,13 @@ namespace {
 
 // How long a line that was found waits for more lines to share its response.
 constexpr Duration kMaxLineDelay = std::chrono::milliseconds(40);
+// A piece gets this much time for matching. The minimum makes up for the cost of reading it.
+constexpr Duration kMinMatchTime = std::chrono::milliseconds(5);
+constexpr Duration kMaxMatchTime = std::chrono::milliseconds(100);
+// The bytes between two checks of the time. A step grows while it takes less than kShortStep, so
+// that the checks do not slow down a cheap pattern.
+constexpr size_t kMinStepBytes = 256, kMaxStepBytes = 32 << 10;
+constexpr Duration kShortStep = std::chrono::microseconds(500);
 
 }  // namespace
 
@@ -27,7 +34,8 @@ ReplicaSearch::ReplicaSearch(const v1::SearchRequest& request, const LineFinder&
       at_(request.offset()),
       end_(request.offset() + request.length()) {}
 
-absl::StatusOr<FoundLines> ReplicaSearch::Run(std::unique_ptr<StoredFrames> frames) {
+absl::StatusOr<FoundLines> ReplicaSearch::Run(std::unique_ptr<StoredFrames> frames,
+                                              Schedule schedule) {
   if (end_ < at_) return MakeError(v1::INVALID, "the search range overflows the maximum offset");
   frames_ = std::move(frames);
   if (frames_) Plan();
@@ -40,7 +48,7 @@ absl::StatusOr<FoundLines> ReplicaSearch::Run(std::unique_ptr<StoredFrames> fram
     // Make progress even after the deadline: a client that gets a response without progress
     // switches to another server.
     if (at_ > request_.offset() && LimitReached()) break;
-    APPENDFS_ASSIGN_OR_RETURN(const bool has_more, SearchPiece());
+    APPENDFS_ASSIGN_OR_RETURN(const bool has_more, SearchPiece(schedule));
     if (!has_more) break;
   }
   return Answer();
@@ -133,7 +141,7 @@ bool ReplicaSearch::ReadFrame(const Part& part) {
   return true;
 }
 
-absl::StatusOr<bool> ReplicaSearch::SearchPiece() {
+absl::StatusOr<bool> ReplicaSearch::SearchPiece(Schedule schedule) {
   APPENDFS_ASSIGN_OR_RETURN(const std::string_view bytes, ReadPiece());
   if (bytes.empty()) return false;
   const size_t lines_end = bytes.rfind('\n') + 1;
@@ -153,7 +161,10 @@ absl::StatusOr<bool> ReplicaSearch::SearchPiece() {
   if (lines_end == 0 && !is_last) return false;
   const uint64_t piece_at = at_;
   at_ = piece_at + begin;
-  if (lines_end > begin) Search(bytes.substr(begin, lines_end - begin));
+  if (lines_end > begin)
+    APPENDFS_RETURN_IF_ERROR(schedule([&](ShouldYield should_yield) {
+      SearchInSteps(bytes.substr(begin, lines_end - begin), should_yield);
+    }));
   if (at_ < piece_at + lines_end) return false;  // a limit was reached within this piece
   if (!is_last) return true;
   tail_ = bytes.substr(lines_end);
@@ -161,8 +172,31 @@ absl::StatusOr<bool> ReplicaSearch::SearchPiece() {
   return false;
 }
 
-// Searches `lines`, which start at `at_`, and advances `at_` past the searched data.
-void ReplicaSearch::Search(std::string_view lines) {
+// An expensive pattern takes seconds for one piece, so the search must be able to stop within it.
+void ReplicaSearch::SearchInSteps(std::string_view lines, ShouldYield should_yield) {
+  const Duration began = clock_.Monotonic();
+  // After a long wait for the disk or for its turn, the request would end at its first match.
+  bool is_last_piece = began >= until_;
+  if (is_last_piece) until_ = began + kMaxMatchTime;
+  size_t step = kMinStepBytes;
+  for (Duration now = began; !lines.empty();) {
+    const size_t bytes = lines.find('\n', std::min(step, lines.size()) - 1) + 1;
+    if (!Search(lines.substr(0, bytes))) break;
+    lines.remove_prefix(bytes);
+    const Duration before = std::exchange(now, clock_.Monotonic());
+    step = now - before < kShortStep ? std::min(2 * step, kMaxStepBytes) : kMinStepBytes;
+    const bool may_yield = lines.empty() || now - began >= kMinMatchTime;
+    if (now - began >= kMaxMatchTime || (may_yield && should_yield())) {
+      is_last_piece = true;
+      break;
+    }
+  }
+  if (is_last_piece) until_ = began;
+}
+
+// Searches `lines`, which start at `at_`, and advances `at_` past the searched data. Returns false
+// if it has reached a limit.
+bool ReplicaSearch::Search(std::string_view lines) {
   const char* counted = lines.data();  // newlines before this point have been counted
   const auto count_to = [&](const char* position) {
     if (request_.places())
@@ -171,6 +205,7 @@ void ReplicaSearch::Search(std::string_view lines) {
     counted = position;
   };
   const char* end = lines.data() + lines.size();
+  bool is_at_limit = false;
   finder_.Find(lines, [&](std::string_view line) {
     response_.set_count(response_.count() + 1);
     if (!request_.only_count()) {
@@ -183,12 +218,14 @@ void ReplicaSearch::Search(std::string_view lines) {
                           static_cast<uint64_t>(line.data() - lines.data()));
       response_.add_numbers(response_.line_ends());
     }
-    if (!LimitReached()) return true;
+    is_at_limit = LimitReached();
+    if (!is_at_limit) return true;
     end = line.data() + line.size();
     return false;
   });
   count_to(end);
   at_ += static_cast<uint64_t>(end - lines.data());
+  return !is_at_limit;
 }
 
 bool ReplicaSearch::LimitReached() const {

@@ -8,6 +8,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "chunkserver/engine/chunk_searcher.h"
+#include "chunkserver/search/search_pool.h"
 #include "chunkserver/search/word_table.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
@@ -17,11 +18,15 @@ namespace appendfs {
 
 // Executes one SearchRequest: reads the replica piece by piece and builds the response. In a
 // compressed replica, it skips the frames that cannot match according to the word table. Used once,
-// by one thread.
+// by one thread at a time.
 class ReplicaSearch {
  public:
   // Reads committed bytes. Returns fewer than `length` only at the committed end.
   using Read = absl::FunctionRef<absl::StatusOr<ReadResult>(uint64_t offset, uint32_t length)>;
+  // Matches the lines of one piece, which is the work that a pattern can make expensive.
+  using Match = absl::FunctionRef<void(ShouldYield)>;
+  // Calls `match` in the search's turn, on any thread, and waits for it.
+  using Schedule = absl::FunctionRef<absl::Status(Match match)>;
   struct Bounds {
     uint64_t piece_bytes = 1 << 20;  // Size of one read. A longer line is returned in pieces.
     // Limit on the bytes of matching lines per response. The rest is left for the next request.
@@ -34,7 +39,7 @@ class ReplicaSearch {
                 const Clock& clock, Duration until, const Bounds& bounds);
   // Runs the search. `frames` gives access to the replica's frames, or is null if the replica is
   // not compressed.
-  absl::StatusOr<FoundLines> Run(std::unique_ptr<StoredFrames> frames);
+  absl::StatusOr<FoundLines> Run(std::unique_ptr<StoredFrames> frames, Schedule schedule);
 
  private:
   // A frame of the replica. It is either read completely or skipped.
@@ -53,8 +58,9 @@ class ReplicaSearch {
   absl::StatusOr<std::string_view> ReadPiece();
   bool ReadFrame(const Part& part);
   // Searches the next piece. Returns true if the search should continue.
-  absl::StatusOr<bool> SearchPiece();
-  void Search(std::string_view lines);
+  absl::StatusOr<bool> SearchPiece(Schedule schedule);
+  void SearchInSteps(std::string_view lines, ShouldYield should_yield);
+  bool Search(std::string_view lines);
   bool LimitReached() const;
   FoundLines Answer();
 

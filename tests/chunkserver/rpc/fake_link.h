@@ -19,7 +19,7 @@ class FakeAppendObserver final : public AppendObserver {
 // Records searches. The test completes them through `answers`.
 class FakeSearcher final : public ChunkSearcher {
  public:
-  void Search(const v1::SearchRequest& request, Answer answer) override {
+  void Search(SearchId, const v1::SearchRequest& request, Answer answer) override {
     requests.push_back(request);
     answers.push_back(std::move(answer));
   }

@@ -32,7 +32,7 @@ absl::StatusOr<FoundLines> SearchSince(uint64_t since_ns, uint64_t mtime_ns) {
   ChunkReader reader(cluster.engine(1), cluster.store(1));
   LineSearcher searcher(reader, cluster.store(1));
   std::promise<absl::StatusOr<FoundLines>> found;
-  searcher.Search(request,
+  searcher.Search(SearchId(1), request,
                   [&](absl::StatusOr<FoundLines> lines) { found.set_value(std::move(lines)); });
   return found.get_future().get();
 }

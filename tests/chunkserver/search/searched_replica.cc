@@ -79,7 +79,11 @@ absl::Status SearchedReplica::Search(const v1::SearchRequest& request, v1::Searc
   if (!contents_->frames.empty())
     frames =
         std::make_unique<FakeStoredFrames>(contents_->bytes, contents_->words, contents_->frames);
-  APPENDFS_ASSIGN_OR_RETURN(FoundLines lines, search.Run(std::move(frames)));
+  const auto schedule = [](ReplicaSearch::Match match) {
+    match([] { return false; });
+    return absl::OkStatus();
+  };
+  APPENDFS_ASSIGN_OR_RETURN(FoundLines lines, search.Run(std::move(frames), schedule));
   answer = std::move(lines.header);
   found = std::move(lines.payload);
   return absl::OkStatus();
