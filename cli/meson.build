@@ -61,6 +61,7 @@ cli_files_sources = files(
 
 # `appendfs admin`, `appendfs join` and saved clusters.
 cli_admin_sources = files(
+  'admin/activity_report.cc',
   'admin/archive_verbs.cc',
   'admin/archive_verify_verbs.cc',
   'admin/authority_verb.cc',

@@ -34,6 +34,12 @@ Names FindNames() {
 
 }  // namespace
 
+std::string ThisHostName() {
+  char name[NI_MAXHOST] = {};
+  gethostname(name, sizeof(name) - 1);
+  return name;
+}
+
 bool IsThisHost(std::string_view address) {
   static const Names* const names = new Names(FindNames());  // leaked, to stay valid at exit
   std::string_view host = address.substr(0, address.rfind(':'));

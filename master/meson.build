@@ -170,6 +170,12 @@ master_archive_sources = files(
   'archive/verify_driver.cc',
   'archive/verify_job.cc')
 
+# The busiest logs and hosts.
+master_activity_sources = files(
+  'activity/activity_monitor.cc',
+  'activity/activity_window.cc',
+  'activity/log_path_finder.cc')
+
 # The requests of clients, and the filters for guests.
 master_calls_sources = files(
   'calls/call_authorizer.cc',
@@ -184,7 +190,7 @@ master_calls_sources = files(
   'calls/peer_registry.cc')
 
 master_calls_lib = static_library('appendfs_master_calls',
-  master_auth_sources, master_rotation_sources, master_calls_sources,
+  master_auth_sources, master_rotation_sources, master_activity_sources, master_calls_sources,
   dependencies: master_chunks)
 master_calls = declare_dependency(link_with: master_calls_lib, dependencies: master_chunks)
 

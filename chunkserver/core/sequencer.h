@@ -134,6 +134,7 @@ class Sequencer {
   void Stop(const absl::Status& why);
 
   bool stopped() const { return !stop_reason_.ok(); }
+  uint64_t accepted_bytes() const { return accepted_; }
   bool degraded() const;  // true if a member is lagging
   uint64_t committed_length() const { return committed_; }
   Epoch epoch() const { return epoch_; }

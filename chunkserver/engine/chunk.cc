@@ -40,7 +40,11 @@ void Chunk::Append(const ClientBatch& batch, uint64_t wall_ns, Duration now) {
                          batch.payload.size()});
   }
   host_.trace().Arrived(batch);
+  const uint64_t before = sequencer_->accepted_bytes();
   sequencer_->Append(batch, wall_ns, now);
+  // The difference leaves out retries and refused batches.
+  host_.tally().Add(
+      {identity_.inode.value(), batch.client.value(), sequencer_->accepted_bytes() - before});
   CountLocalVotes(now);
 }
 

@@ -11,6 +11,7 @@
 #include "chunkserver/engine/deferred_actions.h"
 #include "chunkserver/engine/links.h"
 #include "chunkserver/store/chunk_store.h"
+#include "common/util/append_tally.h"
 
 namespace appendfs {
 
@@ -29,6 +30,7 @@ class ChunkHost {
   virtual AppendTrace& trace() = 0;
   virtual ChainPolicy& chain_policy() = 0;
   virtual ForwardingCounters& forwarding() = 0;
+  virtual AppendTally& tally() = 0;
   virtual std::shared_ptr<ClientSink> client(StreamId stream) = 0;  // null if the stream is closed
   virtual void AnswerLengthQuery(uint64_t token, const absl::StatusOr<ConfirmedLength>& answer) = 0;
 };

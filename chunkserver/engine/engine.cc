@@ -99,6 +99,11 @@ void Engine::Append(std::span<const ClientBatch> batches) {
   }
 }
 
+AppendTally Engine::TakeTally() {
+  absl::MutexLock lock(&replicas_.mutex);
+  return std::exchange(tally_, {});
+}
+
 void Engine::OnReady(const Ready& batch, const std::shared_ptr<VoteSink>& from) {
   const auto refuse = [&](const std::shared_ptr<VoteSink>& to, absl::Status why) REPLICAS_LOCKED {
     to->Queue(Vote{batch.handle, batch.epoch, 0, std::move(why)});

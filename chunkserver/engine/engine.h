@@ -74,6 +74,8 @@ class Engine final : public StoreListener, private ChunkHost {
   void Append(std::span<const ClientBatch> batches);
   AppendTrace& trace() override { return trace_; }
   bool AdmitsClients() const { return admits_clients_.load(); }
+  // Returns the bytes that were accepted since the previous call, by inode and client.
+  AppendTally TakeTally();
 
   // Input for a secondary replica: messages from a primary, or from a replica that forwards them.
   void AddPeer(const std::shared_ptr<VoteSink>& peer);
@@ -136,6 +138,7 @@ class Engine final : public StoreListener, private ChunkHost {
   ChunkStore& store() override { return store_; }
   ChainPolicy& chain_policy() override REPLICAS_LOCKED { return chain_policy_; }
   ForwardingCounters& forwarding() override REPLICAS_LOCKED { return forwarding_; }
+  AppendTally& tally() override REPLICAS_LOCKED { return tally_; }
   std::shared_ptr<ClientSink> client(StreamId stream) override REPLICAS_LOCKED;
   void AnswerLengthQuery(uint64_t token,
                          const absl::StatusOr<ConfirmedLength>& answer) override REPLICAS_LOCKED;
@@ -166,6 +169,7 @@ class Engine final : public StoreListener, private ChunkHost {
       ABSL_GUARDED_BY(replicas_.mutex);
   ChainPolicy chain_policy_ ABSL_GUARDED_BY(replicas_.mutex);
   ForwardingCounters forwarding_ ABSL_GUARDED_BY(replicas_.mutex);
+  AppendTally tally_ ABSL_GUARDED_BY(replicas_.mutex);
   StreamId last_stream_ ABSL_GUARDED_BY(replicas_.mutex);
   ParkPolicy parking_ ABSL_GUARDED_BY(replicas_.mutex);
   Duration next_idle_check_ ABSL_GUARDED_BY(replicas_.mutex){};

@@ -18,6 +18,7 @@ namespace {
 
 constexpr size_t kReportPage = 1000;
 constexpr size_t kEventsPerBeat = 1000;
+constexpr size_t kAppendRowsPerBeat = 32;  // of each kind; `admin top` lists ten logs
 constexpr int kFailuresToRegisterAgain = 3;
 constexpr Duration kRetryInterval = std::chrono::milliseconds(200);
 // The retry interval for a master of another cluster. That master may have been started without its
@@ -42,6 +43,18 @@ v1::ServerEvent ToProto(const ChunkEvent& event) {
   to.set_epoch(event.epoch.value());
   to.set_about_server(event.about.value());
   return to;
+}
+
+v1::AppendReport ToAppendReport(AppendTally tally) {
+  tally.Shrink(kAppendRowsPerBeat);
+  v1::AppendReport report;
+  for (const AppendTally::Row& from : tally.Rows()) {
+    v1::AppendReport::Row& row = *report.add_rows();
+    row.set_inode(from.file);
+    row.set_client_id(from.writer);
+    row.set_bytes(from.bytes);
+  }
+  return report;
 }
 
 bool IsFatal(const absl::Status& status) {
@@ -155,6 +168,7 @@ absl::Status Heartbeat::Register() {
     position.set_disk_id(disk.id);
     position.set_position(disk.position);
   }
+  engine_.TakeTally();  // the appends of a whole outage would look like a storm in one report
   const Duration sent = clock_.Monotonic();
   APPENDFS_ASSIGN_OR_RETURN(v1::RegisterResponse response, master_.Register(request));
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(response.version(), "the master"));
@@ -306,6 +320,7 @@ absl::Status Heartbeat::SendHeartbeat(const std::vector<ChunkEvent>& events) {
   }
   for (const DiskState& disk : store_.disks()) *request.add_disks() = ToProto(disk);
   if (measure_) *request.mutable_pressure() = measure_();
+  *request.mutable_appends() = ToAppendReport(engine_.TakeTally());
   settings_.FillHeartbeat(request);
   if (identity_ != nullptr) {
     request.set_security_number(identity_->persisted_state_number());

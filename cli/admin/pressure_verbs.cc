@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "absl/strings/str_format.h"
+#include "cli/admin/activity_report.h"
 #include "cli/admin/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
@@ -21,10 +22,13 @@ namespace {
 using Server = v1::GetClusterPressureResponse::Server;
 
 constexpr std::string_view kClearScreen = "\x1b[H\x1b[J";
+constexpr std::string_view kActivityUnknown =
+    "the busiest logs are unknown, because the leader runs an older release: upgrade the masters";
 
 struct Top {
   std::string interval = "2s";
   bool once = false;
+  bool logs = false;
 };
 
 std::string Percent(double share) { return absl::StrFormat("%.0f%%", 100 * share); }
@@ -80,6 +84,32 @@ void AddRow(Table& table, const Server& server, std::vector<std::string> numbers
   table.Add(std::move(row));
 }
 
+absl::StatusOr<v1::GetClusterPressureResponse> FetchTop(const MasterAdminClient& master,
+                                                        bool with_activity) {
+  // In a large namespace, the leader needs several requests to find the paths. The limit is for
+  // logs that come and go faster than that.
+  constexpr int kMaxRequests = 100;
+  v1::GetClusterPressureRequest request;
+  request.set_with_activity(with_activity);
+  for (int sent = 1;; ++sent) {
+    APPENDFS_ASSIGN_OR_RETURN(v1::GetClusterPressureResponse cluster, master.Call(request));
+    if (!cluster.activity().is_finding_paths() || sent == kMaxRequests) return cluster;
+  }
+}
+
+void PrintTopSample(const Top& top, const v1::GetClusterPressureResponse& cluster, Output& output) {
+  if (output.json) {
+    output.out << ToText(top.logs ? ActivityJson(cluster.activity()) : ToJson(cluster)) << "\n";
+    return;
+  }
+  if (!top.logs) {
+    PrintTop(cluster, output);
+    output.out << "\n";
+  }
+  output.out << (cluster.has_activity() ? ActivityTables(cluster.activity())
+                                        : StrCat(kActivityUnknown, "\n"));
+}
+
 absl::StatusOr<ExitCode> ShowTop(const Top& top, const MasterAdminClient& master, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(const auto interval, ParseDuration(top.interval));
   if (interval < std::chrono::milliseconds(100))
@@ -87,17 +117,17 @@ absl::StatusOr<ExitCode> ShowTop(const Top& top, const MasterAdminClient& master
   const bool screen = !top.once && !output.json && ::isatty(STDOUT_FILENO);
   while (true) {
     absl::StatusOr<v1::GetClusterPressureResponse> cluster =
-        master.Call(v1::GetClusterPressureRequest());
+        FetchTop(master, top.logs || !output.json);
+    if (cluster.ok() && top.logs && !cluster->has_activity())
+      return MakeError(v1::VERSION_MISMATCH, kActivityUnknown);
     if (!cluster.ok() && (top.once || !IsTransient(cluster.status()))) return cluster.status();
     // Clear the screen without the output stream, which would escape the control sequence. The
     // previous screen has been flushed.
     if (screen) APPENDFS_RETURN_IF_ERROR(WriteAll(STDOUT_FILENO, kClearScreen, "standard output"));
     if (!cluster.ok())
       output.out << FromAbsl(cluster.status().message()) << "\n";
-    else if (output.json)
-      output.out << ToText(ToJson(*cluster)) << "\n";
     else
-      PrintTop(*std::move(cluster), output);
+      PrintTopSample(top, *cluster, output);
     if (top.once || !output.out.flush()) return ExitCode::kDone;
     std::this_thread::sleep_for(interval);
   }
@@ -166,12 +196,12 @@ void AddPressureVerbs(CLI::App& admin, Context& context) {
 
   auto top = std::make_shared<Top>();
   CLI::App* verb = AddVerb(
-      admin, context, "top", "Show live append activity per chunkserver, busiest first",
-      [&context, top] {
+      admin, context, "top", "Show the busiest chunkservers, logs and hosts", [&context, top] {
         return RunAdminCommand(context, [top](const MasterAdminClient& master, Output& output) {
           return ShowTop(*top, master, output);
         });
       });
+  verb->add_flag("--logs", top->logs, "Show only logs and hosts; needed to get them with --json");
   verb->add_flag("--once", top->once, "Print once and exit");
   verb->add_option("--interval", top->interval, "Refresh interval (default: 2s)")
       ->type_name("DURATION");

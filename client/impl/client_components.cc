@@ -49,9 +49,7 @@ AppenderOptions ToAppenderOptions(const ClientOptions& options, uint64_t chunk_b
 }
 
 std::string DefaultDescription() {
-  char host[256] = "";
-  gethostname(host, sizeof host - 1);
-  return StrCat(program_invocation_short_name, " (pid ", getpid(), ") on ", host);
+  return StrCat(program_invocation_short_name, " (pid ", getpid(), ") on ", ThisHostName());
 }
 
 // Returns a number that identifies this process in the cluster: the id of its session or, if it has

@@ -4,6 +4,7 @@
 #include <random>
 #include <string>
 
+#include "client/local_host.h"
 #include "common/protocol.h"
 #include "common/utf8.h"
 #include "common/version.h"
@@ -17,6 +18,7 @@ inline v1::OpenSessionRequest NewOpenSessionRequest(const std::string& cluster_u
   v1::OpenSessionRequest request;
   *request.mutable_version() = OurProtocol();
   request.set_program_version(ProgramVersion());
+  request.set_host(ThisHostName());
   request.set_cluster_uuid(cluster_uuid);
   request.set_follows_logs(true);
   request.set_description(ToValidUtf8(description));

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/local_host.h"
 #include "client/restart/restart_journal.h"
 #include "client/rpc/open_session_request.h"
 #include "common/interruption.h"
@@ -201,6 +202,7 @@ void Session::Run(Listener& listener) {
 void Session::KeepAlive() {
   v1::KeepAliveRequest request;
   request.set_program_version(ProgramVersion());
+  request.set_host(ThisHostName());
   request.set_follows_logs(true);
   const Duration began = clock_.Monotonic();
   uint64_t known;
@@ -284,6 +286,7 @@ void Session::Renew() {
   listener_->OnNewSession(id());
   v1::KeepAliveRequest reclaim;
   reclaim.set_program_version(ProgramVersion());
+  reclaim.set_host(ThisHostName());
   {
     absl::MutexLock lock(&mutex_);
     reclaim.set_client_id(id_.value());

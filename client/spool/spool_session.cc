@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/local_host.h"
 #include "client/rpc/open_session_request.h"
 #include "client/spool/spool_identity.h"
 #include "common/planted.h"
@@ -91,6 +92,7 @@ absl::StatusOr<bool> SpoolSession::CheckOwn(const v1::SpoolFill& fill, Duration 
   }
   v1::KeepAliveRequest request;
   request.set_program_version(ProgramVersion());
+  request.set_host(ThisHostName());
   request.set_client_id(id().value());
   *request.mutable_spool() = fill;
   if (!HasReason(master_.Call(request, deadline).status(), v1::SESSION_EXPIRED)) return false;

@@ -2,6 +2,7 @@
 common_util_lib = static_library('appendfs_common_util',
   'adaptive_ticker.cc',
   'address.cc',
+  'append_tally.cc',
   'batch_scope.cc',
   'batching_executor.cc',
   'plural.cc',

@@ -11,6 +11,7 @@ struct MenuEntry {
 };
 constexpr MenuEntry kMenu[] = {
     {MenuItem::kCluster, "href=\"./\">Cluster</a>"_html},
+    {MenuItem::kTop, "href=\"top\">Top</a>"_html},
     {MenuItem::kFiles, "href=\"files?path=/\">Files</a>"_html},
     {MenuItem::kGrep, "href=\"grep\">Search</a>"_html},
     {MenuItem::kClients, "href=\"clients\">Clients</a>"_html},

@@ -7,6 +7,7 @@
 #include "common/log_chain.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
+#include "master/activity/activity_monitor.h"
 #include "master/calls/call_visitor.h"
 #include "master/calls/lease_check.h"
 #include "master/calls/path_claims.h"
@@ -35,6 +36,12 @@ void RefuseSuccessor(v1::FilePlan& plan) {
   if (!IsSuccessor(plan.attributes())) return;
   plan.set_sealed(true);
   plan.set_appendable(false);
+}
+
+void RecordHost(const LeaderContext& context, uint64_t client, std::string_view host,
+                const std::string& address) {
+  if (context.activity)
+    context.activity->OnClient(*context.log.Snapshot(), ClientId(client), host, address);
 }
 
 // Returns a function that maps the response of a mutation to the inodes that the mutation changed.
@@ -307,11 +314,20 @@ void ClientStream::Run(CallContext call_context, v1::MasterCall& call) {
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::OpenSessionRequest& request) {
-  calls_.OpenSession(request, AnswerTo(call_context, request), caller());
+  auto opened = [self = Self(), host = request.host(), address = peer_address(),
+                 answer = AnswerTo(call_context, request)](
+                    absl::StatusOr<v1::OpenSessionResponse> session) mutable {
+    if (session.ok()) RecordHost(self->calls_.context(), session->client_id(), host, address);
+    std::move(answer)(std::move(session));
+  };
+  calls_.OpenSession(request, std::move(opened), caller());
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::KeepAliveRequest& request) {
   absl::StatusOr<v1::KeepAliveResponse> response = calls_.KeepAlive(request, caller());
+  // Path claims and reports on an inherited spool may come from another host than the session's.
+  if (response.ok() && !request.has_path_claim() && !request.has_inherited())
+    RecordHost(calls_.context(), request.client_id(), request.host(), peer_address());
   if (!response.ok() || !request.has_path_claim())
     return AnswerTo(call_context, request)(std::move(response));
   ServePathClaim(calls_.context(), request, *std::move(response), AnswerTo(call_context, request));

@@ -11,6 +11,7 @@
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
+#include "master/activity/activity_monitor.h"
 #include "master/base/master_addresses.h"
 #include "master/base/peer_version.h"
 #include "master/calls/lease_check.h"
@@ -463,6 +464,8 @@ void MasterCalls::OpenCurrentTail(const v1::OpenTailRequest& request, Duration d
           if (!now.ok() || now->inode() != file.inode())
             return OpenCurrentTail(request, deadline, std::move(reply));
         }
+        if (context_.activity && !request.reserves_next())
+          context_.activity->OnTail(*tables, ClientId(request.client_id()), file, chunk.status());
         std::move(reply)(
             CheckLeaderLease(context_, MakeTailResponse(*tables, request, file, std::move(chunk))));
       });

@@ -7,6 +7,7 @@
 
 #include "common/lease/leases.h"
 #include "common/rpc/server.h"
+#include "master/activity/activity_monitor.h"
 #include "master/archive/archiver.h"
 #include "master/auth/identities.h"
 #include "master/base/call_observer.h"
@@ -143,6 +144,8 @@ absl::Status LeaderState::OpenChunks() {
       opened_.incarnation, options_.chunk_bytes, &dependencies_.events, &dependencies_.disk_space,
       lease_, dependencies_.masters, identities_.get(), peers_.get(), dependencies_.credentials});
   context_->locks = locks_.get();
+  activity_ = std::make_unique<ActivityMonitor>(dependencies_.clock);
+  context_->activity = activity_.get();
   context_->on_rows_read = [this](uint64_t rows) { dependencies_.calls.OnRowsRead(rows); };
   return absl::OkStatus();
 }

@@ -155,6 +155,7 @@ class LeaderState {
   NamespaceStateMachine machine_;
   OpenInodes open_inodes_;
   std::unique_ptr<InodeLeases> inode_leases_;
+  std::unique_ptr<ActivityMonitor> activity_;
   std::unique_ptr<MasterCalls> calls_;  // outlives the log and `chunks_`, which reply through it
   OpenedMetaLog opened_;
   std::unique_ptr<Sessions> sessions_;

@@ -1,4 +1,5 @@
 #include "common/protocol.h"
+#include "master/activity/activity_monitor.h"
 #include "master/calls/lease_check.h"
 #include "master/chunks/chunk_manager.h"
 #include "master/services/reply.h"
@@ -17,7 +18,9 @@ class PressureService final : public v1::Pressure::CallbackService {
 
   Reactor* GetClusterPressure(Context* context, const v1::GetClusterPressureRequest* request,
                               v1::GetClusterPressureResponse* response) override {
-    return Answer(context, response, CheckLeaderLease(context_, DoGetClusterPressure(*request)));
+    return AnswerFrom(*executor_, context, response, [this, request] {
+      return CheckLeaderLease(context_, DoGetClusterPressure(*request));
+    });
   }
 
  private:
@@ -35,10 +38,16 @@ class PressureService final : public v1::Pressure::CallbackService {
       server.set_available_bytes(info.available_bytes());
       if (info.has_pressure()) *server.mutable_pressure() = info.pressure();
     }
+    if (request.with_activity() && context_.activity) {
+      APPENDFS_ASSIGN_OR_RETURN(*response.mutable_activity(),
+                                context_.activity->Report(*context_.log.Snapshot(), list));
+    }
     return response;
   }
 
   const LeaderContext context_;
+  // Finding the paths of logs scans the tables, which must not delay heartbeats.
+  const std::unique_ptr<Executor> executor_ = MakeThreadExecutor("top");
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "common/protocol.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
+#include "master/activity/activity_monitor.h"
 #include "master/archive/archiver.h"
 #include "master/base/master_addresses.h"
 #include "master/calls/compression_advice.h"
@@ -115,6 +116,8 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
                     CheckLeaderLease<v1::HeartbeatResponse>(context_, binding_status));
     v1::HeartbeatResponse heartbeat_response = context_.chunks.Heartbeat(*request);
     settings_.OnHeartbeat(*request, heartbeat_response);
+    if (context_.activity && !heartbeat_response.register_again())
+      context_.activity->OnHeartbeat(*context_.log.Snapshot(), *request);
     heartbeat_response.set_archives_data(context_.archiver && context_.archiver->has_data());
     FillMasterAddresses(context_.masters, heartbeat_response);
     if (!request->at_rest().empty() && !heartbeat_response.register_again())

@@ -33,7 +33,7 @@ LAYERS: dict[str, list[str]] = {
     ],
     "master": [
         "server", "services", "monitoring/pages", "monitoring/preview", "monitoring", "calls",
-        "expiry", "rotation", "archive",
+        "activity", "expiry", "rotation", "archive",
         "jobs", "auth", "raft", "raft/etcd", "chunks/manager", "chunks/status", "chunks/fleet",
         "chunks/registry", "chunks/tails", "chunks/merging", "chunks/digests", "chunks/repair",
         "chunks/recovery", "chunks/cluster", "chunks", "sessions", "storage", "state/ops", "state",

@@ -20,7 +20,7 @@ test('master_calls', executable('master_calls_test',
     'calls/call_authorizer_test.cc', 'calls/guest_limits_test.cc', 'auth/tls_migration_test.cc',
     'auth/guests_test.cc', 'auth/identities_test.cc', 'auth/invitations_test.cc',
     'auth/keys_test.cc', 'auth/master_identities_test.cc', 'auth/root_only_test.cc',
-    'chunks/server_client_test.cc',
+    'chunks/server_client_test.cc', 'activity/activity_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [memory_tables, master_calls, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_join.h"
+#include "common/activity_text.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 #include "common/util/units.h"
@@ -74,6 +75,40 @@ Html ClientsPage(const std::vector<ClientInfo>& clients, uint64_t now_ns) {
                                     HtmlOf("Connected mounts, commands and programs, newest first. "
                                            "The client IDs also appear in the logs."_html)),
                            table.Done(HtmlOf("No clients are connected."_html))));
+}
+
+Html TopPage(const v1::Activity& activity) {
+  const auto text = [](const std::string& name) {
+    return HtmlOf("<bdi>"_html, name, "</bdi>"_html);
+  };
+  const auto rate = [](uint64_t bytes) {
+    return HtmlOf(FormatByteRate(static_cast<double>(bytes)));
+  };
+  CardTable logs("Logs"_html,
+                 {{"Log"_html, true}, {"Now"_html}, {"Total"_html}, {"Hosts"_html, true}});
+  for (const v1::Activity::Log& log : activity.logs()) {
+    Html name = text(LogNameText(log));
+    if (!log.removed() && !log.path().empty()) name = PathLink(log.path(), name);
+    if (const std::string state = LogStateText(log); !state.empty())
+      name << " <i class=\"odd\">"_html << state << "</i>"_html;
+    logs.Row({name, rate(log.byte_rate()), HtmlOf(Bytes(log.bytes())), text(LogHostsText(log))});
+  }
+  CardTable hosts("Hosts"_html, {{"Host"_html, true}, {"Now"_html}, {"Total"_html}});
+  for (const v1::Activity::Host& host : activity.hosts())
+    hosts.Row({text(host.name()), rate(host.byte_rate()), HtmlOf(Bytes(host.bytes()))});
+
+  Html main = Heading1("Top"_html, HtmlOf("The busiest logs and hosts of the last "_html,
+                                          FormatTimeSpan(activity.window_ms()),
+                                          ". In a terminal: <code>appendfs admin top</code>"_html));
+  const bool is_complete = activity.unreported_servers().empty();
+  if (!is_complete)
+    main << "<p><b class=\"odd\">"_html << UnreportedText(activity) << "</b></p>"_html;
+  const Html none =
+      HtmlOf(is_complete && activity.logs().empty() ? "No appends."_html : "None are known."_html);
+  main << "<section class=\"top\"><h2>Logs</h2>"_html << logs.Done(none)
+       << "</section><section class=\"top\"><h2>Hosts</h2>"_html << hosts.Done(none)
+       << "</section>"_html;
+  return RenderPage({"top", MenuItem::kTop, /*auto_refresh=*/true}, main);
 }
 
 Html QuotasPage(const v1::ListQuotasResponse& quotas) {

@@ -7,6 +7,7 @@
 #include "common/web/html.h"
 #include "master/sessions/client_list.h"
 #include "proto/expiry.pb.h"
+#include "proto/pressure.pb.h"
 #include "proto/quota.pb.h"
 #include "proto/rotation.pb.h"
 #include "proto/settings.pb.h"
@@ -16,6 +17,7 @@ namespace appendfs {
 
 // Pages that each show one list. They are read-only, and name the command for making changes.
 Html ClientsPage(const std::vector<ClientInfo>& clients, uint64_t now_ns);
+Html TopPage(const v1::Activity& activity);
 Html QuotasPage(const v1::ListQuotasResponse& quotas);
 Html RulesPage(const v1::ListRotationResponse& rotation, const v1::ListExpiryResponse& expiry);
 Html TrashPage(const v1::ListTrashResponse& trash, uint64_t now_ns);

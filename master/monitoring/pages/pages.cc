@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "common/web/responses.h"
 #include "common/web/template.h"
+#include "master/activity/activity_monitor.h"
 #include "master/expiry/expiry_driver.h"
 #include "master/monitoring/cluster_status.h"
 #include "master/monitoring/pages/list_pages.h"
@@ -65,6 +66,14 @@ Page Clients(const PageContext& context) {
                     });
 }
 
+Page Top(const PageContext& context, const Query&) {
+  const LeaderContext& master = context.master;
+  if (!master.activity)
+    return ToPage(FailurePage(MakeError(v1::NOT_READY, "this master does not track appends")), 503);
+  return AnswerWith(master.activity->Report(*master.log.Snapshot(), master.chunks.ListServers()),
+                    TopPage);
+}
+
 Page Rules(const PageContext& context, const Query&) {
   const LeaderContext& master = context.master;
   const absl::StatusOr<v1::ListExpiryResponse> expiry =
@@ -106,6 +115,7 @@ HttpServer::Pages ClusterPages(const PageSource& source) {
   return {
       {"/", of([](const PageContext& context, const Query&) { return Overview(context); })},
       {"/server", of(Server)},
+      {"/top", of(Top)},
       {"/files", of(AnswerPath)},
       {"/text", of(AnswerText)},
       {"/search", of(AnswerSearch)},

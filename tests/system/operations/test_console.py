@@ -93,7 +93,8 @@ def console(closed: Cluster) -> Iterator[Console]:
 
 
 def test_operator_sees_pages_and_log_text(closed: Cluster, console: Console) -> None:
-    for page in ("", "files", "clients", "quotas", "trash", "settings", "search", "page.css"):
+    pages = ("", "top", "files", "clients", "quotas", "trash", "settings", "search", "page.css")
+    for page in pages:
         assert console.get(page)[0] == 200, page
     assert "a.log" in console.get("files", path="/web")[1]
     assert "confidential two" in console.get("text", path="/web/a.log")[1]
