@@ -23,6 +23,10 @@ bool IsPermanent(Reason reason) {
          reason == v1::LOCK_LOST;
 }
 
+bool IsOutOfSpace(const absl::Status& status) {
+  return HasReason(status, v1::QUOTA_EXCEEDED) || HasReason(status, v1::NO_SPACE);
+}
+
 bool IsGrantError(Reason reason) {
   return reason == v1::GRANT_OUTDATED || reason == v1::ACCESS_DENIED;
 }

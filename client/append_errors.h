@@ -16,6 +16,8 @@ bool IsDefinite(Reason reason);
 // Returns true if this error from the master or a primary means that the record can never be
 // appended, whatever an operator does.
 bool IsPermanent(Reason reason);
+// Returns true if a working cluster refuses the file's appends for lack of quota or free space.
+bool IsOutOfSpace(const absl::Status& status);
 // Returns true if a primary rejected the batch's grant (capability token): it does not know the
 // signing key (any more, or yet), or the grant belongs to another client. The master can issue a
 // new grant.

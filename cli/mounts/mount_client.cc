@@ -20,8 +20,8 @@ class MountClient::Implementation {
   template <class Request, class Response>
   absl::StatusOr<Response> Call(grpc::Status (v1::MountControl::Stub::*method)(grpc::ClientContext*,
                                                                                const Request&,
-                                                                               Response*)) {
-    Request request;
+                                                                               Response*),
+                                Request request = {}) {
     *request.mutable_version() = OurProtocol();
     grpc::ClientContext context;
     SetDeadline(context, timeout_);
@@ -47,6 +47,10 @@ absl::StatusOr<v1::GetMountStatsResponse> MountClient::GetStats() {
 
 absl::StatusOr<v1::AbortMountResponse> MountClient::Abort() {
   return implementation_->Call(&v1::MountControl::Stub::Abort);
+}
+
+absl::StatusOr<v1::DropBacklogResponse> MountClient::DropBacklog(v1::DropBacklogRequest request) {
+  return implementation_->Call(&v1::MountControl::Stub::DropBacklog, std::move(request));
 }
 
 absl::Status MountClient::Restart() {

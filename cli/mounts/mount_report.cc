@@ -41,6 +41,10 @@ Json ToJson(const MountReport& report) {
   return json;
 }
 
+uint64_t UsableBytes(const v1::MountSpool& spool) {
+  return spool.has_usable_bytes() ? spool.usable_bytes() : spool.room_bytes();
+}
+
 Json ToJson(const v1::MountSpool& spool) {
   Json json;
   AddBytes(json, "directory", spool.directory());
@@ -53,6 +57,8 @@ Json ToJson(const v1::MountSpool& spool) {
                {"shipped_per_second", spool.shipped_per_second()},
                {"refused_records", spool.refused_records()},
                {"refused_files", spool.refused_files()},
+               {"refused_bytes", spool.refused_bytes()},
+               {"usable_bytes", UsableBytes(spool)},
                {"perhaps_twice", spool.perhaps_twice()},
                {"trouble", spool.trouble()},
                {"unavailable", spool.unavailable()}});
@@ -132,6 +138,13 @@ void PrintSpool(const v1::MountSpool& spool, Output& output) {
   if (spool.refused_files() > 0)
     output.out << "         " << Counted(spool.refused_files(), "file")
                << " in refused/ with records that could not be appended\n";
+  if (spool.refused_bytes() > 0)
+    output.out << "         refused records take " << BytesWithUnit(spool.refused_bytes())
+               << " of the spool\n";
+  // The directory's other files alone never take more than half.
+  if (UsableBytes(spool) < spool.room_bytes() / 2)
+    output.out << "         the disk's free space limits the spool to "
+               << BytesWithUnit(UsableBytes(spool)) << "\n";
   if (spool.perhaps_twice() > 0)
     output.out << "         an operator ended this spool: "
                << Counted(spool.perhaps_twice(), "record") << " may have been appended twice\n";

@@ -1,11 +1,14 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <chrono>
+#include <cstdlib>
 #include <iostream>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "cli/mounts/mount_client.h"
 #include "cli/mounts/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
@@ -13,6 +16,7 @@
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_reader.h"
 #include "common/str_cat.h"
+#include "common/util/plural.h"
 
 namespace appendfs::cli {
 namespace {
@@ -105,10 +109,65 @@ absl::Status CatSpool(const SpoolArguments& arguments) {
   return CheckSpoolIntact(spool, arguments.directory);
 }
 
+struct DropArguments {
+  std::string mountpoint, file;
+  bool is_confirmed = false;
+};
+
+// Returns a text such as "anna(0)@web1". Under sudo, the user id alone would always name root.
+std::string DescribeLocalUser() {
+  char host[256] = "";
+  gethostname(host, sizeof host - 1);
+  const char* name = std::getenv("SUDO_USER");
+  if (name == nullptr) name = std::getenv("LOGNAME");
+  return StrCat(name == nullptr ? "uid" : name, "(", getuid(), ")@", host);
+}
+
+absl::Status DropBacklog(const DropArguments& arguments, Output output) {
+  // Longer than the daemon waits for its journal to be rewritten.
+  constexpr std::chrono::minutes kDropTimeout(3);
+  APPENDFS_ASSIGN_OR_RETURN(const MountEntry mount, FindMountAt(arguments.mountpoint));
+  APPENDFS_RETURN_IF_ERROR(CheckSocketOf(mount));
+  MountClient daemon(SocketOf(mount), kDropTimeout);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::GetMountStatsResponse stats, daemon.GetStats());
+  if (!stats.has_spool() || !stats.spool().unavailable().empty())
+    return MakeError(v1::NOT_SUPPORTED, StrCat(mount.mountpoint, " is mounted without a spool"));
+  if (!stats.spool().has_usable_bytes())
+    return MakeError(
+        v1::VERSION_MISMATCH,
+        StrCat(mount.mountpoint,
+               ": its daemon is too old to drop records; run `appendfs mount-restart` first"));
+  v1::DropBacklogRequest request;
+  request.set_file(arguments.file);
+  request.set_user(DescribeLocalUser());
+  request.set_sure(arguments.is_confirmed);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::DropBacklogResponse dropped, daemon.DropBacklog(request));
+  if (output.json) {
+    output.out << ToPrettyText({{"records", dropped.records()},
+                                {"bytes", dropped.bytes()},
+                                {"refused_bytes", dropped.refused_bytes()},
+                                {"dropped", arguments.is_confirmed},
+                                {"audited", dropped.audited()}})
+               << "\n";
+    return absl::OkStatus();
+  }
+  output.out << PrintableName(arguments.file)
+             << (arguments.is_confirmed ? ": dropped " : ": would drop ")
+             << Counted(dropped.records(), "waiting record") << " ("
+             << BytesWithUnit(dropped.bytes()) << ") and " << BytesWithUnit(dropped.refused_bytes())
+             << " in refused/\n";
+  if (!arguments.is_confirmed)
+    output.out << "They cannot be restored. Add --yes to drop them.\n";
+  else if (!dropped.audited())
+    output.out << "No master has audited this yet. The mount reports it as soon as it can.\n";
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 void AddSpoolVerbs(CLI::App& app, Context& context) {
-  CLI::App* spool = app.add_subcommand("spool", "Read a local spool directory, without a cluster");
+  CLI::App* spool =
+      app.add_subcommand("spool", "Read a local spool, or drop a log's backlog from it");
   spool->fallthrough();
   spool->require_subcommand(1);
   auto arguments = std::make_shared<SpoolArguments>();
@@ -123,6 +182,17 @@ void AddSpoolVerbs(CLI::App& app, Context& context) {
                  [&context, arguments] { return context.Report(CatSpool(*arguments)); });
   verb->add_option("DIR", arguments->directory, "Spool directory")->required();
   verb->add_option("FILE", arguments->files, "Paths or inodes from 'spool ls' (default: all)");
+
+  auto drop = std::make_shared<DropArguments>();
+  verb = AddVerb(*spool, context, "drop", "Delete a log's records from the spool of a mount",
+                 [&context, drop] {
+                   const absl::Status status = DropBacklog(*drop, context.Stdout());
+                   return status.ok() && !drop->is_confirmed ? ExitCode::kUnhealthy
+                                                             : context.Report(status);
+                 });
+  verb->add_option("MOUNT", drop->mountpoint, "Mount point")->required();
+  verb->add_option("FILE", drop->file, "Path or inode from 'spool ls'")->required();
+  verb->add_flag("--yes", drop->is_confirmed, "Delete the records; without it, only count them");
 }
 
 }  // namespace appendfs::cli

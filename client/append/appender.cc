@@ -10,6 +10,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/synchronization/mutex.h"
+#include "client/append_errors.h"
 #include "client/tail_of_chunk.h"
 #include "common/clock.h"
 #include "common/interruption.h"
@@ -28,30 +29,39 @@ constexpr Duration kWaitForCluster = std::chrono::milliseconds(50);
 // How often a writer checks whether the spool has space again: at first, and at the least.
 constexpr Duration kFirstSpoolPoll = std::chrono::milliseconds(2);
 constexpr Duration kSpoolPollInterval = std::chrono::milliseconds(100);
+// A removed file still gets a backlog of up to this size, so that a short delay leaves no gap in a
+// file that is restored from the trash. A larger one would only fill the cluster.
+constexpr uint64_t kMaxBacklogOfRemovedFile = 8 << 20;
 
 ClientId AppendsAs(const Appender::Shared& shared) {
   return shared.spool_session == nullptr ? shared.session.id() : shared.spool_session->id();
 }
 
+bool IsRefusal(const absl::Status& status) {
+  return IsOutOfSpace(status) || IsPermanent(ReasonOf(status));
+}
+
+absl::Status SpoolShareError() {
+  return MakeError(v1::NO_SPACE,
+                   "the file has used up its share of the spool (see `appendfs mount-stats`)");
+}
+
 }  // namespace
 
-// One writer's wait for space for one record: in the spool, if the record must go there, and in the
-// client's queues. All waits share one deadline, the client's timeout, and return false on timeout
-// or interruption. Used on the writer's thread.
+// One writer's wait for space for one record in the client's queues. All waits share one deadline,
+// the client's timeout, and return false on timeout or interruption. Used on the writer's thread.
 class QueueSpaceWaiter {
  public:
-  QueueSpaceWaiter(const Appender::Shared& shared, uint64_t bytes)
+  QueueSpaceWaiter(const Appender::Shared& shared, const QueueBudget::Held& held, uint64_t bytes)
       : shared_(shared),
+        held_(held),
         bytes_(bytes),
         deadline_(shared.clock.Monotonic() + shared.options.timeout) {}
 
   // Returns the error for a wait that returned false.
   static absl::Status Failure();
 
-  // Waits for space in the spool, which must exist. Also returns when `direct` becomes true, which
-  // means that the file's records bypass the spool.
-  bool AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct, bool is_provisional,
-                  const std::shared_ptr<const void>& mutex_owner) const;
+  Duration deadline() const { return deadline_; }
   bool AwaitQueue() const;
   // Waits for space in the queue and reserves it. Always succeeds for an acknowledged record.
   bool TakeFromQueue(bool is_acknowledged) const;
@@ -61,6 +71,7 @@ class QueueSpaceWaiter {
   bool Await(absl::FunctionRef<bool(Duration)> wait) const;
 
   const Appender::Shared& shared_;
+  const QueueBudget::Held& held_;
   const uint64_t bytes_;
   const Duration deadline_;
 };
@@ -71,25 +82,13 @@ absl::Status QueueSpaceWaiter::Failure() {
   return MakeError(v1::TIMED_OUT, "the append queue stayed full");
 }
 
-bool QueueSpaceWaiter::AwaitSpool(absl::Mutex& mutex, const absl::Condition& direct,
-                                  bool is_provisional,
-                                  const std::shared_ptr<const void>& mutex_owner) const {
-  absl::MutexLock lock(&mutex);
-  for (Duration pause = kFirstSpoolPoll;
-       !direct.Eval() && !shared_.spool->HasSpace(bytes_, is_provisional);
-       pause = std::min(2 * pause, kSpoolPollInterval)) {
-    if (!InterruptionStatus().ok() || shared_.clock.Monotonic() >= deadline_) return false;
-    AwaitUnlessInterrupted(mutex, direct, pause, mutex_owner);
-  }
-  return true;
-}
-
 bool QueueSpaceWaiter::AwaitQueue() const {
-  return Await([this](Duration time) { return shared_.budget.AwaitSpace(bytes_, time); });
+  return Await([this](Duration time) { return shared_.budget.AwaitSpace(bytes_, time, held_); });
 }
 
 bool QueueSpaceWaiter::TakeFromQueue(bool is_acknowledged) const {
-  if (Await([this](Duration time) { return shared_.budget.Acquire(bytes_, time); })) return true;
+  if (Await([this](Duration time) { return shared_.budget.Acquire(bytes_, time, held_); }))
+    return true;
   if (!is_acknowledged) return false;
   shared_.budget.Take(bytes_);  // AwaitQueue found space, but others have taken it since
   return true;
@@ -98,8 +97,9 @@ bool QueueSpaceWaiter::TakeFromQueue(bool is_acknowledged) const {
 bool QueueSpaceWaiter::Await(absl::FunctionRef<bool(Duration)> wait) const {
   if (shared_.spool != nullptr) {
     if (wait(kWaitForCluster)) return true;
+    if (!InterruptionStatus().ok()) return false;
     // Spilling into a full spool would block files that the cluster is still serving.
-    if (shared_.spill_all && shared_.spool->HasSpace(0)) shared_.spill_all();
+    if (shared_.spill_all && !shared_.spool->is_full()) shared_.spill_all();
   }
   return wait(deadline_ - shared_.clock.Monotonic());
 }
@@ -150,6 +150,7 @@ std::shared_ptr<KnownSize> Appender::KnownSizeOfTail() const {
 // The size of an earlier file is final, and its readers get it from the master.
 void Appender::OnAppended(FileOffset offset, uint64_t bytes) {
   last_append_ = shared_.clock.Monotonic();
+  shared_.is_stalled = false;
   if (!last_tail_.handle || offset.bytes() < last_tail_.log_offset) return;
   if (const std::shared_ptr<KnownSize> known = KnownSizeOfTail())
     known->Raise(offset.bytes() - last_tail_.log_offset + bytes);
@@ -166,15 +167,16 @@ bool Appender::OnRemoved(Duration time) {
 void Appender::Append(std::string_view record, std::optional<FileOffset> expected, Appended done,
                       const WriteContext& context) {
   bool refused = is_rotated_ || record.empty() || record.size() > shared_.options.batch_bytes;
-  bool has_space = refused || ReserveSpace(record.size(), context.is_acknowledged);
+  const absl::Status space =
+      refused ? absl::OkStatus() : ReserveSpace(record.size(), context.is_acknowledged);
   Interruption* const interruption = context.interruption;
   uint64_t id = 0;
   {
     absl::MutexLock lock(&mutex_);
     Duration now = shared_.clock.Monotonic();
     UseTail();  // the constructor may have taken a tail from the chunk list
-    if (is_rotated_ || !has_space) {
-      core_.Refuse(is_rotated_ ? refusal_ : QueueSpaceWaiter::Failure(), std::move(done), now);
+    if (is_rotated_ || !space.ok()) {
+      core_.Refuse(is_rotated_ ? refusal_ : space, std::move(done), now);
       Step();
     } else if (core_.Queue(record, expected, std::move(done), now, context)) {
       Step();
@@ -190,26 +192,79 @@ void Appender::Append(std::string_view record, std::optional<FileOffset> expecte
 }
 
 absl::Status Appender::AwaitRoom(uint64_t bytes) {
-  const QueueSpaceWaiter wait(shared_, bytes);
-  return AwaitSpool(wait) && wait.AwaitQueue() ? absl::OkStatus() : QueueSpaceWaiter::Failure();
+  SetUnusedAdmission(0);
+  APPENDFS_RETURN_IF_ERROR(AwaitRoom(bytes, QueueSpaceWaiter(shared_, held_bytes_, bytes)));
+  SetUnusedAdmission(bytes);
+  return absl::OkStatus();
 }
 
-// A full spool blocks only writers with records that must go to the spool.
-bool Appender::AwaitSpool(const QueueSpaceWaiter& wait) {
-  if (shared_.spool == nullptr) return true;
-  auto direct = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-    return !core_.spill_policy().spooling();
+absl::Status Appender::AwaitRoom(uint64_t bytes, const QueueSpaceWaiter& wait) {
+  APPENDFS_RETURN_IF_ERROR(AwaitSpool(bytes, wait.deadline()));
+  if (wait.AwaitQueue()) return absl::OkStatus();
+  *admitted_bytes_ -= bytes;
+  return QueueSpaceWaiter::Failure();
+}
+
+// A log that is over its share continues while the cluster takes its records, and waits while the
+// cluster is slow or unreachable. A refusal lasts until an operator acts, so it ends the wait.
+absl::Status Appender::AwaitSpool(uint64_t bytes, Duration deadline) {
+  using Admission = SpoolBudget::Admission;
+  if (shared_.spool == nullptr) {
+    *admitted_bytes_ += bytes;
+    return absl::OkStatus();
+  }
+  auto is_direct = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return !core_.spill_policy().spooling() && core_.tail() && !shared_.is_stalled;
   };
-  return wait.AwaitSpool(mutex_, absl::Condition(&direct), IsProvisional(inode_),
-                         shared_from_this());
+  for (Duration pause = kFirstSpoolPoll;; pause = std::min(2 * pause, kSpoolPollInterval)) {
+    const uint64_t held = held_bytes_;
+    uint64_t others = *admitted_bytes_;
+    const auto claim = [&] {
+      return admitted_bytes_->compare_exchange_strong(others, others + bytes);
+    };
+    const Admission admission =
+        shared_.spool->Admit(inode_, {bytes, held, others + shared_.budget.used()});
+    if (admission == Admission::kAccept) {
+      if (claim()) return absl::OkStatus();
+      continue;
+    }
+    if (admission == Admission::kReject) return SpoolShareError();
+    if (shared_.spool->empty()) shared_.is_stalled = false;  // no response is outstanding
+    absl::MutexLock lock(&mutex_);
+    const bool was_direct = is_direct();
+    if (admission == Admission::kOnlyDirect && was_direct) {
+      if (claim()) return absl::OkStatus();
+      continue;
+    }
+    APPENDFS_RETURN_IF_ERROR(refusal_);
+    const Duration now = shared_.clock.Monotonic();
+    if (!core_.spill_policy().spooling())
+      if (const auto request = core_.ProbeTail(now)) RequestTail(*request);
+    if (absl::Status cause = core_.tail_failure(); IsRefusal(cause)) return cause;
+    APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+    if (now >= deadline) return SpoolShareError();
+    auto has_changed = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+      return held_bytes_ < held || is_direct() != was_direct;
+    };
+    AwaitUnlessInterrupted(mutex_, absl::Condition(&has_changed), pause, shared_from_this());
+  }
 }
 
-bool Appender::ReserveSpace(uint64_t bytes, bool is_acknowledged) {
-  const QueueSpaceWaiter wait(shared_, bytes);
+absl::Status Appender::ReserveSpace(uint64_t bytes, bool is_acknowledged) {
+  const QueueSpaceWaiter wait(shared_, held_bytes_, bytes);
   // The writer of a provisional inode has called AwaitRoom. Waiting here would hold up the move
   // that frees the space.
   const bool has_waited = is_acknowledged || IsProvisional(inode_);
-  return (has_waited || AwaitSpool(wait)) && wait.TakeFromQueue(is_acknowledged);
+  if (!has_waited) {
+    SetUnusedAdmission(0);
+    APPENDFS_RETURN_IF_ERROR(AwaitRoom(bytes, wait));
+  }
+  const bool is_queued = wait.TakeFromQueue(is_acknowledged);
+  if (!has_waited) *admitted_bytes_ -= bytes;
+  SetUnusedAdmission(0);
+  if (!is_queued) return QueueSpaceWaiter::Failure();
+  held_bytes_ += bytes;
+  return absl::OkStatus();
 }
 
 void Appender::Interrupt(uint64_t record, const absl::Status& why) {
@@ -337,7 +392,9 @@ absl::Status Appender::TakeFailure() {
 void Appender::Restore() {
   {
     absl::MutexLock lock(&mutex_);
-    shared_.budget.Take(core_.Restore(shared_.clock.Monotonic()));
+    const uint64_t bytes = core_.Restore(shared_.clock.Monotonic());
+    shared_.budget.Take(bytes);
+    held_bytes_ += bytes;
     Step();
   }
   Finish();
@@ -375,7 +432,46 @@ void Appender::GiveToSpool() {
                      CurrentGuard().session);
 }
 
+absl::Status Appender::SpoolBlockage() const {
+  absl::MutexLock lock(&mutex_);
+  const absl::Status cause = core_.retry_cause();
+  // After a permanent error the records are not retried: they are moving to refused/.
+  return spooled_bytes_ > 0 && !IsPermanent(ReasonOf(cause)) ? cause : absl::OkStatus();
+}
+
+void Appender::OnUnlinked(const absl::Status& why) {
+  {
+    absl::MutexLock lock(&mutex_);
+    if (spooled_bytes_ > kMaxBacklogOfRemovedFile || IsOutOfSpace(core_.tail_failure()))
+      AbandonBacklog(why);
+  }
+  Finish();
+}
+
+void Appender::OnDrop() {
+  {
+    absl::MutexLock lock(&mutex_);
+    if (!is_handed_over_) AbandonBacklog(absl::OkStatus());
+  }
+  Finish();
+}
+
+void Appender::AbandonBacklog(const absl::Status& refusal) {
+  const absl::Status why =
+      refusal.ok()
+          ? MakeError(v1::INPUT_OUTPUT, "an operator has dropped the records from the spool")
+          : refusal;
+  if (core_.has_queued()) GiveToSpool();
+  abandoned_ = core_.spill_policy().spooled();
+  spooled_bytes_ = 0;
+  if (!IsProvisional(inode_)) core_.AbandonSpooled(why);  // a provisional inode keeps spooling
+  waiters_->OnAbandoned(abandoned_, why, due_);
+  shared_.spool->Discard(inode_, abandoned_, refusal);
+  Step();
+}
+
 void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
+  if (shipped.sequence <= abandoned_) return;
   spooled_bytes_ -= shipped.bytes;
   if (shipped.outcome.ok()) OnAppended(*shipped.outcome, shipped.bytes);
   waiters_->OnShipped(shipped, due_);
@@ -396,7 +492,8 @@ void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
 void Appender::OnLoaded(std::vector<SpooledBatch> batches) {
   {
     absl::MutexLock lock(&mutex_);
-    for (SpooledBatch& batch : batches) core_.OnLoaded(std::move(batch));
+    for (SpooledBatch& batch : batches)
+      if (batch.sequence > abandoned_) core_.OnLoaded(std::move(batch));
     UseTail();  // after TakeOver, these can be the first batches for the constructor's tail
     Step();
   }
@@ -415,6 +512,7 @@ void Appender::OnDurable(Sequence newest) {
 void Appender::OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why) {
   {
     absl::MutexLock lock(&mutex_);
+    if (sequence <= abandoned_) return;
     spooled_bytes_ -= bytes;
     core_.spill_policy().OnLoaded(sequence);
     core_.spill_policy().OnAnswered();
@@ -491,6 +589,7 @@ void Appender::Step() {
     for (const AppenderCore::Shipped& shipped : output.shipped) OnShipped(shipped);
     for (auto& flush : output.flushes) FlushSpooled(flush.to_spool, std::move(flush.done));
     if (output.spill) {
+      if (!IsRefusal(core_.tail_failure())) shared_.is_stalled = true;
       GiveToSpool();
       continue;
     }
@@ -597,6 +696,9 @@ void Appender::OnTailResponse(ClientId requested_as, const AppendGuards::Guard& 
       core_.OnTail(requested_as, *tail, now);
     else
       core_.OnTailError(tail.status(), now);
+    if (IsRefusal(tail.status())) shared_.is_stalled = false;
+    if (spooled_bytes_ > 0 && IsOutOfSpace(tail.status()) && shared_.verifier != nullptr)
+      shared_.verifier->CheckName(inode_);
     if (was_cut_off && core_.tail()) shared_.last_recovery = now;
     UseTail();
     Step();
@@ -690,6 +792,7 @@ void Appender::Deliver() {
     for (AppenderCore::Completion& answer : answers) {
       if (shared_.guards != nullptr && HasReason(answer.outcome.status(), v1::IN_DOUBT))
         shared_.guards->OnInDoubt(inode_);
+      held_bytes_ -= answer.bytes;
       shared_.budget.Release(answer.bytes);
       std::move(answer).Run();
     }

@@ -59,7 +59,8 @@ class Appender final : public AppendSink,
     // spool, all appends use that session's client id. Both are null without a spool.
     Spool* spool = nullptr;
     SpoolSession* spool_session = nullptr;
-    // Makes all appenders move their queues to the spool, because the memory budget is exhausted.
+    // Makes the appenders move their long queues to the spool, because the memory budget is
+    // exhausted.
     std::function<void()> spill_all;
     // Called when the master does not know the spool's session.
     std::function<void()> on_spool_expired;
@@ -75,11 +76,19 @@ class Appender final : public AppendSink,
     AppendGuards* guards = nullptr;   // null if the client takes no locks
     // Called when the master has refused a file's guard. It must not block.
     std::function<void(InodeId)> on_lock_lost;
+    // Records have gone to the spool for lack of a response, and the cluster has not accepted or
+    // refused any since. A file's tail is then no sign that its next record would bypass the spool.
+    std::atomic<bool> is_stalled = false;
+    // Bytes that the spool has admitted, but that are not queued yet. Without this count, hundreds
+    // of writing threads could all be admitted to the same free space.
+    std::shared_ptr<std::atomic<uint64_t>> admitted_bytes =
+        std::make_shared<std::atomic<uint64_t>>();
   };
 
   // `log` is the log's id. `plan` is the master's chunk list from when a file of it was opened, or
   // null. If that file was rotated by then, the appender refuses all records.
   Appender(InodeId log, Shared& shared, const v1::FilePlan* plan = nullptr);
+  ~Appender() override { SetUnusedAdmission(0); }
 
   // Makes appends to the file that begins at `log_offset` raise `known`.
   void AddFile(uint64_t log_offset, const std::shared_ptr<KnownSize>& known);
@@ -88,8 +97,8 @@ class Appender final : public AppendSink,
   // be, otherwise with IN_DOUBT.
   void Append(std::string_view record, std::optional<FileOffset> expected, Appended done,
               const WriteContext& context = WriteContext::OfLibraryCall());
-  // Waits until the queue has space for a record of `bytes`, and the spool too if the record must
-  // go there.
+  // Waits until the queue has space for a record of `bytes`, and the spool too unless the cluster
+  // is taking the file's records. See File::AwaitRoom for the errors.
   absl::Status AwaitRoom(uint64_t bytes);
   // See File::FlushAsync. Runs `done` on the calling thread if nothing is queued.
   void Flush(FlushCallback done);
@@ -108,7 +117,7 @@ class Appender final : public AppendSink,
   // durable, and that appender must get no more records.
   void TakeOver(Appender& provisional) {
     const uint64_t batches = provisional.NewestSpooled().value();
-    const uint64_t bytes = provisional.spooled_bytes();
+    const uint64_t bytes = provisional.HandOver();
     if (bytes == 0) return;
     {
       absl::MutexLock lock(&mutex_);
@@ -150,6 +159,10 @@ class Appender final : public AppendSink,
     absl::MutexLock lock(&mutex_);
     return core_.queued_bytes();
   }
+  uint64_t spillable_bytes() const {
+    absl::MutexLock lock(&mutex_);
+    return core_.has_queued() ? held_bytes_.load() : 0;
+  }
   uint64_t RoomInChunk() const;
   uint64_t SecuredRoom() const;
   // Takes the warnings about limits from the response to an open.
@@ -160,10 +173,7 @@ class Appender final : public AppendSink,
   absl::Status CheckAppendable() const;
   AppendQueueReport Report() const;
   // Returns the failure that keeps the file's spooled records from being appended, or OK.
-  absl::Status SpoolBlockage() const {
-    absl::MutexLock lock(&mutex_);
-    return spooled_bytes_ > 0 ? core_.retry_cause() : absl::OkStatus();
-  }
+  absl::Status SpoolBlockage() const;
   // Called when the log's file was removed at `time`. Returns true, once, if it was appended to
   // since.
   bool OnRemoved(Duration time);
@@ -187,16 +197,31 @@ class Appender final : public AppendSink,
   }
   void OnRefused(uint64_t bytes) override {
     absl::MutexLock lock(&mutex_);
-    spooled_bytes_ -= bytes;
+    spooled_bytes_ -= std::min(spooled_bytes_, bytes);  // a drop may have come first
   }
+  void OnFreed(uint64_t bytes) override { held_bytes_ -= bytes; }
+  void OnUnlinked(const absl::Status& why) override;
+  void OnDrop() override;
   void OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why) override;
 
  private:
   void FlushTo(bool spool, FlushCallback done);
   void FlushQueue(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void FlushSpooled(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  bool AwaitSpool(const QueueSpaceWaiter& wait);
-  bool ReserveSpace(uint64_t bytes, bool is_acknowledged);
+  // Ends the admission of the last AwaitRoom call, whose caller may never have queued a record.
+  void SetUnusedAdmission(uint64_t bytes) { *admitted_bytes_ -= unused_admission_.exchange(bytes); }
+  // On success, these two have added `bytes` to `admitted_bytes_`.
+  absl::Status AwaitRoom(uint64_t bytes, const QueueSpaceWaiter& wait);
+  absl::Status AwaitSpool(uint64_t bytes, Duration deadline);
+  absl::Status ReserveSpace(uint64_t bytes, bool is_acknowledged);
+  // Gives up the queued and spooled records. `refusal` is as in Spool::Discard.
+  void AbandonBacklog(const absl::Status& refusal) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns the spooled bytes of a provisional inode, which then can no longer drop them.
+  uint64_t HandOver() {
+    absl::MutexLock lock(&mutex_);
+    is_handed_over_ = true;
+    return spooled_bytes_;
+  }
   void GiveToSpool() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnShipped(const AppenderCore::Shipped& shipped) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Interrupt(uint64_t record, const absl::Status& why);
@@ -228,6 +253,10 @@ class Appender final : public AppendSink,
   Shared& shared_;
   const bool is_rotated_;
   SequenceSource provisional_sequences_;  // used only if the inode is provisional
+  // A late callback can destroy an appender after its client.
+  const std::shared_ptr<std::atomic<uint64_t>> admitted_bytes_ = shared_.admitted_bytes;
+  std::atomic<uint64_t> unused_admission_ = 0;
+  QueueBudget::Held held_bytes_{0};  // includes the batches that the spool has only in memory
 
   mutable absl::Mutex mutex_;
   AppenderCore core_ ABSL_GUARDED_BY(mutex_);
@@ -235,6 +264,8 @@ class Appender final : public AppendSink,
   const std::unique_ptr<SpoolWaiters> waiters_ ABSL_PT_GUARDED_BY(mutex_);
   LateBatchDetector late_batches_ ABSL_GUARDED_BY(mutex_){shared_.options.spool_after};
   uint64_t spooled_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  Sequence abandoned_ ABSL_GUARDED_BY(mutex_);  // batches up to this one are not sent any more
+  bool is_handed_over_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<AppendStream> stream_ ABSL_GUARDED_BY(mutex_);  // stream to the tail's primary
   // A stream with batches that FlushStream still has to send.
   std::shared_ptr<AppendStream> unflushed_ ABSL_GUARDED_BY(mutex_);

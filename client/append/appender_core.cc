@@ -254,6 +254,8 @@ void AppenderCore::FailConditional(size_t index, const absl::Status& status) {
 // Handles an error that prevents sending any queued batch now.
 void AppenderCore::OnRefusal(const absl::Status& status, Duration now) {
   if (spill_policy_.possible() && !IsPermanent(ReasonOf(status))) return RequestSpill(now);
+  // The next request is for other batches. A backoff would drain the spool at a window per second.
+  if (!queue_.empty() && queue_.front().spooled) next_request_at_ = now;
   Fail(status);
 }
 
@@ -575,6 +577,21 @@ std::vector<AppenderCore::Spilled> AppenderCore::Spill() {
 void AppenderCore::OnLoaded(SpooledBatch batch) {
   spill_policy_.OnLoaded(batch.sequence);
   queue_.Load(std::move(batch));
+}
+
+void AppenderCore::AbandonSpooled(const absl::Status& why) {
+  for (Batch& batch : queue_)
+    if (batch.spooled && !batch.outcome) Complete(batch, why);
+  spill_policy_.OnLoaded(spill_policy_.spooled());
+  spill_policy_.OnAnswered();
+}
+
+std::optional<OpenTailParams> AppenderCore::ProbeTail(Duration now) {
+  if (tail_ || requesting_tail_ || now < next_request_at_ || !queue_.empty()) return std::nullopt;
+  if (const ClientId sender = SenderOf(Batch()); sender && sender != client_)
+    SwitchClient(sender, /*has_expired=*/false);
+  requesting_tail_ = true;
+  return failed_tail_;
 }
 
 AppenderCore::Output AppenderCore::Poll(Duration now) {

@@ -227,6 +227,17 @@ class AppenderCore {
   std::vector<Spilled> Spill();
   // Queues the next batch loaded from the spool.
   void OnLoaded(SpooledBatch batch);
+  // Gives up all batches in the spool, and fails the loaded ones with `why`. As with any batch in
+  // doubt, one that was sent lands before the next batch or not at all.
+  void AbandonSpooled(const absl::Status& why);
+  // Returns an OpenTail request for an empty queue, if one is due. It shows whether the cluster
+  // would take a record for which the spool has no space.
+  std::optional<OpenTailParams> ProbeTail(Duration now);
+  // Returns why the file has no tail, or OK if it has one or the reason may be out of date.
+  absl::Status tail_failure() const {
+    const bool is_current = !queue_.empty() || !requesting_tail_;
+    return !tail_ && failures_ > 0 && is_current ? last_failure_ : absl::OkStatus();
+  }
   // Returns true if the last queued record is in the spool or was loaded from it.
   bool ends_spooled() const {
     return queue_.empty() ? spill_policy_.spooling() : queue_.back().spooled;

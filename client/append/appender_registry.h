@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -46,6 +47,15 @@ class AppenderRegistry {
     for (const auto& [inode, entry] : appenders_)
       if (auto appender = entry.appender.lock()) all.push_back(std::move(appender));
     return all;
+  }
+
+  // Frees queue memory. Quiet logs would free little, and their syncs are slower through the spool.
+  void SpillLongQueues() const {
+    const std::vector<std::shared_ptr<Appender>> all = All();
+    uint64_t longest = 0;
+    for (const auto& appender : all) longest = std::max(longest, appender->spillable_bytes());
+    for (const auto& appender : all)
+      if (appender->spillable_bytes() >= longest / 64) appender->Spill();
   }
 
   // Returns the files whose spooled records are being retried after a failure.

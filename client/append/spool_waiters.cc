@@ -87,6 +87,16 @@ void SpoolWaiters::OnLost(Sequence sequence, const absl::Status& why, Completion
     }
 }
 
+void SpoolWaiters::OnAbandoned(Sequence newest, const absl::Status& why, Completions& due) {
+  durable_ = std::max(durable_, newest);
+  for (Records& records : std::exchange(records_, {})) CompleteUndelivered(std::move(records), due);
+  for (std::deque<Flusher>* flushers : {&flushes_, &spool_flushes_})
+    for (Flusher& flusher : std::exchange(*flushers, {})) {
+      flusher.done.Fail(why);
+      Run(std::move(flusher.done), due);
+    }
+}
+
 void SpoolWaiters::CompleteUndelivered(Records records, Completions& due) {
   waiting_records_ -= records.records.size();
   Completion& answer = due.emplace_back();

@@ -35,6 +35,9 @@ class SpoolWaiters {
   // Fails the callbacks that wait for a batch that the spool's disk has lost. Those that wait only
   // for earlier batches keep waiting.
   void OnLost(Sequence sequence, const absl::Status& why, Completions& due);
+  // Ends all waits, because the batches up to `newest` will not be delivered. Flushes fail with
+  // `why`. Records complete as SPOOLED, so that a later write does not fail because of them.
+  void OnAbandoned(Sequence newest, const absl::Status& why, Completions& due);
   void Expire(Duration now, Completions& due);
   // Completes all callbacks now, as if they had timed out.
   void EndAll(Completions& due) { Expire(Duration::max(), due); }

@@ -323,9 +323,7 @@ void ClientComponents::BeginSpool() {
   appenders_->spool = &spool_->spool();
   appenders_->spool_session = &spool_->session();
   appenders_->verifier = &spool_->verifier();
-  appenders_->spill_all = [this] {
-    for (const auto& appender : registry_.All()) appender->Spill();
-  };
+  appenders_->spill_all = [this] { registry_.SpillLongQueues(); };
   appenders_->on_spool_expired = [this] { spool_->OnExpired(); };
   spool_->spool().Begin({.make_file =
                              [this](const RecoveredSpoolFile& left) {

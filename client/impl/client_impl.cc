@@ -525,10 +525,21 @@ SpoolReport ClientImpl::Spool() const {
   report.shipped_per_second = shipped.per_second;
   report.refused_files = contents.refused_files;
   report.refused_records = contents.refused_records;
+  report.refused_bytes = contents.refused_bytes;
+  report.usable_bytes = contents.usable_bytes;
   report.perhaps_twice = spool->perhaps_twice();
   report.trouble = DiagnoseSpool(contents, components_->appender_registry().Blocked(),
                                  spool->verifier().last_error());
   return report;
+}
+
+absl::StatusOr<BacklogDropped> ClientImpl::DropBacklog(const BacklogToDrop& request) {
+  ClientSpool* const spool = components_->spool();
+  if (spool == nullptr) return Client::DropBacklog(request);
+  APPENDFS_RETURN_IF_ERROR(spool->unavailable());
+  // Queued records belong to the backlog too, and only the spool knows the paths of all logs.
+  for (const auto& appender : components_->appender_registry().All()) appender->Spill();
+  return spool->Drop(request);
 }
 
 AppendsGivenUp ClientImpl::GiveUpAppends(const absl::Status& why) {

@@ -96,6 +96,7 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
   uint64_t RemovedFilesWritten() const override { return components_->removed_files_written(); }
   std::shared_ptr<ChangeWatcher> WatchChanges() override { return components_->WatchChanges(); }
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
+  absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop& request) override;
 
  private:
   // Implementation of PathNodes.

@@ -139,6 +139,9 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   SpoolReport Spool() const override;
   uint64_t RemovedFilesWritten() const override { return cluster_->RemovedFilesWritten(); }
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
+  absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop& request) override {
+    return cluster_->DropBacklog(request);
+  }
 
  private:
   // Wait until a change of the node or the name can be sent, and return the real inode of the node

@@ -4,6 +4,7 @@
 #include <glog/logging.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <fstream>
 #include <future>
 #include <utility>
@@ -12,6 +13,8 @@
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_file_system.h"
 #include "client/spool/spool_identity.h"
+#include "common/escape.h"
+#include "common/interruption.h"
 #include "common/os/file_system.h"
 #include "common/str_cat.h"
 
@@ -27,6 +30,8 @@ constexpr Duration kPollInterval = std::chrono::seconds(5);
 int LevelOf(const v1::SpoolFill& fill) {
   return fill.bytes() == 0 ? 0 : fill.bytes() < fill.room_bytes() / 5 * 4 ? 1 : 2;
 }
+constexpr Duration kEraseTimeout = std::chrono::minutes(2);
+constexpr Duration kDropReportTimeout = std::chrono::seconds(1);
 constexpr Duration kLastWrite = std::chrono::seconds(10);
 constexpr Duration kLastVerification = std::chrono::seconds(2);
 
@@ -64,6 +69,7 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
                                                                  config.cluster_uuid, clock));
   self->first_provisional_inode_ = FirstProvisionalInode(self->identity_->generation());
   DeadLetterFiles(*self->disk_, config.directory).ReserveSpace();
+  self->drops_ = std::make_unique<DropReports>(*self->disk_, config.directory);
   self->thread_ = MakeThreadExecutor("afs-spool");
   SpoolOptions spool;
   spool.limit_bytes = config.limit_bytes;
@@ -120,7 +126,8 @@ void ClientSpool::CheckLater() {
   absl::MutexLock lock(&mutex_);
   if (background_ == nullptr) return;
   background_->PostAfter(kPollInterval, [this] {
-    spool_->RecountRefused();
+    spool_->Recount();
+    ReportDrops();
     const v1::SpoolFill fill = Fill();
     if (clock_.Monotonic() >= next_check_ || LevelOf(fill) != reported_level_ ||
         fill.refused_records() != reported_refused_)
@@ -134,8 +141,62 @@ v1::SpoolFill ClientSpool::Fill() const {
   const SpoolContents contents = spool_->GetContents();
   fill.set_bytes(contents.bytes);
   fill.set_refused_records(contents.refused_records);
-  fill.set_room_bytes(options_.limit_bytes);
+  // The master takes 0 for unknown.
+  fill.set_room_bytes(std::max(contents.usable_bytes, contents.refused_bytes + 1) -
+                      contents.refused_bytes);
   return fill;
+}
+
+absl::StatusOr<BacklogDropped> ClientSpool::Drop(const BacklogToDrop& request) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<SpoolBacklog> logs,
+                            spool_->FindBacklogs(request.file));
+  if (logs.empty())
+    return MakeError(v1::NO_ENTRY,
+                     StrCat("'", request.file, "' has no records in the spool; `appendfs spool ls ",
+                            options_.directory, "` lists the files that do"));
+  BacklogDropped total;
+  for (const SpoolBacklog& log : logs) {
+    total.records += log.records;
+    total.bytes += log.bytes;
+    total.refused_bytes += log.refused_bytes;
+  }
+  if (request.is_dry_run) return total;
+
+  v1::DroppedBacklog report;
+  report.set_inode(logs.back().inode.value());
+  report.set_path(request.file.starts_with('/') ? request.file : logs.back().path);
+  report.set_bytes(total.bytes + total.refused_bytes);
+  report.set_user(request.user);
+  report.set_time_ns(clock_.WallNanos());
+  // The report comes first, so that a crash cannot hide a drop. A disk that is too full for the
+  // report must not prevent the drop that frees it.
+  const auto add_report = [this, report] {
+    drops_->Add(report);
+    return ReportDrops();
+  };
+  APPENDFS_ASSIGN_OR_RETURN(total.is_audited, RunInBackground(add_report));
+  LOG(WARNING) << EscapeControls(request.user) << " drops " << report.bytes() << " bytes of '"
+               << EscapeControls(report.path()) << "' from the spool: inode=" << report.inode();
+  APPENDFS_RETURN_IF_ERROR(spool_->Drop(logs, kEraseTimeout));
+  return total;
+}
+
+absl::StatusOr<bool> ClientSpool::RunInBackground(std::function<bool()> task) {
+  const auto result = std::make_shared<PendingAnswer<bool>>();
+  {
+    absl::MutexLock lock(&mutex_);
+    if (background_ == nullptr) return MakeError(v1::SHUTTING_DOWN, "the spool is closed");
+    background_->Post([task = std::move(task), result] { result->Set(task()); });
+  }
+  return result->Take();
+}
+
+bool ClientSpool::ReportDrops() {
+  while (!drops_->empty() &&
+         session_->ReportDrop(drops_->oldest(), clock_.Monotonic() + kDropReportTimeout))
+    drops_->RemoveOldest();
+  drops_->Save();
+  return drops_->empty();
 }
 
 void ClientSpool::OnExpired() {

@@ -6,8 +6,10 @@
 #include <string>
 
 #include "absl/synchronization/mutex.h"
+#include "client/append_queue.h"
 #include "client/rpc/master_client.h"
 #include "client/spool/delivery_verifier.h"
+#include "client/spool/drop_reports.h"
 #include "client/spool/spool.h"
 #include "client/spool/spool_session.h"
 #include "common/clock.h"
@@ -61,6 +63,8 @@ class ClientSpool {
   void StopKeepingAlive();
   // Called when the master does not know a session of the spool, or another writer is using it.
   void OnExpired();
+  // Implements Client::DropBacklog.
+  absl::StatusOr<BacklogDropped> Drop(const BacklogToDrop& request);
   // Stops accepting batches, and waits a limited time for the pending ones to become durable.
   // Releases the directory, and closes the session if the spool is empty.
   void Close();
@@ -70,6 +74,10 @@ class ClientSpool {
   void Check();
   void CheckLater();
   v1::SpoolFill Fill() const;
+  // Returns true if the master has all reports. Runs on `background_`.
+  bool ReportDrops();
+  // Runs `task` on `background_`, and waits for its result.
+  absl::StatusOr<bool> RunInBackground(std::function<bool()> task);
 
   const Clock& clock_;
   const Options options_;
@@ -89,6 +97,7 @@ class ClientSpool {
   Duration next_check_{};          // time of the next session check; used only on `background_`
   int reported_level_ = 0;         // fill level last reported; used only on `background_`
   uint64_t reported_refused_ = 0;  // refused records last reported; used only on `background_`
+  std::unique_ptr<DropReports> drops_;  // used only on `background_`
   std::atomic<bool> checking_ = false;
   std::atomic<uint64_t> perhaps_twice_ = 0;
 };

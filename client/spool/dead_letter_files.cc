@@ -1,12 +1,24 @@
 #include "client/spool/dead_letter_files.h"
 
+#include <charconv>
+#include <utility>
+
 #include "common/str_cat.h"
 
 namespace appendfs {
+namespace {
+
+constexpr std::string_view kInodeLabel = "inode-";
+
+}  // namespace
+
+std::string DeadLetterFiles::NameOf(InodeId inode) const {
+  const std::string name = paths_.NameOf(inode);
+  return StrCat(name, name.empty() ? "" : ".", kInodeLabel, inode);
+}
 
 std::string DeadLetterFiles::PathOf(InodeId inode) const {
-  const std::string name = paths_.NameOf(inode);
-  return StrCat(Directory(), "/", name, name.empty() ? "" : ".", "inode-", inode);
+  return StrCat(Directory(), "/", NameOf(inode));
 }
 
 absl::Status DeadLetterFiles::Save(InodeId inode, std::string_view bytes) {
@@ -29,12 +41,52 @@ absl::Status DeadLetterFiles::Write(InodeId inode, std::string_view bytes) {
     file->Truncate(end).IgnoreError();  // the retry writes these bytes again
     return status;
   }
+  SetSize(NameOf(inode), end + bytes.size());
   return disk_.SyncDirectory(Directory());
 }
 
-uint64_t DeadLetterFiles::files() const {
+void DeadLetterFiles::SetSize(const std::string& name, uint64_t bytes) {
+  Saved& file = saved_[name];
+  bytes_ += bytes - std::exchange(file.bytes, bytes);
+  const size_t label = name.rfind(kInodeLabel);
+  if (label == std::string::npos) return;
+  uint64_t inode = 0;
+  const char* const end = name.data() + name.size();
+  if (std::from_chars(name.data() + label + kInodeLabel.size(), end, inode).ptr != end) return;
+  file.inode = InodeId(inode);
+  file.log_name = name.substr(0, label == 0 ? 0 : label - 1);
+}
+
+absl::Status DeadLetterFiles::Remove(InodeId inode) {
+  for (auto file = saved_.begin(); file != saved_.end();) {
+    if (file->second.inode != inode) {
+      ++file;
+      continue;
+    }
+    APPENDFS_RETURN_IF_ERROR(disk_.Remove(StrCat(Directory(), "/", file->first)));
+    bytes_ -= file->second.bytes;
+    file = saved_.erase(file);
+    APPENDFS_RETURN_IF_ERROR(disk_.SyncDirectory(Directory()));
+  }
+  return absl::OkStatus();
+}
+
+void DeadLetterFiles::Recount() {
+  // There may be thousands of files, and truncating a small one changes little.
+  constexpr uint64_t kMinBytesToMeasure = 64 << 10;
   const auto names = disk_.List(Directory());
-  return names.ok() ? names->size() : 0;
+  if (!names.ok() && !HasReason(names.status(), v1::NO_ENTRY)) return;
+  std::map<std::string, Saved> before = std::exchange(saved_, {});
+  bytes_ = 0;
+  if (!names.ok()) return;
+  for (const std::string& name : *names) {
+    uint64_t bytes = before[name].bytes;
+    if (bytes == 0 || bytes >= kMinBytesToMeasure) {
+      const auto file = disk_.Open(StrCat(Directory(), "/", name), FileSystem::OpenMode::kRead);
+      if (file.ok()) bytes = (*file)->Size().value_or(bytes);
+    }
+    SetSize(name, bytes);
+  }
 }
 
 }  // namespace appendfs

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -16,6 +17,13 @@ namespace appendfs {
 // inode, with the records concatenated. Owned by a SpoolCore; not thread-safe.
 class DeadLetterFiles {
  public:
+  static constexpr uint64_t kReserveBytes = 1 << 20;  // the maximum size of a batch
+  struct Saved {
+    InodeId inode;         // unset if an operator has given the file another name
+    std::string log_name;  // see SpooledPaths::NameOf
+    uint64_t bytes = 0;
+  };
+
   DeadLetterFiles(FileSystem& disk, const std::string& spool)
       : disk_(disk),
         spool_(spool),
@@ -23,6 +31,7 @@ class DeadLetterFiles {
         reserve_(disk, spool, "room", kReserveBytes) {}
 
   SpooledPaths& paths() { return paths_; }
+  const SpooledPaths& paths() const { return paths_; }
 
   // Reserves a little disk space for when other programs fill the disk. A refused record that
   // cannot be saved stays in the journal and pins everything after it, so the disk would stay full.
@@ -30,11 +39,19 @@ class DeadLetterFiles {
   // Appends `bytes` to the inode's file. They are durable when it returns OK.
   absl::Status Save(InodeId inode, std::string_view bytes);
   std::string PathOf(InodeId inode) const;
-  uint64_t files() const;
+  // Deletes the inode's files durably.
+  absl::Status Remove(InodeId inode);
+
+  // Reads the directory again, because an operator may have changed it.
+  void Recount();
+  bool HasFile(InodeId inode) const { return saved_.contains(NameOf(inode)); }
+  const std::map<std::string, Saved>& saved() const { return saved_; }
+  uint64_t files() const { return saved_.size(); }
+  uint64_t bytes() const { return bytes_; }
 
  private:
-  static constexpr uint64_t kReserveBytes = 1 << 20;  // the maximum size of a batch
-
+  std::string NameOf(InodeId inode) const;
+  void SetSize(const std::string& name, uint64_t bytes);
   std::string Directory() const { return spool_ + "/refused"; }
   absl::Status Write(InodeId inode, std::string_view bytes);
 
@@ -42,6 +59,8 @@ class DeadLetterFiles {
   const std::string spool_;
   SpooledPaths paths_;
   ReserveFile reserve_;
+  std::map<std::string, Saved> saved_;  // by file name
+  uint64_t bytes_ = 0;
 };
 
 }  // namespace appendfs

@@ -33,6 +33,12 @@ void DeliveryVerifier::Add(InodeId inode, Delivery delivery) {
   Schedule(Duration::zero());
 }
 
+void DeliveryVerifier::CheckName(InodeId inode) {
+  absl::MutexLock lock(&mutex_);
+  pending_.try_emplace(inode);
+  Schedule(Duration::zero());
+}
+
 void DeliveryVerifier::Stop() {
   absl::MutexLock lock(&mutex_);
   stopped_ = true;
@@ -62,12 +68,13 @@ bool DeliveryVerifier::VerifyPending(Duration deadline) {
   for (auto& [inode, deliveries] : files) {
     const bool has_time = clock_.Monotonic() < deadline;
     const absl::Status verified = has_time ? Verify(inode, deliveries, deadline) : absl::OkStatus();
-    error.Update(verified);
+    if (!deliveries.empty()) error.Update(verified);
     if (has_time && verified.ok()) {
       for (const Delivery& one : deliveries)
         spool_.Done(inode, one.sequence, one.bytes, one.outcome);
       continue;
     }
+    if (deliveries.empty()) continue;  // the appender repeats CheckName
     all = false;
     absl::MutexLock lock(&mutex_);
     std::vector<Delivery>& newer = pending_[inode];
@@ -100,12 +107,14 @@ absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deli
     check_session_();
   }
   const auto is_appended = [](const Delivery& one) { return one.outcome.ok(); };
-  if (std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
+  if (!deliveries.empty() && std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const bool has_name, Report(inode, deliveries, deadline));
+  if (has_name) return absl::OkStatus();
+  const absl::Status removed =
+      MakeError(v1::NO_ENTRY, "the file was removed while its records were in the spool");
   for (Delivery& one : deliveries)
-    if (!has_name && is_appended(one))
-      one.outcome =
-          MakeError(v1::NO_ENTRY, "the file was removed while its records were in the spool");
+    if (is_appended(one)) one.outcome = removed;
+  spool_.OnUnlinked(inode, removed);
   return absl::OkStatus();
 }
 

@@ -46,6 +46,9 @@ class DeliveryVerifier {
 
   // Queues a batch for verification. A file's batches must be added in order.
   void Add(InodeId inode, Delivery delivery);
+  // Asks whether the file has been removed. Otherwise the batches of a removed file could wait for
+  // quota or free space forever.
+  void CheckName(InodeId inode);
   // Stops scheduling verifications on `thread`.
   void Stop();
   // Makes one attempt for all pending batches. Those that cannot be verified stay in the spool.

@@ -62,14 +62,17 @@ class SpoolJournal {
   // has the batches of one file, in order. Batches that no longer need a mark are removed from the
   // lists.
   absl::Status MarkInPlace(std::span<std::vector<Location>* const> files);
-  // Deletes all segments. Called when no batch is live.
+  // Ends the current segment, so that it can be deleted too. Without live batches, none remains.
   void End();
+  void set_segment_bytes(uint64_t bytes) { options_.segment_bytes = bytes; }
 
   uint64_t bytes() const { return bytes_; }
   // Returns the size of the corrupt ranges that Open has skipped.
   uint64_t damaged_bytes() const { return damaged_bytes_; }
-  // Returns the oldest segment, which pins all later ones, or 0 if there are fewer than two.
-  uint32_t oldest() const { return segments_.size() < 2 ? 0 : segments_.begin()->first; }
+  // Returns the oldest segment, which pins all later ones, or 0 if there is none.
+  uint32_t oldest() const { return segments_.empty() ? 0 : segments_.begin()->first; }
+  uint32_t newest() const { return last_number_; }
+  size_t segments() const { return segments_.size(); }
 
  private:
   struct Segment {
@@ -92,7 +95,7 @@ class SpoolJournal {
 
   FileSystem& disk_;
   const std::string directory_;
-  const Options options_;
+  Options options_;
   std::map<uint32_t, Segment> segments_;  // segments by number; if writing_, the last one is active
   uint32_t last_number_ = 0;
   bool writing_ = false;

@@ -20,6 +20,7 @@ namespace appendfs {
 //     paths                    of the files that have batches here (spooled_paths.h)
 //     names, pending           only with the option `offline` (client/offline/offline_format.h)
 //     refused/PATH.inode-17    records that could not be appended, concatenated
+//     dropped                  drops that the master has not audited yet (drop_reports.h)
 //     room                     reserved space, freed for refused/ when the disk is full
 //
 // A segment is a header followed by records, without gaps:

@@ -21,7 +21,8 @@ class ReserveFile {
   bool Create() {
     const auto file = disk_.Open(path_, FileSystem::OpenMode::kCreateOrOpen);
     if (!file.ok()) return false;
-    if ((*file)->Size().value_or(0) == bytes_) return true;
+    const uint64_t size = (*file)->Size().value_or(0);
+    if (size == bytes_ || (size > bytes_ && (*file)->Truncate(bytes_).ok())) return true;
     // Incompressible bytes, so that the file really takes disk space.
     std::string filling(bytes_, '\0');
     std::ranges::generate(filling, std::minstd_rand());

@@ -1,11 +1,13 @@
 #include "client/spool/spool.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_core.h"
 #include "common/interruption.h"
+#include "common/str_cat.h"
 #include "common/wait.h"
 
 namespace appendfs {
@@ -32,7 +34,7 @@ absl::StatusOr<std::unique_ptr<Spool>> Spool::Open(FileSystem& disk, const Clock
   spool->records_in_doubt_ = spool->core_->RecordsInDoubt();
   absl::MutexLock lock(&spool->mutex_);
   spool->contents_ = spool->core_->GetContents();
-  spool->disk_bytes_ = spool->core_->disk_bytes();
+  spool->shares_ = spool->core_->GetShares();
   return spool;
 }
 
@@ -54,15 +56,29 @@ void Spool::Stop() {
   files.swap(files_);
 }
 
-bool Spool::HasSpace(uint64_t bytes, bool is_provisional) {
-  absl::MutexLock lock(&mutex_);
-  if (is_provisional && contents_.unwritten_provisional_bytes + requested_provisional_bytes_ >
-                            kMaxUnwrittenProvisionalBytes) {
-    urgent_ = true;
-    Wake();
-    return false;
+SpoolBudget::Admission Spool::Admit(InodeId inode, SpoolBudget::Write write) {
+  using Admission = SpoolBudget::Admission;
+  {
+    absl::MutexLock lock(&mutex_);
+    if (IsProvisional(inode) &&
+        contents_.unwritten_provisional_bytes + requested_provisional_bytes_ >
+            kMaxUnwrittenProvisionalBytes) {
+      urgent_ = true;
+      Wake();
+      return Admission::kWait;
+    }
+    if (contents_.is_draining) return Admission::kOnlyDirect;
+    if (shares_.budget.FitsCommonPart(write)) return Admission::kAccept;
   }
-  return !contents_.is_draining && disk_bytes_ + requested_bytes_ + bytes <= options_.limit_bytes;
+  const std::string name = hooks_.path_of ? SpooledPaths::EscapePath(hooks_.path_of(inode)) : "";
+  absl::MutexLock lock(&mutex_);
+  write.unwritten = contents_.unwritten_bytes + requested_bytes_;
+  return shares_.budget.Admit(shares_.HoldingOf(inode, name), write);
+}
+
+bool Spool::is_full() const {
+  absl::MutexLock lock(&mutex_);
+  return contents_.is_draining || shares_.budget.is_full();
 }
 
 void Spool::Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
@@ -127,7 +143,13 @@ void Spool::RefuseAll(InodeId inode, const absl::Status& why) {
 
 void Spool::KeepReserve() {
   absl::MutexLock lock(&mutex_);
-  if (!stopped_) thread_.Post([this] { core_->KeepReserve(); });
+  if (stopped_) return;
+  thread_.Post([this] {
+    core_->KeepReserve();
+    absl::MutexLock lock(&mutex_);
+    shares_ = core_->GetShares();
+    contents_ = core_->GetContents();
+  });
 }
 
 void Spool::SetResolving(bool is_resolving) {
@@ -155,11 +177,62 @@ bool Spool::RefuseThrough(InodeId inode, Sequence through, const absl::Status& w
   return is_done->Take().value_or(false);
 }
 
-void Spool::RecountRefused() {
+void Spool::Discard(InodeId inode, Sequence through, const absl::Status& refusal) {
   absl::MutexLock lock(&mutex_);
-  if (stopped_ || contents_.refused_files == 0) return;
+  const auto known = files_.find(inode);
+  if (known == files_.end()) return;
+  ++known->second.requests;
+  requests_.push_back({.inode = inode, .refusal = refusal, .discarded = through});
+  Wake();
+}
+
+void Spool::OnUnlinked(InodeId inode, const absl::Status& why) {
+  if (const auto file = Find(inode)) file->OnUnlinked(why);
+}
+
+absl::StatusOr<std::vector<SpoolBacklog>> Spool::FindBacklogs(const std::string& file) {
+  const auto found = std::make_shared<PendingAnswer<std::vector<SpoolBacklog>>>();
+  {
+    absl::MutexLock lock(&mutex_);
+    if (stopped_) return MakeError(v1::SHUTTING_DOWN, "the spool is closed");
+    thread_.Post([this, file, found] {
+      core_->Recount();
+      Work();
+      found->Set(core_->FindBacklogs(file));
+    });
+  }
+  return found->Take();
+}
+
+absl::Status Spool::Drop(const std::vector<SpoolBacklog>& logs, Duration timeout) {
+  for (const SpoolBacklog& log : logs)
+    if (const auto file = Find(log.inode)) file->OnDrop();
+  const auto started = std::make_shared<std::optional<absl::Status>>();  // guarded by mutex_
+  absl::MutexLock lock(&mutex_);
+  if (stopped_) return MakeError(v1::SHUTTING_DOWN, "the spool is closed");
+  thread_.Post([this, logs, started] {
+    Work();  // no dropped batch may be written or saved after Erase
+    absl::Status status;
+    for (const SpoolBacklog& log : logs) status.Update(core_->Erase(log.inode));
+    Work();
+    absl::MutexLock lock(&mutex_);
+    *started = std::move(status);
+  });
+  auto is_erased = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return started->has_value() && !contents_.is_erasing;
+  };
+  if (Await(mutex_, absl::Condition(&is_erased), timeout)) return **started;
+  return MakeError(v1::TIMED_OUT,
+                   StrCat("the records are dropped, but not erased from the disk yet: ",
+                          contents_.error.ok() ? "the mount is still rewriting its journal"
+                                               : std::string(contents_.error.message())));
+}
+
+void Spool::Recount() {
+  absl::MutexLock lock(&mutex_);
+  if (stopped_) return;
   thread_.Post([this] {
-    core_->RecountRefused();
+    core_->Recount();
     Work();
   });
 }
@@ -202,16 +275,24 @@ void Spool::Work() {
       if (IsProvisional(request.inode)) put_provisional += batch.bytes.size();
       core_->Put(request.inode, std::move(batch));
     }
+    if (request.discarded && request.refusal.ok())
+      core_->Drop(request.inode, request.discarded);
+    else if (request.discarded)
+      core_->RefuseAll(request.inode, request.refusal, request.discarded);
     if (!request.done) continue;
     if (!request.refusal.ok()) core_->Refuse(request.inode, request.done, request.refusal);
     core_->Done(request.inode, request.done);
   }
   CoreOutput output{core_->Work(clock_.Monotonic())};
+  // A request for a discarded batch can have kept the appender of an empty file alive.
+  for (const Request& request : requests)
+    if (!core_->Has(request.inode)) output.empty.push_back(request.inode);
+  SpoolShares shares = core_->GetShares();
   {
     absl::MutexLock lock(&mutex_);
     requested_bytes_ -= put;
     requested_provisional_bytes_ -= put_provisional;
-    disk_bytes_ = core_->disk_bytes();
+    std::swap(shares_, shares);
     contents_ = core_->GetContents();
     for (const Request& request : requests)
       if (const auto known = files_.find(request.inode); known != files_.end())
@@ -234,20 +315,11 @@ void Spool::DropEmptyFiles(const std::vector<InodeId>& empty) {
   }
 }
 
-void Spool::Release(uint64_t durable_bytes) {
-  uint64_t above = 0;
-  {
-    absl::MutexLock lock(&mutex_);
-    above = disk_bytes_ - std::min(disk_bytes_, options_.limit_bytes);
-  }
-  owed_bytes_ += durable_bytes;
-  const uint64_t bytes = owed_bytes_ - std::min(owed_bytes_, above);
-  owed_bytes_ -= bytes;
-  if (bytes > 0 && hooks_.release) hooks_.release(bytes);
-}
-
 void Spool::Notify(CoreOutput& output) {
-  Release(output.durable_bytes);
+  // The release wakes the waiting writers, which must see their own files' new sizes.
+  for (const auto& [inode, bytes] : output.freed)
+    if (const auto file = Find(inode)) file->OnFreed(bytes);
+  if (output.durable_bytes > 0 && hooks_.release) hooks_.release(output.durable_bytes);
   for (const auto& [inode, newest] : output.durable)
     if (const auto file = Find(inode)) file->OnDurable(newest);
   for (const auto& [inode, newest] : output.released)

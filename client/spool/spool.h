@@ -9,6 +9,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
 #include "client/append_types.h"
+#include "client/spool/spool_shares.h"
 #include "client/spool/spool_types.h"
 #include "common/clock.h"
 #include "common/executor.h"
@@ -34,6 +35,12 @@ class Spool {
     // The batches up to `newest` need no copy in memory. They were delivered or refused before they
     // were written to the disk.
     virtual void OnReleased(Sequence /*newest*/) {}
+    // The spool no longer keeps this many of the file's bytes in memory.
+    virtual void OnFreed(uint64_t /*bytes*/) {}
+    // The file has no name any more. The appender may call Discard with `why`. Any thread.
+    virtual void OnUnlinked(const absl::Status& /*why*/) {}
+    // An operator wants the file's records deleted. The appender calls Discard. Any thread.
+    virtual void OnDrop() {}
     // A batch of a provisional inode was saved in refused/.
     virtual void OnRefused(uint64_t /*bytes*/) {}
     // The disk has lost this batch, so it will never be loaded.
@@ -59,10 +66,11 @@ class Spool {
   // No callback runs after this, once the spool's thread has ended.
   void Stop();
 
-  // Returns true if writers may add `bytes` more for the spool. Records that were accepted earlier
-  // are stored even beyond the limit. The batches of a provisional inode cannot be delivered from
-  // memory, so only as many may be unwritten as the reserve could take.
-  bool HasSpace(uint64_t bytes, bool is_provisional = false);
+  // Decides whether a writer may queue a record. Records that were accepted earlier are stored even
+  // beyond the limit. The batches of a provisional inode cannot be delivered from memory, so only
+  // as many may be unwritten as the reserve file could take.
+  SpoolBudget::Admission Admit(InodeId inode, SpoolBudget::Write write);
+  bool is_full() const;
   // Stores batches, which must be in file order. `urgent` means that a caller is waiting for them
   // to become durable. `lock_session` is set if they were written under an exclusive lock.
   void Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
@@ -78,8 +86,17 @@ class Spool {
   // Like RefuseAll, for the batches up to `through`, which must be durable. Waits for one step of
   // the spool's thread, and returns true if they are all in refused/ by then.
   bool RefuseThrough(InodeId inode, Sequence through, const absl::Status& why);
-  // Counts the files in refused/ again, because an operator may have removed some.
-  void RecountRefused();
+  // Takes back the batches up to `through`, which their appender has abandoned. They are saved in
+  // refused/, or deleted if `refusal` is OK.
+  void Discard(InodeId inode, Sequence through, const absl::Status& refusal);
+  // Calls File::OnUnlinked, if the file has batches.
+  void OnUnlinked(InodeId inode, const absl::Status& why);
+  // See SpoolCore::FindBacklogs. Waits for the spool's thread.
+  absl::StatusOr<std::vector<SpoolBacklog>> FindBacklogs(const std::string& file);
+  // Deletes all records of these logs, and waits until no file in the directory contains them.
+  absl::Status Drop(const std::vector<SpoolBacklog>& logs, Duration timeout);
+  // Measures the directory and the disk again, because others may have changed them.
+  void Recount();
   // Writes pending batches now, because a caller is waiting for them to become durable.
   void Expedite();
 
@@ -106,6 +123,7 @@ class Spool {
     InodeId moved_from;  // with `base`, the arguments of Move
     Sequence base;
     ClientId lock_session;
+    Sequence discarded;  // with `refusal`, the arguments of Discard
   };
   struct Known {
     std::shared_ptr<File> file;
@@ -117,9 +135,6 @@ class Spool {
   void Work();
   struct CoreOutput;
   void Notify(CoreOutput& output);
-  // Returns memory to the queue budget, except for the amount by which the spool exceeds its limit.
-  // So all files together exceed the limit by at most the memory budget.
-  void Release(uint64_t durable_bytes);
   // Drops the appenders of files that have no batches left.
   void DropEmptyFiles(const std::vector<InodeId>& empty);
   void WorkAgain(Duration at);
@@ -131,14 +146,13 @@ class Spool {
   std::unique_ptr<SpoolCore> core_;  // after Begin, the core is used only on `thread_`
   uint64_t records_in_doubt_ = 0;    // records an earlier client may have sent; set by Open
   Hooks hooks_;                      // the owner's callbacks; constant after Begin
-  uint64_t owed_bytes_ = 0;          // memory budget not yet returned; used only on `thread_`
 
   mutable absl::Mutex mutex_;
   std::vector<Request> requests_ ABSL_GUARDED_BY(mutex_);
   // Bytes passed to Put that the core has not counted yet.
   uint64_t requested_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t requested_provisional_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
-  uint64_t disk_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  SpoolShares shares_ ABSL_GUARDED_BY(mutex_);
   bool urgent_ ABSL_GUARDED_BY(mutex_) = false;
   bool was_used_ ABSL_GUARDED_BY(mutex_) = false;
   bool posted_ ABSL_GUARDED_BY(mutex_) = false;

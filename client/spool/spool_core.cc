@@ -7,6 +7,7 @@
 #include <sstream>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "client/spool/provisional_inode.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
@@ -17,10 +18,9 @@ namespace {
 
 constexpr Duration kDiskRetryInterval = std::chrono::seconds(1);
 constexpr uint64_t kMaxCompactionBytes = 4 << 20;
-// Each refused batch costs several syncs, during which other files wait for the disk.
-constexpr size_t kMaxRefusalsPerWork = 16;
-// A full spool has at least this many segments, because space is freed only in whole segments.
-constexpr uint64_t kMinSegments = 16;
+// Other files wait for the disk during a step, so each step refuses a limited amount.
+constexpr size_t kMaxRefusalsPerWork = 1024;
+constexpr uint64_t kMinWriteBytes = 64 << 10, kMaxWriteBytes = 4 << 20;  // per file
 constexpr uint32_t kInvalidEmptyCrc =
     1;  // this CRC never matches an empty payload, so it marks a lost batch
 
@@ -79,7 +79,6 @@ absl::Status SpooledLocks::Save() {
 
 absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std::string directory,
                                                            SpoolOptions options) {
-  options.segment_bytes = std::min(options.segment_bytes, options.limit_bytes / kMinSegments);
   std::unique_ptr<SpoolCore> core(new SpoolCore(disk, directory, options));
   std::vector<SpoolJournal::Found> found;
   APPENDFS_ASSIGN_OR_RETURN(core->journal_, SpoolJournal::Open(disk, std::move(directory),
@@ -87,7 +86,7 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
   core->Recover(std::move(found));
   APPENDFS_RETURN_IF_ERROR(
       core->locks_.Load([&core](InodeId inode) { return core->queues_.contains(inode); }));
-  core->refused_files_ = core->refused_.files();
+  core->Recount();
   return core;
 }
 
@@ -101,6 +100,7 @@ void SpoolCore::Recover(std::vector<SpoolJournal::Found> found) {
          {.wall_ns = record.written_ns, .span_ms = record.span_ms}});
     journal_->Hold(location);
     held_bytes_ += record.bytes;
+    queues_[record.inode].written_bytes += record.bytes;
     changed_.insert(record.inode);
   }
   if (queues_.empty()) journal_->End();
@@ -113,7 +113,7 @@ std::vector<RecoveredSpoolFile> SpoolCore::GetRecovered() const {
     recovered.inode = inode;
     recovered.lock_session = locks_.Find(inode);
     recovered.newest = queue.written.back().sequence;
-    for (const Written& one : queue.written) recovered.bytes += one.bytes;
+    recovered.bytes = queue.written_bytes;
   }
   return all;
 }
@@ -160,6 +160,7 @@ void SpoolCore::Move(InodeId from, InodeId to, Sequence base) {
     one.batch.sequence = Sequence(base.value() + one.batch.sequence.value());
     target.unwritten.push_back(std::move(one));
   }
+  source->second.written_bytes = 0;
   moves_.push_back(move);
   unwritten_.insert(to);
   changed_.insert({from, to});
@@ -181,11 +182,114 @@ std::optional<Sequence> SpoolCore::Oldest(InodeId inode) const {
 void SpoolCore::RefuseNext(InodeId inode, Queue& queue) {
   const auto refusal = undeliverable_.find(inode);
   if (refusal == undeliverable_.end()) return;
+  uint64_t bytes = 0;
   for (size_t i = 0; i < std::min(queue.size(), kMaxRefusalsPerWork); ++i) {
-    if (queue.SequenceAt(i) > refusal->second.through) break;
-    queue.done = queue.SequenceAt(i);
-    queue.refused.emplace(queue.done, refusal->second.why);
+    const Sequence sequence = queue.SequenceAt(i);
+    bytes += queue.BytesAt(i);
+    if (sequence > refusal->second.through || (i > 0 && bytes > DeadLetterFiles::kReserveBytes))
+      break;
+    queue.done = std::max(queue.done, sequence);
+    queue.refused.emplace(sequence, refusal->second.why);
   }
+}
+
+bool SpoolCore::IsDiscarding(InodeId inode, const Queue& queue) const {
+  if (queue.size() == 0) return false;
+  const auto refusal = undeliverable_.find(inode);
+  return queue.SequenceAt(0) <= queue.dropped ||
+         (refusal != undeliverable_.end() && queue.SequenceAt(0) <= refusal->second.through);
+}
+
+std::vector<SpoolBacklog> SpoolCore::FindBacklogs(const std::string& file) const {
+  const std::string wanted = file.starts_with('/') ? SpooledPaths::EscapePath(file) : "";
+  const auto matches = [&](InodeId inode, const std::string& name) {
+    return inode && (wanted.empty() ? file == StrCat(inode) : name == wanted);
+  };
+  std::map<InodeId, SpoolBacklog> found;
+  for (const auto& [inode, name] : refused_.paths().names())
+    if (matches(inode, name)) found[inode].path = refused_.paths().PathOf(inode);
+  for (const auto& [name, saved] : refused_.saved())
+    if (matches(saved.inode, saved.log_name)) found[saved.inode].refused_bytes += saved.bytes;
+  for (const auto& [inode, queue] : queues_) {
+    if (!found.contains(inode) && !matches(inode, "")) continue;
+    SpoolBacklog& backlog = found[inode];
+    backlog.bytes = queue.written_bytes;
+    for (const Written& one : queue.written) backlog.records += one.records;
+    for (const Unwritten& one : queue.unwritten) {
+      backlog.bytes += one.moved ? one.moved->bytes : one.batch.bytes.size();
+      backlog.records += one.moved ? one.moved->records : one.batch.records;
+    }
+  }
+  std::vector<SpoolBacklog> backlogs;
+  for (const auto& [inode, backlog] : found) backlogs.emplace_back(backlog).inode = inode;
+  return backlogs;
+}
+
+void SpoolCore::Drop(InodeId inode, Sequence through) {
+  const auto found = queues_.find(inode);
+  if (found == queues_.end()) return;
+  found->second.dropped = through;
+  Done(inode, through);
+  // A Move may follow before the next Work, and must not take these batches along.
+  RemoveDone(inode, found->second, next_output_);
+  urgent_ = true;
+}
+
+absl::Status SpoolCore::Erase(InodeId inode) {
+  journal_->End();
+  erase_through_ = journal_->newest();
+  return refused_.Remove(inode);
+}
+
+void SpoolCore::Recount() {
+  refused_.Recount();
+  other_bytes_ = 0;
+  for (const char* name : {"room", "room-for-moves", "names", "pending", "paths", "locks"}) {
+    const auto file = disk_.Open(StrCat(directory_, "/", name), FileSystem::OpenMode::kRead);
+    if (file.ok()) other_bytes_ += (*file)->Size().value_or(0);
+  }
+  changed_.insert(postponed_.begin(), postponed_.end());
+  UpdateBudget();
+}
+
+void SpoolCore::UpdateBudget() {
+  const FileSystem::Space space = disk_.GetSpace(directory_).value_or(FileSystem::Space());
+  budget_ = SpoolBudget(options_,
+                        {.record_bytes = journal_->bytes() + refused_.bytes(),
+                         .record_files = journal_->segments() + refused_.files(),
+                         .other_bytes = other_bytes_},
+                        {space.total_bytes, space.available_bytes},
+                        {space.total_inodes, space.available_inodes});
+  journal_->set_segment_bytes(budget_.segment_bytes());
+}
+
+SpoolShares SpoolCore::GetShares() const {
+  SpoolShares shares{.budget = budget_};
+  absl::flat_hash_map<std::string_view, uint64_t> paths;
+  const auto add = [&](std::string_view name, uint64_t bytes) {
+    if (!name.empty())
+      paths[name] += bytes;
+    else if (budget_.IsLarge(bytes))
+      shares.budget.AddLarge(bytes);
+  };
+  const std::map<InodeId, std::string>& names = refused_.paths().names();
+  for (const auto& [inode, queue] : queues_) {
+    shares.logs[inode].bytes = queue.journal_bytes();
+    const auto name = names.find(inode);
+    add(name == names.end() ? std::string_view() : name->second, queue.journal_bytes());
+  }
+  for (const auto& [name, saved] : refused_.saved()) {
+    add(saved.log_name, saved.bytes);
+    if (!budget_.IsLarge(saved.bytes) && !Has(saved.inode)) continue;
+    shares.logs[saved.inode].bytes += saved.bytes;
+    shares.logs[saved.inode].refused_bytes += saved.bytes;
+  }
+  for (const auto& [name, bytes] : paths) {
+    if (!budget_.IsLarge(bytes)) continue;
+    shares.budget.AddLarge(bytes);
+    shares.large_paths.emplace(name, bytes);
+  }
+  return shares;
 }
 
 absl::StatusOr<SpooledBatch> SpoolCore::Get(const Queue& queue, size_t index) const {
@@ -197,33 +301,57 @@ absl::StatusOr<SpooledBatch> SpoolCore::Get(const Queue& queue, size_t index) co
                       entry.record.records,          queue.written[index].time};
 }
 
-absl::Status SpoolCore::SaveRefused(InodeId inode, const Queue& queue) {
-  APPENDFS_ASSIGN_OR_RETURN(const SpooledBatch batch, Get(queue, 0));
-  const absl::Status& why = queue.refused.at(batch.sequence);
-  APPENDFS_RETURN_IF_ERROR(refused_.Save(inode, batch.bytes.view()));
-  refused_records_ += batch.records;
+// Saves several of the oldest batches at once, because a save costs three syncs.
+absl::Status SpoolCore::SaveRefused(InodeId inode, Queue& queue) {
+  const absl::Status why = queue.refused.at(queue.SequenceAt(0));
+  std::string bytes;
+  uint64_t records = 0;
+  size_t count = 0;
+  for (; count < queue.size() && !queue.IsMoving(count); ++count) {
+    const Sequence sequence = queue.SequenceAt(count);
+    if (sequence > queue.done || !queue.refused.contains(sequence) ||
+        (count > 0 && bytes.size() + queue.BytesAt(count) > DeadLetterFiles::kReserveBytes))
+      break;
+    const absl::StatusOr<SpooledBatch> batch = Get(queue, count);
+    if (!batch.ok() && count > 0) break;
+    APPENDFS_RETURN_IF_ERROR(batch.status());
+    bytes += batch->bytes.view();
+    records += batch->records;
+  }
+  const bool is_new_file = !refused_.HasFile(inode);
+  APPENDFS_RETURN_IF_ERROR(refused_.Save(inode, bytes));
+  for (size_t i = 0; i < count; ++i) queue.refused.erase(queue.SequenceAt(i));
+  if (is_new_file) UpdateBudget();
+  refused_records_ += records;
   const std::string path = refused_.paths().PathOf(inode);
   last_refusal_ = StrCat("records for ", path.empty() ? StrCat("inode ", inode) : path,
                          " were refused: ", FromAbsl(why.message()));
-  refused_files_ = refused_.files();
-  LOG(ERROR) << "cannot append " << batch.records << " spooled records: inode=" << inode << ": "
-             << why.message() << "; they are saved in " << refused_.PathOf(inode);
+  // A line for each save would turn a storm into a storm in the mount's own log.
+  if (!std::exchange(queue.has_logged_refusal, true))
+    LOG(ERROR) << "cannot append spooled records: inode=" << inode << ": " << why.message()
+               << "; they are saved in " << refused_.PathOf(inode);
   return absl::OkStatus();
 }
 
 void SpoolCore::RemoveDone(InodeId inode, Queue& queue, Output& output) {
+  postponed_.erase(inode);
   while (queue.size() > 0) {
     const bool on_disk = !queue.written.empty();
     const Sequence first = queue.SequenceAt(0);
-    if (first > queue.done) break;
-    if (queue.refused.contains(first)) {
+    if (first > queue.done || queue.IsMoving(0)) break;
+    if (first > queue.dropped && queue.refused.contains(first)) {
+      // This is no disk error, which would delay the writes of all other files.
+      if (!budget_.allows_refused_file() && !refused_.HasFile(inode)) {
+        postponed_.insert(inode);
+        break;
+      }
       if (absl::Status saved = SaveRefused(inode, queue);
           !saved.ok() && !HasReason(saved, v1::CHECKSUM_MISMATCH)) {
         RecordError(saved);
         break;
       }
-      queue.refused.erase(first);
     }
+    queue.refused.erase(first);
     uint64_t bytes = 0, records = 0;
     if (on_disk) {
       const Written front = queue.written.front();
@@ -232,6 +360,7 @@ void SpoolCore::RemoveDone(InodeId inode, Queue& queue, Output& output) {
       journal_->Release(front.location);
       bytes = front.bytes;
       held_bytes_ -= bytes;
+      queue.written_bytes -= bytes;
       queue.unmarked.push_back(front.location);
       unwritten_.insert(inode);
     } else {
@@ -240,10 +369,11 @@ void SpoolCore::RemoveDone(InodeId inode, Queue& queue, Output& output) {
       queue.unwritten.pop_front();
       unwritten_bytes_ -= bytes;
       output.durable_bytes += bytes;
+      output.freed[inode] += bytes;
       output.released.emplace_back(inode, first);
     }
     queue.gone = first;
-    if (IsProvisional(inode)) output.refused.emplace_back(inode, bytes);
+    if (IsProvisional(inode) && first > queue.dropped) output.refused.emplace_back(inode, bytes);
     if (queue.loaded == 0) continue;
     --queue.loaded;
     queue.loaded_bytes -= bytes;
@@ -259,6 +389,17 @@ bool SpoolCore::MustWrite(Duration now) const {
   return urgent_ || unwritten_bytes_ >= options_.write_bytes || now >= next_write_;
 }
 
+// A storm's whole queue in one write would delay the syncs of other files, and would make a segment
+// that is too large to be copied or freed within the budget.
+size_t SpoolCore::BatchesToWrite(const Queue& queue) const {
+  if (!moves_.empty()) return queue.unwritten.size();
+  const uint64_t limit = std::clamp(budget_.segment_bytes(), kMinWriteBytes, kMaxWriteBytes);
+  size_t count = 0;
+  for (uint64_t bytes = 0; count < queue.unwritten.size() && bytes < limit; ++count)
+    bytes += queue.unwritten[count].batch.bytes.size();
+  return count;
+}
+
 // A torn write keeps a prefix of these entries. Each move stands right before its first batch, so
 // that this prefix is also a prefix of each file's queue.
 std::vector<SpoolJournal::Entry> SpoolCore::EntriesToWrite() const {
@@ -268,7 +409,8 @@ std::vector<SpoolJournal::Entry> SpoolCore::EntriesToWrite() const {
     if (!queue.unmarked.empty())
       entries.push_back({{.inode = inode, .sequence = queue.gone, .mark = true}, Buffer()});
     auto move = moves_.begin();
-    for (const Unwritten& one : queue.unwritten) {
+    for (size_t i = 0, count = BatchesToWrite(queue); i < count; ++i) {
+      const Unwritten& one = queue.unwritten[i];
       for (; move != moves_.end(); ++move) {
         if (move->moved_to != inode) continue;
         if (move->sequence >= one.batch.sequence) break;
@@ -293,34 +435,41 @@ absl::Status SpoolCore::Write(Output& output) {
     if (!entries[i].record.mark && !entries[i].record.moved_to)
       batch_locations.push_back(locations[i]);
   auto location = batch_locations.begin();
-  moves_.clear();
+  std::set<InodeId> unfinished;
   for (InodeId inode : unwritten_) {
     Queue& queue = queues_.at(inode);
     queue.unmarked.clear();
-    for (const Unwritten& one : queue.unwritten) {
+    const size_t count = BatchesToWrite(queue);
+    for (size_t i = 0; i < count; ++i, queue.unwritten.pop_front()) {
+      const Unwritten& one = queue.unwritten.front();
       if (one.moved) {
         queue.written.push_back(*one.moved);
+        queue.written_bytes += one.moved->bytes;
         continue;
       }
       const auto bytes = static_cast<uint32_t>(one.batch.bytes.size());
       queue.written.push_back(
           {one.batch.sequence, *location, bytes, one.batch.records, one.batch.written});
       journal_->Hold(*location++);
+      queue.written_bytes += bytes;
       held_bytes_ += bytes;
+      unwritten_bytes_ -= bytes;
       output.durable_bytes += bytes;
+      output.freed[inode] += bytes;
     }
-    if (!queue.unwritten.empty()) output.durable.emplace_back(inode, queue.written.back().sequence);
-    queue.unwritten.clear();
+    if (count > 0) output.durable.emplace_back(inode, queue.written.back().sequence);
+    if (!queue.unwritten.empty()) unfinished.insert(inode);
     changed_.insert(inode);
   }
-  unwritten_bytes_ = 0;
-  unwritten_.clear();
+  moves_.clear();
+  unwritten_ = std::move(unfinished);
   return absl::OkStatus();
 }
 
 void SpoolCore::KeepReserve() {
   keeps_reserve_ = true;
   has_reserve_ = reserve_.Create();
+  Recount();
 }
 
 bool SpoolCore::HasProvisional() const {
@@ -363,15 +512,15 @@ absl::Status SpoolCore::MarkInPlace() {
 
 // Returns true if the journal needs compaction, so that one long-blocked file does not pin all
 // later segments. Moving live batches costs writes, so it normally waits until they are the smaller
-// part. In the last eighth of the capacity it cannot wait.
+// part. It cannot wait once delivered batches take the reserve of quiet logs.
 bool SpoolCore::NeedsCompaction() const {
-  if (journal_->oldest() == 0) return false;
+  if (IsErasing()) return true;
+  if (journal_->segments() < 2) return false;
   uint64_t waits = held_bytes_;
   for (const auto& [inode, queue] : queues_)
     waits += queue.written.size() * spool_format::kRecordHeaderBytes;
-  const uint64_t bytes = journal_->bytes(), eighth = options_.limit_bytes / 8;
-  return bytes >= 2 * waits + 4 * options_.segment_bytes ||
-         (bytes >= options_.limit_bytes - eighth && bytes >= waits + eighth);
+  const uint64_t dead = journal_->bytes() - std::min(journal_->bytes(), waits);
+  return dead >= waits + 4 * budget_.segment_bytes() || budget_.NeedsCompaction(dead);
 }
 
 // Compaction: copies the live batches of the oldest segment to the end of the journal, a limited
@@ -425,17 +574,15 @@ void SpoolCore::Join(Queue& queue, SpooledBatch& batch) {
 }
 
 void SpoolCore::Fill(InodeId inode, Queue& queue, Output& output) {
-  if (IsProvisional(inode)) return;
+  if (IsProvisional(inode) || IsDiscarding(inode, queue)) return;
   Load load{inode, {}};
   // A disk that rejects marks may never accept one again, so deliver the readable batches anyway.
   // If they are sent again later, the cluster deduplicates them.
   const size_t unmarked = error_.ok() ? queue.unmarked.size() : 0;
   while (queue.loaded < queue.size() && queue.loaded + unmarked < options_.window_batches) {
     const size_t at = queue.loaded;
-    if (at >= queue.written.size() && queue.unwritten[at - queue.written.size()].moved) break;
-    const uint64_t bytes = at < queue.written.size()
-                               ? queue.written[at].bytes
-                               : queue.unwritten[at - queue.written.size()].batch.bytes.size();
+    if (queue.IsMoving(at)) break;
+    const uint64_t bytes = queue.BytesAt(at);
     if (at > 0 && (queue.loaded_bytes + bytes > options_.window_bytes ||
                    loaded_bytes_ + bytes > options_.loaded_bytes))
       break;
@@ -446,6 +593,7 @@ void SpoolCore::Fill(InodeId inode, Queue& queue, Output& output) {
       output.lost.push_back({inode, queue.written[at].sequence, bytes, batch.status()});
       journal_->Release(queue.written[at].location);
       held_bytes_ -= bytes;
+      queue.written_bytes -= bytes;
       queue.written.erase(queue.written.begin() + static_cast<std::ptrdiff_t>(at));
       continue;
     }
@@ -465,7 +613,7 @@ void SpoolCore::Fill(InodeId inode, Queue& queue, Output& output) {
 }
 
 SpoolCore::Output SpoolCore::Work(Duration now) {
-  Output output;
+  Output output = std::exchange(next_output_, {});
   if (now >= disk_retry_at_) error_ = absl::OkStatus();
   for (InodeId inode : changed_) {
     RefuseNext(inode, queues_.at(inode));
@@ -475,26 +623,28 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
   if (due) {
     RecordError(WriteWithReserve(output));
     urgent_ = false;
-    next_write_ = now + options_.write_interval;
+    next_write_ = unwritten_.empty() ? now + options_.write_interval : now;
   }
   if (HasReason(error_, v1::NO_SPACE) && (due || urgent_)) {
     RecordError(MarkInPlace());
     urgent_ = false;
   }
   compacting_ = false;
-  if (now >= disk_retry_at_ && !is_draining_ && NeedsCompaction()) {
+  UpdateBudget();
+  // Small segments are copied two at a time, so that compaction keeps ahead of the writers.
+  int steps = 2 * budget_.segment_bytes() <= kMaxCompactionBytes ? 2 : 1;
+  while (steps-- > 0 && now >= disk_retry_at_ && !is_draining_ && NeedsCompaction()) {
     const absl::StatusOr<bool> moved = CompactOldest();
     RecordError(moved.status());
     compacting_ = moved.ok() && *moved;
+    if (!compacting_) break;
   }
   refusing_ = false;
   const std::set<InodeId> changed = std::exchange(changed_, {});
   for (InodeId inode : changed) {
     Queue& queue = queues_.at(inode);
     Fill(inode, queue, output);
-    if (const auto refusal = undeliverable_.find(inode);
-        refusal != undeliverable_.end() && queue.size() > 0 &&
-        queue.SequenceAt(0) <= refusal->second.through) {
+    if (IsDiscarding(inode, queue) && !postponed_.contains(inode)) {
       refusing_ = true;
       changed_.insert(inode);
     }
@@ -502,6 +652,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
     output.empty.push_back(inode);
     locks_.Set(inode, ClientId());
     unwritten_.erase(inode);
+    if (!IsProvisional(inode)) undeliverable_.erase(inode);
     queues_.erase(inode);
   }
   if (!error_.ok()) {  // after a disk error, the next Work processes these files again
@@ -511,6 +662,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
   }
   if (queues_.empty()) journal_->End();
   RestoreReserve(now);
+  UpdateBudget();
   return output;
 }
 
@@ -528,9 +680,15 @@ SpoolContents SpoolCore::GetContents() const {
   contents.unwritten_bytes = unwritten_bytes_;
   contents.loaded_records = loaded_records_;
   contents.refused_records = refused_records_;
-  contents.refused_files = refused_files_;
+  contents.refused_files = refused_.files();
+  contents.refused_bytes = refused_.bytes();
+  contents.usable_bytes = budget_.capacity();
+  contents.is_erasing = IsErasing();
   contents.last_refusal = last_refusal_;
   contents.error = error_;
+  if (error_.ok() && !postponed_.empty())
+    contents.error =
+        MakeError(v1::NO_SPACE, "the disk has too few free inodes for another file in refused/");
   contents.is_draining = is_draining_;
   uint64_t oldest = std::numeric_limits<uint64_t>::max();
   contents.held = SequenceRange::Empty();

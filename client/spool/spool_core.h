@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -14,6 +15,7 @@
 #include "client/append_types.h"
 #include "client/spool/dead_letter_files.h"
 #include "client/spool/journal.h"
+#include "client/spool/spool_shares.h"
 #include "client/spool/spool_types.h"
 #include "common/clock.h"
 #include "common/os/file_system.h"
@@ -67,6 +69,7 @@ class SpoolCore {
     std::vector<Lost> lost;                              // batches that the local disk has lost
     std::vector<InodeId> empty;                          // files with no batches left
     uint64_t durable_bytes = 0;                          // bytes newly released from memory
+    std::map<InodeId, uint64_t> freed;                   // the same bytes by file
     std::vector<std::pair<InodeId, Sequence>> released;  // batches removed before they were written
     // The size of each batch of a provisional inode that was saved in refused/.
     std::vector<std::pair<InodeId, uint64_t>> refused;
@@ -97,11 +100,20 @@ class SpoolCore {
   void KeepReserve();
   // Sets whether paths are being resolved, so that a full disk may get that space.
   void SetResolving(bool is_resolving) { is_resolving_ = is_resolving; }
-  // Sends all present and future batches of a provisional inode, up to `through`, to refused/.
+  // Sends all present and future batches of a file, up to `through`, to refused/.
   void RefuseAll(InodeId inode, const absl::Status& why, Sequence through = Sequence(UINT64_MAX));
   // Returns the file's oldest batch, or nullopt if it has none.
   std::optional<Sequence> Oldest(InodeId inode) const;
-  void RecountRefused() { refused_files_ = refused_.files(); }
+  bool Has(InodeId inode) const { return queues_.contains(inode); }
+  // Returns the logs with this path or inode number, including those that have only had batches.
+  std::vector<SpoolBacklog> FindBacklogs(const std::string& file) const;
+  // Removes the file's batches up to `through` without delivering or saving them.
+  void Drop(InodeId inode, Sequence through);
+  // Deletes the file's records in refused/, and starts to replace all segments of the journal, so
+  // that no dropped or delivered batch remains in them.
+  absl::Status Erase(InodeId inode);
+  // Measures the files that other components or an operator may have changed.
+  void Recount();
   Output Work(Duration now);
   // Returns when Work should be called again if no event arrives; Duration::max() for never.
   Duration NextWork() const;
@@ -109,10 +121,14 @@ class SpoolCore {
   // Returns the bytes that are on the local disk or about to be written.
   uint64_t disk_bytes() const { return journal_->bytes() + unwritten_bytes_; }
   SpoolContents GetContents() const;
+  SpoolShares GetShares() const;
 
  private:
-  // Holds the unwritten batches of provisional inodes (Spool::HasSpace), and 10,000 moves.
-  static constexpr uint64_t kReserveBytes = 4 << 20;
+  // Holds the unwritten batches of provisional inodes (Spool::Admit), and 10,000 moves. It counts
+  // towards the limit, so a small spool has a smaller one.
+  static uint64_t ReserveBytes(const SpoolOptions& options) {
+    return std::clamp<uint64_t>(options.limit_bytes / 8, 2 << 20, 4 << 20);
+  }
 
   struct Written {
     Sequence sequence;
@@ -130,12 +146,26 @@ class SpoolCore {
     std::deque<Unwritten> unwritten;  // batches only in memory; they follow `written`
     size_t loaded = 0;                // how many batches the appender has
     uint64_t loaded_bytes = 0;
-    Sequence done;  // batches up to this sequence may be removed
-    Sequence gone;  // batches up to this sequence were removed
+    uint64_t written_bytes = 0;  // payload bytes in `written`
+    Sequence dropped;            // batches up to this sequence are neither loaded nor saved
+    Sequence done;               // batches up to this sequence may be removed
+    Sequence gone;               // batches up to this sequence were removed
     // Batches that were removed from the queue, but are not yet marked in the journal.
     std::vector<SpoolJournal::Location> unmarked;
     std::map<Sequence, absl::Status> refused;
+    bool has_logged_refusal = false;
     size_t size() const { return written.size() + unwritten.size(); }
+    uint64_t journal_bytes() const {
+      return written_bytes + written.size() * spool_format::kRecordHeaderBytes;
+    }
+    // Returns true if the batch's move is not in the journal yet.
+    bool IsMoving(size_t index) const {
+      return index >= written.size() && unwritten[index - written.size()].moved;
+    }
+    uint64_t BytesAt(size_t index) const {
+      return index < written.size() ? written[index].bytes
+                                    : unwritten[index - written.size()].batch.bytes.size();
+    }
     Sequence SequenceAt(size_t index) const {
       return index < written.size() ? written[index].sequence
                                     : unwritten[index - written.size()].batch.sequence;
@@ -147,14 +177,24 @@ class SpoolCore {
   };
 
   SpoolCore(FileSystem& disk, std::string directory, const SpoolOptions& options)
-      : options_(options),
+      : disk_(disk),
+        directory_(directory),
+        options_(options),
         refused_(disk, directory),
         locks_(disk, directory),
-        reserve_(disk, directory, "room-for-moves", kReserveBytes) {}
+        reserve_(disk, directory, "room-for-moves", ReserveBytes(options)) {}
   void Recover(std::vector<SpoolJournal::Found> found);
   void RefuseNext(InodeId inode, Queue& queue);
   void RemoveDone(InodeId inode, Queue& queue, Output& output);
-  absl::Status SaveRefused(InodeId inode, const Queue& queue);
+  absl::Status SaveRefused(InodeId inode, Queue& queue);
+  // Returns true if the file's oldest batch is about to be dropped or refused without being sent.
+  bool IsDiscarding(InodeId inode, const Queue& queue) const;
+  void UpdateBudget();
+  bool IsErasing() const {
+    return journal_->segments() > 0 && journal_->oldest() <= erase_through_;
+  }
+  // Returns how many of the file's unwritten batches belong in the next write.
+  size_t BatchesToWrite(const Queue& queue) const;
   bool MustWrite(Duration now) const;
   std::vector<SpoolJournal::Entry> EntriesToWrite() const;
   absl::Status Write(Output& output);
@@ -173,7 +213,14 @@ class SpoolCore {
     if (!status.ok()) error_ = status;
   }
 
+  FileSystem& disk_;
+  const std::string directory_;
   const SpoolOptions options_;
+  SpoolBudget budget_;
+  uint64_t other_bytes_ = 0;     // see SpoolBudget::Usage
+  Output next_output_;           // what Drop has left for the next Work to return
+  uint32_t erase_through_ = 0;   // the newest segment at the last Erase
+  std::set<InodeId> postponed_;  // files whose refused batches wait for a free inode
   DeadLetterFiles refused_;
   SpooledLocks locks_;
   ReserveFile reserve_;
@@ -194,7 +241,7 @@ class SpoolCore {
   bool urgent_ = false;
   bool compacting_ = false;  // compaction has more to move
   Duration next_write_{};
-  uint64_t refused_records_ = 0, refused_files_ = 0;
+  uint64_t refused_records_ = 0;
   std::string last_refusal_;
   absl::Status error_;        // the last error of the local disk
   Duration disk_retry_at_{};  // after an error, do not retry the disk before this time

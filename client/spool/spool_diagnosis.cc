@@ -43,6 +43,8 @@ std::string DiagnoseSpool(const SpoolContents& contents, std::vector<BlockedSpoo
   }
   if (blocked.empty() && !verification.ok() && contents.batches > 0)
     problems.push_back(StrCat("not draining: ", DescribeBlockage(verification)));
+  if (contents.refused_bytes > contents.usable_bytes / 2)
+    problems.emplace_back("refused/ takes most of the spool (see `appendfs spool drop`)");
   // A refusal stops being a problem when an operator has emptied refused/.
   if (contents.refused_files > 0 && !contents.last_refusal.empty())
     problems.push_back(contents.last_refusal);

@@ -82,7 +82,9 @@ class SpoolFileSystem final : public FileSystem {
     if (Retry([&] { return ::fstatvfs(root_.get(), &info); }) != 0)
       return ErrnoError("statfs", path, errno);
     return Space{.total_bytes = info.f_blocks * info.f_frsize,
-                 .available_bytes = info.f_bavail * info.f_frsize};
+                 .available_bytes = info.f_bavail * info.f_frsize,
+                 .total_inodes = info.f_files,
+                 .available_inodes = info.f_favail};
   }
 
   absl::StatusOr<std::unique_ptr<Lock>> LockFile(const std::string& path) override {

@@ -242,6 +242,17 @@ absl::StatusOr<Sequence> SpoolSession::ClaimPath(uint64_t path_id, Sequence thro
   return Sequence(response.path_claim().taken_through());
 }
 
+bool SpoolSession::ReportDrop(const v1::DroppedBacklog& dropped, Duration deadline) {
+  if (id() == kNoSessionYet) return false;
+  v1::KeepAliveRequest request;
+  request.set_program_version(ProgramVersion());
+  request.set_client_id(id().value());
+  request.set_host(ThisHostName());
+  *request.mutable_dropped() = dropped;
+  const absl::StatusOr<v1::KeepAliveResponse> response = master_.Call(request, deadline);
+  return response.ok() && response->drop_recorded();
+}
+
 void SpoolSession::OnConflict(Sequence sequence) {
   const ClientId client = SenderOf(sequence);
   absl::MutexLock lock(&mutex_);

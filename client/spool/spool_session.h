@@ -70,6 +70,8 @@ class SpoolSession final : public BatchSenders {
   // Claims the batches up to `through` of a path that was opened during an outage. Returns the last
   // of them that another copy of the spool has claimed first, or zero. Blocks.
   absl::StatusOr<Sequence> ClaimPath(uint64_t path_id, Sequence through, Duration deadline);
+  // Returns true if the master has added the drop to its audit log. Blocks.
+  bool ReportDrop(const v1::DroppedBacklog& dropped, Duration deadline);
   // Another writer has used this batch's id. If that is the current one, the next Check replaces
   // it.
   void OnConflict(Sequence sequence);

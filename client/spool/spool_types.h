@@ -12,7 +12,7 @@
 namespace appendfs {
 
 struct SpoolOptions {
-  uint64_t limit_bytes = 10ull << 30;    // maximum disk space of the journal
+  uint64_t limit_bytes = 10ull << 30;    // maximum disk space of the directory
   uint64_t segment_bytes = 64ull << 20;  // approximate segment size; less in a small spool
   // Per file, the maximum number of batches that are loaded, or delivered but not yet marked on
   // disk. Chunks deduplicate the last 64 batches of a client. Unmarked batches do not count while
@@ -42,6 +42,13 @@ struct SequenceRange {
   }
 };
 
+// What a spool directory has of one log.
+struct SpoolBacklog {
+  InodeId inode;
+  std::string path;  // empty if unknown
+  uint64_t records = 0, bytes = 0, refused_bytes = 0;
+};
+
 struct SpoolContents {
   uint64_t bytes = 0, batches = 0, files = 0;
   uint64_t provisional_files = 0;  // files whose batches wait for their path to be resolved
@@ -50,9 +57,11 @@ struct SpoolContents {
   uint64_t unwritten_provisional_bytes = 0;  // those among them that belong to provisional inodes
   bool is_draining = false;     // the space that is left on the disk is needed for moves
   uint64_t loaded_records = 0;  // records given to appenders, and possibly sent
-  uint64_t refused_records = 0, refused_files = 0;
-  std::string last_refusal;  // the file and the cause of the last refusal; empty if none
-  absl::Status error;        // the last error of the local disk
+  uint64_t refused_records = 0, refused_files = 0, refused_bytes = 0;
+  uint64_t usable_bytes = 0;  // see SpoolBudget::capacity
+  bool is_erasing = false;    // the journal still has segments from before SpoolCore::Erase
+  std::string last_refusal;   // the file and the cause of the last refusal; empty if none
+  absl::Status error;         // the last error of the local disk
   SequenceRange held;  // sequence range in the spool, including delivered but unmarked batches
 };
 

@@ -17,7 +17,17 @@ constexpr size_t kMaxEscapedBytes = 220;
 constexpr size_t kMaxUnusedPaths = 1024;
 constexpr uint64_t kMinRewriteBytes = 4096;
 
-std::string EscapePath(std::string_view path) {
+// Validates a name from the paths file, which has no checksum. A zero byte would cut ".inode-N" off
+// the name in refused/.
+bool IsUsableName(std::string_view name) {
+  return name.size() <= kMaxEscapedBytes && std::ranges::none_of(name, [](unsigned char byte) {
+           return byte < ' ' || byte == 0x7f || byte == '/';
+         });
+}
+
+}  // namespace
+
+std::string SpooledPaths::EscapePath(std::string_view path) {
   constexpr std::string_view kHex = "0123456789ABCDEF";
   if (path.starts_with('/')) path.remove_prefix(1);
   std::string name;
@@ -33,16 +43,6 @@ std::string EscapePath(std::string_view path) {
   if (name.size() > kMaxEscapedBytes) name.replace(0, name.size() - kMaxEscapedBytes + 1, "~");
   return name;
 }
-
-// Validates a name from the paths file, which has no checksum. A zero byte would cut ".inode-N" off
-// the name in refused/.
-bool IsUsableName(std::string_view name) {
-  return name.size() <= kMaxEscapedBytes && std::ranges::none_of(name, [](unsigned char byte) {
-           return byte < ' ' || byte == 0x7f || byte == '/';
-         });
-}
-
-}  // namespace
 
 SpooledPaths::SpooledPaths(FileSystem& disk, const std::string& spool)
     : disk_(disk), file_(spool + "/paths") {

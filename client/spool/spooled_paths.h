@@ -27,6 +27,9 @@ class SpooledPaths {
   std::string NameOf(InodeId inode) const;
   // Returns the path itself, with "..." for the start of a very long one. Empty if it is unknown.
   std::string PathOf(InodeId inode) const;
+  const std::map<InodeId, std::string>& names() const { return names_; }
+  // Returns what NameOf returns for a file with this path.
+  static std::string EscapePath(std::string_view path);
 
  private:
   absl::Status AppendUnsaved();

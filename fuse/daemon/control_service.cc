@@ -52,6 +52,21 @@ class MountControl final : public v1::MountControl::Service {
     return ToGrpc(status);
   }
 
+  grpc::Status DropBacklog(grpc::ServerContext*, const v1::DropBacklogRequest* request,
+                           v1::DropBacklogResponse* response) override {
+    *response->mutable_version() = OurProtocol();
+    if (absl::Status fits = CheckProtocol(request->version(), "the caller"); !fits.ok())
+      return ToGrpc(fits);
+    const absl::StatusOr<BacklogDropped> dropped = state_.client.DropBacklog(
+        {.file = request->file(), .user = request->user(), .is_dry_run = !request->sure()});
+    if (!dropped.ok()) return ToGrpc(dropped.status());
+    response->set_records(dropped->records);
+    response->set_bytes(dropped->bytes);
+    response->set_refused_bytes(dropped->refused_bytes);
+    response->set_audited(dropped->is_audited);
+    return grpc::Status::OK;
+  }
+
  private:
   MountState& state_;
   const SuccessorCheck check_successor_;

@@ -1,6 +1,7 @@
 #include "fuse/daemon/mount_metrics.h"
 
 #include <prometheus/collectable.h>
+#include <algorithm>
 
 #include <array>
 #include <chrono>
@@ -99,6 +100,7 @@ class MountMetrics final : public prometheus::Collectable {
 
   void AddSpool(std::vector<MetricFamily>& all) const {
     const SpoolReport spool = state_.client.Spool();
+    const uint64_t usable = spool.usable_bytes.value_or(spool.limit_bytes);
     all.push_back(
         GaugeFamily("appendfs_mount_spool_active",
                     "1 if appends that the cluster does not accept are spooled on the local disk.",
@@ -106,9 +108,10 @@ class MountMetrics final : public prometheus::Collectable {
     all.push_back(GaugeFamily("appendfs_mount_spooled_bytes",
                               "Bytes in the spool, waiting to be sent to the cluster.",
                               static_cast<double>(spool.bytes)));
-    all.push_back(GaugeFamily("appendfs_mount_spool_limit_bytes",
-                              "Maximum size of the spool. Writers block when it is reached.",
-                              static_cast<double>(spool.limit_bytes)));
+    all.push_back(
+        GaugeFamily("appendfs_mount_spool_limit_bytes",
+                    "Bytes that can wait in the spool, given its other files and its disk.",
+                    static_cast<double>(usable - std::min(usable, spool.refused_bytes))));
     all.push_back(GaugeFamily("appendfs_mount_spooled_seconds",
                               "Age of the oldest record in the spool.", ToSeconds(spool.oldest)));
     all.push_back(CounterFamily("appendfs_mount_spool_shipped_bytes_total",

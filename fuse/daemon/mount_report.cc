@@ -116,6 +116,8 @@ void AddSpool(const MountState& state, v1::GetMountStatsResponse& report) {
   spool.set_shipped_per_second(now.shipped_per_second);
   spool.set_refused_records(now.refused_records);
   spool.set_refused_files(now.refused_files);
+  spool.set_refused_bytes(now.refused_bytes);
+  if (now.usable_bytes) spool.set_usable_bytes(*now.usable_bytes);
   spool.set_perhaps_twice(now.perhaps_twice);
   spool.set_trouble(ToValidUtf8(now.trouble));
   spool.set_unavailable(ToValidUtf8(now.unavailable));

@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/interruption.h"
 #include "common/os/mount_table.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
@@ -162,13 +163,9 @@ int ExpireName(int (*notify)(fuse_session*, fuse_ino_t, const char*, size_t, Fla
 
 class LibfuseRequestSlot final : public RequestThreads::RequestSlot {
  public:
-  LibfuseRequestSlot(fuse_session* session, InitReply& init_reply, RequestFilter* filter,
+  LibfuseRequestSlot(fuse_session* session, MountState& state, RequestFilter* filter,
                      PendingRequests* pending, std::atomic<int>& error)
-      : session_(session),
-        init_reply_(init_reply),
-        filter_(filter),
-        pending_(pending),
-        error_(error) {
+      : session_(session), state_(state), filter_(filter), pending_(pending), error_(error) {
     if (pending != nullptr) request_.mem = shared_buffer_.emplace(*pending).bytes().data();
   }
   ~LibfuseRequestSlot() override {
@@ -200,6 +197,17 @@ class LibfuseRequestSlot final : public RequestThreads::RequestSlot {
     const uint32_t what = Header().opcode;
     return what == FUSE_INTERRUPT || what == FUSE_FORGET || what == FUSE_BATCH_FORGET;
   }
+  bool IsThrottled() const override {
+    if (Header().opcode != FUSE_WRITE) return false;
+    const auto* write = reinterpret_cast<const fuse_write_in*>(&Header() + 1);
+    const std::shared_ptr<FileHandle> handle = state_.files.Find(write->fh);
+    if (handle == nullptr) return false;
+    // An interrupted thread returns where it would have to wait.
+    Interruption no_wait;
+    no_wait.Fire(MakeError(v1::INTERRUPTED, "the write would wait"));
+    const InterruptionScope scope(&no_wait);
+    return HasReason(handle->file().AwaitRoom(write->size), v1::INTERRUPTED);
+  }
   bool Interrupts(const RequestSlot& other) const override {
     if (Header().opcode != FUSE_INTERRUPT) return false;
     const auto* interrupt = reinterpret_cast<const fuse_interrupt_in*>(&Header() + 1);
@@ -221,7 +229,7 @@ class LibfuseRequestSlot final : public RequestThreads::RequestSlot {
     // ENOENT means that the request was interrupted before it could be delivered.
     if (size < 0) return errno == ENOENT || errno == EAGAIN ? -EINTR : -errno;
     request_.size = static_cast<size_t>(size);
-    init_reply_.OnRead(buffer.data(), request_.size);
+    state_.init_reply.OnRead(buffer.data(), request_.size);
     pending_->OnRead({buffer.data(), request_.size});
     return static_cast<int>(size);
   }
@@ -231,7 +239,7 @@ class LibfuseRequestSlot final : public RequestThreads::RequestSlot {
   const fuse_in_header& Header() const { return *static_cast<const fuse_in_header*>(request_.mem); }
 
   fuse_session* const session_;
-  InitReply& init_reply_;
+  MountState& state_;
   RequestFilter* const filter_;
   PendingRequests* const pending_;
   std::optional<PendingRequests::Buffer> shared_buffer_;
@@ -245,14 +253,14 @@ class LibfuseSession final : public Session {
   LibfuseSession(fuse_session* session, MountState& state, RequestFilter* filter,
                  PendingRequests* pending, std::string device_number, bool is_inherited)
       : session_(session),
-        init_reply_(state.init_reply),
+        state_(state),
         pending_(pending),
         is_inherited_(is_inherited),
         mountpoint_(state.options.mountpoint),
         device_(std::move(device_number)),
         threads_({.make_slot =
                       [this, filter] {
-                        return std::make_unique<LibfuseRequestSlot>(session_, init_reply_, filter,
+                        return std::make_unique<LibfuseRequestSlot>(session_, state_, filter,
                                                                     pending_, error_);
                       },
                   .has_pending_request = [this] { return HasPendingRequest(); }},
@@ -298,7 +306,7 @@ class LibfuseSession final : public Session {
   // libfuse serves nothing before FUSE_INIT. The kernel ignores the second reply to it.
   void RepeatInit() {
     std::string request = pending_->InitRequest().value_or("");
-    init_reply_.OnRead(request.data(), request.size());
+    state_.init_reply.OnRead(request.data(), request.size());
     const fuse_buf buffer = {.size = request.size(), .mem = request.data()};
     fuse_session_process_buf(session_, &buffer);
   }
@@ -310,7 +318,7 @@ class LibfuseSession final : public Session {
   }
 
   fuse_session* const session_;
-  InitReply& init_reply_;
+  MountState& state_;
   PendingRequests* const pending_;
   const bool is_inherited_;
   const std::string mountpoint_;

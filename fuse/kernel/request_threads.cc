@@ -20,6 +20,7 @@ namespace {
 constexpr absl::Duration kBacklogPollInterval = absl::Milliseconds(1);
 // After this many polls without a backlog, the pool shrinks by one thread.
 constexpr int kCalmPolls = 64;
+constexpr int kPollsPerThrottleCheck = 100;
 constexpr absl::Duration kIdleTimeout = absl::Seconds(10);
 // A signal that arrives just before a thread starts waiting is lost, so it is repeated.
 constexpr absl::Duration kSignalInterval = absl::Milliseconds(20);
@@ -29,10 +30,14 @@ constexpr absl::Duration kSignalInterval = absl::Milliseconds(20);
 void RequestThreads::Run() {
   absl::MutexLock lock(&mutex_);
   SetTarget(1);
-  auto woken = [this] { return !asleep_; };
-  while (!ended_) {
+  auto woken = [this] {
+    mutex_.AssertHeld();
+    return !asleep_ || !throttled_.empty();
+  };
+  for (uint64_t polls = 1; !ended_; ++polls) {
     mutex_.AwaitWithTimeout(absl::Condition(&ended_), kBacklogPollInterval);
     Poll();
+    if (polls % kPollsPerThrottleCheck == 0) ResumeThrottled();
     mutex_.Await(absl::Condition(&woken));
   }
   for (JoinExited(); !workers_.empty(); JoinExited()) {
@@ -64,7 +69,8 @@ void RequestThreads::Poll() {
     asleep_ = nothing_taken && !ended_;
     if (!HasListener()) asleep_ = false;
   } else if ((nothing_taken || source_.has_pending_request()) && target_ < max_threads_) {
-    SetTarget(target_ + 1);
+    // The target may have sunk far below the number of threads that are blocked.
+    SetTarget(std::min(std::max(target_, active_) + 1, max_threads_));
   }
 }
 
@@ -98,6 +104,7 @@ void RequestThreads::SetActive(size_t threads) {
   active_ = threads;
   too_many_ = active_ > target_;
   at_limit_ = active_ >= max_threads_;
+  crowded_ = active_ >= max_threads_ / 2;
 }
 
 void RequestThreads::Work(Worker& self) {
@@ -122,8 +129,12 @@ void RequestThreads::Work(Worker& self) {
         asleep_ = false;
       }
       if (at_limit_ && Defer(slot)) continue;
+      if (crowded_ && slot->IsThrottled()) {
+        ServeThrottled(slot);
+        continue;
+      }
       slot->Serve();
-      if (at_limit_ && slot->NeverBlocks()) ServeInterrupted(*slot);
+      if (slot->NeverBlocks()) ServeInterrupted(*slot);
     } while (!too_many_ || Park());
   }
   absl::MutexLock lock(&mutex_);
@@ -156,11 +167,45 @@ void RequestThreads::ServeDeferred(Worker& self) {
   }
 }
 
+void RequestThreads::ServeThrottled(std::unique_ptr<RequestSlot>& slot) {
+  {
+    absl::MutexLock lock(&mutex_);
+    if (throttled_threads_ > max_threads_ / 4) {
+      slot->OnDeferred();
+      throttled_.push_back(std::exchange(slot, source_.make_slot()));
+      return;
+    }
+    ++throttled_threads_;
+  }
+  slot->Serve();
+  while (true) {
+    std::unique_ptr<RequestSlot> next;
+    {
+      absl::MutexLock lock(&mutex_);
+      if (throttled_.empty()) {
+        --throttled_threads_;
+        return;
+      }
+      next = std::move(throttled_.front());
+      throttled_.pop_front();
+    }
+    next->Serve();
+  }
+}
+
+void RequestThreads::ResumeThrottled() {
+  for (auto slot = throttled_.begin();
+       slot != throttled_.end() && active_ < max_threads_ - max_threads_ / 8;)
+    slot = !(*slot)->IsThrottled() && Start(*slot) ? throttled_.erase(slot) : std::next(slot);
+}
+
 void RequestThreads::ServeInterrupted(const RequestSlot& interrupt) {
   absl::MutexLock lock(&mutex_);
-  const auto found = std::find_if(deferred_.begin(), deferred_.end(),
-                                  [&](const auto& slot) { return interrupt.Interrupts(*slot); });
-  if (found != deferred_.end() && Start(*found)) deferred_.erase(found);
+  for (auto* waiting : {&deferred_, &throttled_}) {
+    const auto found = std::find_if(waiting->begin(), waiting->end(),
+                                    [&](const auto& slot) { return interrupt.Interrupts(*slot); });
+    if (found != waiting->end() && Start(*found)) waiting->erase(found);
+  }
 }
 
 bool RequestThreads::Park() {

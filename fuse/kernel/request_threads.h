@@ -33,6 +33,9 @@ namespace appendfs::fuse {
 // At the thread limit, one thread keeps reading, because a pending request may be the interrupt of
 // a killed program, which frees another thread. That reader defers requests that can block to the
 // next free thread.
+//
+// A log storm over many files could block all threads with writes that wait for buffer space. Once
+// half of the threads are in use, such writes get only another quarter, and queue for those.
 class RequestThreads {
  public:
   // Holds one request at a time for a thread, which reads it and then serves it.
@@ -47,6 +50,8 @@ class RequestThreads {
     virtual void OnDeferred() {}
     // Returns true if serving the current request cannot block.
     virtual bool NeverBlocks() const = 0;
+    // Returns true if the current request is a write that would wait for buffer space.
+    virtual bool IsThrottled() const { return false; }
     // Returns true if the current request is the interrupt for the request in `other`.
     virtual bool Interrupts(const RequestSlot& other) const = 0;
   };
@@ -80,6 +85,11 @@ class RequestThreads {
   // Serves deferred requests for as long as another thread is reading, then marks this thread as a
   // reader.
   void ServeDeferred(Worker& self);
+  // Serves a throttled request and those that queue up meanwhile, or queues it.
+  void ServeThrottled(std::unique_ptr<RequestSlot>& slot);
+  // Starts threads for queued writes that have space now. A quiet log that lacked it for a moment
+  // must not wait until the storm's writes time out.
+  void ResumeThrottled() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // If `interrupt` refers to a deferred request, starts an extra thread for that request. The
   // signal may be fatal, so the caller must not have to wait for a free thread.
   void ServeInterrupted(const RequestSlot& interrupt);
@@ -100,6 +110,7 @@ class RequestThreads {
   std::atomic<bool> asleep_ = false;    // Run is sleeping; the next reader wakes it
   std::atomic<bool> too_many_ = false;  // there are surplus threads (active_ > target_)
   std::atomic<bool> at_limit_ = false;  // the pool is at its thread limit (active_ >= max_threads_)
+  std::atomic<bool> crowded_ = false;   // half of the threads are active
 
   absl::Mutex mutex_;
   std::list<Worker> workers_ ABSL_GUARDED_BY(mutex_);
@@ -110,6 +121,9 @@ class RequestThreads {
   int calm_polls_ ABSL_GUARDED_BY(mutex_) = 0;
   // Requests waiting for a thread. Used only at the thread limit.
   std::list<std::unique_ptr<RequestSlot>> deferred_ ABSL_GUARDED_BY(mutex_);
+  // Throttled requests that wait for one of the `throttled_threads_`.
+  std::list<std::unique_ptr<RequestSlot>> throttled_ ABSL_GUARDED_BY(mutex_);
+  size_t throttled_threads_ ABSL_GUARDED_BY(mutex_) = 0;
   bool ended_ ABSL_GUARDED_BY(mutex_) = false;
 };
 

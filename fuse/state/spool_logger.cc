@@ -17,16 +17,16 @@ std::vector<SpoolLogger::Line> SpoolLogger::OnReport(const SpoolReport& now) {
     return std::exchange(known, value) != value;
   };
   const std::string spool = StrCat("spool ", now.directory);
-  const double full = now.limit_bytes == 0
-                          ? 0
-                          : static_cast<double>(now.bytes) / static_cast<double>(now.limit_bytes);
+  const uint64_t used = now.bytes + now.refused_bytes;
+  const uint64_t usable = now.usable_bytes.value_or(now.limit_bytes);
+  const double full = usable == 0 ? 0 : static_cast<double>(used) / static_cast<double>(usable);
 
   if (changed(unavailable_, now.unavailable) && !now.unavailable.empty())
     add_line(true,
              StrCat("the spool is unavailable, so writes wait for the cluster: ", now.unavailable));
   if (changed(used_, now.bytes > 0)) {
     if (used_)
-      add_line(true, StrCat(spool, " is in use: the cluster is not accepting writes in time"));
+      add_line(true, StrCat(spool, " is in use: some appends are delayed or refused"));
     else if (now.refused_files > 0)
       add_line(true, StrCat(spool, " is empty, but the records in ", now.directory,
                             "/refused are not in their files"));
@@ -35,7 +35,7 @@ std::vector<SpoolLogger::Line> SpoolLogger::OnReport(const SpoolReport& now) {
   }
   if (changed(nearly_full_, full >= (nearly_full_ ? kNotSoFull : kNearlyFull)) && nearly_full_)
     add_line(true, StrCat(spool, " is ", static_cast<int>(full * 100), " % full (",
-                          BytesToString(now.bytes), "); writers block once it is full"));
+                          BytesToString(used), "); writes to its largest logs will block or fail"));
   if (changed(error_, now.trouble) && !now.trouble.empty())
     add_line(true, StrCat(spool, ": ", now.trouble));
   if (changed(refused_records_, now.refused_records) && now.refused_records > 0)

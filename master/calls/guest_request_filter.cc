@@ -73,7 +73,10 @@ absl::Status GuestRequestFilter::LimitRequest(v1::OpenSessionRequest&) const {
 // deleted files from being purged.
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::KeepAliveRequest& request) const {
-  if (guest_.guest_export.rights() < v1::RIGHTS_APPEND) request.clear_path_claim();
+  if (guest_.guest_export.rights() < v1::RIGHTS_APPEND) {
+    request.clear_path_claim();
+    request.clear_dropped();
+  }
   const auto is_own_log = [this](uint64_t log) -> absl::StatusOr<bool> {
     APPENDFS_ASSIGN_OR_RETURN(const InodeId current, CurrentFileOf(tables_, InodeId(log)));
     return IsInGuestRoot(guest_, current, tables_);

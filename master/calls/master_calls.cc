@@ -6,9 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/time/time.h"
 #include "common/log_chain.h"
 #include "common/planted.h"
 #include "common/protocol.h"
+#include "common/security/audit.h"
+#include "common/security/subject.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
 #include "master/activity/activity_monitor.h"
@@ -19,6 +22,7 @@
 #include "master/sessions/locks.h"
 #include "master/state/accepted_batches.h"
 #include "master/state/chunk_pages.h"
+#include "master/state/identity_table.h"
 #include "master/state/quota_left.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -112,6 +116,22 @@ Response TakeResponse(const MasterReads& reads, v1::MetaResult& result) {
   } else {
     return Response();
   }
+}
+
+absl::Status AuditDrop(const LeaderContext& context, ClientId client, const Caller& caller,
+                       const v1::DroppedBacklog& dropped) {
+  if (context.audit == nullptr) return absl::OkStatus();
+  AuditEntry entry{.act = "Spool/Drop"};
+  APPENDFS_ASSIGN_OR_RETURN(const auto identity,
+                            FindIdentity(*context.log.Snapshot(), caller.identity));
+  if (identity) entry.identity = StrCat(RoleName(identity->role()), " ", identity->name());
+  const absl::Time time = absl::FromUnixNanos(static_cast<int64_t>(dropped.time_ns()));
+  entry.target =
+      StrCat("client=", client, " inode=", dropped.inode(), " bytes=", dropped.bytes(),
+             " time=", absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone()),
+             " user=", dropped.user(), " path=", dropped.path());
+  context.audit->Done(std::move(entry));
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -229,6 +249,10 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
                                ? context_.sessions.Reclaim(client, ToInodes(request.open_inodes()))
                                : context_.sessions.KeepAlive(client, caller.identity));
   if (request.has_spool()) context_.sessions.RecordFill(client, request.spool());
+  if (request.has_dropped() && context_.sessions.IsSpool(client)) {
+    APPENDFS_RETURN_IF_ERROR(AuditDrop(context_, client, caller, request.dropped()));
+    response.set_drop_recorded(true);
+  }
   // A path claim may come from another process than the session's owner.
   if (!request.has_path_claim())
     context_.sessions.RecordVersion(client, PeerVersion(request.program_version()));

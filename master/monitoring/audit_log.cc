@@ -32,7 +32,8 @@ std::string AuditLine(const v1::AuditRecord& record) {
 // no identity, so the calls that a mount may make are attributed to clients.
 bool IsFromClient(const AuditEntry& entry) {
   if (entry.identity.empty())
-    return entry.act == "Retention/SealFile" || entry.act == "Trash/RestoreTrash";
+    return entry.act == "Retention/SealFile" || entry.act == "Trash/RestoreTrash" ||
+           entry.act == "Spool/Drop";
   return !entry.identity.starts_with("operator ") && !entry.identity.starts_with("master ");
 }
 

@@ -143,6 +143,7 @@ absl::Status LeaderState::OpenChunks() {
       *opened_.log, open_inodes_, *sessions_, *chunks_, dependencies_.clock, opened_.cluster_uuid,
       opened_.incarnation, options_.chunk_bytes, &dependencies_.events, &dependencies_.disk_space,
       lease_, dependencies_.masters, identities_.get(), peers_.get(), dependencies_.credentials});
+  context_->audit = dependencies_.audit;
   context_->locks = locks_.get();
   activity_ = std::make_unique<ActivityMonitor>(dependencies_.clock);
   context_->activity = activity_.get();

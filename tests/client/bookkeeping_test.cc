@@ -75,7 +75,7 @@ TEST(QueueBudget, SpaceTakenByAnotherThread_WaitContinues) {
       Interruption never;
       InterruptionScope scope(&never);
       for (int i = 0; i < 3000; ++i) {
-        if (!budget.AwaitSpace(60, std::chrono::seconds(60)) ||
+        if (!budget.AwaitSpace(60, std::chrono::seconds(60), QueueBudget::kNothingHeld) ||
             !budget.Acquire(60, std::chrono::seconds(60))) {
           ++refused;
           continue;
@@ -87,6 +87,16 @@ TEST(QueueBudget, SpaceTakenByAnotherThread_WaitContinues) {
   for (std::thread& writer : writers) writer.join();
   EXPECT_EQ(refused, 0) << "there was room again long before the minute was over";
   EXPECT_EQ(budget.used(), 0u);
+}
+
+TEST(QueueBudget, SeveralStorms_LeaveSpaceForAQuietLog) {
+  QueueBudget budget(1 << 20);
+  for (int storm = 0; storm < 100; ++storm) {
+    QueueBudget::Held held = 0;
+    while (budget.Acquire(4096, Duration::zero(), held)) held += 4096;
+    EXPECT_EQ(held > 800u << 10, storm == 0);
+  }
+  EXPECT_TRUE(budget.Acquire(200, Duration::zero()));
 }
 
 TEST(QueueBudget, RecordLargerThanTheQueue_IsAdmittedAlone) {

@@ -53,9 +53,9 @@ class FakeClockBudget final : public QueueBudget {
  public:
   FakeClockBudget(ModelTime& time, uint64_t limit) : QueueBudget(limit), time_(time) {}
 
-  bool AwaitSpace(uint64_t bytes, Duration wait) override {
+  bool AwaitSpace(uint64_t bytes, Duration wait, const Held& held) override {
     const Duration deadline = time_.Monotonic() + wait;
-    while (!QueueBudget::AwaitSpace(bytes, Duration::zero())) {
+    while (!QueueBudget::AwaitSpace(bytes, Duration::zero(), held)) {
       if (time_.Monotonic() >= deadline) return false;
       time_.RunFor(milliseconds(1));
     }

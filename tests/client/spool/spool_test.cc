@@ -69,9 +69,10 @@ TEST_F(SpoolTest, PutBatch_IsDurableAndGivenBackWithoutTheCallersThread) {
 
 TEST_F(SpoolTest, ByteLimitReached_HasNoSpace) {
   Open(1000);
-  EXPECT_TRUE(spool_->HasSpace(900));
-  Put(1, std::string(900, 'x'));
-  EXPECT_FALSE(spool_->HasSpace(200));
+  EXPECT_EQ(spool_->Admit(InodeId(5), {.bytes = 800}), SpoolBudget::Admission::kAccept);
+  Put(1, std::string(800, 'x'));
+  thread_.RunAll();
+  EXPECT_NE(spool_->Admit(InodeId(5), {.bytes = 200}), SpoolBudget::Admission::kAccept);
 }
 
 TEST_F(SpoolTest, NextClient_GetsWhatWasLeft) {

@@ -38,12 +38,12 @@ class FakeTaillessMaster final : public FakeMasterClient {
   }
   void AnswerAll() {
     for (; !requests_.empty(); requests_.pop_front())
-      std::move(requests_.front())(asked_as.back() == newest_
-                                       ? MakeError(v1::NOT_READY, "no servers")
-                                       : MakeError(v1::SESSION_EXPIRED, "ended"));
+      std::move(requests_.front())(
+          asked_as.back() == newest_ ? refusal : MakeError(v1::SESSION_EXPIRED, "ended"));
   }
 
   std::vector<uint64_t> asked_as;
+  absl::Status refusal = MakeError(v1::NOT_READY, "no servers");
 
  private:
   uint64_t newest_ = 0;
@@ -96,11 +96,11 @@ class SpooledAppenderTest : public testing::Test {
     }
   }
   // Returns true if a write could proceed now without blocking.
-  static bool CanWrite(Appender& appender) {
+  static bool CanWrite(Appender& appender, uint64_t bytes = 10) {
     Interruption interruption;
     interruption.Fire(MakeError(v1::INTERRUPTED, "enough"));
     InterruptionScope scope(&interruption);
-    return appender.AwaitRoom(10).ok();
+    return appender.AwaitRoom(bytes).ok();
   }
 
   FakeClock clock_;
@@ -127,10 +127,61 @@ TEST_F(SpooledAppenderTest, SpoolIsFull_WhatWasAcceptedGoesThereAllTheSame) {
   Pass(seconds(60));
   EXPECT_THAT(answers_, testing::ElementsAre(v1::SPOOLED, v1::SPOOLED));
   EXPECT_EQ(appender_->spooled_bytes(), 2 * kLimit);
-  // The excess stays charged to the memory budget. Otherwise each new file would add to a full
-  // spool.
-  EXPECT_GE(budget_.used(), kLimit);
-  EXPECT_LT(budget_.used(), 2 * kLimit);
+  EXPECT_EQ(budget_.used(), 0u) << "the queue is free for the other files";
+}
+
+TEST_F(SpooledAppenderTest, OverItsShareAndRefused_GetsTheClustersError) {
+  master_.refusal = MakeError(v1::QUOTA_EXCEEDED, "over quota");
+  Append(kLimit);
+  Pass(seconds(2));
+  EXPECT_EQ(ReasonOf(appender_->AwaitRoom(10)), v1::QUOTA_EXCEEDED);
+}
+
+// Otherwise each new file would add to a full spool.
+TEST_F(SpooledAppenderTest, NewFileOverItsShare_AsksTheMasterBeforeItQueues) {
+  master_.refusal = MakeError(v1::NO_SPACE, "full");
+  EXPECT_FALSE(CanWrite(*appender_, kLimit));
+  Pass(seconds(0));
+  EXPECT_EQ(appender_->AwaitRoom(kLimit), master_.refusal);
+}
+
+TEST_F(SpooledAppenderTest, TwoWriters_AreNotAdmittedToTheSameSpace) {
+  auto other = std::make_shared<Appender>(InodeId(6), *shared_);
+  EXPECT_TRUE(CanWrite(*other, kLimit / 2));
+  EXPECT_FALSE(CanWrite(*appender_, kLimit / 2));
+  other.reset();
+  EXPECT_TRUE(CanWrite(*appender_, kLimit / 2));
+}
+
+TEST_F(SpooledAppenderTest, FileIsGone_BacklogLeavesWithoutBackoff) {
+  for (int batch = 0; batch < 200; ++batch) {
+    Append(1);
+    appender_->Spill();
+  }
+  Pass(seconds(0));
+  master_.refusal = MakeError(v1::NO_ENTRY, "gone");
+  Pass(seconds(1));
+  for (int step = 0; step < 10; ++step) {
+    Pass(seconds(0));
+    EXPECT_EQ(appender_->SpoolBlockage(), absl::OkStatus());
+  }
+  EXPECT_EQ(spool_->GetContents().refused_bytes, 200u);
+}
+
+TEST_F(SpooledAppenderTest, Drop_FailsAWaitingSyncAndKeepsLaterRecords) {
+  Append(100);
+  Pass(seconds(2));
+  Append(10);
+  absl::Status synced;
+  appender_->Sync(/*to_spool=*/false, [&synced](absl::Status status) { synced = status; });
+  appender_->OnDrop();
+  EXPECT_EQ(ReasonOf(synced), v1::INPUT_OUTPUT);
+  Append(1);
+  Pass(seconds(2));
+  Pass(seconds(2));
+  EXPECT_EQ(appender_->spooled_bytes(), 1u);
+  EXPECT_EQ(spool_->GetContents().bytes, 1u);
+  EXPECT_EQ(budget_.used(), 0u);
 }
 
 TEST_F(SpooledAppenderTest, SpoolIsFull_OnlySpoolingFilesBlock) {
@@ -139,7 +190,7 @@ TEST_F(SpooledAppenderTest, SpoolIsFull_OnlySpoolingFilesBlock) {
   Append(kLimit);
   Pass(seconds(2));
   EXPECT_FALSE(CanWrite(*appender_));
-  EXPECT_TRUE(CanWrite(*other));
+  EXPECT_TRUE(CanWrite(*other, 1));
 }
 
 TEST_F(SpooledAppenderTest, PausedMount_SpoolsWhatItHadQueued) {

@@ -45,9 +45,9 @@ class RequestThreadsTest : public testing::Test {
     closed_ = true;
   }
   void AwaitEnd() { run_.join(); }
-  void Submit(Request request) {
+  void Submit(Request request, bool is_throttled = false) {
     absl::MutexLock lock(&mutex_);
-    requests_.push_back({std::move(request), ++last_number_, 0});
+    requests_.push_back({std::move(request), ++last_number_, 0, is_throttled});
   }
   // Queues an interrupt for the request with this number.
   void Interrupt(int number) {
@@ -82,6 +82,7 @@ class RequestThreadsTest : public testing::Test {
     Request serve;
     int number = 0;
     int interrupts = 0;
+    bool is_throttled = false;
   };
   class FakeSlot final : public RequestThreads::RequestSlot {
    public:
@@ -103,6 +104,7 @@ class RequestThreadsTest : public testing::Test {
     }
     void Serve() override { request_.serve(); }
     bool NeverBlocks() const override { return request_.interrupts != 0; }
+    bool IsThrottled() const override { return request_.is_throttled; }
     bool Interrupts(const RequestThreads::RequestSlot& other) const override {
       return request_.interrupts == static_cast<const FakeSlot&>(other).request_.number;
     }
@@ -141,6 +143,21 @@ TEST_F(RequestThreadsTest, RequestsThatBlock_HoldUpNoOthers) {
   SubmitAndWait();
   EXPECT_EQ(blocked, kBlocked);
   unblock_.Notify();
+}
+
+TEST_F(RequestThreadsTest, MoreThrottledWritesThanThreads_HoldUpNoOthers) {
+  constexpr int kWrites = 200;
+  std::atomic<int> served = 0;
+  const auto write = [&] {
+    unblock_.WaitForNotification();
+    ++served;
+  };
+  for (int i = 0; i < kWrites; ++i) Submit(write, /*is_throttled=*/true);
+  SubmitAndWait();
+  unblock_.Notify();
+  Close();
+  AwaitEnd();
+  EXPECT_EQ(served, kWrites);
 }
 
 TEST_F(RequestThreadsTest, AllThreadsBlocked_InterruptsAreStillServed) {

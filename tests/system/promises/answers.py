@@ -157,6 +157,7 @@ def ask_of_a_spool(ask: Asker) -> None:
         wait_until(lambda: ask("spool ls", spool)["files"])
         cluster.cli("quota", "rm", "/limited")
         wait_until(lambda: not ask("spool ls", spool)["files"])
+        ask("spool drop", mount, "/limited/log", "--yes")
 
 
 # A process of its own: what one that has the file open starts closes it, and waits.
