@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 from cluster import PATIENCE
 from explore.storms.fleet import (
-    CHUNK_BYTES, MIB, SERVER_RESERVE, SERVERS, SPOOL_BYTES, bytes_below,
+    CHUNK_BYTES, MIB, SERVER_RESERVE, SERVERS, SPOOL_BYTES, Disk, bytes_below,
 )
 from explore.storms.oracle import LINE_BYTES
 from explore.storms.remedies import recover
@@ -66,14 +66,26 @@ def expiry(trial: Trial) -> None:
         storm.may_expire = False
 
 
-def fill_servers(trial: Trial, fill: Callable[[str], None]) -> None:
+def fill_servers(
+    trial: Trial, leave: Callable[[Disk, int], None], field: str, near: int, left: int
+) -> None:
+    """Stops below `near` first, because no mount can foresee a disk that fills within a heartbeat."""
+    def is_reported() -> bool:
+        reports = trial.cluster.json("admin", "disks", check=False)
+        return sum(report[field] <= near for report in reports) >= len(disks)
+
     def df_agrees() -> bool:
         usage = shutil.disk_usage(trial.cluster.m)
         return usage.free <= usage.total / 10 or trial.are_served(trial.services)
 
-    for name in SERVERS[:trial.draw.choice((1, 2, 2, 3))]:
-        fill(name)
+    disks = [trial.fleet.disks[name] for name in SERVERS[:trial.draw.choice((1, 2, 2, 3))]]
+    for disk in disks:
+        leave(disk, near // 2)
+    wait_until(is_reported, PATIENCE, "the master knows the free space")
     trial.limit(servers=sum(trial.fleet.disks[name].has_ballast for name in SERVERS) > 1)
+    trial.storm(SMALL_STORM)
+    for disk in disks:
+        leave(disk, left)
     trial.storm(LARGE_STORM)
     if not trial.limits.quota and not trial.limits.master:
         trial.expect("df shows no room while appends are refused", df_agrees)
@@ -81,14 +93,15 @@ def fill_servers(trial: Trial, fill: Callable[[str], None]) -> None:
 
 @event
 def server_bytes(trial: Trial) -> None:
-    left = SERVER_RESERVE + trial.draw.choice((0, 4, 8)) * CHUNK_BYTES
-    fill_servers(trial, lambda name: trial.fleet.disks[name].leave_bytes(left))
+    left = trial.draw.choice((0, 4, 8)) * CHUNK_BYTES
+    fill_servers(trial, lambda disk, count: disk.leave_bytes(SERVER_RESERVE + count),
+                 "available_bytes", 160 * MIB, left)
 
 
 @event
 def server_inodes(trial: Trial) -> None:
     left = trial.draw.choice((0, 10, 100))
-    fill_servers(trial, lambda name: trial.fleet.disks[name].leave_inodes(left))
+    fill_servers(trial, Disk.leave_inodes, "available_inodes", 400, left)
     # Journals hide the shortage until a checkpoint, so the warning cannot wait for a refusal.
     trial.expect("admin status warns of the chunkservers' space", lambda: any(
         "add a disk" in text for text in trial.cluster.admin_status()["reasons"]))
