@@ -49,11 +49,12 @@ def test_torn_or_foreign_line_is_rejected(ledger: Ledger) -> None:
 
 @pytest.mark.parametrize("limits, storm, quiet, quiet_without_spool", [
     (Limits(master=True, host=True), set(), set(), set()),
-    (Limits(quota=True, host=True), {EDQUOT}, set(), set()),
+    (Limits(quota=True), {EDQUOT}, set(), set()),
+    (Limits(quota=True, host=True), {EDQUOT, EIO}, set(), set()),
     (Limits(quota=True, outage=True), {EDQUOT, ENOSPC, EIO}, set(), set()),
     (Limits(removed=True), {ENOSPC}, set(), set()),
     (Limits(servers=True), {ENOSPC}, set(), {ENOSPC}),
-    (Limits(servers=True, host=True), {ENOSPC}, {ENOSPC}, {ENOSPC}),
+    (Limits(servers=True, host=True), {ENOSPC, EIO}, {ENOSPC, EIO}, {ENOSPC}),
 ])
 def test_errors_of_write(
     limits: Limits, storm: set[int], quiet: set[int], quiet_without_spool: set[int]

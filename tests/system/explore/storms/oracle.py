@@ -87,4 +87,8 @@ class Limits:
             errors.add(errno.EDQUOT)
         if is_storm and has_spool and self.removed:  # refused/ has used up the log's share
             errors.add(errno.ENOSPC)
+        # A record that neither the cluster nor the host's disk takes stays in memory. Its timeout
+        # is reported as EIO, because ENOSPC would promise that it never reaches the file.
+        if errors and has_spool and self.host:
+            errors.add(errno.EIO)
         return errors

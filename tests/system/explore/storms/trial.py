@@ -130,6 +130,8 @@ class Trial:
 
     def await_service(self) -> None:
         """After the end of all limits. Until a mount learns of it, the old errors are allowed."""
+        for service in self.services:
+            service.start(LINE_BYTES)  # a write reports the pending error of an earlier record
         self.expect("all logs continue", lambda: self.are_served(self.services))
         self.await_bursts()
         self.limits = Limits()
