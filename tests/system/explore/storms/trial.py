@@ -18,6 +18,8 @@ from tools import wait_until
 SMALL_STORM = MIB
 LARGE_STORM = 2 * (SPOOL_BYTES + QUEUE_BYTES)  # it reaches each limit that an event sets
 QUIET_BYTES = 4 * LINE_BYTES
+# docs/design/spool.md: a segment that is being copied, and as much for the records in flight.
+SPOOL_OVERSHOOT = 2 * SPOOL_BYTES // 32
 STALL_SECONDS = 2  # only ends the wait for a writer that is allowed to block
 
 
@@ -93,7 +95,7 @@ class Trial:
         self.check_errors()
 
     def check_budget(self) -> None:
-        if (size := bytes_below(self.fleet.spool)) > SPOOL_BYTES:
+        if (size := bytes_below(self.fleet.spool)) > SPOOL_BYTES + SPOOL_OVERSHOOT:
             self.differs("budget", f"the spool directory has {size / MIB:.2f} MiB, with a "
                                    f"spool_size of {SPOOL_BYTES // MIB} MiB")
         if not self.has_ballast_filled_host and not self.fleet.disks["host"].free_bytes:
@@ -126,6 +128,8 @@ class Trial:
         if not self.limits.servers and not self.limits.master:
             self.expect("the quiet logs reach the cluster", lambda: self.are_served(self.quiet))
         self.expect("health is not ok while appends are refused", is_reported)
+        self.expect("the idle spool directory is within spool_size",
+                    lambda: bytes_below(self.fleet.spool) <= SPOOL_BYTES)
         self.await_bursts()
 
     def await_service(self) -> None:
