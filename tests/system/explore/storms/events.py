@@ -69,7 +69,7 @@ def expiry(trial: Trial) -> None:
 def fill_servers(
     trial: Trial, leave: Callable[[Disk, int], None], field: str, near: int, left: int
 ) -> None:
-    """Stops below `near` first, because no mount can foresee a disk that fills within a heartbeat."""
+    """Stops below `near` first: no mount can foresee a disk that fills within a heartbeat."""
     def is_reported() -> bool:
         reports = trial.cluster.json("admin", "disks", check=False)
         return sum(report[field] <= near for report in reports) >= len(disks)
