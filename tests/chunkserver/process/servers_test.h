@@ -63,6 +63,8 @@ class ServersTest : public testing::Test {
                  answered.Notify();
                });
     answered.WaitForNotification();
+    links.Stop();
+    threads.Stop();  // its callbacks use the clock, which is destroyed first
     APPENDFS_RETURN_IF_ERROR(answer.status());
     return std::string(answer->payload.view());
   }

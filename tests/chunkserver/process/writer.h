@@ -26,7 +26,13 @@ class Writer {
     appender_ = std::make_shared<Appender>(InodeId(FakeMaster::kInode), shared_);
     thread_ = std::thread([this] { Run(); });
   }
-  ~Writer() { Stop(); }
+  // As in a client, the threads end before the objects that their callbacks use.
+  ~Writer() {
+    Stop();
+    appender_.reset();
+    links_.Stop();
+    executor_.reset();
+  }
 
   // Stops appending, and waits until no append is in flight.
   void Stop() {
@@ -85,7 +91,7 @@ class Writer {
   MasterClient& master_;
   const std::shared_ptr<Credentials> credentials_ = std::make_shared<Credentials>();
   IoThreads links_{"writer", 1, credentials_};
-  const std::unique_ptr<Executor> executor_ = MakeThreadExecutor("writer");
+  std::unique_ptr<Executor> executor_ = MakeThreadExecutor("writer");
   const std::unique_ptr<AppendStreams> streams_ =
       AppendStreams::Create(FakeMaster::kCluster, links_, *executor_, clock_);
   const std::unique_ptr<Session> session_ =
