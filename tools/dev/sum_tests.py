@@ -12,6 +12,15 @@ import os
 import sys
 import xml.etree.ElementTree as ElementTree
 
+MAX_EXPLAINED = 3
+
+
+def explain(case: ElementTree.Element) -> str:
+    """The last lines of a failure, or of the output of a test program that has crashed."""
+    texts = (child.get("message") or child.text or "" for child in case)
+    lines = [line for text in texts for line in text.strip().splitlines()[-5:]]
+    return "\n".join(f"    {line[:240]}" for line in [f"after {case.get('time')} s", *lines])
+
 
 def count(path: str) -> tuple[int, int, int]:
     passed = failed = skipped = 0
@@ -21,6 +30,8 @@ def count(path: str) -> tuple[int, int, int]:
             failed += 1
             # The runners' own reports are far up in a long log, which CI may truncate.
             print(f"FAILED {case.get('classname')}::{case.get('name')}", file=sys.stderr)
+            if failed <= MAX_EXPLAINED:
+                print(explain(case), file=sys.stderr)
         elif "skipped" in children or case.get("status") == "notrun":
             skipped += 1
         else:

@@ -19,6 +19,14 @@ def test_failed_case_or_runner_fails_the_sum(tmp_path: Path) -> None:
         assert (total.returncode, total.stdout) == (1, expected)
 
 
+def test_sum_repeats_the_last_words_of_a_crashed_program(tmp_path: Path) -> None:
+    results = tmp_path / "result.xml"
+    output = "<system-err>first\n" + "noise\n" * 99 + "last</system-err>"
+    results.write_text(f"<testsuite><testcase><failure/>{output}</testcase></testsuite>")
+    said = run(sys.executable, TOOLS / "sum_tests.py", "unit", results, check=False).stderr
+    assert "last" in said and "first" not in said
+
+
 def test_negated_command_is_found(tmp_path: Path) -> None:
     # NOT stands for the exclamation mark, because the check reads this file too.
     accepted = [
