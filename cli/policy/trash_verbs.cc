@@ -7,13 +7,16 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_join.h"
 #include "cli/policy/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/paths.h"
 #include "cli/support/run_command.h"
 #include "client/meta/path.h"
+#include "common/escape.h"
 #include "common/str_cat.h"
+#include "common/util/backoff.h"
 #include "common/util/plural.h"
 #include "common/util/units.h"
 
@@ -26,8 +29,18 @@ Json ToJson(const v1::TrashedFile& file) {
   json["bytes"] = file.bytes();
   json["deleted"] = IsoTime(file.deleted_ns());
   json["deleted_by"] = file.deleted_by();
-  json["kept_until"] = IsoTime(file.until_ns());
+  if (file.until_ns() != 0)
+    json["kept_until"] = IsoTime(file.until_ns());
+  else
+    json["open_by"] = std::vector<std::string>(file.open_by().begin(), file.open_by().end());
   return json;
+}
+
+std::string DescribeOpeners(const v1::TrashedFile& file) {
+  if (file.open_by().empty()) return "unknown";
+  const int more = static_cast<int>(file.openers()) - file.open_by_size();
+  return StrCat(EscapeControls(absl::StrJoin(file.open_by(), ", ")),
+                more > 0 ? StrCat(" and ", more, " more") : "");
 }
 
 // Formats a duration as `trash keep` accepts it: "7d", "36h", "90s".
@@ -43,15 +56,16 @@ absl::StatusOr<std::string> PathOrAll(const std::string& path) {
   return NormalizePath(path);
 }
 
-// Whether a listing has the removed files that enter the trash when they are closed.
-enum class OpenFiles { kExclude, kInclude };
+// Which of the removed files that are still open a listing has.
+enum class OpenFiles { kRestorable, kAll };
 
 // Calls `visit` for each page of trashed files at or below `path`.
 absl::Status ForEachPage(const MasterAdminClient& master, const std::string& path, OpenFiles open,
                          absl::FunctionRef<void(v1::ListTrashResponse&)> visit) {
   v1::ListTrashRequest request;
   request.set_path(path);
-  request.set_include_open(open == OpenFiles::kInclude);
+  request.set_include_open(true);
+  request.set_include_unrestorable(open == OpenFiles::kAll);
   do {
     APPENDFS_ASSIGN_OR_RETURN(v1::ListTrashResponse page, master.Call(request));
     request.set_after(page.next());
@@ -60,6 +74,33 @@ absl::Status ForEachPage(const MasterAdminClient& master, const std::string& pat
   return absl::OkStatus();
 }
 
+// The removed files that use space because they are still open.
+struct HeldFiles {
+  std::map<uint64_t, v1::TrashedFile> by_inode;
+
+  uint64_t Bytes() const {
+    uint64_t bytes = 0;
+    for (const auto& [inode, file] : by_inode) bytes += file.bytes();
+    return bytes;
+  }
+  Json AsJson() const {
+    Json files = Json::array();
+    for (const auto& [inode, file] : by_inode) files.push_back(ToJson(file));
+    return files;
+  }
+  void Print(std::ostream& out) const {
+    if (by_inode.empty()) return;
+    Table table("rrlll");
+    table.Add({"ID", "SIZE", "DELETED", "PATH", "OPEN BY"});
+    for (const auto& [inode, file] : by_inode)
+      table.Add({StrCat(inode), HumanBytes(file.bytes()), LocalTime(file.deleted_ns()),
+                 PrintableName(file.path()), DescribeOpeners(file)});
+    out << "\nremoved, but still open: " << Counted(by_inode.size(), "file") << ", "
+        << HumanBytes(Bytes()) << "\n"
+        << table.Render();
+  }
+};
+
 absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string& below,
                               Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(std::string path, PathOrAll(below));
@@ -67,9 +108,15 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
   Table table("rrlll");
   table.Add({"ID", "SIZE", "DELETED", "KEPT UNTIL", "PATH"});
   uint64_t keep_seconds = 0, bytes = 0, count = 0;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kExclude, [&](auto& page) {
+  HeldFiles held;
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kAll, [&](auto& page) {
     keep_seconds = page.keep_seconds();
     for (const v1::TrashedFile& file : page.files()) {
+      if (file.until_ns() == 0) {
+        held.by_inode[file.inode()] = file;
+        continue;
+      }
+      held.by_inode.erase(file.inode());  // it may have been closed between two pages
       ++count;
       bytes += file.bytes();
       if (output.json)
@@ -80,7 +127,11 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
     }
   }));
   if (output.json) {
-    output.out << ToPrettyText({{"keep_seconds", keep_seconds}, {"bytes", bytes}, {"files", files}})
+    output.out << ToPrettyText({{"keep_seconds", keep_seconds},
+                                {"bytes", bytes},
+                                {"files", files},
+                                {"open_bytes", held.Bytes()},
+                                {"open_files", held.AsJson()}})
                << "\n";
     return ExitCode::kDone;
   }
@@ -92,13 +143,14 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
                        "removed files are not kept: enable the trash with 'appendfs trash keep 7d'")
               : StrCat("removed files are kept for ", KeepText(keep_seconds)))
       << "\n";
+  held.Print(output.out);
   return ExitCode::kDone;
 }
 
 // Returns the original path of a trashed file, or NO_ENTRY.
 absl::StatusOr<std::string> FindRemovedPath(const MasterAdminClient& master, uint64_t inode) {
   std::string path;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, "", OpenFiles::kInclude, [&](auto& page) {
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, "", OpenFiles::kRestorable, [&](auto& page) {
     for (const v1::TrashedFile& file : page.files())
       if (file.inode() == inode) path = file.path();
   }));
@@ -138,7 +190,7 @@ absl::StatusOr<ExitCode> Restore(const MasterAdminClient& master, const RestoreO
   } else {
     APPENDFS_ASSIGN_OR_RETURN(path, NormalizePath(options.what));
     std::vector<v1::TrashedFile> removed;
-    APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kInclude, [&](auto& page) {
+    APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kRestorable, [&](auto& page) {
       std::move(page.mutable_files()->begin(), page.mutable_files()->end(),
                 std::back_inserter(removed));
     }));
@@ -207,7 +259,7 @@ absl::Status CheckPathToPurge(const MasterAdminClient& master, const std::string
   if (!RequiresDirectory(typed)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, NormalizePath(typed));
   bool is_file = false;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kExclude, [&](auto& page) {
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kAll, [&](auto& page) {
     for (const v1::TrashedFile& file : page.files()) is_file |= file.path() == path;
   }));
   if (!is_file) return absl::OkStatus();
@@ -217,8 +269,48 @@ absl::Status CheckPathToPurge(const MasterAdminClient& master, const std::string
                             "that file too"));
 }
 
+struct FilesLeft {
+  v1::TrashedFile first;
+  uint64_t count = 0;
+};
+struct PurgeResult {
+  uint64_t purged = 0;
+  FilesLeft open, retained;
+};
+
+absl::StatusOr<PurgeResult> PurgeOnce(const MasterAdminClient& master,
+                                      v1::PurgeTrashRequest request) {
+  PurgeResult result;
+  do {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::PurgeTrashResponse step, master.Call(request));
+    request.set_after(step.next());
+    result.purged += step.files();
+    for (const v1::TrashedFile& file : step.left()) {
+      FilesLeft& left = file.until_ns() == 0 ? result.open : result.retained;
+      if (left.count++ == 0) left.first = file;
+    }
+  } while (!request.after().empty());
+  return result;
+}
+
+std::string DescribeFilesLeft(const FilesLeft& left) {
+  const auto& [first, count] = left;
+  const std::string subject =
+      StrCat("not purged: ", PrintableName(first.path()),
+             count > 1 ? StrCat(" and ", Counted(count - 1, "other file")) : "");
+  if (first.until_ns() != 0)
+    return StrCat(subject, ": under retention; the trash purges a file when that has ended");
+  if (first.open_by().empty())
+    return StrCat(
+        subject,
+        ": possibly still open, after a failover or for the archive; try again in a few minutes");
+  return StrCat(subject, ": still open by ", DescribeOpeners(first),
+                "; close it, or restore it, run 'appendfs rotate --now' on it, and remove and "
+                "purge the rotated file");
+}
+
 absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptions& options,
-                               Output& output) {
+                               const Context& context, Output& output) {
   if (options.path.empty() && options.older_than.empty() && !options.all)
     return MakeError(v1::INVALID, "purge deletes permanently: give a PATH, --older-than or --all");
   APPENDFS_RETURN_IF_ERROR(CheckPathToPurge(master, options.path));
@@ -228,17 +320,33 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
     APPENDFS_ASSIGN_OR_RETURN(const auto older_than, ParseDuration(options.older_than));
     request.set_older_than_ms(older_than.count());
   }
+  // Whoever names a path wants those files gone. A routine purge must not fail for the temporary
+  // file of some program.
+  const bool needs_all = !options.path.empty() && options.older_than.empty();
+  // A mount reports a close with a delay.
+  constexpr Duration kPauseLimit = std::chrono::seconds(2);
+  Backoff backoff(std::chrono::milliseconds(100), kPauseLimit);
   uint64_t files = 0;
+  PurgeResult result;
   do {
-    APPENDFS_ASSIGN_OR_RETURN(v1::PurgeTrashResponse step, master.Call(request));
-    request.set_after(step.next());
-    files += step.files();
-  } while (!request.after().empty());
+    APPENDFS_ASSIGN_OR_RETURN(result, PurgeOnce(master, request));
+    files += result.purged;
+  } while (needs_all && result.open.count != 0 && backoff.next() < kPauseLimit &&
+           backoff.Pause(kPauseLimit));
   if (output.json)
     output.out << ToPrettyText({{"purged", files}}) << "\n";
   else
     output.out << "purged " << Counted(files, "file") << "\n";
-  return ExitCode::kDone;
+  ExitCode code = ExitCode::kDone;
+  for (const FilesLeft& left : {result.open, result.retained}) {
+    if (left.count == 0) continue;
+    const std::string message = DescribeFilesLeft(left);
+    if (needs_all)
+      code = context.Report(MakeError(v1::NOT_PERMITTED, message));
+    else
+      context.Warn(message);
+  }
+  return code;
 }
 
 absl::StatusOr<ExitCode> Keep(const MasterAdminClient& master, const std::string& time,
@@ -306,7 +414,7 @@ void AddTrashVerbs(CLI::App& app, Context& context) {
   CLI::App* gone = AddVerb(
       *trash, context, "purge", "Permanently delete files from the trash", [&context, purge] {
         return RunMutatingCommand(context, [&](const MasterAdminClient& master, Output& output) {
-          return Purge(master, *purge, output);
+          return Purge(master, *purge, context, output);
         });
       });
   gone->add_option("PATH", purge->path, "Limit to this original file or directory path");

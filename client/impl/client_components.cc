@@ -521,6 +521,16 @@ void ClientComponents::OnRemovedLogs(const Session::RemovedLogs& logs, Duration 
   }
 }
 
+void ClientComponents::OnRemovedRotated(const std::vector<InodeId>& inodes) {
+  v1::ReleaseRequest request;
+  request.set_client_id(session_->id().value());
+  for (const InodeId inode : inodes)
+    if (files_->HasOnlyWriters(inode)) request.add_log_only(inode.value());
+  if (request.log_only().empty()) return;
+  // After a failure, the next keep-alive names the files again.
+  master_->Call(request, clock_.Monotonic() + std::chrono::seconds(1)).IgnoreError();
+}
+
 absl::StatusOr<v1::Entry> ClientComponents::GetEntry(InodeId inode, Duration deadline) {
   v1::GetAttributesRequest request;
   request.set_inode(inode.value());

@@ -125,6 +125,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   void OnNewSession(ClientId client) override;
   InodeId LogOf(InodeId inode) override;
   void OnRemovedLogs(const Session::RemovedLogs& logs, Duration requested_at) override;
+  void OnRemovedRotated(const std::vector<InodeId>& inodes) override;
   // Implementation of PlanSource.
   std::optional<uint64_t> SizeNow(InodeId inode, const v1::Chunk* last) override {
     return statuses_->SizeNow(inode, last);

@@ -247,6 +247,18 @@ void OpenFiles::ReportAccess(const std::vector<InodeId>& candidates) {
   SendReport(read_only, appendable);
 }
 
+bool OpenFiles::HasOnlyWriters(InodeId inode) const {
+  absl::MutexLock lock(&mutex_);
+  const auto found = slots_.find(inode);
+  if (found == slots_.end()) return false;
+  const Slot& slot = found->second;
+  // Whoever opens a file that is already rotated wants to read it.
+  if (slot.state == nullptr || slot.state->is_rotated || slot.reservation != 0) return false;
+  // All writers share one reference. It is counted first, because they can go at any moment.
+  const auto references = slot.file.use_count();
+  return references <= (slot.writers.expired() ? 0 : 1);
+}
+
 void OpenFiles::SetTemporary(InodeId inode, bool is_temporary) {
   absl::MutexLock lock(&mutex_);
   if (const auto found = slots_.find(inode); found != slots_.end())

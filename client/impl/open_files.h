@@ -99,6 +99,9 @@ class OpenFiles {
   // Reports whether this client appends to the log of a file that it is about to remove. If so,
   // the master treats the file like a log that another client removes. Blocks.
   void ReportBeforeRemoval(const v1::Entry& entry);
+  // Returns true if the inode is registered only for users that append to its log, or for their
+  // queued records.
+  bool HasOnlyWriters(InodeId inode) const;
   // Sets whether a registered inode is a program's temporary file, whose writer is not reported.
   void SetTemporary(InodeId inode, bool is_temporary);
   // Called when the files have been registered again, and so count as open for appending.

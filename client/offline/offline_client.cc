@@ -252,7 +252,7 @@ absl::StatusOr<std::shared_ptr<File>> OfflineClient::Reopen(InodeId number, Inod
     return local_->Reopen(number, node,
                           [this](InodeId inode) { return cluster_->OpenInode(inode); });
   return is_writable ? OpenInCluster(number, /*already_registered=*/false)
-                     : cluster_->OpenInode(number);
+                     : cluster_->OpenToRead(number);
 }
 
 absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenInode(InodeId node,

@@ -221,6 +221,8 @@ void Session::KeepAlive() {
   if (HasReason(response.status(), v1::SESSION_EXPIRED)) OnExpired(ClientId(request.client_id()));
   if (!response.ok()) return;
   listener_->OnRemovedLogs(response->removed(), began);
+  if (const auto& removed = response->removed_rotated(); !removed.empty())
+    listener_->OnRemovedRotated(std::vector<InodeId>(removed.begin(), removed.end()));
   absl::MutexLock lock(&mutex_);
   if (response->rights() != v1::RIGHTS_UNSPECIFIED) rights_ = response->rights();
   saved_.set_rights(rights_);

@@ -38,6 +38,8 @@ class Session {
     virtual InodeId LogOf(InodeId open) { return open; }
     // Takes a response of the master to a request that was sent at `requested_at`.
     virtual void OnRemovedLogs(const RemovedLogs&, Duration /*requested_at*/) {}
+    // Takes KeepAliveResponse.removed_rotated, unless it is empty.
+    virtual void OnRemovedRotated(const std::vector<InodeId>&) {}
     // Called after a master restart or failover, once the open files are registered again. An error
     // causes a retry.
     virtual absl::Status OnMasterRestarted(ClientId) { return absl::OkStatus(); }

@@ -118,6 +118,7 @@ std::shared_ptr<InodeWriteState> InodeMap::AddHandle(InodeId inode,
   // A writer's reference would keep the file open for appending until its last reader has gone.
   if (is_read_only || node.file == nullptr || (node.file != file && !node.is_log_node))
     node.file = file;
+  if (!is_read_only && node.file == file) node.writers_file = file;
   return node.write_state;
 }
 
@@ -139,7 +140,12 @@ void InodeMap::RemoveHandle(InodeId inode, bool is_read_only) {
   if (node == nodes_.end() || node->second.handles == 0) return;
   if (is_read_only && --node->second.readers == 0 && std::exchange(node->second.has_name, false))
     Save(inode, node->second);
-  if (--node->second.handles > 0) return;
+  if (--node->second.handles > 0) {
+    // A reader's reference would keep a removed rotated file until its last writer has gone.
+    if (is_read_only && node->second.readers == 0) last = node->second.writers_file.lock();
+    if (last != nullptr) last.swap(node->second.file);
+    return;
+  }
   last = std::move(node->second.file);
   EraseIfUnused(node);
 }

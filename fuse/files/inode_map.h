@@ -146,7 +146,8 @@ class InodeMap {
     bool is_log_node = false, has_name = false, has_inherited_size = false;
     std::optional<Permissions> log_permissions;
     InodeId log;
-    std::shared_ptr<File> file;  // the open file; null if there are no handles
+    std::shared_ptr<File> file;        // the open file; null if there are no handles
+    std::weak_ptr<File> writers_file;  // replaces `file` when the last reader has gone
     // Shared by all handles; null until the first open.
     std::shared_ptr<InodeWriteState> write_state;
     std::unique_ptr<CachedFile> cached;       // null until the first open with the page cache

@@ -259,7 +259,21 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
   ExchangeSecurityState(client, caller, request.security_number(), request.next_key(), response);
   if (request.follows_logs())
     for (v1::RemovedLog& log : FindRemovedLogs(client)) *response.add_removed() = std::move(log);
+  AddRemovedRotated(client, response);
   return response;
+}
+
+void MasterCalls::AddRemovedRotated(ClientId client, v1::KeepAliveResponse& response) const {
+  const std::vector<InodeId> orphans = context_.open_inodes.OrphansHeldBy(client);
+  if (orphans.empty()) return;
+  const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+  for (const InodeId inode : orphans) {
+    const absl::StatusOr<v1::InodeRecord> file = GetInode(*tables, inode);
+    // A large file loses its inode before its last chunks.
+    if (file.ok() ? file->attributes().rotated() && file->attributes().nlink() == 0
+                  : HasReason(file.status(), v1::NO_ENTRY))
+      response.add_removed_rotated(inode.value());
+  }
 }
 
 std::vector<v1::RemovedLog> MasterCalls::FindRemovedLogs(ClientId client) const {
@@ -440,6 +454,8 @@ absl::StatusOr<v1::ReleaseResponse> MasterCalls::DoRelease(const v1::ReleaseRequ
     context_.open_inodes.SetAppendable(ClientId(request.client_id()), InodeId(inode), false);
   for (const uint64_t inode : request.appendable())
     context_.open_inodes.SetAppendable(ClientId(request.client_id()), InodeId(inode), true);
+  for (const uint64_t inode : request.log_only())
+    context_.open_inodes.SetLogOnly(ClientId(request.client_id()), InodeId(inode));
   context_.sessions.PurgeOrphans();
   return response;
 }

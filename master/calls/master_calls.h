@@ -194,6 +194,7 @@ class MasterCalls {
                                                         absl::StatusOr<v1::Chunk> chunk) const;
   // Returns the logs that `client` appends to although they have been removed.
   std::vector<v1::RemovedLog> FindRemovedLogs(ClientId client) const;
+  void AddRemovedRotated(ClientId client, v1::KeepAliveResponse& response) const;
   absl::StatusOr<v1::ReportReplicaResponse> DoReportReplica(
       const v1::ReportReplicaRequest& request);
   absl::Status CheckSession(uint64_t client) const;

@@ -45,6 +45,42 @@ uint64_t SavedTime(const KeyValueReader& tables) {
   return GetNumber(tables, layout::kTrashTimeKey).value_or(0);
 }
 
+// Visits the open removed files, if `includes_open`, and then the trash. In this order, a file that
+// enters the trash between two pages is not missed.
+absl::Status ScanRemovedFiles(const KeyValueReader& tables, std::string_view after,
+                              bool includes_open, const std::function<bool(TrashEntry&)>& visit) {
+  if (!includes_open || layout::DecodeTrashKey(after)) return ScanTrash(tables, after, visit);
+  bool continues = true;
+  APPENDFS_RETURN_IF_ERROR(ScanOpenRemovedFiles(tables, after, [&](TrashEntry& entry) {
+    continues = visit(entry);
+    return continues;
+  }));
+  return continues ? ScanTrash(tables, "", visit) : absl::OkStatus();
+}
+
+v1::TrashedFile ToTrashedFile(const TrashEntry& entry) {
+  v1::TrashedFile file;
+  file.set_inode(entry.inode.value());
+  file.set_path(entry.record.path());
+  file.set_deleted_ns(entry.record.deleted_ns());
+  file.set_deleted_by(entry.record.deleted_by());
+  file.set_until_ns(entry.until_ns);
+  return file;
+}
+
+// Adds those of the `selected` files that a purge has not deleted, and nobody has restored.
+absl::Status AddFilesLeft(const KeyValueReader& tables,
+                          const std::vector<v1::TrashedFile>& selected,
+                          v1::PurgeTrashResponse& response) {
+  for (const v1::TrashedFile& file : selected) {
+    const absl::StatusOr<v1::InodeRecord> record = GetInodeOrTrashed(tables, InodeId(file.inode()));
+    if (HasReason(record.status(), v1::NO_ENTRY)) continue;
+    APPENDFS_RETURN_IF_ERROR(record.status());
+    if (record->attributes().nlink() == 0) *response.add_left() = file;
+  }
+  return absl::OkStatus();
+}
+
 // Returns what purging a file frees on the chunkservers. Cold chunks are only in the archive.
 absl::StatusOr<ClusterSpace::Shortage> SpaceHeldBy(const KeyValueReader& tables, InodeId inode) {
   ClusterSpace::Shortage held;
@@ -217,20 +253,12 @@ absl::StatusOr<v1::ListTrashResponse> Trash::List(const v1::ListTrashRequest& re
       return false;
     }
     last = std::move(entry.key);
-    if (!IsAtOrBelow(entry.record.path(), request.path())) return true;
-    v1::TrashedFile& file = *response.add_files();
-    file.set_inode(entry.inode.value());
-    file.set_path(entry.record.path());
-    file.set_deleted_ns(entry.record.deleted_ns());
-    file.set_deleted_by(entry.record.deleted_by());
-    file.set_until_ns(entry.until_ns);
+    if (IsAtOrBelow(entry.record.path(), request.path()) &&
+        (entry.is_restorable || request.include_unrestorable()))
+      *response.add_files() = ToTrashedFile(entry);
     return true;
   };
-  // Open files come first, so that one that enters the trash between two pages is not missed.
-  const bool lists_open = request.include_open() && !layout::DecodeTrashKey(request.after());
-  if (lists_open) APPENDFS_RETURN_IF_ERROR(ScanOpenRemovedFiles(*tables, request.after(), add));
-  if (response.next().empty())
-    APPENDFS_RETURN_IF_ERROR(ScanTrash(*tables, lists_open ? "" : request.after(), add));
+  APPENDFS_RETURN_IF_ERROR(ScanRemovedFiles(*tables, request.after(), request.include_open(), add));
 
   std::vector<v1::Chunk> open;
   std::vector<v1::TrashedFile*> files;
@@ -274,23 +302,29 @@ void Trash::Purge(const v1::PurgeTrashRequest& request, Done<v1::PurgeTrashRespo
   v1::PurgeTrashResponse response;
   int scanned_entries = 0;
   std::string last;
-  const absl::Status scanned = ScanTrash(*log_.Snapshot(), request.after(), [&](TrashEntry& entry) {
-    if (++scanned_entries > kMaxScannedPerPage || op.purge_trash().inodes_size() == kFilesPerStep) {
+  std::vector<v1::TrashedFile> selected;
+  const auto select = [&](TrashEntry& entry) {
+    if (++scanned_entries > kMaxScannedPerPage || selected.size() == kFilesPerStep) {
       response.set_next(last);
       return false;
     }
     last = std::move(entry.key);
     const uint64_t deleted_ns = std::min(entry.record.deleted_ns(), time);
     if (time - deleted_ns >= age_ns && IsAtOrBelow(entry.record.path(), request.path()))
-      op.mutable_purge_trash()->add_inodes(entry.inode.value());
+      selected.push_back(ToTrashedFile(entry));
     return true;
-  });
+  };
+  const absl::Status scanned =
+      ScanRemovedFiles(*log_.Snapshot(), request.after(), /*includes_open=*/true, select);
   if (!scanned.ok()) return std::move(done)(scanned);
-  if (op.purge_trash().inodes().empty()) return std::move(done)(std::move(response));
-  Propose(std::move(op), [response = std::move(response),
+  if (selected.empty()) return std::move(done)(std::move(response));
+  for (const v1::TrashedFile& file : selected) op.mutable_purge_trash()->add_inodes(file.inode());
+  Propose(std::move(op), [this, selected = std::move(selected), response = std::move(response),
                           done = std::move(done)](absl::StatusOr<v1::MetaResult> result) mutable {
     if (!result.ok()) return std::move(done)(result.status());
     response.set_files(result->id());
+    if (const absl::Status added = AddFilesLeft(*log_.Snapshot(), selected, response); !added.ok())
+      return std::move(done)(added);
     std::move(done)(std::move(response));
   });
 }

@@ -3,6 +3,7 @@
 
 #include "common/executor.h"
 #include "common/lease/leases.h"
+#include "common/log_chain.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
 #include "master/base/events.h"
@@ -11,6 +12,9 @@
 #include "master/jobs/trash.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
+#include "master/sessions/open_inodes.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
 #include "proto/trash.grpc.pb.h"
 
 namespace appendfs {
@@ -44,7 +48,9 @@ class TrashService final : public v1::Trash::CallbackService {
                      v1::ListTrashResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
       lists_->Post([this, request, reply = std::move(reply)]() mutable {
-        std::move(reply)(CheckLeaderLease(context_, trash_.List(*request)));
+        absl::StatusOr<v1::ListTrashResponse> page = trash_.List(*request);
+        if (page.ok()) NameOpeners(*page->mutable_files());
+        std::move(reply)(CheckLeaderLease(context_, std::move(page)));
       });
     });
   }
@@ -74,12 +80,34 @@ class TrashService final : public v1::Trash::CallbackService {
         if (purged.ok() && purged->files() > 0)
           events_.Emit({"trash-purged", ClusterEvent::Level::kInfo,
                         StrCat(purged->files(), " files were purged from the trash by ", host)});
+        if (purged.ok()) NameOpeners(*purged->mutable_left());
         std::move(reply)(std::move(purged));
       });
     });
   }
 
  private:
+  static constexpr int kMaxNamedOpeners = 5;
+
+  void NameOpeners(google::protobuf::RepeatedPtrField<v1::TrashedFile>& files) const {
+    const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+    for (v1::TrashedFile& file : files) {
+      if (file.until_ns() != 0) continue;
+      const absl::StatusOr<v1::InodeRecord> record = GetInode(*tables, InodeId(file.inode()));
+      if (!record.ok()) continue;  // closed meanwhile
+      const v1::Attributes& attributes = record->attributes();
+      const auto openers = context_.open_inodes.Openers(
+          InodeId(file.inode()), attributes.rotated() ? InodeId() : LogIdOf(attributes));
+      file.set_openers(static_cast<uint32_t>(openers.size()));
+      for (const auto& [client, appends] : openers) {
+        if (file.open_by_size() == kMaxNamedOpeners) break;
+        const auto session =
+            GetRecord<v1::SessionRecord>(*tables, Table::kSessions, layout::IdKey(client));
+        if (session.ok() && *session) file.add_open_by((*session)->description());
+      }
+    }
+  }
+
   const LeaderContext context_;
   Trash& trash_;
   InodeLeases& watches_;

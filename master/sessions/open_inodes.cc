@@ -141,6 +141,17 @@ void OpenInodes::SetAppendable(ClientId client, InodeId inode, bool is_appendabl
     OpenLocked(client, inode, is_appendable, InodeId(), /*is_reported=*/true);
 }
 
+void OpenInodes::SetLogOnly(ClientId client, InodeId inode) {
+  absl::MutexLock lock(&mutex_);
+  const auto found = by_client_.find(client);
+  if (found == by_client_.end() || !found->second.contains(inode) || !open_orphans_.contains(inode))
+    return;
+  log_only_[inode].insert(client);
+  if (HasHolder(inode)) return;
+  open_orphans_.erase(inode);
+  closed_orphans_.insert(inode);
+}
+
 void OpenInodes::CloseAll(ClientId client) {
   absl::MutexLock lock(&mutex_);
   to_reclaim_.erase(client);
@@ -190,7 +201,8 @@ std::map<ClientId, bool> OpenInodes::Openers(InodeId inode, InodeId log) const {
   absl::MutexLock lock(&mutex_);
   std::map<ClientId, bool> openers;
   for (const auto& [client, files] : by_client_)
-    if (client != kMasterItself && files.contains(inode)) openers[client] = false;
+    if (client != kMasterItself && files.contains(inode) && !IsLogOnly(client, inode))
+      openers[client] = false;
   if (const auto found = writers_.find(log); found != writers_.end())
     for (const auto& [client, count] : found->second) openers[client] = true;
   return openers;
@@ -207,6 +219,18 @@ std::vector<InodeId> OpenInodes::OrphanedLogs(ClientId client) const {
   std::sort(logs.begin(), logs.end());
   logs.erase(std::unique(logs.begin(), logs.end()), logs.end());
   return logs;
+}
+
+std::vector<InodeId> OpenInodes::OrphansHeldBy(ClientId client) const {
+  absl::MutexLock lock(&mutex_);
+  std::vector<InodeId> orphans;
+  const auto found = by_client_.find(client);
+  if (open_orphans_.empty() || found == by_client_.end()) return orphans;
+  for (const auto& [inode, file] : found->second)
+    if (file.is_appendable && open_orphans_.contains(inode) && !IsLogOnly(client, inode))
+      orphans.push_back(inode);
+  std::sort(orphans.begin(), orphans.end());
+  return orphans;
 }
 
 bool OpenInodes::WasRemovedByWriter(InodeId log) const {
@@ -233,19 +257,33 @@ absl::Status OpenInodes::PrepareExpiry(v1::MetaOp& op, const KeyValueReader& tab
   for (const v1::ExpireOp::File& file : op.expire().files()) inodes.emplace_back(file.inode());
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> logs, LogsContinuingIn(tables, inodes));
   absl::MutexLock lock(&mutex_);
-  const auto held = by_client_.find(kMasterItself);
   for (size_t i = 0; i < inodes.size(); ++i) {
     v1::ExpireOp::File& file = *op.mutable_expire()->mutable_files(static_cast<int>(i));
     const InodeId inode = inodes[i], log = logs[i];
     // A successor that is being opened is briefly registered as a log of its own.
     const bool has_writer = log && (IsOpenToAppendLocked(log) || IsOpenToAppendLocked(inode));
-    const bool is_open = log ? has_writer || IsOpenLocked(inode)
-                             : held != by_client_.end() && held->second.contains(inode);
+    const bool is_open = log ? has_writer || IsOpenLocked(inode) : IsHeldByMaster(inode);
     file.set_has_reader(is_open && file.by_size() && !has_writer);
     if (file.has_reader())
       AddOrphanLocked(inode);
     else if (is_open)
       op.add_open_inodes(file.inode());
+    else
+      deciding_.insert(inode);
+  }
+  return absl::OkStatus();
+}
+
+// As for expiry, clients' opens of a rotated file do not count: an operator who needs its space or
+// must destroy its contents cannot wait for every host.
+absl::Status OpenInodes::PreparePurge(v1::MetaOp& op, const KeyValueReader& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> orphans, InodesLosingLastName(op, tables));
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> logs, LogsContinuingIn(tables, orphans));
+  absl::MutexLock lock(&mutex_);
+  for (size_t i = 0; i < orphans.size(); ++i) {
+    const InodeId inode = orphans[i], log = logs[i];
+    if (log ? IsOpenLocked(inode) || writers_.contains(log) : IsHeldByMaster(inode))
+      op.add_open_inodes(inode.value());
     else
       deciding_.insert(inode);
   }
@@ -264,6 +302,7 @@ absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
   op.clear_kept_inodes();
   if (op.has_expire()) return PrepareExpiry(op, tables);
   if (op.has_rotate()) return PrepareRotation(op, tables);
+  if (op.has_purge_trash()) return PreparePurge(op, tables);
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> losing, InodesLosingLastName(op, tables));
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> checked, FilesCheckedByRetention(op, tables));
   if (losing.empty() && checked.empty()) return absl::OkStatus();
@@ -277,6 +316,7 @@ absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
       op.add_open_inodes(checked[i].value());
   for (size_t i = 0; i < losing.size(); ++i) {
     const InodeId inode = losing[i], log = losing_logs[i];
+    if (mutation != nullptr) log_only_.erase(inode);  // a restored file may have new readers
     if (IsOpenLocked(inode) || writers_.contains(log) || contended_.IsContended(op)) {
       op.add_open_inodes(inode.value());
       if (mutation != nullptr && log && OnLogRemoved(log, ClientId(mutation->client_id())))
@@ -323,7 +363,24 @@ void OpenInodes::Committed() {
 }
 
 bool OpenInodes::IsOpenLocked(InodeId inode) const {
-  return !to_reclaim_.empty() || clients_.contains(inode);
+  return !to_reclaim_.empty() || HasHolder(inode);
+}
+
+bool OpenInodes::HasHolder(InodeId inode) const {
+  const auto open = clients_.find(inode);
+  if (open == clients_.end()) return false;
+  const auto log_only = log_only_.find(inode);
+  return log_only == log_only_.end() || open->second > std::ssize(log_only->second);
+}
+
+bool OpenInodes::IsHeldByMaster(InodeId inode) const {
+  const auto held = by_client_.find(kMasterItself);
+  return held != by_client_.end() && held->second.contains(inode);
+}
+
+bool OpenInodes::IsLogOnly(ClientId client, InodeId inode) const {
+  const auto found = log_only_.find(inode);
+  return found != log_only_.end() && found->second.contains(client);
 }
 
 bool OpenInodes::IsOpenToAppendLocked(InodeId log) const {
@@ -379,8 +436,12 @@ void OpenInodes::CloseLocked(ClientId client, InodeId inode) {
   if (open.empty()) return;
   if (found->second.empty()) by_client_.erase(found);
   CountWriter(client, open.mapped(), -1);
-  if (--clients_[inode] != 0) return;
-  clients_.erase(inode);
+  if (IsLogOnly(client, inode)) log_only_[inode].erase(client);
+  if (--clients_[inode] == 0) {
+    clients_.erase(inode);
+    log_only_.erase(inode);
+  }
+  if (HasHolder(inode)) return;
   // If the orphan's log still has writers, Prepare finds that out and adds it again.
   if (open_orphans_.erase(inode) != 0) closed_orphans_.insert(inode);
 }
@@ -403,7 +464,7 @@ void OpenInodes::CountWriter(ClientId client, const OpenFile& file, int change) 
 void OpenInodes::AddOrphanLocked(InodeId inode, InodeId log) {
   const bool has_writers = writers_.contains(log);
   if (has_writers) orphans_by_log_[log] = inode;
-  (has_writers || clients_.contains(inode) ? open_orphans_ : closed_orphans_).insert(inode);
+  (has_writers || HasHolder(inode) ? open_orphans_ : closed_orphans_).insert(inode);
 }
 
 }  // namespace appendfs

@@ -95,6 +95,9 @@ class OpenInodes final : public MetaLogGate {
   // Records whether the client may append to an inode that it has open. Open and Reclaim assume
   // that it may.
   void SetAppendable(ClientId client, InodeId inode, bool is_appendable);
+  // Records that the client needs a removed rotated file only to append to its log. The file is
+  // purged when that is true of all its clients.
+  void SetLogOnly(ClientId client, InodeId inode);
   // Closes all inodes of a client when its session has ended.
   void CloseAll(ClientId client);
 
@@ -110,6 +113,8 @@ class OpenInodes final : public MetaLogGate {
   std::map<ClientId, bool> Openers(InodeId inode, InodeId log) const;
   // Returns the logs that `client` appends to, and whose current file may be an orphan.
   std::vector<InodeId> OrphanedLogs(ClientId client) const;
+  // Returns the likely orphans that `client` keeps from being purged, although it may be a writer.
+  std::vector<InodeId> OrphansHeldBy(ClientId client) const;
   // Returns true if the client that has removed the current file of `log` was appending to it.
   bool WasRemovedByWriter(InodeId log) const;
   // Returns false until each earlier session has reclaimed its open inodes or has ended.
@@ -125,6 +130,7 @@ class OpenInodes final : public MetaLogGate {
  private:
   absl::Status Register(ClientId client, InodeId inode, bool is_appendable);
   absl::Status PrepareExpiry(v1::MetaOp& op, const KeyValueReader& tables);
+  absl::Status PreparePurge(v1::MetaOp& op, const KeyValueReader& tables);
   absl::Status PrepareRotation(v1::MetaOp& op, const KeyValueReader& tables) const;
   // Returns true if one of `clients` but `except` may append to `log`.
   bool HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, InodeId log,
@@ -137,6 +143,10 @@ class OpenInodes final : public MetaLogGate {
   bool OnLogRemoved(InodeId log, ClientId remover) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsOpenToAppendLocked(InodeId log) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   bool IsOpenLocked(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  // Returns true if a client is known to have the inode open, and has not called SetLogOnly.
+  bool HasHolder(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  bool IsHeldByMaster(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  bool IsLogOnly(ClientId client, InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   void OpenLocked(ClientId client, InodeId inode, bool is_appendable = true,
                   InodeId log = InodeId(), bool is_reported = false)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -158,6 +168,8 @@ class OpenInodes final : public MetaLogGate {
       ABSL_GUARDED_BY(mutex_);
   // For each open inode, the number of clients that have it open.
   absl::flat_hash_map<InodeId, int> clients_ ABSL_GUARDED_BY(mutex_);
+  // Those of these clients that have called SetLogOnly since the inode was last removed.
+  absl::flat_hash_map<InodeId, absl::flat_hash_set<ClientId>> log_only_ ABSL_GUARDED_BY(mutex_);
   // For each log with writers, how many of its files each of them has open for appending.
   absl::flat_hash_map<InodeId, absl::flat_hash_map<ClientId, int>> writers_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<InodeId, int> reported_writers_ ABSL_GUARDED_BY(mutex_);  // by log

@@ -165,7 +165,8 @@ Html TrashPage(const v1::ListTrashResponse& trash, uint64_t now_ns) {
         {HtmlOf("<bdi>"_html, file.path(), "</bdi> <small>id "_html, file.inode(), "</small>"_html),
          HtmlOf(Bytes(file.bytes())), HtmlOf(FormatAge(file.deleted_ns(), now_ns)),
          HtmlOf("<bdi>"_html, file.deleted_by(), "</bdi>"_html),
-         HtmlOf(FormatTimeSpan(left_ns / 1'000'000))});
+         file.until_ns() == 0 ? HtmlOf("still open"_html)
+                              : HtmlOf(FormatTimeSpan(left_ns / 1'000'000))});
   }
   Html about;
   if (trash.keep_seconds() == 0)

@@ -87,6 +87,8 @@ Page Rules(const PageContext& context, const Query&) {
 Page Trashed(const PageContext& context, const Query& query) {
   v1::ListTrashRequest request;
   request.set_after(ValueOf(query, "after"));
+  request.set_include_open(true);
+  request.set_include_unrestorable(true);
   return AnswerWith(context.trash(request), [&](const v1::ListTrashResponse& trash) {
     return TrashPage(trash, context.master.clock.WallNanos());
   });

@@ -165,6 +165,14 @@ absl::Status DropLink(Operation& operation, InodeId inode, InodeId parent, std::
   return absl::OkStatus();
 }
 
+absl::Status RemoveOrphan(Operation& operation, const v1::InodeRecord& record) {
+  operation.tables.Delete(Table::kOrphans, layout::IdKey(InodeId(record.attributes().inode())));
+  const v1::Removal& removal = record.removal();
+  if (removal.parent() == 0) return absl::OkStatus();
+  return RecordLostName(operation.tables, InodeId(removal.parent()), removal.name(), record,
+                        v1::LostName::CLOSED, operation.now_ns());
+}
+
 absl::Status CheckEmpty(const v1::InodeRecord& directory) {
   const v1::Attributes& attributes = directory.attributes();
   if (attributes.sealed_bytes() == 0) return absl::OkStatus();
@@ -187,9 +195,11 @@ absl::StatusOr<std::vector<InodeId>> InodesLosingLastName(const v1::MetaOp& op,
       return LosingLastName(tables, InodeId(rename.new_parent()), rename.new_name(),
                             InodeId(source->inode()));
     }
+    case v1::MetaOp::kPurgeTrash:
     case v1::MetaOp::kPurgeOrphans: {
       std::vector<InodeId> losing;
-      for (uint64_t number : op.purge_orphans().inodes()) {
+      for (uint64_t number :
+           op.has_purge_trash() ? op.purge_trash().inodes() : op.purge_orphans().inodes()) {
         const InodeId inode(number);
         APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> orphan,
                                   tables.Get(Table::kOrphans, layout::IdKey(inode)));
@@ -249,11 +259,7 @@ absl::Status ApplyPurgeOrphans(const v1::PurgeOrphansOp& request, Operation& ope
       APPENDFS_RETURN_IF_ERROR(DiscardRemainingChunks(operation, inode));
       continue;
     }
-    operation.tables.Delete(Table::kOrphans, layout::IdKey(inode));
-    if (const v1::Removal& removal = record->removal(); removal.parent() != 0)
-      APPENDFS_RETURN_IF_ERROR(RecordLostName(operation.tables, InodeId(removal.parent()),
-                                              removal.name(), *record, v1::LostName::CLOSED,
-                                              operation.now_ns()));
+    APPENDFS_RETURN_IF_ERROR(RemoveOrphan(operation, *record));
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep_seconds,
                               OrphanKeepSeconds(operation.tables, *record, *orphan));
     if (keep_seconds != 0) {

@@ -26,6 +26,9 @@ inline constexpr int kMaxDiscardedChunks = 1000;
 // Deletes an inode that has no links, with its chunks, extended attributes and quota usage.
 absl::Status Purge(Operation& operation, const v1::InodeRecord& inode_record);
 
+// Takes an inode out of the orphans. The caller purges it, or moves it to the trash.
+absl::Status RemoveOrphan(Operation& operation, const v1::InodeRecord& record);
+
 // Returns DIRECTORY_NOT_EMPTY unless the directory is empty.
 absl::Status CheckEmpty(const v1::InodeRecord& directory);
 

@@ -214,11 +214,14 @@ absl::Status ApplyPurgeTrash(const v1::PurgeTrashOp& request, Operation& operati
     absl::StatusOr<v1::InodeRecord> record = GetInodeOrTrashed(operation.tables, InodeId(number));
     if (HasReason(record.status(), v1::NO_ENTRY)) continue;
     APPENDFS_RETURN_IF_ERROR(record.status());
-    if (record->trash_until_ns() == 0) continue;
+    if (record->attributes().nlink() != 0 || IsOpen(operation, InodeId(number))) continue;
     APPENDFS_ASSIGN_OR_RETURN(const bool retained, IsRetained(operation.tables, InodeId(number)));
     if (retained) continue;
-    operation.tables.Delete(Table::kTrash,
-                            layout::TrashKey(record->trash_until_ns(), InodeId(number)));
+    if (record->trash_until_ns() == 0)
+      APPENDFS_RETURN_IF_ERROR(RemoveOrphan(operation, *record));
+    else
+      operation.tables.Delete(Table::kTrash,
+                              layout::TrashKey(record->trash_until_ns(), InodeId(number)));
     APPENDFS_RETURN_IF_ERROR(Purge(operation, *record));
     ++purged;
   }

@@ -28,6 +28,23 @@ absl::StatusOr<std::string> DescribeClient(const Operation& operation) {
   return session ? session->description() : std::string();
 }
 
+// Adds the path and time to an orphan that has no trash record. Returns false if it is not a
+// regular file, or is being purged (removal.cc).
+absl::StatusOr<bool> DescribeUnrestorable(const KeyValueReader& tables, TrashEntry& entry) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto file, FindInode(tables, entry.inode));
+  if (!file || file->attributes().type() != v1::REGULAR) return false;
+  const v1::Removal& removal = file->removal();
+  // The directory may have been removed too.
+  const std::string directory =
+      removal.parent() == 0 ? "?"
+                            : PathOfDirectory(tables, InodeId(removal.parent())).value_or("?");
+  entry.record.set_path(removal.name().empty() ? directory
+                                               : StrCat(directory, "/", removal.name()));
+  entry.record.set_deleted_ns(file->has_removal() ? removal.time_ns()
+                                                  : file->attributes().ctime_ns());
+  return true;
+}
+
 }  // namespace
 
 absl::StatusOr<v1::TrashRecord> DescribeForTrash(Operation& operation, InodeId parent,
@@ -92,18 +109,22 @@ absl::Status ScanTrash(const KeyValueReader& tables, std::string_view after,
 
 absl::Status ScanOpenRemovedFiles(const KeyValueReader& tables, std::string_view after,
                                   const std::function<bool(TrashEntry&)>& visit) {
-  return tables.Scan(Table::kOrphans, "", after, [&](std::string_view key, std::string_view value) {
-    const std::optional<InodeId> inode = layout::DecodeIdKey<InodeId>(key);
-    TrashEntry entry;
-    // An orphan without a path will be purged, or is being purged (removal.cc).
-    if (key == after || !inode ||
-        !entry.record.ParseFromArray(value.data(), static_cast<int>(value.size())) ||
-        entry.record.path().empty())
-      return true;
-    entry.key = key;
-    entry.inode = *inode;
-    return visit(entry);
-  });
+  absl::StatusOr<bool> is_file = true;
+  APPENDFS_RETURN_IF_ERROR(
+      tables.Scan(Table::kOrphans, "", after, [&](std::string_view key, std::string_view value) {
+        const std::optional<InodeId> inode = layout::DecodeIdKey<InodeId>(key);
+        TrashEntry entry;
+        if (key == after || !inode ||
+            !entry.record.ParseFromArray(value.data(), static_cast<int>(value.size())))
+          return true;
+        entry.key = key;
+        entry.inode = *inode;
+        entry.is_restorable = !entry.record.path().empty();
+        if (entry.is_restorable) return visit(entry);
+        is_file = DescribeUnrestorable(tables, entry);
+        return is_file.ok() && (!*is_file || visit(entry));
+      }));
+  return is_file.status();
 }
 
 absl::StatusOr<bool> IsRetained(const KeyValueReader& tables, InodeId inode) {

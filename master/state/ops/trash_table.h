@@ -30,13 +30,14 @@ struct TrashEntry {
   InodeId inode;
   uint64_t until_ns = 0;
   v1::TrashRecord record;
+  bool is_restorable = true;
 };
 // Visits the files in the trash in the order of their expiry, until `visit` returns false. Starts
 // after the key `after`, or at the beginning if that is empty.
 absl::Status ScanTrash(const KeyValueReader& tables, std::string_view after,
                        const std::function<bool(TrashEntry&)>& visit);
-// Like ScanTrash, for the removed files that enter the trash when they are closed (orphans). Their
-// keys are shorter than those of the trash, and their `until_ns` is 0.
+// Like ScanTrash, for the removed regular files that may still be open (orphans). Their keys are
+// shorter than those of the trash, and their `until_ns` is 0. An unknown path starts with "?".
 absl::Status ScanOpenRemovedFiles(const KeyValueReader& tables, std::string_view after,
                                   const std::function<bool(TrashEntry&)>& visit);
 

@@ -141,6 +141,42 @@ TEST_F(RotationTest, RemovedSuccessor_IsAnOrphanUntilTheWriterOfTheFirstFileClos
   EXPECT_THAT(open_->TakeOrphans(), testing::ElementsAre(InodeId(successor)));
 }
 
+TEST_F(RotationTest, RemovedRotatedFile_IsHeldByItsReadersAndNotByItsWriters) {
+  const ClientId reader(99);
+  const InodeId first(first_);
+  OpenToAppend(first_);
+  ASSERT_TRUE(open_->Open(reader, first).ok());
+  const std::string name = Rotate().rotated().name();
+  open_->SetLogOnly(kClient, first);  // too early to count
+  ASSERT_FALSE(Apply(ns_.UnlinkOp(web_, name)).has_error());
+  EXPECT_THAT(open_->OrphansHeldBy(kClient), testing::ElementsAre(first));
+
+  open_->SetLogOnly(kClient, first);
+  EXPECT_THAT(open_->OrphansHeldBy(kClient), testing::IsEmpty());
+  EXPECT_THAT(open_->TakeOrphans(), testing::IsEmpty());
+  open_->Close(reader, first);
+  EXPECT_THAT(open_->TakeOrphans(), testing::ElementsAre(first));
+  EXPECT_TRUE(open_->HasReportedWriter(first));
+}
+
+TEST_F(RotationTest, Purge_TakesAnOpenRotatedFile_UnlessTheArchiveHoldsIt_AndNeverACurrentOne) {
+  OpenToAppend(first_);
+  const v1::RotatedFile rotated = Rotate().rotated();
+  ASSERT_TRUE(open_->Hold(InodeId(first_)).ok());
+  v1::MetaOp purge;
+  purge.mutable_purge_trash()->add_inodes(first_);
+  purge.mutable_purge_trash()->add_inodes(rotated.successor());
+  EXPECT_EQ(Apply(purge).id(), 0u) << "both files have names";
+  ASSERT_FALSE(Apply(ns_.UnlinkOp(web_, rotated.name())).has_error());
+  ASSERT_FALSE(Apply(ns_.UnlinkOp(web_, "app.log")).has_error());
+  EXPECT_EQ(Apply(purge).id(), 0u);
+
+  open_->CloseAll(OpenInodes::kMasterItself);
+  EXPECT_EQ(Apply(purge).id(), 1u);
+  EXPECT_FALSE(ns_.Exists(first_));
+  EXPECT_TRUE(ns_.Exists(rotated.successor()));
+}
+
 TEST_F(RotationTest, OlderWriter_BlocksTheScanAndTheOperation) {
   open_->SetOlder(kClient, true);
   ASSERT_TRUE(open_->Open(kClient, InodeId(first_)).ok());
