@@ -13,6 +13,7 @@
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/local_io.h"
+#include "cli/support/paths.h"
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_reader.h"
 #include "common/str_cat.h"
@@ -139,6 +140,9 @@ absl::Status DropBacklog(const DropArguments& arguments, Output output) {
                ": its daemon is too old to drop records; run `appendfs mount-restart` first"));
   v1::DropBacklogRequest request;
   request.set_file(arguments.file);
+  if (arguments.file.find_first_not_of("0123456789") != std::string::npos) {
+    APPENDFS_ASSIGN_OR_RETURN(*request.mutable_file(), NormalizePath(arguments.file));
+  }
   request.set_user(DescribeLocalUser());
   request.set_sure(arguments.is_confirmed);
   APPENDFS_ASSIGN_OR_RETURN(const v1::DropBacklogResponse dropped, daemon.DropBacklog(request));

@@ -205,6 +205,21 @@ absl::Status Appender::AwaitRoom(uint64_t bytes, const QueueSpaceWaiter& wait) {
   return QueueSpaceWaiter::Failure();
 }
 
+SpoolBudget::Admission Appender::Admit(SpoolBudget::Write write) {
+  using Admission = SpoolBudget::Admission;
+  {
+    absl::MutexLock lock(&mutex_);
+    write.is_at_quota = is_near_quota_ || HasReason(core_.tail_failure(), v1::QUOTA_EXCEEDED);
+  }
+  const Admission admission = shared_.spool->Admit(inode_, write);
+  if (admission != Admission::kReject || shared_.verifier == nullptr || IsProvisional(inode_))
+    return admission;
+  const std::optional<bool> has_name = shared_.verifier->HasName(inode_);
+  if (!has_name) return Admission::kWait;
+  write.has_name = *has_name;
+  return shared_.spool->Admit(inode_, write);
+}
+
 // A log that is over its share continues while the cluster takes its records, and waits while the
 // cluster is slow or unreachable. A refusal lasts until an operator acts, so it ends the wait.
 absl::Status Appender::AwaitSpool(uint64_t bytes, Duration deadline) {
@@ -222,8 +237,7 @@ absl::Status Appender::AwaitSpool(uint64_t bytes, Duration deadline) {
     const auto claim = [&] {
       return admitted_bytes_->compare_exchange_strong(others, others + bytes);
     };
-    const Admission admission =
-        shared_.spool->Admit(inode_, {bytes, held, others + shared_.budget.used()});
+    const Admission admission = Admit({bytes, held, others + shared_.budget.used()});
     if (admission == Admission::kAccept) {
       if (claim()) return absl::OkStatus();
       continue;

@@ -213,6 +213,7 @@ class Appender final : public AppendSink,
   // On success, these two have added `bytes` to `admitted_bytes_`.
   absl::Status AwaitRoom(uint64_t bytes, const QueueSpaceWaiter& wait);
   absl::Status AwaitSpool(uint64_t bytes, Duration deadline);
+  SpoolBudget::Admission Admit(SpoolBudget::Write write) ABSL_LOCKS_EXCLUDED(mutex_);
   absl::Status ReserveSpace(uint64_t bytes, bool is_acknowledged);
   // Gives up the queued and spooled records. `refusal` is as in Spool::Discard.
   void AbandonBacklog(const absl::Status& refusal) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -9,6 +9,7 @@
 #include <future>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "client/spool/dead_letter_files.h"
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_file_system.h"
@@ -151,9 +152,20 @@ absl::StatusOr<BacklogDropped> ClientSpool::Drop(const BacklogToDrop& request) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<SpoolBacklog> logs,
                             spool_->FindBacklogs(request.file));
   if (logs.empty())
-    return MakeError(v1::NO_ENTRY,
-                     StrCat("'", request.file, "' has no records in the spool; `appendfs spool ls ",
-                            options_.directory, "` lists the files that do"));
+    return MakeError(
+        v1::NO_ENTRY,
+        StrCat("'", request.file, "' has no records in the spool; `appendfs spool ls ",
+               options_.directory,
+               "` lists the files that do, under the paths with which they were opened"));
+  // All but one of them have been renamed since, or differ only in the start of a very long path.
+  std::vector<uint64_t> waiting;
+  for (const SpoolBacklog& log : logs)
+    if (log.records != 0 && !IsProvisional(log.inode)) waiting.push_back(log.inode.value());
+  if (waiting.size() > 1)
+    return MakeError(v1::INVALID,
+                     StrCat("several files in the spool were opened as '", request.file,
+                            "': name one by its inode (", absl::StrJoin(waiting, ", "),
+                            "); `appendfs spool cat` shows their records"));
   BacklogDropped total;
   for (const SpoolBacklog& log : logs) {
     total.records += log.records;

@@ -12,6 +12,7 @@ namespace {
 // verifier's thread.
 constexpr Duration kVerifyTimeout = std::chrono::seconds(2);
 constexpr Duration kVerifyRetry = std::chrono::milliseconds(100);
+constexpr Duration kNameValidity = std::chrono::milliseconds(250);
 constexpr Duration kMinTransitMargin = std::chrono::milliseconds(100);
 
 }  // namespace
@@ -37,6 +38,15 @@ void DeliveryVerifier::CheckName(InodeId inode) {
   absl::MutexLock lock(&mutex_);
   pending_.try_emplace(inode);
   Schedule(Duration::zero());
+}
+
+std::optional<bool> DeliveryVerifier::HasName(InodeId inode) {
+  absl::MutexLock lock(&mutex_);
+  const NameCheck& last = names_[inode];
+  if (clock_.Monotonic() < last.valid_until) return last.has_name;
+  pending_.try_emplace(inode);
+  Schedule(Duration::zero());
+  return last.has_name ? std::optional(true) : std::nullopt;
 }
 
 void DeliveryVerifier::Stop() {
@@ -109,6 +119,8 @@ absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deli
   const auto is_appended = [](const Delivery& one) { return one.outcome.ok(); };
   if (!deliveries.empty() && std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const bool has_name, Report(inode, deliveries, deadline));
+  if (absl::MutexLock lock(&mutex_); names_.contains(inode))
+    names_[inode] = {has_name, clock_.Monotonic() + kNameValidity};
   if (has_name) return absl::OkStatus();
   const absl::Status removed =
       MakeError(v1::NO_ENTRY, "the file was removed while its records were in the spool");

@@ -49,6 +49,9 @@ class DeliveryVerifier {
   // Asks whether the file has been removed. Otherwise the batches of a removed file could wait for
   // quota or free space forever.
   void CheckName(InodeId inode);
+  // Returns whether the log has a name, or nullopt until the master has answered. A removed log
+  // can be restored, so an old answer causes a new request.
+  std::optional<bool> HasName(InodeId inode);
   // Stops scheduling verifications on `thread`.
   void Stop();
   // Makes one attempt for all pending batches. Those that cannot be verified stay in the spool.
@@ -79,6 +82,11 @@ class DeliveryVerifier {
   mutable absl::Mutex mutex_;
   absl::Status last_error_ ABSL_GUARDED_BY(mutex_);
   std::map<InodeId, std::vector<Delivery>> pending_ ABSL_GUARDED_BY(mutex_);
+  struct NameCheck {
+    bool has_name = false;
+    Duration valid_until = Duration::min();
+  };
+  std::map<InodeId, NameCheck> names_ ABSL_GUARDED_BY(mutex_);  // the logs passed to HasName
   bool scheduled_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };

@@ -54,10 +54,12 @@ SpoolBudget::Admission SpoolBudget::Admit(const Holding& log, const Write& write
   const uint64_t used = Excess(used_bytes_, Excess(large_bytes_, CommonPartOf(capacity_)));
   const uint64_t free = std::min(Excess(capacity_, used), available_bytes_ / 2);
   const uint64_t reserve = std::min(capacity_ / 8, available_bytes_ / 2);
-  if (FitsReserve(reserve, Excess(free, write.queued_by_all), log.bytes + write.queued_by_log,
-                  write.bytes))
+  // A storm over many files gets a share for each, so logs at a quota leave half to the others.
+  const uint64_t for_others = write.is_at_quota ? reserve / 2 : 0;
+  if (FitsReserve(reserve - for_others, Excess(free, write.queued_by_all + for_others),
+                  log.bytes + write.queued_by_log, write.bytes))
     return Admission::kAccept;
-  if (log.refused_bytes > limit_bytes_ / 8) return Admission::kReject;
+  if (log.refused_bytes > limit_bytes_ / 8 && !write.has_name) return Admission::kReject;
   const uint64_t direct_bytes = std::clamp(limit_bytes_ / 128, kMinDirectBytes, kMaxDirectBytes);
   // Other programs have filled the disk. Memory still bridges a short outage for quiet logs.
   if (available_bytes_ < kMinSegmentBytes &&

@@ -28,13 +28,15 @@ class SpoolBudget {
   struct Write {
     uint64_t bytes = 0;
     uint64_t queued_by_log = 0, queued_by_all = 0;
-    uint64_t unwritten = 0;  // the part of `queued_by_all` that is waiting for the disk
+    uint64_t unwritten = 0;    // the part of `queued_by_all` that is waiting for the disk
+    bool is_at_quota = false;  // the log's quota is used up, or nearly so
+    bool has_name = false;     // the master has confirmed that the log is not removed
   };
   enum class Admission {
     kAccept,
     kOnlyDirect,  // over its share: accept the record only if it will probably bypass the disk
     kWait,
-    kReject,  // the log has filled refused/, which only an operator empties
+    kReject,  // the log has filled refused/, and may still be removed
   };
 
   SpoolBudget() = default;

@@ -48,6 +48,13 @@ TEST_F(SpoolBudgetTest, ManyStorms_StayInTheLimitAndLeaveSpaceForAQuietLog) {
   EXPECT_EQ(AdmitQuietLine(), Admission::kAccept);
 }
 
+TEST_F(SpoolBudgetTest, StormOfSmallFilesAtAQuota_LeavesHalfOfTheReserve) {
+  while (Budget().Admit({}, {.bytes = 200, .is_at_quota = true}) == Admission::kAccept)
+    usage_.record_bytes += 200;
+  EXPECT_LE(usage_.record_bytes, 60 * kMiB);
+  EXPECT_EQ(AdmitQuietLine(), Admission::kAccept);
+}
+
 TEST_F(SpoolBudgetTest, DiskSmallerThanTheLimit_KeepsFreeSpace) {
   limit_ = 500 * kMiB;
   disk_.available = 130 * kMiB;

@@ -129,6 +129,35 @@ def test_removed_log_stays_in_the_budget_until_it_is_dropped(
     assert not any(BLOCK in data for data in spool_files(host))
 
 
+def test_restored_log_continues_although_it_has_filled_refused(
+    cluster: Cluster, host: OfflineHost
+) -> None:
+    cluster.cli("trash", "keep", "1h")
+    try:
+        with open_log(host, "/full/restored.log") as log:
+            flood(log)
+            cluster.cli("rm", "/full/restored.log")
+            host.await_drained()
+            cluster.cli("trash", "restore", "/full/restored.log", "--to", "/")
+            wait_until(lambda: log.write(BLOCK * 64))
+    finally:
+        cluster.cli("trash", "keep", "off")
+    await_text(cluster, "/restored.log", BLOCK.decode() * 64)
+
+
+def test_drop_refuses_a_path_that_two_files_had(cluster: Cluster, host: OfflineHost) -> None:
+    for name in ("first", "second"):
+        with open_log(host, "/full/app.log") as log:
+            log.write(b"line\n")
+        os.rename(host.point / "full" / "app.log", host.point / "full" / name)
+    wait_until(lambda: host.spool_stats()["bytes"] == 10)
+    refused = cluster.cli("spool", "drop", host.point, "full//app.log", "--yes", check=False)
+    inode = (host.point / "full" / "second").stat().st_ino
+    assert refused.returncode == 2 and str(inode) in refused.stderr
+    assert cluster.json("spool", "drop", host.point, inode, "--yes")["records"] == 1
+    wait_until(lambda: host.spool_stats()["bytes"] == 5)
+
+
 def test_drop_in_an_outage_is_audited_afterwards(cluster: Cluster, host: OfflineHost) -> None:
     with contextlib.ExitStack() as stack:
         logs = {path: stack.enter_context(open_log(host, path)) for path in ("/old", "/kept")}
