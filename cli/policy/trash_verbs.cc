@@ -17,6 +17,7 @@
 #include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/util/backoff.h"
+#include "common/util/path_prefix.h"
 #include "common/util/plural.h"
 #include "common/util/units.h"
 
@@ -276,6 +277,7 @@ struct FilesLeft {
 struct PurgeResult {
   uint64_t purged = 0;
   FilesLeft open, retained;
+  uint64_t without_path = 0;  // open files that may or may not have been below the path
 };
 
 absl::StatusOr<PurgeResult> PurgeOnce(const MasterAdminClient& master,
@@ -286,6 +288,10 @@ absl::StatusOr<PurgeResult> PurgeOnce(const MasterAdminClient& master,
     request.set_after(step.next());
     result.purged += step.files();
     for (const v1::TrashedFile& file : step.left()) {
+      if (!IsAtOrBelow(file.path(), request.path())) {
+        ++result.without_path;
+        continue;
+      }
       FilesLeft& left = file.until_ns() == 0 ? result.open : result.retained;
       if (left.count++ == 0) left.first = file;
     }
@@ -320,8 +326,8 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
     APPENDFS_ASSIGN_OR_RETURN(const auto older_than, ParseDuration(options.older_than));
     request.set_older_than_ms(older_than.count());
   }
-  // Whoever names a path wants those files gone. A routine purge must not fail for the temporary
-  // file of some program.
+  // An operator who names a path wants those files gone. A routine purge must not fail for the
+  // temporary file of some program.
   const bool needs_all = !options.path.empty() && options.older_than.empty();
   // A mount reports a close with a delay.
   constexpr Duration kPauseLimit = std::chrono::seconds(2);
@@ -337,6 +343,9 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
     output.out << ToPrettyText({{"purged", files}}) << "\n";
   else
     output.out << "purged " << Counted(files, "file") << "\n";
+  if (result.without_path != 0)
+    context.Warn(StrCat("not purged: ", Counted(result.without_path, "open file"),
+                        " whose former path is unknown; see 'appendfs trash ls'"));
   ExitCode code = ExitCode::kDone;
   for (const FilesLeft& left : {result.open, result.retained}) {
     if (left.count == 0) continue;

@@ -252,7 +252,7 @@ bool OpenFiles::HasOnlyWriters(InodeId inode) const {
   const auto found = slots_.find(inode);
   if (found == slots_.end()) return false;
   const Slot& slot = found->second;
-  // Whoever opens a file that is already rotated wants to read it.
+  // A program that opens a file that is already rotated wants to read it.
   if (slot.state == nullptr || slot.state->is_rotated || slot.reservation != 0) return false;
   // All writers share one reference. It is counted first, because they can go at any moment.
   const auto references = slot.file.use_count();

@@ -68,7 +68,7 @@ v1::TrashedFile ToTrashedFile(const TrashEntry& entry) {
   return file;
 }
 
-// Adds those of the `selected` files that a purge has not deleted, and nobody has restored.
+// Adds those of the `selected` files that are neither purged nor restored.
 absl::Status AddFilesLeft(const KeyValueReader& tables,
                           const std::vector<v1::TrashedFile>& selected,
                           v1::PurgeTrashResponse& response) {
@@ -312,6 +312,9 @@ void Trash::Purge(const v1::PurgeTrashRequest& request, Done<v1::PurgeTrashRespo
     const uint64_t deleted_ns = std::min(entry.record.deleted_ns(), time);
     if (time - deleted_ns >= age_ns && IsAtOrBelow(entry.record.path(), request.path()))
       selected.push_back(ToTrashedFile(entry));
+    else if (time - deleted_ns >= age_ns && entry.record.path().starts_with('?') &&
+             response.left_size() < kFilesPerStep)
+      *response.add_left() = ToTrashedFile(entry);  // it may have been below the path
     return true;
   };
   const absl::Status scanned =

@@ -14,10 +14,11 @@ constexpr uint64_t kMinMarginBytes = 256 << 20, kMaxMarginBytes = 1 << 30;
 constexpr uint64_t kMinMarginInodes = 256, kMaxMarginInodes = 4096;
 
 template <class Amount>
-uint64_t PlaceableOn(std::span<const ServerSpace> servers, Amount amount) {
+uint64_t PlaceableOn(std::span<const ServerSpace> servers, Amount amount,
+                     size_t replicas = kReplicationFactor) {
   std::vector<uint64_t> amounts(servers.size());
   std::ranges::transform(servers, amounts.begin(), amount);
-  return PlaceableAmount(std::move(amounts), std::min<size_t>(servers.size(), kReplicationFactor));
+  return PlaceableAmount(std::move(amounts), std::min(servers.size(), replicas));
 }
 
 // Placement skips a server that has no more than one chunk free.
@@ -51,26 +52,39 @@ bool HasMargin(const ServerSpace& server, uint64_t chunk_bytes) {
 }
 
 // A shortage deletes data, so whatever is not known counts as free.
-ClusterSpace::Shortage ProvenShortage(std::span<const ServerSpace> servers, uint64_t chunk_bytes) {
+ClusterSpace::Shortage ShortageWith(std::span<const ServerSpace> servers, uint64_t chunk_bytes,
+                                    size_t replicas) {
   if (servers.empty()) return {};
   const auto missing = [](uint64_t total, uint64_t available, uint64_t at_least) {
     // The total is 0 if it depends on a server that this leader has never heard from.
     const uint64_t wanted = total == 0 && available == 0 ? at_least : total / 20;
     return wanted - std::min(wanted, available);
   };
-  const uint64_t bytes = PlaceableOn(servers, [chunk_bytes](const ServerSpace& server) {
-    return server.is_up && !server.has_disk_without_inodes ? BytesForChunks(server, chunk_bytes)
-                                                           : kUnlimitedSpace;
-  });
-  const uint64_t inodes = PlaceableOn(servers, [](const ServerSpace& server) {
-    return server.is_up ? FreeInodes(server) : kUnlimitedSpace;
-  });
-  return {.bytes = missing(PlaceableOn(servers, &ServerSpace::total_bytes), bytes, chunk_bytes),
-          .chunks = missing(PlaceableOn(servers, InodeLimit), inodes, kMinMarginInodes) /
+  const uint64_t bytes = PlaceableOn(
+      servers,
+      [chunk_bytes](const ServerSpace& server) {
+        return server.is_up && !server.has_disk_without_inodes ? BytesForChunks(server, chunk_bytes)
+                                                               : kUnlimitedSpace;
+      },
+      replicas);
+  const uint64_t inodes = PlaceableOn(
+      servers,
+      [](const ServerSpace& server) { return server.is_up ? FreeInodes(server) : kUnlimitedSpace; },
+      replicas);
+  return {.bytes = missing(PlaceableOn(servers, &ServerSpace::total_bytes, replicas), bytes,
+                           chunk_bytes),
+          .chunks = missing(PlaceableOn(servers, InodeLimit, replicas), inodes, kMinMarginInodes) /
                     kInodesPerReplica};
 }
 
 }  // namespace
+
+// While a quorum has room, no append is in danger. One disk that another program has filled must
+// not cost the whole trash.
+ClusterSpace::Shortage ProvenShortage(std::span<const ServerSpace> servers, uint64_t chunk_bytes) {
+  if (!ShortageWith(servers, chunk_bytes, kWriteQuorum).any()) return {};
+  return ShortageWith(servers, chunk_bytes, kReplicationFactor);
+}
 
 ServerSpace SpaceOf(const ServerState& server) {
   ServerSpace space{.is_draining = server.draining,

@@ -5,7 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "common/str_cat.h"
+#include "common/util/units.h"
 #include "master/state/directory_policy.h"
+#include "master/state/expiry_rules.h"
 #include "master/state/ops/operation.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -39,11 +42,31 @@ absl::StatusOr<std::optional<Walk>> NextWalk(const KeyValueReader& tables, std::
   return walk;
 }
 
+// A quota can lower its directory's expiry limit. Only `appendfs expire` lists the files that this
+// removes and asks for a confirmation, so a new quota must not remove any.
+absl::Status CheckExpiresNothing(const KeyValueReader& tables, InodeId directory,
+                                 uint64_t max_bytes) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> quotas, QuotasOf(tables, directory));
+  if (quotas.empty() || InodeId(quotas.front().record.directory()) != directory)
+    return absl::OkStatus();
+  const v1::QuotaRecord& own = quotas.front().record;
+  const uint64_t above = own.expiry().above_bytes(), limit = SizeLimitUnderQuota(above, max_bytes);
+  if (limit >= SizeLimitUnderQuota(above, own.max_bytes()) || own.used_bytes() <= limit)
+    return absl::OkStatus();
+  return MakeError(
+      v1::NOT_PERMITTED,
+      StrCat("this quota would make expiry remove the files above ", BytesToString(limit),
+             ", and the directory has ", BytesToString(own.used_bytes()),
+             ": choose a larger quota, or first run 'appendfs expire' with --above ", limit, "B"));
+}
+
 }  // namespace
 
 absl::Status ApplySetQuota(const v1::SetQuotaOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
   const InodeId inode(request.inode());
+  if (request.max_bytes() != 0)
+    APPENDFS_RETURN_IF_ERROR(CheckExpiresNothing(tables, inode, request.max_bytes()));
   if (!request.remove())
     return ChangePolicy(tables, inode, [&request](v1::QuotaRecord& rules) {
       rules.set_only_rules(false);

@@ -53,6 +53,13 @@ TEST_F(UsableSpaceTest, FullServerAmongFour_IsNoShortage) {
   EXPECT_FALSE(space.shortage.any() || space.is_nearly_full || space.lacks_inodes);
 }
 
+TEST_F(UsableSpaceTest, FullServerAmongThree_IsLowSpace_ButSparesTheTrash) {
+  const ServerSpace half = WithGibibytes(100, 50);
+  const ClusterSpace space = Of({WithGibibytes(100, 0), half, half});
+  EXPECT_TRUE(IsSpaceLow(space, 0));
+  EXPECT_FALSE(space.shortage.any());
+}
+
 TEST_F(UsableSpaceTest, FewInodes_LimitTheBytes_AndAreFreedByChunks) {
   const ClusterSpace few = Of(std::vector(3, WithInodes(4000)));
   EXPECT_EQ(few.available_bytes, 4 * kGiB);

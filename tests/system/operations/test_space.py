@@ -176,6 +176,10 @@ def test_quota_and_expiry_of_one_size_keep_the_log_going(make_cluster: MakeClust
         add_rotated_file()
     rotated = list(web.glob("app.log.*"))
     assert len(rotated) == 3
+    cluster.cli("expire", "/web", "--above", "3M")
+    refused = cluster.cli("quota", "set", "/web", "--bytes", "3M", check=False)
+    assert refused.returncode != 0 and "would make expiry remove" in refused.stderr
+    cluster.cli("expire", "/web", "--above", "4M")
     # The trash counts towards the quota, but not towards the size limit.
     for path in rotated:
         path.unlink()

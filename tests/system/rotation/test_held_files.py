@@ -68,3 +68,13 @@ def test_purge_takes_an_open_rotated_file_and_reports_a_current_one(here: Here, 
         write_synced(log, b"three\n")
         wait_until(lambda: held(here)[path]["bytes"] == 10)
     wait_until(lambda: not held(here))
+
+
+def test_purge_warns_of_an_open_file_whose_directory_is_gone(here: Here) -> None:
+    cluster = here.cluster
+    cluster.cli("trash", "keep", "off")
+    (here.m / "web").mkdir()
+    with opened(here.m / "web" / "app.log"):
+        cluster.cli("rm", "-r", f"{here.name}/web")
+        assert "path is unknown" in cluster.cli("trash", "purge", here.name).stderr
+        assert "?/app.log" in cluster.cli("trash", "ls").stdout
