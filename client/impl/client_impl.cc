@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/impl/journaled_client.h"
+#include "client/spool/provisional_inode.h"
 #include "client/spool/spool_diagnosis.h"
 #include "common/interruption.h"
 #include "common/log_chain.h"
@@ -533,12 +534,37 @@ SpoolReport ClientImpl::Spool() const {
   return report;
 }
 
+absl::Status ClientImpl::CheckNotRenamed(ClientSpool& spool, const std::string& path) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<SpoolBacklog> logs, spool.spool().FindBacklogs(path));
+  // A drop must work in an outage. The spool's own path is then all that is known.
+  const Duration deadline = components_->clock().Monotonic() + std::chrono::seconds(2);
+  for (const SpoolBacklog& log : logs) {
+    if (log.records == 0 || IsProvisional(log.inode)) continue;
+    v1::GetAttributesRequest request;
+    request.set_client_id(spool.session().id().value());
+    request.set_inode(log.inode.value());
+    request.set_of_log(true);
+    const absl::StatusOr<v1::Entry> file = master_.Call(request, deadline);
+    if (!file.ok() || file->attributes().nlink() == 0) continue;
+    const absl::StatusOr<ResolvedPath> now = ResolvePath(*this, path, /*follow_last=*/true);
+    if (IsTransient(now.status())) return now.status();
+    if (now.ok() && now->entry && LogIdOf(now->entry->attributes()) == log.inode) continue;
+    return MakeError(
+        v1::INVALID,
+        StrCat("the file that was opened as '", path, "' has been renamed: name it by its inode, ",
+               log.inode, ", or a newer file by the inode that `appendfs spool ls` shows"));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<BacklogDropped> ClientImpl::DropBacklog(const BacklogToDrop& request) {
   ClientSpool* const spool = components_->spool();
   if (spool == nullptr) return Client::DropBacklog(request);
   APPENDFS_RETURN_IF_ERROR(spool->unavailable());
   // Queued records belong to the backlog too, and only the spool knows the paths of all logs.
   for (const auto& appender : components_->appender_registry().All()) appender->Spill();
+  if (request.file.starts_with('/'))
+    APPENDFS_RETURN_IF_ERROR(CheckNotRenamed(*spool, request.file));
   return spool->Drop(request);
 }
 

@@ -99,6 +99,8 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
   absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop& request) override;
 
  private:
+  // Fails if records that were spooled for `path` belong to a file that has another name by now.
+  absl::Status CheckNotRenamed(ClientSpool& spool, const std::string& path);
   // Implementation of PathNodes.
   absl::StatusOr<v1::Entry> Root() override;
   absl::StatusOr<v1::Entry> LookupEntry(InodeId parent, std::string_view name) override;

@@ -36,6 +36,8 @@ class DeadLetterFiles {
   // Reserves a little disk space for when other programs fill the disk. A refused record that
   // cannot be saved stays in the journal and pins everything after it, so the disk would stay full.
   void ReserveSpace() { reserve_.Create(); }
+  // Frees that space until the next ReserveSpace. Returns false if it was not reserved.
+  bool ReleaseSpace() { return reserve_.Release(); }
   // Appends `bytes` to the inode's file. They are durable when it returns OK.
   absl::Status Save(InodeId inode, std::string_view bytes);
   std::string PathOf(InodeId inode) const;

@@ -633,12 +633,19 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
   UpdateBudget();
   // Small segments are copied two at a time, so that compaction keeps ahead of the writers.
   int steps = 2 * budget_.segment_bytes() <= kMaxCompactionBytes ? 2 : 1;
+  const bool was_erasing = IsErasing();
   while (steps-- > 0 && now >= disk_retry_at_ && !is_draining_ && NeedsCompaction()) {
-    const absl::StatusOr<bool> moved = CompactOldest();
+    absl::StatusOr<bool> moved = CompactOldest();
+    // On a full disk, a few records of a quiet log would pin all segments of a dropped backlog.
+    if (IsErasing() && HasReason(moved.status(), v1::NO_SPACE) && refused_.ReleaseSpace()) {
+      moved = CompactOldest();
+      refused_.ReserveSpace();
+    }
     RecordError(moved.status());
     compacting_ = moved.ok() && *moved;
     if (!compacting_) break;
   }
+  if (was_erasing && !IsErasing()) refused_.ReserveSpace();
   refusing_ = false;
   const std::set<InodeId> changed = std::exchange(changed_, {});
   for (InodeId inode : changed) {

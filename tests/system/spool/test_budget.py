@@ -145,7 +145,28 @@ def test_restored_log_continues_although_it_has_filled_refused(
     await_text(cluster, "/restored.log", BLOCK.decode() * 64)
 
 
-def test_drop_refuses_a_path_that_two_files_had(cluster: Cluster, host: OfflineHost) -> None:
+def test_sealed_log_does_not_wait_for_its_quota(cluster: Cluster, host: OfflineHost) -> None:
+    with open_log(host, "/full/sealed.log") as log:
+        log.write(BLOCK)
+    cluster.cli("seal", "/full/sealed.log")
+    wait_until(lambda: host.spool_stats()["refused_bytes"] == len(BLOCK))
+
+
+def test_drop_frees_a_disk_that_another_program_has_filled(
+    cluster: Cluster, host: OfflineHost
+) -> None:
+    with open_log(host, "/full/small.log") as quiet, open_log(host, "/full/large.log") as log:
+        quiet.write(BLOCK * 4)
+        os.fsync(quiet)
+        flood(log)
+    with pytest.raises(OSError):
+        (host.directory / "system").write_bytes(bytes(40 * MIB))
+    cluster.cli("spool", "drop", host.point, "/full/large.log", "--yes")
+    assert shutil.disk_usage(host.directory).free > 10 * MIB
+    assert cluster.cli("spool", "cat", host.spool).stdout == BLOCK.decode() * 4
+
+
+def test_drop_refuses_the_old_path_of_a_renamed_file(cluster: Cluster, host: OfflineHost) -> None:
     for name in ("first", "second"):
         with open_log(host, "/full/app.log") as log:
             log.write(b"line\n")
@@ -153,9 +174,11 @@ def test_drop_refuses_a_path_that_two_files_had(cluster: Cluster, host: OfflineH
     wait_until(lambda: host.spool_stats()["bytes"] == 10)
     refused = cluster.cli("spool", "drop", host.point, "full//app.log", "--yes", check=False)
     inode = (host.point / "full" / "second").stat().st_ino
-    assert refused.returncode == 2 and str(inode) in refused.stderr
+    assert refused.returncode == 2 and "by its inode" in refused.stderr
     assert cluster.json("spool", "drop", host.point, inode, "--yes")["records"] == 1
     wait_until(lambda: host.spool_stats()["bytes"] == 5)
+    refused = cluster.cli("spool", "drop", host.point, "/full/app.log", "--yes", check=False)
+    assert "has been renamed" in refused.stderr and host.spool_stats()["bytes"] == 5
 
 
 def test_drop_in_an_outage_is_audited_afterwards(cluster: Cluster, host: OfflineHost) -> None:
