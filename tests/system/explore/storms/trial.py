@@ -17,9 +17,10 @@ from tools import wait_until
 
 SMALL_STORM = MIB
 LARGE_STORM = 2 * (SPOOL_BYTES + QUEUE_BYTES)  # it reaches each limit that an event sets
-QUIET_BYTES = 4 * LINE_BYTES
-# docs/design/spool.md: a segment that is being copied, and as much for the records in flight.
-SPOOL_OVERSHOOT = 2 * SPOOL_BYTES // 32
+# With full chunkservers, the quiet logs together must fit their shares of a reserve of 640 KiB.
+QUIET_BYTES = LINE_BYTES
+# docs/design/spool.md: records in flight, a segment with its last batch, and a MiB for refused/.
+SPOOL_OVERSHOOT = 2 * SPOOL_BYTES // 32 + 2 * MIB
 STALL_SECONDS = 2  # only ends the wait for a writer that is allowed to block
 
 
