@@ -26,6 +26,20 @@ absl::StatusOr<uint64_t> ParseLimit(const std::string& text,
   return limit;
 }
 
+// The master refuses a quota that would remove files at once, but it counts recent appends late.
+void WarnOfLoweredExpiry(const MasterAdminClient& master, const std::string& path, uint64_t quota,
+                         const Context& context) {
+  v1::ListExpiryRequest request;
+  request.set_path(path);
+  const absl::StatusOr<v1::ListExpiryResponse> rules = master.Call(request);
+  if (!rules.ok()) return;  // the quota has been set, so the command must not fail
+  const uint64_t limit = quota - quota / 10;  // as in master/state/expiry_rules.h
+  for (const v1::ExpiryInfo& rule : rules->directories())
+    if (rule.path() == path && rule.above_bytes() > limit && rule.above_bytes() <= quota)
+      context.Warn(StrCat(PrintableName(path), ": expiry now removes the oldest files above ",
+                          BytesWithUnit(limit), ", so that appends do not reach the quota"));
+}
+
 absl::StatusOr<ExitCode> Set(const MasterAdminClient& master, const Limits& limits,
                              const Context& context, Output& output) {
   if (limits.bytes.empty() && limits.files.empty())
@@ -43,8 +57,9 @@ absl::StatusOr<ExitCode> Set(const MasterAdminClient& master, const Limits& limi
     request.set_max_files(files);
   }
   const std::string path = request.path();
-  const absl::Status status = master.Call(std::move(request)).status();
+  const absl::Status status = master.Call(request).status();
   if (!status.ok()) return WithPath(limits.path, status);
+  if (request.max_bytes() != 0) WarnOfLoweredExpiry(master, path, request.max_bytes(), context);
   APPENDFS_ASSIGN_OR_RETURN(v1::ListQuotasResponse quotas, QuotasAt(master, path));
   while (quotas.quotas_size() > 1) quotas.mutable_quotas()->RemoveLast();
   PrintQuotas(quotas, output);
