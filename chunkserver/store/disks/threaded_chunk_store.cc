@@ -276,7 +276,10 @@ void ThreadedChunkStore::BackgroundLoop() {
     left_unapplied_ = std::min(core_->unapplied_bytes(), unapplied);
     // Refresh the free space and remove files even on a full disk, because deletions free space.
     if (core_->failure().ok()) status.Update(core_->RefreshSpace());
-    if (core_->HasRemovals()) status.Update(RemoveSome());
+    if (core_->HasRemovals()) {
+      status.Update(RemoveSome());
+      if (core_->failure().ok()) status.Update(core_->RefreshSpace());
+    }
     const bool checkpoint = status.ok() && (stop || core_->CheckpointIsDue());
     if (checkpoint) status = core_->Checkpoint();
     if (HasReason(status, v1::NO_SPACE) || HasReason(status, v1::NOT_READY)) {

@@ -15,6 +15,9 @@ namespace appendfs {
 namespace {
 
 constexpr size_t kMaxHandlesPerForget = 1000;
+// Covers a deletion and the next heartbeat. The pause lets writers learn of a cluster that stays
+// full although files are purged all the time.
+constexpr Duration kFreeingTime = std::chrono::seconds(2), kFreeingPause = std::chrono::seconds(1);
 
 // Returns whether the chunk may have been created after the backup that the tables were restored
 // from, so that it may have the only copy of some data. A chunk that has belonged to a file since
@@ -85,6 +88,8 @@ void GcDriver::Drop(ChunkHandle handle, std::vector<ServerId> servers, bool logg
     for (const OpenChunk::Member& member : open->members) servers.push_back(member.server);
   cluster_.chunks.RemoveSealed(handle);
   collector_.Add(handle, servers, logged, keep_until);
+  if (keep_until == Duration::zero() && cluster_.Now() >= freeing_until_ + kFreeingPause)
+    freeing_until_ = cluster_.Now() + kFreeingTime;
   if (open)
     recovery_driver_.Drop(
         *open, MakeError(v1::NO_ENTRY, StrCat("chunk ", handle, ": its file is removed")));

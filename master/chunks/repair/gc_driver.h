@@ -37,6 +37,8 @@ class GcDriver {
   void OnTick(Duration now) CLUSTER_LOCKED;
 
   size_t count() const CLUSTER_LOCKED { return collector_.count(); }
+  // Returns true just after a purge, when the chunkservers may not have reported its space yet.
+  bool IsFreeingSpace() const CLUSTER_LOCKED { return cluster_.Now() < freeing_until_; }
 
  private:
   // Returns the monotonic time from which the replicas may be deleted, or 0 for immediately.
@@ -52,6 +54,7 @@ class GcDriver {
   ClusterState& cluster_;
   RecoveryDriver& recovery_driver_;
   GarbageCollector collector_ ABSL_GUARDED_BY(cluster_.mutex);
+  Duration freeing_until_ ABSL_GUARDED_BY(cluster_.mutex) = Duration::min();
 };
 
 }  // namespace appendfs

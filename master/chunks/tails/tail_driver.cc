@@ -173,9 +173,11 @@ void TailDriver::ReadInode(InodeId inode) {
     absl::StatusOr<std::optional<v1::InodeRecord>> record = FindInode(*tables, inode);
     absl::StatusOr<uint64_t> left = UINT64_MAX;
     if (record.ok() && *record) {
-      left = QuotaLeft(*tables, **record);
-      if (const absl::Status may_grow = CheckMayGrow(*tables, **record); !may_grow.ok())
-        record = left.ok() ? may_grow : left.status();
+      // A seal comes before a quota, for which a spool would keep its records waiting.
+      if (const absl::Status may_grow = CheckMayGrow(*tables, **record); may_grow.ok())
+        left = QuotaLeft(*tables, **record);
+      else
+        record = may_grow;
     }
     absl::StatusOr<std::optional<v1::ChunkRecord>> tail;
     const bool at_rest =
@@ -291,6 +293,9 @@ absl::StatusOr<ChunkPlacement> TailDriver::Place(PrimaryHint hint) {
   if (HasReason(placement.status(), v1::NO_SPACE) && HasServerInGrace())
     return MakeError(v1::QUORUM_LOST, StrCat(FromAbsl(placement.status().message()),
                                              "; more may register in a moment"));
+  if (HasReason(placement.status(), v1::NO_SPACE) && gc_driver_.IsFreeingSpace())
+    return MakeError(v1::QUORUM_LOST, StrCat(FromAbsl(placement.status().message()),
+                                             "; purged files are being deleted"));
   if (!HasReason(placement.status(), v1::QUORUM_LOST)) return placement;
   std::string missing;
   for (const ServerState& server : cluster_.servers.all())

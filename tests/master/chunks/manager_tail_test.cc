@@ -122,6 +122,23 @@ TEST_F(ManagerTest, OpenTail_ServersFull_NoSpaceImmediately) {
   EXPECT_LT(time_.Monotonic() - asked, milliseconds(100));
 }
 
+TEST_F(ManagerTest, OpenTail_ServersFullJustAfterAPurge_WaitsBrieflyForTheirSpace) {
+  StartCluster(3);
+  for (const char* name : {"small", "large"}) ASSERT_TRUE(OpenTail(MakeFile(name)).ok());
+  for (size_t i : {0u, 1u}) fleet_[i].available_bytes = 1000;
+  time_.RunFor(seconds(1));
+  RemoveFile("small");
+  EXPECT_TRUE(HasReason(OpenTail(MakeFile("a")).status(), v1::NO_SPACE));
+
+  time_.RunFor(seconds(5));
+  RemoveFile("large");
+  const auto pending = StartOpenTail(MakeFile("b"));
+  time_.RunFor(milliseconds(500));
+  for (size_t i : {0u, 1u}) fleet_[i].available_bytes = fleet_[2].available_bytes;
+  ASSERT_TRUE(time_.RunUntil([&] { return pending->answer.has_value(); }, seconds(10)));
+  EXPECT_TRUE(pending->answer->ok()) << pending->answer->status();
+}
+
 // NO_SPACE is final: writers would drop their queued appends.
 TEST_F(ManagerTest, OpenTail_AfterATakeoverTheFullOnesRegisterFirst_WaitsForTheOthers) {
   StartCluster(5);
