@@ -131,7 +131,10 @@ class Model {
   }
 
   void KeepRemoved(bool keep) { keep_ = keep; }
-  void PurgeTrash(uint64_t inode) { trash_.erase(inode); }
+  void PurgeTrash(uint64_t inode) {
+    trash_.erase(inode);
+    if (nodes_.contains(inode) && nodes_[inode].links == 0) nodes_.erase(inode);
+  }
   // Restores a file as `name`, or into `name` if that is a directory.
   Reason Restore(uint64_t inode, uint64_t parent, std::string name) {
     std::string path;
@@ -287,7 +290,7 @@ class Trial {
     Expect(std::move(op), expected);
   }
   void PurgeTrashed() {
-    model_.PurgeTrash(other_);
+    if (!open_) model_.PurgeTrash(other_);
     v1::MetaOp op;
     op.mutable_purge_trash()->add_inodes(other_);
     Expect(std::move(op), v1::REASON_UNSPECIFIED);
