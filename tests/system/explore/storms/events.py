@@ -1,6 +1,7 @@
 """What happens around a storm. A limit stays until a recovery, so that later events meet it."""
 
 import contextlib
+import os
 import shutil
 from collections.abc import Callable, Iterator
 
@@ -151,6 +152,8 @@ def storming_in_outage(trial: Trial) -> Iterator[None]:
         trial.await_bursts()
         yield
     trial.are_servers_paused = False
+    # A mount's outage ends when it has noticed the master again, and a change waits for that.
+    os.utime(trial.fleet.mounts["logger"])
     trial.await_bursts()
     trial.limit(outage=False)
 
