@@ -26,7 +26,7 @@ def test_removed_file_comes_back_as_it_was(here):
     before = log.stat()
     log.unlink()
     assert not (here.m2 / "a.log").exists()
-    [entry] = trashed(cluster, f"{here.name}/a.log")
+    [entry] = wait_until(lambda: trashed(cluster, f"{here.name}/a.log"))
     assert entry["id"] == before.st_ino and entry["bytes"] == 8
     assert entry["deleted_by"] == f"mount {cluster.m} on {os.uname().nodename}"
 
@@ -55,7 +55,7 @@ def test_taken_name_is_refused_and_another_one_works(here):
     # Of several, the one removed last; the others by their ids.
     cluster.cli("trash", "restore", f"{here.name}/a.log", "--to", f"{here.name}/new")
     assert (here.m / "new").read_bytes() == b"new"
-    [old] = trashed(cluster, here.name)
+    [old] = wait_until(lambda: trashed(cluster, here.name))
     cluster.cli("trash", "restore", old["id"], "--to", f"{here.name}/old")
     assert (here.m2 / "old").read_bytes() == b"old"
     gone = cluster.cli("trash", "restore", old["id"], check=False)
@@ -111,7 +111,8 @@ def test_purge_deletes_for_good_and_only_what_is_named(here):
     assert cluster.cli("trash", "purge", check=False).returncode == 2
     assert cluster.json("trash", "purge", here.name, "--older-than", "1h") == {"purged": 0}
     assert cluster.json("trash", "purge", f"{here.name}/a") == {"purged": 1}
-    assert [entry["path"] for entry in trashed(cluster, here.name)] == [f"{here.name}/b"]
+    [entry] = wait_until(lambda: trashed(cluster, here.name))
+    assert entry["path"] == f"{here.name}/b"
 
 
 def test_trash_outlives_the_master_and_expires_on_its_own(make_cluster):
@@ -151,7 +152,7 @@ def test_a_full_disk_purges_early_and_operators_hear_of_it(make_cluster):
     cluster.cli("trash", "keep", "7d")
     (cluster.m / "a.log").write_bytes(b"x" * 100_000)
     (cluster.m / "a.log").unlink()
-    assert len(trashed(cluster, "/")) == 1
+    assert len(wait_until(lambda: trashed(cluster, "/"))) == 1
     for name in ("cs1", "cs2"):  # the free space of cs3 alone is of no use
         disk = os.statvfs(cluster.dir / name)
         used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize

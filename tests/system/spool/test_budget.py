@@ -41,6 +41,8 @@ def cluster() -> Iterator[Cluster]:
     one.cli("append", "/full/ballast", input="x" * 4095 + "\n")
     one.cli("seal", "/full/ballast")
     one.cli("quota", "set", "/full", "--bytes", 1024)
+    # Until the ballast is counted, the first log would still get a chunk.
+    wait_until(lambda: one.json("quota", "ls")[0]["used_bytes"] == 4096)
     yield one
     one.close()
 
