@@ -169,7 +169,10 @@ class AppenderCore {
   uint64_t Restore(Duration now) {
     space_.BeginAt(std::nullopt);
     // With a spool, a batch's sequence number determines its client id.
-    return queue_.Restore(now, now + options_.timeout, /*abandons=*/senders_ == nullptr);
+    const uint64_t bytes =
+        queue_.Restore(now, now + options_.timeout, /*abandons=*/senders_ == nullptr);
+    last_returned_ = queue_.last_record();  // the previous daemon may have acknowledged them all
+    return bytes;
   }
 
   // Queues a record. Returns true if Poll has work to do now.

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "client/append/append_batches.h"
+#include "client/append/appender_core.h"
 #include "client/rpc/mutation_ids.h"
 #include "common/str_cat.h"
 #include "tests/client/restart/killable_memory.h"
@@ -69,6 +70,20 @@ class RestartJournalTest : public testing::Test {
   KillableMemory memory_;
   Process first_{memory_};
 };
+
+TEST_F(RestartJournalTest, InheritedRecords_CountAsReturnedAtAQuota) {
+  first_.Write(2, "line");
+  const std::unique_ptr<SharedRecords> records = memory_.Open();
+  RestartJournal journal(*records);
+  journal.requests.AdoptNotes();
+  journal.queue.Recover();
+  SequenceSource sequences{Sequence(journal.first_unused_number())};
+  const AppenderOptions options;
+  AppenderCore core(options, kClient, sequences);
+  core.UseJournal(journal.queue, kLog);
+  EXPECT_EQ(core.Restore(Duration::zero()), 4u);
+  EXPECT_EQ(core.ReturnedBytes(), 4u);
+}
 
 TEST_F(RestartJournalTest, DeathDuringWrite_WriteIsKnownExactlyIfItsRecordIsQueued) {
   first_.Write(2, "a");
@@ -229,6 +244,21 @@ TEST(RestoredQueueTest, Records_KeepTheirWriteTimes) {
   const WriteTime written = Process(memory).queue.Spill().at(0).batch.written;
   EXPECT_EQ(written.monotonic, std::chrono::seconds(3));
   EXPECT_EQ(written.span_ms, 1001u);
+}
+
+TEST(RestoredQueueTest, InheritedRecords_CountAsReturnedAtAQuota) {
+  KillableMemory memory;
+  Process(memory).Write(1, "line");
+  const std::unique_ptr<SharedRecords> records = memory.Open();
+  RestartJournal journal(*records);
+  journal.requests.AdoptNotes();
+  journal.queue.Recover();
+  SequenceSource sequences{Sequence(journal.first_unused_number())};
+  const AppenderOptions options;
+  AppenderCore core(options, kClient, sequences);
+  core.UseJournal(journal.queue, kLog);
+  EXPECT_EQ(core.Restore(Duration::zero()), 4u);
+  EXPECT_EQ(core.ReturnedBytes(), 4u);
 }
 
 }  // namespace
