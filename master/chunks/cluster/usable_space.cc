@@ -44,13 +44,6 @@ uint64_t EffectiveFreeBytes(const ServerSpace& server, uint64_t chunk_bytes) {
   return std::min(bytes, static_cast<uint64_t>(share * static_cast<double>(server.total_bytes)));
 }
 
-bool HasMargin(const ServerSpace& server, uint64_t chunk_bytes) {
-  return BytesForChunks(server, chunk_bytes) >=
-             std::clamp(server.total_bytes / 10, kMinMarginBytes, kMaxMarginBytes) &&
-         FreeInodes(server) >=
-             std::clamp(server.total_inodes / 10, kMinMarginInodes, kMaxMarginInodes);
-}
-
 // A shortage deletes data, so whatever is not known counts as free.
 ClusterSpace::Shortage ShortageWith(std::span<const ServerSpace> servers, uint64_t chunk_bytes,
                                     size_t replicas) {
@@ -102,6 +95,13 @@ ServerSpace SpaceOf(const ServerState& server) {
   if (!has_inode_limit) space.total_inodes = space.available_inodes = 0;
   space.is_up = server.alive && has_disk && server.capacity_bytes != 0;
   return space;
+}
+
+bool HasMargin(const ServerSpace& server, uint64_t chunk_bytes) {
+  return BytesForChunks(server, chunk_bytes) >=
+             std::clamp(server.total_bytes / 10, kMinMarginBytes, kMaxMarginBytes) &&
+         FreeInodes(server) >=
+             std::clamp(server.total_inodes / 10, kMinMarginInodes, kMaxMarginInodes);
 }
 
 uint64_t PlaceableAmount(std::vector<uint64_t> amounts, size_t replicas) {

@@ -21,6 +21,9 @@ struct ServerSpace {
 };
 ServerSpace SpaceOf(const ServerState& server);
 
+// Returns true if the server has room for what clients write until a warning reaches them.
+bool HasMargin(const ServerSpace& server, uint64_t chunk_bytes);
+
 // Returns how much fits on servers with these amounts of space, if each unit is stored on
 // `replicas` different servers. That is less than the sum divided by `replicas` if a few servers
 // have most of the space.

@@ -234,7 +234,16 @@ absl::Status ChunkManagerImpl::ReportChunks(const v1::ReportChunksRequest& reque
 
 v1::HeartbeatResponse ChunkManagerImpl::Heartbeat(const v1::HeartbeatRequest& request) {
   absl::MutexLock lock(&cluster_.mutex);
+  const uint64_t chunk_bytes = cluster_.options().chunk_bytes;
+  const ServerId id(request.server_id());
+  const auto has_margin = [chunk_bytes](const ServerState* server) {
+    return server != nullptr && HasMargin(SpaceOf(*server), chunk_bytes);
+  };
+  const bool had_margin = has_margin(cluster_.servers.Find(id));
   v1::HeartbeatResponse response = heartbeat_monitor_.OnHeartbeat(request);
+  // Waiting for the next tick would delay this server's warning by a whole heartbeat.
+  if (had_margin && !has_margin(cluster_.servers.Find(id)))
+    is_nearly_full_ = UsableSpace(cluster_.servers, chunk_bytes).is_nearly_full;
   response.set_nearly_full(is_nearly_full_);
   return response;
 }

@@ -36,6 +36,22 @@ TEST_F(ManagerHealthTest, TooFewServersWithFreeSpace_IsCritical) {
   EXPECT_THAT(Status().reasons(0), HasSubstr("1 of 3 live chunkservers have 64 MiB of free space"));
 }
 
+TEST_F(ManagerHealthTest, HeartbeatThatEndsTheMargin_GetsTheWarningItself) {
+  StartCluster(3);
+  const auto report_full = [this](const FakeServer& server) {
+    v1::HeartbeatRequest request;
+    request.set_server_id(server.id);
+    request.set_registration(server.registration);
+    request.set_capacity_bytes(server.capacity_bytes);
+    request.set_available_bytes(2 * options_.chunk_bytes);
+    *request.mutable_position() = server.position;
+    return manager_->Heartbeat(request);
+  };
+  EXPECT_FALSE(report_full(fleet_[0]).nearly_full());
+  EXPECT_TRUE(report_full(fleet_[1]).nearly_full());
+  EXPECT_TRUE(manager_->IsNearlyFull());
+}
+
 TEST_F(ManagerHealthTest, OpenChunkOnTwoServers_IsUnderReplicated) {
   StartCluster(3);
   Fill(2);
