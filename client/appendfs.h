@@ -300,6 +300,8 @@ struct SpoolReport {
   uint64_t refused_bytes = 0;  // size of the files in refused/
   // What the directory's other files and the disk's free space leave of `limit_bytes`.
   std::optional<uint64_t> usable_bytes;
+  bool offline = false;       // the client has not reached a master yet, or has lost contact
+  bool disk_failing = false;  // some of `bytes` may be in memory only
   bool active() const { return !directory.empty(); }
 };
 

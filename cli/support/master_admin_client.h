@@ -87,6 +87,7 @@
   X(Archive, AcceptArchiveLoss, AcceptArchiveLossRequest, AcceptArchiveLossResponse) \
   X(Archive, SyncArchive, SyncArchiveRequest, SyncArchiveResponse)                       \
   X(Sessions, ListSessions, ListSessionsRequest, ListSessionsResponse)                   \
+  X(Sessions, DismissSpools, DismissSpoolsRequest, DismissSpoolsResponse) \
   X(Sessions, EndSpool, EndSpoolRequest, EndSpoolResponse)
 // clang-format on
 

@@ -123,6 +123,7 @@ constexpr Method kMethods[] = {
     {"ServerRegistry/Heartbeat", kServer},
     {"ServerRegistry/Register", kServer},
     {"ServerRegistry/ReportChunks", kServer},
+    {"Sessions/DismissSpools", kAuditedOperator},
     {"Sessions/EndSpool", kAuditedOperator},
     {"Sessions/ListSessions", kInspector},
     {"Settings/ChangeSetting", kAuditedOperator},

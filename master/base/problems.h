@@ -69,6 +69,8 @@ inline constexpr Kind kMetadataRestored{"metadata-restored", kDegraded, "admin r
 
 inline constexpr Kind kCredentials{"credentials", kDegraded, "admin events -n 20"};
 inline constexpr Kind kQuotaUsedUp{"quota-used-up", kDegraded, "quota ls"};
+inline constexpr Kind kSpoolsStuck{"spools-stuck", kDegraded, "admin sessions --undelivered"};
+inline constexpr Kind kSpoolsSilent{"spools-silent", kDegraded, "admin sessions --undelivered"};
 inline constexpr Kind kExpiry{"expiry", kDegraded, "expire"};
 inline constexpr Kind kRotation{"rotation", kDegraded, "rotate"};
 inline constexpr Kind kArchive{"archive", kDegraded, "archive status"};

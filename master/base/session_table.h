@@ -17,6 +17,8 @@ class SessionTable {
   // Returns true if the client's session has neither been closed nor timed out.
   virtual bool IsLive(ClientId client) const = 0;
   virtual size_t count() const = 0;  // number of client sessions, excluding spool sessions
+  // Returns true for a spool session whose owner has not been heard for the session timeout.
+  virtual bool IsSilentSpool(ClientId) const { return false; }
 
   // Records that a client uses file locks; call it before granting the first lock. Once the
   // callback receives OK, the next leader will know that the client may hold locks.

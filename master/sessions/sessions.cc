@@ -261,6 +261,12 @@ class LoggedSessions final : public Sessions {
     return found != sessions_.end() && found->second.is_spool;
   }
 
+  bool IsSilentSpool(ClientId client) const override {
+    absl::MutexLock lock(&mutex_);
+    const auto found = sessions_.find(client);
+    return found != sessions_.end() && found->second.silent_since_ns != 0;
+  }
+
   uint64_t IdentityOf(ClientId client) const override {
     {
       absl::MutexLock lock(&mutex_);

@@ -120,6 +120,7 @@ absl::StatusOr<bool> ResumeSpool(KeyValueTransaction& tables, const v1::OpenSess
   record->set_description(request.description());
   record->clear_silent_since_ns();
   record->clear_superseded();
+  record->clear_dismissed();
   PutRecord(tables, Table::kSessions, key, *record);
   return true;
 }

@@ -29,7 +29,7 @@ absl::Status ClearNoLocksFlags(KeyValueTransaction& tables) {
   APPENDFS_RETURN_IF_ERROR(
       tables.Scan(Table::kSessions, "", "", [&](std::string_view key, std::string_view value) {
         v1::SessionRecord record;
-        if (record.ParseFromString(std::string(value)) && record.has_no_locks())
+        if (record.ParseFromString(std::string(value)) && record.has_no_locks() && !record.spool())
           sessions.emplace_back(key, std::move(record));
         return true;
       }));
@@ -57,6 +57,10 @@ absl::Status ApplyOpenSession(const v1::OpenSessionOp& request, Operation& opera
   record.set_identity(request.identity());
   record.set_spool(request.spool());
   record.set_spool_owner(request.spool_owner());
+  if (request.spool()) {
+    record.mutable_report()->set_host(request.host());
+    record.mutable_report()->set_heard_ns(operation.now_ns());
+  }
   record.set_keeps_removed(request.keeps_removed());
   PutRecord(operation.tables, Table::kSessions, layout::IdKey(ClientId(client)), record);
   operation.result.set_id(client);
@@ -92,9 +96,22 @@ absl::Status ApplyNoteSpool(const v1::NoteSpoolOp& request, Operation& operation
   if (request.has_silent_since_ns()) record->set_silent_since_ns(request.silent_since_ns());
   if (request.has_identity()) record->set_identity(request.identity());
   if (request.has_superseded()) record->set_superseded(request.superseded());
+  if (request.has_report()) *record->mutable_report() = request.report();
+  // The owner may have returned since the leader proposed a dismissal.
+  if (request.has_dismissed())
+    record->set_dismissed(request.dismissed() &&
+                          (record->silent_since_ns() != 0 || record->superseded()));
   if (request.copied_through() > record->copied_through())
     record->set_copied_through(request.copied_through());
   PutRecord(operation.tables, Table::kSessions, key, *record);
+  return absl::OkStatus();
+}
+
+absl::Status ApplyNoteSpools(const v1::NoteSpoolsOp& request, Operation& operation) {
+  for (const v1::NoteSpoolOp& spool : request.spools()) {
+    absl::Status noted = ApplyNoteSpool(spool, operation);
+    if (!noted.ok() && !HasReason(noted, v1::SESSION_EXPIRED)) return noted;
+  }
   return absl::OkStatus();
 }
 

@@ -27,6 +27,7 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kOpenSession: return ApplyOpenSession(op.open_session(), operation);
     case v1::MetaOp::kNoteLocks: return ApplyNoteLocks(op.note_locks(), operation);
     case v1::MetaOp::kNoteSpool: return ApplyNoteSpool(op.note_spool(), operation);
+    case v1::MetaOp::kNoteSpools: return ApplyNoteSpools(op.note_spools(), operation);
     case v1::MetaOp::kEndSessions: return ApplyEndSessions(op.end_sessions(), operation);
     case v1::MetaOp::kPurgeOrphans: return ApplyPurgeOrphans(op.purge_orphans(), operation);
     case v1::MetaOp::kStartMaster: return ApplyStartMaster(operation);

@@ -53,6 +53,7 @@ absl::Status ApplyCountQuotas(const v1::CountQuotasOp& request, Operation& opera
 absl::Status ApplyOpenSession(const v1::OpenSessionOp& request, Operation& operation);
 absl::Status ApplyNoteLocks(const v1::NoteLocksOp& request, Operation& operation);
 absl::Status ApplyNoteSpool(const v1::NoteSpoolOp& request, Operation& operation);
+absl::Status ApplyNoteSpools(const v1::NoteSpoolsOp& request, Operation& operation);
 absl::Status ApplyEndSessions(const v1::EndSessionsOp& request, Operation& operation);
 absl::Status ApplyStartMaster(Operation& operation);
 absl::Status ApplyAddServer(const v1::AddServerOp& request, Operation& operation);

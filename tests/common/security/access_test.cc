@@ -156,6 +156,7 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                 "Retention/SealFile",
                                 "Retention/SetRetention",
                                 "Scrub/StartScrub",
+                                "Sessions/DismissSpools",
                                 "Sessions/EndSpool",
                                 "Settings/ChangeSetting",
                                 "Trash/PurgeTrash",
