@@ -200,8 +200,11 @@ absl::Status FromProto(const v1::Error& error) {
   Reason reason = error.reason();
   if (reason == v1::REASON_UNSPECIFIED) reason = v1::INPUT_OUTPUT;
   absl::Status status = MakeError(reason, error.message());
-  if (error.detail() == v1::Error::DETAIL_UNSPECIFIED && error.paths().empty()) return status;
+  if (error.detail() == v1::Error::DETAIL_UNSPECIFIED && error.paths().empty() &&
+      error.cluster_uuid().empty())
+    return status;
   v1::Error details;
+  details.set_cluster_uuid(error.cluster_uuid());
   details.set_detail(error.detail());
   *details.mutable_paths() = error.paths();
   return WithDetails(details, std::move(status));

@@ -17,12 +17,13 @@ template <class Calls>
 class BasicCallLink<Calls>::Stream final : public FrameLink::Owner,
                                            public std::enable_shared_from_this<Stream> {
  public:
-  Stream(std::shared_ptr<BasicCallLink> owner, std::shared_ptr<FrameLink> link)
+  Stream(std::shared_ptr<BasicCallLink> owner, std::shared_ptr<FrameLink> link,
+         const std::string& cluster_uuid)
       : owner_(std::move(owner)), link_(std::move(link)) {
-    calls_.AddSeparate([this](auto& outgoing) {
+    calls_.AddSeparate([&](auto& outgoing) {
       auto& hello = *outgoing.header.mutable_hello();
       *hello.mutable_version() = OurProtocol();
-      hello.set_cluster_uuid(owner_->cluster_uuid_);
+      hello.set_cluster_uuid(cluster_uuid);
       if constexpr (requires { hello.origin(); }) hello.set_origin(owner_->origin_);
       // Servers ignore this payload. If the address is an HTTP port by mistake, the end of a line
       // makes that server respond, and the error can name the cause.
@@ -88,7 +89,8 @@ void BasicCallLink<Calls>::Call(typename Calls::Call call, Duration deadline, Do
     if (!stopped_) {
       if (stream_ == nullptr) {
         stream_ = std::make_shared<Stream>(this->shared_from_this(),
-                                           FrameLink::To(threads_, address_, Calls::kKind));
+                                           FrameLink::To(threads_, address_, Calls::kKind),
+                                           cluster_uuid_);
         last_received_.store(clock_.Monotonic());
         begin = true;
       }

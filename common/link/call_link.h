@@ -198,10 +198,15 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
         timers_(timers),
         clock_(clock),
         address_(std::move(address)),
-        cluster_uuid_(std::move(cluster_uuid)),
-        origin_(origin) {}
+        origin_(origin),
+        cluster_uuid_(std::move(cluster_uuid)) {}
 
   const std::string& address() const { return address_; }
+  // Sets the cluster that later connections ask for.
+  void ExpectCluster(const std::string& cluster_uuid) {
+    absl::MutexLock lock(&mutex_);
+    cluster_uuid_ = cluster_uuid;
+  }
 
   // Sends one request, without retries, and assigns its id. `done` runs exactly once, by `deadline`
   // (Clock::Monotonic), with the server's response or error, UNREACHABLE or TIMED_OUT.
@@ -245,7 +250,6 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
   Executor& timers_;
   const Clock& clock_;
   const std::string address_;
-  const std::string cluster_uuid_;
   const uint64_t origin_;
   typename Calls::Invalidations invalidations_;
   std::atomic<Duration> last_received_{Duration::zero()};
@@ -253,6 +257,7 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
   std::atomic<bool> is_authenticated_{false};
 
   absl::Mutex mutex_;
+  std::string cluster_uuid_ ABSL_GUARDED_BY(mutex_);
   // The current connection; null while disconnected.
   std::shared_ptr<Stream> stream_ ABSL_GUARDED_BY(mutex_);
   PendingCalls pending_ ABSL_GUARDED_BY(mutex_);
