@@ -75,6 +75,7 @@
   X(kPreparedSuccessor, 0, "give a successor a first chunk that was prepared for a new file") \
   X(kAppenderPerFile, 0, "append to a successor with an appender of its own") \
   X(kRotateBeforeSeal, 0, "rotate a file before its last chunk is at rest") \
+  X(kTailWhileDormant, 0, "give a client a tail that lacks its dedup entry") \
   X(kForgetRemainder, 0, "keep an unfinished line out of the keeper's memory") \
   X(kReplayOnRemainder, 0, "replay a write on the remainder that it has left") \
   X(kRemainderTwice, 0, "restore a remainder that is already in the queue") \

@@ -34,6 +34,7 @@ inline constexpr uint32_t kProtocolWithArchive = 11;
 inline constexpr uint32_t kProtocolWithProbes = 12;
 inline constexpr uint32_t kProtocolWithEndedRanges = 12;  // SecurityState.ended_ranges
 inline constexpr uint32_t kProtocolWithRotation = 12;
+inline constexpr uint32_t kProtocolWithDormantSpools = 13;
 
 // Lets a test program speak another protocol version (tests/emulation).
 struct ProtocolEmulator {

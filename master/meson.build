@@ -38,6 +38,7 @@ master_state_sources = files(
   'state/ops/chunks.cc',
   'state/ops/cluster_operations.cc',
   'state/ops/compression_operations.cc',
+  'state/dormant_entries.cc',
   'state/ops/dedup_operations.cc',
   'state/ops/digest_operations.cc',
   'state/ops/directories.cc',

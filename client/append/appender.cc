@@ -33,10 +33,6 @@ constexpr Duration kSpoolPollInterval = std::chrono::milliseconds(100);
 // file that is restored from the trash. A larger one would only fill the cluster.
 constexpr uint64_t kMaxBacklogOfRemovedFile = 8 << 20;
 
-ClientId AppendsAs(const Appender::Shared& shared) {
-  return shared.spool_session == nullptr ? shared.session.id() : shared.spool_session->id();
-}
-
 bool IsRefusal(const absl::Status& status) {
   return IsOutOfSpace(status) || IsPermanent(ReasonOf(status));
 }
@@ -108,7 +104,7 @@ Appender::Appender(InodeId log, Shared& shared, const v1::FilePlan* plan)
     : inode_(log),
       shared_(shared),
       is_rotated_(plan != nullptr && plan->attributes().rotated()),
-      core_(shared.options, AppendsAs(shared),
+      core_(shared.options, shared.sender(),
             IsProvisional(log) ? provisional_sequences_ : shared.sequences, shared.spool_session),
       waiters_(shared.spool == nullptr ? nullptr
                                        : std::make_unique<SpoolWaiters>(shared.options.timeout)) {
@@ -132,6 +128,7 @@ Appender::Appender(InodeId log, Shared& shared, const v1::FilePlan* plan)
   core_.BeginAt(at_rest ? std::optional(last.log_offset() + last.base_offset() + last.length())
                         : std::nullopt);
   if (!plan->appendable() || core_.client() == SpoolSession::kNoSessionYet) return;
+  if (plan->sender_id() != 0 && ClientId(plan->sender_id()) != core_.client()) return;
   if (const absl::StatusOr<AppendTail> tail = ToTail(last); tail.ok())
     core_.OnTail(core_.client(), *tail, shared_.clock.Monotonic());
 }
@@ -687,7 +684,7 @@ void Appender::OnTailResponse(ClientId requested_as, const AppendGuards::Guard& 
       shared_.session.OnExpired(requested_as);
     else
       // The spool's client id may have changed while this appender was being created.
-      OnSession(AppendsAs(shared_));
+      OnSession(shared_.sender());
     if (shared_.on_spool_expired) shared_.on_spool_expired();
   }
   {
@@ -727,7 +724,7 @@ void Appender::UseTail() {
   attached_ = core_.tail();
   last_tail_ = *attached_;
   attached_as_ = core_.client();
-  stream_ = shared_.spool == nullptr || attached_as_ == AppendsAs(shared_)
+  stream_ = shared_.spool == nullptr || attached_as_ == shared_.sender()
                 ? shared_.streams.Get(attached_->address, attached_as_)
                 : shared_.streams.GetInherited(attached_->address, attached_as_);
   stream_->Attach(attached_->handle, weak_from_this());

@@ -43,6 +43,11 @@ class Appender final : public AppendSink,
 
   // State shared by all appenders of a client. Outlives them.
   struct Shared {
+    // Returns the client id of new batches.
+    ClientId sender() const {
+      return spool_session == nullptr ? session.id() : spool_session->id();
+    }
+
     const Clock& clock;
     Executor& executor;
     MasterClient& master;

@@ -371,6 +371,7 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
   OpenFiles::Hooks hooks;
   hooks.open = [this](InodeId inode, uint32_t last_chunks) {
     v1::OpenRequest request;
+    request.set_sender_id(appenders_->sender().value());
     request.set_inode(inode.value());
     request.mutable_page()->set_at_end(true);
     request.mutable_page()->set_limit(last_chunks);
@@ -586,6 +587,7 @@ absl::StatusOr<v1::Entry> ClientComponents::LookupAndOpen(InodeId parent, std::s
   request.set_parent(parent.value());
   request.set_name(std::string(name));
   request.set_open(true);
+  request.set_sender_id(appenders_->sender().value());
   request.mutable_page()->set_at_end(true);
   request.mutable_page()->set_limit(1);
   const uint64_t begun = files_->BeginRegistering();

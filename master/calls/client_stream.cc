@@ -202,6 +202,7 @@ absl::StatusOr<v1::Entry> ClientStream::Lookup(CallContext& call_context,
   if (!request.open() || !entry.ok() || !MayOpenInLookup(request, *entry)) return entry;
   v1::OpenRequest open;
   open.set_client_id(request.client_id());
+  open.set_sender_id(request.sender_id());
   open.set_inode(entry->attributes().inode());
   if (request.has_page()) *open.mutable_page() = request.page();
   absl::StatusOr<v1::FilePlan> plan = Open(open);
@@ -410,7 +411,9 @@ void ClientStream::Serve(CallContext call_context, const v1::OpenTailRequest& re
 absl::StatusOr<v1::FilePlan> ClientStream::Open(const v1::OpenRequest& request) {
   APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, calls_.Open(request));
   if (const v1::Chunk* last = LastChunkOf(plan))
-    plan.set_appendable(last->state() == v1::OPEN && calls_.announced_tails().Has(*last));
+    plan.set_appendable(last->state() == v1::OPEN && calls_.announced_tails().Has(*last) &&
+                        !calls_.MayBeDormant(plan.attributes(), ClientId(request.sender_id())));
+  if (plan.appendable()) plan.set_sender_id(request.sender_id());
   return plan;
 }
 

@@ -22,6 +22,7 @@
 #include "master/sessions/locks.h"
 #include "master/state/accepted_batches.h"
 #include "master/state/chunk_pages.h"
+#include "master/state/dormant_entries.h"
 #include "master/state/identity_table.h"
 #include "master/state/quota_left.h"
 #include "master/state/quotas.h"
@@ -132,6 +133,15 @@ absl::Status AuditDrop(const LeaderContext& context, ClientId client, const Call
              " user=", dropped.user(), " path=", dropped.path());
   context.audit->Done(std::move(entry));
   return absl::OkStatus();
+}
+
+// Returns the request for the chunk after `tail`, which will have the caller's dormant entry.
+v1::OpenTailRequest WakeRequest(v1::OpenTailRequest request, const v1::Chunk& tail) {
+  request.set_failed_handle(tail.handle());
+  request.set_failed_epoch(tail.epoch());
+  request.set_failed_reason(v1::CHUNK_FULL);
+  request.set_is_dormant(true);
+  return request;
 }
 
 }  // namespace
@@ -370,6 +380,10 @@ bool MasterCalls::MayOpenTailEarly(InodeId inode) const {
   return !retention.ok() || retention->keep_seconds == 0;
 }
 
+bool MasterCalls::MayBeDormant(const v1::Attributes& file, ClientId sender) const {
+  return IsDormant(*context_.log.Snapshot(), LogIdOf(file), sender).value_or(true);
+}
+
 void MasterCalls::BeginTail(ClientId client, InodeId inode) const {
   if (!MayOpenTailEarly(inode)) return;
   v1::OpenTailRequest request;
@@ -503,6 +517,15 @@ void MasterCalls::OpenCurrentTail(const v1::OpenTailRequest& request, Duration d
           const absl::StatusOr<v1::Attributes> now = FindFileToAppend(*tables, request);
           if (!now.ok() || now->inode() != file.inode())
             return OpenCurrentTail(request, deadline, std::move(reply));
+        }
+        // The check follows the choice of the tail, whose allocation may have written the row.
+        if (chunk.ok() && !request.reserves_next() && !PLANTED(kTailWhileDormant)) {
+          const absl::StatusOr<bool> is_dormant =
+              IsDormant(*tables, LogIdOf(file), ClientId(request.client_id()));
+          if (!is_dormant.ok())
+            chunk = is_dormant.status();
+          else if (*is_dormant)
+            return OpenCurrentTail(WakeRequest(request, *chunk), deadline, std::move(reply));
         }
         if (context_.activity && !request.reserves_next())
           context_.activity->OnTail(*tables, ClientId(request.client_id()), file, chunk.status());

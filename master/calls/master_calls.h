@@ -152,6 +152,9 @@ class MasterCalls {
   // for an empty file under retention: an open tail would make it retained, so it could not be
   // removed.
   bool MayOpenTailEarly(InodeId inode) const;
+  // Returns true if the file's tail may lack the dedup entry of `sender`, which is invalid if the
+  // client has not named it.
+  bool MayBeDormant(const v1::Attributes& file, ClientId sender) const;
   absl::StatusOr<v1::ReportReplicaResponse> ReportReplica(const v1::ReportReplicaRequest& request) {
     return CheckLeaderLease(context_, DoReportReplica(request));
   }

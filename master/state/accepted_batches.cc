@@ -2,7 +2,9 @@
 
 #include <optional>
 
+#include "common/log_chain.h"
 #include "common/str_cat.h"
+#include "master/state/dormant_entries.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -19,6 +21,9 @@ absl::StatusOr<v1::ClientMemory> AcceptedBatches(const KeyValueReader& tables, I
       return MakeError(v1::NOT_READY, StrCat("inode ", sealed, " is being sealed"));
     dedup = tail->memory();
   }
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::ClientMemory> dormant,
+                            FindDormantEntry(tables, LogIdOf(file.attributes()), client));
+  if (dormant) *dedup.add_clients() = *dormant;
   for (v1::ClientMemory& of : *dedup.mutable_clients()) {
     if (ClientId(of.client_id()) != client) continue;
     for (v1::ClientMemory::Outcome& one : *of.mutable_outcomes())

@@ -49,7 +49,8 @@ absl::Status PutFormat(KeyValueTransaction& tables, uint64_t version) {
         std::pair(layout::kExpiryKey, layout::kFormatWithExpiry),
         std::pair(layout::kArchiveDataKey, layout::kFormatWithArchive),
         std::pair(layout::kForgottenIdentitiesKey, layout::kFormatWithForgottenIdentities),
-        std::pair(layout::kRotationKey, layout::kFormatWithRotation)}) {
+        std::pair(layout::kRotationKey, layout::kFormatWithRotation),
+        std::pair(layout::kDormantKey, layout::kFormatWithDormantSpools)}) {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> there,
                               tables.Get(Table::kMeta, key));
     if (there) version = with;
@@ -84,10 +85,11 @@ absl::StatusOr<bool> FormatIfEmpty(KeyValueTransaction& tables, uint64_t now_ns)
   PutNumber(tables, layout::kNextClientKey, 1);
   PutNumber(tables, layout::kNextServerKey, 1);
   PutNumber(tables, layout::kInodeCountKey, 1);
-  // Compression is on by default only in new clusters: an existing one may need to downgrade to a
-  // release that cannot read compressed data.
-  for (const std::string_view prefix : {layout::kSettingPrefix, layout::kFirstSettingPrefix})
-    tables.Put(Table::kMeta, StrCat(prefix, "compress"), layout::EncodeNumber(1));
+  // These are on by default only in new clusters: an existing one may need to downgrade to a
+  // release that cannot read what they store.
+  for (const std::string_view name : {std::string_view("compress"), layout::kDormantSpoolsSetting})
+    for (const std::string_view prefix : {layout::kSettingPrefix, layout::kFirstSettingPrefix})
+      tables.Put(Table::kMeta, StrCat(prefix, name), layout::EncodeNumber(1));
   PutInode(tables, MakeRoot(now_ns));
   return true;
 }
@@ -156,6 +158,11 @@ void FormatForArchive(KeyValueTransaction& tables) {
 void FormatForRotation(KeyValueTransaction& tables) {
   tables.Put(Table::kMeta, layout::kRotationKey, "");
   RaiseFormat(tables, layout::kFormatWithRotation);
+}
+
+void FormatForDormantSpools(KeyValueTransaction& tables) {
+  tables.Put(Table::kMeta, layout::kDormantKey, "");
+  RaiseFormat(tables, layout::kFormatWithDormantSpools);
 }
 
 absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules) {

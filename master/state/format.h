@@ -40,6 +40,8 @@ absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules);
 void FormatForArchive(KeyValueTransaction& tables);
 // Raises the format for good, at the first rotation rule or rotation.
 void FormatForRotation(KeyValueTransaction& tables);
+// Raises the format for good, at the first dormant entry.
+void FormatForDormantSpools(KeyValueTransaction& tables);
 // Removes the CA with all identities and invitations. Their numbers are not reused. If the cluster
 // was closed, records that it must be closed again with a new CA.
 absl::Status RemoveAuthority(KeyValueTransaction& tables);

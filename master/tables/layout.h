@@ -32,7 +32,8 @@
 //                    kFormatWithExpiry while there is an expiry rule;
 //                    kFormatWithArchive once there has been an archive rule;
 //                    kFormatWithForgottenIdentities while there is `forgotten_identities`;
-//                    kFormatWithRotation once there is `rotation`
+//                    kFormatWithRotation once there is `rotation`;
+//                    kFormatWithDormantSpools once there is `dormant`
 //   cluster_uuid     text, 36 characters, generated at the first start
 //   applied_index    number: index of the last operation applied
 //   incarnation      number: increases each time a master becomes the leader
@@ -86,6 +87,8 @@
 //   lost.DS          LostName with the sequence S
 //   lost_slot.N      the key of a lost name, which is deleted when the slot is used again
 //   late.LO          LateRangesRecord: what was noted while the file at the offset O was current
+//   dormant          empty: there has been a row of the next kind
+//   dormant.LC       DormantRecord: the last batches of the client C in the log L
 //   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0
@@ -104,7 +107,7 @@ namespace appendfs::layout {
 
 // The newest format that this master can read. It is raised when an older master could misread the
 // tables; a master refuses tables with a newer format.
-inline constexpr uint64_t kFormatVersion = 9;
+inline constexpr uint64_t kFormatVersion = 10;
 // The tables of a replicated master are complete only together with its Raft log, so they have
 // their own format.
 inline constexpr uint64_t kFormatStandalone = 1, kFormatReplicated = 2;
@@ -122,6 +125,8 @@ inline constexpr uint64_t kFormatWithArchive = 7;
 inline constexpr uint64_t kFormatWithForgottenIdentities = 8;
 // A release that does not know rotation would refuse the writers of rotated files.
 inline constexpr uint64_t kFormatWithRotation = 9;
+// A release that does not know dormant entries would append a returning spool's batches twice.
+inline constexpr uint64_t kFormatWithDormantSpools = 10;
 
 inline constexpr std::string_view kFormatVersionKey = "format_version";
 inline constexpr std::string_view kClusterUuidKey = "cluster_uuid";
@@ -164,6 +169,9 @@ inline constexpr std::string_view kLogIndexPrefix = "index.";
 inline constexpr std::string_view kLostNamePrefix = "lost.";
 inline constexpr std::string_view kLostSlotPrefix = "lost_slot.";
 inline constexpr std::string_view kLatePrefix = "late.";
+inline constexpr std::string_view kDormantKey = "dormant";
+inline constexpr std::string_view kDormantPrefix = "dormant.";
+inline constexpr std::string_view kDormantSpoolsSetting = "dormant-spools";
 
 // Encodes a number for a key, or for a value of the meta table: 8 bytes, big-endian.
 std::string EncodeNumber(uint64_t number);

@@ -7,6 +7,8 @@ benchmarks += executable('appendfs-bench', 'cluster.cc', 'frame.cc', 'library.cc
 executable('appendfs-broker-load', 'peers/broker_load.cc', 'meter.cc',
   build_by_default: false,
   include_directories: root, link_with: c_library, link_args: '-lnats', dependencies: threads)
+benchmarks += executable('appendfs-lost-hosts-load', 'lost_hosts_load.cc',
+  build_by_default: false, include_directories: root, dependencies: client)
 subdir('consensus')
 subdir('links')
 subdir('master')

@@ -20,6 +20,7 @@ struct BestScenario {
   const char* bug;
   const char* scenario;
   bool needs_rotation = false;
+  bool needs_dormant_clients = false;
 };
 constexpr BestScenario kBestScenarios[] = {
     {"kOldConfirm", "cut-off primaries"},
@@ -30,6 +31,7 @@ constexpr BestScenario kBestScenarios[] = {
     {"kForgetTooEarly", "asleep across a session"},
     {"kForgetOnPark", "asleep across a park"},
     {"kForgetOlder", "unanswered sleepers"},
+    {"kTailWhileDormant", "unanswered sleepers", false, true},
     {"kOpenTwice", "echoed commands"},
     {"kReviveDeleted", "late commands"},
     {"kTruncateInMiddle", "rotting disk"},
@@ -112,7 +114,8 @@ Summary Hunt(const PlantedHunt& hunt, const PlantedBug& bug) {
   batch.from = hunt.from;
   if (const BestScenario* best = BestScenarioFor(bug)) {
     batch.wanted = [best](uint64_t seed) {
-      return ScenarioOf(seed).Is(best->scenario) && (!best->needs_rotation || RotatesFiles(seed));
+      return ScenarioOf(seed).Is(best->scenario) && (!best->needs_rotation || RotatesFiles(seed)) &&
+             (!best->needs_dormant_clients || HasDormantClients(seed));
     };
     batch.seeds = (hunt.seeds + 1) / 2;
     summary = RunSeeds(batch);

@@ -20,6 +20,22 @@ constexpr Duration kSafeMode = seconds(1);
 // The maximum time that a master waits for chunkservers to register.
 constexpr Duration kMaxSafeMode = 10 * kSafeMode;
 
+// Exactly-once appends must not depend on a correct judgement of which spools are silent.
+class SilencedSessions final : public SessionTable {
+ public:
+  SilencedSessions(const SessionTable& sessions, bool are_all_silent)
+      : sessions_(sessions), are_all_silent_(are_all_silent) {}
+  bool IsLive(ClientId client) const override { return sessions_.IsLive(client); }
+  size_t count() const override { return sessions_.count(); }
+  bool IsSilentSpool(ClientId client) const override {
+    return are_all_silent_ || sessions_.IsSilentSpool(client);
+  }
+
+ private:
+  const SessionTable& sessions_;
+  const bool are_all_silent_;
+};
+
 }  // namespace
 
 class SimLeader::Servers final : public ServerClient {
@@ -163,6 +179,7 @@ absl::Status SimLeader::StartComponents() {
   sessions.timeout = world.session_timeout;
   sessions.tick = milliseconds(250);
   APPENDFS_ASSIGN_OR_RETURN(sessions_, Sessions::Create(sessions, *log_, open_inodes_, clock));
+  chunk_sessions_ = std::make_unique<SilencedSessions>(*sessions_, world.has_dormant_clients);
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t next_inode,
                             GetNumber(*log_->Snapshot(), layout::kNextInodeKey));
   locks_ = std::make_unique<Locks>(
@@ -197,7 +214,7 @@ absl::Status SimLeader::StartComponents() {
   options.generation = masters.generation();
   APPENDFS_ASSIGN_OR_RETURN(
       chunks_,
-      ChunkManagerImpl::Create(options, *log_, *sessions_, clock, incarnation_, cluster_uuid_,
+      ChunkManagerImpl::Create(options, *log_, *chunk_sessions_, clock, incarnation_, cluster_uuid_,
                                {std::make_unique<Servers>(*this),
                                 std::make_unique<SimExecutor>(world.kernel, deps_.host)}));
   sessions_->Start(

@@ -88,6 +88,7 @@ class SimLeader {
   OpenInodes open_inodes_;
   std::unique_ptr<SimMetaLog> log_;
   std::unique_ptr<Sessions> sessions_;
+  std::unique_ptr<SessionTable> chunk_sessions_;  // the sessions as the chunk manager sees them
   std::unique_ptr<Locks> locks_;
   std::unique_ptr<ChunkManager> chunks_;
   std::unique_ptr<Trash> trash_;

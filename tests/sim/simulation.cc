@@ -36,6 +36,7 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   if (scenario.has_locks()) world_.chunk_bytes *= 50;
   world_.readers_retry = scenario.Is(kBrokenLinks);
   world_.rotates = RotatesFiles(seed);
+  world_.has_dormant_clients = HasDormantClients(seed);
   if (scenario.Is(kChangingKeys)) world_.guests = std::make_unique<Guests>(world_);
   uint64_t servers = 3 + kernel.Random(3);
   if (scenario.Is("asleep across a park") || scenario.Is("busy operators"))

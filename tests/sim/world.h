@@ -40,6 +40,7 @@ struct World {
   // A reader repeats a failed read of a file's end with a new plan, before it reads anything else.
   bool readers_retry = false;
   bool rotates = false;  // the leader rotates the workload's files
+  bool has_dormant_clients = false;
   Duration session_timeout = seconds(4);
   // No client writes until this time, so that chunks become idle.
   Duration writes_paused_until{};

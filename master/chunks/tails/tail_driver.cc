@@ -10,6 +10,7 @@
 #include "common/str_cat.h"
 #include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/placement.h"
+#include "master/chunks/recovery/recovery_steps.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
 #include "master/tables/records.h"
@@ -34,6 +35,9 @@ constexpr Duration kReservationCountsFor = std::chrono::seconds(30);
 // Free space that must remain besides all reservations. Other writers keep using it, and the master
 // learns of that late: from a server's next heartbeat, or when a chunk is charged to a quota.
 constexpr uint64_t kSpaceMargin = 1ull << 30;
+
+// A quiet log can keep its chunk for months, and each reopening carries the whole dedup table.
+constexpr int kMaxSilentSpoolsInParkedChunk = 32;
 
 absl::StatusOr<uint64_t> QuotaLeft(const KeyValueReader& tables, const v1::InodeRecord& file) {
   return file.quota() == 0 ? UINT64_MAX : BytesLeft(tables, file.quota());
@@ -64,6 +68,10 @@ void TailDriver::Open(const v1::OpenTailRequest& request, Duration deadline,
   if (still_open && request.failed_reason() == v1::TIMED_OUT &&
       cluster_.servers.HasRecentHeartbeat(failed->primary(), now))
     return Answer(std::move(done), failed->record);
+  // Sealing a chunk that works would stop its writers if there can be no next one.
+  if (still_open && request.is_dormant())
+    if (const auto placement = Place({}); !placement.ok())
+      return Answer(std::move(done), placement.status());
   // A server that the client cannot reach is a poor choice for its next chunk.
   if (failed && failed->primary() &&
       (request.failed_reason() == v1::UNREACHABLE || request.failed_reason() == v1::TIMED_OUT))
@@ -156,7 +164,7 @@ void TailDriver::OnFull(OpenChunk& chunk, const v1::ServerEvent& event) {
     v1::InodeRecord expected;
     expected.mutable_attributes()->set_sealed_bytes(chunk.record.base_offset() + end.length());
     expected.mutable_attributes()->set_mtime_ns(end.mtime_ns());
-    *expected.mutable_memory() = end.memory();
+    *expected.mutable_memory() = LiveDedupTable(cluster_.sessions(), end.memory());
     opener_.OnEnding(chunk.inode(), expected, {chunk.writer, chunk.primary()}, cluster_.Now());
   }
   if (end.holders().empty()) return;
@@ -167,8 +175,16 @@ void TailDriver::OnFull(OpenChunk& chunk, const v1::ServerEvent& event) {
                            std::move(ended));
 }
 
-void TailDriver::ReadInode(InodeId inode) {
-  cluster_.Post([this, inode] {
+bool TailDriver::HasManySilentSpools(const KeyValueReader& tables,
+                                     const v1::ChunkRecord& parked) const {
+  const auto silent = std::ranges::count_if(parked.memory().clients(), [this](const auto& entry) {
+    return cluster_.sessions().IsSilentSpool(ClientId(entry.client_id()));
+  });
+  return silent > kMaxSilentSpoolsInParkedChunk && AllowsDormantEntries(tables).value_or(false);
+}
+
+void TailDriver::ReadInode(InodeId inode, std::vector<ClientId> writers) {
+  cluster_.Post([this, inode, writers = std::move(writers)] {
     std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
     absl::StatusOr<std::optional<v1::InodeRecord>> record = FindInode(*tables, inode);
     absl::StatusOr<uint64_t> left = UINT64_MAX;
@@ -183,8 +199,16 @@ void TailDriver::ReadInode(InodeId inode) {
     const bool at_rest =
         record.ok() && *record && (*record)->tail_handle() && !(*record)->tail_sealed();
     if (at_rest) tail = FindChunk(*tables, ChunkHandle((*record)->tail_handle()));
+    const bool replaces_tail =
+        at_rest && tail.ok() && *tail && HasManySilentSpools(*tables, **tail);
+    absl::StatusOr<DormantMoves> moves = DormantMoves();
+    if (record.ok() && *record && !at_rest)
+      moves = PlanDormantMoves(
+          *tables, writers, [this](ClientId one) { return cluster_.sessions().IsSilentSpool(one); },
+          **record);
     tables.reset();
     absl::MutexLock lock(&cluster_.mutex);
+    if (!moves.ok()) return opener_.OnInode(inode, moves.status(), cluster_.Now());
     if (record.ok() && *record) left = AdmitGrowth(**record, std::move(left));
     if (!left.ok()) return opener_.OnInode(inode, left.status(), cluster_.Now());
     if (at_rest && tail.ok() && *tail && !OpenChunkOf(inode)) {
@@ -192,9 +216,11 @@ void TailDriver::ReadInode(InodeId inode) {
       // The chunk has been sealed since it was read. The next chunk needs its final length and
       // dedup table, and the inode that was read has neither.
       if (!OpenChunkOf(inode)) return opener_.OnInodeChanged(inode);
+      if (replaces_tail && Place({}).ok())
+        Recover(*OpenChunkOf(inode), "many of its writers are silent", /*full=*/true);
     }
     if (at_rest && !tail.ok()) record = tail.status();
-    opener_.OnInode(inode, std::move(record), cluster_.Now(), *left);
+    opener_.OnInode(inode, std::move(record), cluster_.Now(), *left, *std::move(moves));
   });
 }
 

@@ -56,7 +56,9 @@ class TailDriver final : private TailOpener::Host {
   OpenChunk* OpenChunkOf(InodeId inode) override CLUSTER_LOCKED;
   const ChunkRecovery* RecoveryOf(const OpenChunk& chunk) override CLUSTER_LOCKED;
   void Recover(OpenChunk& chunk, std::string_view why, bool full) override CLUSTER_LOCKED;
-  void ReadInode(InodeId inode) override;
+  void ReadInode(InodeId inode, std::vector<ClientId> writers) override;
+  // Returns true if a new chunk would have a much smaller dedup table than this parked one.
+  bool HasManySilentSpools(const KeyValueReader& tables, const v1::ChunkRecord& parked) const;
   // Returns how many bytes the file's next chunk may take, given what its quotas have `left`.
   absl::StatusOr<uint64_t> AdmitGrowth(const v1::InodeRecord& file,
                                        absl::StatusOr<uint64_t> left) CLUSTER_LOCKED;

@@ -23,6 +23,9 @@ constexpr uint64_t kMinCapacity = 1 << 20;
 // An active writer requests the next chunk as soon as its last append is acknowledged.
 constexpr Duration kPreallocatedTtl = std::chrono::seconds(5);
 
+// Hosts that return together share a new chunk, and each gets time to use it.
+constexpr Duration kWakeInterval = std::chrono::seconds(1);
+
 }  // namespace
 
 TailOpener::Run* TailOpener::Find(InodeId inode) {
@@ -32,7 +35,7 @@ TailOpener::Run* TailOpener::Find(InodeId inode) {
 
 void TailOpener::EraseIfDone(InodeId inode) {
   Run* run = Find(inode);
-  if (!run || !run->waiters.empty() || run->preallocated || run->hold) return;
+  if (!run || !run->waiters.empty() || run->preallocated || run->hold || run->next_wake) return;
   // A chunk may be partly created, so let the run finish.
   if (run->state == State::kCreating || run->state == State::kAllocating) return;
   runs_.erase(inode);
@@ -52,7 +55,8 @@ void TailOpener::Open(const v1::OpenTailRequest& request, Duration deadline, Don
                           request.failed_reason(),
                           deadline,
                           std::move(done),
-                          {request.asks_accepted(), request.returned_bytes()}});
+                          {request.asks_accepted(), request.returned_bytes()},
+                          request.is_dormant()});
   if (run->state == State::kIdle) Advance(*run, now);
   EraseIfDone(inode);
 }
@@ -153,7 +157,9 @@ void TailOpener::Advance(Run& run, Duration now) {
   }
   if (run.waiters.empty()) return;
   run.state = State::kReading;
-  host_.ReadInode(run.inode);
+  std::vector<ClientId> writers(run.waiters.size());
+  std::ranges::transform(run.waiters, writers.begin(), &Waiter::client);
+  host_.ReadInode(run.inode, std::move(writers));
 }
 
 void TailOpener::AnswerOpen(Run& run, OpenChunk& chunk) {
@@ -175,12 +181,16 @@ void TailOpener::AnswerOpen(Run& run, OpenChunk& chunk) {
     const v1::Reason reason = waiter.failed_reason;
     run.waiters.push_back(std::move(waiter));
     bool full = !newer && (reason == v1::CHUNK_FULL || reason == v1::TOO_LARGE);
+    if (!newer && run.waiters.back().is_dormant) {
+      if (!run.next_wake) host_.Recover(chunk, "a silent host has returned", /*full=*/true);
+      continue;
+    }
     host_.Recover(chunk, StrCat("a client reports: ", ReasonName(reason)), full);
   }
 }
 
 void TailOpener::OnInode(InodeId inode, absl::StatusOr<std::optional<v1::InodeRecord>> record,
-                         Duration now, uint64_t bytes_left) {
+                         Duration now, uint64_t bytes_left, DormantMoves moves) {
   Run* run = Find(inode);
   if (!run || run->state != State::kReading) return;
   run->state = State::kIdle;  // after a failure, the next request reads the inode again
@@ -197,6 +207,8 @@ void TailOpener::OnInode(InodeId inode, absl::StatusOr<std::optional<v1::InodeRe
   } else {
     run->record = *std::move(*record);
     run->capacity = CapacityFor(bytes_left);
+    run->moves = std::move(moves);
+    if (!run->moves.empty()) DropPreallocated(*run);
     // A chunk that was prepared for a new file lacks the dedup table that a successor inherits.
     if (run->record.chunk_count() == 0 && IsSuccessor(run->record.attributes()) &&
         !PLANTED(kPreparedSuccessor))
@@ -295,6 +307,8 @@ void TailOpener::EvaluateCreation(Run& run, Duration now) {
       op.set_primary_id(run.creation->placement().primary.value());
       op.set_capacity(run.capacity);
       op.set_handle(run.creation->handle().value());
+      for (const uint64_t client : run.moves.dormant) op.add_dormant(client);
+      for (const uint64_t client : run.moves.woken) op.add_woken(client);
       return host_.Allocate(*run.creation, std::move(op));
     }
     case ChunkCreation::State::kFailed: break;
@@ -321,6 +335,7 @@ void TailOpener::OnAllocated(InodeId inode, ChunkHandle handle, const absl::Stat
   std::unique_ptr<ChunkCreation> creation = std::move(run->creation);
   run->state = State::kIdle;
   if (status.ok()) {
+    if (!run->moves.woken.empty()) run->next_wake = now + kWakeInterval;
     Advance(*run, now);
   } else {
     host_.DiscardReplicas(*creation);
@@ -337,6 +352,7 @@ void TailOpener::OnTick(Duration now) {
   for (InodeId inode : inodes) {
     Run* run = Find(inode);
     Expire(*run, now);
+    if (run->next_wake && now >= *run->next_wake) run->next_wake.reset();
     if (run->hold && now >= run->hold->deadline) EndHold(*run);
     if (run->preallocated && now >= run->preallocated->until) DropPreallocated(*run);
     if (run->state == State::kCreating)

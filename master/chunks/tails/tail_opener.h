@@ -12,6 +12,7 @@
 #include "master/chunks/cluster/chunk_table.h"
 #include "master/chunks/recovery/chunk_recovery.h"
 #include "master/chunks/tails/chunk_creation.h"
+#include "master/state/dormant_entries.h"
 #include "proto/chunkserver.pb.h"
 #include "proto/master.pb.h"
 #include "proto/meta_log.pb.h"
@@ -35,8 +36,9 @@ class TailOpener {
     // recovery is already running, it learns that a client is waiting.
     virtual void Recover(OpenChunk& chunk, std::string_view why, bool full) = 0;
     // Reads the inode, then calls OnInode or OnInodeChanged. If the file's last chunk is parked,
-    // its reopening has started by then, and OpenChunkOf returns it.
-    virtual void ReadInode(InodeId inode) = 0;
+    // its reopening has started by then, and OpenChunkOf returns it. `writers` are the waiting
+    // clients.
+    virtual void ReadInode(InodeId inode, std::vector<ClientId> writers) = 0;
     virtual absl::StatusOr<ChunkPlacement> Place(PrimaryHint hint) = 0;
     // Returns a new handle. If none is available, returns an invalid one and calls OnHandles later.
     virtual ChunkHandle TakeHandle() = 0;
@@ -65,9 +67,10 @@ class TailOpener {
   // Called when the inode's open chunk was sealed, parked, dropped or reopened.
   void OnChunkSettled(InodeId inode, Duration now);
   // Takes the result of ReadInode; `record` is nullopt if the inode does not exist. `bytes_left` is
-  // how much the file's quota still allows.
+  // how much the file's quota still allows. `moves` have been applied to the dedup table in
+  // `record`.
   void OnInode(InodeId inode, absl::StatusOr<std::optional<v1::InodeRecord>> record, Duration now,
-               uint64_t bytes_left = UINT64_MAX);
+               uint64_t bytes_left = UINT64_MAX, DormantMoves moves = {});
   // Called instead of OnInode if the inode has changed since it was read.
   void OnInodeChanged(InodeId inode);
   // Called when the inode's open chunk accepts no more appends. `expected` is the file's state once
@@ -102,6 +105,7 @@ class TailOpener {
     Duration deadline;
     Done done;
     Demand demand;
+    bool is_dormant;
   };
   enum class State {
     kIdle,        // there is an open chunk, or its recovery is awaited
@@ -126,6 +130,9 @@ class TailOpener {
     State state = State::kIdle;
     std::vector<Waiter> waiters;
     v1::InodeRecord record;
+    DormantMoves moves;
+    // Until then, dormant clients do not end the open chunk.
+    std::optional<Duration> next_wake;
     uint64_t capacity = 0;  // capacity of the chunk to create, in bytes
     std::unique_ptr<ChunkCreation> creation;
     std::optional<PreallocatedChunk> preallocated;

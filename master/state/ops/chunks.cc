@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <set>
 
+#include "common/log_chain.h"
 #include "master/state/append_time.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/disk_positions.h"
+#include "master/state/dormant_entries.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
@@ -159,7 +161,6 @@ absl::Status ApplyAllocateChunk(const v1::AllocateChunkOp& request, Operation& o
   chunk.set_primary_id(request.primary_id());
   chunk.set_capacity(request.capacity());
   for (uint64_t member : request.members()) chunk.add_replicas()->set_server_id(member);
-  record.mutable_memory()->Swap(file.mutable_memory());
   record.set_mtime_ns(LastAppendNs(file));
   APPENDFS_RETURN_IF_ERROR(RecordOpening(record, operation));
   PutChunk(tables, record);
@@ -169,6 +170,7 @@ absl::Status ApplyAllocateChunk(const v1::AllocateChunkOp& request, Operation& o
   location.set_index(chunk.index());
   PutRecord(tables, Table::kHandles, layout::IdKey(handle), location);
 
+  ApplyDormantMoves(tables, request, file);
   file.clear_memory();
   if (chunk.index() == 0) file.set_first_chunk_ns(operation.now_ns());
   file.set_chunk_count(chunk.index() + 1);
@@ -257,7 +259,9 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
   APPENDFS_RETURN_IF_ERROR(RecordGrowth(tables, chunk.length(), file));
   APPENDFS_RETURN_IF_ERROR(RecordGrowthTime(tables, chunk.length(), operation.now_ns(), file));
   file.set_tail_bytes(0);
-  *file.mutable_memory() = request.memory();
+  // ApplyRotate has passed the table on, but a recovery reads it from the replicas again.
+  if (!file.attributes().rotated() || !IsSuccessor(file.attributes()))
+    *file.mutable_memory() = request.memory();
   if (chunk.length() == 0) {
     APPENDFS_RETURN_IF_ERROR(DropTail(file, chunk, request, operation));
   } else {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "master/state/dormant_entries.h"
 #include "master/state/ops/operation.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -43,6 +44,11 @@ absl::StatusOr<std::optional<v1::ChunkRecord>> FindParked(const KeyValueReader& 
 
 // Trims one batch of files in the same way as sealing their last chunks now would.
 absl::Status ApplyForgetClients(const v1::ForgetClientsOp& request, Operation& operation) {
+  if (!request.dormant_from().empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(*operation.result.mutable_next_key(),
+                              TrimDormantEntries(operation.tables, request.dormant_from()));
+    return absl::OkStatus();
+  }
   std::vector<v1::InodeRecord> files;
   std::vector<v1::ChunkRecord> parked;
   int scanned = 0;

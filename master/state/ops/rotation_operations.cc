@@ -140,7 +140,13 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
 
   // The spools of older clients still ask the first file of a log for the outcomes of their
   // batches.
-  if (IsSuccessor(file.attributes())) file.clear_memory();
+  if (IsSuccessor(file.attributes())) {
+    file.clear_memory();
+    if (parked) {
+      parked->clear_memory();
+      PutChunk(tables, *parked);
+    }
+  }
   file.set_sealed(true);
   file.mutable_attributes()->set_log_id(log.value());
   file.mutable_attributes()->set_rotated(true);

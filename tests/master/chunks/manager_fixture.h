@@ -68,7 +68,8 @@ class FakeSessions final : public SessionTable {
  public:
   bool IsLive(ClientId client) const override { return !ended.contains(client); }
   size_t count() const override { return 0; }
-  std::set<ClientId> ended;
+  bool IsSilentSpool(ClientId client) const override { return silent.contains(client); }
+  std::set<ClientId> ended, silent;
 };
 
 // Runs a chunk manager against fake chunkservers, on simulated time.
