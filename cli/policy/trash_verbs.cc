@@ -346,6 +346,10 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
   if (result.without_path != 0)
     context.Warn(StrCat("not purged: ", Counted(result.without_path, "open file"),
                         " whose former path is unknown; see 'appendfs trash ls'"));
+  if (needs_all && files + result.open.count + result.retained.count + result.without_path == 0)
+    context.Warn(StrCat("the trash has nothing at ", PrintableName(request.path()),
+                        "; if its directory was renamed or it had a hard link, 'appendfs trash ls' "
+                        "may show it under another path"));
   ExitCode code = ExitCode::kDone;
   for (const FilesLeft& left : {result.open, result.retained}) {
     if (left.count == 0) continue;

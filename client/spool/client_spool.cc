@@ -50,6 +50,16 @@ std::string LocationOfSpool(const std::string& directory) {
                 lock.stx_btime.tv_nsec);
 }
 
+BacklogDropped TotalOf(const std::vector<SpoolBacklog>& logs) {
+  BacklogDropped total;
+  for (const SpoolBacklog& log : logs) {
+    total.records += log.records;
+    total.bytes += log.bytes;
+    total.refused_bytes += log.refused_bytes;
+  }
+  return total;
+}
+
 }  // namespace
 
 ClientSpool::ClientSpool(const Clock& clock, Options options)
@@ -149,8 +159,7 @@ v1::SpoolFill ClientSpool::Fill() const {
 }
 
 absl::StatusOr<BacklogDropped> ClientSpool::Drop(const BacklogToDrop& request) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<SpoolBacklog> logs,
-                            spool_->FindBacklogs(request.file));
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<SpoolBacklog> logs, spool_->FindBacklogs(request.file));
   if (logs.empty())
     return MakeError(
         v1::NO_ENTRY,
@@ -166,12 +175,7 @@ absl::StatusOr<BacklogDropped> ClientSpool::Drop(const BacklogToDrop& request) {
                      StrCat("several files in the spool were opened as '", request.file,
                             "': name one by its inode (", absl::StrJoin(waiting, ", "),
                             "); `appendfs spool cat` shows their records"));
-  BacklogDropped total;
-  for (const SpoolBacklog& log : logs) {
-    total.records += log.records;
-    total.bytes += log.bytes;
-    total.refused_bytes += log.refused_bytes;
-  }
+  BacklogDropped total = TotalOf(logs);
   if (request.is_dry_run) return total;
 
   v1::DroppedBacklog report;
@@ -182,15 +186,23 @@ absl::StatusOr<BacklogDropped> ClientSpool::Drop(const BacklogToDrop& request) {
   report.set_time_ns(clock_.WallNanos());
   // The report comes first, so that a crash cannot hide a drop. A disk that is too full for the
   // report must not prevent the drop that frees it.
-  const auto add_report = [this, report] {
+  const auto add_report = [this, &report] {
     drops_->Add(report);
     return ReportDrops();
   };
   APPENDFS_ASSIGN_OR_RETURN(total.is_audited, RunInBackground(add_report));
   LOG(WARNING) << EscapeControls(request.user) << " drops " << report.bytes() << " bytes of '"
                << EscapeControls(report.path()) << "' from the spool: inode=" << report.inode();
-  APPENDFS_RETURN_IF_ERROR(spool_->Drop(logs, kEraseTimeout));
-  return total;
+  const absl::Status erased = spool_->Drop(logs, kEraseTimeout);
+  BacklogDropped dropped = TotalOf(logs);
+  dropped.is_audited = total.is_audited;
+  if (dropped.bytes > total.bytes) {  // the program has written more during the first report
+    report.set_bytes(dropped.bytes - total.bytes);
+    report.set_time_ns(clock_.WallNanos());
+    APPENDFS_ASSIGN_OR_RETURN(dropped.is_audited, RunInBackground(add_report));
+  }
+  APPENDFS_RETURN_IF_ERROR(erased);
+  return dropped;
 }
 
 absl::StatusOr<bool> ClientSpool::RunInBackground(std::function<bool()> task) {

@@ -204,7 +204,7 @@ absl::StatusOr<std::vector<SpoolBacklog>> Spool::FindBacklogs(const std::string&
   return found->Take();
 }
 
-absl::Status Spool::Drop(const std::vector<SpoolBacklog>& logs, Duration timeout) {
+absl::Status Spool::Drop(std::vector<SpoolBacklog>& logs, Duration timeout) {
   for (const SpoolBacklog& log : logs)
     if (const auto file = Find(log.inode)) file->OnDrop();
   const auto started = std::make_shared<std::optional<absl::Status>>();  // guarded by mutex_
@@ -221,11 +221,31 @@ absl::Status Spool::Drop(const std::vector<SpoolBacklog>& logs, Duration timeout
   auto is_erased = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     return started->has_value() && !contents_.is_erasing;
   };
-  if (Await(mutex_, absl::Condition(&is_erased), timeout)) return **started;
+  const bool is_done = Await(mutex_, absl::Condition(&is_erased), timeout);
+  if (started->has_value())
+    for (SpoolBacklog& log : logs) {
+      log.records = dropped_[log.inode].records;
+      log.bytes = dropped_[log.inode].bytes;
+      dropped_.erase(log.inode);
+    }
+  if (is_done) return **started;
   return MakeError(v1::TIMED_OUT,
                    StrCat("the records are dropped, but not erased from the disk yet: ",
                           contents_.error.ok() ? "the mount is still rewriting its journal"
                                                : std::string(contents_.error.message())));
+}
+
+void Spool::DropAndCount(InodeId inode, Sequence through) {
+  const auto backlog = [this, inode] {
+    const std::vector<SpoolBacklog> found = core_->FindBacklogs(StrCat(inode));
+    return found.empty() ? SpoolBacklog() : found.front();
+  };
+  const SpoolBacklog before = backlog();
+  core_->Drop(inode, through);
+  const SpoolBacklog after = backlog();
+  absl::MutexLock lock(&mutex_);
+  dropped_[inode].records += before.records - after.records;
+  dropped_[inode].bytes += before.bytes - after.bytes;
 }
 
 void Spool::Recount() {
@@ -276,7 +296,7 @@ void Spool::Work() {
       core_->Put(request.inode, std::move(batch));
     }
     if (request.discarded && request.refusal.ok())
-      core_->Drop(request.inode, request.discarded);
+      DropAndCount(request.inode, request.discarded);
     else if (request.discarded)
       core_->RefuseAll(request.inode, request.refusal, request.discarded);
     if (!request.done) continue;

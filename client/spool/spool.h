@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -94,7 +95,8 @@ class Spool {
   // See SpoolCore::FindBacklogs. Waits for the spool's thread.
   absl::StatusOr<std::vector<SpoolBacklog>> FindBacklogs(const std::string& file);
   // Deletes all records of these logs, and waits until no file in the directory contains them.
-  absl::Status Drop(const std::vector<SpoolBacklog>& logs, Duration timeout);
+  // Sets their `records` and `bytes` to what was deleted, because writers may have added more.
+  absl::Status Drop(std::vector<SpoolBacklog>& logs, Duration timeout);
   // Measures the directory and the disk again, because others may have changed them.
   void Recount();
   // Writes pending batches now, because a caller is waiting for them to become durable.
@@ -133,6 +135,7 @@ class Spool {
   Spool(const Clock& clock, Executor& thread, Options options);
   void Wake() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Work();
+  void DropAndCount(InodeId inode, Sequence through);
   struct CoreOutput;
   void Notify(CoreOutput& output);
   // Drops the appenders of files that have no batches left.
@@ -143,6 +146,7 @@ class Spool {
   const Clock& clock_;
   Executor& thread_;
   const Options options_;
+  std::map<InodeId, SpoolBacklog> dropped_ ABSL_GUARDED_BY(mutex_);  // until Drop returns them
   std::unique_ptr<SpoolCore> core_;  // after Begin, the core is used only on `thread_`
   uint64_t records_in_doubt_ = 0;    // records an earlier client may have sent; set by Open
   Hooks hooks_;                      // the owner's callbacks; constant after Begin

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import BinaryIO
 
@@ -166,6 +167,17 @@ def test_drop_frees_a_disk_that_another_program_has_filled(
     cluster.cli("spool", "drop", host.point, "/full/large.log", "--yes")
     assert shutil.disk_usage(host.directory).free > 10 * MIB
     assert cluster.cli("spool", "cat", host.spool).stdout == BLOCK.decode() * 4
+
+
+def test_drop_counts_the_records_that_arrive_meanwhile(cluster: Cluster, host: OfflineHost) -> None:
+    with open_log(host, "/full/busy.log") as log, ThreadPoolExecutor() as pool:
+        written = log.write(b"line\n")
+        os.fsync(log)
+        drop = pool.submit(cluster.json, "spool", "drop", host.point, "/full/busy.log", "--yes")
+        while not drop.done() and written < MIB:
+            written += log.write(b"line\n")
+        dropped = drop.result()["bytes"]
+        wait_until(lambda: host.spool_stats()["bytes"] == written - dropped)
 
 
 def test_drop_refuses_the_old_path_of_a_renamed_file(cluster: Cluster, host: OfflineHost) -> None:
