@@ -309,6 +309,8 @@ std::shared_ptr<FileState> ClientComponents::RestoreState(InodeId inode) {
   state->log_offset = saved.number(3);
   state->is_rotated = saved.number(4) != 0;
   AddParts(*state, /*plan=*/nullptr);
+  // This process has not looked the file up, and operators find a backlog by its path.
+  if (!saved.bytes.empty()) registry_.Add(state->log, state->appender, saved.bytes);
   return state;
 }
 
@@ -412,7 +414,8 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
     if (state->log != inode) journal_->records.RaiseVersion(SharedRecords::kVersionWithLogs);
     journal_->records.Put({RecordKind::kOpenFile, inode.value()},
                           {uint64_t{state->final_size.has_value()}, state->final_size.value_or(0),
-                           state->log.value(), state->log_offset, uint64_t{state->is_rotated}});
+                           state->log.value(), state->log_offset, uint64_t{state->is_rotated}},
+                          state->is_rotated ? "" : registry_.PathOf(state->log));
     return state;
   };
   hooks.when_idle = [this](FileState& state, absl::AnyInvocable<void() &&> done) {

@@ -14,7 +14,7 @@ enum class RecordKind : uint64_t {
   kCounter = 1,  // (Counter): the last value that was used
   kSession = 2,  // (): ; v1::OpenSessionResponse, with the incarnation that has the client's locks
   // The file is registered at the master.
-  kOpenFile = 3,  // (inode): is final, final size, log id, log offset, is rotated
+  kOpenFile = 3,  // (inode): is final, final size, log id, log offset, is rotated; path
 
   kQueuedRecord = 4,  // (log id, entry): request, handle, has offset, offset, time; the record
   kBatch = 5,         // (log id, first entry): last entry, sequence, client, is done, reason; error

@@ -180,6 +180,15 @@ def test_drop_counts_the_records_that_arrive_meanwhile(cluster: Cluster, host: O
         wait_until(lambda: host.spool_stats()["bytes"] == written - dropped)
 
 
+def test_drop_knows_the_path_after_daemon_restarts(cluster: Cluster, host: OfflineHost) -> None:
+    with open_log(host, "/full/early.log") as log:
+        host.upgrade()
+        host.kill_daemon()
+        log.write(b"line\n")
+        os.fsync(log)
+        assert cluster.json("spool", "drop", host.point, "/full/early.log", "--yes")["bytes"] == 5
+
+
 def test_drop_refuses_the_old_path_of_a_renamed_file(cluster: Cluster, host: OfflineHost) -> None:
     for name in ("first", "second"):
         with open_log(host, "/full/app.log") as log:
