@@ -27,6 +27,7 @@ cli_policy_sources = files(
   'policy/quota_verbs.cc',
   'policy/retention_verbs.cc',
   'policy/rotate_verb.cc',
+  'policy/trash_access.cc',
   'policy/trash_verbs.cc')
 
 # Subcommands that list, read, search and append to files.

@@ -147,14 +147,17 @@ absl::StatusOr<ExitCode> RunScrub(const ScrubOptions& options, const MasterAdmin
 
 void AddScrubVerbs(CLI::App& admin, Context& context) {
   auto options = std::make_shared<ScrubOptions>();
-  CLI::App* scrub = AddVerb(
-      admin, context, "scrub",
-      "Show or start the scrub, which verifies the checksums of all data on disk",
-      [&context, options] {
-        return RunAdminCommand(context, [options](const MasterAdminClient& master, Output& output) {
-          return RunScrub(*options, master, output);
-        });
-      });
+  CLI::App* scrub =
+      AddVerb(admin, context, "scrub",
+              "Show or start the scrub, which verifies the checksums of all data on disk",
+              [&context, options] {
+                return RunMutatingCommand(
+                    context,
+                    [options](const MasterAdminClient& master, Output& output) {
+                      return RunScrub(*options, master, output);
+                    },
+                    options->now);
+              });
   scrub->add_option("SERVER", options->servers, "IDs or addresses of chunkservers (default: all)");
   scrub->add_flag("--now", options->now, "Start a full pass now");
   scrub->add_flag("--wait", options->wait, "Wait until the pass has finished");

@@ -49,6 +49,7 @@ FileMetadata MetadataOfCopy(FileMetadata metadata, const TreeCopy& options) {
 absl::StatusOr<InodeId> EnsureDirectory(Client& client, const ParentEntry& destination,
                                         const FileMetadata& metadata, CopyPool& pool) {
   const std::string path = Join(destination.parent_path, destination.name);
+  APPENDFS_RETURN_IF_ERROR(MayLookUp(client, destination));
   const absl::StatusOr<FileStatus> there = client.Lookup(destination.parent, destination.name);
   if (there.ok() && there->type == v1::DIRECTORY) return there->inode;
   if (there.ok())

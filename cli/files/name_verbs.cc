@@ -42,6 +42,9 @@ class Removal {
           client_.ReadDirectory(directory, after, kRemovalPageSize, false);
       if (!page.ok()) return Fail(WithPath(path, page.status()));
       if (page->entries.empty() && after.empty()) return true;
+      // As in rm(1), an empty directory can be removed without read permission.
+      if (const absl::Status allowed = MayList(client_, directory, path); !allowed.ok())
+        return Fail(allowed);
       for (const DirectoryEntry& entry : page->entries) {
         all &= RemoveEntry({directory, path, entry.name}, entry);
         if (master_down_) return false;
@@ -146,6 +149,10 @@ absl::StatusOr<std::string> Move(Client& client, const std::string& from, const 
   APPENDFS_RETURN_IF_ERROR(MayRemove(client, source));
   // The rename may replace an entry at the target, which needs permission to remove it.
   APPENDFS_RETURN_IF_ERROR(MayRemove(client, target));
+  if (source.parent != target.parent) {
+    APPENDFS_RETURN_IF_ERROR(MayReparent(client, source));
+    if (flags.exchange) APPENDFS_RETURN_IF_ERROR(MayReparent(client, target));
+  }
   absl::Status status =
       client.Rename(source.parent, source.name, target.parent, target.name, flags);
   if (HasReason(status, v1::NO_ENTRY)) return WithPath(from, status);

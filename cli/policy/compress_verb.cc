@@ -4,6 +4,7 @@
 #include <string>
 
 #include "cli/policy/verbs.h"
+#include "cli/policy/visible_rules.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
@@ -62,8 +63,9 @@ absl::StatusOr<ExitCode> ShowCompression(const MasterAdminClient& master, const 
   if (!path.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(), MasterPaths(context).Find(path));
   }
-  const absl::StatusOr<v1::ListCompressionResponse> found = master.Call(std::move(request));
+  absl::StatusOr<v1::ListCompressionResponse> found = master.Call(std::move(request));
   if (!found.ok()) return path.empty() ? found.status() : WithPath(path, found.status());
+  APPENDFS_RETURN_IF_ERROR(KeepVisibleRules(context, *found->mutable_directories()));
   PrintCompression(*found, output);
   return ExitCode::kDone;
 }

@@ -8,6 +8,7 @@
 
 #include "cli/policy/rule_limits.h"
 #include "cli/policy/verbs.h"
+#include "cli/policy/visible_rules.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
@@ -191,8 +192,9 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
       if (!output.json) PrintDueFiles(*due, output);
     }
   }
-  const absl::StatusOr<v1::ListExpiryResponse> rules = ExpiryAt(master, path);
+  absl::StatusOr<v1::ListExpiryResponse> rules = ExpiryAt(master, path);
   if (!rules.ok()) return path.empty() ? rules.status() : WithPath(arguments.path, rules.status());
+  APPENDFS_RETURN_IF_ERROR(KeepVisibleRules(context, *rules->mutable_directories()));
   if (output.json)
     output.out << ToPrettyText({{"directories", ExpiryRulesToJson(*rules)}, {"changes", changes}})
                << "\n";

@@ -2,6 +2,7 @@
 #include <memory>
 
 #include "cli/policy/verbs.h"
+#include "cli/policy/visible_rules.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
@@ -155,8 +156,9 @@ void AddQuotaVerbs(CLI::App& app, Context& context) {
 
   AddVerb(*quota, context, "ls", "List all quotas and their usage", [&context] {
     return RunAdminCommand(
-        context, [](const MasterAdminClient& master, Output& output) -> absl::StatusOr<ExitCode> {
+        context, [&](const MasterAdminClient& master, Output& output) -> absl::StatusOr<ExitCode> {
           APPENDFS_ASSIGN_OR_RETURN(v1::ListQuotasResponse quotas, QuotasAt(master, ""));
+          APPENDFS_RETURN_IF_ERROR(KeepVisibleRules(context, *quotas.mutable_quotas()));
           PrintQuotas(quotas, output);
           return ExitCode::kDone;
         });

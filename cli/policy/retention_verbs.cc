@@ -1,11 +1,10 @@
-#include <unistd.h>
-
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <memory>
 #include <thread>
 
 #include "cli/policy/verbs.h"
+#include "cli/policy/visible_rules.h"
 #include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
@@ -74,23 +73,19 @@ absl::StatusOr<ExitCode> Retain(const MasterAdminClient& master, const RetainArg
     const absl::Status status = master.Call(std::move(request)).status();
     if (!status.ok()) return WithPath(arguments.path, status);
   }
-  const absl::StatusOr<v1::GetRetentionResponse> retention =
+  absl::StatusOr<v1::GetRetentionResponse> retention =
       arguments.changes() ? AwaitPolicyApplied(master, path) : RetentionAt(master, path);
   if (!retention.ok()) return WithPath(arguments.path, retention.status());
+  APPENDFS_RETURN_IF_ERROR(KeepVisibleRules(context, *retention->mutable_directories()));
   PrintRetention(*retention, output);
   return ExitCode::kDone;
 }
 
 // Sealing blocks appends permanently, so it requires write permission, as appending does. Returns
 // the client with which to check that, or null for root and operators, which are exempt.
-absl::StatusOr<std::unique_ptr<Client>> ConnectToCheckModes(const MasterAdminClient& master,
-                                                            const Context& context) {
-  const std::shared_ptr<Credentials>& credentials = master.options().credentials;
-  const auto identity = credentials ? credentials->identity() : nullptr;
-  APPENDFS_ASSIGN_OR_RETURN(const ClientOptions options, context.Options());
-  const bool is_operator = options.master.starts_with("unix:") ||
-                           (identity && identity->subject().role == v1::ROLE_OPERATOR);
-  if (is_operator || geteuid() == 0) return std::unique_ptr<Client>();
+absl::StatusOr<std::unique_ptr<Client>> ConnectToCheckModes(const Context& context) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_exempt, IsExemptFromModes(context));
+  if (is_exempt) return std::unique_ptr<Client>();
   return context.Connect();
 }
 
@@ -117,8 +112,7 @@ absl::StatusOr<ExitCode> Seal(const MasterAdminClient& master,
   Json list = Json::array();
   ExitCode first = ExitCode::kDone;
   MasterPaths master_paths(context);
-  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> user,
-                            ConnectToCheckModes(master, context));
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> user, ConnectToCheckModes(context));
   for (const std::string& path : paths) {
     const absl::StatusOr<uint64_t> bytes = SealOne(master, user.get(), master_paths, path);
     if (!bytes.ok()) {

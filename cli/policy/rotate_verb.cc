@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/policy/rule_limits.h"
 #include "cli/policy/verbs.h"
+#include "cli/policy/visible_rules.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
@@ -137,6 +138,20 @@ void PrintRotationRules(const v1::ListRotationResponse& rules, Output& output) {
              << problems;
 }
 
+// The master's text names a blocked log, which may be in a directory that the user cannot read.
+absl::Status HideBlockedLogs(const Context& context, v1::ListRotationResponse& rules) {
+  for (v1::RotationInfo& rule : *rules.mutable_directories()) {
+    if (rule.blocked_logs() == 0) continue;
+    APPENDFS_ASSIGN_OR_RETURN(const bool sees_all, MaySeeAllNames(context));
+    if (sees_all) break;
+    rule.set_problem(
+        ToValidUtf8(StrCat("rotation of ", PrintableName(rule.path()), " is blocked for ",
+                           Counted(rule.blocked_logs(), "log"),
+                           ": run this command as root or as an operator to see why")));
+  }
+  return absl::OkStatus();
+}
+
 // Returns the directories whose rules the command changes.
 absl::StatusOr<std::vector<std::string>> RulesToChange(const MasterAdminClient& master,
                                                        const RotateArguments& arguments,
@@ -216,8 +231,10 @@ absl::StatusOr<ExitCode> Rotate(const MasterAdminClient& master, const RotateArg
       PrintNames(change->due_paths(), output);
     }
   }
-  const absl::StatusOr<v1::ListRotationResponse> rules = RotationAt(master, path);
+  absl::StatusOr<v1::ListRotationResponse> rules = RotationAt(master, path);
   if (!rules.ok()) return path.empty() ? rules.status() : WithPath(arguments.path, rules.status());
+  APPENDFS_RETURN_IF_ERROR(KeepVisibleRules(context, *rules->mutable_directories()));
+  APPENDFS_RETURN_IF_ERROR(HideBlockedLogs(context, *rules));
   if (output.json)
     output.out << ToPrettyText({{"directories", RotationRulesToJson(*rules)}, {"changes", changes}})
                << "\n";
@@ -240,7 +257,8 @@ void AddRotateVerb(CLI::App& app, Context& context) {
                     [&](const MasterAdminClient& master, Output& output) {
                       return Rotate(master, *arguments, context, output);
                     },
-                    arguments->changes_rule() || arguments->now);
+                    // A dry run lists logs whatever the modes of their directories are.
+                    arguments->changes_rule() || arguments->now || arguments->dry_run);
               });
   verb->add_option("PATH", arguments->path,
                    "Directory, or a file with --now; without options, show its rule. Without PATH, "

@@ -1,3 +1,5 @@
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <functional>
@@ -8,6 +10,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_join.h"
+#include "cli/policy/trash_access.h"
 #include "cli/policy/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
@@ -60,16 +63,51 @@ absl::StatusOr<std::string> PathOrAll(const std::string& path) {
 // Which of the removed files that are still open a listing has.
 enum class OpenFiles { kRestorable, kAll };
 
-// Calls `visit` for each page of trashed files at or below `path`.
-absl::Status ForEachPage(const MasterAdminClient& master, const std::string& path, OpenFiles open,
+// Returns the permission checks for `trash ls`, or null if the user sees all files.
+absl::StatusOr<std::unique_ptr<TrashAccess>> AccessForListing(const Context& context) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool sees_all, MaySeeAllNames(context));
+  if (sees_all) return nullptr;
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<Client> client, context.Connect());
+  return std::make_unique<TrashAccess>(std::move(client));
+}
+
+// Returns the permission checks for `trash restore`, or null if the user may restore any file. A
+// restore can expose contents, so of an open cluster's users only the owner of "/" is exempt.
+absl::StatusOr<std::unique_ptr<TrashAccess>> AccessForRestoring(const Context& context) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_exempt, IsExemptFromModes(context));
+  if (is_exempt) return nullptr;
+  APPENDFS_ASSIGN_OR_RETURN(const bool operates, MaySeeAllNames(context));
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<Client> client, context.Connect());
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus root, client->Stat(client->root()));
+  if (operates && root.uid == geteuid()) return nullptr;
+  return std::make_unique<TrashAccess>(std::move(client));
+}
+
+absl::Status KeepVisibleFiles(TrashAccess& access, const std::string& typed,
+                              v1::ListTrashResponse& page) {
+  google::protobuf::RepeatedPtrField<v1::TrashedFile> all;
+  all.Swap(page.mutable_files());
+  for (v1::TrashedFile& file : all) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_visible, access.MaySee(file, typed));
+    if (is_visible) *page.add_files() = std::move(file);
+  }
+  return absl::OkStatus();
+}
+
+// Calls `visit` for each page of trashed files at or below `path`. Unless `access` is null, the
+// pages have only the files that the user may see.
+absl::Status ForEachPage(const MasterAdminClient& master, TrashAccess* access,
+                         const std::string& path, OpenFiles open,
                          absl::FunctionRef<void(v1::ListTrashResponse&)> visit) {
   v1::ListTrashRequest request;
   request.set_path(path);
   request.set_include_open(true);
   request.set_include_unrestorable(open == OpenFiles::kAll);
+  request.set_include_modes(access != nullptr);
   do {
     APPENDFS_ASSIGN_OR_RETURN(v1::ListTrashResponse page, master.Call(request));
     request.set_after(page.next());
+    if (access) APPENDFS_RETURN_IF_ERROR(KeepVisibleFiles(*access, path, page));
     visit(page);
   } while (!request.after().empty());
   return absl::OkStatus();
@@ -103,30 +141,32 @@ struct HeldFiles {
 };
 
 absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string& below,
-                              Output& output) {
+                              const Context& context, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(std::string path, PathOrAll(below));
+  APPENDFS_ASSIGN_OR_RETURN(const auto access, AccessForListing(context));
   Json files = Json::array();
   Table table("rrlll");
   table.Add({"ID", "SIZE", "DELETED", "KEPT UNTIL", "PATH"});
   uint64_t keep_seconds = 0, bytes = 0, count = 0;
   HeldFiles held;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kAll, [&](auto& page) {
-    keep_seconds = page.keep_seconds();
-    for (const v1::TrashedFile& file : page.files()) {
-      if (file.until_ns() == 0) {
-        held.by_inode[file.inode()] = file;
-        continue;
-      }
-      held.by_inode.erase(file.inode());  // it may have been closed between two pages
-      ++count;
-      bytes += file.bytes();
-      if (output.json)
-        files.push_back(ToJson(file));
-      else
-        table.Add({StrCat(file.inode()), HumanBytes(file.bytes()), LocalTime(file.deleted_ns()),
-                   LocalTime(file.until_ns()), PrintableName(file.path())});
-    }
-  }));
+  APPENDFS_RETURN_IF_ERROR(
+      ForEachPage(master, access.get(), path, OpenFiles::kAll, [&](auto& page) {
+        keep_seconds = page.keep_seconds();
+        for (const v1::TrashedFile& file : page.files()) {
+          if (file.until_ns() == 0) {
+            held.by_inode[file.inode()] = file;
+            continue;
+          }
+          held.by_inode.erase(file.inode());  // it may have been closed between two pages
+          ++count;
+          bytes += file.bytes();
+          if (output.json)
+            files.push_back(ToJson(file));
+          else
+            table.Add({StrCat(file.inode()), HumanBytes(file.bytes()), LocalTime(file.deleted_ns()),
+                       LocalTime(file.until_ns()), PrintableName(file.path())});
+        }
+      }));
   if (output.json) {
     output.out << ToPrettyText({{"keep_seconds", keep_seconds},
                                 {"bytes", bytes},
@@ -148,15 +188,33 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
   return ExitCode::kDone;
 }
 
-// Returns the original path of a trashed file, or NO_ENTRY.
-absl::StatusOr<std::string> FindRemovedPath(const MasterAdminClient& master, uint64_t inode) {
-  std::string path;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, "", OpenFiles::kRestorable, [&](auto& page) {
+// A hidden file gives the same error as a missing one, so that its name cannot be guessed.
+std::string_view HiddenFileHint(const TrashAccess* access) {
+  return access ? ", or hidden from you by the permissions of its directories" : "";
+}
+
+// Returns the trashed file with this inode, or NO_ENTRY.
+absl::StatusOr<v1::TrashedFile> FindRemoved(const MasterAdminClient& master, TrashAccess* access,
+                                            uint64_t inode) {
+  v1::TrashedFile found;
+  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, access, "", OpenFiles::kRestorable, [&](auto& page) {
     for (const v1::TrashedFile& file : page.files())
-      if (file.inode() == inode) path = file.path();
+      if (file.inode() == inode) found = file;
   }));
-  if (path.empty()) return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, " is not in the trash"));
-  return path;
+  if (!found.path().empty()) return found;
+  return MakeError(v1::NO_ENTRY,
+                   StrCat("inode ", inode, " is not in the trash", HiddenFileHint(access)));
+}
+
+absl::StatusOr<v1::RestoreTrashResponse> RestoreOne(const MasterAdminClient& master,
+                                                    TrashAccess* access,
+                                                    const v1::TrashedFile& file,
+                                                    const std::string& target) {
+  if (access) APPENDFS_RETURN_IF_ERROR(access->MayRestore(file, target));
+  v1::RestoreTrashRequest request;
+  request.set_inode(file.inode());
+  request.set_path(target);
+  return master.Call(std::move(request));
 }
 
 // A directory is recreated as the first restored file has last seen it. The other files keep their
@@ -183,46 +241,45 @@ struct RestoreOptions {
 absl::StatusOr<ExitCode> Restore(const MasterAdminClient& master, const RestoreOptions& options,
                                  const Context& context, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(std::string to, PathOrAll(options.to));
+  APPENDFS_ASSIGN_OR_RETURN(const auto access, AccessForRestoring(context));
+  // "--to DIR/" names a directory even if it does not exist yet.
+  const bool is_to_directory = !to.empty() && RequiresDirectory(options.to);
   std::vector<v1::TrashedFile> files;
   uint64_t inode = 0;
   std::string path;
   if (absl::SimpleAtoi(options.what, &inode)) {
     files.emplace_back().set_inode(inode);
+    // Finding the file's path takes a scan of the whole trash.
+    if (access || is_to_directory) {
+      APPENDFS_ASSIGN_OR_RETURN(files[0], FindRemoved(master, access.get(), inode));
+    }
   } else {
     APPENDFS_ASSIGN_OR_RETURN(path, NormalizePath(options.what));
     std::vector<v1::TrashedFile> removed;
-    APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kRestorable, [&](auto& page) {
-      std::move(page.mutable_files()->begin(), page.mutable_files()->end(),
-                std::back_inserter(removed));
-    }));
+    APPENDFS_RETURN_IF_ERROR(
+        ForEachPage(master, access.get(), path, OpenFiles::kRestorable, [&](auto& page) {
+          std::move(page.mutable_files()->begin(), page.mutable_files()->end(),
+                    std::back_inserter(removed));
+        }));
     if (RequiresDirectory(options.what))
       std::erase_if(removed, [&](const v1::TrashedFile& file) { return file.path() == path; });
     files = ChooseToRestore(path, removed);
     if (files.empty())
-      return MakeError(v1::NO_ENTRY,
-                       StrCat(PrintableName(path),
-                              ": not in the trash; 'appendfs trash ls' lists its contents"));
+      return MakeError(v1::NO_ENTRY, StrCat(PrintableName(path), ": not in the trash",
+                                            HiddenFileHint(access.get()),
+                                            "; 'appendfs trash ls' lists its contents"));
   }
 
   // With --to, a directory keeps its structure below the new path.
   const bool tree = files.size() > 1 || (!path.empty() && files[0].path() != path);
-  // "--to DIR/" names a directory even if it does not exist yet.
-  if (!tree && !to.empty() && RequiresDirectory(options.to)) {
-    absl::StatusOr<std::string> removed_as = files[0].path();
-    if (path.empty()) removed_as = FindRemovedPath(master, inode);
-    if (!removed_as.ok()) return removed_as.status();
-    to = Join(to, Split(*removed_as).name);
-  }
+  if (!tree && is_to_directory) to = Join(to, Split(files[0].path()).name);
   Json restored = Json::array();
   ExitCode first = ExitCode::kDone;
   std::set<std::string> notes;
   for (const v1::TrashedFile& file : LastRemovedOfEachDirectoryFirst(std::move(files))) {
     const std::string target =
         tree && !to.empty() ? Join(to, file.path().substr(path == "/" ? 1 : path.size() + 1)) : to;
-    v1::RestoreTrashRequest request;
-    request.set_inode(file.inode());
-    request.set_path(target);
-    absl::StatusOr<v1::RestoreTrashResponse> answer = master.Call(std::move(request));
+    const auto answer = RestoreOne(master, access.get(), file, target);
     if (!answer.ok()) {
       absl::Status why = answer.status();
       if (path.empty() && HasReason(why, v1::NO_ENTRY))
@@ -252,17 +309,20 @@ struct PurgeOptions {
 
 // Paths in the trash may no longer exist, so they are matched as text. A purge cannot be undone, so
 // this rejects paths that would select more after normalization than the user typed.
-absl::Status CheckPathToPurge(const MasterAdminClient& master, const std::string& typed) {
+absl::Status CheckPathToPurge(const MasterAdminClient& master, const std::string& typed,
+                              const Context& context) {
   if (EndsInDots(typed) || HasDotDot(typed))
     return WithPath(
         typed,
         MakeError(v1::INVALID, "refusing to purge '.' or a path with '..'; name the directory"));
   if (!RequiresDirectory(typed)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, NormalizePath(typed));
+  APPENDFS_ASSIGN_OR_RETURN(const auto access, AccessForListing(context));
   bool is_file = false;
-  APPENDFS_RETURN_IF_ERROR(ForEachPage(master, path, OpenFiles::kAll, [&](auto& page) {
-    for (const v1::TrashedFile& file : page.files()) is_file |= file.path() == path;
-  }));
+  APPENDFS_RETURN_IF_ERROR(
+      ForEachPage(master, access.get(), path, OpenFiles::kAll, [&](auto& page) {
+        for (const v1::TrashedFile& file : page.files()) is_file |= file.path() == path;
+      }));
   if (!is_file) return absl::OkStatus();
   return WithPath(typed,
                   MakeError(v1::NOT_DIRECTORY,
@@ -319,7 +379,7 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
                                const Context& context, Output& output) {
   if (options.path.empty() && options.older_than.empty() && !options.all)
     return MakeError(v1::INVALID, "purge deletes permanently: give a PATH, --older-than or --all");
-  APPENDFS_RETURN_IF_ERROR(CheckPathToPurge(master, options.path));
+  APPENDFS_RETURN_IF_ERROR(CheckPathToPurge(master, options.path, context));
   v1::PurgeTrashRequest request;
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(), PathOrAll(options.path));
   if (!options.older_than.empty()) {
@@ -407,7 +467,7 @@ void AddTrashVerbs(CLI::App& app, Context& context) {
   auto below = std::make_shared<std::string>();
   CLI::App* list = AddVerb(*trash, context, "ls", "List the files in the trash", [&context, below] {
     return RunAdminCommand(context, [&](const MasterAdminClient& master, Output& output) {
-      return List(master, *below, output);
+      return List(master, *below, context, output);
     });
   });
   list->add_option("PATH", *below, "Limit to this original file or directory path");

@@ -29,9 +29,9 @@ absl::Status Denied(std::string_view path) {
   return MakeError(v1::ACCESS_DENIED, StrCat(PrintableName(path), ": permission denied"));
 }
 
-absl::Status MayChange(const FileStatus& directory, const ParentEntry& entry) {
+absl::Status MayChange(const FileStatus& directory, std::string_view path) {
   if (MayAccess(ThisUser(), directory, kMayWrite | kMaySearch)) return absl::OkStatus();
-  return Denied(Join(entry.parent_path, entry.name));
+  return Denied(path);
 }
 
 // Returns true if any master has a loopback address. One is enough, because all masters belong to
@@ -53,19 +53,46 @@ absl::Status MayOpen(const FileStatus& status, Access wanted, std::string_view p
 absl::Status MayCreate(Client& client, const ParentEntry& entry) {
   if (IsRoot()) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus directory, client.Stat(entry.parent));
-  return MayChange(directory, entry);
+  return MayChange(directory, Join(entry.parent_path, entry.name));
 }
 
 absl::Status MayRemove(Client& client, const ParentEntry& entry) {
   if (IsRoot()) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus directory, client.Stat(entry.parent));
-  APPENDFS_RETURN_IF_ERROR(MayChange(directory, entry));
+  APPENDFS_RETURN_IF_ERROR(MayChange(directory, Join(entry.parent_path, entry.name)));
   if ((directory.mode & kSticky) == 0) return absl::OkStatus();
   const absl::StatusOr<FileStatus> status = client.Lookup(entry.parent, entry.name);
-  if (!status.ok() || !IsProtectedBySticky(ThisUser(), directory, *status)) return absl::OkStatus();
-  return MakeError(v1::NOT_PERMITTED,
-                   StrCat(PrintableName(Join(entry.parent_path, entry.name)),
-                          ": belongs to another user, and its directory is sticky"));
+  if (!status.ok()) return absl::OkStatus();
+  return MayRemoveFrom(directory, status->uid, Join(entry.parent_path, entry.name));
+}
+
+absl::Status MayRemoveFrom(const FileStatus& directory, uint32_t owner, std::string_view path) {
+  APPENDFS_RETURN_IF_ERROR(MayChange(directory, path));
+  if (!IsProtectedBySticky(ThisUser(), directory, FileStatus{.uid = owner}))
+    return absl::OkStatus();
+  return MakeError(
+      v1::NOT_PERMITTED,
+      StrCat(PrintableName(path), ": belongs to another user, and its directory is sticky"));
+}
+
+absl::Status MayLookUp(Client& client, const ParentEntry& entry) {
+  if (IsRoot()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus directory, client.Stat(entry.parent));
+  return MayOpen(directory, Access::kSearch, Join(entry.parent_path, entry.name));
+}
+
+absl::Status MayList(Client& client, InodeId directory, std::string_view path) {
+  if (IsRoot()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, client.Stat(directory));
+  return MayOpen(status, Access::kRead, path);
+}
+
+absl::Status MayReparent(Client& client, const ParentEntry& entry) {
+  if (IsRoot()) return absl::OkStatus();
+  const std::string path = Join(entry.parent_path, entry.name);
+  const absl::StatusOr<FileStatus> moved = client.Lookup(entry.parent, entry.name);
+  if (!moved.ok()) return WithPath(path, moved.status());
+  return moved->type == v1::DIRECTORY ? MayOpen(*moved, Access::kWrite, path) : absl::OkStatus();
 }
 
 Owner OwnerOfCopy(uint32_t uid, uint32_t gid) {
@@ -86,6 +113,25 @@ absl::Status MayOperate(const Context& context) {
   return MakeError(v1::ACCESS_DENIED,
                    StrCat("on a local cluster, only root and the owner of / (uid ", root.uid,
                           ") may do this: try again with sudo"));
+}
+
+absl::StatusOr<bool> IsExemptFromModes(const Context& context) {
+  if (IsRoot()) return true;
+  APPENDFS_ASSIGN_OR_RETURN(const ClientOptions options, context.Options());
+  if (options.master.starts_with("unix:")) return true;
+  APPENDFS_ASSIGN_OR_RETURN(const CallOptions calls, context.Calls());
+  const auto identity = calls.credentials ? calls.credentials->identity() : nullptr;
+  return identity && identity->subject().role != v1::ROLE_MOUNT;
+}
+
+absl::StatusOr<bool> MaySeeAllNames(const Context& context) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_exempt, IsExemptFromModes(context));
+  if (is_exempt) return true;
+  APPENDFS_ASSIGN_OR_RETURN(const CallOptions calls, context.Calls());
+  if (calls.credentials && calls.credentials->identity()) return false;
+  const absl::Status operates = MayOperate(context);
+  if (!operates.ok() && !HasReason(operates, v1::ACCESS_DENIED)) return operates;
+  return operates.ok();
 }
 
 }  // namespace appendfs::cli

@@ -60,6 +60,8 @@ absl::StatusOr<std::vector<Entry>> ReadEntries(Client& client, InodeId directory
 absl::StatusOr<std::vector<Entry>> ReadAllowed(Client& client, const FileStatus& directory,
                                                const std::string& path, bool with_status) {
   APPENDFS_RETURN_IF_ERROR(MayOpen(directory, Access::kRead, path));
+  // Callers open and enter the entries by inode, so no later lookup would check this.
+  if (with_status) APPENDFS_RETURN_IF_ERROR(MayOpen(directory, Access::kSearch, path));
   absl::StatusOr<std::vector<Entry>> entries =
       ReadEntries(client, directory.inode, path, with_status);
   if (!entries.ok()) return WithPath(path, entries.status());

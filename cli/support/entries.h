@@ -16,16 +16,16 @@ struct Entry {
   absl::Status end_unknown;
 };
 
-// Returns all entries in name order, with current sizes. The user of this process needs read
-// permission on the directory.
+// Returns all entries in name order, with current sizes. The user of this process needs read and
+// search permission on the directory.
 absl::StatusOr<std::vector<Entry>> ListDirectory(Client& client, const FileStatus& directory,
                                                  const std::string& path);
 // Like `ListDirectory`, for a caller that must get each file once. A rename between two pages could
 // hide or repeat a file, so a large directory that has changed is listed again, a few times.
 absl::StatusOr<std::vector<Entry>> ListForReading(Client& client, FileStatus directory,
                                                   const std::string& path);
-// Like `ListDirectory`, but contacts no chunkserver. Only the inode and type of each status are
-// set.
+// Like `ListDirectory`, but contacts no chunkserver and needs no search permission. Only the inode
+// and type of each status are set.
 absl::StatusOr<std::vector<Entry>> ListNames(Client& client, const FileStatus& directory,
                                              const std::string& path);
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cli/support/access.h"
 #include "cli/support/paths.h"
 #include "client/meta/path.h"
 
@@ -17,6 +18,10 @@ absl::StatusOr<std::string> MasterPaths::Find(const std::string& path) {
   if (!client_.ok()) return literal;
   absl::StatusOr<Resolved> found = FollowWithoutSize(**client_, path);
   if (HasReason(found.status(), v1::NOT_DIRECTORY)) return found.status();
+  if (HasReason(found.status(), v1::ACCESS_DENIED)) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool sees_all, MaySeeAllNames(context_));
+    if (!sees_all) return found.status();
+  }
   return found.ok() ? std::move(found->path) : std::move(literal);
 }
 

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "cli/support/path_walk.h"
 #include "client/meta/path.h"
@@ -96,6 +97,7 @@ absl::StatusOr<ParentEntry> ResolveParent(Client& client, std::string_view path)
   if (!walked.ok()) return WithPath(JoinParts(parts), walked);
   if (walk.status().type != v1::DIRECTORY)
     return WithPath(JoinParts(parts), MakeError(v1::NOT_DIRECTORY, "not a directory"));
+  APPENDFS_RETURN_IF_ERROR(MayOpen(walk.status(), Access::kSearch, path));
   return ParentEntry{walk.status().inode, walk.path(), std::move(name)};
 }
 

@@ -39,8 +39,8 @@ struct ParentEntry {
   InodeId parent;
   std::string parent_path, name;
 };
-// Resolves the parent of `path`. Returns NO_ENTRY or NOT_DIRECTORY for a bad parent, and INVALID
-// for the root.
+// Resolves the parent of `path`. Returns NO_ENTRY, NOT_DIRECTORY or ACCESS_DENIED for a bad parent,
+// and INVALID for the root.
 absl::StatusOr<ParentEntry> ResolveParent(Client& client, std::string_view path);
 
 // Like `ResolveParent`, for an entry that is to be removed or renamed. Further errors: INVALID if

@@ -160,6 +160,8 @@ absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::List(InodeId direc
                                                                    bool skips_rotated) {
   APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
   APPENDFS_RETURN_IF_ERROR(Check(*entered, Use::kRead));
+  // Callers open and enter the entries by inode, so no later lookup would check this.
+  APPENDFS_RETURN_IF_ERROR(Check(*entered, Use::kSearch));
   return Load(*entered, skips_rotated);
 }
 

@@ -68,6 +68,20 @@ v1::TrashedFile ToTrashedFile(const TrashEntry& entry) {
   return file;
 }
 
+v1::TrashedModes ModesOf(const KeyValueReader& tables, const TrashEntry& entry) {
+  v1::TrashedModes modes;
+  // If the inode cannot be read, the listing fails when it gets the file's length.
+  if (const auto file = GetInodeOrTrashed(tables, entry.inode); file.ok())
+    modes.set_uid(file->attributes().uid());
+  for (const v1::TrashRecord::Directory& recorded : entry.record.directories()) {
+    v1::TrashedModes::Directory& directory = *modes.add_directories();
+    directory.set_mode(recorded.mode());
+    directory.set_uid(recorded.uid());
+    directory.set_gid(recorded.gid());
+  }
+  return modes;
+}
+
 // Adds those of the `selected` files that are neither purged nor restored.
 absl::Status AddFilesLeft(const KeyValueReader& tables,
                           const std::vector<v1::TrashedFile>& selected,
@@ -254,8 +268,10 @@ absl::StatusOr<v1::ListTrashResponse> Trash::List(const v1::ListTrashRequest& re
     }
     last = std::move(entry.key);
     if (IsAtOrBelow(entry.record.path(), request.path()) &&
-        (entry.is_restorable || request.include_unrestorable()))
-      *response.add_files() = ToTrashedFile(entry);
+        (entry.is_restorable || request.include_unrestorable())) {
+      v1::TrashedFile& file = *response.add_files() = ToTrashedFile(entry);
+      if (request.include_modes()) *file.mutable_modes() = ModesOf(*tables, entry);
+    }
     return true;
   };
   APPENDFS_RETURN_IF_ERROR(ScanRemovedFiles(*tables, request.after(), request.include_open(), add));
