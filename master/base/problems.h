@@ -37,6 +37,7 @@ inline constexpr Kind kServerCloned{"server-cloned", kDegraded,
 inline constexpr Kind kWritesLost{"writes-lost", kDegraded, "admin events --kind recovery-stuck"};
 inline constexpr Kind kDiskFailed{"disk-failed", kDegraded, "admin disks"};
 inline constexpr Kind kTooFewServers{"too-few-servers", kDegraded, "admin servers"};
+inline constexpr Kind kDomainsDisagree{"domains-disagree", kDegraded, "admin servers"};
 inline constexpr Kind kLinkBroken{"link-broken", kDegraded, "admin events --kind link-broken"};
 inline constexpr Kind kClockSkew{"clock-skew", kDegraded, "admin events --kind clock-skew"};
 
@@ -55,6 +56,7 @@ inline constexpr Kind kMasterDown{"master-down", kDegraded, "admin masters"};
 inline constexpr Kind kMasterRefused{"master-refused", kDegraded, "admin events -n 20"};
 inline constexpr Kind kMasterBehind{"master-behind", kDegraded, "admin events -n 20"};
 inline constexpr Kind kEvenMasters{"even-masters", kDegraded, "admin masters"};
+inline constexpr Kind kMastersDisagree{"masters-disagree", kDegraded, "admin masters"};
 inline constexpr Kind kMasterDiskLow{"master-disk-low", kDegraded, "admin masters"};
 inline constexpr Kind kFollowerDiskFull{"follower-disk-full", kDegraded, "admin masters"};
 inline constexpr Kind kMasterDiskFull{"master-disk-full", kCritical,

@@ -11,10 +11,12 @@
 #include "master/auth/identities.h"
 #include "master/base/problems.h"
 #include "master/expiry/expiry_driver.h"
+#include "master/monitoring/configuration_health.h"
 #include "master/monitoring/masters_health.h"
 #include "master/monitoring/quota_health.h"
 #include "master/rotation/rotation_driver.h"
 #include "master/state/reads.h"
+#include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "master/tables/restore_keys.h"
 #include "proto/backup.pb.h"
@@ -34,6 +36,13 @@ void AddMasters(const LeaderContext& context, v1::GetStatusResponse& status) {
   const v1::ListMastersResponse list = context.masters.List();
   *status.mutable_masters() = list.masters();
   for (v1::Problem& problem : FindMasterProblems(list)) *status.add_problems() = std::move(problem);
+  const auto is_overridden = [&context](const std::string& flag) {
+    const auto stored =
+        context.log.Snapshot()->Get(Table::kMeta, StrCat(layout::kSettingPrefix, flag));
+    return stored.ok() && stored->has_value();
+  };
+  for (v1::Problem& problem : FindMasterDisagreements(list, is_overridden))
+    *status.add_problems() = std::move(problem);
   if (list.masters_size() > 1) return;
   if (const absl::Status damage = context.log.Snapshot()->FoundDamage(); !damage.ok())
     problems::Add(status, problems::kMetadataDamaged,
@@ -44,7 +53,8 @@ void AddMasters(const LeaderContext& context, v1::GetStatusResponse& status) {
 
 // Counts the running processes by release. Mixed releases are normal during a rolling upgrade, so
 // they do not affect the health. Call after AddMasters.
-void AddVersions(const LeaderContext& context, v1::GetStatusResponse& status) {
+void AddVersions(const LeaderContext& context, const v1::ListServersResponse& servers,
+                 v1::GetStatusResponse& status) {
   std::map<std::string, v1::VersionCount> counts;
   if (status.masters().empty()) counts[ProgramVersion()].set_masters(1);
   for (const v1::MasterState& master : status.masters()) {
@@ -52,7 +62,6 @@ void AddVersions(const LeaderContext& context, v1::GetStatusResponse& status) {
     v1::VersionCount& count = counts[master.program_version()];
     count.set_masters(count.masters() + 1);
   }
-  const v1::ListServersResponse servers = context.chunks.ListServers();
   for (const v1::ServerInfo& server : servers.servers()) {
     if (!server.alive()) continue;
     v1::VersionCount& count = counts[server.program_version()];
@@ -126,7 +135,10 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   context.chunks.FillStatus(status);
   AddDiskSpace(context, status);
   AddMasters(context, status);
-  AddVersions(context, status);
+  const v1::ListServersResponse servers = context.chunks.ListServers();
+  for (v1::Problem& problem : FindDomainDisagreements(servers))
+    *status.add_problems() = std::move(problem);
+  AddVersions(context, servers, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
   AddQuotaProblems(*context.log.Snapshot(), context.chunks.QuotasWithRefusals(), status);
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));

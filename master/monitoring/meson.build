@@ -9,6 +9,7 @@ master_monitoring_sources = files(
   'audit_log.cc',
   'call_metrics.cc',
   'cluster_status.cc',
+  'configuration_health.cc',
   'event_history.cc',
   'event_log.cc',
   'json_lines_file.cc',

@@ -188,6 +188,10 @@ void MemberLinks::OnMessage(MemberId from, const v1::ConsensusMessage& message) 
   peer_status.disk_full = message.disk_full();
   peer_status.disk_low = message.disk_low();
   peer_status.identity_error = message.identity_error();
+  if (message.has_configuration())
+    peers_[from].configuration = message.configuration();
+  else
+    peers_[from].configuration.reset();  // the peer may have been downgraded
   peers_[from].waiting_servers =
       std::vector<ServerId>(message.sought_by().begin(), message.sought_by().end());
 }
@@ -217,6 +221,19 @@ void MemberLinks::SetDiskState(bool is_full, bool is_low) {
 void MemberLinks::SetIdentityError(const std::string& error) {
   absl::MutexLock lock(&mutex_);
   local_status_.set_identity_error(error);
+}
+
+void MemberLinks::SetConfiguration(const v1::MasterConfiguration& configuration) {
+  absl::MutexLock lock(&mutex_);
+  *local_status_.mutable_configuration() = configuration;
+}
+
+std::optional<v1::MasterConfiguration> MemberLinks::ConfigurationOf(MemberId master) const {
+  absl::MutexLock lock(&mutex_);
+  if (master == MemberId(self_.from()) && local_status_.has_configuration())
+    return local_status_.configuration();
+  const auto found = peers_.find(master);
+  return found == peers_.end() ? std::nullopt : found->second.configuration;
 }
 
 bool MemberLinks::is_own_disk_full() const {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -112,6 +113,9 @@ class MemberLinks {
   void SetChecksums(const v1::TablesSum& own, const v1::TablesSum& majority_checksum);
   void SetDiskState(bool is_full, bool is_low);
   void SetIdentityError(const std::string& error);
+  void SetConfiguration(const v1::MasterConfiguration& configuration);
+  // Returns the configuration of this master or a peer, or nullopt if none has been reported.
+  std::optional<v1::MasterConfiguration> ConfigurationOf(MemberId master) const;
   bool is_own_disk_full() const;
   void SetWaitingServers(const std::vector<ServerId>& servers);
   // Returns the chunkservers that are looking for the leader at master `other`.
@@ -125,6 +129,7 @@ class MemberLinks {
     std::string address;
     PeerStatus peer_status;
     std::vector<ServerId> waiting_servers;
+    std::optional<v1::MasterConfiguration> configuration;
     std::shared_ptr<MemberLink> urgent, entries;
     Duration tls_checked_at{};  // time of the last check whether the peer uses TLS
   };

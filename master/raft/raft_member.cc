@@ -320,6 +320,8 @@ v1::ListMastersResponse RaftMember::List() const {
     state.set_rolled_back(rolled_back[member]);
     state.set_differs(checker_.Differs(member));
     state.set_damage(checker_.DamageOf(member));
+    if (auto configuration = links_.ConfigurationOf(member))
+      *state.mutable_configuration() = *std::move(configuration);
     for (const RawRaftNode::Progress& one : progress)
       // A master that needs a snapshot counts as missing the whole log.
       if (one.member == member)

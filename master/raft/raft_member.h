@@ -93,6 +93,7 @@ class RaftMember final : public LeaderLease, LockedConsensusCore::Listener, Memb
   // Sets whether this master's disk is too full for new metadata. List() reports it on all masters.
   void SetDiskState(bool is_full, bool is_low) { links_.SetDiskState(is_full, is_low); }
   void SetIdentityError(const std::string& error) { links_.SetIdentityError(error); }
+  void SetConfiguration(const v1::MasterConfiguration& own) { links_.SetConfiguration(own); }
   // Sets the chunkservers that are looking for the leader at this master. The other masters read
   // them with ServersWaitingAt().
   void SetWaitingServers(const std::vector<ServerId>& servers) {

@@ -14,6 +14,7 @@
 #include "master/chunks/chunk_manager.h"
 #include "master/raft/raw_raft_node.h"
 #include "master/raft/replicated_tables.h"
+#include "master/server/local_configuration.h"
 #include "master/services/masters_client.h"
 #include "master/state/format.h"
 #include "master/state/identity_table.h"
@@ -101,6 +102,7 @@ void ReplicatedMaster::Run(absl::AnyInvocable<void() &&> work) {
 void ReplicatedMaster::PeriodicCheck(Executor& watch) {
   member_->SetDiskState(!context_.disk_space.Check().ok(), !context_.disk_space.Warning().empty());
   if (context_.credentials) member_->SetIdentityError(context_.credentials->reload_error());
+  member_->SetConfiguration(ReadLocalConfiguration(context_.options, *MakePosixFileSystem()));
   member_->SetWaitingServers(context_.waiting.List());
   if (!member_->Leads()) {
     event_reporter_.reset();

@@ -23,7 +23,7 @@ constexpr Duration kSteadyAfter = std::chrono::seconds(2);
 constexpr Duration kProbeInterval = std::chrono::seconds(5);
 constexpr Duration kProbeRetryInterval = std::chrono::seconds(1);
 // A server counts as unreachable only if its heartbeats continue for this long after the first
-// failed probe. Otherwise it may just be shutting down.
+// failed probe. Otherwise it may just be shutting down, or have been replaced at its address.
 constexpr Duration kUnreachableAfter = std::chrono::seconds(2);
 
 // How long a starting server is expected back after its last progress report. The chunks that wait
@@ -195,15 +195,19 @@ bool ServerTable::OnProbeResult(ServerId id, uint64_t registration, const absl::
   ServerState::Reachability& reachability = server.reachability;
   const bool reached_before = reachability.error.empty();
   reachability.probe_in_flight = false;
-  // Any response, even an error, proves that the server is reachable.
-  if (!HasReason(answer, v1::UNREACHABLE) && !HasReason(answer, v1::TIMED_OUT)) {
+  const bool is_address_taken = HasReason(answer, v1::WRONG_SERVER);
+  // Any other response, even an error, proves that the server is reachable.
+  if (!is_address_taken && !HasReason(answer, v1::UNREACHABLE) &&
+      !HasReason(answer, v1::TIMED_OUT)) {
     reachability = {.next = now + kProbeInterval};
     return !reached_before;
   }
   reachability.next = now + kProbeRetryInterval;
   if (!reachability.failing_since) reachability.failing_since = now;
-  if (server.last_contact - *reachability.failing_since >= kUnreachableAfter)
+  if (server.last_contact - *reachability.failing_since >= kUnreachableAfter) {
     reachability.error = std::string(answer.message());
+    reachability.is_address_taken = is_address_taken;
+  }
   return reached_before && !reachability.error.empty();
 }
 

@@ -77,6 +77,7 @@ struct ServerState {
     std::optional<Duration> failing_since;  // time of the first failed probe
     // The probe error, once the server is certainly unreachable; otherwise empty.
     std::string error;
+    bool is_address_taken = false;  // `error` names another server that responds at the address
   };
   Reachability reachability;
   // Why the server is too slow to be a primary (SlowServerDriver); empty if it is not.
@@ -218,7 +219,8 @@ class ServerTable {
 
   // Returns the live servers that are due for a reachability probe.
   std::vector<ServerId> TakeDueProbes(Duration now);
-  // Records the result of a probe. Returns true if the server's reachability changed.
+  // Records the result of a probe, which is WRONG_SERVER if another server has responded. Returns
+  // true if the server's reachability changed.
   bool OnProbeResult(ServerId id, uint64_t registration, const absl::Status& answer, Duration now);
 
   // Records a heartbeat. Returns false if its registration is not the current one; the server must

@@ -85,13 +85,31 @@ void HeartbeatMonitor::DeclareDead(ServerId server, Duration now) {
   repair_.RecheckAll(now);
 }
 
+absl::Status HeartbeatMonitor::CheckResponder(ServerId server,
+                                              const v1::PresenceResponse& presence) {
+  const ServerId responder(presence.server_id());
+  const bool is_ours = presence.cluster_uuid() == cluster_.uuid();
+  // A new server does not know its id until the response to its registration has arrived.
+  if (!responder || (is_ours && responder == server)) return absl::OkStatus();
+  // The connection may stem from an outdated DNS record, and would outlive its correction. If both
+  // servers advertise the same text, they share the connection, and the responder needs it.
+  const std::string& address = cluster_.servers.Find(server)->address;
+  const ServerState* const other = is_ours ? cluster_.servers.Find(responder) : nullptr;
+  if (!address.empty() && (other == nullptr || other->address != address))
+    cluster_.Post([this, address] { cluster_.client().Reconnect(address); });
+  return MakeError(v1::WRONG_SERVER,
+                   StrCat("chunkserver ", responder, is_ours ? "" : " of another cluster",
+                          " responds at that address"));
+}
+
 void HeartbeatMonitor::Probe(ServerId server) {
   const ServerState& state = *cluster_.servers.Find(server);
   auto answered = [this, server, registration = state.registration](
                       const absl::StatusOr<v1::PresenceResponse>& presence) {
     absl::MutexLock lock(&cluster_.mutex);
-    if (!cluster_.servers.OnProbeResult(server, registration, presence.status(), cluster_.Now()))
-      return;
+    const absl::Status result =
+        presence.ok() ? CheckResponder(server, *presence) : presence.status();
+    if (!cluster_.servers.OnProbeResult(server, registration, result, cluster_.Now())) return;
     const std::string& why = cluster_.servers.Find(server)->reachability.error;
     if (why.empty())
       cluster_.EmitServerEvent("server-reached", ClusterEvent::Level::kInfo, server,

@@ -38,6 +38,9 @@ class HeartbeatMonitor {
                          const v1::HeartbeatRequest& request) CLUSTER_LOCKED;
   void DeclareDead(ServerId server, Duration now) CLUSTER_LOCKED;
   void Probe(ServerId server) CLUSTER_LOCKED;
+  // Returns WRONG_SERVER if another chunkserver has answered the probe of `server`. Unlike a
+  // comparison of addresses, this finds two spellings of one address, and which server is wrong.
+  absl::Status CheckResponder(ServerId server, const v1::PresenceResponse& presence) CLUSTER_LOCKED;
 
   ClusterState& cluster_;
   RecoveryDriver& recovery_driver_;

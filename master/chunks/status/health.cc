@@ -61,7 +61,13 @@ void AddLiveServerProblems(const ServerState& server, uint64_t chunk_bytes,
                     StrCat("disk ", disk.directory(), " of ", Describe(server), " is not used: ",
                            disk.failure(), ": replace it, see 'appendfs admin disks'"),
                     server.id);
-  if (!server.reachability.error.empty())
+  if (server.reachability.is_address_taken)
+    problems::Add(status, problems::kServerUnreachable,
+                  StrCat(Describe(server), " is unreachable from the master, because ",
+                         server.reachability.error, ": restart chunkserver ", server.id,
+                         " with an address of its own in --advertise, or correct its host name"),
+                  server.id);
+  else if (!server.reachability.error.empty())
     problems::Add(
         status, problems::kServerUnreachable,
         StrCat(Describe(server), " is unreachable from the master, although its ",

@@ -104,6 +104,32 @@ TEST_F(ManagerPresenceTest, UnreachableServer_IsReportedAndAvoided) {
   EXPECT_EQ(Status().health(), "ok") << Status().ShortDebugString();
 }
 
+TEST_F(ManagerPresenceTest, TwoServersWithOneAddress_OnlyTheWrongOneIsReported) {
+  StartCluster(3);
+  FakeServer& added = fleet_.Add();
+  added.address = fleet_[0].address;
+  time_.RunFor(seconds(15));
+  EXPECT_EQ(events_.Count("server-unreachable"), 1);
+  ASSERT_EQ(Status().problems_size(), 1) << Status().ShortDebugString();
+  EXPECT_EQ(Status().problems(0).server_id(), added.id);
+  EXPECT_THAT(Status().reasons(), Contains(HasSubstr("chunkserver 1 responds at that address")));
+  fleet_.Kill(3);
+  added.address = "own:9410";
+  fleet_.Start(3);
+  time_.RunFor(seconds(15));
+  EXPECT_EQ(Status().health(), "ok") << Status().ShortDebugString();
+}
+
+TEST_F(ManagerPresenceTest, ReplacementAtTheAddressOfADeadServer_IsNotReported) {
+  StartCluster(3);
+  // The replacement registers while the master still takes its predecessor for alive.
+  fleet_.Kill(0);
+  std::swap(fleet_.Add().address, fleet_[0].address);
+  time_.RunFor(seconds(30));
+  EXPECT_EQ(events_.Count("server-lost"), 1);
+  EXPECT_EQ(events_.Count("server-unreachable"), 0);
+}
+
 TEST_F(ManagerPresenceTest, ServerThatDies_IsLostAndNotUnreachable) {
   StartCluster(4);
   fleet_.Kill(0);

@@ -1,10 +1,12 @@
 """`appendfs admin status` and the events name what is wrong, and what to do."""
 
 import shutil
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
-from cluster import STAGE, environment
+from cluster import STAGE, Cluster, environment
 from operations.scrape import metrics
 from operations.test_events import events
 from ports import free_port
@@ -75,6 +77,23 @@ def test_a_server_that_the_master_cannot_reach_is_named(make_cluster, tmp_path):
         reached = {labels: value for (name, labels), value in metrics(cluster.master).items()
                    if name == "appendfs_server_reached"}
         assert sorted(reached.values()) == [0, 1, 1, 1]
+
+
+def test_a_server_with_the_address_of_another_or_other_domain_levels_is_named(
+    make_cluster: Callable[..., Cluster], tmp_path: Path,
+) -> None:
+    cluster = make_cluster(mounts=0, chunkservers=1)
+    taken = cluster.process("cs1")["address"].replace("127.0.0.1", "localhost")
+    with daemon(
+        CHUNKSERVER, "--data-dir", tmp_path / "cs2", "--listen", f"127.0.0.1:{free_port()}",
+        "--advertise", taken, "--domain", "rack=r1,host=h2", "--master", cluster.master,
+        env=environment(**cluster.admission()),
+    ):
+        expected = (
+            f"({taken}) is unreachable from the master, because chunkserver 1 responds",
+            f"rack,host on {taken})",
+        )
+        wait_until(lambda: all(text in health(cluster)[1] for text in expected))
 
 
 def test_what_operators_do_is_told(make_cluster):
