@@ -17,7 +17,7 @@ class MasterPaths {
   // Returns the resolved path. A path that is missing, or that the caller may not look up (viewers,
   // and callers on a master's socket), is returned unresolved for the master to check. Errors:
   // INVALID as for `NormalizePath`, NOT_DIRECTORY, transient errors if the master is down, and
-  // ACCESS_DENIED if modes hide the path from a user for whom `MaySeeAllNames` is false.
+  // ACCESS_DENIED if modes hide the path from the user and `MaySeeAllNames` is false.
   absl::StatusOr<std::string> Find(const std::string& path);
 
  private:

@@ -25,7 +25,8 @@ CASES: dict[str, dict[str, str]] = {
     "append": {"/private/log": DENIED, "/public/log": DENIED, "/public/new": DENIED},
     "cat": {
         "/private/log": DENIED, "/public/own": DENIED, "/public/link": DENIED,
-        "/names/*": DENIED, "/names/**": DENIED, "--merge --since 1h /names/*": DENIED,
+        "/names/*": DENIED, "/deep/**": "/deep/names",
+        "--merge --since 1h /names/*": DENIED,
         "/public/log": SUCCEEDS,
     },
     "compress": {"": SUCCEEDS, "/private/open": DENIED, "/public on": NEEDS_ROLE},
@@ -57,8 +58,9 @@ CASES: dict[str, dict[str, str]] = {
     "seal": {"/private/log": DENIED, "/public/log": DENIED},
     "stat": {"/private/log": DENIED, "/names/log": DENIED},
     "tail": {
-        "/private/log": DENIED, "/names/*": DENIED, "--cursor c /private/log": DENIED,
-        "--cursor d /names/*": DENIED,
+        "/private/log": DENIED, "/names/*": DENIED, "/deep/**": "/deep/names",
+        # A follower only warns, because the file may become readable.
+        "--cursor c /private/log": SUCCEEDS, "--cursor d /deep/**": "/deep/names",
     },
     "trash keep": {"off": NEEDS_ROLE},
     "trash ls": {"": SUCCEEDS, "--json /private": SUCCEEDS, "/unlisted": SUCCEEDS},
@@ -86,9 +88,10 @@ DIRECTORIES = {
     "private": 0o700, "private/open": 0o777, "private/secret": 0o755, "public": 0o755,
     "names": 0o744, "names/open": 0o755, "unlisted": 0o711, "shared": 0o777, "shared/roots": 0o700,
     "sticky": 0o1777, "gone": 0o700, "recreated": 0o700, "restricted": 0o777,
+    "deep": 0o755, "deep/names": 0o744,
 }
 KEPT = ("private/log", "public/own", "names/log", "names/open/secret", "shared/roots/secret",
-        "sticky/log")
+        "sticky/log", "deep/names/log")
 REMOVED = (
     "private/removed", "private/open/secret", "public/removed", "shared/removed", "sticky/removed",
     "unlisted/secret", "gone/secret", "recreated/secret", "restricted/secret",
