@@ -78,6 +78,7 @@ cli_admin_sources = files(
   'admin/file_verbs.cc',
   'admin/fsck_report.cc',
   'admin/fsck_verbs.cc',
+  'admin/host_setup.cc',
   'admin/identity_verbs.cc',
   'admin/invite_verbs.cc',
   'admin/join_verb.cc',

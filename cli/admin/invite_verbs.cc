@@ -80,12 +80,9 @@ absl::StatusOr<v1::InviteRequest> ToRequest(const InviteOptions& options) {
 }
 
 std::string JoinInstructions(v1::Role role) {
-  if (role == v1::ROLE_SERVER || role == v1::ROLE_MASTER) {
-    const std::string_view program = role == v1::ROLE_SERVER ? "chunkserver" : "master";
-    return StrCat("write it to /etc/appendfs/", program,
-                  ".join on that host, readable only by root, and ", "start appendfs-", program);
-  }
-  return "run 'appendfs join' on that host with the token on standard input";
+  const bool is_server = role == v1::ROLE_SERVER || role == v1::ROLE_MASTER;
+  return StrCat("run 'appendfs join", is_server ? " --start" : "",
+                "' on that host with the token on standard input");
 }
 
 // Prints the invitation. Standard output gets only the token line, so that it can be piped to

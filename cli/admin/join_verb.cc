@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "cli/admin/host_setup.h"
 #include "cli/admin/verbs.h"
 #include "cli/support/json.h"
 #include "cli/support/read_secret.h"
@@ -25,6 +26,8 @@ namespace {
 
 struct JoinArguments {
   std::string name;
+  std::string mount_point;  // empty without --mount
+  bool starts_server = false;
   // A join token given on the command line; accepted by the parser only to be rejected with a hint.
   std::vector<std::string> typed_line;
 };
@@ -33,6 +36,7 @@ struct Joined {
   StoredIdentity stored;
   std::string masters;  // the addresses that the masters advertise
   std::string file;
+  std::string mount_point;  // canonical; empty without --mount
 };
 
 // Returns "localhost:PORT" for each master on this machine, because commands there use that address
@@ -70,18 +74,31 @@ absl::Status CheckCanSave(const std::string& file, v1::Role role) {
                                             : ErrnoError("write", display_path, errno);
 }
 
-absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArguments& arguments) {
+absl::StatusOr<JoinToken> ReadJoinToken(const JoinArguments& arguments) {
   if (!arguments.typed_line.empty())
     return MakeError(v1::INVALID,
                      "the join token must come from standard input, because other users can read "
                      "command lines: run 'appendfs join' and paste it at the prompt");
-  const std::string name = arguments.name.empty() ? DefaultIdentityName() : arguments.name;
-  APPENDFS_RETURN_IF_ERROR(CheckSubjectName(name));
-  APPENDFS_ASSIGN_OR_RETURN(const ClientOptions options, context.Options());
   APPENDFS_ASSIGN_OR_RETURN(
       const std::string text,
       ReadSecretLine("Join token (the invitation printed by 'appendfs admin invite'): "));
-  APPENDFS_ASSIGN_OR_RETURN(const JoinToken line, ParseJoinToken(text));
+  return ParseJoinToken(text);
+}
+
+absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArguments& arguments) {
+  if (!arguments.mount_point.empty() && !context.identity.empty())
+    return MakeError(
+        v1::INVALID,
+        "--mount uses the host's saved identity: omit --identity and unset APPENDFS_IDENTITY");
+  const std::string name = arguments.name.empty() ? DefaultIdentityName() : arguments.name;
+  APPENDFS_RETURN_IF_ERROR(CheckSubjectName(name));
+  APPENDFS_ASSIGN_OR_RETURN(const ClientOptions options, context.Options());
+  APPENDFS_ASSIGN_OR_RETURN(const JoinToken line, ReadJoinToken(arguments));
+  std::string mount_point;
+  if (!arguments.mount_point.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(mount_point,
+                              PrepareLoggerMount(arguments.mount_point, InvitedRole(line)));
+  }
   if (const absl::Status can = CheckCanSave(context.identity, InvitedRole(line)); !can.ok())
     return MakeError(ReasonOf(can), StrCat("the identity could not be saved, so the invitation "
                                            "was not used: ",
@@ -97,7 +114,7 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
         StrCat("joined as ", stored.identity->subject().name,
                ", but the identity could not be saved, so a new invitation is needed: ",
                file.status().message()));
-  return Joined{std::move(stored), std::move(masters), *std::move(file)};
+  return Joined{std::move(stored), std::move(masters), *std::move(file), std::move(mount_point)};
 }
 
 // Returns a hint about what the user can do after joining.
@@ -120,9 +137,29 @@ class Usage final : public CLI::Formatter {
   }
 };
 
+absl::Status StartServerAndPrint(const Context& context, const JoinArguments& arguments) {
+  APPENDFS_ASSIGN_OR_RETURN(const ClientOptions options, context.Options());
+  APPENDFS_ASSIGN_OR_RETURN(const JoinToken token, ReadJoinToken(arguments));
+  APPENDFS_ASSIGN_OR_RETURN(const StartedServer server, StartInvitedServer(token, options.timeout));
+  if (context.json)
+    std::cout << ToText({{"cluster", server.cluster_uuid}, {"unit", server.unit}}) << "\n";
+  else
+    std::cout << server.unit
+              << " is enabled and started: 'appendfs admin status' shows when it has joined\n";
+  return absl::OkStatus();
+}
+
 ExitCode JoinAndPrint(const Context& context, const JoinArguments& arguments) {
+  if (arguments.starts_server) {
+    const absl::Status started = StartServerAndPrint(context, arguments);
+    return started.ok() ? ExitCode::kDone : context.Report(started);
+  }
   const absl::StatusOr<Joined> joined = JoinByInvitation(context, arguments);
   if (!joined.ok()) return context.Report(joined.status());
+  const absl::StatusOr<std::string> outcome =
+      joined->mount_point.empty() ? NextStep(*joined)
+                                  : InstallLoggerMount(joined->masters, joined->mount_point);
+  if (!outcome.ok()) return context.Report(outcome.status());
   const Subject& subject = joined->stored.identity->subject();
   if (context.json)
     std::cout << ToText({{"cluster", subject.cluster_uuid},
@@ -133,7 +170,7 @@ ExitCode JoinAndPrint(const Context& context, const JoinArguments& arguments) {
               << "\n";
   else
     std::cout << "joined as " << RoleName(subject.role) << " " << subject.name << " ("
-              << joined->file << "): " << NextStep(*joined) << "\n";
+              << joined->file << "): " << *outcome << "\n";
   return ExitCode::kDone;
 }
 
@@ -147,6 +184,12 @@ void AddJoinVerb(CLI::App& app, Context& context) {
               [&context, arguments] { return JoinAndPrint(context, *arguments); });
   verb->add_option("--name", arguments->name,
                    "Name of the new identity (default: the user or host name)");
+  verb->add_option(
+      "--mount", arguments->mount_point,
+      "Also mount the cluster on this directory with -o logger, and add it to /etc/fstab");
+  verb->add_flag("--start", arguments->starts_server,
+                 "Enable and start this machine's master or chunkserver with the token")
+      ->excludes("--name", "--mount");
   verb->add_option("LINE", arguments->typed_line)->group("");  // the empty group hides LINE
   verb->formatter(std::make_shared<Usage>());
 }

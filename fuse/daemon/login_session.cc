@@ -1,16 +1,13 @@
 #include "fuse/daemon/login_session.h"
 
 #include <poll.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fstream>
 #include <string_view>
-#include <vector>
 
 #include "common/escape.h"
-#include "common/os/unique_fd.h"
+#include "common/os/run_program.h"
 #include "common/str_cat.h"
 
 namespace appendfs::fuse {
@@ -24,21 +21,6 @@ bool CgroupContains(std::string_view text) {
   for (std::string line; std::getline(cgroups, line);)
     if (line.find(text) != std::string::npos) return true;
   return false;
-}
-
-absl::Status RunProgram(std::vector<std::string> arguments) {
-  std::vector<char*> pointers;
-  pointers.reserve(arguments.size() + 1);
-  for (std::string& argument : arguments) pointers.push_back(argument.data());
-  pointers.push_back(nullptr);
-  pid_t child = 0;
-  if (const int error =
-          posix_spawnp(&child, pointers[0], nullptr, nullptr, pointers.data(), environ))
-    return ErrnoError("run", arguments[0], error);
-  int status = 0;
-  if (Retry([&] { return waitpid(child, &status, 0); }) == child && status == 0)
-    return absl::OkStatus();
-  return MakeError(v1::INPUT_OUTPUT, StrCat(arguments[0], " has failed"));
 }
 
 }  // namespace

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <string>
+
+#include "common/clock.h"
+#include "common/security/join_token.h"
+#include "common/status.h"
+
+// Configures this machine for `appendfs join --start` and `appendfs join --mount`.
+namespace appendfs::cli {
+
+struct StartedServer {
+  std::string cluster_uuid, unit;
+};
+
+// Enables and starts the packaged master or chunkserver, depending on the token's role. The server
+// redeems the token, because only it knows its data directories. Nothing is changed unless a master
+// responds within `timeout`.
+absl::StatusOr<StartedServer> StartInvitedServer(const JoinToken& token, Duration timeout);
+
+// Creates the mount point and returns its canonical path. Call it before the join, so that a local
+// mistake does not use up the token.
+absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1::Role role);
+
+// Adds a line with the option `logger` to /etc/fstab, and mounts it. An existing line or mount is
+// kept, so that a host can enrol again with the same command. Returns a description of what it did.
+absl::StatusOr<std::string> InstallLoggerMount(const std::string& masters,
+                                               const std::string& mount_point);
+
+}  // namespace appendfs::cli

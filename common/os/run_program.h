@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/status.h"
+
+namespace appendfs {
+
+// Runs a program from PATH with this process's environment and descriptors, and waits for it.
+// Fails unless it exits with 0.
+absl::Status RunProgram(std::vector<std::string> arguments);
+
+}  // namespace appendfs
