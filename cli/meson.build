@@ -7,6 +7,8 @@ cli_mounts_sources = files(
   'mounts/mount_client.cc',
   'mounts/mount_report.cc',
   'mounts/mount_verbs.cc',
+  'mounts/umount_verb.cc',
+  'mounts/undelivered.cc',
   'mounts/mounts.cc',
   'mounts/spool_verbs.cc')
 

@@ -83,7 +83,8 @@ master_sessions_sources = files(
   'sessions/lock_table.cc',
   'sessions/locks.cc',
   'sessions/open_inodes.cc',
-  'sessions/sessions.cc')
+  'sessions/sessions.cc',
+  'sessions/spool_table.cc')
 
 master_metadata_lib = static_library('appendfs_master_metadata',
   master_base_sources, master_tables_sources, master_state_sources, master_storage_sources,

@@ -9,6 +9,8 @@
 #include "cli/support/run_command.h"
 #include "common/clock.h"
 #include "common/str_cat.h"
+#include "common/util/plural.h"
+#include "common/util/spool_text.h"
 
 namespace appendfs::cli {
 namespace {
@@ -30,18 +32,75 @@ Json ToJson(const v1::SessionInfo& session) {
                {"open_files", session.open_files()},
                {"identity", session.identity()},
                {"version", session.program_version()}});
-  if (session.spool())
-    json.update(
-        {{"spooled_bytes", session.fill().bytes()}, {"room_bytes", session.fill().room_bytes()}});
+  if (!session.spool()) return json;
+  AddBytes(json, "host", session.host());
+  const uint64_t since_ns = session.waiting_since_ns();
+  json.update({{"state", SpoolStateText(session.delivery())},
+               {"spooled_bytes", session.fill().bytes()},
+               {"refused_bytes", session.fill().refused_bytes()},
+               {"room_bytes", session.fill().room_bytes()},
+               {"waiting_since", since_ns == 0 ? Json() : Json(IsoTime(since_ns))}});
   return json;
 }
 
 std::string DescribeSpoolUsage(const v1::SessionInfo& session) {
   if (!session.spool()) return "";
+  if (session.delivery() == v1::SessionInfo::DISMISSED) return "dismissed";
   // The mount has not reported its spool usage to this leader yet.
   if (session.fill().room_bytes() == 0) return "?";
   return StrCat(HumanBytes(session.fill().bytes()), " of ",
                 HumanBytes(session.fill().room_bytes()));
+}
+
+void PrintUndelivered(const v1::ListSessionsResponse& spools, Output& output) {
+  Table table("llrrlll");
+  table.Add({"HOST", "STATE", "WAITING", "REFUSED", "SINCE", "LAST HEARD", "DESCRIPTION"});
+  for (const v1::SessionInfo& one : spools.sessions())
+    table.Add({PrintableName(one.host()), SpoolStateText(one.delivery()),
+               HumanBytes(one.fill().bytes()), HumanBytes(one.fill().refused_bytes()),
+               one.waiting_since_ns() == 0 ? "-" : LocalTime(one.waiting_since_ns()),
+               LocalTime(LastSeenNs(one)), PrintableName(one.description())});
+  output.out << (spools.sessions().empty() ? "no spool is waiting, stuck or silent\n"
+                                           : table.Render());
+}
+
+absl::StatusOr<ExitCode> ShowSessions(const MasterAdminClient& master,
+                                      v1::ListSessionsRequest request, Output& output) {
+  request.set_limit(1000);
+  // An older master does not know the narrower filter. It lists all spools, in the state "unknown".
+  if (request.undelivered_only()) request.set_spools_only(true);
+  v1::ListSessionsResponse all;
+  while (true) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::ListSessionsResponse page, master.Call(request));
+    all.mutable_sessions()->MergeFrom(page.sessions());
+    if (!page.more() || page.sessions().empty()) break;
+    request.set_after_client_id(page.sessions().rbegin()->client_id());
+  }
+  if (request.undelivered_only() && !output.json)
+    PrintUndelivered(all, output);
+  else
+    PrintSessions(all, output);
+  return ExitCode::kDone;
+}
+
+struct DismissArguments {
+  std::vector<std::string> hosts;
+  bool all = false;
+};
+
+absl::StatusOr<ExitCode> DismissSpools(const MasterAdminClient& master,
+                                       const DismissArguments& arguments, Output& output) {
+  v1::DismissSpoolsRequest request;
+  request.set_all(arguments.all);
+  for (const std::string& host : arguments.hosts) request.add_hosts(host);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::DismissSpoolsResponse done, master.Call(request));
+  if (output.json)
+    output.out << ToPrettyText({{"dismissed", done.spools()}, {"spooled_bytes", done.bytes()}})
+               << "\n";
+  else
+    output.out << "dismissed " << Counted(done.spools(), "silent spool") << " with "
+               << BytesWithUnit(done.bytes()) << " undelivered at the last report\n";
+  return ExitCode::kDone;
 }
 
 absl::StatusOr<ExitCode> EndSpool(const MasterAdminClient& master, uint64_t client, bool confirmed,
@@ -107,23 +166,40 @@ void AddSessionVerbs(CLI::App& admin, Context& context) {
       admin.add_subcommand("sessions", "List connected clients and the spools of mounts");
   sessions->fallthrough();
   sessions->require_subcommand(0, 1);
-  auto spools_only = std::make_shared<bool>(false);
-  sessions->add_flag("--spools", *spools_only,
-                     "List only spools, including those of hosts that are down");
-  sessions->callback([sessions, spools_only, &context] {
+  auto filter = std::make_shared<v1::ListSessionsRequest>();
+  sessions->add_flag_callback(
+      "--spools", [filter] { filter->set_spools_only(true); },
+      "List only spools, including those of hosts that are down");
+  sessions->add_flag_callback(
+      "--undelivered", [filter] { filter->set_undelivered_only(true); },
+      "List only the hosts whose lines are or may be missing");
+  sessions->callback([sessions, filter, &context] {
     if (!sessions->get_subcommands().empty()) return;
-    context.action = [&context, spools_only] {
-      return RunAdminCommand(context,
-                             [spools_only](const MasterAdminClient& master,
-                                           Output& output) -> absl::StatusOr<ExitCode> {
-                               v1::ListSessionsRequest request;
-                               request.set_spools_only(*spools_only);
-                               APPENDFS_ASSIGN_OR_RETURN(const auto all, master.Call(request));
-                               PrintSessions(all, output);
-                               return ExitCode::kDone;
-                             });
+    context.action = [&context, filter] {
+      return RunAdminCommand(context, [filter](const MasterAdminClient& master, Output& output) {
+        return ShowSessions(master, *filter, output);
+      });
     };
   });
+
+  auto dismissal = std::make_shared<DismissArguments>();
+  CLI::App* const dismiss = AddVerb(
+      *sessions, context, "dismiss",
+      "Stop reporting silent hosts; if they return, they still deliver exactly once",
+      [&context, dismissal] {
+        if (!dismissal->all && dismissal->hosts.empty())
+          return context.Report(MakeError(v1::INVALID, "dismiss needs host names, or --all"));
+        return RunMutatingCommand(
+            context,
+            [dismissal](const MasterAdminClient& master, Output& output) {
+              return DismissSpools(master, *dismissal, output);
+            },
+            true);
+      });
+  CLI::Option* const all = dismiss->add_flag("--all", dismissal->all, "Dismiss all silent hosts");
+  dismiss->add_option("HOST", dismissal->hosts, "Host names, from 'admin sessions --undelivered'")
+      ->excludes(all);
+
   struct End {
     uint64_t client = 0;
     bool confirmed = false;

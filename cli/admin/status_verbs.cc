@@ -13,6 +13,7 @@
 #include "common/ids.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/spool_text.h"
 
 namespace appendfs::cli {
 namespace {
@@ -138,6 +139,11 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
                       {"blocked_logs", rotation.blocked_logs()},
                       {"paused_rules", rotation.paused_rules()},
                       {"rotations", rotation.rotations()}};
+  const v1::SpoolStatus& spools = status.spools();
+  json["spools"] = {{"total", spools.total()},         {"waiting", spools.waiting()},
+                    {"stuck", spools.stuck()},         {"silent", spools.silent()},
+                    {"dismissed", spools.dismissed()}, {"bytes", spools.bytes()},
+                    {"oldest_ms", spools.oldest_ms()}};
   json["archive"] = ArchiveStatusToJson(status.archive());
   json["next_commands"] = Json::array();
   json["problems"] = Json::array();
@@ -147,6 +153,18 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
     json["problems"].push_back(ToJson(problem));
   }
   return json;
+}
+
+std::string DescribeSpools(const v1::SpoolStatus& spools) {
+  std::string text = StrCat(spools.total() - spools.silent() - spools.dismissed(), " reporting");
+  if (spools.silent() != 0) text += StrCat(", ", spools.silent(), " silent");
+  if (spools.bytes() != 0)
+    text += StrCat("; ", BytesWithUnit(spools.bytes()), " undelivered for up to ",
+                   HumanTime(spools.oldest_ms() / 1000));
+  // The problems name the hosts of stuck and silent spools.
+  if (spools.waiting() != 0)
+    text += StrCat("; waiting on ", SpoolHostsText(spools.waiting_hosts(), spools.waiting()));
+  return text;
 }
 
 }  // namespace
@@ -235,6 +253,8 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
   line("scrub", status.checked_ns()
                     ? StrCat("all disks verified since ", LocalTime(status.checked_ns()))
                     : "not all disks verified yet");
+  if (status.spools().total() != status.spools().dismissed())
+    line("spools", DescribeSpools(status.spools()));
   if (const v1::RotationStatus& rotation = status.rotation(); rotation.rules() != 0)
     line("rotation", StrCat(Counted(rotation.rules(), "rule"), "; ",
                             Counted(rotation.rotations(), "file"), " rotated by this leader"));

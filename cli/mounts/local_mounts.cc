@@ -47,11 +47,17 @@ absl::Status DetachByHelper(const std::string& mountpoint, bool lazy) {
               : Busy(mountpoint);
 }
 
+bool IsOffline(const v1::MountSpool& spool) {
+  // An older daemon reports this only in its text.
+  return spool.offline() || spool.trouble().find("offline: the master") != std::string::npos;
+}
+
 }  // namespace
 
 std::string_view StateName(MountState state) {
   switch (state) {
     case MountState::kServing: return "serving";
+    case MountState::kOffline: return "offline";
     case MountState::kUnresponsive: return "silent";
     case MountState::kDead: return "dead";
   }
@@ -95,7 +101,7 @@ MountReport ReportMount(const MountEntry& mount, std::chrono::milliseconds timeo
   absl::StatusOr<v1::GetMountStatsResponse> stats =
       safe.ok() ? MountClient(SocketOf(mount), timeout).GetStats() : safe;
   if (stats.ok()) {
-    report.state = MountState::kServing;
+    report.state = IsOffline(stats->spool()) ? MountState::kOffline : MountState::kServing;
     report.stats = *std::move(stats);
     return report;
   }

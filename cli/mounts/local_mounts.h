@@ -11,9 +11,17 @@
 
 namespace appendfs::cli {
 
+// Timeout for requests to a mount daemon. It is short, because a running daemon responds
+// immediately.
+inline constexpr std::chrono::milliseconds kDaemonTimeout{3000};
+// How long `umount` waits for the daemon to exit. Slightly longer than the daemon's default
+// --timeout, for which it tries to flush before it exits.
+inline constexpr std::chrono::milliseconds kShutdownTimeout{35000};
+
 // The state of a local mount, determined without blocking on the mount.
 enum class MountState {
   kServing,       // the mount's daemon responds
+  kOffline,       // the daemon responds, but reaches no master, so its records stay in the spool
   kUnresponsive,  // the control socket does not respond in time, or denies this user
   kDead,          // the daemon is gone: every access to the mount fails with ENOTCONN
 };
@@ -22,7 +30,7 @@ std::string_view StateName(MountState state);
 struct MountReport {
   MountEntry mount;
   MountState state = MountState::kUnresponsive;
-  std::optional<v1::GetMountStatsResponse> stats;  // set only if `state` is kServing
+  std::optional<v1::GetMountStatsResponse> stats;  // set only if `state` is kServing or kOffline
   absl::Status error;                              // set if the daemon does not respond
 };
 

@@ -34,6 +34,7 @@ Json ToJson(const MountReport& report) {
     json["daemon_pid"] = DaemonPid(*report.stats);
     json["uptime_ms"] = report.stats->uptime_ms();
     json["queued_bytes"] = report.stats->queued_bytes();
+    json["spooled_bytes"] = report.stats->spool().bytes();
     json["waiting"] = report.stats->waiting_size();
   } else if (report.state == MountState::kUnresponsive) {
     json["reason"] = std::string(report.error.message());
@@ -190,14 +191,16 @@ ExitCode PrintMounts(const std::vector<MountReport>& mounts, Output& output) {
     for (const MountReport& mount : mounts) list.push_back(ToJson(mount));
     output.out << ToPrettyText(list) << "\n";
   } else if (!mounts.empty()) {
-    Table table("lllrrr");
-    table.Add({"MOUNT POINT", "SOURCE", "STATE", "PID", "UP", "QUEUED"});
+    Table table("lllrrrr");
+    table.Add({"MOUNT POINT", "SOURCE", "STATE", "PID", "UP", "QUEUED", "SPOOLED"});
     for (const MountReport& mount : mounts)
       table.Add({PrintableName(mount.mount.mountpoint), PrintableName(mount.mount.source),
                  std::string(StateName(mount.state)),
                  mount.stats ? StrCat(mount.stats->pid()) : "-",
                  mount.stats ? HumanMicros(mount.stats->uptime_ms() * 1000) : "-",
-                 mount.stats ? HumanBytes(mount.stats->queued_bytes()) : "-"});
+                 mount.stats ? HumanBytes(mount.stats->queued_bytes()) : "-",
+                 mount.stats && mount.stats->has_spool() ? HumanBytes(mount.stats->spool().bytes())
+                                                         : "-"});
     output.out << table.Render();
   }
   return all_serve ? ExitCode::kDone : ExitCode::kUnhealthy;

@@ -9,6 +9,7 @@ namespace appendfs::cli {
 
 // Adds `mounts`, `mount-stats`, `mount-restart`, `abort` and `umount`, for this machine's mounts.
 void AddMountVerbs(CLI::App& app, Context& context);
+void AddUmountVerb(CLI::App& app, Context& context);
 // Adds `spool ls`, `spool cat` and `spool drop`, for the spools on this machine.
 void AddSpoolVerbs(CLI::App& app, Context& context);
 

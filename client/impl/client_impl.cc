@@ -528,6 +528,9 @@ SpoolReport ClientImpl::Spool() const {
   report.refused_records = contents.refused_records;
   report.refused_bytes = contents.refused_bytes;
   report.usable_bytes = contents.usable_bytes;
+  // A lease shows the end of an outage before the spool's next report does.
+  report.offline = !report.client || (spool->session().report_failed() && !master_.HasLease());
+  report.disk_failing = !contents.error.ok();
   report.perhaps_twice = spool->perhaps_twice();
   report.trouble = DiagnoseSpool(contents, components_->appender_registry().Blocked(),
                                  spool->verifier().last_error());

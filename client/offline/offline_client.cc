@@ -394,6 +394,7 @@ std::vector<AppendQueueReport> OfflineClient::AppendQueues() const {
 
 SpoolReport OfflineClient::Spool() const {
   SpoolReport report = cluster_->Spool();
+  report.offline |= outage_.is_offline();
   const std::string trouble =
       outage_.is_offline() ? "offline: the master is not responding (see `appendfs admin status`)"
                            : reconciler_->trouble();

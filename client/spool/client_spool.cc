@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <bit>
 #include <fstream>
 #include <future>
 #include <utility>
@@ -22,7 +23,7 @@
 namespace appendfs {
 namespace {
 
-constexpr Duration kKeepAliveInterval = std::chrono::minutes(1);
+constexpr Duration kReportRetryInterval = std::chrono::seconds(15);
 // How often to look for changes in the spool that must be reported to the master.
 constexpr Duration kPollInterval = std::chrono::seconds(5);
 
@@ -136,15 +137,25 @@ void ClientSpool::StopKeepingAlive() {
 void ClientSpool::CheckLater() {
   absl::MutexLock lock(&mutex_);
   if (background_ == nullptr) return;
-  background_->PostAfter(kPollInterval, [this] {
+  background_->PostAfter(std::min(kPollInterval, session_->report_interval() / 2), [this] {
     spool_->Recount();
     ReportDrops();
-    const v1::SpoolFill fill = Fill();
-    if (clock_.Monotonic() >= next_check_ || LevelOf(fill) != reported_level_ ||
-        fill.refused_records() != reported_refused_)
-      Check();
+    if (IsCheckDue()) Check();
     CheckLater();
   });
+}
+
+bool ClientSpool::IsCheckDue() const {
+  const v1::SpoolFill fill = Fill();
+  if (clock_.Monotonic() >= next_check_ || LevelOf(fill) != LevelOf(reported_) ||
+      fill.refused_records() != reported_.refused_records())
+    return true;
+  // Each attempt during an outage blocks the background thread.
+  if (session_->report_failed() || session_->id() == SpoolSession::kNoSessionYet) return false;
+  // A changed size costs the master a commit, so it is urgent only if it passes a power of two.
+  return std::bit_width(fill.bytes()) != std::bit_width(reported_.bytes()) ||
+         fill.refused_bytes() != reported_.refused_bytes() ||
+         (!drain_unreported_ && session_->HasDrainedEarlier(spool_->GetContents().held));
 }
 
 v1::SpoolFill ClientSpool::Fill() const {
@@ -152,6 +163,10 @@ v1::SpoolFill ClientSpool::Fill() const {
   const SpoolContents contents = spool_->GetContents();
   fill.set_bytes(contents.bytes);
   fill.set_refused_records(contents.refused_records);
+  fill.set_refused_bytes(contents.refused_bytes);
+  const uint64_t now_ns = clock_.WallNanos();
+  const bool has_age = contents.oldest_ns != 0 && contents.oldest_ns < now_ns;
+  fill.set_oldest_ms(has_age ? (now_ns - contents.oldest_ns) / 1'000'000 : 0);
   // The master takes 0 for unknown.
   fill.set_room_bytes(std::max(contents.usable_bytes, contents.refused_bytes + 1) -
                       contents.refused_bytes);
@@ -233,12 +248,16 @@ void ClientSpool::OnExpired() {
 }
 
 void ClientSpool::Check() {
-  next_check_ = clock_.Monotonic() + kKeepAliveInterval;
-  const v1::SpoolFill fill = Fill();
-  reported_level_ = LevelOf(fill);
-  reported_refused_ = fill.refused_records();
-  const absl::StatusOr<bool> renewed = session_->Check(
-      fill, clock_.Monotonic() + MasterClient::kAttempt, spool_->GetContents().held);
+  const ClientId before = session_->id();
+  reported_ = Fill();
+  const SequenceRange held = spool_->GetContents().held;
+  const absl::StatusOr<bool> renewed =
+      session_->Check(reported_, clock_.Monotonic() + MasterClient::kAttempt, held);
+  drain_unreported_ = session_->HasDrainedEarlier(held);
+  Duration pause = session_->report_interval();
+  if (session_->report_failed()) pause = std::min(pause, kReportRetryInterval);
+  if (session_->id() != before) pause = {};  // the master has no report for a new session yet
+  next_check_ = clock_.Monotonic() + pause;
   if (renewed.ok() && *renewed) perhaps_twice_ += spool_->GetContents().loaded_records;
   checked_(session_->id());
 }
@@ -247,6 +266,7 @@ void ClientSpool::Close() {
   verifier_->Stop();
   verifier_thread_.reset();
   verifier_->VerifyPending(clock_.Monotonic() + kLastVerification);
+  spool_->Recount();  // an operator may have just emptied refused/
   if (spool_->AwaitDurable(kLastWrite)) {
     // The spool counts as empty only after its thread has written the last marks.
     const auto idle = std::make_shared<std::promise<void>>();
@@ -260,7 +280,11 @@ void ClientSpool::Close() {
   const bool unused = spool_->empty();
   spool_->Stop();
   thread_.reset();
-  if (unused) session_->Close(spool_->was_used());
+  // While the session exists, the master names this host as one with undelivered records.
+  if (const v1::SpoolFill fill = Fill(); unused && fill.refused_bytes() == 0)
+    session_->Close(spool_->was_used());
+  else
+    session_->Leave(fill);
 }
 
 }  // namespace appendfs

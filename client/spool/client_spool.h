@@ -66,13 +66,14 @@ class ClientSpool {
   // Implements Client::DropBacklog.
   absl::StatusOr<BacklogDropped> Drop(const BacklogToDrop& request);
   // Stops accepting batches, and waits a limited time for the pending ones to become durable.
-  // Releases the directory, and closes the session if the spool is empty.
+  // Releases the directory, and closes the session if the spool and refused/ are empty.
   void Close();
 
  private:
   ClientSpool(const Clock& clock, Options options);
   void Check();
   void CheckLater();
+  bool IsCheckDue() const;
   v1::SpoolFill Fill() const;
   // Returns true if the master has all reports. Runs on `background_`.
   bool ReportDrops();
@@ -94,9 +95,10 @@ class ClientSpool {
   absl::Mutex mutex_;
   Executor* background_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::function<void(ClientId)> checked_;
-  Duration next_check_{};          // time of the next session check; used only on `background_`
-  int reported_level_ = 0;         // fill level last reported; used only on `background_`
-  uint64_t reported_refused_ = 0;  // refused records last reported; used only on `background_`
+  Duration next_check_{};   // time of the next session check; used only on `background_`
+  v1::SpoolFill reported_;  // as of the last check; used only on `background_`
+  // The last check could not report a drained earlier session; used only on `background_`.
+  bool drain_unreported_ = false;
   std::unique_ptr<DropReports> drops_;  // used only on `background_`
   std::atomic<bool> checking_ = false;
   std::atomic<uint64_t> perhaps_twice_ = 0;

@@ -88,18 +88,37 @@ absl::StatusOr<bool> SpoolSession::CheckOwn(const v1::SpoolFill& fill, Duration 
         << "the spool continues as client=" << before
         << " until it gets a session of its own: " << acquired.message();
     // A new session with an empty spool has nothing to report to the master.
-    if (id() != before && fill.bytes() == 0) return false;
+    if (id() != before && fill.bytes() == 0 && fill.refused_bytes() == 0) return false;
   }
+  if (!HasReason(ReportFill(fill, deadline), v1::SESSION_EXPIRED)) return false;
+  LOG(ERROR) << "the spool's session client=" << id()
+             << " was ended by an operator: records that were in flight may be appended twice";
+  APPENDFS_RETURN_IF_ERROR(Acquire(/*previous_has_ended=*/true, deadline));
+  return true;
+}
+
+absl::Status SpoolSession::ReportFill(const v1::SpoolFill& fill, Duration deadline) {
   v1::KeepAliveRequest request;
   request.set_program_version(ProgramVersion());
   request.set_host(ThisHostName());
   request.set_client_id(id().value());
   *request.mutable_spool() = fill;
-  if (!HasReason(master_.Call(request, deadline).status(), v1::SESSION_EXPIRED)) return false;
-  LOG(ERROR) << "the spool's session client=" << id()
-             << " was ended by an operator: records that were in flight may be appended twice";
-  APPENDFS_RETURN_IF_ERROR(Acquire(/*previous_has_ended=*/true, deadline));
-  return true;
+  const absl::StatusOr<v1::KeepAliveResponse> response = master_.Call(request, deadline);
+  report_failed_ = !response.ok() && !HasReason(response.status(), v1::SESSION_EXPIRED);
+  if (response.ok()) OnSessionTimeout(response->session_timeout_ms());
+  return response.status();
+}
+
+void SpoolSession::OnSessionTimeout(uint32_t timeout_ms) {
+  if (timeout_ms == 0) return;  // from an older master
+  report_interval_ =
+      std::min<Duration>(kMaxReportInterval, std::chrono::milliseconds(timeout_ms) / 3);
+}
+
+bool SpoolSession::HasDrainedEarlier(SequenceRange held) const {
+  const std::vector<SpoolIdentity::Earlier>& earlier = identity_.sessions().earlier;
+  return !earlier.empty() && SpoolIdentity::LastOf(earlier.front().through_generation) <
+                                 std::min(held.oldest, first_own_);
 }
 
 absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
@@ -117,6 +136,7 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::OpenSessionResponse response,
                             master_.Call(request, deadline));
   const ClientId client(response.client_id());
+  OnSessionTimeout(response.session_timeout_ms());
   if (response.version().current() < kProtocolWithSpools) {
     CloseAtMaster(client, /*delivered=*/false);
     return MakeError(v1::VERSION_MISMATCH,
@@ -187,6 +207,7 @@ absl::StatusOr<v1::SpoolState> SpoolSession::Report(ClientId client, Sequence th
                                                     bool delivered, Duration deadline) {
   v1::KeepAliveRequest request;
   request.set_client_id(client.value());
+  request.set_host(ThisHostName());
   request.mutable_inherited()->set_through_sequence(through.value());
   request.mutable_inherited()->set_delivered(delivered);
   APPENDFS_ASSIGN_OR_RETURN(const v1::KeepAliveResponse response, master_.Call(request, deadline));
@@ -266,15 +287,26 @@ void SpoolSession::Close(bool journal_used) {
   const bool is_ours = owned_ && !RouteOf(Sequence()).disputed;
   if (last && !is_ours) sessions.earlier.push_back({identity_.generation(), last, true});
   if (!last || !identity_.SetSessions(std::move(sessions)).ok()) return;
-  if (is_ours) CloseAtMaster(last, journal_used || resumed_);
+  if (is_ours && !CloseAtMaster(last, journal_used || resumed_)) {
+    // The master will report this host as silent, until the next mount tells it that nothing is
+    // missing.
+    SpoolIdentity::Sessions unclosed = identity_.sessions();
+    unclosed.earlier.push_back({identity_.generation(), last});
+    identity_.SetSessions(std::move(unclosed)).IgnoreError();
+    return;
+  }
   CheckEarlier(SequenceRange::Empty(), clock_.Monotonic() + kSpoolCloseTimeout);
 }
 
-void SpoolSession::CloseAtMaster(ClientId client, bool delivered) {
+void SpoolSession::Leave(const v1::SpoolFill& fill) {
+  if (owned_) ReportFill(fill, clock_.Monotonic() + kSpoolCloseTimeout).IgnoreError();
+}
+
+bool SpoolSession::CloseAtMaster(ClientId client, bool delivered) {
   v1::CloseSessionRequest request;
   request.set_client_id(client.value());
   request.set_delivered(delivered);
-  (void)master_.Call(request, clock_.Monotonic() + kSpoolCloseTimeout);
+  return master_.Call(request, clock_.Monotonic() + kSpoolCloseTimeout).ok();
 }
 
 }  // namespace appendfs

@@ -25,7 +25,7 @@ class SpoolIdentity;
 // may be a copy: the mount opens a new session, and uses the old one only for the batches that it
 // found in the journal.
 //
-// Check and Close block and must not run concurrently. The other methods are thread-safe.
+// Check, Close and Leave block and must not run concurrently. The other methods are thread-safe.
 class SpoolSession final : public BatchSenders {
  public:
   struct Owner {
@@ -55,6 +55,15 @@ class SpoolSession final : public BatchSenders {
   // Closes the session of an empty spool. `journal_used` is true if the spool held batches at any
   // time during this mount.
   void Close(bool journal_used);
+  // Replaces Close if records stay behind. Makes one short attempt to tell the master about them.
+  void Leave(const v1::SpoolFill& fill);
+
+  // Returns how often Check must run, so that the master does not take the spool for silent.
+  Duration report_interval() const { return report_interval_; }
+  // Returns true if no master has accepted the last report.
+  bool report_failed() const { return report_failed_; }
+  // Returns true if Check would report an earlier session as delivered. Must not run during Check.
+  bool HasDrainedEarlier(SequenceRange held) const;
 
   // Returns the id for new batches, which is unset if there is no session yet.
   ClientId id() const {
@@ -77,6 +86,8 @@ class SpoolSession final : public BatchSenders {
   void OnConflict(Sequence sequence);
 
  private:
+  static constexpr Duration kMaxReportInterval = std::chrono::minutes(1);
+
   struct Route {
     Sequence through;
     ClientId client;  // the session for these batches; unset if its owner has closed it
@@ -90,7 +101,10 @@ class SpoolSession final : public BatchSenders {
   bool CheckEarlier(SequenceRange held, Duration deadline);
   absl::StatusOr<v1::SpoolState> Report(ClientId client, Sequence through, bool delivered,
                                         Duration deadline);
-  void CloseAtMaster(ClientId client, bool delivered);
+  absl::Status ReportFill(const v1::SpoolFill& fill, Duration deadline);
+  void OnSessionTimeout(uint32_t timeout_ms);
+  // Returns true if the master has confirmed the close.
+  bool CloseAtMaster(ClientId client, bool delivered);
   // Makes the identity's current state visible to other threads.
   void Publish();
   Route RouteOf(Sequence sequence) const;
@@ -110,6 +124,8 @@ class SpoolSession final : public BatchSenders {
   std::vector<ClientId> delivered_;  // earlier sessions that their owners have closed
 
   std::atomic<bool> has_several_ids_ = false;
+  std::atomic<bool> report_failed_ = false;
+  std::atomic<Duration> report_interval_ = kMaxReportInterval;
   mutable absl::Mutex mutex_;
   ClientId id_ ABSL_GUARDED_BY(mutex_);
   bool deferred_ ABSL_GUARDED_BY(mutex_) = false;

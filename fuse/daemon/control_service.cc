@@ -4,10 +4,12 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
 #include <utility>
 
 #include "common/os/control_socket.h"
 #include "common/os/mount_table.h"
+#include "common/os/spool_location.h"
 #include "common/protocol.h"
 #include "common/rpc/server.h"
 #include "common/rpc/status.h"
@@ -86,10 +88,32 @@ absl::Status MakeRunDirectory(const std::string& directory) {
   return absl::OkStatus();
 }
 
+// Maintains the link of SpoolLinkOf. The mount works without it, so errors are ignored.
+class SpoolLink {
+ public:
+  explicit SpoolLink(const MountOptions& options)
+      : path_(SpoolLinkOf(geteuid(), options.mountpoint)), spool_(options.spool) {
+    std::error_code ignored;
+    std::filesystem::remove(path_, ignored);
+    if (!spool_.empty()) std::filesystem::create_symlink(spool_, path_, ignored);
+  }
+  ~SpoolLink() {
+    // After a lazy unmount, the link may belong to the next mount.
+    std::error_code ignored;
+    if (!spool_.empty() && std::filesystem::read_symlink(path_, ignored) == spool_)
+      std::filesystem::remove(path_, ignored);
+  }
+
+ private:
+  const std::filesystem::path path_, spool_;
+};
+
 class GrpcControlServer final : public ControlServer {
  public:
   GrpcControlServer(MountState& state, std::string socket, SuccessorCheck check_successor)
-      : socket_(std::move(socket)), service_(state, std::move(check_successor)) {}
+      : socket_(std::move(socket)),
+        spool_link_(state.options),
+        service_(state, std::move(check_successor)) {}
   ~GrpcControlServer() override {
     if (server_ == nullptr) return;
     server_->Shutdown(kShutdownGrace);
@@ -108,6 +132,7 @@ class GrpcControlServer final : public ControlServer {
 
  private:
   const std::string socket_;
+  const SpoolLink spool_link_;
   MountControl service_;
   std::unique_ptr<RpcServer> server_;
 };

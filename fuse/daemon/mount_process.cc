@@ -28,6 +28,7 @@
 #include "common/executor.h"
 #include "common/os/mount_point_guard.h"
 #include "common/os/mount_table.h"
+#include "common/os/spool_location.h"
 #include "common/os/systemd.h"
 #include "common/os/trusted_directory.h"
 #include "common/os/unique_fd.h"

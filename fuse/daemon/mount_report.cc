@@ -15,6 +15,7 @@
 #include "common/str_cat.h"
 #include "common/utf8.h"
 #include "common/version.h"
+#include "fuse/files/line_buffer.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -118,6 +119,8 @@ void AddSpool(const MountState& state, v1::GetMountStatsResponse& report) {
   spool.set_refused_files(now.refused_files);
   spool.set_refused_bytes(now.refused_bytes);
   if (now.usable_bytes) spool.set_usable_bytes(*now.usable_bytes);
+  spool.set_offline(now.offline);
+  spool.set_disk_failing(now.disk_failing);
   spool.set_perhaps_twice(now.perhaps_twice);
   spool.set_trouble(ToValidUtf8(now.trouble));
   spool.set_unavailable(ToValidUtf8(now.unavailable));
@@ -176,10 +179,12 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   report.set_cached_bytes(cache.bytes);
   report.set_cache_hits(cache.hits);
   report.set_cache_misses(cache.misses);
-  AddSpool(state, report);
   AddCalls(state, report);
   AddWaiting(state, report);
+  // In the order in which a line moves, so that `appendfs umount` does not miss one in transit.
+  report.set_held_bytes(LineBuffer::HeldByProcess());
   AddQueues(state, report);
+  AddSpool(state, report);
   return report;
 }
 

@@ -21,6 +21,8 @@ size_t LineBuffer::FindRecordEnd(std::string_view bytes, Limits limits) const {
   return rest > limits.per_file || others + rest > limits.per_mount ? bytes.size() : end;
 }
 
+uint64_t LineBuffer::HeldByProcess() { return bytes_in_remainders; }
+
 LineBuffer::Remainder LineBuffer::Replace(Remainder remainder) {
   bytes_in_remainders += remainder.bytes.size() - remainder_.bytes.size();
   return std::exchange(remainder_, std::move(remainder));

@@ -35,6 +35,9 @@ class LineBuffer {
   // is 0, there is no record. All of them belong there if the rest would exceed a limit.
   size_t FindRecordEnd(std::string_view bytes, Limits limits) const;
 
+  // Returns the size of the remainders in all buffers. Thread-safe.
+  static uint64_t HeldByProcess();
+
   const Remainder& remainder() const { return remainder_; }
   // Sets the remainder, and returns the previous one.
   Remainder Replace(Remainder remainder);

@@ -13,8 +13,4 @@ namespace appendfs::fuse {
 // in MountOptions::applied.
 absl::Status ExpandLoggerOption(MountOptions& options, bool can_notify);
 
-// Returns the spool directory that `logger` chooses for this user and mount point, or an empty
-// string for a user without a home directory.
-std::string DefaultSpoolDirectory(std::string_view mountpoint);
-
 }  // namespace appendfs::fuse

@@ -2,26 +2,11 @@
 
 #include "common/log_chain.h"
 #include "common/util/address.h"
+#include "master/sessions/host_name.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
-namespace {
-
-constexpr size_t kMaxHostNameBytes = 64;  // Linux's limit; it bounds the memory of the caches
-
-// Returns the host in "mount /mnt on web1" or "cron (pid 7) on web1". A program can choose any
-// other description, in which " on " means nothing.
-std::string_view HostInDescription(std::string_view description) {
-  constexpr std::string_view kOn = " on ";
-  const size_t on = description.rfind(kOn);
-  if (on == std::string_view::npos ||
-      !(description.starts_with("mount ") || description.find(" (pid ") < on))
-    return {};
-  return description.substr(on + kOn.size(), kMaxHostNameBytes);
-}
-
-}  // namespace
 
 void ActivityMonitor::OnClient(const KeyValueReader& tables, ClientId client, std::string_view host,
                                const std::string& address) {

@@ -73,6 +73,8 @@ inline constexpr Kind kCredentials{"credentials", kDegraded, "admin events -n 20
 inline constexpr Kind kQuotaUsedUp{"quota-used-up", kDegraded, "quota ls"};
 inline constexpr Kind kSpoolsStuck{"spools-stuck", kDegraded, "admin sessions --undelivered"};
 inline constexpr Kind kSpoolsSilent{"spools-silent", kDegraded, "admin sessions --undelivered"};
+inline constexpr Kind kDormantSpoolsOff{"dormant-spools-off", kDegraded,
+                                        "admin config get dormant-spools"};
 inline constexpr Kind kExpiry{"expiry", kDegraded, "expire"};
 inline constexpr Kind kRotation{"rotation", kDegraded, "rotate"};
 inline constexpr Kind kArchive{"archive", kDegraded, "archive status"};

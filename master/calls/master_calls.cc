@@ -212,6 +212,7 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
     op.set_keeps_removed(request.keeps_removed());
     return context_.sessions.Open(op, std::move(opened));
   }
+  op.set_host(request.host());
   op.set_spool_owner(request.spool_owner());
   op.set_resume_client_id(request.resume_client_id());
   op.set_previous_owner(request.previous_owner());
@@ -244,8 +245,9 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
   response.set_incarnation(context_.incarnation);
   FillMasterAddresses(context_.masters, response);
   if (request.has_inherited()) {
-    APPENDFS_ASSIGN_OR_RETURN(*response.mutable_spool_state(),
-                              context_.sessions.RecordInherited(client, request.inherited()));
+    APPENDFS_ASSIGN_OR_RETURN(
+        *response.mutable_spool_state(),
+        context_.sessions.RecordInherited(client, request.inherited(), request.host()));
     return response;
   }
   // Before the reclaim, which lets rotation and expiry act on what is known about this client.
@@ -258,7 +260,11 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
   APPENDFS_RETURN_IF_ERROR(request.reclaim()
                                ? context_.sessions.Reclaim(client, ToInodes(request.open_inodes()))
                                : context_.sessions.KeepAlive(client, caller.identity));
-  if (request.has_spool()) context_.sessions.RecordFill(client, request.spool());
+  if (request.has_spool()) {
+    context_.sessions.RecordFill(client, request.spool(), request.host());
+    response.set_session_timeout_ms(
+        static_cast<uint32_t>(context_.sessions.timeout() / std::chrono::milliseconds(1)));
+  }
   if (request.has_dropped() && context_.sessions.IsSpool(client)) {
     APPENDFS_RETURN_IF_ERROR(AuditDrop(context_, client, caller, request.dropped()));
     response.set_drop_recorded(true);

@@ -93,13 +93,13 @@ void PeerRegistry::AddServers(std::vector<ConnectedPeer>& all) const {
 }
 
 void PeerRegistry::AddClients(std::vector<ConnectedPeer>& all) const {
-  auto clients = ListClients(*context_.log.Snapshot(), context_.sessions, context_.open_inodes);
+  auto clients = FindClients(*context_.log.Snapshot(), context_.sessions, context_.open_inodes,
+                             context_.sessions.clients());
   // A metadata read error also fails the log, which stops this master, so it is not reported here.
   if (!clients.ok()) return;
   const bool all_have_called = context_.clock.Monotonic() - leader_since_ > kReconnectWindow;
   absl::MutexLock lock(&mutex_);
   for (ClientInfo& client : *clients) {
-    if (client.is_spool) continue;  // a spool's mount also has a normal session, which is listed
     const auto seen = clients_.find(client.client);
     if (seen == clients_.end() && all_have_called) continue;
     ConnectedPeer& peer = all.emplace_back();

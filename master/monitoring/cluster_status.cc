@@ -14,6 +14,7 @@
 #include "master/monitoring/configuration_health.h"
 #include "master/monitoring/masters_health.h"
 #include "master/monitoring/quota_health.h"
+#include "master/monitoring/spool_health.h"
 #include "master/rotation/rotation_driver.h"
 #include "master/state/reads.h"
 #include "master/tables/layout.h"
@@ -141,6 +142,8 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   AddVersions(context, servers, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
   AddQuotaProblems(*context.log.Snapshot(), context.chunks.QuotasWithRefusals(), status);
+  *status.mutable_spools() = context.sessions.SummarizeSpools();
+  AddSpoolProblems(*context.log.Snapshot(), status);
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));
   if (context.rotation) APPENDFS_RETURN_IF_ERROR(context.rotation->FillStatus(status));
   if (context.archiver) APPENDFS_RETURN_IF_ERROR(context.archiver->FillStatus(status));

@@ -1,7 +1,9 @@
 #include "master/monitoring/master_metrics.h"
 
+#include <map>
 #include <string>
 
+#include "common/escape.h"
 #include "common/http/families.h"
 
 namespace appendfs {
@@ -80,6 +82,41 @@ void AddCluster(const v1::GetStatusResponse& status, std::vector<MetricFamily>& 
   gauge("appendfs_cluster_usable_available_bytes",
         "Free part of the usable capacity, by the scarcer of bytes and inodes.",
         status.usable_available_bytes());
+}
+
+void AddSpools(const v1::SpoolStatus& spools, std::vector<MetricFamily>& all) {
+  auto states = GaugeFamily("appendfs_spools", "Number of the hosts' spools by state.");
+  const auto add_state = [&states](const char* state, uint64_t count) {
+    states.metric.push_back(GaugeValue(static_cast<double>(count), {{"state", state}}));
+  };
+  add_state("empty", spools.total() - spools.waiting() - spools.stuck() - spools.silent() -
+                         spools.dismissed());
+  add_state("waiting", spools.waiting());
+  add_state("stuck", spools.stuck());
+  add_state("silent", spools.silent());
+  add_state("dismissed", spools.dismissed());
+  all.push_back(std::move(states));
+  all.push_back(
+      GaugeFamily("appendfs_spools_bytes",
+                  "Undelivered bytes, as last reported by the spools that are not dismissed.",
+                  static_cast<double>(spools.bytes())));
+  all.push_back(GaugeFamily("appendfs_spools_oldest_seconds",
+                            "Age of the oldest undelivered record in these spools.",
+                            static_cast<double>(spools.oldest_ms()) / 1e3));
+  auto by_host =
+      GaugeFamily("appendfs_spools_host_bytes",
+                  "Undelivered bytes by host, for up to ten stuck and ten silent spools.");
+  const auto add_hosts = [&by_host](const char* state, const auto& hosts) {
+    std::map<std::string, uint64_t> sums;  // a host may have several spools
+    for (const v1::SpoolStatus::Host& host : hosts)
+      sums[EscapeControls(host.name())] += host.bytes();
+    for (const auto& [host, bytes] : sums)
+      by_host.metric.push_back(
+          GaugeValue(static_cast<double>(bytes), {{"host", host}, {"state", state}}));
+  };
+  add_hosts("stuck", spools.stuck_hosts());
+  add_hosts("silent", spools.silent_hosts());
+  all.push_back(std::move(by_host));
 }
 
 void AddExpiry(const v1::ExpiryStatus& expiry, std::vector<MetricFamily>& all) {
@@ -234,6 +271,7 @@ std::vector<MetricFamily> MasterMetrics::Collect() const {
   const auto status = status_();
   if (status.ok()) AddCluster(*status, all);
   if (status.ok()) AddExpiry(status->expiry(), all);
+  if (status.ok()) AddSpools(status->spools(), all);
   if (status.ok()) AddRotation(status->rotation(), all);
   if (status.ok()) AddArchive(status->archive(), all);
   AddServers(servers_(), all);

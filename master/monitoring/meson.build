@@ -16,6 +16,7 @@ master_monitoring_sources = files(
   'master_metrics.cc',
   'membership_event_reporter.cc',
   'quota_health.cc',
+  'spool_health.cc',
   'masters_health.cc',
   'pages/card_table.cc',
   'pages/chart.cc',

@@ -26,8 +26,19 @@ v1::SessionInfo ToProto(const ClientInfo& client) {
   info.set_spool(client.is_spool);
   info.set_identity(client.identity);
   info.set_program_version(client.version);
-  if (client.is_spool) *info.mutable_fill() = client.fill;
+  if (!client.is_spool) return info;
+  *info.mutable_fill() = client.spool.report.fill();
+  info.set_delivery(client.spool.state);
+  info.set_host(client.spool.report.host());
+  info.set_waiting_since_ns(client.spool.report.waiting_since_ns());
   return info;
+}
+
+bool IsRequestedSession(const v1::ListSessionsRequest& request, const ClientInfo& client) {
+  if (!request.undelivered_only()) return client.is_spool || !request.spools_only();
+  const v1::SessionInfo::Delivery state = client.spool.state;
+  return state == v1::SessionInfo::WAITING || state == v1::SessionInfo::STUCK ||
+         state == v1::SessionInfo::SILENT;
 }
 
 class SessionsService final : public v1::Sessions::CallbackService {
@@ -38,7 +49,7 @@ class SessionsService final : public v1::Sessions::CallbackService {
                                          const v1::ListSessionsRequest* request,
                                          v1::ListSessionsResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
-      std::move(reply)(CheckLeaderLease(context_, List(request->spools_only())));
+      std::move(reply)(CheckLeaderLease(context_, List(*request)));
     });
   }
   grpc::ServerUnaryReactor* EndSpool(grpc::CallbackServerContext* context,
@@ -69,21 +80,44 @@ class SessionsService final : public v1::Sessions::CallbackService {
     });
   }
 
+  grpc::ServerUnaryReactor* DismissSpools(grpc::CallbackServerContext* context,
+                                          const v1::DismissSpoolsRequest* request,
+                                          v1::DismissSpoolsResponse* response) override {
+    return AnswerOperator(context, *request, response, [&](auto reply) {
+      context_.sessions.DismissSpools(
+          *request, [this, reply = std::move(reply)](
+                        absl::StatusOr<v1::DismissSpoolsResponse> dismissed) mutable {
+            std::move(reply)(CheckLeaderLease(context_, std::move(dismissed)));
+          });
+    });
+  }
+
  private:
-  absl::StatusOr<v1::ListSessionsResponse> List(bool spools_only) const {
-    APPENDFS_ASSIGN_OR_RETURN(
-        const std::vector<ClientInfo> clients,
-        ListClients(*context_.log.Snapshot(), context_.sessions, context_.open_inodes));
+  absl::StatusOr<v1::ListSessionsResponse> List(const v1::ListSessionsRequest& request) const {
+    constexpr size_t kScanStep = 1000;
     v1::ListSessionsResponse response;
-    for (const ClientInfo& client : clients)
-      if (client.is_spool || !spools_only) *response.add_sessions() = ToProto(client);
-    return response;
+    for (ClientId after(request.after_client_id());;) {
+      APPENDFS_ASSIGN_OR_RETURN(const std::vector<ClientInfo> clients,
+                                ListClients(*context_.log.Snapshot(), context_.sessions,
+                                            context_.open_inodes, after, kScanStep));
+      for (const ClientInfo& client : clients) {
+        if (!IsRequestedSession(request, client)) continue;
+        response.set_more(request.limit() != 0 &&
+                          static_cast<uint32_t>(response.sessions_size()) == request.limit());
+        if (response.more()) return response;
+        *response.add_sessions() = ToProto(client);
+      }
+      if (clients.size() < kScanStep) return response;
+      after = clients.back().client;
+    }
   }
 
   absl::StatusOr<v1::SessionInfo> FindSpool(ClientId client) const {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::ListSessionsResponse all, List(false));
-    for (const v1::SessionInfo& one : all.sessions()) {
-      if (one.client_id() != client.value()) continue;
+    APPENDFS_ASSIGN_OR_RETURN(
+        const std::vector<ClientInfo> found,
+        FindClients(*context_.log.Snapshot(), context_.sessions, context_.open_inodes, {client}));
+    if (!found.empty()) {
+      v1::SessionInfo one = ToProto(found.front());
       if (one.spool()) return one;
       return MakeError(v1::INVALID,
                        StrCat("client ", client, " (", one.description(),

@@ -22,12 +22,18 @@ struct ClientInfo {
   size_t open_files = 0;
   bool is_spool = false;
   uint64_t identity = 0;
-  v1::SpoolFill fill;   // the spool's last reported usage; spool sessions only
+  SpoolDelivery spool;  // spool sessions only
   std::string version;  // the client's release; empty until it contacts this leader
 };
-// Returns all clients with a live session, ordered by client id, so the newest come last.
+// Returns the first `limit` clients with a live session and an id above `after`, ordered by id.
 absl::StatusOr<std::vector<ClientInfo>> ListClients(const KeyValueReader& tables,
                                                     const Sessions& sessions,
-                                                    const OpenInodes& open_inodes);
+                                                    const OpenInodes& open_inodes,
+                                                    ClientId after = {}, size_t limit = SIZE_MAX);
+// Returns those of `ids` that have a live session, in the same order.
+absl::StatusOr<std::vector<ClientInfo>> FindClients(const KeyValueReader& tables,
+                                                    const Sessions& sessions,
+                                                    const OpenInodes& open_inodes,
+                                                    const std::vector<ClientId>& ids);
 
 }  // namespace appendfs

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +18,8 @@
 #include "common/executor.h"
 #include "common/str_cat.h"
 #include "master/base/events.h"
+#include "master/sessions/host_name.h"
+#include "master/sessions/spool_table.h"
 #include "master/state/spool_records.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -77,44 +80,14 @@ std::vector<ClusterEvent> SpoolEvents(const v1::SpoolFill& before, const v1::Spo
 struct SessionState {
   Duration last_keepalive{};  // monotonic time of the last KeepAlive
   bool has_no_locks = false;  // according to the log, the client has never taken a lock
-  bool is_spool = false;      // a spool session never times out, unless superseded
+  bool is_spool = false;      // SpoolTable has the rest of its state
   bool ending = false;        // the end of the session is being logged
-  // For a spool: the logged wall time since which it is unresponsive, or 0 if it is not.
-  uint64_t silent_since_ns = 0;
   // The client has received the responses to all mutations with lower sequence numbers.
   uint64_t answered_below = 0;
   // Cached results from `answered_below` on; see Sessions::Remember.
   std::map<uint64_t, v1::MetaResult> answers;
   uint64_t identity = 0;  // identity number of the client that owns the session
-  v1::SpoolFill fill;     // for a spool: its last reported usage
-  // `copied_through` and `superseded` mirror the fields of the same names in SessionRecord.
-  uint64_t copied_through = 0;
-  bool superseded = false;
-  std::string version;  // the client's release; empty until it contacts this leader
-
-  Duration IdleTime(const Clock& clock) const {
-    const Duration here = clock.Monotonic() - last_keepalive;
-    const uint64_t now_ns = clock.WallNanos();
-    if (silent_since_ns == 0 || silent_since_ns > now_ns) return here;
-    return std::max<Duration>(here, std::chrono::nanoseconds(now_ns - silent_since_ns));
-  }
-
-  // OnOwnerAlive() and OnInherited() update a spool's state, and return the changes that must be
-  // logged for the next leader.
-  v1::NoteSpoolOp OnOwnerAlive(uint64_t caller) {
-    v1::NoteSpoolOp changes;
-    if (silent_since_ns != 0) changes.set_silent_since_ns(silent_since_ns = 0);
-    if (caller != 0 && identity != caller) changes.set_identity(identity = caller);
-    if (superseded) changes.set_superseded(superseded = false);
-    return changes;
-  }
-  v1::NoteSpoolOp OnInherited(const v1::InheritedSpool& report) {
-    v1::NoteSpoolOp changes;
-    if (report.through_sequence() > copied_through)
-      changes.set_copied_through(copied_through = report.through_sequence());
-    if (superseded != report.delivered()) changes.set_superseded(superseded = report.delivered());
-    return changes;
-  }
+  std::string version;    // the client's release; empty until it contacts this leader
 };
 
 class LoggedSessions final : public Sessions {
@@ -125,6 +98,7 @@ class LoggedSessions final : public Sessions {
         log_(log),
         open_inodes_(open_inodes),
         clock_(clock),
+        spools_(clock, options.timeout),
         last_tick_(clock.Monotonic()) {}
 
   absl::Status Load() {
@@ -142,15 +116,14 @@ class LoggedSessions final : public Sessions {
           session = {.last_keepalive = now,
                      .has_no_locks = is_read && (record.has_no_locks() || record.spool()),
                      .is_spool = record.spool(),
-                     .silent_since_ns = record.silent_since_ns(),
-                     .identity = record.identity(),
-                     .copied_through = record.copied_through(),
-                     .superseded = record.superseded()};
+                     .identity = record.identity()};
           if (record.keeps_removed()) open_inodes_.SetKeepsRemoved(*client);
-          if (session.is_spool)
-            ++spools_;
-          else
+          if (session.is_spool) {
+            spools_.Load(*client, record);
+          } else {
+            regular_.insert(*client);
             open_inodes_.ExpectReclaim(*client);
+          }
           return true;
         }));
     return tables->Scan(Table::kOrphans, "", "", [&](std::string_view key, std::string_view) {
@@ -173,14 +146,12 @@ class LoggedSessions final : public Sessions {
   }
   size_t count() const override {
     absl::MutexLock lock(&mutex_);
-    return sessions_.size() - spools_;
+    return regular_.size();
   }
 
   std::vector<ClientId> clients() const override {
     absl::MutexLock lock(&mutex_);
-    std::vector<ClientId> clients;
-    for (const auto& [client, session] : sessions_) clients.push_back(client);
-    return clients;
+    return {regular_.begin(), regular_.end()};
   }
 
   std::vector<ClientId> MayHaveLocks() const override {
@@ -210,8 +181,10 @@ class LoggedSessions final : public Sessions {
 
   Duration IdleTime(ClientId client) const override {
     absl::MutexLock lock(&mutex_);
+    if (const SpoolTable::Spool* spool = spools_.Find(client)) return spools_.IdleTime(*spool);
     const auto found = sessions_.find(client);
-    return found == sessions_.end() ? Duration::zero() : found->second.IdleTime(clock_);
+    return found == sessions_.end() ? Duration::zero()
+                                    : clock_.Monotonic() - found->second.last_keepalive;
   }
 
   void Open(const v1::OpenSessionOp& request, OpenDone done) override {
@@ -220,17 +193,15 @@ class LoggedSessions final : public Sessions {
 
   void OpenSpool(v1::OpenSessionOp request, OpenDone done) override {
     absl::Status may = options_.may_spool();
-    if (may.ok() && CountSpools() >= options_.max_spools)
-      may = MakeError(v1::NO_SPACE, StrCat("the limit of ", options_.max_spools,
-                                           " spools is reached: find those of retired hosts with "
-                                           "'appendfs admin sessions --spools', and end them"));
+    if (may.ok()) may = CheckSpoolLimits(request);
     if (!may.ok()) return std::move(done)(may);
     request.set_spool(true);
+    request.set_host(request.host().substr(0, kMaxHostNameBytes));
     DoOpen(request, std::move(done));
   }
 
-  absl::StatusOr<v1::SpoolState> RecordInherited(ClientId spool,
-                                                 const v1::InheritedSpool& report) override {
+  absl::StatusOr<v1::SpoolState> RecordInherited(ClientId spool, const v1::InheritedSpool& report,
+                                                 std::string_view host) override {
     v1::SpoolState state;
     v1::NoteSpoolOp changes;
     bool is_open = false;
@@ -243,8 +214,8 @@ class LoggedSessions final : public Sessions {
         if (session.ending)
           return MakeError(v1::NOT_READY, StrCat("client ", spool, " is closing"));
         is_open = true;
-        changes = session.OnInherited(report);
-        state.set_copied_through(session.copied_through);
+        changes = spools_.OnInherited(spool, report, host);
+        state.set_copied_through(spools_.Find(spool)->copied_through);
       }
     }
     if (changes.ByteSizeLong() > 0) LogSpoolChanges(spool, std::move(changes));
@@ -263,8 +234,8 @@ class LoggedSessions final : public Sessions {
 
   bool IsSilentSpool(ClientId client) const override {
     absl::MutexLock lock(&mutex_);
-    const auto found = sessions_.find(client);
-    return found != sessions_.end() && found->second.silent_since_ns != 0;
+    const SpoolTable::Spool* const spool = spools_.Find(client);
+    return spool != nullptr && spool->silent_since_ns != 0;
   }
 
   uint64_t IdentityOf(ClientId client) const override {
@@ -302,30 +273,63 @@ class LoggedSessions final : public Sessions {
         if (session.identity != 0 && identity != 0) session.identity = identity;
         return absl::OkStatus();
       }
-      changes = session.OnOwnerAlive(identity);
+      if (identity != 0) session.identity = identity;
+      changes = spools_.OnOwnerAlive(client, identity);
     }
     if (changes.ByteSizeLong() > 0) LogSpoolChanges(client, std::move(changes));
     return absl::OkStatus();
   }
 
-  void RecordFill(ClientId spool, const v1::SpoolFill& fill) override {
+  void RecordFill(ClientId spool, const v1::SpoolFill& fill, std::string_view host) override {
     v1::SpoolFill before;
+    v1::NoteSpoolOp changes;
     {
       absl::MutexLock lock(&mutex_);
-      const auto found = sessions_.find(spool);
-      if (found == sessions_.end() || !found->second.is_spool) return;
-      before = std::exchange(found->second.fill, fill);
+      const SpoolTable::Spool* const found = spools_.Find(spool);
+      if (found == nullptr) return;
+      before = found->report.fill();
+      changes = spools_.OnFill(spool, fill, host);
     }
+    if (changes.ByteSizeLong() > 0) LogSpoolChanges(spool, std::move(changes));
     for (ClusterEvent& event : SpoolEvents(before, fill)) {
       event.text = StrCat(DescriptionOf(spool), ": ", event.text);
       options_.events->Emit(std::move(event));
     }
   }
 
-  v1::SpoolFill FillOf(ClientId spool) const override {
+  SpoolDelivery DeliveryOf(ClientId spool) const override {
     absl::MutexLock lock(&mutex_);
-    const auto found = sessions_.find(spool);
-    return found == sessions_.end() ? v1::SpoolFill() : found->second.fill;
+    const SpoolTable::Spool* const found = spools_.Find(spool);
+    if (found == nullptr) return {};
+    return {spools_.DeliveryOf(*found), found->report};
+  }
+
+  v1::SpoolStatus SummarizeSpools() const override {
+    absl::MutexLock lock(&mutex_);
+    return spools_.Summarize();
+  }
+
+  std::vector<ClientId> ListUndelivered(size_t limit) const override {
+    absl::MutexLock lock(&mutex_);
+    return spools_.ListUndelivered(limit);
+  }
+
+  void DismissSpools(const v1::DismissSpoolsRequest& request, DismissDone done) override {
+    const std::set<std::string> hosts(request.hosts().begin(), request.hosts().end());
+    std::set<std::string> unknown = hosts;
+    std::vector<ClientId> selected;
+    for (const ClientId client : ListUndelivered(SIZE_MAX)) {
+      const SpoolDelivery spool = DeliveryOf(client);
+      if (spool.state != v1::SessionInfo::SILENT) continue;
+      if (request.all() || hosts.contains(spool.report.host())) selected.push_back(client);
+      unknown.erase(spool.report.host());
+    }
+    if (!unknown.empty())
+      return std::move(done)(
+          MakeError(v1::NO_ENTRY, StrCat("host '", *unknown.begin(),
+                                         "' has no silent spool: 'appendfs admin "
+                                         "sessions --undelivered' lists the hosts that do")));
+    DismissInSteps(std::move(selected), {}, std::move(done));
   }
 
   void RecordVersion(ClientId client, std::string_view version) override {
@@ -343,8 +347,9 @@ class LoggedSessions final : public Sessions {
   std::map<std::string, uint32_t> CountByVersion() const override {
     std::map<std::string, uint32_t> counts;
     absl::MutexLock lock(&mutex_);
-    for (const auto& [client, session] : sessions_)
-      if (!session.is_spool && !session.version.empty()) ++counts[session.version];
+    for (const ClientId client : regular_)
+      if (const std::string& version = sessions_.at(client).version; !version.empty())
+        ++counts[version];
     return counts;
   }
 
@@ -448,25 +453,60 @@ class LoggedSessions final : public Sessions {
                 << request.description();
       {
         absl::MutexLock lock(&mutex_);
-        const auto [session, is_new] =
-            sessions_.try_emplace(client, Session{.has_no_locks = true,
-                                                  .is_spool = request.spool(),
-                                                  .identity = request.identity()});
-        session->second.last_keepalive = clock_.Monotonic();
-        session->second.silent_since_ns = 0;
-        session->second.superseded = false;
-        // The spool's new owner counts refused records from zero.
-        session->second.fill.clear_refused_records();
-        spools_ += is_new && request.spool() ? 1 : 0;
+        sessions_.try_emplace(client, Session{.last_keepalive = clock_.Monotonic(),
+                                              .has_no_locks = true,
+                                              .is_spool = request.spool(),
+                                              .identity = request.identity()});
+        if (request.spool())
+          spools_.OnOpened(client, request);
+        else
+          regular_.insert(client);
       }
       if (request.keeps_removed()) open_inodes_.SetKeepsRemoved(client);
       std::move(done)(client);
     });
   }
 
-  size_t CountSpools() const {
+  absl::Status CheckSpoolLimits(const v1::OpenSessionOp& request) const {
     absl::MutexLock lock(&mutex_);
-    return spools_;
+    const bool is_full = spools_.size() >= options_.max_spools;
+    if (!is_full && (request.identity() == 0 ||
+                     spools_.CountOf(request.identity()) < options_.max_spools_per_identity))
+      return absl::OkStatus();
+    return MakeError(
+        v1::NO_SPACE,
+        StrCat("the limit of ", is_full ? options_.max_spools : options_.max_spools_per_identity,
+               is_full ? " spools" : " spools for one identity",
+               " is reached: find those of retired hosts with 'appendfs admin sessions --spools', "
+               "and end them"));
+  }
+
+  // Proposes one operation at a time, so that other mutations do not wait behind all of them.
+  void DismissInSteps(std::vector<ClientId> left, v1::DismissSpoolsResponse total,
+                      DismissDone done) {
+    if (left.empty()) return std::move(done)(std::move(total));
+    const size_t rest = left.size() - std::min(left.size(), kMaxPerOperation);
+    v1::MetaOp op;
+    op.set_now_ns(clock_.WallNanos());
+    for (size_t i = rest; i < left.size(); ++i) {
+      v1::NoteSpoolOp& changes = *op.mutable_note_spools()->add_spools();
+      changes.set_client_id(left[i].value());
+      changes.set_dismissed(true);
+    }
+    log_.Propose(std::move(op),
+                 [this, rest, left = std::move(left), total = std::move(total),
+                  done = std::move(done)](absl::StatusOr<v1::MetaResult> result) mutable {
+                   if (!result.ok()) return std::move(done)(result.status());
+                   if (result->has_error()) return std::move(done)(FromProto(result->error()));
+                   for (; left.size() > rest; left.pop_back()) {
+                     absl::MutexLock lock(&mutex_);
+                     const SpoolTable::Spool* const spool = spools_.Find(left.back());
+                     if (spool == nullptr || !spools_.Dismiss(left.back())) continue;
+                     total.set_spools(total.spools() + 1);
+                     total.set_bytes(total.bytes() + spool->bytes());
+                   }
+                   DismissInSteps(std::move(left), std::move(total), std::move(done));
+                 });
   }
 
   // Logs changes to a spool session for the next leader. Best effort: if the operation is lost, the
@@ -492,8 +532,11 @@ class LoggedSessions final : public Sessions {
     absl::MutexLock lock(&mutex_);
     const Duration now = clock_.Monotonic(), gap = now - std::exchange(last_tick_, now);
     if (gap <= 2 * options_.tick) return;
-    for (auto& [client, session] : sessions_)
-      session.last_keepalive = std::min(now, session.last_keepalive + gap);
+    for (const ClientId client : regular_) {
+      Duration& last = sessions_.at(client).last_keepalive;
+      last = std::min(now, last + gap);
+    }
+    spools_.Extend(gap);
   }
 
   void Tick(Executor& executor) {
@@ -506,46 +549,37 @@ class LoggedSessions final : public Sessions {
       End(std::vector<ClientId>(begin, begin + static_cast<std::ptrdiff_t>(count)),
           /*delivered=*/false, [](absl::Status) {});
     }
-    for (const auto& [client, since_ns] : TakeUnresponsiveSpools()) {
-      LOG(WARNING) << "client=" << client << " spool has stopped responding";
-      v1::NoteSpoolOp changes;
-      changes.set_silent_since_ns(since_ns);
-      LogSpoolChanges(client, std::move(changes));
-    }
+    MarkSilentSpools();
     PurgeOrphans();
     executor.PostAfter(options_.tick, [this, &executor] { Tick(executor); });
   }
 
   std::vector<ClientId> TakeExpired() {
     absl::MutexLock lock(&mutex_);
-    std::vector<ClientId> expired;
-    Duration now = clock_.Monotonic();
-    for (auto& [client, session] : sessions_) {
-      const bool is_expired = session.is_spool
-                                  ? session.superseded && session.copied_through == 0 &&
-                                        session.IdleTime(clock_) >= options_.superseded_timeout
-                                  : now - session.last_keepalive >= options_.timeout;
-      if (session.ending || !is_expired) continue;
-      session.ending = true;
-      expired.push_back(client);
-    }
+    std::vector<ClientId> due = spools_.FindExpired(options_.superseded_timeout), expired;
+    const Duration now = clock_.Monotonic();
+    for (const ClientId client : regular_)
+      if (now - sessions_.at(client).last_keepalive >= options_.timeout) due.push_back(client);
+    for (const ClientId client : due)
+      if (!std::exchange(sessions_.at(client).ending, true)) expired.push_back(client);
     return expired;
   }
 
-  // Marks the spools that have newly become unresponsive, and returns each with the wall time of
-  // its last KeepAlive.
-  std::vector<std::pair<ClientId, uint64_t>> TakeUnresponsiveSpools() {
-    absl::MutexLock lock(&mutex_);
-    std::vector<std::pair<ClientId, uint64_t>> unresponsive;
-    if (spools_ == 0) return unresponsive;
-    const Duration now = clock_.Monotonic();
-    for (auto& [client, session] : sessions_) {
-      const Duration time = now - session.last_keepalive;
-      if (!session.is_spool || session.silent_since_ns != 0 || time < options_.timeout) continue;
-      session.silent_since_ns = clock_.WallNanos() - static_cast<uint64_t>(time.count());
-      unresponsive.emplace_back(client, session.silent_since_ns);
+  void MarkSilentSpools() {
+    std::vector<v1::NoteSpoolOp> marked;
+    {
+      absl::MutexLock lock(&mutex_);
+      marked = spools_.MarkSilent();
     }
-    return unresponsive;
+    while (!marked.empty()) {
+      v1::MetaOp op;
+      op.set_now_ns(clock_.WallNanos());
+      for (size_t i = 0; i < kMaxPerOperation && !marked.empty(); ++i, marked.pop_back()) {
+        LOG(WARNING) << "client=" << marked.back().client_id() << " spool has stopped responding";
+        *op.mutable_note_spools()->add_spools() = std::move(marked.back());
+      }
+      log_.Propose(std::move(op), [](const absl::StatusOr<v1::MetaResult>&) {});
+    }
   }
 
   // Ends sessions. Their files stay open until the end is durable. Otherwise a restarted master
@@ -561,10 +595,9 @@ class LoggedSessions final : public Sessions {
       {
         absl::MutexLock lock(&mutex_);
         for (ClientId client : clients) {
-          const auto found = sessions_.find(client);
-          if (found == sessions_.end()) continue;
-          spools_ -= found->second.is_spool ? 1 : 0;
-          sessions_.erase(found);
+          sessions_.erase(client);
+          regular_.erase(client);
+          spools_.Remove(client);
         }
       }
       for (ClientId client : clients) {
@@ -585,7 +618,10 @@ class LoggedSessions final : public Sessions {
 
   mutable absl::Mutex mutex_;
   absl::flat_hash_map<ClientId, Session> sessions_ ABSL_GUARDED_BY(mutex_);
-  size_t spools_ ABSL_GUARDED_BY(mutex_) = 0;  // number of spool sessions in `sessions_`
+  // Each session is also in one of these two. Periodic work uses them, because `sessions_` grows
+  // with every lost host.
+  std::set<ClientId> regular_ ABSL_GUARDED_BY(mutex_);
+  SpoolTable spools_ ABSL_GUARDED_BY(mutex_);
   Duration last_tick_ ABSL_GUARDED_BY(mutex_);
 
   // Declared last, so that its thread stops before the other members are destroyed.

@@ -16,7 +16,9 @@
 #include "master/base/session_table.h"
 #include "master/sessions/open_inodes.h"
 #include "master/tables/meta_log.h"
+#include "proto/admin.pb.h"
 #include "proto/master.pb.h"
+#include "proto/sessions.pb.h"
 
 namespace appendfs {
 
@@ -24,13 +26,14 @@ namespace appendfs {
 absl::Status NoSession(ClientId client);
 
 struct SessionOptions {
-  // A session expires this long after its last KeepAlive.
+  // A session expires this long after its last KeepAlive. A spool session becomes silent instead.
   Duration timeout = std::chrono::seconds(180);
   Duration tick = std::chrono::seconds(1);  // interval between checks for expired sessions
-  // The limit on spool sessions. Each is a record in the metadata, and can stay in the
-  // deduplication tables of chunks for as long as it exists. There is one per host, and 1,000 hosts
-  // is a large cluster.
-  size_t max_spools = 50'000;
+  // The limits on spool sessions, which include those of lost hosts. Each is a record in the
+  // metadata and in the leader's memory. The second limit keeps one client, such as a guest, from
+  // locking out all others. Both refuse new sessions, and never end an old one.
+  size_t max_spools = 1'000'000;
+  size_t max_spools_per_identity = 250'000;
   // A spool session ends after this long without a KeepAlive, once another mount has replaced it
   // and found none of its batches. That is normally the same host after a power loss. But the
   // master cannot distinguish it from a clone of a host that is only partitioned, so the timeout is
@@ -40,6 +43,12 @@ struct SessionOptions {
   // Called from any thread.
   std::function<absl::Status()> may_spool = [] { return absl::OkStatus(); };
   ClusterEvents* events = ClusterEvents::None();
+};
+
+// What the leader knows about a spool's records.
+struct SpoolDelivery {
+  v1::SessionInfo::Delivery state = v1::SessionInfo::DELIVERY_UNSPECIFIED;
+  v1::SpoolReportRecord report;
 };
 
 // Manages client sessions on the leader. Opening and ending a session go through the log;
@@ -58,6 +67,7 @@ class Sessions : public SessionTable {
   // request.
   using EndListener = std::function<void(ClientId)>;
   virtual void OnEnd(EndListener listener) = 0;
+  // Returns the regular sessions in ascending order.
   virtual std::vector<ClientId> clients() const = 0;
   // Returns the clients that may hold file locks.
   virtual std::vector<ClientId> MayHaveLocks() const = 0;
@@ -93,7 +103,8 @@ class Sessions : public SessionTable {
   // Records a mount's report about a spool session from which it has inherited batches. Returns
   // SESSION_EXPIRED if that session was ended, so that nothing is known about those batches.
   virtual absl::StatusOr<v1::SpoolState> RecordInherited(ClientId spool,
-                                                         const v1::InheritedSpool& report) = 0;
+                                                         const v1::InheritedSpool& report,
+                                                         std::string_view host) = 0;
   virtual bool IsSpool(ClientId client) const = 0;
   // Returns the identity that owns the session, or 0 if it was opened without one or does not
   // exist.
@@ -110,8 +121,14 @@ class Sessions : public SessionTable {
   absl::Status KeepAlive(ClientId client) { return KeepAlive(client, 0); }
   // Records the usage that a spool reports. Emits events when the spool starts to fill, is nearly
   // full and is empty again.
-  virtual void RecordFill(ClientId spool, const v1::SpoolFill& fill) = 0;
-  virtual v1::SpoolFill FillOf(ClientId spool) const = 0;
+  virtual void RecordFill(ClientId spool, const v1::SpoolFill& fill, std::string_view host) = 0;
+  virtual SpoolDelivery DeliveryOf(ClientId spool) const = 0;
+  // The cost of the next two does not depend on the number of silent spools; see SpoolTable.
+  virtual v1::SpoolStatus SummarizeSpools() const = 0;
+  virtual std::vector<ClientId> ListUndelivered(size_t limit) const = 0;
+  // Implements Sessions.DismissSpools (sessions.proto). `done` runs when the change is durable.
+  using DismissDone = absl::AnyInvocable<void(absl::StatusOr<v1::DismissSpoolsResponse>) &&>;
+  virtual void DismissSpools(const v1::DismissSpoolsRequest& request, DismissDone done) = 0;
   // Records the release that a client runs, in memory only.
   virtual void RecordVersion(ClientId client, std::string_view version) = 0;
   // Returns the client's release, or an empty string if it has not contacted this leader.

@@ -300,6 +300,24 @@ groups:
           summary: "the master has been in safe mode for ten minutes"
           description: "A chunkserver has not finished its chunk report, and nothing is repaired or deleted until it does. `appendfs admin safe-mode` shows which one."
 
+      - alert: AppendfsHostsSilent
+        expr: appendfs_spools{state="silent"} > 0
+        for: 10m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $value }} spools have stopped reporting, and their lines may be missing"
+          description: "The hosts include {{ range printf `appendfs_spools_host_bytes{state='silent',instance=%q}` $labels.instance | query }}{{ .Labels.host }}, {{ end }}and `appendfs admin sessions --undelivered` lists all. If they are gone, run `appendfs admin sessions dismiss --all`."
+
+      - alert: AppendfsHostsStuck
+        expr: appendfs_spools{state="stuck"} > 0
+        for: 10m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $value }} spools cannot deliver their lines"
+          description: "The hosts include {{ range printf `appendfs_spools_host_bytes{state='stuck',instance=%q}` $labels.instance | query }}{{ .Labels.host }}, {{ end }}and `appendfs admin sessions --undelivered` lists all. `appendfs mount-stats` on a host shows the cause."
+
       - alert: AppendfsSpoolFull
         expr: appendfs_mount_spooled_bytes > 0.8 * appendfs_mount_spool_limit_bytes
         for: 30s

@@ -10,6 +10,7 @@ test('master_metadata', executable('master_metadata_test',
     'storage/group_meta_log_test.cc', 'storage/wal_scan_test.cc',
     'storage/preallocated_wal_file_test.cc', 'sessions/open_inodes_test.cc',
     'storage/rocksdb_log_test.cc', 'storage/rocksdb_test.cc', 'sessions/sessions_test.cc',
+    'sessions/spool_table_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [memory_tables, master_metadata, gtest, gmock]),
   suite: 'unit', protocol: 'gtest', priority: 1, timeout: 60)

@@ -144,13 +144,14 @@ class Questions:
 
     def wait_healthy(self, timeout=PATIENCE):
         """Until every server is alive and no chunk is short of a replica. A disk that
-        failed, or is full, stays a reason to look."""
+        failed, or is full, stays a reason to look, and so does the spool of a killed mount."""
 
         def healthy():
             status = self.admin_status()
             assert all(
                 reason.startswith(("disk ", "usable space is low"))
                 or "has no free space" in reason
+                or re.match(r"\d+ spools? ", reason)
                 for reason in status["reasons"]
             ), status
             return True

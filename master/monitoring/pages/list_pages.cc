@@ -6,6 +6,7 @@
 #include "common/activity_text.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/spool_text.h"
 #include "common/util/units.h"
 #include "common/web/template.h"
 #include "master/monitoring/pages/card_table.h"
@@ -55,9 +56,36 @@ std::string ShowSetting(const v1::Setting& setting, uint64_t value) {
   }
 }
 
+Html UndeliveredSection(const std::vector<ClientInfo>& clients, const v1::SpoolStatus& spools,
+                        uint64_t now_ns) {
+  CardTable table(
+      "Undelivered lines"_html,
+      {{"Host"_html, true}, {"State"_html}, {"Waiting"_html}, {"Oldest"_html}, {"Last seen"_html}});
+  uint64_t shown = 0;
+  for (const ClientInfo& client : clients) {
+    if (!client.is_spool) continue;
+    ++shown;
+    const v1::SpoolReportRecord& report = client.spool.report;
+    const uint64_t bytes = report.fill().bytes() + report.fill().refused_bytes();
+    table.Row({HtmlOf("<bdi>"_html, report.host(), "</bdi> <small><bdi>"_html, client.description,
+                      "</bdi></small>"_html),
+               HtmlOf(SpoolStateText(client.spool.state)),
+               HtmlOf(bytes == 0 ? "unknown" : Bytes(bytes)),
+               HtmlOf(bytes == 0 ? "unknown" : FormatAge(report.waiting_since_ns(), now_ns)),
+               HtmlOf(FormatAge(0, static_cast<uint64_t>(client.idle_time.count())))});
+  }
+  if (shown == 0) return {};
+  if (const uint64_t all = spools.waiting() + spools.stuck() + spools.silent(); all > shown)
+    table.Line(HtmlOf("and "_html, FormatCount(all - shown),
+                      " more: <code>appendfs admin sessions --undelivered</code>"_html));
+  return HtmlOf("<h2>Undelivered lines</h2>"_html, table.Done(Html()), "<h2>Connected</h2>"_html);
+}
+
 }  // namespace
 
-Html ClientsPage(const std::vector<ClientInfo>& clients, uint64_t now_ns) {
+Html ClientsPage(std::vector<ClientInfo> clients, const v1::SpoolStatus& spools, uint64_t now_ns) {
+  const Html undelivered = UndeliveredSection(clients, spools, now_ns);
+  std::erase_if(clients, [](const ClientInfo& client) { return client.is_spool; });
   CardTable table(
       "Clients"_html,
       {{"Client"_html, true}, {"Open files"_html}, {"Connected"_html}, {"Last seen"_html}});
@@ -74,7 +102,7 @@ Html ClientsPage(const std::vector<ClientInfo>& clients, uint64_t now_ns) {
                     HtmlOf(Heading1("Clients"_html,
                                     HtmlOf("Connected mounts, commands and programs, newest first. "
                                            "The client IDs also appear in the logs."_html)),
-                           table.Done(HtmlOf("No clients are connected."_html))));
+                           undelivered, table.Done(HtmlOf("No clients are connected."_html))));
 }
 
 Html TopPage(const v1::Activity& activity) {

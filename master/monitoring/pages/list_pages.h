@@ -16,7 +16,7 @@
 namespace appendfs {
 
 // Pages that each show one list. They are read-only, and name the command for making changes.
-Html ClientsPage(const std::vector<ClientInfo>& clients, uint64_t now_ns);
+Html ClientsPage(std::vector<ClientInfo> clients, const v1::SpoolStatus& spools, uint64_t now_ns);
 Html TopPage(const v1::Activity& activity);
 Html QuotasPage(const v1::ListQuotasResponse& quotas);
 Html RulesPage(const v1::ListRotationResponse& rotation, const v1::ListExpiryResponse& expiry);

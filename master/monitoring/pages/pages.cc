@@ -60,9 +60,13 @@ Page Server(const PageContext& context, const Query& query) {
 
 Page Clients(const PageContext& context) {
   const LeaderContext& master = context.master;
-  return AnswerWith(ListClients(*master.log.Snapshot(), master.sessions, master.open_inodes),
+  constexpr size_t kMaxSpoolRows = 100;
+  const v1::SpoolStatus spools = master.sessions.SummarizeSpools();
+  std::vector<ClientId> ids = master.sessions.clients();
+  for (const ClientId spool : master.sessions.ListUndelivered(kMaxSpoolRows)) ids.push_back(spool);
+  return AnswerWith(FindClients(*master.log.Snapshot(), master.sessions, master.open_inodes, ids),
                     [&](const std::vector<ClientInfo>& clients) {
-                      return ClientsPage(clients, master.clock.WallNanos());
+                      return ClientsPage(clients, spools, master.clock.WallNanos());
                     });
 }
 

@@ -94,7 +94,7 @@ class SessionsTest : public ::testing::Test {
     v1::InheritedSpool report;
     report.set_through_sequence(through);
     report.set_delivered(delivered);
-    return sessions_->RecordInherited(spool, report);
+    return sessions_->RecordInherited(spool, report, "web1");
   }
   v1::MetaResult Run(v1::MetaOp op) { return ProposeAndWait(*opened_.log, std::move(op)).value(); }
   InodeId Make(ClientId client, uint64_t sequence, const std::string& name) {
@@ -325,7 +325,7 @@ TEST_F(SessionsTest, SpoolThatFills_EmitsEachEventOnce) {
     v1::SpoolFill now;
     now.set_bytes(bytes);
     now.set_room_bytes(1000);
-    sessions_->RecordFill(spool, now);
+    sessions_->RecordFill(spool, now, "web1");
   };
   for (uint64_t bytes : {0, 10, 20, 850, 900, 100, 0, 0}) fill(bytes);
   const std::string who = StrCat("client ", spool, ", mount /logs on web1: ");
@@ -336,7 +336,7 @@ TEST_F(SessionsTest, SpoolThatFills_EmitsEachEventOnce) {
           "spool-full " + who + "its spool is 85 % full; writers will block when it is full",
           "spool-empty " + who + "its spool is empty: all spooled records were delivered"));
   fill(7);
-  EXPECT_EQ(sessions_->FillOf(spool).bytes(), 7u);
+  EXPECT_EQ(sessions_->DeliveryOf(spool).report.fill().bytes(), 7u);
 }
 
 TEST_F(SessionsTest, TooManySpools_AreRefusedWithARemedy) {
@@ -351,6 +351,53 @@ TEST_F(SessionsTest, TooManySpools_AreRefusedWithARemedy) {
   sessions_->Close(first, [&](const absl::Status&) { closed.Notify(); });
   closed.WaitForNotification();
   EXPECT_TRUE(OpenSpool().ok());
+}
+
+TEST_F(SessionsTest, TooManySpoolsOfOneIdentity_LeaveRoomForOthers) {
+  options_.max_spools_per_identity = 1;
+  ASSERT_TRUE(OpenSpool(7).ok());
+  Restart();
+  EXPECT_TRUE(HasReason(OpenSpool(7).status(), v1::NO_SPACE));
+  EXPECT_TRUE(OpenSpool(8).ok());
+}
+
+TEST_F(SessionsTest, BacklogOfAHostThatDiesWithTheLeader_IsKnownToTheNextOne) {
+  const ClientId spool = OpenSpool().value();
+  v1::SpoolFill fill;
+  fill.set_bytes(7);
+  fill.set_oldest_ms(0);
+  sessions_->RecordFill(spool, fill, "web2");
+  Pass(std::chrono::seconds(50));
+  Restart();
+  EXPECT_FALSE(sessions_->IsSilentSpool(spool));
+  Pass(options_.timeout);
+  EXPECT_TRUE(sessions_->IsSilentSpool(spool));
+  EXPECT_EQ(sessions_->IdleTime(spool), std::chrono::seconds(150));
+  const v1::SpoolStatus status = sessions_->SummarizeSpools();
+  EXPECT_EQ(status.bytes(), 7u);
+  EXPECT_EQ(status.oldest_ms(), 150'000u);
+  EXPECT_EQ(status.silent_hosts(0).name(), "web2");
+}
+
+TEST_F(SessionsTest, DismissedSpools_KeepTheirSessions_AndAreTrackedAgainAfterTheyReturn) {
+  for (int i = 0; i < 249; ++i) sessions_->OpenSpool("lost", 0, [](absl::StatusOr<ClientId>) {});
+  const ClientId spool = OpenSpool().value();
+  Pass(options_.timeout);
+  v1::DismissSpoolsRequest request;
+  request.set_all(true);
+  absl::Notification done;
+  sessions_->DismissSpools(request, [&](absl::StatusOr<v1::DismissSpoolsResponse> dismissed) {
+    EXPECT_EQ(dismissed.value().spools(), 250u);
+    done.Notify();
+  });
+  done.WaitForNotification();
+  Restart();
+  EXPECT_EQ(sessions_->SummarizeSpools().silent(), 0u);
+  EXPECT_TRUE(sessions_->IsSilentSpool(spool));
+  ASSERT_TRUE(sessions_->KeepAlive(spool).ok());
+  Restart();
+  Pass(options_.timeout);
+  EXPECT_THAT(sessions_->ListUndelivered(10), ElementsAre(spool));
 }
 
 TEST_F(SessionsTest, OlderMasterTakesPart_NoSpoolIsOpened) {

@@ -123,7 +123,7 @@ def test_spool_outlives_the_site(
         with open(mount / "web" / "log", "ab", buffering=0) as log:
             old.lose_power()
             log.write(b"spooled\n")
-        run(APPENDFS, "umount", mount, env=environment())
+        assert run(APPENDFS, "umount", mount, env=environment(), check=False).returncode == 5
 
     new, _ = restore_site(make_cluster, archive_file)
     with new.mounted(f"spool={spool}"):

@@ -77,6 +77,11 @@ def test_a_slow_chunkserver_sets_off_an_alert(tmp_path):
     check_firing(tmp_path, series, 8, ['alertname="AppendfsServerSlow"'])
 
 
+def test_a_thousand_lost_hosts_set_off_one_alert(tmp_path: Path) -> None:
+    series = {'appendfs_spools{state="silent"}': "1000x20"}
+    check_firing(tmp_path, series, 15, ['alertname="AppendfsHostsSilent"'])
+
+
 def test_only_a_growing_compression_backlog_sets_off_an_alert(tmp_path):
     series = {
         'appendfs_compression_backlog_bytes{instance="growing"}': "0+1e9x240",

@@ -138,6 +138,7 @@ def ask_of_servers(ask: Asker, scratch: Path) -> None:
     ask("mounts")
     with ask.cluster.mounted(f"spool={ask.cluster.dir}/spool2") as mount:
         (spool,) = ask("admin sessions", "--spools")
+        ask("admin sessions dismiss", "--all")
         ask("admin sessions end-spool", str(spool["client_id"]))
         ask("mount-stats", mount)
     with ask.cluster.mounted("keeper") as mount:

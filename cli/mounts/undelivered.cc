@@ -1,0 +1,100 @@
+#include "cli/mounts/undelivered.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "client/spool/spool_reader.h"
+#include "common/os/spool_location.h"
+#include "common/os/trusted_directory.h"
+#include "common/str_cat.h"
+#include "common/util/units.h"
+
+namespace appendfs::cli {
+namespace {
+
+Undelivered FromSpoolReport(const v1::MountSpool& spool) {
+  return {.directory = spool.directory(),
+          .spooled_bytes = spool.bytes(),
+          .refused_bytes = spool.refused_bytes(),
+          .has_refused = spool.refused_files() != 0,
+          .cause = spool.unavailable().empty() ? spool.trouble() : spool.unavailable()};
+}
+
+absl::StatusOr<Undelivered> ReadUndelivered(uid_t owner, const std::string& directory) {
+  APPENDFS_RETURN_IF_ERROR(OpenTrustedDirectory(directory, owner).status());
+  APPENDFS_ASSIGN_OR_RETURN(const SpoolReader spool, SpoolReader::Open(directory));
+  Undelivered left{.directory = directory};
+  for (const SpoolReader::PendingFile& file : spool.files()) left.spooled_bytes += file.bytes;
+  for (const SpoolReader::RefusedFile& file : spool.refused()) left.refused_bytes += file.bytes;
+  left.has_refused = left.refused_bytes != 0;
+  if (spool.damaged_bytes() != 0) left.doubt = StrCat("a part of ", directory, " is corrupt");
+  return left;
+}
+
+}  // namespace
+
+Undelivered UndeliveredOf(const MountReport& report) {
+  if (!report.stats)
+    return {.doubt =
+                StrCat("its daemon is not responding (", FromAbsl(report.error.message()), ")")};
+  Undelivered left = FromSpoolReport(report.stats->spool());
+  left.memory_bytes = report.stats->queued_bytes() + report.stats->held_bytes();
+  left.is_running = true;
+  if (left.cause.empty() && report.stats->held_bytes() != 0)
+    left.cause = "a program has written an incomplete line, and still has the file open";
+  return left;
+}
+
+Undelivered FindAfterExit(uid_t owner, const v1::GetMountStatsResponse& last) {
+  Undelivered reported = FromSpoolReport(last.spool());
+  if (reported.directory.empty()) return reported;
+  absl::StatusOr<Undelivered> left = ReadUndelivered(owner, reported.directory);
+  if (!left.ok()) {
+    // The directory may be in the daemon's container. The report suffices if nothing was in
+    // transit.
+    if (last.queued_bytes() + last.held_bytes() != 0 || !last.spool().unavailable().empty())
+      reported.doubt = std::string(left.status().message());
+    return reported;
+  }
+  left->cause = reported.cause;
+  if (last.spool().disk_failing() && last.spool().bytes() != 0)
+    left->doubt = StrCat("the spool's disk was failing (", reported.cause, ")");
+  return *std::move(left);
+}
+
+Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint) {
+  std::error_code no_link;
+  std::string directory;
+  if (OpenTrustedDirectory(RunDirectory(owner), owner).ok())
+    directory = std::filesystem::read_symlink(SpoolLinkOf(owner, mountpoint), no_link);
+  // An older daemon leaves no link.
+  if (directory.empty() && owner == geteuid()) directory = DefaultSpoolDirectory(mountpoint);
+  if (directory.empty()) return {};
+  absl::StatusOr<Undelivered> left = ReadUndelivered(owner, directory);
+  if (left.ok()) return *std::move(left);
+  if (HasReason(left.status(), v1::NO_ENTRY)) return {};
+  return {.directory = directory, .doubt = std::string(left.status().message())};
+}
+
+absl::Status CheckDelivered(const std::string& mountpoint, const Undelivered& left) {
+  if (left.waiting_bytes() != 0)
+    return MakeError(
+        v1::TIMED_OUT,
+        StrCat(mountpoint, ": ", BytesWithUnit(left.waiting_bytes()), " are only on this host",
+               left.cause.empty() ? "" : StrCat(" (", left.cause, ")"),
+               left.is_running
+                   ? "; the daemon keeps trying to deliver them"
+                   : StrCat("; keep ", left.directory, ", and mount again to deliver them")));
+  if (left.has_refused)
+    return MakeError(
+        v1::NOT_PERMITTED,
+        StrCat(mountpoint, ": records that could not be appended are only in ", left.directory,
+               "/refused; append them where they belong, and remove these files"));
+  if (left.doubt.empty()) return absl::OkStatus();
+  return MakeError(
+      v1::IN_DOUBT,
+      StrCat(mountpoint, ": cannot tell whether all lines were delivered: ", left.doubt));
+}
+
+}  // namespace appendfs::cli

@@ -1,0 +1,18 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <string>
+#include <string_view>
+
+namespace appendfs {
+
+// Returns the spool directory that `logger` chooses for this user and mount point, or an empty
+// string for a user without a home directory.
+std::string DefaultSpoolDirectory(std::string_view mountpoint);
+
+// Returns the path of the symbolic link to a mount's spool. A daemon that is killed leaves it
+// behind, so that `appendfs umount` can still look for undelivered records.
+std::string SpoolLinkOf(uid_t owner, std::string_view mountpoint);
+
+}  // namespace appendfs

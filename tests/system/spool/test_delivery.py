@@ -1,0 +1,179 @@
+"""Lines that are only on a host fail `appendfs umount`, and the cluster names that host."""
+
+import json
+import socket
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cluster import PATIENCE, Cluster, mounts_below
+from mounts.keeper_load import daemon_of, kill_mount
+from operations.scrape import get
+from spool.offline_host import OfflineHost
+from tools import wait_until
+
+HOST = socket.gethostname()
+LINES = "".join(f"line {number}\n" for number in range(100))
+REFUSED, UNAVAILABLE, IN_DOUBT = 4, 5, 6
+WAIT = ("--wait", "60s")
+
+MakeHost = Callable[[str], OfflineHost]
+
+
+@pytest.fixture
+def cluster(make_cluster: Callable[..., Cluster]) -> Cluster:
+    return make_cluster(mounts=0, closed=False, settings={"APPENDFS_SESSION_TIMEOUT": "10"})
+
+
+@pytest.fixture
+def make_host(cluster: Cluster, tmp_path: Path) -> Iterator[MakeHost]:
+    hosts: list[OfflineHost] = []
+
+    def make(name: str) -> OfflineHost:
+        hosts.append(OfflineHost(cluster, tmp_path / name, ",lines"))
+        hosts[-1].mount()
+        return hosts[-1]
+
+    yield make
+    for host in hosts:
+        host.unmount()
+
+
+def append(path: Path) -> None:
+    with open(path, "a") as file:
+        file.write(LINES)
+
+
+def umount(host: OfflineHost, *flags: str) -> tuple[int, dict[str, Any]]:
+    said = host.cluster.cli("umount", "--json", *flags, host.point, check=False)
+    return said.returncode, json.loads(said.stdout or said.stderr)
+
+
+def mount_state(host: OfflineHost) -> str:
+    mounts = host.cluster.json("mounts", check=False)
+    return str(next(one["state"] for one in mounts if one["mountpoint"] == str(host.point)))
+
+
+def await_states(cluster: Cluster, *expected: str) -> None:
+    def are_reached() -> bool:
+        spools = cluster.json("admin", "sessions", "--spools")
+        assert tuple(one["state"] for one in spools) == expected, spools
+        return True
+
+    wait_until(are_reached, PATIENCE)
+
+
+def spool_problems(cluster: Cluster) -> dict[str, str]:
+    problems = cluster.admin_status()["problems"]
+    return {one["kind"]: one["text"] for one in problems if one["kind"].startswith("spools-")}
+
+
+def use_up_quota(cluster: Cluster) -> None:
+    cluster.cli("mkdir", "/web")
+    cluster.cli("put", "-", "/web/old", input=LINES * 2)
+    cluster.cli("seal", "/web/old")
+    cluster.cli("quota", "set", "/web", "--bytes", "1k")
+    wait_until(lambda: cluster.json("quota", "ls", check=False)[0]["used_bytes"] > 1024)
+
+
+def test_reboot_in_an_outage_reports_its_lines_and_delivers_them_later(
+    cluster: Cluster, make_host: MakeHost
+) -> None:
+    host, idle = make_host("web"), make_host("idle")
+    cluster.lose_power()
+    append(host.point / "created.log")
+    code, said = umount(host, "--wait", "0s")
+    assert (code, said["unmounted"]) == (UNAVAILABLE, False) and mounts_below(host.point)
+    code, said = umount(host)
+    assert (code, said["unmounted"], said["spooled_bytes"]) == (UNAVAILABLE, True, len(LINES))
+    assert umount(idle)[0] == 0
+
+    host.mount(during_outage=True)
+    assert mount_state(host) == "offline"
+    with ThreadPoolExecutor() as pool:
+        hook = pool.submit(umount, host, *WAIT)
+        cluster.start()
+        code, said = hook.result()
+    assert code == 0 and said["delivered"], said
+    assert cluster.cli("cat", "/created.log").stdout == LINES
+    idle.mount()
+    wait_until(lambda: mount_state(idle) == "serving")
+    await_states(cluster, "dismissed", "dismissed", "empty")
+
+
+def test_wait_covers_a_busy_mount_and_an_incomplete_line(
+    cluster: Cluster, make_host: MakeHost
+) -> None:
+    host = make_host("web")
+    with ThreadPoolExecutor() as pool, open(host.point / "log", "ab", buffering=0) as file:
+        wait_until(lambda: umount(host, "--wait", "0s")[0] == REFUSED)
+        hook = pool.submit(umount, host, *WAIT)
+        file.write(b"no newline")
+    assert hook.result()[0] == 0
+    assert cluster.cli("cat", "/log").stdout == "no newline"
+    await_states(cluster)
+
+
+def test_killed_daemon_fails_the_unmount(cluster: Cluster, make_host: MakeHost) -> None:
+    use_up_quota(cluster)
+    host, idle = make_host("web"), make_host("idle")
+    append(host.point / "web" / "log")
+    for one in (host, idle):
+        kill_mount({"pid": one.pid, "daemon_pid": daemon_of(one.pid)})
+        wait_until(lambda: mount_state(one) == "dead")
+    assert umount(idle, *WAIT)[0] == IN_DOUBT
+    code, said = umount(host)
+    assert (code, said["was_dead"], said["spooled_bytes"]) == (UNAVAILABLE, True, len(LINES))
+
+
+def test_refused_records_count_until_they_are_removed(
+    cluster: Cluster, make_host: MakeHost
+) -> None:
+    use_up_quota(cluster)
+    host = make_host("web")
+    append(host.point / "web" / "log")
+    wait_until(lambda: cluster.cli("seal", "/web/log", check=False).returncode == 0)
+    code, said = umount(host, *WAIT)
+    assert (code, said["refused_bytes"]) == (REFUSED, len(LINES))
+    wait_until(
+        lambda: cluster.json("admin", "sessions", "--spools")[0]["refused_bytes"] == len(LINES))
+    host.mount()
+    for saved in (host.spool / "refused").iterdir():
+        saved.unlink()
+    assert umount(host)[0] == 0
+    await_states(cluster)
+
+
+def test_lost_hosts_are_named_until_dismissed_and_still_deliver(
+    cluster: Cluster, make_host: MakeHost
+) -> None:
+    use_up_quota(cluster)
+    host, idle = make_host("web"), make_host("idle")
+    append(host.point / "web" / "log")
+    idle.crash()
+    await_states(cluster, "stuck", "silent")
+    wait_until(lambda: HOST in spool_problems(cluster).get("spools-stuck", ""))
+    host.crash()
+    cluster.restart("master")
+
+    await_states(cluster, "silent", "silent")
+    lost, _ = cluster.json("admin", "sessions", "--undelivered")
+    assert (lost["host"], lost["spooled_bytes"]) == (HOST, len(LINES)) and lost["waiting_since"]
+    assert f"{HOST} ({len(LINES)} B), {HOST}:" in spool_problems(cluster)["spools-silent"]
+    assert HOST in cluster.cli("admin", "sessions", "--undelivered").stdout
+    assert f"<bdi>{HOST}</bdi>" in get(cluster.master, "/clients")[1]
+    metrics = get(cluster.master, "/metrics")[1]
+    assert 'appendfs_spools{state="silent"} 2\n' in metrics
+    assert f'appendfs_spools_host_bytes{{host="{HOST}",state="silent"}} {len(LINES)}\n' in metrics
+
+    assert cluster.cli("admin", "sessions", "dismiss", "unknown", check=False).returncode == 3
+    assert cluster.json("admin", "sessions", "dismiss", HOST)["dismissed"] == 2
+    assert not spool_problems(cluster)
+    cluster.cli("quota", "set", "/web", "--bytes", "1G")
+    host.mount()
+    assert host.spool_stats()["client_id"] == lost["client_id"]
+    assert umount(host, *WAIT)[0] == 0
+    assert cluster.cli("cat", "/web/log").stdout == LINES
