@@ -106,6 +106,7 @@ master_auth_sources = files(
   'auth/guests.cc',
   'auth/identities.cc',
   'auth/identity_binder.cc',
+  'auth/identity_index.cc',
   'auth/identity_lists.cc',
   'auth/identity_log.cc',
   'auth/invitations.cc',

@@ -48,7 +48,9 @@ absl::StatusOr<ExitCode> RevokeIdentity(const MasterAdminClient& master,
   const auto request = RequestFor<v1::EndIdentityRequest>(name_or_number);
   APPENDFS_ASSIGN_OR_RETURN(const v1::EndIdentityResponse answer, master.Call(request));
   PrintRevoked(answer, output);
-  return answer.unconfirmed().empty() ? ExitCode::kDone : ExitCode::kUnhealthy;
+  // A name may stand for a host, which is not locked out while it has another identity.
+  const bool may_have_access = !request.name().empty() && !answer.same_name().empty();
+  return answer.unconfirmed().empty() && !may_have_access ? ExitCode::kDone : ExitCode::kUnhealthy;
 }
 
 void PrintGuest(const v1::IdentityInfo& guest, Output& output) {
@@ -166,12 +168,23 @@ void PrintRevoked(const v1::EndIdentityResponse& answer, Output& output) {
         std::vector<std::string>(answer.unconfirmed().begin(), answer.unconfirmed().end());
     json["invited"] = Json::array();
     for (const v1::IdentityInfo& one : answer.invited()) json["invited"].push_back(ToJson(one));
+    json["same_name"] = Json::array();
+    for (const v1::IdentityInfo& one : answer.same_name()) json["same_name"].push_back(ToJson(one));
+    json["same_name_count"] = answer.same_name_count();
     json["was_last_operator"] = answer.was_last_operator();
     output.out << ToPrettyText(json) << "\n";
     return;
   }
   output.out << RoleName(ended.role()) << " " << ended.name()
-             << " is revoked and can no longer connect\n";
+             << (answer.same_name().empty() ? " is revoked and can no longer connect\n"
+                                            : " is revoked, but its host may still have access\n");
+  for (const v1::IdentityInfo& one : answer.same_name())
+    output.out << RoleName(one.role()) << " " << one.name() << " (" << StateOf(one)
+               << ") joined under the same name on " << LocalTime(one.joined_ns())
+               << " and remains valid: revoke it with 'appendfs admin identities rm "
+               << one.number() << "'\n";
+  if (const int64_t more = int64_t{answer.same_name_count()} - answer.same_name_size(); more > 0)
+    output.out << "and " << more << " more: 'appendfs admin identities' lists them\n";
   for (const std::string& server : answer.unconfirmed())
     output.out << server << " has not received the revocation yet: block " << ended.name()
                << " from it with a firewall\n";

@@ -141,7 +141,8 @@ void CaRotation::RevokeOffline(const Requester& requester, Done done) {
 // Revokes the identities of masters that were removed, or dropped when another master was forced to
 // run standalone. They will never fetch a new certificate, so the rotation would wait forever.
 void CaRotation::RevokeFormerMasters() {
-  const absl::StatusOr<IdentityRecords> identities = ReadIdentities(*log_.Snapshot());
+  const absl::StatusOr<IdentityRecords> identities =
+      ReadIdentities(*log_.Snapshot(), log_.index().servers());
   const std::vector<std::string> masters = context_.addresses();
   const std::shared_ptr<const Identity> own = context_.credentials.identity();
   if (!identities.ok() || masters.empty() || !own) return;

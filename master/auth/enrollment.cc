@@ -2,7 +2,6 @@
 
 #include <glog/logging.h>
 
-#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -45,14 +44,21 @@ void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done
     std::move(done)(Sign(joined->identity_number(), joined->identity()));
   };
   if (absl::Status valid = CheckCall(call); !valid.ok()) return answer(valid);
-  const std::string hash = Sha256(call.secret());
-  if (absl::Status known = CheckSecret(hash); !known.ok()) return answer(known);
-  invitations_.Age();
   v1::MetaOp op;
-  op.mutable_join()->set_secret_hash(hash);
-  op.mutable_join()->set_public_key(call.public_key());
-  op.mutable_join()->set_name(call.name());
-  log_.Propose(std::move(op), std::move(answer));
+  v1::JoinOp& join = *op.mutable_join();
+  join.set_secret_hash(Sha256(call.secret()));
+  join.set_public_key(call.public_key());
+  const absl::StatusOr<std::string> invited_name = CheckSecret(join);
+  if (!invited_name.ok()) return answer(invited_name.status());
+  join.set_name(invited_name->empty() ? call.name() : *invited_name);
+  invitations_.Age();
+  log_.index().PrepareJoin(join);
+  const std::string reserved = join.free_name();
+  log_.Propose(std::move(op), [this, reserved, answer = std::move(answer)](
+                                  absl::StatusOr<v1::MetaResult> joined) mutable {
+    log_.index().ReleaseName(reserved);
+    answer(std::move(joined));
+  });
 }
 
 absl::Status Enrollment::CheckCall(const v1::JoinCall& call) const {
@@ -70,14 +76,14 @@ absl::Status Enrollment::CheckCall(const v1::JoinCall& call) const {
 
 // Checks the secret against a snapshot, so that guesses by unauthenticated peers cannot fill the
 // metadata log.
-absl::Status Enrollment::CheckSecret(const std::string& hash) const {
-  const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
-  const auto has_secret = [&](const auto& one) { return one.second.secret_hash() == hash; };
-  APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*tables));
-  if (std::ranges::any_of(invitations, has_secret)) return absl::OkStatus();
+absl::StatusOr<std::string> Enrollment::CheckSecret(const v1::JoinOp& join) {
+  APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*log_.Snapshot()));
+  log_.Refresh();  // the index must have the join that has just used up a token
+  for (const auto& [number, invitation] : invitations)
+    if (invitation.secret_hash() == join.secret_hash()) return invitation.name();
   // A peer that lost the response retries, possibly after it has used up the token.
-  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentitiesWith(*tables, {hash}));
-  return std::ranges::any_of(identities, has_secret) ? absl::OkStatus() : NoSuchInvitation();
+  if (log_.index().FindSameKey(join) != 0) return std::string();
+  return NoSuchInvitation();
 }
 
 absl::StatusOr<v1::JoinAnswer> Enrollment::Sign(uint64_t number,

@@ -24,7 +24,8 @@ class Enrollment {
 
  private:
   absl::Status CheckCall(const v1::JoinCall& call) const;
-  absl::Status CheckSecret(const std::string& hash) const;
+  // Returns the name that the join token prescribes, which may be empty.
+  absl::StatusOr<std::string> CheckSecret(const v1::JoinOp& join);
   absl::StatusOr<v1::JoinAnswer> Sign(uint64_t number, const v1::IdentityRecord& identity) const;
 
   const IdentityContext& context_;

@@ -20,6 +20,7 @@
 #include "master/auth/identity_log.h"
 #include "master/state/format.h"
 #include "master/state/identity_table.h"
+#include "master/state/root_only.h"
 
 namespace appendfs {
 namespace {
@@ -34,6 +35,8 @@ constexpr Duration kAckPollInterval = std::chrono::milliseconds(100);
 constexpr Duration kAckTimeout = std::chrono::seconds(3);
 // The number of revoked clients that stay listed by name.
 constexpr uint32_t kKeepRevoked = 1000;
+// How many other identities a revocation lists. A whole fleet may share one host name.
+constexpr size_t kMaxSameName = 20;
 
 // IdentityBinder creates an identity for every connected master, so one that is revoked while
 // connected would only be created again.
@@ -45,12 +48,14 @@ bool IsMasterConnected(const IdentityContext& context, const std::string& addres
 
 // Returns the number of one valid identity that belongs to a removed master, if there is any.
 absl::StatusOr<std::optional<uint64_t>> FindIdentityToRevoke(const IdentityContext& context,
-                                                             const KeyValueReader& tables) {
+                                                             const KeyValueReader& tables,
+                                                             const IdentityIndex& index) {
   const std::shared_ptr<const Identity> own = context.credentials.identity();
   // A standalone master that has no identity yet may still adopt any master identity.
   if (own == nullptr) return std::nullopt;
   APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList members, GetMasters(tables));
-  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(tables));
+  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities,
+                            ReadIdentities(tables, index.servers()));
   const v1::ListMastersResponse live = context.masters.List();
   const std::vector<std::string> addresses =
       context.addresses();  // Unlike `members`, this list includes a standalone master.
@@ -79,7 +84,7 @@ absl::StatusOr<std::optional<uint64_t>> FindIdentityToRevoke(const IdentityConte
 // and so does `done`, which is dropped if this master stops leading first.
 void RevokeIdentitiesOfRemovedMasters(const IdentityContext& context, IdentityLog& log,
                                       absl::AnyInvocable<void() &&> done) {
-  const auto number = FindIdentityToRevoke(context, *log.Snapshot());
+  const auto number = FindIdentityToRevoke(context, *log.Snapshot(), log.index());
   // A read error needs no handling here: unreadable tables make the metadata log fail too.
   if (!number.ok() || !*number) return std::move(done)();
   v1::MetaOp op;
@@ -180,6 +185,7 @@ v1::RenewKeyResponse Identities::RenewKey(const Subject& caller,
   v1::RenewKeyResponse response;
   *response.mutable_security() =
       UpdateFor(v1::ROLE_MOUNT, holder, request.security_number(), request.next_key());
+  for (std::string& address : context_.addresses()) response.add_masters(std::move(address));
   return response;
 }
 
@@ -230,10 +236,7 @@ void Identities::InviteGuest(const v1::InviteRequest& request, const Requester& 
                              Done<v1::InviteResponse> done) {
   // Check the name before exporting the directory, so that a refusal leaves the directory
   // unchanged.
-  const absl::StatusOr<IdentityRecords> identities =
-      ReadIdentitiesWith(*log_.Snapshot(), {request.name()});
-  const absl::Status free =
-      identities.ok() ? CheckNameIsFree(*identities, request.name()) : identities.status();
+  const absl::Status free = log_.index().CheckNameIsFree(request.name());
   if (!free.ok()) return std::move(done)(free);
   exports_.Prepare(request, [this, request, requester,
                              done = std::move(done)](absl::StatusOr<Exports::Ready> ready) mutable {
@@ -260,10 +263,12 @@ void Identities::RemoveInvitation(const v1::RemoveInvitationRequest& request, Re
 
 // --- identities ------------------------------------------------------------------------------
 
-absl::StatusOr<v1::ListIdentitiesResponse> Identities::List() const {
+absl::StatusOr<v1::ListIdentitiesResponse> Identities::List(Scope scope) const {
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
   const std::vector<ConnectedPeer> peers = binder_.ListAll();
-  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(*tables));
+  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities,
+                            scope == Scope::kAll ? ReadIdentities(*tables)
+                                                 : ReadIdentities(*tables, log_.index().servers()));
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<v1::OpenConnection> open,
                             FindUnauthenticated(*tables, peers));
   v1::ListIdentitiesResponse response;
@@ -301,6 +306,15 @@ void Identities::RevokeNow(const v1::EndIdentityRequest& request, const Requeste
   for (const auto& [number, identity] : *identities)
     if (identity.inviter() == *target && !identity.ended())
       *response.add_invited() = Describe(*tables, number, identity, peers);
+  if (const v1::IdentityRecord& revoked = identities->at(*target);
+      !StoresClusterData(revoked.role())) {
+    std::vector<uint64_t> others = FindClientsJoinedAs(*identities, RequestedName(revoked));
+    std::erase(others, *target);
+    response.set_same_name_count(static_cast<uint32_t>(others.size()));
+    others.resize(std::min(others.size(), kMaxSameName));
+    for (const uint64_t number : others)
+      *response.add_same_name() = Describe(*tables, number, identities->at(number), peers);
+  }
   response.set_ended_invitations(static_cast<uint32_t>(std::ranges::count_if(
       *invitations, [&](const auto& one) { return one.second.inviter() == *target; })));
   std::string rejoin_hint;

@@ -75,7 +75,10 @@ class Identities {
   absl::StatusOr<v1::ListInvitationsResponse> ListInvitations() const;
   void RemoveInvitation(const v1::RemoveInvitationRequest& request, Requester requester,
                         Done<v1::RemoveInvitationResponse> done);
-  absl::StatusOr<v1::ListIdentitiesResponse> List() const;
+  // kServers lists only the valid masters and chunkservers, and does not read the other records.
+  enum class Scope { kAll, kServers };
+  absl::StatusOr<v1::ListIdentitiesResponse> List(Scope scope = Scope::kAll) const;
+  size_t valid_count() const { return log_.index().valid_count(); }
   // Revokes an identity. Waits a few seconds for all chunkservers to acknowledge the revocation.
   void Revoke(const v1::EndIdentityRequest& request, Requester requester,
               Done<v1::EndIdentityResponse> done);

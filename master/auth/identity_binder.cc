@@ -71,7 +71,9 @@ std::vector<ConnectedPeer> IdentityBinder::ListAll() const {
 }
 
 void IdentityBinder::BindConnected(absl::AnyInvocable<void() &&> then) {
-  const absl::StatusOr<IdentityRecords> identities = ReadIdentities(*log_.Snapshot());
+  log_.Refresh();
+  const absl::StatusOr<IdentityRecords> identities =
+      ReadIdentities(*log_.Snapshot(), log_.index().servers());
   // If the tables cannot be read, the metadata log fails too, which stops this master.
   if (!identities.ok()) return;
   std::vector<v1::MetaOp> ops = MakeBindOps(*identities, ListAll());

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <set>
 
+#include "absl/strings/numbers.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
 #include "master/state/format.h"
 #include "master/state/paths.h"
+#include "master/state/root_only.h"
 #include "master/tables/layout.h"
 #include "proto/meta_log.pb.h"
 
@@ -22,6 +24,24 @@ std::string PathOf(const KeyValueReader& tables, const v1::Export& guest_export)
   return PathOfDirectory(tables, directory).value_or("");
 }
 
+std::vector<uint64_t> FindClientsJoinedAs(const IdentityRecords& identities,
+                                          const std::string& name) {
+  const auto has_asked = [&name](const v1::IdentityRecord& identity) {
+    if (RequestedName(identity) == name) return true;
+    // Release 0.3.0 did not record the request, so any name with a suffix may stem from it.
+    int suffix = 0;
+    return identity.requested_name().empty() &&
+           absl::SimpleAtoi(identity.name().substr(identity.name().rfind('-') + 1), &suffix) &&
+           suffix > 1 && identity.name() == NameWithSuffix(name, suffix);
+  };
+  std::vector<uint64_t> numbers;
+  for (const auto& [number, identity] : identities)
+    if (!identity.ended() && !StoresClusterData(identity.role()) && has_asked(identity))
+      numbers.push_back(number);
+  std::ranges::reverse(numbers);
+  return numbers;
+}
+
 absl::StatusOr<uint64_t> ResolveIdentity(const IdentityRecords& identities, uint64_t number,
                                          const std::string& name) {
   const auto found = std::ranges::find_if(identities, [&](const auto& identity) {
@@ -29,6 +49,12 @@ absl::StatusOr<uint64_t> ResolveIdentity(const IdentityRecords& identities, uint
            (number != 0 ? identity.first == number : identity.second.name() == name);
   });
   if (found != identities.end()) return found->first;
+  if (const auto others = FindClientsJoinedAs(identities, name); number == 0 && !others.empty())
+    return MakeError(
+        v1::NO_ENTRY,
+        StrCat("there is no valid identity ", name, ", but ",
+               DescribeIdentity(others.front(), identities.at(others.front())),
+               " joined under that name and is valid; 'appendfs admin identities' lists all"));
   return MakeError(v1::NO_ENTRY,
                    StrCat("there is no valid identity ", number != 0 ? StrCat(number) : name,
                           "; 'appendfs admin identities' lists them"));
@@ -69,6 +95,9 @@ absl::StatusOr<std::vector<v1::OpenConnection>> FindUnauthenticated(
     if (peer.identity == 0) add(peer.role, peer.description, peer.join_blocker);
     if (peer.role != v1::ROLE_MOUNT) connected.insert(peer.description);
   }
+  // A closed cluster has no plaintext servers, and reading the state would walk all identities.
+  APPENDFS_ASSIGN_OR_RETURN(const auto authority, FindAuthority(tables));
+  if (authority && authority->refuses_open()) return open;
   APPENDFS_ASSIGN_OR_RETURN(const v1::SecurityState state, ReadSecurityState(tables));
   std::set<std::string> masters;
   APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList list, GetMasters(tables));

@@ -22,6 +22,11 @@ v1::IdentityInfo Describe(const KeyValueReader& tables, uint64_t number,
 // Returns the current path of a guest's directory, or an empty string if it was removed.
 std::string PathOf(const KeyValueReader& tables, const v1::Export& guest_export);
 
+// Returns the valid clients that asked for `name` when they joined, newest first. They may be one
+// reinstalled host or several hosts with one name; only an operator knows.
+std::vector<uint64_t> FindClientsJoinedAs(const IdentityRecords& identities,
+                                          const std::string& name);
+
 // Returns the number of the valid identity that an operator selected: by `number`, or by `name` if
 // `number` is 0. Names can be reused, so revoked identities are ignored. Returns NO_ENTRY if there
 // is no match.

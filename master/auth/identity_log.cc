@@ -132,9 +132,12 @@ void IdentityLog::AddExternalIdentity(const Subject& subject) {
   identity.set_name(subject.name);
   identity.set_joined_ns(context_.clock.WallNanos());
   identity.set_invited_by("an authority of your own");
-  Propose(std::move(op), [](const absl::StatusOr<v1::MetaResult>& result) {
-    LOG_IF(WARNING, !result.ok()) << result.status().message();
-  });
+  Propose(std::move(op),
+          [this, number = subject.number](const absl::StatusOr<v1::MetaResult>& result) {
+            LOG_IF(WARNING, !result.ok()) << result.status().message();
+            if (const auto stored = FindIdentity(*Snapshot(), number); stored.ok() && *stored)
+              index_.AddExternal(number, **stored);
+          });
 }
 
 std::string IdentityLog::InvitationFor(v1::Role role) const {
@@ -157,12 +160,14 @@ void IdentityLog::Refresh() {
     const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::AuthorityRecord> authority,
                               FindAuthority(*tables));
-    if (!authority || authority->state_number() == State().number()) return absl::OkStatus();
+    if (!authority) return absl::OkStatus();
+    if (authority->state_number() == State().number()) return index_.AddNew(*tables);
     APPENDFS_ASSIGN_OR_RETURN(v1::SecurityState state, ReadSecurityState(*tables));
     APPENDFS_ASSIGN_OR_RETURN(std::string hash, KeyHash(authority->certificate()));
     APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(*tables));
     APPENDFS_ASSIGN_OR_RETURN(v1::GrantKeys grant_keys, ReadGrantKeys(*tables));
     APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList masters, GetMasters(*tables));
+    APPENDFS_RETURN_IF_ERROR(index_.Rebuild(*tables, identities));
     servers_.Set(identities);
     guests_.Set(identities, std::move(grant_keys));
     {

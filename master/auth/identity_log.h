@@ -15,6 +15,7 @@
 #include "common/status.h"
 #include "master/auth/guests.h"
 #include "master/auth/identity_context.h"
+#include "master/auth/identity_index.h"
 #include "master/state/identity_table.h"
 
 namespace appendfs {
@@ -82,7 +83,10 @@ class IdentityLog {
   // state.
   ServerBindings& servers() { return servers_; }
   Guests& guests() { return guests_; }
-  // Reloads the caches if the security state has changed. Must run on `work`.
+  IdentityIndex& index() { return index_; }
+  const IdentityIndex& index() const { return index_; }
+  // Indexes new identities, and reloads the caches if the security state has changed. Must run on
+  // `work`.
   void Refresh();
 
  private:
@@ -90,6 +94,7 @@ class IdentityLog {
   Executor& work_;
   ServerBindings servers_;
   Guests guests_;
+  IdentityIndex index_;
   mutable absl::Mutex mutex_;
   v1::SecurityState state_ ABSL_GUARDED_BY(mutex_);
   v1::SecurityState server_state_ ABSL_GUARDED_BY(mutex_), client_state_ ABSL_GUARDED_BY(mutex_);

@@ -71,6 +71,9 @@ void Invitations::Age() {
 
 void Invitations::Add(const v1::InviteRequest& request, const Requester& requester,
                       Done<v1::InviteResponse> done) {
+  log_.Refresh();  // the removal of a chunkserver may have just freed the name
+  if (absl::Status free = log_.index().CheckNameIsFree(request.name()); !free.ok())
+    return std::move(done)(free);
   const absl::StatusOr<std::optional<v1::AuthorityRecord>> authority =
       FindAuthority(*log_.Snapshot());
   if (!authority.ok()) return std::move(done)(authority.status());

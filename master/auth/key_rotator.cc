@@ -129,9 +129,19 @@ void KeyRotator::Tick() {
   masters_support_rotation_ = CheckAllRunThisRelease(context_.masters).ok();
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
   const auto authority = FindAuthority(*tables);
-  const absl::StatusOr<IdentityRecords> identities = ReadIdentities(*tables);
-  if (!authority.ok() || !*authority || !identities.ok() || !masters_support_rotation_) return;
-  const std::vector<ConnectedPeer> peers = binder_.ListAll();
+  if (!authority.ok() || !*authority || !masters_support_rotation_) return;
+  std::vector<ConnectedPeer> peers = binder_.ListAll();
+  std::vector<uint64_t> numbers;
+  {
+    absl::MutexLock lock(&mutex_);
+    for (ConnectedPeer& caller : std::exchange(sessionless_, {}))
+      peers.push_back(std::move(caller));
+    for (const auto& [number, subject] : external_identities_) numbers.push_back(number);
+  }
+  for (const ConnectedPeer& peer : peers) numbers.push_back(peer.identity);
+  for (const auto& [number, presented] : presented_) numbers.push_back(number);
+  const absl::StatusOr<IdentityRecords> identities = ReadIdentities(*tables, numbers);
+  if (!identities.ok()) return;
   RotateMasterKeys(*tables, *identities, peers, **authority);
   RecordProgress(*tables, *identities, peers, **authority);
   absl::MutexLock lock(&mutex_);
@@ -162,11 +172,6 @@ void KeyRotator::RotateMasterKeys(const KeyValueReader& tables, const IdentityRe
 void KeyRotator::RecordProgress(const KeyValueReader& tables, const IdentityRecords& identities,
                                 std::vector<ConnectedPeer> peers,
                                 const v1::AuthorityRecord& authority) {
-  {
-    absl::MutexLock lock(&mutex_);
-    for (ConnectedPeer& caller : std::exchange(sessionless_, {}))
-      peers.push_back(std::move(caller));
-  }
   const Duration now = context_.clock.Monotonic();
   const Duration grace = std::clamp<Duration>(Period(tables) / 4, kMinGrace, kMaxGrace);
   const bool introduces = !authority.next_certificate().empty();

@@ -170,7 +170,8 @@ bool CallAuthorizer::IsSuccessor(uint64_t identity, uint64_t owner) const {
   const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
   const auto now = FindIdentity(*tables, identity), before = FindIdentity(*tables, owner);
   return now.ok() && *now && before.ok() && *before && (*before)->ended() &&
-         (*before)->role() == (*now)->role() && (*before)->name() == (*now)->name();
+         (*before)->role() == (*now)->role() &&
+         ((*before)->name() == (*now)->name() || RequestedName(**before) == RequestedName(**now));
 }
 
 absl::StatusOr<Guest> CallAuthorizer::FindGuest(uint64_t identity) const {

@@ -113,11 +113,11 @@ void AdviseInvitingServers(const LeaderContext& context, const v1::ListIdentitie
 
 absl::Status AddSecurity(const LeaderContext& context, v1::GetStatusResponse& status) {
   if (!context.identities || context.identities->State().number() == 0) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const v1::ListIdentitiesResponse list, context.identities->List());
+  APPENDFS_ASSIGN_OR_RETURN(const v1::ListIdentitiesResponse list,
+                            context.identities->List(Identities::Scope::kServers));
   status.set_closed(list.refuses_open());
   AdviseInvitingServers(context, list, status);
-  for (const v1::IdentityInfo& identity : list.identities())
-    status.set_identities(status.identities() + (identity.ended() ? 0 : 1));
+  status.set_identities(static_cast<uint32_t>(context.identities->valid_count()));
   status.set_open_programs(static_cast<uint32_t>(list.open_size()));
   for (std::string& warning : context.identities->Warnings())
     problems::Add(status, problems::kCredentials, std::move(warning));

@@ -146,6 +146,24 @@ absl::StatusOr<std::optional<v1::IdentityRecord>> FindIdentity(const KeyValueRea
                                        StrCat(layout::kIdentityPrefix, number));
 }
 
+absl::StatusOr<IdentityRecords> ReadIdentities(const KeyValueReader& tables,
+                                               const std::vector<uint64_t>& numbers) {
+  IdentityRecords identities;
+  for (const uint64_t number : numbers) {
+    APPENDFS_ASSIGN_OR_RETURN(auto identity, FindIdentity(tables, number));
+    if (identity) identities[number] = *std::move(identity);
+  }
+  return identities;
+}
+
+absl::StatusOr<std::vector<uint64_t>> IdentityNumbersFrom(const KeyValueReader& tables,
+                                                          uint64_t first) {
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t next, GetNumber(tables, layout::kNextIdentityKey));
+  std::vector<uint64_t> numbers;
+  for (uint64_t number = first; number < next; ++number) numbers.push_back(number);
+  return numbers;
+}
+
 absl::StatusOr<IdentityRecords> ReadIdentitiesWith(const KeyValueReader& tables,
                                                    std::initializer_list<std::string_view> texts) {
   return ReadNumbered<v1::IdentityRecord>(
@@ -168,14 +186,13 @@ absl::StatusOr<v1::IdentityRecord*> FindValidIdentity(IdentityRecords& identitie
   return &found->second;
 }
 
-absl::Status CheckNameIsFree(const IdentityRecords& identities, std::string_view name) {
-  const bool is_taken = std::ranges::any_of(identities, [&](const auto& identity) {
-    return !identity.second.ended() && identity.second.name() == name;
-  });
-  if (name.empty() || !is_taken) return absl::OkStatus();
-  return MakeError(v1::ENTRY_EXISTS,
-                   StrCat("there is an identity called ", name,
-                          ": choose another name, or revoke that identity first"));
+std::string NameWithSuffix(const std::string& name, int suffix) {
+  const std::string end = StrCat("-", suffix);
+  return name.substr(0, kMaxIdentityName - end.size()) + end;
+}
+
+const std::string& RequestedName(const v1::IdentityRecord& identity) {
+  return identity.requested_name().empty() ? identity.name() : identity.requested_name();
 }
 
 absl::StatusOr<InvitationRecords> ReadInvitations(const KeyValueReader& tables) {

@@ -34,6 +34,12 @@ absl::Status CheckMayCopyMetadata(const KeyValueReader& tables,
 // Identity records by identity number, including revoked identities.
 using IdentityRecords = std::map<uint64_t, v1::IdentityRecord>;
 absl::StatusOr<IdentityRecords> ReadIdentities(const KeyValueReader& tables);
+// Returns only those of `numbers` that exist.
+absl::StatusOr<IdentityRecords> ReadIdentities(const KeyValueReader& tables,
+                                               const std::vector<uint64_t>& numbers);
+// Returns the numbers from `first` on that have been given to identities or invitations.
+absl::StatusOr<std::vector<uint64_t>> IdentityNumbersFrom(const KeyValueReader& tables,
+                                                          uint64_t first);
 absl::StatusOr<std::optional<v1::IdentityRecord>> FindIdentity(const KeyValueReader& tables,
                                                                uint64_t number);
 // Returns the identities that contain one of `texts` in their serialized record. This avoids
@@ -42,8 +48,13 @@ absl::StatusOr<IdentityRecords> ReadIdentitiesWith(const KeyValueReader& tables,
                                                    std::initializer_list<std::string_view> texts);
 // Returns identity `number`, or ACCESS_DENIED if it does not exist or is revoked.
 absl::StatusOr<v1::IdentityRecord*> FindValidIdentity(IdentityRecords& identities, uint64_t number);
-// Returns ENTRY_EXISTS if a valid identity has this name. An empty name is always free.
-absl::Status CheckNameIsFree(const IdentityRecords& identities, std::string_view name);
+
+inline constexpr size_t kMaxIdentityName = 100;  // see common/security/subject.h
+// Returns a name such as "web7-2". Shortens `name` if the result would be too long.
+std::string NameWithSuffix(const std::string& name, int suffix);
+// Returns the name under which the peer asked to join, or its name if that was not recorded.
+const std::string& RequestedName(const v1::IdentityRecord& identity);
+
 using InvitationRecords = std::map<uint64_t, v1::InvitationRecord>;
 absl::StatusOr<InvitationRecords> ReadInvitations(const KeyValueReader& tables);
 

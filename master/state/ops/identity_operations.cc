@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_set.h"
 #include "common/security/subject.h"
@@ -21,8 +22,7 @@
 namespace appendfs {
 namespace {
 
-constexpr size_t kMaxIdentityName = 100;  // longest identity name (common/security/subject.h)
-constexpr size_t kMaxSuffix = 10;         // the longest suffix that MakeUnique appends
+constexpr size_t kMaxSuffix = 10;  // the longest suffix that MakeUnique appends
 
 std::string InvitationKey(uint64_t number) { return StrCat(layout::kInvitationPrefix, number); }
 
@@ -32,11 +32,30 @@ std::string MakeUnique(const IdentityRecords& identities, const std::string& wan
   for (const auto& [number, identity] : identities)
     if (!identity.ended()) taken.insert(identity.name());
   std::string name = wanted;
-  for (int count = 2; taken.contains(name); ++count) {
-    const std::string end = StrCat("-", count);
-    name = wanted.substr(0, kMaxIdentityName - end.size()) + end;
-  }
+  for (int suffix = 2; taken.contains(name); ++suffix) name = NameWithSuffix(wanted, suffix);
   return name;
+}
+
+// Returns the identities that `request` may repeat, or that may have taken its `free_name`.
+absl::StatusOr<IdentityRecords> ReadUnindexed(const KeyValueReader& tables,
+                                              const v1::JoinOp& request) {
+  if (request.indexed_below() == 0) return ReadIdentitiesWith(tables, {request.public_key()});
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<uint64_t> numbers,
+                            IdentityNumbersFrom(tables, request.indexed_below()));
+  numbers.push_back(request.same_key());
+  return ReadIdentities(tables, numbers);
+}
+
+absl::StatusOr<std::string> ChooseIdentityName(const KeyValueReader& tables,
+                                               const v1::JoinOp& request,
+                                               const IdentityRecords& unindexed,
+                                               const std::string& wanted) {
+  const std::string& proposed = request.free_name();
+  if (!proposed.empty() && MakeUnique(unindexed, proposed) == proposed) return proposed;
+  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords similar,
+                            ReadIdentitiesWith(tables, {std::string_view(wanted).substr(
+                                                           0, kMaxIdentityName - kMaxSuffix)}));
+  return MakeUnique(similar, wanted);
 }
 
 // Returns the identity name for a master: "m1" on the default port, and otherwise with the port, as
@@ -133,12 +152,12 @@ absl::Status ApplyAddInvitation(const v1::AddInvitationOp& request, Operation& o
   KeyValueTransaction& tables = operation.tables;
   const v1::InvitationRecord& invitation = request.invitation();
   APPENDFS_RETURN_IF_ERROR(GetAuthority(tables).status());
-  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables));
+  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities,
+                            ReadIdentities(tables, {invitation.inviter()}));
   if (invitation.inviter() != 0)
     APPENDFS_RETURN_IF_ERROR(FindValidIdentity(identities, invitation.inviter()).status());
   if (invitation.has_export_())
     APPENDFS_RETURN_IF_ERROR(CheckExported(tables, invitation.export_()));
-  APPENDFS_RETURN_IF_ERROR(CheckNameIsFree(identities, invitation.name()));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t number,
                             TakeNumbers(tables, layout::kNextIdentityKey, 1));
   PutRecord(tables, Table::kMeta, InvitationKey(number), invitation);
@@ -180,11 +199,7 @@ absl::Status ApplyJoin(const v1::JoinOp& request, Operation& operation) {
   });
   const bool is_named = found != invitations.end() && !found->second.name().empty();
   const std::string wanted = is_named ? found->second.name() : request.name();
-  // Read only the identities that matter here: those with the same key (a retry) or a similar name.
-  APPENDFS_ASSIGN_OR_RETURN(
-      IdentityRecords identities,
-      ReadIdentitiesWith(tables, {request.public_key(), std::string_view(wanted).substr(
-                                                            0, kMaxIdentityName - kMaxSuffix)}));
+  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadUnindexed(tables, request));
   for (const auto& [number, identity] : identities) {
     if (identity.public_key() != request.public_key() ||
         identity.secret_hash() != request.secret_hash())
@@ -207,7 +222,9 @@ absl::Status ApplyJoin(const v1::JoinOp& request, Operation& operation) {
 
   v1::IdentityRecord identity;
   identity.set_role(invitation.role());
-  identity.set_name(MakeUnique(identities, wanted));
+  APPENDFS_ASSIGN_OR_RETURN(*identity.mutable_name(),
+                            ChooseIdentityName(tables, request, identities, wanted));
+  identity.set_requested_name(wanted);
   identity.set_joined_ns(operation.now_ns());
   identity.set_invited_by(invitation.made_by());
   identity.set_inviter(invitation.inviter());
@@ -223,18 +240,20 @@ absl::Status ApplyJoin(const v1::JoinOp& request, Operation& operation) {
 
 absl::Status ApplyBindIdentity(const v1::BindIdentityOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
-  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables));
+  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords own, ReadIdentities(tables, {request.number()}));
   APPENDFS_ASSIGN_OR_RETURN(v1::IdentityRecord * identity,
-                            FindValidIdentity(identities, request.number()));
+                            FindValidIdentity(own, request.number()));
   SetResult(request.number(), *identity, operation.result);
   if (request.server_id() != 0) {
     if (identity->server_id() == request.server_id()) return absl::OkStatus();
+    APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(tables));
     APPENDFS_RETURN_IF_ERROR(CheckUnbound(identities, request));
     identity->set_server_id(request.server_id());
   } else {
     if (identity->seen() && identity->master() == request.master()) return absl::OkStatus();
     identity->set_master(request.master());
     identity->set_seen(true);
+    APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables));
     RevokeOtherIdentitiesOf(request, identities, tables);
   }
   PutIdentity(tables, request.number(), *identity);
@@ -243,7 +262,7 @@ absl::Status ApplyBindIdentity(const v1::BindIdentityOp& request, Operation& ope
 
 absl::Status ApplyEndIdentity(const v1::EndIdentityOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
-  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables));
+  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables, {request.number()}));
   const auto found = identities.find(request.number());
   if (found == identities.end())
     return MakeError(v1::NO_ENTRY, StrCat("there is no identity ", request.number()));

@@ -12,7 +12,7 @@ namespace appendfs {
 absl::Status ApplyRenewKey(const v1::RenewKeyOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
   APPENDFS_ASSIGN_OR_RETURN(const v1::AuthorityRecord authority, GetAuthority(tables));
-  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables));
+  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables, {request.number()}));
   APPENDFS_ASSIGN_OR_RETURN(v1::IdentityRecord * identity,
                             FindValidIdentity(identities, request.number()));
   const bool is_known =
@@ -36,12 +36,11 @@ absl::Status ApplyRenewKey(const v1::RenewKeyOp& request, Operation& operation) 
 
 absl::Status ApplyNoteKeys(const v1::NoteKeysOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
-  APPENDFS_ASSIGN_OR_RETURN(IdentityRecords identities, ReadIdentities(tables));
   bool state_changed = false;
   for (const v1::NoteKeysOp::Note& note : request.notes()) {
-    const auto found = identities.find(note.number());
-    if (found == identities.end() || found->second.ended()) continue;
-    v1::IdentityRecord& identity = found->second;
+    APPENDFS_ASSIGN_OR_RETURN(auto found, FindIdentity(tables, note.number()));
+    if (!found || found->ended()) continue;
+    v1::IdentityRecord& identity = *found;
     const uint64_t floor = std::min(note.key_floor(), identity.key());
     state_changed |= floor > identity.key_floor();
     identity.set_key_floor(std::max(identity.key_floor(), floor));
@@ -54,7 +53,8 @@ absl::Status ApplyNoteKeys(const v1::NoteKeysOp& request, Operation& operation) 
 absl::Status ApplyNoteOutsider(const v1::NoteOutsiderOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
   APPENDFS_RETURN_IF_ERROR(GetAuthority(tables).status());
-  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(tables));
+  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities,
+                            ReadIdentities(tables, {request.number()}));
   if (!identities.contains(request.number()))
     PutIdentity(tables, request.number(), request.identity());
   return absl::OkStatus();
