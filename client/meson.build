@@ -35,6 +35,7 @@ client_spool_sources = files(
   'spool/spool_diagnosis.cc',
   'spool/spool_file_system.cc',
   'spool/spool_identity.cc',
+  'spool/spool_masters.cc',
   'spool/spool_reader.cc',
   'spool/spool_session.cc',
   'spool/spool_side_files.cc',
@@ -76,6 +77,7 @@ client_meta_sources = files(
 client_impl_sources = files(
   'impl/client_components.cc',
   'impl/client_impl.cc',
+  'impl/cluster_locator.cc',
   'impl/file_impl.cc',
   'impl/open_files.cc',
   'impl/start_client.cc')

@@ -16,6 +16,7 @@
 #include "cli/support/read_secret.h"
 #include "client/local_host.h"
 #include "client/rpc/load_credentials.h"
+#include "common/link/address_probe.h"
 #include "common/link/join.h"
 #include "common/os/unique_fd.h"
 #include "common/security/saved_identities.h"
@@ -93,7 +94,11 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
   const std::string name = arguments.name.empty() ? DefaultIdentityName() : arguments.name;
   APPENDFS_RETURN_IF_ERROR(CheckSubjectName(name));
   APPENDFS_ASSIGN_OR_RETURN(const ClientOptions options, context.Options());
-  APPENDFS_ASSIGN_OR_RETURN(const JoinToken line, ReadJoinToken(arguments));
+  APPENDFS_ASSIGN_OR_RETURN(JoinToken line, ReadJoinToken(arguments));
+  // The token's masters may have been replaced. Only a master with its CA receives the secret.
+  if (!context.typed_cluster.empty() && !options.master.starts_with("unix:") &&
+      !IsAnyListening(SplitAddressList(line.masters)))
+    line.masters = StrCat(options.master, ",", line.masters);
   std::string mount_point;
   if (!arguments.mount_point.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(mount_point,
@@ -149,7 +154,8 @@ absl::Status StartServerAndPrint(const Context& context, const JoinArguments& ar
   return absl::OkStatus();
 }
 
-ExitCode JoinAndPrint(const Context& context, const JoinArguments& arguments) {
+ExitCode JoinAndPrint(Context context, const JoinArguments& arguments) {
+  context.default_master = nullptr;  // the token names the cluster
   if (arguments.starts_server) {
     const absl::Status started = StartServerAndPrint(context, arguments);
     return started.ok() ? ExitCode::kDone : context.Report(started);

@@ -182,6 +182,7 @@ absl::StatusOr<Context> WithOneIdentity(Context context) {
 absl::StatusOr<std::unique_ptr<Client>> ConnectToAny(Context context,
                                                      const std::vector<std::string>& masters) {
   context.cluster.clear();
+  context.default_master = nullptr;
   context.master = absl::StrJoin(masters, ",");
   return context.Connect();
 }

@@ -6,11 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
-#include "absl/strings/str_split.h"
 #include "cli/support/format.h"
 #include "common/permissions.h"
 #include "common/str_cat.h"
+#include "common/util/address_list.h"
 
 namespace appendfs::cli {
 namespace {
@@ -36,11 +35,10 @@ absl::Status MayChange(const FileStatus& directory, std::string_view path) {
 
 // Returns true if any master has a loopback address. One is enough, because all masters belong to
 // the same cluster.
-bool HasLoopback(std::string_view masters) {
-  for (absl::string_view master : absl::StrSplit(ToAbsl(masters), ','))
-    for (const char* const begin : {"localhost", "127.", "[::1]"})
-      if (absl::StartsWith(master, begin)) return true;
-  return false;
+bool HasLoopback(const std::string& masters) {
+  return std::ranges::any_of(SplitAddressList(masters), [](const std::string& master) {
+    return IsLoopbackAddress(master) || master.starts_with("localhost");
+  });
 }
 
 }  // namespace

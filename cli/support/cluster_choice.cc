@@ -3,7 +3,11 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdlib>
+#include <future>
 
+#include "absl/strings/str_join.h"
+#include "client/rpc/load_credentials.h"
+#include "common/link/address_probe.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -22,6 +26,19 @@ Origin OriginOf(const CLI::App& app, const std::string& flag,
   const char* const variable = std::getenv(option->get_envname().c_str());
   if (variable != nullptr && *variable != '\0') return Origin::kEnvironment;
   return option->count() > 0 ? Origin::kFile : Origin::kDefault;
+}
+
+// Returns the masters of the only cluster that the user has joined, or else `built_in`. A server at
+// that address takes precedence, so that commands for a trial cluster never go to production.
+std::string FindDefaultMaster(const std::string& built_in, const std::string& identity) {
+  absl::StatusOr<std::optional<StoredIdentity>> stored = std::optional<StoredIdentity>();
+  if (!identity.empty())
+    stored = FindOwnIdentity(built_in, identity, v1::ROLE_OPERATOR);
+  else if (const auto joined = SavedIdentities::OfThisUser().Clusters(); joined.size() == 1)
+    stored = FindIdentityInCluster(joined.front(), identity, v1::ROLE_OPERATOR);
+  if (!stored.ok() || !*stored || (*stored)->masters.empty() || IsAnyListening({built_in}))
+    return built_in;
+  return absl::StrJoin(SavedMasters(**stored), ",");
 }
 
 }  // namespace
@@ -50,6 +67,13 @@ absl::Status ChooseCluster(const CLI::App& app, const std::vector<std::string>& 
     context.master = kLocalMaster;
     context.typed_cluster = " --local";
     return absl::OkStatus();
+  }
+  if (std::max(name, address) == Origin::kDefault) {
+    // Deferred, because many subcommands need no master. All steps of one get the same result.
+    const auto found =
+        std::async(std::launch::deferred, FindDefaultMaster, context.master, context.identity)
+            .share();
+    context.default_master = [found] { return found.get(); };
   }
   if (!use_alias) context.cluster.clear();
   if (name == Origin::kCommandLine) context.typed_cluster = StrCat(" --cluster ", context.cluster);

@@ -23,8 +23,8 @@ enum class Origin { kDefault, kFile, kEnvironment, kCommandLine };
 // the command line.
 absl::StatusOr<bool> AliasTakesPrecedence(Origin name, Origin address);
 
-// Clears `context.cluster` unless it takes precedence, and sets `context.typed_cluster`. Call it
-// after `app` has parsed `arguments`.
+// Clears `context.cluster` unless it takes precedence, and sets `context.typed_cluster` and
+// `context.default_master`. Call it after `app` has parsed `arguments`.
 absl::Status ChooseCluster(const CLI::App& app, const std::vector<std::string>& arguments,
                            Context& context);
 

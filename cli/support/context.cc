@@ -16,6 +16,7 @@
 #include "client/rpc/load_credentials.h"
 #include "common/config/saved_clusters.h"
 #include "common/escape.h"
+#include "common/link/address_probe.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
 #include "common/util/units.h"
@@ -36,6 +37,16 @@ void RefuseEmptyValues(const CLI::App& verb) {
   }
 }
 
+// Asks the masters for their cluster, in case the user has joined it under another address.
+absl::Status LoadIdentityForNewAddress(const ClientOptions& options, Credentials& credentials) {
+  if (SavedIdentities::OfThisUser().Clusters().empty()) return absl::OkStatus();
+  const absl::Status refusal =
+      GreetWithoutIdentity(SplitAddressList(options.master), options.connect_timeout);
+  APPENDFS_ASSIGN_OR_RETURN(const auto stored,
+                            FindIdentityAfterRefusal(refusal, v1::ROLE_OPERATOR));
+  return stored ? InstallIdentity(*stored, credentials) : absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<ClientOptions> Context::Options() const {
@@ -46,7 +57,8 @@ absl::StatusOr<ClientOptions> Context::Options() const {
   if (master.starts_with(kSocketPrefix)) {
     options.master = master;
   } else if (cluster.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(options.master, ParseAddresses(master, kMasterPort));
+    APPENDFS_ASSIGN_OR_RETURN(
+        options.master, ParseAddresses(default_master ? default_master() : master, kMasterPort));
   } else {
     APPENDFS_ASSIGN_OR_RETURN(SavedCluster saved, SavedClusters::OfThisUser().Find(cluster));
     options.master = std::move(saved.master);
@@ -73,6 +85,8 @@ absl::StatusOr<CallOptions> Context::Calls() const {
   // for other servers.
   if (!options.master.starts_with(kSocketPrefix) || !identity.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(calls.credentials, LoadCredentials(options.master, identity));
+    if (identity.empty() && !calls.credentials->identity())
+      APPENDFS_RETURN_IF_ERROR(LoadIdentityForNewAddress(options, *calls.credentials));
     calls.reloader = std::make_shared<ReloadingIdentity>(
         options.master, identity, calls.credentials, SystemClock().Monotonic());
   }

@@ -35,6 +35,8 @@ struct Context {
   bool keep_removed = false;  // as in ClientOptions; set by a subcommand
   // The selected subcommand's action. It is set during parsing, and `main` runs it afterwards.
   std::function<ExitCode()> action;
+  // Set if the user has named no cluster. Returns what to use in place of `master`.
+  std::function<std::string()> default_master;
 
   // `Options` builds the client options, and `Connect` connects with them. Errors: INVALID for a
   // malformed --timeout, NO_ENTRY for an unknown cluster alias, and for `Connect` those of

@@ -118,14 +118,23 @@ class MasterAdminClient::Connection {
     options_.MaybeReloadIdentity();
     const SystemClock clock;
     const Duration end = clock.Monotonic() + options_.timeout;
-    std::vector<Address> discovered;
+    std::vector<Address> discovered, saved;
     while (true) {
       std::set<std::shared_ptr<const ReconnectingChannel>> slow;
-      const absl::Status status = TryEachMaster(discovered, [&](const Address& master) {
+      const auto attempt = [&](const Address& master) {
         absl::Status result = call(master);
         if (DetailOf(result) == v1::Error::HANDSHAKE_TIMEOUT) slow.insert(master.channel);
         return result;
-      });
+      };
+      absl::Status status = TryEachMaster(masters_, discovered, attempt);
+      if (HasReason(status, v1::UNREACHABLE) && saved.empty() && options_.reloader)
+        for (const std::string& name : options_.reloader->FindOtherMasters())
+          saved.push_back(To(name));
+      if (HasReason(status, v1::UNREACHABLE) && !saved.empty()) {
+        // If these are down too, the error names the master that the user gave.
+        absl::Status second = TryEachMaster(saved, discovered, attempt);
+        if (!HasReason(second, v1::UNREACHABLE)) status = std::move(second);
+      }
       const Duration left = end - clock.Monotonic();
       const bool found = !HasReason(status, v1::UNREACHABLE) && !HasReason(status, v1::NOT_LEADER);
       if (found || slow.empty() || left < kChannelConnectTimeout) return status;
@@ -134,23 +143,23 @@ class MasterAdminClient::Connection {
   }
   // Tries each master in turn. If the only ones that respond are followers, discovers the leader
   // and tries that. `discovered` keeps the channels to such leaders.
-  absl::Status TryEachMaster(std::vector<Address>& discovered,
+  absl::Status TryEachMaster(const std::vector<Address>& masters, std::vector<Address>& discovered,
                              absl::FunctionRef<absl::Status(const Address&)> call) const {
     absl::Status last = NoMaster();
     bool reached_follower = false;
-    for (const Address& master : masters_) {
+    for (const Address& master : masters) {
       last = call(master);
       if (!IsTransient(last)) return last;
       // Do not redirect a caller on a local socket, which may have no identity for other masters.
       // The error names the leader instead.
       reached_follower |= HasReason(last, v1::NOT_LEADER) && !IsLocal(master.name);
     }
-    return reached_follower ? SearchLeader(discovered, call) : last;
+    return reached_follower ? SearchLeader(masters, discovered, call) : last;
   }
-  absl::Status SearchLeader(std::vector<Address>& discovered,
+  absl::Status SearchLeader(const std::vector<Address>& masters, std::vector<Address>& discovered,
                             absl::FunctionRef<absl::Status(const Address&)> call) const {
     std::vector<std::string> names;
-    for (const Address& master : masters_)
+    for (const Address& master : masters)
       if (!IsLocal(master.name)) names.push_back(master.name);
     LeaderSearch search(names, options_.credentials);
     const SystemClock clock;

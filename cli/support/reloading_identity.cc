@@ -26,11 +26,24 @@ void ReloadingIdentity::MaybeReload(Duration now) {
     if (now - read_at_ < kReloadInterval) return;
     read_at_ = now;
   }
-  const absl::StatusOr<std::optional<StoredIdentity>> stored =
-      FindOwnIdentity(masters_, identity_, v1::ROLE_OPERATOR);
+  const std::optional<StoredIdentity> stored = Read();
   // Errors can be ignored: if the current identity is no longer valid, the server reports that.
-  if (stored.ok() && *stored && Replaces(*(*stored)->identity, credentials_->identity().get()))
-    InstallIdentity(**stored, *credentials_).IgnoreError();
+  if (stored && Replaces(*stored->identity, credentials_->identity().get()))
+    InstallIdentity(*stored, *credentials_).IgnoreError();
+}
+
+AddressList ReloadingIdentity::FindOtherMasters() const {
+  // Only TLS proves that a saved address still belongs to the cluster.
+  const std::optional<StoredIdentity> stored = credentials_->identity() ? Read() : std::nullopt;
+  return stored ? FindReplacementMasters(masters_, *stored) : AddressList();
+}
+
+std::optional<StoredIdentity> ReloadingIdentity::Read() const {
+  const std::shared_ptr<const Identity> current = credentials_->identity();
+  const auto stored =
+      current ? FindIdentityInCluster(current->subject().cluster_uuid, identity_, v1::ROLE_OPERATOR)
+              : FindOwnIdentity(masters_, identity_, v1::ROLE_OPERATOR);
+  return stored.ok() ? *stored : std::nullopt;
 }
 
 }  // namespace appendfs::cli

@@ -1,12 +1,15 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "common/security/credentials.h"
+#include "common/security/identity_file.h"
+#include "common/util/address_list.h"
 
 namespace appendfs::cli {
 
@@ -23,8 +26,12 @@ class ReloadingIdentity {
   // Call this before each RPC. Rereads the file at most every five seconds, and installs a newer
   // identity in the credentials. An unreadable file is ignored.
   void MaybeReload(Duration now);
+  // Returns the masters to try if the given ones are gone; see FindReplacementMasters.
+  AddressList FindOtherMasters() const;
 
  private:
+  std::optional<StoredIdentity> Read() const;
+
   const std::string masters_, identity_;
   const std::shared_ptr<Credentials> credentials_;
   absl::Mutex mutex_;

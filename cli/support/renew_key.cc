@@ -18,16 +18,25 @@ constexpr auto kSigningPollInterval = std::chrono::milliseconds(10);
 // identity. Returns false if that fails.
 bool SaveIdentity(const Context& context, const std::shared_ptr<const Identity>& identity,
                   Credentials& credentials) {
-  const absl::StatusOr<ClientOptions> options = context.Options();
-  if (!options.ok()) return false;
   absl::StatusOr<std::optional<StoredIdentity>> stored =
-      FindOwnIdentity(options->master, context.identity, v1::ROLE_OPERATOR);
+      FindIdentityInCluster(identity->subject().cluster_uuid, context.identity, v1::ROLE_OPERATOR);
   if (!stored.ok() || !*stored || !((*stored)->identity->subject() == identity->subject()))
     return false;
   (*stored)->identity = identity;
   (*stored)->state = credentials.state();
   (*stored)->state.clear_open_servers();
   return SaveIdentityTo(**stored, context.identity).ok() && credentials.SetIdentity(identity).ok();
+}
+
+// Saves new addresses with the identity, so that later commands survive the replacement of masters.
+void SaveMasters(const Context& context, const Identity& identity, const AddressList& announced) {
+  const absl::StatusOr<ClientOptions> options = context.Options();
+  if (!options.ok() || options->master.starts_with("unix:")) return;
+  auto stored =
+      FindIdentityInCluster(identity.subject().cluster_uuid, context.identity, v1::ROLE_OPERATOR);
+  if (stored.ok() && *stored &&
+      LearnMasters(options->master, context.identity, announced, **stored))
+    SaveIdentityTo(**stored, context.identity).IgnoreError();  // the next command tries again
 }
 
 }  // namespace
@@ -46,6 +55,9 @@ void RenewKeyIfDue(const Context& context, const MasterAdminClient& master) {
     request.set_security_number(credentials->state_number());
     request.set_next_key(renewal.next_key());
     const absl::StatusOr<v1::RenewKeyResponse> answer = master.Call(request);
+    if (answer.ok() && calls == 0)
+      SaveMasters(context, *credentials->identity(),
+                  {answer->masters().begin(), answer->masters().end()});
     if (!answer.ok() || answer->security().number() == 0) return;
     const bool knows_more = answer->security().number() != credentials->state_number();
     credentials->UpdateState(answer->security());

@@ -60,6 +60,19 @@ uint64_t ProcessIdentifier(const Session& session) {
   return uint64_t{1} << 63 | uint64_t{random()} << 32 | random();
 }
 
+absl::Status ExplainConnectError(const ClientOptions& options, const absl::Status& error) {
+  if (HasReason(error, v1::WRONG_CLUSTER) && !options.spool_directory.empty())
+    return MakeError(
+        v1::WRONG_CLUSTER,
+        StrCat(error.message(),
+               ", and use a separate spool directory for each cluster (option spool=DIR, now ",
+               options.spool_directory, ")"));
+  if (!IsTransient(error) || HasReason(error, v1::NOT_LEADER)) return error;
+  return MakeError(v1::UNREACHABLE,
+                   StrCat("no answer from the master at ", options.master, " (",
+                          FromAbsl(error.message()), "): is appendfs-master running there?"));
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
@@ -72,35 +85,47 @@ absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
       options.keep_names ? std::make_unique<MetaCache>() : nullptr;
   APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<ClientIdentity> identity,
                             ClientIdentity::Begin(options.master, options.identity));
+  const bool is_successor = journal != nullptr && journal->restarts > 0;
+  APPENDFS_ASSIGN_OR_RETURN(auto locator, ClusterLocator::Locate(options, is_successor, *identity));
   std::unique_ptr<MasterClient> master =
       MasterClient::Create(options.master, *timers, clock, identity.get());
   if (meta_cache) master->Watch(*meta_cache);
   const bool may_defer =
       known && (options.cluster_uuid.empty() || options.cluster_uuid == known->uuid);
-  const bool is_successor = journal != nullptr && journal->restarts > 0;
   const Session::Options session_options{options.cluster_uuid, options.description, journal,
                                          options.keep_removed};
+  const auto open = [&] {
+    return Session::Open(*master, clock, session_options,
+                         clock.Monotonic() + options.connect_timeout);
+  };
   // Programs are blocked while a successor starts, so it must not wait for a master.
   absl::StatusOr<std::unique_ptr<Session>> session =
       may_defer && is_successor && !journal->records.Get({RecordKind::kSession})
           ? MakeError(v1::UNREACHABLE, "the previous daemon had not connected yet")
-          : Session::Open(*master, clock, session_options,
-                          clock.Monotonic() + options.connect_timeout);
-  if (may_defer && IsTransient(session.status())) {
+          : open();
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_loaded, identity->LoadAfterRefusal(session.status()));
+  if (has_loaded) {
+    master->Reconnect();
+    session = open();
+  }
+  // A restored cluster has a new CA. It has not revoked this host, which spools until it has
+  // joined.
+  const bool is_outage =
+      IsTransient(session.status()) || DetailOf(session.status()) == v1::Error::UNTRUSTED_SERVER;
+  if (may_defer && is_outage) {
     LOG(WARNING) << "starting without the cluster, and connecting in the background: "
                  << session.status().message();
     session = Session::Defer(*master, clock, session_options, *known);
   }
-  if (!session.ok()) {
-    if (!IsTransient(session.status()) || HasReason(session.status(), v1::NOT_LEADER))
-      return identity->WithIdentity(session.status());
-    return identity->WithIdentity(MakeError(
-        v1::UNREACHABLE,
-        StrCat("no answer from the master at ", options.master, " (",
-               FromAbsl(session.status().message()), "): is appendfs-master running there?")));
+  if (!session.ok()) return identity->WithIdentity(ExplainConnectError(options, session.status()));
+  const bool has_reached_leader = !is_successor && !(*session)->is_deferred();
+  if (!has_reached_leader) {
+    const absl::Status loaded = identity->ExpectCluster((*session)->cluster_uuid());
+    LOG_IF(WARNING, !loaded.ok()) << loaded.message();
   }
   std::unique_ptr<ClientSpool> spool;
   if (!options.spool_directory.empty()) {
+    identity->cluster()->WaitForCluster();
     APPENDFS_ASSIGN_OR_RETURN(
         spool,
         ClientSpool::Open(*master, clock,
@@ -108,11 +133,20 @@ absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
                            options.description, ClientId(ProcessIdentifier(**session)),
                            (*session)->is_deferred(), may_defer, is_successor},
                           clock.Monotonic() + options.connect_timeout));
+    if (has_reached_leader) locator->SaveMasters();
   }
-  return std::make_unique<ClientComponents>(
+  auto components = std::make_unique<ClientComponents>(
       std::move(options), std::move(timers), MakeThreadExecutor("afs-background"),
       std::move(meta_cache), std::move(master), *std::move(session), std::move(identity),
       std::move(spool), journal);
+  if (components->spool_) components->KeepMastersSaved(std::move(locator));
+  return components;
+}
+
+void ClientComponents::KeepMastersSaved(std::unique_ptr<ClusterLocator> locator) {
+  locator_ = std::move(locator);
+  identity_->cluster()->OnMasters(
+      [this] { background_->Post([this] { locator_->SaveMasters(); }); });
 }
 
 ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Executor> timers,
@@ -136,7 +170,8 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
       identity_(std::move(identity)),
       master_(std::move(master)),
       session_(std::move(session)) {
-  auto lock_client = LockClient::Create(options_.master, clock_, identity_->credentials());
+  auto lock_client = LockClient::Create(options_.master.substr(0, options_.master.find(',')),
+                                        clock_, identity_->credentials(), session_->cluster_uuid());
   master_->Follow([this, &client = *lock_client](const std::string& address, uint64_t incarnation) {
     client.Follow(address);
     session_->OnLeader(incarnation);
@@ -234,6 +269,7 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
 // because a file with an abandoned close is released as soon as its queue is empty. The append
 // streams stay alive, with closed links, for late OpenTail responses.
 ClientComponents::~ClientComponents() {
+  identity_->cluster()->OnMasters(nullptr);
   identity_->Stop();
   session_->Close();
   if (has_spool()) spool_->StopKeepingAlive();

@@ -15,6 +15,7 @@
 #include "client/append/queue_budget.h"
 #include "client/appendfs.h"
 #include "client/impl/append_components.h"
+#include "client/impl/cluster_locator.h"
 #include "client/impl/file_impl.h"
 #include "client/impl/log_locks.h"
 #include "client/impl/open_files.h"
@@ -157,6 +158,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   void AddParts(FileState& state, const v1::FilePlan* plan);
   OpenFiles::Hooks MakeHooks();
   void CheckIdleFilesLater(Executor& on);
+  void KeepMastersSaved(std::unique_ptr<ClusterLocator> locator);
   void FitCacheLater(Executor& on);
 
   const ClientOptions options_;
@@ -175,6 +177,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   std::unique_ptr<Executor> background_;   // runs work that may block
   std::unique_ptr<MetaCache> meta_cache_;  // null if metadata is not cached
   std::unique_ptr<ClientIdentity> identity_;
+  std::unique_ptr<ClusterLocator> locator_;  // null without a spool; used on `background_`
   std::unique_ptr<MasterClient> master_;
   std::unique_ptr<Session> session_;
   std::unique_ptr<MasterLocks> locks_;

@@ -5,7 +5,6 @@
 #include <filesystem>
 #include <utility>
 
-#include "absl/strings/str_join.h"
 #include "client/rpc/load_credentials.h"
 #include "common/security/tls_errors.h"
 #include "common/str_cat.h"
@@ -45,11 +44,36 @@ absl::StatusOr<std::unique_ptr<ClientIdentity>> ClientIdentity::Begin(const std:
   return begun;
 }
 
+absl::Status ClientIdentity::ExpectCluster(const std::string& cluster_uuid) {
+  cluster_->SetUuid(cluster_uuid);
+  APPENDFS_RETURN_IF_ERROR(Renew("").status());
+  absl::MutexLock lock(&mutex_);
+  if (stored_) cluster_->AddSaved(OtherSavedMasters(masters_, *stored_));
+  return absl::OkStatus();
+}
+
+void ClientIdentity::FindReplacedMasters() {
+  std::optional<StoredIdentity> stored;
+  {
+    absl::MutexLock lock(&mutex_);
+    stored = stored_;
+  }
+  if (stored) cluster_->AddSaved(FindReplacementMasters(masters_, *stored));
+}
+
+absl::StatusOr<bool> ClientIdentity::LoadAfterRefusal(const absl::Status& refusal) {
+  if (!identity_.empty() || credentials_->identity() != nullptr) return false;
+  APPENDFS_ASSIGN_OR_RETURN(auto stored, FindIdentityAfterRefusal(refusal, v1::ROLE_MOUNT, saved_));
+  if (!stored) return false;
+  APPENDFS_RETURN_IF_ERROR(Install(*std::move(stored)));
+  return true;
+}
+
 void ClientIdentity::Start(std::function<void()> renewed) {
+  SaveMasters();  // a short command may end before the worker runs
   absl::MutexLock lock(&mutex_);
   renewed_ = std::move(renewed);
   if (due_) StartCheck();
-  if (has_new_masters_) SaveMasters();
 }
 
 void ClientIdentity::Stop() {
@@ -108,6 +132,10 @@ void ClientIdentity::UseKey(const std::shared_ptr<const Identity>& renewed) {
 void ClientIdentity::Describe(v1::KeepAliveRequest& request) {
   request.set_security_number(credentials_->state_number());
   request.set_next_key(renewal_.next_key());
+  PollFile();
+}
+
+void ClientIdentity::PollFile() {
   {
     absl::MutexLock lock(&mutex_);
     if (!renewed_ || !stored_ ||
@@ -120,22 +148,26 @@ void ClientIdentity::Describe(v1::KeepAliveRequest& request) {
 void ClientIdentity::OnMasters(const std::vector<std::string>& masters) {
   absl::MutexLock lock(&mutex_);
   if (!stored_) return;
-  const std::string before = stored_->masters;
-  AddMasters(absl::StrJoin(masters, ","), *stored_);
-  if (stored_->masters == before) return;
-  has_new_masters_ = true;
-  if (renewed_) SaveMasters();
+  has_new_masters_ |= LearnMasters(masters_, identity_, masters, *stored_);
+  if (has_new_masters_ && renewed_) Worker().Post([this] { SaveMasters(); });
 }
 
 void ClientIdentity::SaveMasters() {
-  has_new_masters_ = false;
-  Worker().Post([this, stored = *stored_] {
-    const absl::StatusOr<std::string> saved = Save(stored);
-    if (!saved.ok())
-      LOG(WARNING) << "cannot save the new list of masters, so this host will not find its "
-                      "identity by their addresses: "
-                   << saved.status().message();
-  });
+  std::string masters;
+  {
+    absl::MutexLock lock(&mutex_);
+    if (!std::exchange(has_new_masters_, false)) return;
+    masters = stored_->masters;
+  }
+  // Read the file again, so as not to overwrite a key that another process has just saved.
+  absl::StatusOr<std::optional<StoredIdentity>> stored = FindStored();
+  absl::Status saved = stored.status();
+  if (stored.ok() && *stored) {
+    AddMasters(masters, **stored);
+    saved = Save(**stored).status();
+  }
+  LOG_IF(WARNING, !saved.ok()) << "cannot save the new list of masters with the identity: "
+                               << saved.message();
 }
 
 Executor& ClientIdentity::Worker() {
@@ -207,8 +239,7 @@ void ClientIdentity::Check(const std::string& invitation) {
 }
 
 absl::StatusOr<bool> ClientIdentity::Renew(const std::string& invitation) {
-  APPENDFS_ASSIGN_OR_RETURN(std::optional<StoredIdentity> stored,
-                            FindOwnIdentity(masters_, identity_, v1::ROLE_MOUNT, saved_));
+  APPENDFS_ASSIGN_OR_RETURN(std::optional<StoredIdentity> stored, FindStored());
   // Join even if an operator's identity is saved, because that may be revoked before this host's
   // mounts end. But never replace the identity in an explicitly configured file.
   const bool is_meant =
@@ -217,11 +248,24 @@ absl::StatusOr<bool> ClientIdentity::Renew(const std::string& invitation) {
     APPENDFS_ASSIGN_OR_RETURN(stored, JoinAndSave(invitation));
   }
   if (!stored || !Replaces(*stored->identity, credentials_->identity().get())) return false;
-  APPENDFS_RETURN_IF_ERROR(InstallIdentity(*stored, *credentials_));
-  renewal_.Abandon();
-  absl::MutexLock lock(&mutex_);
-  stored_ = *std::move(stored);
+  APPENDFS_RETURN_IF_ERROR(Install(*std::move(stored)));
   return true;
+}
+
+absl::StatusOr<std::optional<StoredIdentity>> ClientIdentity::FindStored() const {
+  const std::string uuid = cluster_->uuid();
+  return uuid.empty() ? FindOwnIdentity(masters_, identity_, v1::ROLE_MOUNT, saved_)
+                      : FindIdentityInCluster(uuid, identity_, v1::ROLE_MOUNT, saved_);
+}
+
+absl::Status ClientIdentity::Install(StoredIdentity stored) {
+  APPENDFS_RETURN_IF_ERROR(InstallIdentity(stored, *credentials_));
+  renewal_.Abandon();
+  // The cluster may have been restored at another address.
+  if (!cluster_->uuid().empty()) cluster_->AddSaved(OtherSavedMasters(masters_, stored));
+  absl::MutexLock lock(&mutex_);
+  stored_ = std::move(stored);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<StoredIdentity> ClientIdentity::JoinAndSave(const std::string& invitation) const {

@@ -8,6 +8,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "client/rpc/known_cluster.h"
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/link/join.h"
@@ -38,6 +39,16 @@ class ClientIdentity {
   ~ClientIdentity() { Stop(); }
 
   const std::shared_ptr<Credentials>& credentials() const { return credentials_; }
+  const std::shared_ptr<KnownCluster>& cluster() const { return cluster_; }
+
+  // The next three methods may block, and are called before Start.
+  // Binds the client to a cluster without asking a master, and loads the identity for it.
+  absl::Status ExpectCluster(const std::string& cluster_uuid);
+  // Adds the masters that are saved with the identity if the configured ones are gone.
+  void FindReplacedMasters();
+  // Loads a saved identity after a master has refused the client for having none, which happens if
+  // the configured address is new to this host. Returns true if the caller should connect again.
+  absl::StatusOr<bool> LoadAfterRefusal(const absl::Status& refusal);
 
   // Allows the identity to change from now on. Until Stop, `renewed` runs on a worker thread after
   // each change, and should reconnect.
@@ -48,6 +59,8 @@ class ClientIdentity {
   // Fills in the identity fields of a KeepAlive. Also triggers a periodic check of the identity
   // file, which an operator or another process with the same identity may have replaced.
   void Describe(v1::KeepAliveRequest& request);
+  // Triggers only that check. Joining again may be what ends an outage.
+  void PollFile();
   // Handles the security state in a master's response. `is_proven` means that the connection has
   // authenticated its peer as a master.
   void OnAnswer(const v1::SecurityState& state, const std::string& invitation, bool is_proven);
@@ -69,16 +82,19 @@ class ClientIdentity {
   void Check(const std::string& invitation);
   // Reloads the identity, or joins with `invitation`. Returns true if the identity has changed.
   absl::StatusOr<bool> Renew(const std::string& invitation);
+  absl::StatusOr<std::optional<StoredIdentity>> FindStored() const;
+  absl::Status Install(StoredIdentity stored);
   absl::StatusOr<StoredIdentity> JoinAndSave(const std::string& invitation) const;
   absl::StatusOr<std::string> Save(const StoredIdentity& stored) const;
   Executor& Worker() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void SaveMasters() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void SaveMasters() ABSL_LOCKS_EXCLUDED(mutex_);
 
   const std::string masters_, identity_;
   const SavedIdentities saved_;
   const JoinBy join_;
   const SystemClock clock_;
   const std::shared_ptr<Credentials> credentials_ = std::make_shared<Credentials>();
+  const std::shared_ptr<KnownCluster> cluster_ = std::make_shared<KnownCluster>();
   KeyRenewal renewal_;
 
   absl::Mutex mutex_;

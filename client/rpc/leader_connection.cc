@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_join.h"
 #include "common/interruption.h"
+#include "common/security/tls_errors.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
@@ -53,11 +55,13 @@ class LeaderConnection::Waiting {
 };
 
 LeaderConnection::LeaderConnection(std::vector<std::string> configured, Executor& timers,
-                                   const Clock& clock, std::shared_ptr<Credentials> credentials)
+                                   const Clock& clock, std::shared_ptr<Credentials> credentials,
+                                   std::shared_ptr<KnownCluster> cluster)
     : timers_(timers),
       clock_(clock),
       threads_("master-link", /*threads=*/1, std::move(credentials)),
       configured_(std::move(configured)),
+      cluster_(std::move(cluster)),
       leaders_(std::make_shared<LeaderWatch>(
           threads_, timers, clock, configured_,
           [this](const LeaderWatch::Leader& leader) { OnLeaderUpdate(leader); })),
@@ -86,7 +90,8 @@ void LeaderConnection::Stop() {
 }
 
 std::shared_ptr<MasterCallLink> LeaderConnection::LinkTo(const std::string& address) {
-  auto link = std::make_shared<MasterCallLink>(threads_, timers_, clock_, address, "");
+  auto link =
+      std::make_shared<MasterCallLink>(threads_, timers_, clock_, address, cluster_->uuid());
   link->invalidations().Listen(this);
   return link;
 }
@@ -121,8 +126,8 @@ void LeaderConnection::CheckStall() {
   if (probe_ && (!is_stalled || probe_->address() != announced_leader_)) unused.swap(probe_);
   if (!is_stalled || stopped_ || announced_leader_.empty()) return;
   if (!probe_)
-    probe_ =
-        std::make_shared<MasterProbe>(threads_, timers_, clock_, announced_leader_, cluster_uuid_);
+    probe_ = std::make_shared<MasterProbe>(threads_, timers_, clock_, announced_leader_,
+                                           cluster_->uuid());
   // A failure may be reported on the timer thread after Stop(), so that path does not use `this`.
   probe_->Send({}, [this, leaders = leaders_, &clock = clock_,
                     leader = announced_leader_](const MasterProbe::Result& result) {
@@ -138,22 +143,17 @@ void LeaderConnection::CheckStall() {
 }
 
 void LeaderConnection::FindLeader() {
-  std::vector<std::string> masters;
-  std::string cluster_uuid;
   {
     absl::MutexLock lock(&mutex_);
     if (!is_replicated_ || std::exchange(discovering_, true)) return;
-    masters = masters_;
-    cluster_uuid = cluster_uuid_;
   }
-  leaders_->StartPolling(masters, cluster_uuid);
+  leaders_->StartPolling(cluster_->masters(), cluster_->uuid());
 }
 
 void LeaderConnection::OnMasters(const std::vector<std::string>& masters) {
   bool again = false;
   {
     absl::MutexLock lock(&mutex_);
-    masters_ = masters;
     is_replicated_ = !masters.empty() || configured_.size() > 1;
     // A list of one master means that more are about to be added. Start discovery now, because this
     // master may fail after that.
@@ -165,15 +165,15 @@ void LeaderConnection::OnMasters(const std::vector<std::string>& masters) {
 }
 
 void LeaderConnection::OnCluster(const std::string& cluster_uuid) {
+  cluster_->SetUuid(cluster_uuid);
   absl::MutexLock lock(&mutex_);
-  cluster_uuid_ = cluster_uuid;
+  current_.link->ExpectCluster(cluster_->uuid());
 }
 
 std::vector<std::string> LeaderConnection::Known() const {
-  std::vector<std::string> known, all = leaders_->masters();
-  all.insert(all.end(), configured_.begin(), configured_.end());
-  for (const std::string& address : all)
-    if (std::ranges::find(known, address) == known.end()) known.push_back(address);
+  AddressList known;
+  for (const AddressList& more : {leaders_->masters(), cluster_->masters(), configured_})
+    known = MergeAddresses(std::move(known), more);
   return known;
 }
 std::string LeaderConnection::Addresses() const { return absl::StrJoin(Known(), ", "); }
@@ -206,6 +206,7 @@ void LeaderConnection::Reconnect() {
     absl::MutexLock lock(&mutex_);
     address = current_.link->address();
     number = current_.number;
+    foreign_.clear();  // the new identity may trust them
   }
   SwitchTo(address, number, /*wake_waiters=*/true);
 }
@@ -240,7 +241,11 @@ bool LeaderConnection::AcceptResponse(const MasterCallLink& link, uint64_t numbe
     incarnation_.compare_exchange_strong(known, announced);
     followed_ = 0;
   }
-  if (failing_since_.load() != Duration::zero()) failing_since_ = Duration::zero();
+  if (failing_since_.load() != Duration::zero() || followed_ != number) {
+    failing_since_ = Duration::zero();
+    absl::MutexLock lock(&mutex_);
+    foreign_.clear();
+  }
   unanswered_since_ = Duration::zero();
   if (followed_ != number) NotifyListener();
   return true;
@@ -256,13 +261,16 @@ bool LeaderConnection::KeepsLeading(uint64_t incarnation) {
 void LeaderConnection::NotifyListener() {
   MasterClient::OnLeader notify;
   std::string address;
+  uint64_t number = 0;
   {
     absl::MutexLock lock(&mutex_);
-    followed_ = current_.number;
+    followed_ = number = current_.number;
     notify = on_leader_;
     address = current_.link->address();
   }
   if (notify) notify(address, incarnation_);
+  // This call may have overtaken that for a newer link, so the next response repeats it.
+  if (number != number_) followed_ = 0;
 }
 
 void LeaderConnection::Follow(MasterClient::OnLeader on_leader) {
@@ -283,18 +291,56 @@ bool LeaderConnection::OnFailed(const LeaderLink& route, const absl::Status& why
   Duration since = Duration::zero();
   if (failing_since_.compare_exchange_strong(since, now)) since = now;
   const bool is_standby = HasReason(why, v1::NOT_LEADER);
-  if (is_standby) is_replicated_ = true;
+  // Saved masters are polled in parallel, because each lost host would cost a timeout.
+  if (is_standby || (incarnation_ == 0 && Known().size() > 1)) is_replicated_ = true;
   FindLeader();
   const bool expects_update = is_standby || leaders_->IsListening();
   if (expects_update && now < since + kTryOthers) return true;
   // A slow handshake has its own timeout, and would start over after a switch.
   if (route.link->is_connecting() && HasReason(why, v1::TIMED_OUT)) return expects_update;
-  const std::vector<std::string> known = Known();
-  const auto at = std::ranges::find(known, route.link->address());
-  if (known.size() > 1)
-    SwitchTo(at == known.end() || at + 1 == known.end() ? known.front() : *(at + 1), route.number,
-             /*wake_waiters=*/false);
+  // No other address can help while the only master is connected.
+  if (is_replicated_ || route.link->incarnation() == 0)
+    SwitchToNext(route.link->address(), route.number);
   return expects_update;
+}
+
+void LeaderConnection::SwitchToNext(const std::string& address, uint64_t from) {
+  const std::vector<std::string> known = Known();
+  const auto at = std::ranges::find(known, address);
+  const std::string& next = at == known.end() || at + 1 == known.end() ? known.front() : *(at + 1);
+  if (next != address) SwitchTo(next, from, /*wake_waiters=*/false);
+}
+
+bool LeaderConnection::IsFromForeignServer(const MasterCallLink& link,
+                                           const absl::Status& error) const {
+  // No master has greeted, so this is another protocol, such as HTTP, and not an invalid request.
+  if (HasReason(error, v1::INVALID)) return link.incarnation() == 0;
+  if (!HasReason(error, v1::ACCESS_DENIED)) return HasReason(error, v1::WRONG_CLUSTER);
+  if (DetailOf(error) == v1::Error::UNTRUSTED_SERVER) return true;
+  const std::string own = cluster_->uuid(), theirs = ToProto(error).cluster_uuid();
+  return !own.empty() && !theirs.empty() && own != theirs;
+}
+
+absl::Status LeaderConnection::OnForeignServer(std::string address, uint64_t number,
+                                               const absl::Status& error) {
+  // The caller has asked for a cluster by its id, and configured a master of another one.
+  if (HasReason(error, v1::WRONG_CLUSTER) && cluster_->uuid().empty()) return error;
+  AddressList untried = Known();
+  {
+    absl::MutexLock lock(&mutex_);
+    foreign_.insert(address);
+    for (const std::string& one : foreign_) std::erase(untried, one);
+  }
+  SwitchToNext(address, number);
+  if (untried.empty() && !cluster_->waits_for_cluster()) return error;
+  const bool may_be_restored =
+      DetailOf(error) == v1::Error::UNTRUSTED_SERVER && !IsCertificateDateError(error);
+  return MakeError(
+      v1::UNREACHABLE,
+      StrCat(error.message(),
+             may_be_restored
+                 ? "; if the cluster was restored or has a new CA, run 'appendfs join' again"
+                 : ""));
 }
 
 bool LeaderConnection::Pause(const LeaderLink& route, const absl::Status& why, Backoff& backoff,

@@ -4,12 +4,14 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
+#include "client/rpc/known_cluster.h"
 #include "client/rpc/master_client.h"
 #include "common/clock.h"
 #include "common/executor.h"
@@ -38,7 +40,7 @@ class LeaderConnection final : public std::enable_shared_from_this<LeaderConnect
 
   // `configured` has at least one host:port. `credentials` is as for IoThreads.
   LeaderConnection(std::vector<std::string> configured, Executor& timers, const Clock& clock,
-                   std::shared_ptr<Credentials> credentials);
+                   std::shared_ptr<Credentials> credentials, std::shared_ptr<KnownCluster> cluster);
   ~LeaderConnection() override { Stop(); }
   // Fails all calls, and returns after the last callback.
   void Stop();
@@ -49,6 +51,13 @@ class LeaderConnection final : public std::enable_shared_from_this<LeaderConnect
   // Returns true if a response on this link is valid, that is, the link is current and its master
   // has not been superseded.
   bool AcceptResponse(const MasterCallLink& link, uint64_t number);
+
+  // Returns true if `error` comes from a server that is not a master of this client's cluster, or
+  // cannot prove it. Such a server cannot revoke the client.
+  bool IsFromForeignServer(const MasterCallLink& link, const absl::Status& error) const;
+  // Handles such an error on the link `number` to `address`, and moves to the next address. Returns
+  // the error for the call, which is transient while a retry may find the cluster.
+  absl::Status OnForeignServer(std::string address, uint64_t number, const absl::Status& error);
 
   // Returns true if a mutation was rejected only because the master on this link leads under
   // another incarnation than `meant_for`. It should then be retried immediately.
@@ -100,12 +109,14 @@ class LeaderConnection final : public std::enable_shared_from_this<LeaderConnect
   // Handles a failed attempt, and moves to the next address if waiting at this one is pointless.
   // Returns true if some master will announce the next leader.
   bool OnFailed(const LeaderLink& route, const absl::Status& why);
+  void SwitchToNext(const std::string& address, uint64_t from);
   std::vector<std::string> Known() const;
 
   Executor& timers_;
   const Clock& clock_;
   IoThreads threads_;
   const std::vector<std::string> configured_;
+  const std::shared_ptr<KnownCluster> cluster_;
   const std::shared_ptr<LeaderWatch> leaders_;
   std::atomic<MasterClient::Watcher*> watcher_ = nullptr;
 
@@ -131,8 +142,8 @@ class LeaderConnection final : public std::enable_shared_from_this<LeaderConnect
   // The outdated incarnation that was last passed to KeepsLeading.
   uint64_t older_leader_ ABSL_GUARDED_BY(mutex_) = 0;
   Duration older_leader_since_ ABSL_GUARDED_BY(mutex_){};
-  std::vector<std::string> masters_ ABSL_GUARDED_BY(mutex_);
-  std::string cluster_uuid_ ABSL_GUARDED_BY(mutex_);
+  // The addresses at which a foreign server has responded during the current failure.
+  std::set<std::string> foreign_ ABSL_GUARDED_BY(mutex_);
   MasterClient::OnLeader on_leader_ ABSL_GUARDED_BY(mutex_);
   std::vector<std::shared_ptr<Waiting>> waiting_ ABSL_GUARDED_BY(mutex_);
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;

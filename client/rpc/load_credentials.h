@@ -8,6 +8,7 @@
 #include "common/security/identity_file.h"
 #include "common/security/saved_identities.h"
 #include "common/status.h"
+#include "common/util/address_list.h"
 
 namespace appendfs {
 
@@ -22,6 +23,31 @@ inline constexpr char kNoIdentity[] = "none";
 absl::StatusOr<std::optional<StoredIdentity>> FindOwnIdentity(
     const std::string& masters, const std::string& identity, v1::Role preferred,
     const SavedIdentities& saved = SavedIdentities::OfThisUser());
+
+// Like FindOwnIdentity, once the cluster's id is known. Returns WRONG_CLUSTER if the file
+// `identity` is for another cluster.
+absl::StatusOr<std::optional<StoredIdentity>> FindIdentityInCluster(
+    const std::string& cluster_uuid, const std::string& identity, v1::Role preferred,
+    const SavedIdentities& saved = SavedIdentities::OfThisUser());
+
+// Returns the saved identity for the closed cluster that has refused a plaintext connection with
+// `refusal`. The TLS handshake then verifies that it is that cluster.
+absl::StatusOr<std::optional<StoredIdentity>> FindIdentityAfterRefusal(
+    const absl::Status& refusal, v1::Role preferred,
+    const SavedIdentities& saved = SavedIdentities::OfThisUser());
+
+// Returns the masters that are saved with an identity, newest first.
+AddressList SavedMasters(const StoredIdentity& stored);
+// Returns those besides `masters`, or none unless `masters` is known to mean the same cluster.
+AddressList OtherSavedMasters(const std::string& masters, const StoredIdentity& stored);
+// Like OtherSavedMasters, but returns none while any server listens at `masters`: if that belongs
+// to another cluster, the user may have meant it. Blocks for the probe.
+AddressList FindReplacementMasters(const std::string& masters, const StoredIdentity& stored);
+
+// Adds the addresses that an authenticated master has `announced` to `stored`, and `masters` if
+// that is a new name for the cluster. Returns true if `stored` has changed.
+bool LearnMasters(const std::string& masters, const std::string& identity,
+                  const AddressList& announced, StoredIdentity& stored);
 
 // Like FindOwnIdentity, for operator commands. The credentials are empty if there is no identity.
 absl::StatusOr<std::shared_ptr<Credentials>> LoadCredentials(const std::string& masters,

@@ -4,10 +4,9 @@
 #include <map>
 #include <mutex>
 #include <utility>
-#include <vector>
 
-#include "absl/strings/str_split.h"
 #include "absl/synchronization/mutex.h"
+#include "common/expected_cluster.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/status.h"
 #include "common/str_cat.h"
@@ -20,12 +19,12 @@ using Stub = v1::FileLocks::Stub;
 
 class GrpcLockClient final : public LockClient {
  public:
-  GrpcLockClient(std::string addresses, const Clock& clock,
-                 std::shared_ptr<Credentials> credentials)
-      : clock_(clock), credentials_(std::move(credentials)) {
-    for (absl::string_view part : absl::StrSplit(ToAbsl(addresses), ',', absl::SkipWhitespace()))
-      peers_.push_back(MakePeer(std::string(part)));
-  }
+  GrpcLockClient(const std::string& address, const Clock& clock,
+                 std::shared_ptr<Credentials> credentials, std::string cluster_uuid)
+      : clock_(clock),
+        credentials_(std::move(credentials)),
+        cluster_uuid_(std::move(cluster_uuid)),
+        leader_(MakePeer(address)) {}
   ~GrpcLockClient() override { Stop(); }
   void Stop() override {
     absl::MutexLock lock(&mutex_);
@@ -37,9 +36,7 @@ class GrpcLockClient final : public LockClient {
 
   void Follow(const std::string& address) override {
     absl::MutexLock lock(&mutex_);
-    auto found = std::ranges::find(peers_, address, [](const auto& peer) { return peer->address; });
-    if (found == peers_.end()) found = peers_.insert(peers_.end(), MakePeer(address));
-    current_ = static_cast<size_t>(found - peers_.begin());
+    if (leader_->address != address) leader_ = MakePeer(address);
     for (const auto& [context, target] : running_)
       if (target != address) context->TryCancel();
   }
@@ -101,6 +98,7 @@ class GrpcLockClient final : public LockClient {
     auto* call = new Call<Request, Response>{.request = request, .done = std::move(done)};
     SetDeadline(call->context,
                 std::max<Duration>(deadline - clock_.Monotonic(), std::chrono::milliseconds(10)));
+    call->context.AddMetadata(kClusterMetadataKey, cluster_uuid_);
     call->peer = Begin(&call->context);
     if (call->peer == nullptr) {
       std::move(call->done)(MakeError(v1::SHUTTING_DOWN, "the client was closed"));
@@ -121,7 +119,7 @@ class GrpcLockClient final : public LockClient {
     Done<Response> done = std::move(call.done);
     const std::string name = StrCat("master ", call.peer->address);
     const absl::Status error = MakeDenialRetriable(*call.peer, ToError(status, name));
-    if (!AcceptResponse(call.peer->address, error))
+    if (!IsCurrent(call.peer->address))
       std::move(done)(MakeError(v1::UNREACHABLE, StrCat(name, " is no longer the leader")));
     else if (error.ok())
       std::move(done)(std::move(call.response));
@@ -135,7 +133,10 @@ class GrpcLockClient final : public LockClient {
     absl::MutexLock lock(&mutex_);
     if (status.error_code() == grpc::StatusCode::CANCELLED && !stopped_)
       return MakeError(v1::UNREACHABLE, StrCat(name, " cancelled the call"));
-    return FromGrpc(status, name);
+    const absl::Status error = FromGrpc(status, name);
+    return HasReason(error, v1::WRONG_CLUSTER)
+               ? MakeError(v1::UNREACHABLE, FromAbsl(error.message()))
+               : error;
   }
   // Makes ACCESS_DENIED retriable if the request used plaintext and the client now has an identity.
   absl::Status MakeDenialRetriable(const Peer& peer, absl::Status error) const {
@@ -148,11 +149,11 @@ class GrpcLockClient final : public LockClient {
   std::shared_ptr<const Peer> Begin(grpc::ClientContext* context) {
     absl::MutexLock lock(&mutex_);
     if (stopped_) return nullptr;
-    std::shared_ptr<const Peer>& peer = peers_[current_];
-    if (peer->identity != CurrentIdentity() || peer->is_plaintext != UsesPlaintext(peer->address))
-      peer = MakePeer(peer->address);
-    running_[context] = peer->address;
-    return peer;
+    if (leader_->identity != CurrentIdentity() ||
+        leader_->is_plaintext != UsesPlaintext(leader_->address))
+      leader_ = MakePeer(leader_->address);
+    running_[context] = leader_->address;
+    return leader_;
   }
   // Releases the call's channel before Stop can return; see RetainCallbackThreads.
   template <class Request, class Response>
@@ -161,24 +162,19 @@ class GrpcLockClient final : public LockClient {
     running_.erase(&call->context);
     delete call;
   }
-  // Returns true if `address` is still the current master, so that its response is valid. Advances
-  // to the next master if this one was unreachable or not the leader.
-  bool AcceptResponse(const std::string& address, const absl::Status& answer) {
+  // Returns true if `address` is still the current master, so that its response is valid.
+  bool IsCurrent(const std::string& address) {
     absl::MutexLock lock(&mutex_);
-    if (peers_[current_]->address != address) return false;
-    if (HasReason(answer, v1::UNREACHABLE) || HasReason(answer, v1::NOT_LEADER))
-      current_ = (current_ + 1) % peers_.size();
-    return true;
+    return leader_->address == address;
   }
 
   const Clock& clock_;
   const std::shared_ptr<Credentials> credentials_;  // if null, the client uses plaintext
+  const std::string cluster_uuid_;
   std::once_flag first_call_;
   std::shared_ptr<void> callback_threads_;
   absl::Mutex mutex_;
-  // The known masters; entries are never removed.
-  std::vector<std::shared_ptr<const Peer>> peers_ ABSL_GUARDED_BY(mutex_);
-  size_t current_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::shared_ptr<const Peer> leader_ ABSL_GUARDED_BY(mutex_);
   // The calls in flight, each with the address of the master that it was sent to.
   std::map<grpc::ClientContext*, std::string> running_ ABSL_GUARDED_BY(mutex_);
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
@@ -186,9 +182,11 @@ class GrpcLockClient final : public LockClient {
 
 }  // namespace
 
-std::unique_ptr<LockClient> LockClient::Create(std::string addresses, const Clock& clock,
-                                               std::shared_ptr<Credentials> credentials) {
-  return std::make_unique<GrpcLockClient>(std::move(addresses), clock, std::move(credentials));
+std::unique_ptr<LockClient> LockClient::Create(const std::string& address, const Clock& clock,
+                                               std::shared_ptr<Credentials> credentials,
+                                               std::string cluster_uuid) {
+  return std::make_unique<GrpcLockClient>(address, clock, std::move(credentials),
+                                          std::move(cluster_uuid));
 }
 
 }  // namespace appendfs

@@ -18,10 +18,11 @@ class LockClient {
   template <class Response>
   using Done = absl::AnyInvocable<void(absl::StatusOr<Response>) &&>;
 
-  // `addresses` is a comma-separated list of host:port. They are tried round robin until `Follow`
-  // names the leader.
-  static std::unique_ptr<LockClient> Create(std::string addresses, const Clock& clock,
-                                            std::shared_ptr<Credentials> credentials = nullptr);
+  // Calls go to `address` (host:port) until `Follow` names another; the MasterClient alone looks
+  // for the leader. A master of another cluster than `cluster_uuid` counts as unreachable.
+  static std::unique_ptr<LockClient> Create(const std::string& address, const Clock& clock,
+                                            std::shared_ptr<Credentials> credentials = nullptr,
+                                            std::string cluster_uuid = "");
   virtual ~LockClient() = default;
   // Switches to the leader at this address. Calls pending at other masters fail with UNREACHABLE,
   // and their responses are ignored.

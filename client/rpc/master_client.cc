@@ -6,8 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/str_split.h"
 #include "client/append_errors.h"
 #include "client/rpc/client_identity.h"
 #include "client/rpc/leader_connection.h"
@@ -39,22 +37,16 @@ bool IsMasterUnavailable(const absl::Status& status) {
 using CallMessage = v1::MasterCall;
 using Answer = v1::MasterAnswer;
 
-std::vector<std::string> Listed(const std::string& addresses) {
-  std::vector<std::string> all;
-  for (absl::string_view part : absl::StrSplit(ToAbsl(addresses), ',', absl::SkipWhitespace()))
-    all.emplace_back(absl::StripAsciiWhitespace(part));
-  return all;
-}
-
 class LinkMasterClient final : public MasterClient {
  public:
   LinkMasterClient(const std::string& addresses, Executor& timers, const Clock& clock,
                    ClientIdentity* identity)
       : clock_(clock),
         identity_(identity),
+        cluster_(identity == nullptr ? std::make_shared<KnownCluster>() : identity->cluster()),
         connection_(std::make_shared<LeaderConnection>(
-            Listed(addresses), timers, clock,
-            identity == nullptr ? nullptr : identity->credentials())) {}
+            SplitAddressList(addresses), timers, clock,
+            identity == nullptr ? nullptr : identity->credentials(), cluster_)) {}
   ~LinkMasterClient() override { Stop(); }
 
 #define APPENDFS_DEFINE_CALL(Name, Request, Response, ...)                            \
@@ -123,7 +115,14 @@ class LinkMasterClient final : public MasterClient {
   }
   void Follow(OnLeader on_leader) override { connection_->Follow(std::move(on_leader)); }
   void Reconnect() override { connection_->Reconnect(); }
-  void Adopt(const v1::OpenSessionResponse& session) override { Learn(session); }
+  void Adopt(const v1::OpenSessionResponse& session) override {
+    cluster_->AddSaved({session.masters().begin(), session.masters().end()});
+    Learn(session);
+  }
+  void ExpectCluster(const std::string& cluster_uuid) override {
+    connection_->OnCluster(cluster_uuid);
+    connection_->OnMasters({});  // restarts the leader discovery with that id
+  }
 
   void Stop() override { connection_->Stop(); }
 
@@ -144,11 +143,14 @@ class LinkMasterClient final : public MasterClient {
   void UpdateIdentity(const MasterCallLink& link,
                       const Result<MasterCallLink::Answer>& answer) const {
     if (identity_ == nullptr) return;
-    if (HasReason(answer.status(), v1::ACCESS_DENIED)) return identity_->OnRefused(answer.status());
+    if (HasReason(answer.status(), v1::ACCESS_DENIED) ||
+        HasReason(answer.status(), v1::WRONG_CLUSTER))
+      return identity_->OnRefused(answer.status());
+    if (IsMasterUnavailable(answer.status())) return identity_->PollFile();
     const auto update = [&](const auto& response) {
       if (response.has_security() || !response.join().empty())
         identity_->OnAnswer(response.security(), response.join(), link.is_authenticated());
-      if (link.is_authenticated() && !response.masters().empty())
+      if (link.is_authenticated())
         identity_->OnMasters({response.masters().begin(), response.masters().end()});
     };
     if (answer.ok() && answer->header.has_open_session()) update(answer->header.open_session());
@@ -183,6 +185,9 @@ class LinkMasterClient final : public MasterClient {
         [this, &link = *route.link, number = route.number,
          done = std::move(done)](Result<MasterCallLink::Answer> answer) mutable {
           UpdateIdentity(link, answer);
+          if (connection_->IsFromForeignServer(link, answer.status()))
+            return std::move(done)(
+                connection_->OnForeignServer(link.address(), number, answer.status()));
           if (IsMasterUnavailable(answer.status())) return std::move(done)(Named(answer.status()));
           if (!connection_->AcceptResponse(link, number))
             return std::move(done)(MakeError(
@@ -241,6 +246,11 @@ class LinkMasterClient final : public MasterClient {
       Result<Answer> answer = SendAndWait(route, std::move(call), now + timeout);
       if (answer.ok()) {
         ResponseOf<Request>& response = *((*answer).*Rpc::kAnswerField)();
+        if constexpr (requires { response.masters(); }) {
+          const AddressList masters(response.masters().begin(), response.masters().end());
+          // A standalone master lists none.
+          cluster_->SetMasters(masters.empty() ? AddressList{route.link->address()} : masters);
+        }
         Learn(response);
         return std::move(response);
       }
@@ -273,6 +283,7 @@ class LinkMasterClient final : public MasterClient {
 
   const Clock& clock_;
   ClientIdentity* const identity_;
+  const std::shared_ptr<KnownCluster> cluster_;
   const std::shared_ptr<LeaderConnection> connection_;
   Watcher* watcher_ = nullptr;
   std::atomic<uint64_t> client_{0};

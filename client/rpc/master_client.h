@@ -30,8 +30,8 @@ class MasterClient {
   static constexpr Duration kAttempt = std::chrono::seconds(5);
 
   // `addresses` is a comma-separated list of host:port. `timers` runs the timeouts of attempts.
-  // `identity` receives the security state in the masters' responses and must outlive Stop; it is
-  // null if the client neither has nor needs an identity.
+  // `identity` receives the security state in the masters' responses, supplies the KnownCluster,
+  // and must outlive Stop; it is null if the client neither has nor needs an identity.
   static std::unique_ptr<MasterClient> Create(std::string addresses, Executor& timers,
                                               const Clock& clock,
                                               ClientIdentity* identity = nullptr);
@@ -69,6 +69,8 @@ class MasterClient {
 
   // Continues a session that another process has opened and received this response for.
   virtual void Adopt(const v1::OpenSessionResponse&) {}
+  // Accepts only masters of this cluster from now on, although there is no session yet.
+  virtual void ExpectCluster(const std::string&) {}
 
   template <class Response>
   using Result = absl::StatusOr<Response>;

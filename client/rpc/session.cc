@@ -41,6 +41,7 @@ absl::StatusOr<std::unique_ptr<Session>> Session::Open(MasterClient& master, con
 std::unique_ptr<Session> Session::Defer(MasterClient& master, const Clock& clock, Options options,
                                         const ClusterFacts& known) {
   std::unique_ptr<Session> session(new Session(master, clock, std::move(options)));
+  master.ExpectCluster(known.uuid);
   session->cluster_uuid_ = known.uuid;
   session->chunk_bytes_ = known.chunk_bytes;
   session->root_ = known.root;

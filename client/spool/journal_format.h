@@ -21,6 +21,7 @@ namespace appendfs {
 //     names, pending           only with the option `offline` (client/offline/offline_format.h)
 //     refused/PATH.inode-17    records that could not be appended, concatenated
 //     dropped                  drops that the master has not audited yet (drop_reports.h)
+//     masters                  where the cluster was last reached (spool_masters.h)
 //     room                     reserved space, freed for refused/ when the disk is full
 //
 // A segment is a header followed by records, without gaps:

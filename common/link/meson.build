@@ -1,5 +1,6 @@
 # The data path between processes: TCP connections that carry frames.
 links_lib = static_library('appendfs_links',
+  'address_probe.cc',
   'async_resolver.cc',
   'call_link.cc',
   'dialer.cc',

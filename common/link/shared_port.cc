@@ -295,7 +295,11 @@ class TcpSharedPort final : public SharedPort,
     const auto& credentials = threads_.credentials();
     if (preamble->kind == LinkKind::kJoin || (credentials && credentials->refuses_open())) {
       AuditRefusal(*connection, nullptr, ClusterClosedError());
-      return connection->Refuse(ClusterClosedError(), nullptr);
+      // The id is in the certificate, so it is no secret. The client selects its identity by it.
+      v1::Error refusal = ToProto(ClusterClosedError());
+      if (const auto own = credentials ? credentials->identity() : nullptr)
+        refusal.set_cluster_uuid(own->subject().cluster_uuid);
+      return connection->Refuse(FromProto(refusal), nullptr);
     }
     Admit(preamble->kind, *connection, nullptr);
   }

@@ -194,14 +194,19 @@ void TcpLink::OnHandshakeDone(absl::Status status) {
   // The server's own timeout looks like a connection that broke.
   if (HasReason(status, v1::UNREACHABLE) && TimeInStep() >= ConnectTimeouts::kHandshake * 9 / 10)
     return OnHandshakeTimeout();
-  if (!status.ok()) return Finish(WithAddress(status));
+  const auto fail = [this](const absl::Status& why) {
+    Finish(HasReason(why, v1::ACCESS_DENIED)
+               ? WithDetail(v1::Error::UNTRUSTED_SERVER, WithAddress(why))
+               : WithAddress(why));
+  };
+  if (!status.ok()) return fail(status);
   timeouts_->OnHandshakeDone(address_, TimeInStep());
   status = CheckServer(*kind_, *tls_->peer());
   if (status.ok() && security_.credentials != nullptr)
     status = security_.credentials->Check(*tls_->peer());
   if (!status.ok()) {
     SendLastRecord();  // the link is not open, so no other thread writes
-    return Finish(WithAddress(status));
+    return fail(status);
   }
   {
     absl::MutexLock lock(&mutex_);

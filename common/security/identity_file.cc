@@ -13,6 +13,7 @@
 #include "common/os/file_system.h"
 #include "common/security/external_pki.h"
 #include "common/str_cat.h"
+#include "common/util/address_list.h"
 #include "common/util/text_lines.h"
 
 namespace appendfs {
@@ -161,17 +162,11 @@ absl::StatusOr<std::string> ReadPrivately(FileSystem& files, const std::string& 
              "', and if another user may have read it, join again and revoke the old identity"));
 }
 
-std::vector<std::string> SplitMasters(const std::string& masters) {
-  return absl::StrSplit(masters, ',', absl::SkipEmpty());
-}
-
 }  // namespace
 
 void AddMasters(const std::string& masters, StoredIdentity& stored) {
-  std::vector<std::string> all = SplitMasters(stored.masters);
-  for (std::string& master : SplitMasters(masters))
-    if (std::ranges::find(all, master) == all.end()) all.push_back(std::move(master));
-  stored.masters = absl::StrJoin(all, ",");
+  stored.masters = absl::StrJoin(
+      MergeAddresses(SplitAddressList(stored.masters), SplitAddressList(masters)), ",");
 }
 
 absl::StatusOr<StoredIdentity> ReadIdentityFile(FileSystem& files, const std::string& path) {

@@ -4,15 +4,15 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 #include <system_error>
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_set.h"
-#include "absl/strings/str_split.h"
 #include "common/config/user_config.h"
 #include "common/os/file_system.h"
 #include "common/str_cat.h"
+#include "common/util/address_list.h"
 
 namespace appendfs {
 namespace {
@@ -39,13 +39,6 @@ std::vector<std::string> FilesIn(const std::string& directory) {
   return paths;
 }
 
-bool HaveOneInCommon(const std::string& some, const std::string& others) {
-  const absl::flat_hash_set<std::string> known = absl::StrSplit(some, ',', absl::SkipEmpty());
-  const std::vector<std::string> requested = absl::StrSplit(others, ',');
-  return std::ranges::any_of(requested,
-                             [&](const std::string& one) { return known.contains(one); });
-}
-
 }  // namespace
 
 SavedIdentities SavedIdentities::OfThisUser() {
@@ -55,12 +48,42 @@ SavedIdentities SavedIdentities::OfThisUser() {
 absl::StatusOr<std::optional<StoredIdentity>> SavedIdentities::Find(const std::string& masters,
                                                                     v1::Role preferred) const {
   const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
+  const auto lists_a_master = [&](const std::string& path) {
+    return HaveCommonAddress(SplitAddressList(MastersInFile(*files, path)),
+                             SplitAddressList(masters));
+  };
+  return FindIf(lists_a_master, preferred);
+}
+
+absl::StatusOr<std::optional<StoredIdentity>> SavedIdentities::FindByCluster(
+    const std::string& cluster_uuid, v1::Role preferred) const {
+  const auto is_of_cluster = [&](const std::string& path) {
+    const absl::StatusOr<StoredIdentity> stored = ReadIdentityFile(path);
+    if (stored.ok()) return stored->identity->subject().cluster_uuid == cluster_uuid;
+    // Report a damaged file, but skip that of another user.
+    return fs::path(path).filename().string().starts_with(cluster_uuid) &&
+           ::access(path.c_str(), R_OK) == 0;
+  };
+  return FindIf(is_of_cluster, preferred);
+}
+
+std::vector<std::string> SavedIdentities::Clusters() const {
+  std::set<std::string> clusters;
+  for (const std::string& directory : {user_dir_, shared_})
+    for (const std::string& path : FilesIn(directory))
+      if (const absl::StatusOr<StoredIdentity> stored = ReadIdentityFile(path); stored.ok())
+        clusters.insert(stored->identity->subject().cluster_uuid);
+  return {clusters.begin(), clusters.end()};
+}
+
+absl::StatusOr<std::optional<StoredIdentity>> SavedIdentities::FindIf(
+    absl::FunctionRef<bool(const std::string& path)> matches, v1::Role preferred) const {
   std::optional<StoredIdentity> first;
   for (const std::string& directory : {user_dir_, shared_}) {
     if (directory.empty()) continue;
     for (const std::string& path : FilesIn(directory)) {
-      if (!HaveOneInCommon(MastersInFile(*files, path), masters)) continue;
-      APPENDFS_ASSIGN_OR_RETURN(StoredIdentity stored, ReadIdentityFile(*files, path));
+      if (!matches(path)) continue;
+      APPENDFS_ASSIGN_OR_RETURN(StoredIdentity stored, ReadIdentityFile(path));
       const v1::Role role = stored.identity->subject().role;
       if (preferred == v1::ROLE_UNSPECIFIED || role == preferred ||
           (IsMountRole(role) && IsMountRole(preferred)))
@@ -92,7 +115,8 @@ absl::StatusOr<std::string> SavedIdentities::Save(const StoredIdentity& stored) 
   // Other programs of this host may know the masters by other addresses.
   const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
   StoredIdentity saved = stored;
-  AddMasters(MastersInFile(*files, path), saved);
+  saved.masters = MastersInFile(*files, path);
+  AddMasters(stored.masters, saved);
   APPENDFS_RETURN_IF_ERROR(WriteIdentityFile(*files, path, saved));
   return path;
 }

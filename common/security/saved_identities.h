@@ -2,7 +2,9 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "common/security/identity_file.h"
 #include "common/status.h"
 
@@ -29,6 +31,11 @@ class SavedIdentities {
   // only for a file that lists one of these masters.
   absl::StatusOr<std::optional<StoredIdentity>> Find(
       const std::string& masters, v1::Role preferred = v1::ROLE_UNSPECIFIED) const;
+  // Like Find, for the cluster with this id.
+  absl::StatusOr<std::optional<StoredIdentity>> FindByCluster(const std::string& cluster_uuid,
+                                                              v1::Role preferred) const;
+  // Returns the ids of the clusters for which there is a readable identity.
+  std::vector<std::string> Clusters() const;
   // Saves an identity under its cluster's uuid and returns the path. A mount or guest identity that
   // root saves belongs to the host, and any other to the user.
   absl::StatusOr<std::string> Save(const StoredIdentity& stored) const;
@@ -36,6 +43,9 @@ class SavedIdentities {
   absl::StatusOr<std::string> MakeDirectoryFor(v1::Role role) const;
 
  private:
+  absl::StatusOr<std::optional<StoredIdentity>> FindIf(
+      absl::FunctionRef<bool(const std::string& path)> matches, v1::Role preferred) const;
+
   const std::string user_dir_, shared_;
 };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <vector>
 
+#include "common/expected_cluster.h"
 #include "common/log_chain.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
@@ -75,6 +76,8 @@ absl::Status ClientStream::OnHello(const FrameParser::Frame& frame) {
   if (!call.has_hello())
     return MakeError(v1::INVALID, "the first message on a client connection must be a hello");
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(call.hello().version(), "the client"));
+  APPENDFS_RETURN_IF_ERROR(
+      CheckExpectedCluster(call.hello().cluster_uuid(), calls_.cluster_uuid()));
   watcher_ = leases_.Join(Self());
   protocol_ = call.hello().version().current();
   invalidates_first_ = protocol_ >= kProtocolInvalidatesFirst;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "common/expected_cluster.h"
 #include "common/log_chain.h"
 #include "common/planted.h"
 #include "common/protocol.h"
@@ -177,12 +178,8 @@ absl::Status MasterCalls::CheckSession(uint64_t client) const {
 void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
                               Reply<v1::OpenSessionResponse> reply, const Caller& caller) {
   absl::Status compatible = CheckProtocol(request.version(), "the client");
+  if (compatible.ok()) compatible = CheckExpectedCluster(request.cluster_uuid(), cluster_uuid());
   if (!compatible.ok()) return std::move(reply)(compatible);
-  if (!request.cluster_uuid().empty() && request.cluster_uuid() != context_.cluster_uuid)
-    return std::move(reply)(
-        MakeError(v1::WRONG_CLUSTER,
-                  StrCat("this is the master of cluster ", context_.cluster_uuid, ", not of ",
-                         request.cluster_uuid(), ": check the master's address")));
   if (request.description().size() > kMaxDescriptionBytes)
     return std::move(reply)(MakeError(v1::INVALID, "the client's description is too long"));
   auto opened = [this, caller, request,

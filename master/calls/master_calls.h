@@ -166,6 +166,7 @@ class MasterCalls {
   AnnouncedTails& announced_tails() { return announced_tails_; }
   const LeaderLease& lease() const { return context_.lease; }
   uint64_t incarnation() const { return context_.incarnation; }
+  const std::string& cluster_uuid() const { return context_.cluster_uuid; }
   // Returns NOT_LEADER if a request (MasterCall) is addressed to another incarnation of the leader.
   absl::Status CheckIncarnation(uint64_t incarnation) const;
   // Returns NOT_READY if no request may be served, because the metadata may be an old copy.

@@ -12,7 +12,7 @@
 #include "common/security/certificate_authority.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
-#include "master/base/loopback_address.h"
+#include "common/util/address_list.h"
 #include "master/raft/consensus_log.h"
 #include "master/storage/data_directory.h"
 

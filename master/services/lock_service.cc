@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
+#include "common/expected_cluster.h"
 #include "common/rpc/peer.h"
 #include "master/calls/call_authorizer.h"
 #include "master/calls/lease_check.h"
@@ -45,7 +46,7 @@ class LockService final : public v1::FileLocks::CallbackService {
   Reactor* Reclaim(Context* context, const v1::ReclaimLocksRequest* request,
                    v1::ReclaimLocksResponse* response) override {
     const Caller caller = CallerOf(*context);
-    const absl::Status allowed = gate_.CheckClient(caller, ClientId(request->client_id()));
+    const absl::Status allowed = CheckSession(*context, caller, request->client_id());
     if (!allowed.ok())
       return Answer(context, response,
                     CheckLeaderLease<v1::ReclaimLocksResponse>(context_, allowed));
@@ -62,10 +63,17 @@ class LockService final : public v1::FileLocks::CallbackService {
     return {.identity = subject ? subject->number : 0,
             .is_guest = subject && subject->role == v1::ROLE_GUEST};
   }
+  absl::Status CheckSession(const Context& context, const Caller& caller, uint64_t client) const {
+    const auto& metadata = context.client_metadata();
+    if (const auto cluster = metadata.find(kClusterMetadataKey); cluster != metadata.end())
+      APPENDFS_RETURN_IF_ERROR(CheckExpectedCluster(
+          std::string_view(cluster->second.data(), cluster->second.size()), context_.cluster_uuid));
+    return gate_.CheckClient(caller, ClientId(client));
+  }
   template <class Request>
   absl::Status Check(const Context& context, const Request& request, bool is_taken) const {
     const Caller caller = CallerOf(context);
-    APPENDFS_RETURN_IF_ERROR(gate_.CheckClient(caller, ClientId(request.client_id())));
+    APPENDFS_RETURN_IF_ERROR(CheckSession(context, caller, request.client_id()));
     return gate_.CheckLock(caller, request.lock(), is_taken);
   }
   template <class Request, class Response, class Work>

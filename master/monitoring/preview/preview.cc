@@ -1,7 +1,7 @@
 #include "master/monitoring/preview/preview.h"
 
 #include "common/str_cat.h"
-#include "master/base/loopback_address.h"
+#include "common/util/address_list.h"
 #include "master/state/reads.h"
 
 namespace appendfs {

@@ -166,7 +166,7 @@ TEST_F(SavedIdentitiesTest, Save_TwiceWithDifferentAddresses_IsFoundByBoth) {
   ASSERT_TRUE(saved_.Save(stored_).ok());
   EXPECT_EQ(NameAt("localhost:9400"), "cs1");
   EXPECT_EQ(NameAt("m2:9400"), "cs1");
-  EXPECT_EQ(saved_.Find("m1:9400").value()->masters, "m1:9400,m2:9400,localhost:9400");
+  EXPECT_EQ(saved_.Find("m1:9400").value()->masters, "m1:9400,localhost:9400,m2:9400");
 }
 
 TEST_F(SavedIdentitiesTest, Find_UserAndHostIdentity_UserWins) {

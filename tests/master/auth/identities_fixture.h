@@ -36,6 +36,32 @@ class SettableClock final : public Clock {
   std::atomic<int64_t> now_{Duration(std::chrono::hours(500'000)).count()}, ahead_{0};
 };
 
+// Adds the number of rows that are read through it to `rows`.
+class RowCountingReader final : public KeyValueReader {
+ public:
+  RowCountingReader(const KeyValueReader& tables, int& rows) : tables_(tables), rows_(rows) {}
+  RowCountingReader(std::unique_ptr<KeyValueReader> snapshot, int& rows)
+      : snapshot_(std::move(snapshot)), tables_(*snapshot_), rows_(rows) {}
+
+  absl::StatusOr<std::optional<std::string>> Get(Table table, std::string_view key) const override {
+    ++rows_;
+    return tables_.Get(table, key);
+  }
+  absl::Status Scan(
+      Table table, std::string_view prefix, std::string_view from,
+      const std::function<bool(std::string_view, std::string_view)>& visit) const override {
+    return tables_.Scan(table, prefix, from, [&](std::string_view key, std::string_view value) {
+      ++rows_;
+      return visit(key, value);
+    });
+  }
+
+ private:
+  const std::unique_ptr<KeyValueReader> snapshot_;
+  const KeyValueReader& tables_;
+  int& rows_;
+};
+
 // A log that applies each proposal synchronously.
 class FakeMetaLog final : public MetaLog {
  public:
@@ -43,22 +69,27 @@ class FakeMetaLog final : public MetaLog {
   // While set, applies proposals but drops their callbacks, as after a loss of leadership.
   void LoseAnswers(bool loses) { loses_answers_ = loses; }
   int proposals() const { return proposals_; }
+  int rows_read() const { return rows_read_; }
 
   void Propose(v1::MetaOp op, Done done) override {
     ++proposals_;
-    Overlay changes(&tables_);
+    const RowCountingReader counted(tables_, rows_read_);
+    Overlay changes(&counted);
     absl::StatusOr<v1::MetaResult> result = machine_.Apply(op, changes);
     ASSERT_TRUE(result.ok()) << result.status();
     ASSERT_TRUE(tables_.Commit(changes).ok());
     if (!loses_answers_) std::move(done)(std::move(result));
   }
-  std::unique_ptr<KeyValueReader> Snapshot() const override { return tables_.Snapshot(); }
+  std::unique_ptr<KeyValueReader> Snapshot() const override {
+    return std::make_unique<RowCountingReader>(tables_.Snapshot(), rows_read_);
+  }
 
  private:
   DurableTables& tables_;
   NamespaceStateMachine machine_;
   bool loses_answers_ = false;
   int proposals_ = 0;
+  mutable int rows_read_ = 0;
 };
 
 class FakePeers final : public ConnectedPeers {

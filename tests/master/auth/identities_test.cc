@@ -17,6 +17,20 @@ using ::testing::SizeIs;
 
 class IdentityEndTest : public IdentitiesFixture {};
 
+TEST_F(IdentityEndTest, HostJoinedTwiceUnderRelease030_ItsOtherIdentityIsListed) {
+  const uint64_t first = JoinAs(v1::ROLE_MOUNT, "web7"), second = JoinAs(v1::ROLE_MOUNT, "web7");
+  Overlay changes(tables_.get());
+  for (const uint64_t number : {first, second, JoinAs(v1::ROLE_MOUNT, "web7-b")}) {
+    v1::IdentityRecord record = *FindIdentity(*tables_, number).value();
+    record.clear_requested_name();
+    PutIdentity(changes, number, record);
+  }
+  ASSERT_TRUE(tables_->Commit(changes).ok());
+  const v1::EndIdentityResponse ended = End(first).value();
+  ASSERT_THAT(ended.same_name(), SizeIs(1));
+  EXPECT_EQ(ended.same_name(0).number(), second);
+}
+
 TEST_F(IdentityEndTest, Revoked_StaysRevokedAfterAFailover) {
   const uint64_t number = JoinAs(v1::ROLE_MOUNT, "web7");
   const uint64_t before = identities_->State().number();

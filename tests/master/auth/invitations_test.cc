@@ -5,6 +5,8 @@
 
 #include "common/security/certificate_authority.h"
 #include "common/security/secrets.h"
+#include "master/tables/layout.h"
+#include "master/tables/records.h"
 #include "tests/master/auth/identities_fixture.h"
 
 namespace appendfs {
@@ -199,6 +201,47 @@ TEST_F(InvitationsTest, ThousandsAtOnce_JoinOneByOne_AndNamesStayUnique) {
     log_.Propose(op, [&](const auto& joined) { last = joined->identity().name(); });
   }
   EXPECT_EQ(last, StrCat("node-", kHosts / 10));
+}
+
+TEST_F(InvitationsTest, AfterManyLostHosts_JoinsTicksAndStatusReadNoMoreRows) {
+  constexpr int kLostHosts = 10'000;
+  ASSERT_TRUE(Close(/*refuse=*/true).ok());
+  const auto rows_to_join_as = [&](const std::string& expected) {
+    BecomeLeader();
+    const int before = log_.rows_read();
+    EXPECT_EQ(Join(Invite(v1::ROLE_MOUNT), "web").value()->subject().name, expected);
+    EXPECT_TRUE(identities_->List(Identities::Scope::kServers).ok());
+    Pass(std::chrono::seconds(2));
+    return log_.rows_read() - before;
+  };
+  const int at_first = rows_to_join_as("web");
+
+  Overlay changes(tables_.get());
+  uint64_t number = TakeNumbers(changes, layout::kNextIdentityKey, kLostHosts).value();
+  v1::IdentityRecord lost;
+  lost.set_role(v1::ROLE_MOUNT);
+  for (int host = 0; host < kLostHosts; ++host) {
+    lost.set_name(NameWithSuffix("web", host + 2));
+    PutIdentity(changes, number++, lost);
+  }
+  ASSERT_TRUE(tables_->Commit(changes).ok());
+  EXPECT_LE(rows_to_join_as(NameWithSuffix("web", kLostHosts + 2)), at_first);
+  EXPECT_EQ(identities_->valid_count(), kLostHosts + 3u);  // with the master
+}
+
+TEST_F(InvitationsTest, JoinsThatTheIndexHasNotSeen_KeepTheirNamesAndKeys) {
+  const JoinToken line = Invite(v1::ROLE_MOUNT, 5);
+  v1::MetaOp op;
+  op.mutable_join()->set_secret_hash(Sha256(line.secret));
+  op.mutable_join()->set_name("web");
+  op.mutable_join()->set_free_name("web");
+  op.mutable_join()->set_indexed_below(GetNumber(*tables_, layout::kNextIdentityKey).value());
+  std::vector<std::string> names;
+  for (const char* key : {"first", "second", "first"}) {
+    op.mutable_join()->set_public_key(key);
+    log_.Propose(op, [&](const auto& joined) { names.push_back(joined->identity().name()); });
+  }
+  EXPECT_EQ(names, (std::vector<std::string>{"web", "web-2", "web"}));
 }
 
 TEST_F(InvitationsTest, WithAName_AssignsThatName) {
