@@ -156,13 +156,12 @@ bool MayReplace(const v1::MasterCall& call) {
 
 // A session opened before the cluster was closed has no owner, and any caller except a guest may
 // continue it. The session of a revoked identity may be continued by the identity that joined again
-// under the same name.
+// under the same name and, for a guest, with the same directory, rights and owner.
 absl::Status CallAuthorizer::CheckClient(const Caller& caller, ClientId client) const {
   if (caller.identity == 0) return absl::OkStatus();
   const uint64_t owner = context_.sessions.IdentityOf(client);
   if (owner == caller.identity) return absl::OkStatus();
-  if (!caller.is_guest && (owner == 0 || IsSuccessor(caller.identity, owner)))
-    return absl::OkStatus();
+  if (owner == 0 ? !caller.is_guest : IsSuccessor(caller.identity, owner)) return absl::OkStatus();
   return NoSession(client);
 }
 
@@ -171,6 +170,7 @@ bool CallAuthorizer::IsSuccessor(uint64_t identity, uint64_t owner) const {
   const auto now = FindIdentity(*tables, identity), before = FindIdentity(*tables, owner);
   return now.ok() && *now && before.ok() && *before && (*before)->ended() &&
          (*before)->role() == (*now)->role() &&
+         (*before)->export_().SerializeAsString() == (*now)->export_().SerializeAsString() &&
          ((*before)->name() == (*now)->name() || RequestedName(**before) == RequestedName(**now));
 }
 
