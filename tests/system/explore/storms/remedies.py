@@ -29,8 +29,7 @@ def follow_status(trial: Trial) -> None:
                     trial.differs("remedy", f"{shlex.join(command)} fails: {result.stderr}")
             for name in disks_to_extend(problem["text"]):
                 trial.fleet.disks[name].remove_ballast()
-        # The backlog of a removed log stays in refused/. The next line checks the other logs.
-        assert {one["kind"] for one in status["problems"]} <= {"spools-stuck"}, status["reasons"]
+        assert status["health"] == "ok", status["reasons"]
         return trial.are_served(trial.services)
 
     trial.expect("the advice of admin status leads back to ok", is_ok)
