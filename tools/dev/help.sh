@@ -106,6 +106,7 @@ usage: ./dev explore [--seed S] [--minutes N] [--jobs N] [--stage DIR] [--shrink
        ./dev explore --habits [A,B] [--events A,B] [--seed S] [--minutes N] [--jobs N] [--stage DIR]
        ./dev explore --readers [A,B] and the same options
        ./dev explore --storms [logger,plain] and the same options
+       ./dev explore --hosts [daemon,job] and the same options
 
 Runs short episodes with random features, actions and faults on real processes and mounts, and
 checks them against a model of the documented promises. A failure is shrunk to a list of steps.
@@ -131,6 +132,9 @@ a fifth of its time.
 
 --storms floods a log on each of the given mounts, beside quiet logs, while quotas and disks fill
 up. It starts with each single event instead of the pairs. A job needs about 2 GiB of memory.
+
+--hosts adds, cuts off, reinstalls and destroys hosts that share logs, and replaces masters. Each
+synced line must be in the cluster, or the cluster must name its host. It starts with single events.
 TEXT
       ;;
     soak)

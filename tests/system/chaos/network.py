@@ -68,15 +68,25 @@ class Network:
         self._ip(self._switch, "link", "add", "switch", "type", "bridge")
         self._ip(self._switch, "addr", "add", OBSERVER, "dev", "switch")
         self._ip(self._switch, "link", "set", "switch", "up")
-        for host, address in self.addresses.items():
-            own = self._namespace(host)
-            self._ip(
-                self._switch, "link", "add", self._port(host), "type", "veth",
-                "peer", "name", "eth0", "netns", own,
-            )
-            self._ip(self._switch, "link", "set", self._port(host), "master", "switch", "up")
-            self._ip(own, "addr", "add", f"{address}/24", "dev", "eth0")
-            self._ip(own, "link", "set", "eth0", "up")
+        for host in self.addresses:
+            self._connect(host)
+
+    def _connect(self, host: str) -> None:
+        own = self._namespace(host)
+        self._ip(
+            self._switch, "link", "add", self._port(host), "type", "veth",
+            "peer", "name", "eth0", "netns", own,
+        )
+        self._ip(self._switch, "link", "set", self._port(host), "master", "switch", "up")
+        self._ip(own, "addr", "add", f"{self.addresses[host]}/24", "dev", "eth0")
+        self._ip(own, "link", "set", "eth0", "up")
+
+    def add_host(self, host: str) -> str:
+        """Adds a host to the running network, and returns its address."""
+        self.addresses[host] = f"{SUBNET}.{len(self.addresses) + 1}"
+        self._add(self._namespace(host))
+        self._connect(host)
+        return self.addresses[host]
 
     def _add(self, namespace):
         run("ip", "netns", "add", namespace)
@@ -94,6 +104,9 @@ class Network:
     @property
     def switch_file(self) -> Path:
         return NAMESPACES / self._switch
+
+    def file_of(self, host: str) -> Path:
+        return NAMESPACES / self._namespace(host)
 
     def enter(self, host=None):
         """What goes before a command that is to run on that host; default: the observer.

@@ -19,11 +19,12 @@ from cluster import STAGE
 from explore.campaign import Campaign, Fleet, Suite
 from explore.episode import Outcome, run_episode
 from explore.habits.sequences import SUITE as HABITS
+from explore.hosts.sequences import SUITE as HOSTS
 from explore.plan import ACTIONS, FEATURES, Plan, draw_plan, parse_plan, smaller_plans
 from explore.readers.sequences import SUITE as READERS
 from explore.storms.sequences import SUITE as STORMS
 
-SUITES: tuple[Suite[Any], ...] = (HABITS, READERS, STORMS)
+SUITES: tuple[Suite[Any], ...] = (HABITS, READERS, STORMS, HOSTS)
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 DEFAULT_MINUTES = 10
 READERS_SHARE = 0.2  # of the time of a run with fresh seeds
@@ -105,7 +106,7 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     arguments.suite = chosen or (HABITS if arguments.events else None)
     if arguments.replay and arguments.suite:
-        parser.error("--replay cannot be combined with --habits, --readers, --storms or --events")
+        parser.error(f"--replay cannot be combined with --{arguments.suite.name} or --events")
     if arguments.jobs < 1 or arguments.minutes is not None and not arguments.minutes > 0:
         parser.error("--jobs and --minutes must be positive")
     return arguments

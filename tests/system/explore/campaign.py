@@ -12,13 +12,15 @@ from pathlib import Path
 from typing import Generic, Protocol, TypeVar
 
 import own_mounts
-from cluster import STAGE, Cluster
+from cluster import STAGE, Questions
 
 Events = tuple[str, ...]
 
 
 class HasCluster(Protocol):
-    cluster: Cluster
+    @property
+    def cluster(self) -> Questions:
+        """The cluster whose logs are saved after a failure."""
 
 
 Fleet = TypeVar("Fleet", bound=HasCluster)
@@ -26,7 +28,7 @@ Fleet = TypeVar("Fleet", bound=HasCluster)
 
 @dataclass
 class Suite(Generic[Fleet]):
-    """The habits, readers or storms. `run_sequence` returns the differences that it has found."""
+    """The habits, readers, storms or hosts. `run_sequence` returns the differences it has found."""
 
     name: str
     programs: list[str]
