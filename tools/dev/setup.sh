@@ -27,6 +27,8 @@ TEST_PACKAGES=(
   golang-go python3-yaml
   # appendfs.LogHandler in a program that uses greenlets
   python3-gevent
+  # the machines on which the installation guide is tested
+  systemd-container
   # pip install
   python3-venv
   # the client that tests the CSI driver

@@ -36,7 +36,7 @@ def client_package(build: str) -> Path:
 
 @pytest.fixture
 def start_guest(tmp_path: Path) -> Iterator[StartGuest]:
-    """Returns a guest that is set up as docs/operations/install.md says, but has not mounted."""
+    """Returns a guest that has the package and has joined, but has not mounted."""
     guests = []
 
     def start(kernel: str, build: str = "build") -> Guest:

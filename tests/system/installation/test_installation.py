@@ -1,0 +1,176 @@
+"""Runs the commands of docs/operations/install.md and autoscaling.md as written, under systemd."""
+
+import json
+import re
+import shutil
+import textwrap
+from collections.abc import Iterator
+
+import pytest
+
+from cluster import PATIENCE
+from installation.machines import CHECKOUT, Machine, Machines, machines_named, own_cgroups
+from tools import wait_until
+
+pytestmark = [
+    pytest.mark.slow, pytest.mark.several_masters, pytest.mark.seconds(600),
+    pytest.mark.skipif(not shutil.which("systemd-nspawn") or not own_cgroups(),
+                       reason="needs systemd-nspawn (run ./dev setup) and a writable cgroup"),
+]
+
+INSTALL, RECIPE = "docs/operations/install.md", "docs/operations/autoscaling.md"
+MASTERS, SERVERS, WEBS = ([f"{kind}{n}" for n in (1, 2, 3)] for kind in ("m", "s", "web"))
+APP = """
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+User=www-data
+ExecStart=sh -c 'echo started >>/mnt/logs/web/%H.log'
+ExecStop=sh -c 'echo stopped >>/mnt/logs/web/%H.log'
+[Install]
+WantedBy=multi-user.target
+"""
+
+
+def commands(page: str, heading: str) -> str:
+    section = (CHECKOUT / page).read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return textwrap.dedent("".join(re.findall(r"^    .*\n", section, re.MULTILINE)))
+
+
+def fstab_line(page: str) -> list[str]:
+    (line,) = re.findall(r".* appendfs +_netdev.*", (CHECKOUT / page).read_text())
+    return line.split()
+
+
+def ask(machines: Machines, arguments: str) -> str:
+    return machines["m1"].shell(f"appendfs {arguments}").stdout
+
+
+def spool_states(machines: Machines, host: Machine) -> list[str]:
+    spools = json.loads(ask(machines, "admin sessions --spools --json"))
+    return [spool["state"] for spool in spools if spool["host"] == host.name]
+
+
+def await_ok(machines: Machines) -> None:
+    wait_until(lambda: "3 of 3 alive" in ask(machines, "admin status"), PATIENCE, "health is ok")
+
+
+@pytest.fixture(scope="module")
+def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
+    names = [*MASTERS, *SERVERS, *WEBS]
+    later = ["spare", "image", "auto1", "auto2", "auto3"]
+    with machines_named(names + later, tmp_path_factory.mktemp("machines")) as made:
+        for name in names:
+            made.start(name)
+        for name in MASTERS:  # so that a lost host is reported in seconds
+            made[name].shell("install -D /dev/stdin /etc/default/appendfs-master",
+                             input="APPENDFS_SESSION_TIMEOUT=5\n")
+        made.type_on("m1", commands(INSTALL, "Start the cluster"))
+        await_ok(made)
+        for heading in "Mount the filesystem", "Rotate and expire the logs", "Prepare for failures":
+            made.type_on("m1", commands(INSTALL, heading))
+        yield made
+
+
+@pytest.fixture(scope="module")
+def token(machines: Machines) -> str:
+    """Also builds the image."""
+    image = machines.start("image")
+    image.shell("cat >/etc/systemd/system/app.service; systemctl enable app", input=APP)
+    image.shell(commands(RECIPE, "Build the image"))
+    assert image.shell("echo early >>/mnt/logs/app.log", check=False).returncode
+    image.cut_power()
+    return machines.type_on("m1", commands(RECIPE, "Create the token"))
+
+
+def launch(machines: Machines, name: str, token: str) -> Machine:
+    host = machines.start(name, "image")
+    host.shell("chattr +i /mnt/logs")  # unlike a disk image, cp does not keep the flag
+    host.shell("umask 077; cat >/run/appendfs.join", input=token)
+    # Like cloud-init, the script is a service, whose processes systemd kills at its end.
+    host.shell("cat >/run/first-boot", input=commands(RECIPE, "Join at the first boot"))
+    host.shell("cat >/run/systemd/system/first-boot.service",
+               input="[Service]\nType=oneshot\nExecStart=sh /run/first-boot\n")
+    host.shell("systemctl start first-boot || { journalctl; exit 1; }")
+    wait_until(lambda: ask(machines, f"cat /web/{name}.log") == "started\n", PATIENCE)
+    return host
+
+
+def test_installation_ends_in_the_setup_of_the_readme(machines: Machines) -> None:
+    readme = (CHECKOUT / "README.md").read_text()
+    for line in commands(INSTALL, "Rotate and expire the logs").splitlines():
+        assert line.removeprefix("ssh web1 ") in readme
+    masters, *rest = machines["web1"].shell("cat /etc/fstab").stdout.split()
+    assert [",".join(sorted(masters.split(","))), *rest] == fstab_line(INSTALL)
+    assert rest == fstab_line("docs/log-software.md")[1:]
+
+    for name in "web2", "s2", "m2":
+        machines[name].begin_shutdown()
+        machines[name].await_off()
+        machines[name].boot()
+    for name in WEBS:
+        wait_until(lambda: machines[name].shell("test -d /mnt/logs/web"))  # it may boot offline
+        machines[name].shell("setpriv --reuid www-data sh -c 'hostname >>/mnt/logs/web/app.log'")
+    for name in "m3", "web2":
+        wait_until(lambda: WEBS == sorted(
+            machines[name].shell("appendfs cat /web/app.log").stdout.split()), PATIENCE)
+    await_ok(machines)
+
+
+def test_mistake_does_not_use_up_the_token(machines: Machines) -> None:
+    host, before = machines.start("spare"), "# /x /srv/a\\040b ext4\nnone /srv/other tmpfs noauto"
+    host.shell("cat >/etc/fstab; mkdir -p /srv/full; touch /srv/full/app.log", input=before)
+    mount, server = (ask(machines, f"admin invite {role}") for role in ("mount", "server"))
+    as_user = "setpriv --reuid www-data env HOME=/tmp"
+    for machine, command, given, message in (
+        (host, "appendfs join --mount /srv/full", mount, "is not empty"),
+        (host, "appendfs join --mount /srv/other/", mount, "already mounts tmpfs"),
+        (host, "appendfs join --mount /srv/new --identity /a.pem", mount, "omit --identity"),
+        (host, f"{as_user} appendfs join --mount /tmp/new", mount, "needs root"),
+        (host, "appendfs join --mount /srv/new", server, "invite mount"),
+        (host, "appendfs join --start", mount, "invite server"),
+        (host, "appendfs join --start", "", "standard input"),
+        (machines["s1"], "appendfs join --start", server, "already running"),
+    ):
+        result = machine.shell(command, input=given, check=False)
+        assert result.returncode and message in result.stderr, result
+    host.shell("test ! -e /etc/appendfs")
+
+    for given in mount, ask(machines, "admin invite mount"):  # the second time adds no line
+        host.shell("appendfs join --mount '/srv/a b/'; test -d '/srv/a b/web'", input=given)
+        *kept, added = host.shell("cat /etc/fstab").stdout.splitlines()
+        assert kept == before.splitlines() and added.split()[1] == "/srv/a\\040b"
+
+
+def test_shutdown_waits_for_delivery(machines: Machines, token: str) -> None:
+    host = launch(machines, "auto1", token)
+    machines.network.unplug(host.name)
+    host.begin_shutdown()
+    wait_until(lambda: host.shell("systemctl show -P SubState deliver-logs").stdout == "stop\n")
+    machines.network.plug(host.name)
+    host.await_off()
+    assert ask(machines, "cat /web/auto1.log") == "started\nstopped\n"
+    assert not spool_states(machines, host)
+
+
+def test_host_can_be_destroyed_after_the_hook(machines: Machines, token: str) -> None:
+    host = launch(machines, "auto2", token)
+    host.shell(commands(RECIPE, "Terminate a host"))
+    assert host.shell("echo late >>/mnt/logs/app.log", check=False).returncode
+    host.cut_power()
+    assert ask(machines, "cat /web/auto2.log") == "started\nstopped\n"
+    assert not spool_states(machines, host)
+
+
+def test_lost_host_is_reported_and_may_return(machines: Machines, token: str) -> None:
+    host = launch(machines, "auto3", token)
+    machines.network.unplug(host.name)
+    host.shell("systemctl stop app")
+    host.cut_power()
+    wait_until(lambda: spool_states(machines, host) == ["silent"], PATIENCE)
+    assert host.name in machines.type_on("m1", commands(RECIPE, "Clear lost hosts"))
+    await_ok(machines)
+    machines.network.plug(host.name)
+    host.boot()
+    wait_until(lambda: ask(machines, "cat /web/auto3.log") == "started\nstopped\nstarted\n",
+               PATIENCE)
