@@ -1,5 +1,7 @@
 """What the operator does with a host that is in trouble, or no longer needed."""
 
+from dataclasses import replace
+
 from cluster import PATIENCE
 from explore.hosts.host import Host
 from explore.hosts.oracle import Standing, judge_lines
@@ -25,12 +27,15 @@ def bring_back(trial: Trial, host: Host) -> None:
 def terminate_host(trial: Trial, host: Host) -> None:
     """Runs the shutdown hook, and destroys the host at once, whatever the exit status."""
     can_deliver = host.standing == Standing.CONNECTED
+    # Otherwise the leader cannot learn that the spool is empty, and is right to name the host.
+    reaches_leader = not host.is_revoked and not host.is_cut_off
     host.stop_service()
     hook = host.cli("umount", "--wait", f"{PATIENCE if can_deliver else 2}s", host.point)
     host.destroy()
     if hook.returncode == 0:
-        host.standing = Standing.LEFT
-        differences = judge_lines(host.account(), trial.stored())
+        if reaches_leader:
+            host.standing = Standing.LEFT
+        differences = judge_lines(replace(host.account(), standing=Standing.LEFT), trial.stored())
         assert not differences, f"the hook of {host.name} exits with 0; {'; '.join(differences)}"
     else:
         assert not can_deliver, f"the hook of {host.name} fails: {hook.stderr}"
