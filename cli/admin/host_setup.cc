@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "absl/strings/str_replace.h"
+#include "cli/mounts/local_mounts.h"
 #include "cli/support/local_io.h"
 #include "common/link/join.h"
 #include "common/os/mount_table.h"
@@ -112,6 +113,24 @@ absl::Status MountFromFstab(const std::string& mount_point) {
   return RunProgram({"mount", mount_point});
 }
 
+// An existing line or mount may stem from an earlier setup.
+absl::Status CheckIsLoggerOf(const std::string& cluster_uuid, const std::string& mount_point) {
+  APPENDFS_ASSIGN_OR_RETURN(const MountEntry mount, FindMountAt(mount_point));
+  const MountReport report = ReportMount(mount, kShutdownTimeout);
+  std::string problem;
+  if (!report.stats)
+    problem = "does not respond";
+  else if (report.stats->cluster_uuid() != cluster_uuid)
+    problem = StrCat("is a mount of another cluster, at ", mount.source);
+  else if (report.stats->spool().directory().empty())
+    problem = "is mounted without the option logger";
+  else
+    return absl::OkStatus();
+  return MakeError(v1::ENTRY_EXISTS,
+                   StrCat("the host has joined, but ", mount_point, " ", problem,
+                          ": unmount it, check its line in ", kFstab, ", and mount it again"));
+}
+
 }  // namespace
 
 absl::StatusOr<StartedServer> StartInvitedServer(const JoinToken& token, Duration timeout) {
@@ -158,7 +177,10 @@ absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1:
   if (std::filesystem::is_symlink(mount_point, error))
     return MakeError(v1::NOT_DIRECTORY,
                      StrCat(mount_point, " is a symlink: give --mount the directory itself"));
+  // A script that handles a token may have a strict umask, but services must reach the mount.
+  const mode_t mask = umask(022);
   std::filesystem::create_directories(mount_point, error);
+  umask(mask);
   if (error) return ErrnoError("create", mount_point, error.value());
   const bool is_empty = std::filesystem::is_empty(mount_point, error);
   if (error) return ErrnoError("list", mount_point, error.value());
@@ -171,7 +193,8 @@ absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1:
   return mount_point;
 }
 
-absl::StatusOr<std::string> InstallLoggerMount(const std::string& masters,
+absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
+                                               const std::string& masters,
                                                const std::string& mount_point) {
   APPENDFS_ASSIGN_OR_RETURN(const Fstab fstab, OpenFstab());
   APPENDFS_ASSIGN_OR_RETURN(const bool had_line, HasAppendfsLine(fstab, mount_point));
@@ -182,6 +205,7 @@ absl::StatusOr<std::string> InstallLoggerMount(const std::string& masters,
     return MakeError(v1::INPUT_OUTPUT,
                      StrCat("the host has joined and ", kFstab, " has its line, but the mount has ",
                             "failed: run 'mount ", mount_point, "' to retry and see the cause"));
+  APPENDFS_RETURN_IF_ERROR(CheckIsLoggerOf(cluster_uuid, mount_point));
   return StrCat(mount_point, was_mounted ? " was already mounted; " : " is mounted; ",
                 had_line ? "kept its line in " : "added it to ", kFstab);
 }

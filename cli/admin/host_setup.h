@@ -24,7 +24,9 @@ absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1:
 
 // Adds a line with the option `logger` to /etc/fstab, and mounts it. An existing line or mount is
 // kept, so that a host can enrol again with the same command. Returns a description of what it did.
-absl::StatusOr<std::string> InstallLoggerMount(const std::string& masters,
+// Fails if the resulting mount is of another cluster, or has no spool.
+absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
+                                               const std::string& masters,
                                                const std::string& mount_point);
 
 }  // namespace appendfs::cli

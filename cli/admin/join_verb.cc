@@ -163,8 +163,10 @@ ExitCode JoinAndPrint(Context context, const JoinArguments& arguments) {
   const absl::StatusOr<Joined> joined = JoinByInvitation(context, arguments);
   if (!joined.ok()) return context.Report(joined.status());
   const absl::StatusOr<std::string> outcome =
-      joined->mount_point.empty() ? NextStep(*joined)
-                                  : InstallLoggerMount(joined->masters, joined->mount_point);
+      joined->mount_point.empty()
+          ? NextStep(*joined)
+          : InstallLoggerMount(joined->stored.identity->subject().cluster_uuid, joined->masters,
+                               joined->mount_point);
   if (!outcome.ok()) return context.Report(outcome.status());
   const Subject& subject = joined->stored.identity->subject();
   if (context.json)

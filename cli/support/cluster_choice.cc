@@ -29,7 +29,7 @@ Origin OriginOf(const CLI::App& app, const std::string& flag,
 }
 
 // Returns the masters of the only cluster that the user has joined, or else `built_in`. A server at
-// that address takes precedence, so that commands for a trial cluster never go to production.
+// that address takes precedence, so that commands reach a running trial cluster.
 std::string FindDefaultMaster(const std::string& built_in, const std::string& identity) {
   absl::StatusOr<std::optional<StoredIdentity>> stored = std::optional<StoredIdentity>();
   if (!identity.empty())

@@ -141,6 +141,12 @@ def test_mistake_does_not_use_up_the_token(machines: Machines) -> None:
         *kept, added = host.shell("cat /etc/fstab").stdout.splitlines()
         assert kept == before.splitlines() and added.split()[1] == "/srv/a\\040b"
 
+    host.shell("cat >>/etc/fstab", input=f"{added.split()[0]} /srv/b/plain appendfs _netdev\n")
+    plain = host.shell("umask 077; appendfs join --mount /srv/b/plain", check=False,
+                       input=ask(machines, "admin invite mount"))
+    assert plain.returncode and "without the option logger" in plain.stderr, plain
+    assert host.shell("stat -c %a /srv/b").stdout == "755\n"
+
 
 def test_shutdown_waits_for_delivery(machines: Machines, token: str) -> None:
     host = launch(machines, "auto1", token)
