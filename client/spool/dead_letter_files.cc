@@ -1,5 +1,6 @@
 #include "client/spool/dead_letter_files.h"
 
+#include <glog/logging.h>
 #include <charconv>
 #include <utility>
 
@@ -22,18 +23,23 @@ std::string DeadLetterFiles::PathOf(InodeId inode) const {
 }
 
 absl::Status DeadLetterFiles::Save(InodeId inode, std::string_view bytes) {
-  absl::Status saved = Write(inode, bytes);
+  absl::Status saved = Write(NameOf(inode), bytes);
   if (!HasReason(saved, v1::NO_SPACE) || !reserve_.Release()) return saved;
-  saved = Write(inode, bytes);
+  saved = Write(NameOf(inode), bytes);
   ReserveSpace();
   return saved;
 }
 
-absl::Status DeadLetterFiles::Write(InodeId inode, std::string_view bytes) {
+void DeadLetterFiles::NoteLoss(std::string_view text) {
+  const absl::Status noted = Write("lost", StrCat(text, "\n"));
+  LOG_IF(ERROR, !noted.ok()) << "cannot note the loss of records: " << noted.message();
+}
+
+absl::Status DeadLetterFiles::Write(const std::string& name, std::string_view bytes) {
   APPENDFS_RETURN_IF_ERROR(disk_.MakeDirectory(Directory()));
   APPENDFS_RETURN_IF_ERROR(disk_.SyncDirectory(spool_));
-  APPENDFS_ASSIGN_OR_RETURN(const auto file,
-                            disk_.Open(PathOf(inode), FileSystem::OpenMode::kCreateOrOpen));
+  APPENDFS_ASSIGN_OR_RETURN(const auto file, disk_.Open(StrCat(Directory(), "/", name),
+                                                        FileSystem::OpenMode::kCreateOrOpen));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t end, file->Size());
   absl::Status status = file->Write(end, bytes);
   if (status.ok()) status = file->Sync();
@@ -41,7 +47,7 @@ absl::Status DeadLetterFiles::Write(InodeId inode, std::string_view bytes) {
     file->Truncate(end).IgnoreError();  // the retry writes these bytes again
     return status;
   }
-  SetSize(NameOf(inode), end + bytes.size());
+  SetSize(name, end + bytes.size());
   return disk_.SyncDirectory(Directory());
 }
 

@@ -40,6 +40,9 @@ class DeadLetterFiles {
   bool ReleaseSpace() { return reserve_.Release(); }
   // Appends `bytes` to the inode's file. They are durable when it returns OK.
   absl::Status Save(InodeId inode, std::string_view bytes);
+  // Adds a line to the file `lost`. Until an operator removes it, the host counts as one with
+  // undelivered records. Logs a failure, because the other records must still be delivered.
+  void NoteLoss(std::string_view text);
   std::string PathOf(InodeId inode) const;
   // Deletes the inode's files durably.
   absl::Status Remove(InodeId inode);
@@ -55,7 +58,7 @@ class DeadLetterFiles {
   std::string NameOf(InodeId inode) const;
   void SetSize(const std::string& name, uint64_t bytes);
   std::string Directory() const { return spool_ + "/refused"; }
-  absl::Status Write(InodeId inode, std::string_view bytes);
+  absl::Status Write(const std::string& name, std::string_view bytes);
 
   FileSystem& disk_;
   const std::string spool_;

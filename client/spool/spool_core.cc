@@ -84,6 +84,9 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
   APPENDFS_ASSIGN_OR_RETURN(core->journal_, SpoolJournal::Open(disk, std::move(directory),
                                                                {options.segment_bytes}, found));
   core->Recover(std::move(found));
+  if (const uint64_t damaged = core->journal_->damaged_bytes(); damaged != 0)
+    core->refused_.NoteLoss(
+        StrCat(damaged, " bytes of the journal are damaged: undelivered records in them are lost"));
   APPENDFS_RETURN_IF_ERROR(
       core->locks_.Load([&core](InodeId inode) { return core->queues_.contains(inode); }));
   core->Recount();
@@ -590,6 +593,9 @@ void SpoolCore::Fill(InodeId inode, Queue& queue, Output& output) {
     if (HasReason(batch.status(), v1::CHECKSUM_MISMATCH)) {
       LOG(ERROR) << "inode=" << inode << ": " << queue.written[at].records
                  << " records are lost: " << batch.status().message();
+      refused_.NoteLoss(StrCat(bytes, " bytes for inode ", inode, " (",
+                               refused_.paths().NameOf(inode),
+                               ") are lost: ", batch.status().message()));
       output.lost.push_back({inode, queue.written[at].sequence, bytes, batch.status()});
       journal_->Release(queue.written[at].location);
       held_bytes_ -= bytes;

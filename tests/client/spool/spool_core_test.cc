@@ -294,6 +294,8 @@ TEST_F(SpoolCoreTest, DamagedBatch_IsReportedAndTheOthersContinue) {
   ASSERT_EQ(output.lost.size(), 1u);
   EXPECT_EQ(output.lost[0].sequence, Sequence(2));
   EXPECT_THAT(loaded_[5], ElementsAre("1:one", "3:three"));
+  EXPECT_THAT(ReadWholeFile(disk_, "/spool/refused/lost").value_or(""),
+              testing::StartsWith("7 bytes for inode 5"));
 }
 
 TEST_F(SpoolCoreTest, DamagedRecord_OnlyItsBatchIsLost) {
@@ -319,6 +321,8 @@ TEST_F(SpoolCoreTest, DamagedRecord_OnlyItsBatchIsLost) {
       Restart(/*power=*/true);
       EXPECT_EQ(loaded_[5], AllBut(damaged, 12, 300));
     }
+    EXPECT_EQ(disk_.Remove("/spool/refused/lost").ok(), damaged != 0);
+    core_->Recount();
     Done(5, 12);
     Work();
     EXPECT_EQ(core_->disk_bytes(), 0u);
