@@ -234,15 +234,28 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report) {
   APPENDFS_ASSIGN_OR_RETURN(done.locations, AwaitDurable(mount, daemon, pid));
   if (done.locations.empty()) {
     done.left = FindAfterExit(mount.owner, *report.stats);
+    if (CheckDelivered(mount.mountpoint, *done.left).ok())
+      done.left = FindInDefaultSpool(mount.owner, mount.mountpoint, done.left->directory);
     return done;
   }
   done.text = StrCat("unmounted here; still mounted at ", Describe(done.locations),
                      ", so its daemon, pid ", pid, ", keeps running");
   // The queues have been empty since the unmount, so their records are from the other locations.
-  if (const MountReport after = ReportMount(mount, kDaemonTimeout); after.stats)
-    done.left = UndeliveredOf(after);
-  done.left->memory_bytes = 0;
+  const MountReport after = ReportMount(mount, kDaemonTimeout);
+  if (after.stats) done.left = UndeliveredOf(after);
+  done.left->memory_bytes = after.stats ? after.stats->held_bytes() : 0;
   return done;
+}
+
+// The kernel unmounts one location while a container has files open through another.
+absl::Status CheckUnusedElsewhere(const MountReport& report) {
+  if (!report.stats || report.stats->file_handles() == 0) return absl::OkStatus();
+  const std::vector<MountLocation> locations = LocationsOf(report.mount);
+  if (locations.size() < 2) return absl::OkStatus();
+  return MakeError(
+      v1::NOT_PERMITTED,
+      StrCat(report.mount.mountpoint, " is busy: stop the programs that have files open below ",
+             Describe(locations)));
 }
 
 // Implements --wait. After a timeout the mount stays, so that it goes on delivering.
@@ -254,7 +267,8 @@ absl::StatusOr<Unmounted> UnmountWhenDelivered(const MountEntry& mount, millisec
     const MountReport report = ReportMount(mount, kDaemonTimeout);
     const Undelivered left = UndeliveredOf(report);
     if (report.state == MountState::kDead || (report.stats && left.waiting_bytes() == 0)) {
-      absl::StatusOr<Unmounted> done = UnmountAndVerify(report);
+      const absl::Status unused = CheckUnusedElsewhere(report);
+      absl::StatusOr<Unmounted> done = unused.ok() ? UnmountAndVerify(report) : unused;
       if (done.ok() && done->was_dead && done->left) done->left->doubt = kDaemonKilled;
       if (is_last || !HasReason(done.status(), v1::NOT_PERMITTED)) return done;
     } else if (is_last) {
@@ -313,7 +327,7 @@ absl::Status UnmountAndPrint(const UnmountArguments& arguments, Output output) {
   AddBytes(json, "mountpoint", done.mountpoint);
   json.update({{"unmounted", done.unmounted}, {"was_dead", done.was_dead}, {"places", locations}});
   if (done.left)
-    json.update({{"delivered", delivered.ok()},
+    json.update({{"delivered", delivered.ok() && !done.was_dead && done.unmounted},
                  {"spooled_bytes", done.left->spooled_bytes},
                  {"refused_bytes", done.left->refused_bytes}});
   output.out << ToPrettyText(json) << "\n";

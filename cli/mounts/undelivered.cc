@@ -32,6 +32,14 @@ absl::StatusOr<Undelivered> ReadUndelivered(uid_t owner, const std::string& dire
   return left;
 }
 
+Undelivered ReadIfPresent(uid_t owner, const std::string& directory) {
+  if (directory.empty()) return {};
+  absl::StatusOr<Undelivered> left = ReadUndelivered(owner, directory);
+  if (left.ok()) return *std::move(left);
+  if (HasReason(left.status(), v1::NO_ENTRY)) return {};
+  return {.directory = directory, .doubt = std::string(left.status().message())};
+}
+
 }  // namespace
 
 Undelivered UndeliveredOf(const MountReport& report) {
@@ -63,6 +71,12 @@ Undelivered FindAfterExit(uid_t owner, const v1::GetMountStatsResponse& last) {
   return *std::move(left);
 }
 
+Undelivered FindInDefaultSpool(uid_t owner, const std::string& mountpoint,
+                               const std::string& current) {
+  const std::string directory = owner == geteuid() ? DefaultSpoolDirectory(mountpoint) : "";
+  return directory == current ? Undelivered() : ReadIfPresent(owner, directory);
+}
+
 Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint) {
   std::error_code no_link;
   std::string directory;
@@ -70,11 +84,7 @@ Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint) {
     directory = std::filesystem::read_symlink(SpoolLinkOf(owner, mountpoint), no_link);
   // An older daemon leaves no link.
   if (directory.empty() && owner == geteuid()) directory = DefaultSpoolDirectory(mountpoint);
-  if (directory.empty()) return {};
-  absl::StatusOr<Undelivered> left = ReadUndelivered(owner, directory);
-  if (left.ok()) return *std::move(left);
-  if (HasReason(left.status(), v1::NO_ENTRY)) return {};
-  return {.directory = directory, .doubt = std::string(left.status().message())};
+  return ReadIfPresent(owner, directory);
 }
 
 absl::Status CheckDelivered(const std::string& mountpoint, const Undelivered& left) {
@@ -90,7 +100,8 @@ absl::Status CheckDelivered(const std::string& mountpoint, const Undelivered& le
     return MakeError(
         v1::NOT_PERMITTED,
         StrCat(mountpoint, ": records that could not be appended are only in ", left.directory,
-               "/refused; append them where they belong, and remove these files"));
+               "/refused, or are listed as lost there; append those that the log or its copy in "
+               "the trash lacks, and remove these files"));
   if (left.doubt.empty()) return absl::OkStatus();
   return MakeError(
       v1::IN_DOUBT,

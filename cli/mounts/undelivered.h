@@ -29,6 +29,10 @@ Undelivered UndeliveredOf(const MountReport& report);
 // Reads the spool of a daemon that has exited. `last` is its report from before the unmount, which
 // misses the records that it spooled or delivered while it shut down.
 Undelivered FindAfterExit(uid_t owner, const v1::GetMountStatsResponse& last);
+// Reads the mount point's default spool, unless it is `current`. An earlier mount with other
+// options may have left lines there.
+Undelivered FindInDefaultSpool(uid_t owner, const std::string& mountpoint,
+                               const std::string& current);
 // Finds and reads the spool of a daemon that does not respond.
 Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint);
 
