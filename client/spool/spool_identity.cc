@@ -81,6 +81,9 @@ absl::Status SpoolIdentity::Load() {
   for (std::string key; lines >> key;) {
     if (key == "owner") {
       lines >> sessions_.owner >> sessions_.location;
+    } else if (key == "reports") {
+      lines >> id;
+      lines >> reports_[ClientId(id)];
     } else if (key == "earlier") {
       Earlier& earlier = sessions_.earlier.emplace_back();
       lines >> earlier.through_generation >> id >> earlier.disputed;
@@ -100,7 +103,18 @@ absl::Status SpoolIdentity::Load() {
   return absl::OkStatus();
 }
 
-absl::Status SpoolIdentity::Save() {
+uint64_t SpoolIdentity::ReportsOf(ClientId client) const {
+  const auto found = reports_.find(client);
+  return found == reports_.end() ? 0 : found->second;
+}
+
+void SpoolIdentity::CountReport() {
+  uint64_t& count = reports_[sessions_.client];
+  ++count;
+  if (!Overwrite(ToText()).ok()) --count;
+}
+
+std::string SpoolIdentity::ToText() const {
   std::string text =
       StrCat("appendfs spool ", sessions_.earlier.empty() ? 1 : kIdentityVersion, "\ncluster ",
              cluster_uuid_, "\ngeneration ", generation_, "\nclient ", sessions_.client);
@@ -109,8 +123,16 @@ absl::Status SpoolIdentity::Save() {
   for (const Earlier& earlier : sessions_.earlier)
     text += StrCat("\nearlier ", earlier.through_generation, " ", earlier.client, " ",
                    earlier.disputed ? 1 : 0);
+  for (const auto& [client, count] : reports_)
+    if (count != 0 && (client == sessions_.client ||
+                       std::ranges::count(sessions_.earlier, client, &Earlier::client) != 0))
+      text += StrCat("\nreports ", client, " ", count);
   text.resize(std::max(text.size(), kIdentityBytes - 1), ' ');
-  text += '\n';
+  return text + '\n';
+}
+
+absl::Status SpoolIdentity::Save() {
+  std::string text = ToText();
   const absl::Status saved = ReplaceFile(disk_, path_, text);
   return HasReason(saved, v1::NO_SPACE) ? Overwrite(std::move(text)) : saved;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -21,6 +22,7 @@ namespace appendfs {
 //   client 17          the session under which new batches are sent; 0 if there is none yet
 //   owner 16 LOCATION  the process that the master accepted as its owner, and where that ran
 //   earlier 4 12 0     batches up to generation 4 belong to client 12; 1 at the end: disputed
+//   reports 17 40      client 17 has reported 40 times; older releases ignore this line
 //
 // The file is padded with spaces so that it can be overwritten in place when the disk is full.
 // Generations follow the wall clock in minutes, so a host that is rolled back to a snapshot does
@@ -52,6 +54,11 @@ class SpoolIdentity {
   const Sessions& sessions() const { return sessions_; }
   // Saves the change durably if it returns OK, and changes nothing otherwise.
   absl::Status SetSessions(Sessions sessions, bool next_generation = false);
+  // The master compares these counts to tell this directory from an older copy of it. A count rises
+  // only if it is durable, so that a reboot never looks like a rollback.
+  uint64_t ReportsOf(ClientId client) const;
+  void CountReport();
+
   // Returns a sequence number above all that earlier clients used in this directory.
   Sequence first_sequence() const { return Sequence(generation_ << kBatchBits | 1); }
   uint64_t generation() const { return generation_; }
@@ -65,6 +72,7 @@ class SpoolIdentity {
   SpoolIdentity(FileSystem& disk, std::string path) : disk_(disk), path_(std::move(path)) {}
   absl::Status Load();
   absl::Status BeginGeneration(uint64_t minute);
+  std::string ToText() const;
   absl::Status Save();
   absl::Status Overwrite(std::string text);
 
@@ -74,6 +82,7 @@ class SpoolIdentity {
   std::string cluster_uuid_;
   uint64_t generation_ = 0;
   Sessions sessions_;
+  std::map<ClientId, uint64_t> reports_;
 };
 
 }  // namespace appendfs

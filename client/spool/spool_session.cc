@@ -103,6 +103,9 @@ absl::Status SpoolSession::ReportFill(const v1::SpoolFill& fill, Duration deadli
   request.set_host(ThisHostName());
   request.set_client_id(id().value());
   *request.mutable_spool() = fill;
+  // In an outage the disk is busy with records, and the master would not see the count.
+  if (!report_failed_) identity_.CountReport();
+  request.mutable_spool()->set_reports(identity_.ReportsOf(id()));
   const absl::StatusOr<v1::KeepAliveResponse> response = master_.Call(request, deadline);
   report_failed_ = !response.ok() && !HasReason(response.status(), v1::SESSION_EXPIRED);
   if (response.ok()) OnSessionTimeout(response->session_timeout_ms());
@@ -210,6 +213,8 @@ absl::StatusOr<v1::SpoolState> SpoolSession::Report(ClientId client, Sequence th
   request.set_host(ThisHostName());
   request.mutable_inherited()->set_through_sequence(through.value());
   request.mutable_inherited()->set_delivered(delivered);
+  // Only Check and Close report a delivery, and no other thread may use `identity_`.
+  if (delivered) request.mutable_inherited()->set_reports(identity_.ReportsOf(client));
   APPENDFS_ASSIGN_OR_RETURN(const v1::KeepAliveResponse response, master_.Call(request, deadline));
   return response.spool_state();
 }

@@ -204,6 +204,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.GetStatusResponse.spools", 13},
     {"appendfs.v1.SpoolFill.oldest_ms", 13},
     {"appendfs.v1.SpoolFill.refused_bytes", 13},
+    {"appendfs.v1.SpoolFill.reports", 13},
+    {"appendfs.v1.InheritedSpool.reports", 13},
     {"appendfs.v1.MasterCall.list_logs", 13},
     {"appendfs.v1.MasterCall.list_lost_names", 13},
     {"appendfs.v1.OpenSessionResponse.owner_gid", 13},

@@ -1,6 +1,7 @@
 """Lines that are only on a host fail `appendfs umount`, and the cluster names that host."""
 
 import json
+import shutil
 import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +14,7 @@ from cluster import PATIENCE, Cluster, mounts_below
 from mounts.keeper_load import daemon_of, kill_mount
 from operations.scrape import get
 from spool.offline_host import OfflineHost
-from tools import wait_until
+from tools import run, wait_until
 
 HOST = socket.gethostname()
 LINES = "".join(f"line {number}\n" for number in range(100))
@@ -115,6 +116,39 @@ def test_wait_covers_a_busy_mount_and_an_incomplete_line(
     assert hook.result()[0] == 0
     assert cluster.cli("cat", "/log").stdout == "no newline"
     await_states(cluster)
+
+
+def test_wait_covers_a_writer_in_a_bind_mount(make_host: MakeHost, tmp_path: Path) -> None:
+    host, container = make_host("web"), tmp_path / "container"
+    container.mkdir()
+    run("mount", "--bind", host.point, container)
+    try:
+        with open(container / "log", "a"):
+            assert umount(host, "--wait", "0s")[0] in (REFUSED, IN_DOUBT)
+            assert mounts_below(host.point)
+    finally:
+        run("umount", "-l", container)
+
+
+def test_snapshot_with_a_part_of_the_backlog_dismisses_nothing(
+    cluster: Cluster, make_host: MakeHost, tmp_path: Path
+) -> None:
+    use_up_quota(cluster)
+    host = make_host("web")
+    append(host.point / "web" / "log")
+    with host.paused():
+        shutil.copytree(host.spool, tmp_path / "snapshot")
+    append(host.point / "web" / "log")
+    wait_until(lambda: cluster.admin_status()["spools"]["bytes"] == 2 * len(LINES))
+    await_states(cluster, "stuck")
+    host.crash()
+    shutil.rmtree(host.spool)
+    (tmp_path / "snapshot").rename(host.spool)
+    cluster.cli("quota", "set", "/web", "--bytes", "1G")
+    host.mount()
+    wait_until(lambda: "earlier" not in (host.spool / "spool").read_text(), PATIENCE)
+    assert cluster.cli("cat", "/web/log").stdout == LINES
+    await_states(cluster, "silent", "empty")
 
 
 def test_killed_daemon_fails_the_unmount(cluster: Cluster, make_host: MakeHost) -> None:
