@@ -137,7 +137,7 @@ def test_snapshot_with_a_part_of_the_backlog_dismisses_nothing(
     host = make_host("web")
     append(host.point / "web" / "log")
     with host.paused():
-        shutil.copytree(host.spool, tmp_path / "snapshot")
+        shutil.copytree(host.spool, tmp_path / "snapshot", ignore=shutil.ignore_patterns("*.tmp"))
     append(host.point / "web" / "log")
     wait_until(lambda: cluster.admin_status()["spools"]["bytes"] == 2 * len(LINES))
     await_states(cluster, "stuck")

@@ -39,7 +39,7 @@ def test_batches_whose_delivery_the_spool_has_forgotten(
         with cluster.servers_paused():
             write_synced(log, b"two\n")
             with host.paused():
-                shutil.copytree(host.spool, snapshot)
+                shutil.copytree(host.spool, snapshot, ignore=shutil.ignore_patterns("*.tmp"))
     host.await_drained()
     host.crash()
     continue_without_the_host(cluster)
