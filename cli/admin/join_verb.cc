@@ -86,6 +86,21 @@ absl::StatusOr<JoinToken> ReadJoinToken(const JoinArguments& arguments) {
   return ParseJoinToken(text);
 }
 
+// A new name means that the host's earlier identity may still be valid, and then keeps its
+// sessions.
+void WarnOfEarlierIdentity(const Context& context, const Subject& joined) {
+  if (!IsMountRole(joined.role)) return;
+  const std::optional<StoredIdentity> saved =
+      FindIdentityInCluster(joined.cluster_uuid, context.identity, joined.role)
+          .value_or(std::nullopt);
+  if (!saved) return;
+  const Subject& earlier = saved->identity->subject();
+  if (earlier.role != joined.role || earlier.name == joined.name) return;
+  context.Warn(StrCat("this host had already joined as ", earlier.name,
+                      ": unless that identity was revoked, its spool is reported as silent, and "
+                      "lines that were in flight may be appended twice"));
+}
+
 absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArguments& arguments) {
   if (!arguments.mount_point.empty() && !context.identity.empty())
     return MakeError(
@@ -109,6 +124,7 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
                                            "was not used: ",
                                            can.message()));
   APPENDFS_ASSIGN_OR_RETURN(StoredIdentity stored, Join(line, name, options.timeout));
+  WarnOfEarlierIdentity(context, stored.identity->subject());
   std::string masters = stored.masters;
   AddMasters(LocalNames(masters), stored);
   if (!context.typed_cluster.empty()) AddMasters(options.master, stored);

@@ -234,8 +234,6 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report) {
   APPENDFS_ASSIGN_OR_RETURN(done.locations, AwaitDurable(mount, daemon, pid));
   if (done.locations.empty()) {
     done.left = FindAfterExit(mount.owner, *report.stats);
-    if (CheckDelivered(mount.mountpoint, *done.left).ok())
-      done.left = FindInDefaultSpool(mount.owner, mount.mountpoint, done.left->directory);
     return done;
   }
   done.text = StrCat("unmounted here; still mounted at ", Describe(done.locations),
@@ -310,7 +308,9 @@ absl::StatusOr<Unmounted> Unmount(const UnmountArguments& arguments) {
 }
 
 absl::Status UnmountAndPrint(const UnmountArguments& arguments, Output output) {
-  APPENDFS_ASSIGN_OR_RETURN(const Unmounted done, Unmount(arguments));
+  APPENDFS_ASSIGN_OR_RETURN(Unmounted done, Unmount(arguments));
+  if (done.left && CheckDelivered(done.mountpoint, *done.left).ok())
+    done.left = FindInDefaultSpool(geteuid(), done.mountpoint, done.left->directory);
   absl::Status delivered =
       done.left ? CheckDelivered(done.mountpoint, *done.left) : absl::OkStatus();
   if (!output.json) {

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 
 #include "client/spool/spool_reader.h"
@@ -27,7 +28,9 @@ absl::StatusOr<Undelivered> ReadUndelivered(uid_t owner, const std::string& dire
   Undelivered left{.directory = directory};
   for (const SpoolReader::PendingFile& file : spool.files()) left.spooled_bytes += file.bytes;
   for (const SpoolReader::RefusedFile& file : spool.refused()) left.refused_bytes += file.bytes;
-  left.has_refused = left.refused_bytes != 0;
+  left.has_refused =
+      left.refused_bytes != 0 ||
+      std::ranges::any_of(spool.refused(), [](const auto& file) { return file.name == "lost"; });
   if (spool.damaged_bytes() != 0) left.doubt = StrCat("a part of ", directory, " is corrupt");
   return left;
 }

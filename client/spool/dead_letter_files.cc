@@ -31,7 +31,12 @@ absl::Status DeadLetterFiles::Save(InodeId inode, std::string_view bytes) {
 }
 
 void DeadLetterFiles::NoteLoss(std::string_view text) {
-  const absl::Status noted = Write("lost", StrCat(text, "\n"));
+  const std::string line = StrCat(text, "\n");
+  absl::Status noted = Write("lost", line);
+  if (HasReason(noted, v1::NO_SPACE) && reserve_.Release()) {
+    noted = Write("lost", line);
+    ReserveSpace();
+  }
   LOG_IF(ERROR, !noted.ok()) << "cannot note the loss of records: " << noted.message();
 }
 
@@ -53,6 +58,7 @@ absl::Status DeadLetterFiles::Write(const std::string& name, std::string_view by
 
 void DeadLetterFiles::SetSize(const std::string& name, uint64_t bytes) {
   Saved& file = saved_[name];
+  if (name == "lost" && bytes == 0) bytes = 1;  // the disk had no room for the text
   bytes_ += bytes - std::exchange(file.bytes, bytes);
   const size_t label = name.rfind(kInodeLabel);
   if (label == std::string::npos) return;

@@ -8,8 +8,8 @@
 namespace appendfs {
 namespace {
 
-// An unchanged report is logged only this often, so that idle hosts cost few commits. The next
-// leader may therefore show a last contact that is too early by this much.
+// The unchanged reports of an older client are logged only this often. The next leader may
+// therefore show a last contact that is too early by this much.
 constexpr Duration kLogContactEvery = std::chrono::minutes(10);
 // Three of the fixed intervals at which older clients report.
 constexpr Duration kOlderClientTimeout = std::chrono::minutes(3);
@@ -110,7 +110,7 @@ v1::NoteSpoolOp SpoolTable::OnFill(ClientId client, const v1::SpoolFill& fill,
   report.set_waiting_since_ns(WaitingSince(fill, before.waiting_since_ns(), clock_.WallNanos()));
   Index(client, spool);
   v1::NoteSpoolOp changes;
-  if (kept.bytes() != before.fill().bytes() ||
+  if (kept.bytes() != before.fill().bytes() || kept.reports() != before.fill().reports() ||
       kept.refused_bytes() != before.fill().refused_bytes() || report.host() != before.host() ||
       AgeOf(spool.logged_contact_ns) >= kLogContactEvery) {
     *changes.mutable_report() = report;
@@ -127,10 +127,11 @@ v1::NoteSpoolOp SpoolTable::OnInherited(ClientId client, const v1::InheritedSpoo
     changes.set_copied_through(spool.copied_through = report.through_sequence());
   if (spool.superseded != report.delivered())
     changes.set_superseded(spool.superseded = report.delivered());
+  const bool is_older = host.empty();  // such a client counts no reports either
   // A rebooted host has all records of its old session. A host that was started from its disk
   // image, or rolled back to a snapshot without the backlog, must not hide that they are missing.
-  const bool has_all = (host.empty() || host == spool.report.host()) &&
-                       report.reports() >= spool.report.fill().reports() &&
+  const bool has_all = (is_older || (host == spool.report.host() &&
+                                     report.reports() >= spool.report.fill().reports())) &&
                        (spool.report.fill().bytes() == 0 || spool.copied_through != 0);
   const bool dismissed = (spool.superseded && has_all) ||
                          (spool.dismissed && (spool.superseded || spool.silent_since_ns != 0));

@@ -71,6 +71,20 @@ TEST_F(SpoolTableTest, Successor_DismissesOnlyWhatItHasDelivered) {
   EXPECT_EQ(table_.ListUndelivered(10), (std::vector{rolled_back, cloned}));
 }
 
+TEST_F(SpoolTableTest, ImageOfAnIdleSpool_DismissesNothingAtTheNextLeader) {
+  const ClientId client = Add(0);
+  v1::SpoolFill fill;
+  fill.set_reports(2);
+  v1::SessionRecord record;
+  *record.mutable_report() = table_.OnFill(client, fill, "web1").report();
+  ASSERT_EQ(record.report().fill().reports(), 2u);
+  table_.Remove(client);
+  table_.Load(client, record);
+  PassPeriod();
+  Inherit(client, 0, "web1");
+  EXPECT_EQ(StateOf(client), v1::SessionInfo::SILENT);
+}
+
 // A tick or summary that iterated over the silent spools would run into the test's timeout.
 TEST_F(SpoolTableTest, ManySilentSpools_AreSummarizedFromTotals) {
   for (int i = 0; i < 100'000; ++i) Add(i == 70'000 ? 5 : 0);
