@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "master/base/problems.h"
 #include "tests/master/state/tiny_namespace.h"
 
 namespace appendfs {
@@ -13,6 +14,7 @@ TEST(SpoolHealth, ManyLostHosts_AreAProblemOnlyWithoutDormantSpools) {
     v1::GetStatusResponse status;
     status.mutable_spools()->set_dismissed(dismissed);
     AddSpoolProblems(names.tables(), status);
+    problems::DeriveHealth(status);
     return status.reasons();
   };
   EXPECT_THAT(reasons(1000), testing::IsEmpty());
