@@ -127,7 +127,7 @@ absl::StatusOr<bool> MaySeeAllNames(const Context& context) {
   if (is_exempt) return true;
   APPENDFS_ASSIGN_OR_RETURN(const CallOptions calls, context.Calls());
   if (calls.credentials && calls.credentials->identity()) return false;
-  const absl::Status operates = MayOperate(context);
+  absl::Status operates = MayOperate(context);
   if (!operates.ok() && !HasReason(operates, v1::ACCESS_DENIED)) return operates;
   return operates.ok();
 }

@@ -73,7 +73,8 @@ def test_the_cluster_is_told_before_something_is_removed(here: Here, appendfs: R
     told = f"cluster prod at {here.cluster.master}\n"
     assert appendfs("rm", f"{here.name}/f", "--cluster", "prod").stderr == told
     operator = here.cluster.identity()
-    assert appendfs("trash", "purge", here.name, "--cluster", "prod", **operator).stderr == told
+    purge = appendfs("trash", "purge", here.name, "--cluster", "prod", **operator)
+    assert purge.stderr.startswith(f"{told}appendfs: the trash has nothing at")
     assert appendfs("ls", here.name, "--cluster", "prod").stderr == ""
 
 
