@@ -379,7 +379,7 @@ def test_dead_mount_is_listed_and_taken_away_and_lost_nothing_that_was_fsynced(s
         said = json.loads(appendfs("umount", "--json", point).stdout)
         assert said == {
             "mountpoint": str(point), "unmounted": True, "was_dead": True, "places": [],
-            "delivered": True, "spooled_bytes": 0, "refused_bytes": 0,
+            "delivered": False, "spooled_bytes": 0, "refused_bytes": 0,
         }
         assert listed(point) is None and not mounts_below(point)
         assert not list(point.iterdir())
