@@ -310,20 +310,26 @@ def test_abort_frees_an_append_and_who_waits_behind_it(stubborn):
 
 
 def test_abort_frees_an_fsync(stubborn):
-    blocked = start(
-        "file = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)\n"
-        "os.write(file, b'first')\nos.fsync(file)\n"
-        "print('ready', flush=True)\nsys.stdin.readline()\n"
-        "os.write(file, b'blocked')\nos.fsync(file)",
-        stubborn.m / "fsynced", stdin=subprocess.PIPE,
-    )
-    assert blocked.stdout.readline() == "ready\n"
-    with no_quorum(stubborn):
-        blocked.stdin.write("\n")
-        blocked.stdin.flush()
-        wait_until(lambda: waiting(stubborn.m, "fsync"), PATIENCE)
-        appendfs("abort", stubborn.m)
-        assert outcome(blocked) == "EIO"
+    def abort_the_blocked_call():
+        blocked = start(
+            "file = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT | os.O_APPEND)\n"
+            "os.write(file, b'first')\nos.fsync(file)\n"
+            "print('ready', flush=True)\nsys.stdin.readline()\n"
+            "os.write(file, b'blocked')\nos.fsync(file)",
+            stubborn.m / "fsynced", stdin=subprocess.PIPE,
+        )
+        assert blocked.stdout.readline() == "ready\n"
+        with no_quorum(stubborn):
+            blocked.stdin.write("\n")
+            blocked.stdin.flush()
+            calls = wait_until(
+                lambda: waiting(stubborn.m, "fsync") or waiting(stubborn.m, "write"), PATIENCE)
+            appendfs("abort", stubborn.m)
+            assert outcome(blocked) == "EIO"
+        return calls[0]["call"]
+
+    # The write itself waits if stopping the servers has taken more than half a second.
+    assert any(abort_the_blocked_call() == "fsync" for _ in range(20))
 
 
 def test_abort_frees_who_waits_for_the_master(stubborn, unlisted):
