@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -18,6 +19,7 @@
 #include "common/os/aligned_memory.h"
 #include "common/os/direct_writer.h"
 #include "common/os/directory_names.h"
+#include "common/os/directory_reader.h"
 #include "common/os/file_system.h"
 #include "common/os/posix_file.h"
 #include "common/os/uncached_reader.h"
@@ -202,6 +204,34 @@ class UncachedFile final : public LocalFile {
   const UniqueFd fd_;
 };
 
+class PosixDirectoryReader final : public DirectoryReader {
+ public:
+  explicit PosixDirectoryReader(UniqueFd directory) : directory_(std::move(directory)) {}
+
+  std::optional<std::string_view> ReadSmallFile(const char* name) override {
+    // Without O_NOATIME, the first visit of each day would write the inode of every file.
+    const int fd = ::openat(directory_.get(), name, O_RDONLY | O_CLOEXEC | O_NOATIME);
+    if (fd < 0) return std::nullopt;
+    const UniqueFd file(fd);
+    const ssize_t read = ::pread(fd, buffer_.data(), buffer_.size(), 0);
+    if (read < 0 || read == std::ssize(buffer_)) return std::nullopt;
+    return std::string_view(buffer_.data(), static_cast<size_t>(read));
+  }
+
+  std::optional<uint64_t> SizeOf(const char* name) override {
+    struct stat info;
+    if (::fstatat(directory_.get(), name, &info, 0) != 0 || !S_ISREG(info.st_mode) ||
+        info.st_uid != user_ || (info.st_mode & S_IRUSR) == 0)
+      return std::nullopt;
+    return static_cast<uint64_t>(info.st_size);
+  }
+
+ private:
+  const UniqueFd directory_;
+  const uid_t user_ = ::geteuid();
+  std::array<char, 64 << 10> buffer_;
+};
+
 // A flock(2) lock. The kernel releases it when the process exits, even after a crash.
 class PosixLock final : public FileSystem::Lock {
  public:
@@ -222,7 +252,9 @@ int OpenFlags(FileSystem::OpenMode mode) {
   return O_RDONLY;
 }
 
-class PosixFileSystem final : public FileSystem, public UncachedReader {
+class PosixFileSystem final : public FileSystem,
+                              public UncachedReader,
+                              public DirectoryReaderFactory {
  public:
   absl::StatusOr<std::unique_ptr<LocalFile>> Open(const std::string& path, OpenMode mode) override {
     APPENDFS_ASSIGN_OR_RETURN(
@@ -236,6 +268,11 @@ class PosixFileSystem final : public FileSystem, public UncachedReader {
     if (fd >= 0) return std::make_unique<UncachedFile>(path, UniqueFd(fd));
     if (errno != EINVAL) return ErrnoError("open", path, errno);
     return Open(path, OpenMode::kRead);  // O_DIRECT is not supported, as on tmpfs
+  }
+
+  std::unique_ptr<DirectoryReader> OpenDirectoryReader(const std::string& path) override {
+    absl::StatusOr<UniqueFd> fd = OpenDescriptor(path, O_RDONLY | O_DIRECTORY);
+    return fd.ok() ? std::make_unique<PosixDirectoryReader>(*std::move(fd)) : nullptr;
   }
 
   absl::Status Rename(const std::string& from, const std::string& to) override {
