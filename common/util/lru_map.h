@@ -46,6 +46,16 @@ class LruMap {
     entries_.erase(position);
     return true;
   }
+  // Removes the entries for which `is_obsolete(key, value)` is true. The others keep their order.
+  template <class Predicate>
+  void EraseIf(Predicate is_obsolete) {
+    for (Position next = entries_.begin(); next != entries_.end();) {
+      const Position position = next++;
+      if (!is_obsolete(position->first, position->second)) continue;
+      index_.erase(position);
+      entries_.erase(position);
+    }
+  }
   void Clear() {
     index_.clear();
     entries_.clear();
