@@ -193,7 +193,7 @@ master_calls_sources = files(
   'calls/peer_registry.cc')
 
 master_calls_lib = static_library('appendfs_master_calls',
-  master_auth_sources, master_rotation_sources, master_activity_sources, master_calls_sources,
+  master_auth_sources, master_activity_sources, master_calls_sources,
   dependencies: master_chunks)
 master_calls = declare_dependency(link_with: master_calls_lib, dependencies: master_chunks)
 

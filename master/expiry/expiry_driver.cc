@@ -134,7 +134,7 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryDriver::Describe(const KeyValueReader& tabl
     if (const auto found = reports_.find(rule.directory); found != reports_.end())
       report = found->second;
   }
-  APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsExpiryPaused(tables, rule.rule));
+  APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRulePaused(tables, rule.rule));
   if (paused) {
     set_problem(v1::ExpiryInfo::PAUSED,
                 " is paused, because the metadata was restored or recovered: check the rule, and "
@@ -172,7 +172,7 @@ absl::StatusOr<v1::ListExpiryResponse> ExpiryDriver::List(std::string_view path)
   const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
   std::vector<DirectoryExpiry> rules;
   if (path.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(rules, AllExpiryRules(*tables));
+    APPENDFS_ASSIGN_OR_RETURN(rules, AllRules<v1::ExpiryRule>(*tables));
   } else {
     APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, DirectoryAt(*tables, path));
     APPENDFS_ASSIGN_OR_RETURN(auto nearest, NearestExpiryRule(*tables, directory));

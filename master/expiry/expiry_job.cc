@@ -55,7 +55,8 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::StartPass() {
   APPENDFS_ASSIGN_OR_RETURN(const bool in_use, MayHaveExpiryRules(*tables));
   if (!in_use) return Action{.wait = kExpiryPoll};
   const Duration now = clock_.Monotonic();
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<DirectoryExpiry> all, AllExpiryRules(*tables));
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<DirectoryExpiry> all,
+                            AllRules<v1::ExpiryRule>(*tables));
   if (all.empty()) {  // the last rule was removed with its directory
     Action action{.op = v1::MetaOp()};
     action.op->mutable_set_expiry();
@@ -64,7 +65,7 @@ absl::StatusOr<ExpiryJob::Action> ExpiryJob::StartPass() {
   std::map<uint64_t, Rule> rules;
   const DirectoryExpiry* first = nullptr;
   for (const DirectoryExpiry& one : all) {
-    APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsExpiryPaused(*tables, one.rule));
+    APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRulePaused(*tables, one.rule));
     if (paused) continue;
     const uint64_t id = one.rule.id();
     const auto known = rules_.find(id);

@@ -28,7 +28,7 @@ absl::StatusOr<std::map<uint64_t, uint64_t>> ExcessByQuota(const KeyValueReader&
     const uint64_t above = policy.expiry().above_bytes(), quota = policy.max_bytes();
     const uint64_t wanted = quota - quota / 20;
     if (SizeLimitUnderQuota(above, quota) != above && policy.used_bytes() > wanted &&
-        !IsExpiryPaused(tables, policy.expiry()).value_or(true))
+        !IsRulePaused(tables, policy.expiry()).value_or(true))
       excess[id] = policy.used_bytes() - wanted;
   }));
   return excess;

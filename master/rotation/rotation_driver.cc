@@ -135,7 +135,7 @@ absl::StatusOr<v1::RotationInfo> RotationDriver::Describe(const KeyValueReader& 
     if (const auto found = reports_.find(rule.directory); found != reports_.end())
       report = found->second;
   }
-  APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRotationPaused(tables, rule.rule));
+  APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRulePaused(tables, rule.rule));
   if (paused) {
     set_problem(v1::RotationInfo::PAUSED,
                 " is paused, because the metadata was restored or recovered: check the rule, and "
@@ -160,7 +160,7 @@ absl::StatusOr<v1::ListRotationResponse> RotationDriver::List(std::string_view p
   const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
   std::vector<DirectoryRotation> rules;
   if (path.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(rules, AllRotationRules(*tables));
+    APPENDFS_ASSIGN_OR_RETURN(rules, AllRules<v1::RotationRule>(*tables));
   } else {
     APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, DirectoryAt(*tables, path));
     APPENDFS_ASSIGN_OR_RETURN(auto nearest, NearestRotationRule(*tables, directory));

@@ -38,11 +38,12 @@ absl::StatusOr<RotationJob::Action> RotationJob::Step() {
 absl::StatusOr<RotationJob::Action> RotationJob::StartPass() {
   const Duration now = clock_.Monotonic();
   const std::shared_ptr<const KeyValueReader> tables = environment_.snapshot();
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<DirectoryRotation> all, AllRotationRules(*tables));
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<DirectoryRotation> all,
+                            AllRules<v1::RotationRule>(*tables));
   std::map<uint64_t, Rule> rules;
   const DirectoryRotation* first = nullptr;
   for (const DirectoryRotation& one : all) {
-    APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRotationPaused(*tables, one.rule));
+    APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRulePaused(*tables, one.rule));
     if (paused) continue;
     const Rule& rule = rules[one.rule.id()] = std::move(rules_[one.rule.id()]);
     if (!first || rule.next_scan < rules.at(first->rule.id()).next_scan) first = &one;

@@ -1,7 +1,10 @@
+master_jobs_lib = static_library('appendfs_master_jobs',
+  master_jobs_sources, master_rotation_sources, master_expiry_sources,
+  dependencies: [master_chunks, program])
+
 # A whole master without main(), so that tests can start one.
 master_server_lib = static_library('appendfs_master_server',
-  master_jobs_sources, master_expiry_sources, master_archive_sources, master_monitoring_sources,
-  master_services_sources, page_assets,
+  master_archive_sources, master_monitoring_sources, master_services_sources, page_assets,
   'command_line.cc',
   'master_main.cc',
   'offline.cc',
@@ -21,7 +24,7 @@ master_server_lib = static_library('appendfs_master_server',
   'standalone_master.cc',
   include_directories: root,
   dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files])
-master_server = declare_dependency(link_with: master_server_lib,
+master_server = declare_dependency(link_with: [master_server_lib, master_jobs_lib],
   dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files])
 
 master_program = executable('appendfs-master', 'main.cc',

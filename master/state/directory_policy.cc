@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <optional>
+#include <type_traits>
 #include <utility>
 
+#include "master/state/last_restore.h"
 #include "master/state/paths.h"
 #include "master/state/quotas.h"
 #include "master/tables/layout.h"
@@ -16,6 +18,16 @@ bool IsEmptyPolicy(const v1::QuotaRecord& rules) {
   return rules.only_rules() && rules.keep_seconds() == 0 && rules.seal_after_seconds() == 0 &&
          !rules.has_compression() && !rules.exported() && !rules.has_expiry() &&
          !rules.has_archive() && !rules.has_rotation();
+}
+
+template <class Rule>
+const Rule* RuleIn(const v1::QuotaRecord& policy) {
+  if constexpr (std::is_same_v<Rule, v1::ExpiryRule>)
+    return policy.has_expiry() ? &policy.expiry() : nullptr;
+  else if constexpr (std::is_same_v<Rule, v1::RotationRule>)
+    return policy.has_rotation() ? &policy.rotation() : nullptr;
+  else
+    return policy.has_archive() ? &policy.archive() : nullptr;
 }
 
 void ScheduleCount(KeyValueTransaction& tables, const v1::InodeRecord& directory) {
@@ -120,6 +132,59 @@ absl::Status ForEachPolicy(
   return parsed ? absl::OkStatus()
                 : MakeError(v1::INPUT_OUTPUT, "a quota in the metadata tables is damaged");
 }
+
+template <class Rule>
+absl::StatusOr<std::vector<DirectoryRule<Rule>>> AllRules(const KeyValueReader& tables) {
+  std::vector<DirectoryRule<Rule>> rules;
+  APPENDFS_RETURN_IF_ERROR(ForEachPolicy(tables, [&](uint64_t, const v1::QuotaRecord& policy) {
+    if (const Rule* rule = RuleIn<Rule>(policy))
+      rules.push_back({InodeId(policy.directory()), *rule});
+  }));
+  return rules;
+}
+
+template <class Rule>
+absl::StatusOr<std::optional<Rule>> OwnRule(const KeyValueReader& tables,
+                                            const v1::InodeRecord& directory) {
+  if (directory.own_quota() == 0) return std::nullopt;
+  APPENDFS_ASSIGN_OR_RETURN(
+      const std::optional<v1::QuotaRecord> policy,
+      GetRecord<v1::QuotaRecord>(tables, Table::kQuotas, layout::QuotaKey(directory.own_quota())));
+  const Rule* rule = policy ? RuleIn<Rule>(*policy) : nullptr;
+  return rule ? std::optional(*rule) : std::nullopt;
+}
+
+template <class Rule>
+absl::StatusOr<std::optional<DirectoryRule<Rule>>> NearestRule(const KeyValueReader& tables,
+                                                               InodeId directory) {
+  while (true) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<Rule> rule, OwnRule<Rule>(tables, record));
+    if (rule) return std::optional(DirectoryRule<Rule>{directory, *std::move(rule)});
+    if (directory == kRootInode) return std::nullopt;
+    directory = InodeId(record.attributes().parent());
+  }
+}
+
+template <class Rule>
+absl::StatusOr<bool> IsRulePaused(const KeyValueReader& tables, const Rule& rule) {
+  if (!HasLimits(rule)) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t restored_ns, LastRestoreNs(tables));
+  return restored_ns != rule.restored_ns();
+}
+
+#define APPENDFS_RULE_LOOKUPS(Rule)                                                                \
+  template absl::StatusOr<std::vector<DirectoryRule<Rule>>> AllRules<Rule>(const KeyValueReader&); \
+  template absl::StatusOr<std::optional<Rule>> OwnRule<Rule>(const KeyValueReader&,                \
+                                                             const v1::InodeRecord&);              \
+  template absl::StatusOr<std::optional<DirectoryRule<Rule>>> NearestRule<Rule>(                   \
+      const KeyValueReader&, InodeId)
+APPENDFS_RULE_LOOKUPS(v1::ExpiryRule);
+APPENDFS_RULE_LOOKUPS(v1::RotationRule);
+APPENDFS_RULE_LOOKUPS(v1::ArchiveRule);
+#undef APPENDFS_RULE_LOOKUPS
+template absl::StatusOr<bool> IsRulePaused(const KeyValueReader&, const v1::ExpiryRule&);
+template absl::StatusOr<bool> IsRulePaused(const KeyValueReader&, const v1::RotationRule&);
 
 absl::StatusOr<bool> IsUnder(const KeyValueReader& tables, InodeId inode, InodeId directory) {
   if (inode == directory) return true;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -34,6 +35,37 @@ absl::StatusOr<std::vector<v1::QuotaRecord>> PoliciesFor(const KeyValueReader& t
 absl::Status ForEachPolicy(
     const KeyValueReader& tables,
     absl::FunctionRef<void(uint64_t quota, const v1::QuotaRecord& rules)> visit);
+
+// Of the rules of one kind, only the nearest applies to a file. `Rule` is v1::ExpiryRule,
+// v1::RotationRule or v1::ArchiveRule.
+template <class Rule>
+struct DirectoryRule {
+  InodeId directory;
+  Rule rule;
+};
+template <class Rule>
+absl::StatusOr<std::vector<DirectoryRule<Rule>>> AllRules(const KeyValueReader& tables);
+template <class Rule>
+absl::StatusOr<std::optional<Rule>> OwnRule(const KeyValueReader& tables,
+                                            const v1::InodeRecord& directory);
+// Returns the rule of `directory` or of its nearest ancestor that has one. Follows the parents
+// rather than the quota records, which lag behind when a directory is moved.
+template <class Rule>
+absl::StatusOr<std::optional<DirectoryRule<Rule>>> NearestRule(const KeyValueReader& tables,
+                                                               InodeId directory);
+
+// A rule without limits exempts its tree from the rules above it.
+inline bool HasLimits(const v1::ExpiryRule& rule) {
+  return rule.after_seconds() != 0 || rule.above_bytes() != 0;
+}
+inline bool HasLimits(const v1::RotationRule& rule) {
+  return rule.every_seconds() != 0 || rule.above_bytes() != 0;
+}
+// Returns true if the metadata was restored since an expiry or rotation rule was set. The restored
+// tables may lack later appends, retention and changes of the rule, so only an operator can resume
+// it.
+template <class Rule>
+absl::StatusOr<bool> IsRulePaused(const KeyValueReader& tables, const Rule& rule);
 
 // Returns true if `directory`, which must have a policy, is `inode` or one of its ancestors.
 absl::StatusOr<bool> IsUnder(const KeyValueReader& tables, InodeId inode, InodeId directory);

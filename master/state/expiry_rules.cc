@@ -5,8 +5,6 @@
 #include <utility>
 
 #include "master/state/append_time.h"
-#include "master/state/directory_policy.h"
-#include "master/state/last_restore.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
 #include "master/tables/layout.h"
@@ -18,43 +16,6 @@ absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> marker,
                             tables.Get(Table::kMeta, layout::kExpiryKey));
   return marker.has_value();
-}
-
-absl::StatusOr<std::vector<DirectoryExpiry>> AllExpiryRules(const KeyValueReader& tables) {
-  std::vector<DirectoryExpiry> rules;
-  APPENDFS_ASSIGN_OR_RETURN(const bool any, MayHaveExpiryRules(tables));
-  if (!any) return rules;
-  APPENDFS_RETURN_IF_ERROR(ForEachPolicy(tables, [&](uint64_t, const v1::QuotaRecord& policy) {
-    if (policy.has_expiry()) rules.push_back({InodeId(policy.directory()), policy.expiry()});
-  }));
-  return rules;
-}
-
-absl::StatusOr<std::optional<v1::ExpiryRule>> OwnExpiryRule(const KeyValueReader& tables,
-                                                            const v1::InodeRecord& directory) {
-  if (directory.own_quota() == 0) return std::nullopt;
-  APPENDFS_ASSIGN_OR_RETURN(
-      const std::optional<v1::QuotaRecord> policy,
-      GetRecord<v1::QuotaRecord>(tables, Table::kQuotas, layout::QuotaKey(directory.own_quota())));
-  if (!policy || !policy->has_expiry()) return std::nullopt;
-  return std::optional(policy->expiry());
-}
-
-absl::StatusOr<std::optional<DirectoryExpiry>> NearestExpiryRule(const KeyValueReader& tables,
-                                                                 InodeId directory) {
-  while (true) {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
-    APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::ExpiryRule> rule, OwnExpiryRule(tables, record));
-    if (rule) return std::optional(DirectoryExpiry{directory, *std::move(rule)});
-    if (directory == kRootInode) return std::nullopt;
-    directory = InodeId(record.attributes().parent());
-  }
-}
-
-absl::StatusOr<bool> IsExpiryPaused(const KeyValueReader& tables, const v1::ExpiryRule& rule) {
-  if (rule.after_seconds() == 0 && rule.above_bytes() == 0) return false;
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t restored_ns, LastRestoreNs(tables));
-  return restored_ns != rule.restored_ns();
 }
 
 absl::StatusOr<uint64_t> EffectiveSizeLimit(const KeyValueReader& tables,

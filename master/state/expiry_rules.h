@@ -8,6 +8,7 @@
 
 #include "common/ids.h"
 #include "common/status.h"
+#include "master/state/directory_policy.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
 
@@ -16,23 +17,12 @@ namespace appendfs {
 // Queries on expiry rules and on the files that they apply to (docs/design/expiry.md). The scan and
 // the operation that removes files both use them, so that they agree on what is due.
 
-struct DirectoryExpiry {
-  InodeId directory;
-  v1::ExpiryRule rule;
-};
+using DirectoryExpiry = DirectoryRule<v1::ExpiryRule>;
+inline constexpr auto& OwnExpiryRule = OwnRule<v1::ExpiryRule>;
+inline constexpr auto& NearestExpiryRule = NearestRule<v1::ExpiryRule>;
 
 // Returns false if no directory has a rule, with a single lookup.
 absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables);
-absl::StatusOr<std::vector<DirectoryExpiry>> AllExpiryRules(const KeyValueReader& tables);
-absl::StatusOr<std::optional<v1::ExpiryRule>> OwnExpiryRule(const KeyValueReader& tables,
-                                                            const v1::InodeRecord& directory);
-// Returns the rule of `directory` or of its nearest ancestor that has one. Follows the parents
-// rather than the quota records, which lag behind when a directory is moved.
-absl::StatusOr<std::optional<DirectoryExpiry>> NearestExpiryRule(const KeyValueReader& tables,
-                                                                 InodeId directory);
-// Returns true if the metadata was restored since the rule was set. The restored tables may lack
-// later appends, retention and changes of the rule, so only an operator can resume it.
-absl::StatusOr<bool> IsExpiryPaused(const KeyValueReader& tables, const v1::ExpiryRule& rule);
 
 // Returns the size down to which a rule with the limit `above_bytes` removes files, if its
 // directory has a quota of `quota_bytes`. Appends stop at the quota, so the files would never

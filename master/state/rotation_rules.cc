@@ -7,8 +7,6 @@
 
 #include "absl/time/time.h"
 #include "common/str_cat.h"
-#include "master/state/directory_policy.h"
-#include "master/state/last_restore.h"
 #include "master/state/names.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -37,44 +35,6 @@ absl::StatusOr<bool> UsesRotation(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> marker,
                             tables.Get(Table::kMeta, layout::kRotationKey));
   return marker.has_value();
-}
-
-absl::StatusOr<std::vector<DirectoryRotation>> AllRotationRules(const KeyValueReader& tables) {
-  std::vector<DirectoryRotation> rules;
-  APPENDFS_ASSIGN_OR_RETURN(const bool any, UsesRotation(tables));
-  if (!any) return rules;
-  APPENDFS_RETURN_IF_ERROR(ForEachPolicy(tables, [&](uint64_t, const v1::QuotaRecord& policy) {
-    if (policy.has_rotation()) rules.push_back({InodeId(policy.directory()), policy.rotation()});
-  }));
-  return rules;
-}
-
-absl::StatusOr<std::optional<v1::RotationRule>> OwnRotationRule(const KeyValueReader& tables,
-                                                                const v1::InodeRecord& directory) {
-  if (directory.own_quota() == 0) return std::nullopt;
-  APPENDFS_ASSIGN_OR_RETURN(
-      const std::optional<v1::QuotaRecord> policy,
-      GetRecord<v1::QuotaRecord>(tables, Table::kQuotas, layout::QuotaKey(directory.own_quota())));
-  if (!policy || !policy->has_rotation()) return std::nullopt;
-  return std::optional(policy->rotation());
-}
-
-absl::StatusOr<std::optional<DirectoryRotation>> NearestRotationRule(const KeyValueReader& tables,
-                                                                     InodeId directory) {
-  while (true) {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
-    APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::RotationRule> rule,
-                              OwnRotationRule(tables, record));
-    if (rule) return std::optional(DirectoryRotation{directory, *std::move(rule)});
-    if (directory == kRootInode) return std::nullopt;
-    directory = InodeId(record.attributes().parent());
-  }
-}
-
-absl::StatusOr<bool> IsRotationPaused(const KeyValueReader& tables, const v1::RotationRule& rule) {
-  if (!HasRotationLimits(rule)) return false;
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t restored_ns, LastRestoreNs(tables));
-  return restored_ns != rule.restored_ns();
 }
 
 bool MatchesRotationRule(const v1::RotationRule& rule, const std::string& name) {

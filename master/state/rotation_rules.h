@@ -8,6 +8,7 @@
 
 #include "common/ids.h"
 #include "common/status.h"
+#include "master/state/directory_policy.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
 
@@ -22,25 +23,13 @@ absl::StatusOr<InodeId> CurrentFileOf(const KeyValueReader& tables, InodeId log)
 // Returns the record of that file, or NO_ENTRY if it has been deleted or is in the trash.
 absl::StatusOr<v1::InodeRecord> GetCurrentFile(const KeyValueReader& tables, InodeId log);
 
-struct DirectoryRotation {
-  InodeId directory;
-  v1::RotationRule rule;
-};
+using DirectoryRotation = DirectoryRule<v1::RotationRule>;
+inline constexpr auto& OwnRotationRule = OwnRule<v1::RotationRule>;
+inline constexpr auto& NearestRotationRule = NearestRule<v1::RotationRule>;
 
 // Returns false if there has never been a rule or a rotation, with a single lookup.
 absl::StatusOr<bool> UsesRotation(const KeyValueReader& tables);
-absl::StatusOr<std::vector<DirectoryRotation>> AllRotationRules(const KeyValueReader& tables);
-absl::StatusOr<std::optional<v1::RotationRule>> OwnRotationRule(const KeyValueReader& tables,
-                                                                const v1::InodeRecord& directory);
-// Returns the rule of `directory` or of its nearest ancestor that has one.
-absl::StatusOr<std::optional<DirectoryRotation>> NearestRotationRule(const KeyValueReader& tables,
-                                                                     InodeId directory);
-inline bool HasRotationLimits(const v1::RotationRule& rule) {
-  return rule.every_seconds() != 0 || rule.above_bytes() != 0;
-}
-// Returns true if the metadata was restored since the rule was set. The operator may still be
-// comparing the files with what they should be, so only an operator can resume the rule.
-absl::StatusOr<bool> IsRotationPaused(const KeyValueReader& tables, const v1::RotationRule& rule);
+inline bool HasRotationLimits(const v1::RotationRule& rule) { return HasLimits(rule); }
 
 // Returns true if `name` matches one of the rule's patterns.
 bool MatchesRotationRule(const v1::RotationRule& rule, const std::string& name);

@@ -19,10 +19,6 @@
 namespace appendfs {
 namespace {
 
-bool HasLimits(const v1::ExpiryRule& rule) {
-  return rule.after_seconds() != 0 || rule.above_bytes() != 0;
-}
-
 std::string ListRules(const v1::QuotaRecord& rules) {
   std::vector<std::string> names;
   if (rules.has_archive())
@@ -30,8 +26,7 @@ std::string ListRules(const v1::QuotaRecord& rules) {
   if (rules.has_expiry())
     names.emplace_back(HasLimits(rules.expiry()) ? "expiry rule" : "expiry exemption");
   if (rules.has_rotation())
-    names.emplace_back(HasRotationLimits(rules.rotation()) ? "rotation rule"
-                                                           : "rotation exemption");
+    names.emplace_back(HasLimits(rules.rotation()) ? "rotation rule" : "rotation exemption");
   if (!rules.only_rules()) names.emplace_back("quota");
   if (rules.seal_after_seconds() != 0) names.emplace_back("sealing rule");
   if (rules.has_compression()) names.emplace_back("compression setting");

@@ -107,7 +107,7 @@ absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(tables, top));
   APPENDFS_ASSIGN_OR_RETURN(const auto rule, OwnExpiryRule(tables, directory));
   APPENDFS_ASSIGN_OR_RETURN(const bool paused,
-                            IsExpiryPaused(tables, rule.value_or(v1::ExpiryRule())));
+                            IsRulePaused(tables, rule.value_or(v1::ExpiryRule())));
   if (!rule || rule->id() != request.rule_id() || paused)
     return MakeError(v1::STALE_COMMAND,
                      StrCat("the expiry rule of inode ", top, " has changed since its scan"));

@@ -141,6 +141,10 @@ absl::StatusOr<v1::MetaResult> NamespaceStateMachine::Apply(const v1::MetaOp& op
                        StrCat("an operation would change ", changes.bytes(),
                               " bytes of metadata, but the limit for replication is ", max_bytes_));
   if (status.ok()) {
+    changes.ForEach([this](Table table, std::string_view key, const auto& value) {
+      if (table == Table::kQuotas && policy_observer_)
+        policy_observer_(layout::DecodeNumber(key).value_or(0), value.value_or(""));
+    });
     changes.MoveInto(tables);
     return result;
   }

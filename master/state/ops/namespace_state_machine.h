@@ -1,6 +1,10 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
 
 #include "common/link/frame.h"
 #include "master/tables/meta_log.h"
@@ -24,8 +28,14 @@ class NamespaceStateMachine final : public MetaStateMachine {
 
   absl::StatusOr<v1::MetaResult> Apply(const v1::MetaOp& op, KeyValueTransaction& tables) override;
 
+  // Sets a function that receives each QuotaRecord that an operation writes, before it is durable.
+  // A deleted record is empty. Call this before the log starts.
+  using PolicyObserver = std::function<void(uint64_t quota, const std::string& record)>;
+  void ObservePolicies(PolicyObserver observer) { policy_observer_ = std::move(observer); }
+
  private:
   const size_t max_bytes_;
+  PolicyObserver policy_observer_;
 };
 
 }  // namespace appendfs

@@ -281,7 +281,7 @@ TEST_F(RotationTest, LogAsFastAsACopy_IsDueAfterAMinute) {
   SetRotation(0, 5);
   for (const size_t due : {0, 1}) {
     clock_.now += std::chrono::seconds(31);
-    RotationScan scan(Snapshot(), AllRotationRules(ns_.tables())->front(), ScanOptions());
+    RotationScan scan(Snapshot(), AllRules<v1::RotationRule>(ns_.tables())->front(), ScanOptions());
     ASSERT_TRUE(scan.Step().value());
     EXPECT_THAT(scan.Finish().due, testing::SizeIs(due));
   }
