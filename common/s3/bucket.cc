@@ -14,7 +14,12 @@ absl::Status Bucket::ListTree(const std::string& directory,
 }
 
 absl::Status Bucket::DeleteMany(std::span<const std::string> keys) {
-  for (const std::string& key : keys) APPENDFS_RETURN_IF_ERROR(Delete(key));
+  return RunConcurrently(keys.size(),
+                         [keys](Bucket& bucket, size_t i) { return bucket.Delete(keys[i]); });
+}
+
+absl::Status Bucket::RunConcurrently(size_t count, const Request& request) {
+  for (size_t i = 0; i < count; ++i) APPENDFS_RETURN_IF_ERROR(request(*this, i));
   return absl::OkStatus();
 }
 

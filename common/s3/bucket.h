@@ -52,6 +52,12 @@ class Bucket {
   // NOT_PERMITTED if it is offline.
   virtual absl::StatusOr<Version> FindVersion(const std::string& key, const std::string& version);
 
+  // Calls `request` for each index below `count`, so that the round trips overlap. The calls may
+  // run on several threads, and each must use only the bucket that it gets. No call starts after
+  // one has failed. The default runs them in order.
+  using Request = std::function<absl::Status(Bucket& bucket, size_t index)>;
+  virtual absl::Status RunConcurrently(size_t count, const Request& request);
+
   // Returns true if the operator has enabled Object Lock.
   virtual bool has_object_lock() const { return false; }
   // Protects a version in compliance mode, so that not even the bucket's owner can delete it before

@@ -6,10 +6,12 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
+#include "absl/synchronization/mutex.h"
 #include "absl/time/time.h"
 #include "common/s3/responses.h"
 #include "common/s3/retry.h"
 #include "common/str_cat.h"
+#include "common/util/parallel.h"
 
 namespace appendfs {
 namespace {
@@ -17,6 +19,8 @@ namespace {
 constexpr char kS3Namespace[] = " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
 constexpr uint64_t kMaxObjectBytes = 5ull << 30;
 constexpr int kMaxKeysPerPage = 1000;
+// A million requests then take 17 minutes at a round trip of 50 ms.
+constexpr int kMaxConcurrentRequests = 48;
 
 }  // namespace
 
@@ -33,9 +37,35 @@ absl::StatusOr<std::unique_ptr<S3Bucket>> S3Bucket::Open(
     const std::string& path, const Clock& clock, CredentialProcess& credentials,
     const std::function<bool()>& is_cancelled) {
   APPENDFS_ASSIGN_OR_RETURN(BucketConfig config, LoadBucketConfig(*MakePosixFileSystem(), path));
-  auto transport = MakeCurlTransport(config.ca_file, is_cancelled);
-  return std::make_unique<S3Bucket>(std::move(config), std::move(transport), clock, &credentials,
-                                    is_cancelled);
+  const auto make_transport = [ca_file = config.ca_file, is_cancelled] {
+    return MakeCurlTransport(ca_file, is_cancelled);
+  };
+  auto bucket = std::make_unique<S3Bucket>(std::move(config), make_transport(), clock, &credentials,
+                                           is_cancelled);
+  bucket->make_transport_ = make_transport;
+  return bucket;
+}
+
+absl::Status S3Bucket::RunConcurrently(size_t count, const Request& request) {
+  if (!make_transport_ || count < 2) return Bucket::RunConcurrently(count, request);
+  while (idle_connections_.size() < std::min<size_t>(count, kMaxConcurrentRequests)) {
+    idle_connections_.push_back(std::make_unique<S3Bucket>(config_, make_transport_(), clock_,
+                                                           credentials_, is_cancelled_));
+    idle_connections_.back()->SetObserver(observer_);
+  }
+  absl::Mutex mutex;  // guards `idle_connections_`
+  return TryEachIndex(count, kMaxConcurrentRequests, [&](size_t i) {
+    std::unique_ptr<S3Bucket> connection;
+    {
+      absl::MutexLock lock(&mutex);
+      connection = std::move(idle_connections_.back());
+      idle_connections_.pop_back();
+    }
+    absl::Status status = request(*connection, i);
+    absl::MutexLock lock(&mutex);
+    idle_connections_.push_back(std::move(connection));
+    return status;
+  });
 }
 
 std::string S3Bucket::location() const {

@@ -32,7 +32,7 @@ class S3Bucket final : public Bucket {
   static absl::StatusOr<std::unique_ptr<S3Bucket>> Open(const std::string& path, const Clock& clock,
                                                         CredentialProcess& credentials,
                                                         const std::function<bool()>& is_cancelled);
-  // `observer` gets each request that has a response.
+  // `observer` gets each request that has a response. It must be thread-safe.
   using Observer = std::function<void(const S3Request&, const HttpTransport::Response&)>;
   void SetObserver(Observer observer) { observer_ = std::move(observer); }
 
@@ -47,6 +47,7 @@ class S3Bucket final : public Bucket {
   absl::StatusOr<std::string> GetVersion(const std::string& key,
                                          const std::string& version) override;
   absl::StatusOr<Version> FindVersion(const std::string& key, const std::string& version) override;
+  absl::Status RunConcurrently(size_t count, const Request& request) override;
   bool has_object_lock() const override { return config_.object_lock; }
   absl::Status Lock(const std::string& key, const std::string& version, uint64_t until_ns) override;
 
@@ -81,6 +82,9 @@ class S3Bucket final : public Bucket {
   CredentialProcess* const credentials_;
   const std::function<bool()> is_cancelled_;
   Observer observer_;
+  // For RunConcurrently. Without the function, the bucket has only its own connection.
+  std::function<std::unique_ptr<HttpTransport>()> make_transport_;
+  std::vector<std::unique_ptr<S3Bucket>> idle_connections_;
   bool supports_conditional_put_ = true, supports_batch_deletion_ = true;
   std::optional<int64_t> clock_skew_seconds_;
 };
