@@ -33,6 +33,9 @@ class ChunkTiers {
     kAll,  // three live servers have a good one; also for an open chunk with three live members
   };
   virtual Replicas ReplicasOf(ChunkHandle handle) const = 0;
+  // Returns true if every sealed or parked chunk is cold or has a live replica. Its cost does not
+  // depend on the number of chunks.
+  virtual bool AllHaveReplicas() const = 0;
 
   struct Target {
     std::string address;

@@ -5,6 +5,7 @@
 
 #include "common/protocol.h"
 #include "common/str_cat.h"
+#include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/copyset_placement.h"
 #include "master/chunks/cluster/locations.h"
 #include "master/chunks/repair/replica_counts.h"
@@ -50,6 +51,13 @@ ChunkTiers::Replicas TierDriver::ReplicasOf(ChunkHandle handle) const {
   const bool may_have_one =
       counts.absent || !counts.live.empty() || !cluster_.servers.LiveReported();
   return may_have_one ? Replicas::kOffline : Replicas::kNone;
+}
+
+bool TierDriver::AllHaveReplicas() const {
+  absl::MutexLock lock(&cluster_.mutex);
+  for (const auto& [chunk, totals] : cluster_.chunks.UpdateSummary().groups())
+    if (!chunk.cold() && !HasSource(chunk, cluster_.servers)) return false;
+  return true;
 }
 
 absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseAmong(std::vector<ServerId> servers,

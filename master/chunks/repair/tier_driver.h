@@ -18,6 +18,7 @@ class TierDriver final : public ChunkTiers {
   void Propose(v1::ArchiveChunksOp op, Done done) override;
   bool MayDelete() const override;
   Replicas ReplicasOf(ChunkHandle handle) const override;
+  bool AllHaveReplicas() const override;
   absl::StatusOr<Target> ChooseUploader(const v1::Chunk& chunk, int attempt) override;
   absl::StatusOr<Target> ChooseRecallTarget(const v1::Chunk& chunk) const override;
   absl::StatusOr<Target> ChooseReader(const v1::Chunk& chunk, int attempt) const override;

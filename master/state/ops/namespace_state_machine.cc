@@ -145,6 +145,7 @@ absl::StatusOr<v1::MetaResult> NamespaceStateMachine::Apply(const v1::MetaOp& op
       if (table == Table::kQuotas && policy_observer_)
         policy_observer_(layout::DecodeNumber(key).value_or(0), value.value_or(""));
     });
+    if (observer_) observer_(changes);
     changes.MoveInto(tables);
     return result;
   }

@@ -8,6 +8,7 @@
 
 #include "common/link/frame.h"
 #include "master/tables/meta_log.h"
+#include "master/tables/overlay.h"
 
 namespace appendfs {
 
@@ -33,9 +34,15 @@ class NamespaceStateMachine final : public MetaStateMachine {
   using PolicyObserver = std::function<void(uint64_t quota, const std::string& record)>;
   void ObservePolicies(PolicyObserver observer) { policy_observer_ = std::move(observer); }
 
+  // `observer` gets the changes of each operation, before any snapshot shows them. Set it before
+  // the log starts.
+  using Observer = std::function<void(const Overlay& changes)>;
+  void SetObserver(Observer observer) { observer_ = std::move(observer); }
+
  private:
   const size_t max_bytes_;
   PolicyObserver policy_observer_;
+  Observer observer_;
 };
 
 }  // namespace appendfs

@@ -164,6 +164,15 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
   Replicas ReplicasOf(ChunkHandle handle) const override {
     return replicated.contains(handle.value()) ? Replicas::kAll : Replicas::kNone;
   }
+  bool AllHaveReplicas() const override {
+    bool all = true;
+    EXPECT_TRUE(ScanChunks(ns.tables(), [&](const v1::ChunkRecord& record) {
+                  const v1::Chunk& chunk = record.chunk();
+                  all = chunk.tier() == v1::TIER_COLD || replicated.contains(chunk.handle());
+                  return all;
+                }).ok());
+    return all;
+  }
   absl::StatusOr<Target> ChooseUploader(const v1::Chunk& chunk, int) override {
     if (replicated.contains(chunk.handle()) && !unreachable.contains(chunk.handle()))
       return Target();

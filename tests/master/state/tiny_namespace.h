@@ -30,6 +30,7 @@ class TinyNamespace {
   }
 
   const KeyValueReader& tables() const { return *tables_; }
+  NamespaceStateMachine& machine() { return machine_; }
   uint64_t client() const { return client_; }
   uint64_t now() const { return now_; }
   void SetTime(uint64_t now_ns) { now_ = now_ns; }
