@@ -1,6 +1,7 @@
 #include "master/storage/check_tables.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
@@ -23,6 +24,40 @@ uint64_t HashLocation(uint64_t handle, uint64_t key_inode, uint64_t inode, uint3
   return absl::HashOf(absl::HashOf(index, inode, key_inode, handle), handle, uint64_t{0});
 }
 
+// Reads a table in pages, beside the scan of another table with the same order. Each round of the
+// archive runs the check, and a seek for each file would be most of its time.
+class TableCursor {
+ public:
+  using Row = std::pair<std::string, std::string>;
+  TableCursor(const KeyValueReader& tables, Table table) : tables_(tables), table_(table) {}
+
+  // Returns null at the end of the table.
+  absl::StatusOr<const Row*> Peek() {
+    if (page_.empty() && next_key_) {
+      const std::string from = *std::exchange(next_key_, std::nullopt);
+      size_t bytes = 0;
+      APPENDFS_RETURN_IF_ERROR(
+          tables_.Scan(table_, "", from, [&](std::string_view key, std::string_view value) {
+            if (bytes >= kPageBytes)
+              next_key_ = key;
+            else
+              page_.emplace_back(key, value);
+            bytes += key.size() + value.size();
+            return !next_key_;
+          }));
+    }
+    return page_.empty() ? nullptr : &page_.front();
+  }
+  void Pop() { page_.pop_front(); }
+
+ private:
+  static constexpr size_t kPageBytes = 64 << 10;
+  const KeyValueReader& tables_;
+  const Table table_;
+  std::deque<Row> page_;
+  std::optional<std::string> next_key_ = "";
+};
+
 class Checker {
  public:
   explicit Checker(const KeyValueReader& tables) : tables_(tables) {}
@@ -30,7 +65,8 @@ class Checker {
   absl::StatusOr<TablesReport> Run() {
     APPENDFS_RETURN_IF_ERROR(CheckNames());
     APPENDFS_RETURN_IF_ERROR(CheckInodes());
-    APPENDFS_RETURN_IF_ERROR(CheckChunks());
+    APPENDFS_RETURN_IF_ERROR(CheckChunksUpTo(UINT64_MAX, nullptr));
+    if (has_wrong_name_ || !names_of_.empty()) APPENDFS_RETURN_IF_ERROR(LookUpAllFileNames());
     APPENDFS_RETURN_IF_ERROR(CheckHandles());
     APPENDFS_RETURN_IF_ERROR(CheckOrphans());
     APPENDFS_RETURN_IF_ERROR(CheckXattrs());
@@ -42,6 +78,11 @@ class Checker {
   }
 
  private:
+  struct Names {
+    uint32_t count = 0;
+    v1::FileType type{};
+  };
+
   void Fault(std::string what) {
     if (report_.fault_count++ < TablesReport::kMaxFaults) report_.faults.push_back(std::move(what));
   }
@@ -79,21 +120,35 @@ class Checker {
     return ForEach<v1::DentryRecord>(
         Table::kDentries, &report_.names,
         [&](uint64_t parent, std::string_view key, v1::DentryRecord& name) -> absl::Status {
-          ++names_of_[name.inode()];
+          Names& names = names_of_[name.inode()];
+          if (names.count++ == 0) names.type = name.type();
+          has_wrong_name_ |= names.type != name.type();
           ++entries_of_[parent];
-          APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::InodeRecord> inode,
-                                    FindInode(tables_, InodeId(name.inode())));
-          const std::string what =
-              StrCat("name '", layout::DentryName(key), "' in directory ", parent);
-          if (!inode)
-            Fault(StrCat(what, " refers to inode ", name.inode(), ", which does not exist"));
-          else if (inode->attributes().type() != name.type())
-            Fault(StrCat(what, " and inode ", name.inode(), " do not agree on its type"));
-          else if (name.type() == v1::DIRECTORY && inode->attributes().parent() != parent)
-            Fault(StrCat(what, ": directory ", name.inode(), " records its parent as ",
-                         inode->attributes().parent()));
-          return absl::OkStatus();
+          return name.type() == v1::DIRECTORY ? LookUpName(parent, key, name) : absl::OkStatus();
         });
+  }
+
+  // Reports the names that CheckInodes has found to differ from their inodes.
+  absl::Status LookUpAllFileNames() {
+    return ForEach<v1::DentryRecord>(
+        Table::kDentries, nullptr,
+        [&](uint64_t parent, std::string_view key, v1::DentryRecord& name) {
+          return name.type() == v1::DIRECTORY ? absl::OkStatus() : LookUpName(parent, key, name);
+        });
+  }
+
+  absl::Status LookUpName(uint64_t parent, std::string_view key, const v1::DentryRecord& name) {
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::InodeRecord> inode,
+                              FindInode(tables_, InodeId(name.inode())));
+    const std::string what = StrCat("name '", layout::DentryName(key), "' in directory ", parent);
+    if (!inode)
+      Fault(StrCat(what, " refers to inode ", name.inode(), ", which does not exist"));
+    else if (inode->attributes().type() != name.type())
+      Fault(StrCat(what, " and inode ", name.inode(), " do not agree on its type"));
+    else if (name.type() == v1::DIRECTORY && inode->attributes().parent() != parent)
+      Fault(StrCat(what, ": directory ", name.inode(), " records its parent as ",
+                   inode->attributes().parent()));
+    return absl::OkStatus();
   }
 
   absl::Status CheckInodes() {
@@ -106,7 +161,9 @@ class Checker {
           Usage& usage = usage_of_[record.quota()];
           usage.bytes += static_cast<int64_t>(BytesCharged(record));
           ++usage.files;
-          const uint32_t names = Take(names_of_, inode);
+          const auto [names, type] = Take(names_of_, inode);
+          has_wrong_name_ |=
+              names > 0 && (type != attributes.type() || record.trash_until_ns() != 0);
           if (attributes.inode() != inode)
             Fault(StrCat("inode ", inode, " records its own number as ", attributes.inode()));
           if (attributes.type() == v1::REGULAR) return CheckFile(inode, record, names);
@@ -125,10 +182,11 @@ class Checker {
     return absl::OkStatus();
   }
 
-  static uint32_t Take(absl::flat_hash_map<uint64_t, uint32_t>& counts, uint64_t of) {
+  template <class Count>
+  static Count Take(absl::flat_hash_map<uint64_t, Count>& counts, uint64_t of) {
     auto found = counts.find(of);
-    if (found == counts.end()) return 0;
-    const uint32_t count = found->second;
+    if (found == counts.end()) return {};
+    const Count count = found->second;
     counts.erase(found);
     return count;
   }
@@ -152,20 +210,17 @@ class Checker {
     latest_retention_start_ = std::max(latest_retention_start_, file.rests_since_ms());
     uint64_t sealed = 0, tail = 0;
     bool open = false;
-    APPENDFS_RETURN_IF_ERROR(
-        ScanChunksOf(tables_, InodeId(inode), 0, [&](const v1::ChunkRecord& record) {
-          const v1::Chunk& chunk = record.chunk();
-          if (open)
-            Fault(StrCat("chunk ", tail, " of inode ", inode,
-                         " is not sealed, but is not the last chunk"));
-          if (chunk.base_offset() != sealed)
-            Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode, " begins at ",
-                         chunk.base_offset(), ", not at ", sealed));
-          tail = chunk.handle();
-          open = chunk.state() != v1::SEALED;
-          if (!open) sealed += chunk.length();
-          return true;
-        }));
+    APPENDFS_RETURN_IF_ERROR(CheckChunksUpTo(inode, [&](const v1::Chunk& chunk) {
+      if (open)
+        Fault(StrCat("chunk ", tail, " of inode ", inode,
+                     " is not sealed, but is not the last chunk"));
+      if (chunk.base_offset() != sealed)
+        Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode, " begins at ",
+                     chunk.base_offset(), ", not at ", sealed));
+      tail = chunk.handle();
+      open = chunk.state() != v1::SEALED;
+      if (!open) sealed += chunk.length();
+    }));
     if (sealed != file.attributes().sealed_bytes())
       Fault(StrCat("inode ", inode, " counts ", file.attributes().sealed_bytes(),
                    " sealed bytes, its chunks have ", sealed));
@@ -180,25 +235,30 @@ class Checker {
     return GetRecord<v1::InodeRecord>(tables_, Table::kInodes, layout::IdKey(InodeId(inode)));
   }
 
-  absl::Status CheckChunks() {
-    std::optional<uint64_t> last_inode;
-    bool has_file = false;
-    return ForEach<v1::ChunkRecord>(
-        Table::kChunks, &report_.chunks,
-        [&](uint64_t inode, std::string_view, v1::ChunkRecord& record) -> absl::Status {
-          const v1::Chunk& chunk = record.chunk();
-          location_sum_ += HashLocation(chunk.handle(), inode, chunk.inode(), chunk.index());
-          if (HasWrongObjects(record) ||
-              (chunk.tier() != v1::TIER_LOCAL && !IsFullyArchived(record)))
-            Fault(StrCat("chunk ", chunk.handle(), " of inode ", inode,
-                         " does not match its objects in the archive"));
-          if (std::exchange(last_inode, inode) != inode) {
-            APPENDFS_ASSIGN_OR_RETURN(has_file, MayHaveChunks(inode));
-          }
-          if (!has_file)
-            Fault(StrCat("chunk ", chunk.handle(), ": its inode ", inode, " is missing"));
-          return absl::OkStatus();
-        });
+  // Checks the next chunks, up to those of the inode `file`, which it passes to `see`.
+  absl::Status CheckChunksUpTo(uint64_t file, const std::function<void(const v1::Chunk&)>& see) {
+    for (;; chunks_.Pop()) {
+      APPENDFS_ASSIGN_OR_RETURN(const TableCursor::Row* const row, chunks_.Peek());
+      if (!row) return absl::OkStatus();
+      const std::optional<uint64_t> inode = layout::DecodeNumber(row->first.substr(0, 8));
+      if (inode > file) return absl::OkStatus();
+      ++report_.chunks;
+      if (!inode || !Parse(row->second, chunk_)) {
+        Fault("table chunks: a record does not parse");
+        continue;
+      }
+      const v1::Chunk& chunk = chunk_.chunk();
+      location_sum_ += HashLocation(chunk.handle(), *inode, chunk.inode(), chunk.index());
+      if (HasWrongObjects(chunk_) || (chunk.tier() != v1::TIER_LOCAL && !IsFullyArchived(chunk_)))
+        Fault(StrCat("chunk ", chunk.handle(), " of inode ", *inode,
+                     " does not match its objects in the archive"));
+      if (*inode == file && see) {
+        see(chunk);
+        continue;
+      }
+      APPENDFS_ASSIGN_OR_RETURN(const bool has_file, MayHaveChunks(*inode));
+      if (!has_file) Fault(StrCat("chunk ", chunk.handle(), ": its inode ", *inode, " is missing"));
+    }
   }
 
   absl::StatusOr<bool> MayHaveChunks(uint64_t inode) const {
@@ -383,8 +443,12 @@ class Checker {
 
   const KeyValueReader& tables_;
   TablesReport report_;
+  TableCursor chunks_{tables_, Table::kChunks};
+  v1::ChunkRecord chunk_;  // reused, to save allocations
+  bool has_wrong_name_ = false;
   // For each inode, the number of directory entries that link to it, and that it contains.
-  absl::flat_hash_map<uint64_t, uint32_t> names_of_, entries_of_;
+  absl::flat_hash_map<uint64_t, Names> names_of_;
+  absl::flat_hash_map<uint64_t, uint32_t> entries_of_;
   // The usage that is charged to each quota, excluding nested quotas.
   absl::flat_hash_map<uint64_t, Usage> usage_of_;
   // The sum of HashLocation over the chunk table. Comparing it with that of the handle table saves

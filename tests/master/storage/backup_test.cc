@@ -243,6 +243,13 @@ TEST_F(CheckTablesTest, LostInode_IsReportedWithItsName) {
   EXPECT_THAT(Faults(), HasSubstr("name 'log-7' in directory 2 refers to inode"));
 }
 
+TEST_F(CheckTablesTest, NameWithAnotherType_IsFound) {
+  v1::DentryRecord name = GetDentry(names_.tables(), InodeId(2), "log-7").value();
+  name.set_type(v1::SYMLINK);
+  PutRecord(changes_, Table::kDentries, layout::DentryKey(InodeId(2), "log-7"), name);
+  EXPECT_THAT(Faults(), HasSubstr("do not agree on its type"));
+}
+
 TEST_F(CheckTablesTest, LostDentry_IsReportedForInodeAndDirectory) {
   changes_.Delete(Table::kDentries, layout::DentryKey(InodeId(2), "log-7"));
   const std::string faults = Faults();
