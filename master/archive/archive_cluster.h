@@ -15,6 +15,8 @@
 
 namespace appendfs {
 
+class SettledFiles;
+
 // A request to one chunkserver.
 struct ArchiveTransfer {
   ChunkTiers::Target target;
@@ -39,6 +41,8 @@ class ArchiveCluster {
   // Returns once the operation is durable and visible in snapshots. A refusal is an error.
   virtual absl::StatusOr<v1::MetaResult> Commit(v1::MetaOp op) = 0;
   virtual ChunkTiers& tiers() = 0;
+  // Returns null if changes are not tracked. Every scan then reads all files.
+  virtual SettledFiles* settled_files() = 0;
   // Runs the transfers, each server's in their order and a few at a time. Calls `on_done` on this
   // thread for each one that was not skipped.
   virtual void RunTransfers(std::span<const ArchiveTransfer> transfers,

@@ -1,72 +1,109 @@
 #include "master/archive/archive_scan.h"
 
 #include <algorithm>
-#include <optional>
-#include <vector>
+#include <memory>
+#include <utility>
 
+#include "master/archive/settled_files.h"
+#include "master/archive/tier_policy.h"
+#include "master/archive/upload_job.h"
 #include "master/state/chunk_objects.h"
-#include "master/state/reads.h"
+#include "master/state/directory_policy.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
 
-// Returns the files that have a name under an archive rule. A file is charged to only one
-// directory, which with hard links may be any in which it has or had a name.
-absl::StatusOr<absl::flat_hash_set<uint64_t>> FindFilesUnderRules(const KeyValueReader& tables) {
-  APPENDFS_ASSIGN_OR_RETURN(const auto policies, AllArchivePolicies(tables));
-  absl::flat_hash_set<uint64_t> files, with_own_rule;
-  std::vector<uint64_t> pending;
-  for (const v1::QuotaRecord& policy : policies) {
-    with_own_rule.insert(policy.directory());
-    if (!policy.archive().exempt()) pending.push_back(policy.directory());
+absl::StatusOr<SettledFiles::View> FindSettled(ArchiveCluster& cluster,
+                                               const KeyValueReader& tables, uint64_t now_ns,
+                                               ScanFor work) {
+  if (!cluster.settled_files()) return SettledFiles::View();
+  APPENDFS_ASSIGN_OR_RETURN(
+      SettledFiles::View view,
+      cluster.settled_files()->ViewOf(tables, now_ns, work == ScanFor::kTiersAndLocks));
+  // The loss of replicas changes no row.
+  if (work != ScanFor::kUploads && !cluster.tiers().AllHaveReplicas()) {
+    view.ranges.clear();
+    view.usage.Clear();
   }
-  v1::DentryRecord entry;
-  bool parses = true;
-  const auto visit = [&](std::string_view, std::string_view value) {
-    parses = entry.ParseFromArray(value.data(), static_cast<int>(value.size()));
-    if (entry.type() == v1::REGULAR) files.insert(entry.inode());
-    if (entry.type() == v1::DIRECTORY && !with_own_rule.contains(entry.inode()))
-      pending.push_back(entry.inode());
-    return parses;
+  return view;
+}
+
+absl::Status ScanUnsettled(const ArchiveCluster& cluster, const KeyValueReader& tables,
+                           const SettledFiles::View& view, ArchivePolicies& policies,
+                           const VisitChunkWithPolicy& visit) {
+  uint64_t inode = 0;
+  FileArchivePolicy policy;
+  v1::ChunkRecord record;
+  const auto step = [&](std::string_view row) -> absl::Status {
+    if (cluster.IsCancelled()) return LeadershipEndedError();
+    if (!ParseChunkRecord(row, record))
+      return MakeError(v1::INPUT_OUTPUT, "a chunk in the metadata tables is damaged");
+    if (record.chunk().inode() != inode) {
+      inode = record.chunk().inode();
+      APPENDFS_ASSIGN_OR_RETURN(policy, policies.Of(InodeId(inode)));
+    }
+    return visit(record, policy);
   };
-  while (!pending.empty()) {
-    const std::string directory = layout::IdKey(InodeId(pending.back()));
-    pending.pop_back();
-    APPENDFS_RETURN_IF_ERROR(tables.Scan(Table::kDentries, directory, directory, visit));
-    if (!parses) return MakeError(v1::INPUT_OUTPUT, "a name in the metadata tables is damaged");
-  }
-  return files;
+  const auto scan = [&](uint64_t first, uint64_t end) -> absl::Status {
+    const std::string end_key = layout::EncodeNumber(end);
+    absl::Status status;
+    APPENDFS_RETURN_IF_ERROR(tables.Scan(Table::kChunks, "", layout::EncodeNumber(first),
+                                         [&](std::string_view key, std::string_view row) {
+                                           if (key >= end_key) return false;
+                                           status = step(row);
+                                           return status.ok();
+                                         }));
+    return status;
+  };
+  uint64_t next = 0;
+  for (const auto& [first, end] : view.ranges)
+    APPENDFS_RETURN_IF_ERROR(scan(std::exchange(next, end), first));
+  return scan(next, UINT64_MAX);
+}
+
+// Notes when the chunk needs an upload or a TierStep, provided that it keeps a replica.
+void NoteNextStep(const v1::ChunkRecord& record, const FileArchivePolicy& policy, uint64_t now_ns,
+                  SettledFiles::Group& group) {
+  if (FirstDamagedObject(record) || (policy.is_archived && NextUploadOffset(record)))
+    group.due_ns = 0;
+  group.due_ns = std::min(group.due_ns, NextTierStepDueNs(record, policy, now_ns));
+  group.awaits_lock |= NextTierStep(record, policy, ChunkTiers::Replicas::kAll, now_ns,
+                                    /*may_lock=*/true) == TierStep::kLock;
+}
+
+v1::ArchiveUsage UsageOfChunk(const v1::ChunkRecord& record, const FileArchivePolicy& policy,
+                              bool has_replica, uint64_t now_ns) {
+  v1::ArchiveUsage usage;
+  if (policy.is_archived)
+    usage.set_pending_bytes(UnarchivedLength(record, policy));
+  else
+    usage.set_local_bytes(UnarchivedLength(record, policy));
+  const bool is_lost = IsLostInArchive(record);
+  usage.set_lost_chunks(is_lost && HasUnresolvedDamage(record));
+  usage.set_accepted_chunks(is_lost && !HasUnresolvedDamage(record));
+  if (FirstDamagedObject(record) && !is_lost)
+    usage.set_pending_bytes(usage.pending_bytes() + ArchivedLength(record));
+  else if (has_replica)
+    usage.set_archived_bytes(ArchivedLength(record));
+  else if (is_lost || policy.is_removed || policy.MayBeCold(record, now_ns))
+    usage.set_cold_bytes(ArchivedLength(record));
+  else
+    usage.set_recalling_bytes(ArchivedLength(record));
+  usage.set_objects(static_cast<uint64_t>(record.objects_size()));
+  usage.set_object_bytes(StoredBytes(record));
+  return usage;
 }
 
 }  // namespace
 
-absl::Status ScanChunksWithPolicy(const ArchiveCluster& cluster, const KeyValueReader& tables,
-                                  const VisitChunkWithPolicy& visit) {
-  uint64_t inode = 0;
-  FileArchivePolicy policy;
-  std::optional<absl::flat_hash_set<uint64_t>> under_rules;  // found when they are first needed
-  const auto step = [&](const v1::ChunkRecord& record) -> absl::Status {
-    if (cluster.IsCancelled()) return LeadershipEndedError();
-    if (record.chunk().inode() != inode) {
-      inode = record.chunk().inode();
-      APPENDFS_ASSIGN_OR_RETURN(policy, ArchivePolicyOf(tables, InodeId(inode)));
-      if (!policy.is_archived && !policy.is_removed) {
-        if (!under_rules) {
-          APPENDFS_ASSIGN_OR_RETURN(under_rules, FindFilesUnderRules(tables));
-        }
-        policy.is_archived = under_rules->contains(inode);
-      }
-    }
-    return visit(record, policy);
-  };
-  absl::Status status;
-  APPENDFS_RETURN_IF_ERROR(ScanChunks(tables, [&](const v1::ChunkRecord& record) {
-    status = step(record);
-    return status.ok();
-  }));
-  return status;
+absl::Status ScanChunksWithPolicy(const ArchiveJobContext& context, const KeyValueReader& tables,
+                                  ScanFor work, const VisitChunkWithPolicy& visit) {
+  APPENDFS_ASSIGN_OR_RETURN(const SettledFiles::View view,
+                            FindSettled(context.cluster, tables, context.clock.WallNanos(), work));
+  ArchivePolicies policies(tables, view.linked_files.get());
+  return ScanUnsettled(context.cluster, tables, view, policies, visit);
 }
 
 uint64_t UnarchivedLength(const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
@@ -76,39 +113,38 @@ uint64_t UnarchivedLength(const v1::ChunkRecord& record, const FileArchivePolicy
 }
 
 absl::StatusOr<v1::ArchiveUsage> CountArchiveUsage(ArchiveCluster& cluster, uint64_t now_ns) {
-  uint64_t local = 0, pending = 0, archived = 0, cold = 0, recalling = 0, objects = 0, stored = 0;
-  uint64_t lost = 0, accepted = 0;
   const bool knows_replicas = cluster.tiers().MayDelete();
-  const auto has_no_replica = [&](const v1::Chunk& chunk) {
-    if (chunk.tier() != v1::TIER_ARCHIVED) return chunk.tier() == v1::TIER_COLD;
-    const ChunkTiers::Replicas replicas = cluster.tiers().ReplicasOf(ChunkHandle(chunk.handle()));
-    return replicas == ChunkTiers::Replicas::kNone ||
-           (replicas == ChunkTiers::Replicas::kOffline && knows_replicas);
+  const auto may_have_replica = [&](const v1::Chunk& chunk) {
+    if (chunk.tier() != v1::TIER_ARCHIVED) return chunk.tier() != v1::TIER_COLD;
+    return cluster.tiers().ReplicasOf(ChunkHandle(chunk.handle())) >=
+           (knows_replicas ? ChunkTiers::Replicas::kSome : ChunkTiers::Replicas::kOffline);
   };
+  SettledFiles::Groups groups;
   const auto count = [&](const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
-    (policy.is_archived ? pending : local) += UnarchivedLength(record, policy);
-    const bool stays_cold = policy.is_removed || policy.MayBeCold(record, now_ns);
-    const bool is_lost = IsLostInArchive(record);
-    if (is_lost) ++(HasUnresolvedDamage(record) ? lost : accepted);
-    (FirstDamagedObject(record) && !is_lost ? pending
-     : !has_no_replica(record.chunk())      ? archived
-     : stays_cold || is_lost                ? cold
-                                            : recalling) += ArchivedLength(record);
-    objects += static_cast<uint64_t>(record.objects_size());
-    stored += StoredBytes(record);
+    SettledFiles::Group& group = groups[record.chunk().inode() / SettledFiles::kInodesPerGroup];
+    const bool has_replica = may_have_replica(record.chunk());
+    AddArchiveUsage(UsageOfChunk(record, policy, has_replica, now_ns), group.usage);
+    NoteNextStep(record, policy, now_ns, group);
+    if (!has_replica && record.chunk().tier() != v1::TIER_COLD) group.due_ns = 0;
     return absl::OkStatus();
   };
-  APPENDFS_RETURN_IF_ERROR(ScanChunksWithPolicy(cluster, *cluster.Snapshot(), count));
-  v1::ArchiveUsage usage;
-  usage.set_local_bytes(local);
-  usage.set_pending_bytes(pending);
-  usage.set_archived_bytes(archived);
-  usage.set_cold_bytes(cold);
-  usage.set_recalling_bytes(recalling);
-  usage.set_objects(objects);
-  usage.set_object_bytes(stored);
-  usage.set_lost_chunks(lost);
-  usage.set_accepted_chunks(accepted);
+  const std::unique_ptr<KeyValueReader> tables = cluster.Snapshot();
+  APPENDFS_ASSIGN_OR_RETURN(SettledFiles::View view,
+                            FindSettled(cluster, *tables, now_ns, ScanFor::kTiers));
+  std::shared_ptr<const SettledFiles::Inodes> linked_files = view.linked_files;
+  ArchivePolicies policies(*tables, linked_files.get());
+  APPENDFS_RETURN_IF_ERROR(ScanUnsettled(cluster, *tables, view, policies, count));
+  v1::ArchiveUsage usage = view.usage;
+  for (const auto& [number, group] : groups) AddArchiveUsage(group.usage, usage);
+
+  // During a count of quotas, even a new file may be charged to the wrong directory.
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_counting, IsCountingAny(*tables));
+  if (is_counting || !cluster.settled_files()) return usage;
+  if (!linked_files) {
+    APPENDFS_ASSIGN_OR_RETURN(SettledFiles::Inodes found, policies.FindLinkedFiles());
+    linked_files = std::make_shared<SettledFiles::Inodes>(std::move(found));
+  }
+  cluster.settled_files()->Update(std::move(view), groups, std::move(linked_files));
   return usage;
 }
 

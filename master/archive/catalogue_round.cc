@@ -1,58 +1,20 @@
 #include "master/archive/catalogue_round.h"
 
-#include <nlohmann/json.hpp>
-
 #include <algorithm>
 #include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "common/str_cat.h"
 #include "master/archive/archive_keys.h"
 #include "master/archive/catalogue_codec.h"
-#include "master/state/chunk_objects.h"
+#include "master/archive/name_list.h"
 #include "master/state/format.h"
-#include "master/state/tree_walk.h"
 #include "master/storage/check_tables.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
-
-absl::Status WriteNameLine(const KeyValueReader& tables, const TreeEntry& entry,
-                           const ByteSink& sink) {
-  std::vector<std::string> keys;
-  uint64_t bytes = 0;
-  APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, entry.inode, 0, [&](const v1::ChunkRecord& record) {
-    for (const v1::ArchiveObject& object : record.objects())
-      keys.push_back(ObjectKey("", entry.inode.value(), object).substr(1));
-    bytes += ArchivedLength(record);
-    return IsFullyArchived(record);
-  }));
-  if (keys.empty()) return absl::OkStatus();
-  std::string path;
-  for (const std::string& name : entry.names) path += StrCat("/", name);
-  const nlohmann::ordered_json line{
-      {"path", path}, {"inode", entry.inode.value()}, {"bytes", bytes}, {"objects", keys}};
-  return sink(line.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n");
-}
-
-// Writes a line of JSON for each path whose file has objects:
-//
-//   {"path":"/web/access.log","inode":17,"bytes":4096,"objects":["data/...zst","data/...zst"]}
-//
-// The keys are relative to the cluster's directory. Decompressed in that order, the objects give
-// the first `bytes` bytes of the file. The list lets an operator rebuild a file without AppendFS,
-// which never reads it. Bytes of a path that are not UTF-8 are replaced.
-absl::Status WriteNameList(const KeyValueReader& tables, const ByteSink& sink) {
-  absl::Status status;
-  APPENDFS_RETURN_IF_ERROR(WalkTree(tables, kRootInode, {}, [&](const TreeEntry& entry) {
-    if (entry.type == v1::REGULAR) status = WriteNameLine(tables, entry, sink);
-    return status.ok();
-  }));
-  return status;
-}
 
 absl::StatusOr<Catalogue> CatalogueOf(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(const TablesId id, ReadTablesId(tables));

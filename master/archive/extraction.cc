@@ -8,6 +8,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <deque>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -20,8 +21,8 @@
 #include "master/archive/catalogue_codec.h"
 #include "master/state/archive_rules.h"
 #include "master/state/chunk_objects.h"
+#include "master/state/directory_policy.h"
 #include "master/state/names.h"
-#include "master/state/quotas.h"
 #include "master/state/reads.h"
 #include "master/state/tree_walk.h"
 #include "master/tables/overlay.h"
@@ -77,16 +78,72 @@ absl::Status SetLocalAttributes(int fd, const v1::Attributes& attributes, const 
   return fsync(fd) == 0 ? absl::OkStatus() : ErrnoError("fsync", path, errno);
 }
 
+bool IsObjectDamage(const absl::Status& status) {
+  return HasReason(status, v1::NO_ENTRY) || HasReason(status, v1::CHECKSUM_MISMATCH) ||
+         HasReason(status, v1::NOT_PERMITTED);
+}
+
+// Downloads objects in concurrent batches, and returns their bytes in the order of the queue.
+class DownloadQueue {
+ public:
+  static constexpr size_t kMaxBatchObjects = 1024;
+
+  DownloadQueue(Bucket& bucket, const std::string& cluster) : bucket_(bucket), cluster_(cluster) {}
+
+  void Push(InodeId inode, const v1::ArchiveObject& object) {
+    queue_.push_back({.key = ObjectKey(cluster_, inode.value(), object), .object = object});
+  }
+  absl::StatusOr<std::string> Pop() {
+    if (downloaded_ == 0) APPENDFS_RETURN_IF_ERROR(DownloadBatch());
+    const Item item = std::move(queue_.front());
+    queue_.pop_front();
+    --downloaded_;
+    return item.stored.ok() ? DecodeObject(item.object, *item.stored) : item.stored;
+  }
+
+ private:
+  static constexpr uint64_t kBatchBytes = 64 << 20;
+  struct Item {
+    std::string key;
+    v1::ArchiveObject object;
+    absl::StatusOr<std::string> stored = std::string();
+  };
+
+  absl::Status DownloadBatch() {
+    const size_t limit = std::min(queue_.size(), kMaxBatchObjects);
+    for (uint64_t bytes = 0; downloaded_ < limit && bytes < kBatchBytes;)
+      bytes += queue_[downloaded_++].object.stored_bytes();
+    return bucket_.RunConcurrently(downloaded_, [this](Bucket& bucket, size_t i) {
+      Item& item = queue_[i];
+      item.stored = bucket.GetVersion(item.key, item.object.version());
+      // A copy of the bucket has other versions.
+      if (!item.stored.ok() && !item.object.version().empty()) item.stored = bucket.Get(item.key);
+      return IsObjectDamage(item.stored.status()) ? absl::OkStatus() : item.stored.status();
+    });
+  }
+
+  Bucket& bucket_;
+  const std::string& cluster_;
+  std::deque<Item> queue_;
+  size_t downloaded_ = 0;  // the first so many of `queue_`
+};
+
 class Extractor {
  public:
   Extractor(Bucket& bucket, const std::string& cluster, const KeyValueReader& tables,
             bool is_complete, std::ostream& out)
-      : bucket_(bucket), cluster_(cluster), tables_(tables), is_complete_(is_complete), out_(out) {}
+      : tables_(tables),
+        is_complete_(is_complete),
+        out_(out),
+        policies_(tables),
+        downloads_(bucket, cluster) {}
 
-  absl::Status Add(InodeId inode, const std::string& path, const std::string& local) {
+  // `parent` is empty for the top of the extracted tree.
+  absl::Status Add(InodeId parent, InodeId inode, const std::string& path,
+                   const std::string& local) {
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(tables_, inode));
     switch (record.attributes().type()) {
-      case v1::REGULAR: return AddFile(record, path, local);
+      case v1::REGULAR: return AddFile(parent, record, path, local);
       case v1::DIRECTORY:
         // Other users must not be able to replace a part of the tree before it is complete.
         if (mkdir(local.c_str(), 0700) != 0) return ErrnoError("mkdir", local, errno);
@@ -105,6 +162,7 @@ class Extractor {
 
   // Returns true if all files are complete.
   absl::StatusOr<bool> Finish(const std::string& target) {
+    APPENDFS_RETURN_IF_ERROR(WritePendingFiles());
     for (auto last = directories_.rbegin(); last != directories_.rend(); ++last) {
       const UniqueFd fd(open(last->first.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
       if (fd.get() < 0) return ErrnoError("open", last->first, errno);
@@ -121,12 +179,20 @@ class Extractor {
   }
 
  private:
-  absl::Status AddFile(const v1::InodeRecord& file, const std::string& path,
+  struct PendingFile {
+    v1::Attributes attributes;
+    std::vector<v1::ArchiveObject> objects;
+    bool has_all = false;
+    std::string path, local;
+  };
+
+  absl::Status AddFile(InodeId parent, const v1::InodeRecord& file, const std::string& path,
                        const std::string& local) {
     const InodeId inode(file.attributes().inode());
     std::vector<v1::ArchiveObject> objects;
     bool has_all = true;
-    APPENDFS_ASSIGN_OR_RETURN(const bool is_archived, IsArchivedQuota(tables_, file.quota()));
+    APPENDFS_ASSIGN_OR_RETURN(const FileArchivePolicy policy, policies_.Of(inode));
+    const bool is_archived = policy.is_archived;
     APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables_, inode, 0, [&](const v1::ChunkRecord& record) {
       objects.insert(objects.end(), record.objects().begin(), record.objects().end());
       // Only a complete round says that a growing chunk had no more bytes.
@@ -136,19 +202,29 @@ class Extractor {
       return has_all;
     }));
     if (!objects.empty() || has_all) {
-      APPENDFS_ASSIGN_OR_RETURN(std::string gaps, WriteFile(file.attributes(), objects, local));
-      if (!has_all) gaps += "; its end had not been uploaded yet";
-      if (!gaps.empty()) Report(path, gaps.substr(2));
-      return absl::OkStatus();
+      for (const v1::ArchiveObject& object : objects) downloads_.Push(inode, object);
+      pending_.push_back({file.attributes(), std::move(objects), has_all, path, local});
+      return pending_.size() < DownloadQueue::kMaxBatchObjects ? absl::OkStatus()
+                                                               : WritePendingFiles();
     }
-    APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> policies, QuotasFrom(tables_, file.quota()));
-    const bool is_exempt = !is_archived && std::ranges::any_of(policies, [](const Quota& one) {
-      return one.record.has_archive();
-    });
-    if (is_exempt && !directories_.empty())
+    std::optional<DirectoryRule<v1::ArchiveRule>> exemption;
+    if (!is_archived && parent) {
+      APPENDFS_ASSIGN_OR_RETURN(exemption, NearestRule<v1::ArchiveRule>(tables_, parent));
+    }
+    if (exemption)
       ++exempt_;
     else
       Report(path, is_archived ? "it had not been uploaded yet" : "it was under no archive rule");
+    return absl::OkStatus();
+  }
+
+  absl::Status WritePendingFiles() {
+    for (const PendingFile& file : std::exchange(pending_, {})) {
+      APPENDFS_ASSIGN_OR_RETURN(std::string gaps,
+                                WriteFile(file.attributes, file.objects, file.local));
+      if (!file.has_all) gaps += "; its end had not been uploaded yet";
+      if (!gaps.empty()) Report(file.path, gaps.substr(2));
+    }
     return absl::OkStatus();
   }
 
@@ -164,8 +240,8 @@ class Extractor {
     const absl::Cleanup remove_partial = [&partial] { unlink(partial.c_str()); };
     std::string gaps;
     for (const v1::ArchiveObject& object : objects) {
-      const absl::StatusOr<std::string> bytes = Download(InodeId(attributes.inode()), object);
-      if (!bytes.ok() && !IsDamage(bytes.status())) return bytes.status();
+      const absl::StatusOr<std::string> bytes = downloads_.Pop();
+      if (!bytes.ok() && !IsObjectDamage(bytes.status())) return bytes.status();
       if (!bytes.ok()) {
         gaps += StrCat("; ", object.length(), " bytes from offset ", object.offset(),
                        " on are left out: ", FromAbsl(bytes.status().message()));
@@ -183,30 +259,17 @@ class Extractor {
     return gaps;
   }
 
-  absl::StatusOr<std::string> Download(InodeId inode, const v1::ArchiveObject& object) {
-    const std::string key = ObjectKey(cluster_, inode.value(), object);
-    absl::StatusOr<std::string> stored = bucket_.GetVersion(key, object.version());
-    // A copy of the bucket has other versions.
-    if (!stored.ok() && !object.version().empty()) stored = bucket_.Get(key);
-    if (!stored.ok()) return stored;
-    return DecodeObject(object, *stored);
-  }
-
-  static bool IsDamage(const absl::Status& status) {
-    return HasReason(status, v1::NO_ENTRY) || HasReason(status, v1::CHECKSUM_MISMATCH) ||
-           HasReason(status, v1::NOT_PERMITTED);
-  }
-
   void Report(const std::string& path, std::string_view problem) {
     ++incomplete_;
     out_ << EscapeControls(path) << ": " << problem << "\n" << std::flush;
   }
 
-  Bucket& bucket_;
-  const std::string& cluster_;
   const KeyValueReader& tables_;
   const bool is_complete_;  // the catalogue's round has uploaded everything
   std::ostream& out_;
+  ArchivePolicies policies_;
+  DownloadQueue downloads_;  // the objects of `pending_`
+  std::vector<PendingFile> pending_;
   std::vector<std::pair<std::string, v1::Attributes>> directories_;  // parents first
   uint64_t files_ = 0, bytes_ = 0, incomplete_ = 0, exempt_ = 0;
 };
@@ -230,16 +293,20 @@ absl::StatusOr<bool> ExtractFromArchive(Bucket& bucket, const DownloadedCatalogu
   out << "the files are as of " << CatalogueTime(catalogue.catalogue) << "\n" << std::flush;
   const bool is_complete = data_ns != 0 && !record.is_incomplete();
   Extractor extractor(bucket, catalogue.cluster, tables, is_complete, out);
-  APPENDFS_RETURN_IF_ERROR(extractor.Add(*top, path, target));
+  APPENDFS_RETURN_IF_ERROR(extractor.Add(InodeId(), *top, path, target));
   if (!GetDirectory(tables, *top).ok()) return extractor.Finish(target);
 
+  std::vector<InodeId> ancestors = {*top};
   const auto add = [&](const TreeEntry& entry) {
     // The name becomes part of a local path.
     APPENDFS_RETURN_IF_ERROR(CheckName(entry.names.back()));
     std::string below;
     for (const std::string& name : entry.names) below += StrCat("/", name);
-    return extractor.Add(entry.inode, path.substr(0, path.find_last_not_of('/') + 1) + below,
-                         target + below);
+    ancestors.resize(entry.names.size());
+    const InodeId parent = ancestors.back();
+    ancestors.push_back(entry.inode);
+    return extractor.Add(parent, entry.inode,
+                         path.substr(0, path.find_last_not_of('/') + 1) + below, target + below);
   };
   absl::Status status;
   APPENDFS_RETURN_IF_ERROR(WalkTree(tables, *top, {}, [&](const TreeEntry& entry) {

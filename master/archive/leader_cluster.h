@@ -29,8 +29,9 @@ struct ArchiveContext {
   std::shared_ptr<Credentials> credentials;  // may be null
   // Fails while the metadata is, or may be, an old copy. That must not become the newest catalogue.
   std::function<absl::Status()> check_is_current = absl::OkStatus;
-  std::function<void(InodeId)> hold_file;  // these two are as in ArchiveCluster
+  std::function<void(InodeId)> hold_file;  // these three are as in ArchiveCluster
   std::function<void()> release_files;
+  SettledFiles* settled_files = nullptr;
 };
 
 // The ArchiveCluster of a real leader. Owned by the Archiver. Thread-safe.
@@ -59,6 +60,7 @@ class LeaderCluster final : public ArchiveCluster {
   std::unique_ptr<KeyValueReader> Snapshot() const override { return context_.log.Snapshot(); }
   absl::StatusOr<v1::MetaResult> Commit(v1::MetaOp op) override;
   ChunkTiers& tiers() override { return *context_.tiers; }
+  SettledFiles* settled_files() override { return context_.settled_files; }
   void RunTransfers(std::span<const ArchiveTransfer> transfers,
                     const OnTransferDone& on_done) override;
   void Pause(Duration time) override;

@@ -2,11 +2,15 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "master/state/reads.h"
 
 namespace appendfs {
 namespace {
+
+// Enough that the wait for the slowest request of a batch does not matter.
+constexpr size_t kProbesPerBatch = 8192;
 
 absl::StatusOr<ListedObjects> ListDataObjects(Bucket& bucket, std::string_view cluster) {
   ListedObjects listed;
@@ -58,23 +62,44 @@ absl::StatusOr<ObjectComparison> CompareObjects(const KeyValueReader& tables, Bu
                                                 const std::function<bool()>& is_cancelled) {
   ObjectComparison result;
   APPENDFS_ASSIGN_OR_RETURN(result.unnamed, ListDataObjects(bucket, cluster));
+  const auto note = [&result](uint64_t inode, const v1::ArchiveObject& object,
+                              const ObjectFinding& finding) {
+    if (finding.damage != v1::ArchiveObject::NO_DAMAGE || finding.is_version_gone ||
+        object.damage() != v1::ArchiveObject::NO_DAMAGE)
+      result.findings[inode][object.id()] = finding;
+    ++result.objects;
+    result.bytes += object.stored_bytes();
+  };
+  struct Probe {
+    uint64_t inode = 0;
+    v1::ArchiveObject object;
+    ObjectFinding finding;
+  };
+  std::vector<Probe> probes;
+  const auto request = [&](Bucket& connection, size_t i) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(probes[i].finding,
+                              ProbeObject(connection, cluster, probes[i].inode, probes[i].object));
+    return absl::OkStatus();
+  };
+  const auto run_probes = [&]() -> absl::Status {
+    APPENDFS_RETURN_IF_ERROR(bucket.RunConcurrently(probes.size(), request));
+    for (const Probe& probe : probes) note(probe.inode, probe.object, probe.finding);
+    probes.clear();
+    return absl::OkStatus();
+  };
   const auto compare = [&](const v1::ChunkRecord& record) -> absl::Status {
     if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the comparison was cancelled");
     const uint64_t inode = record.chunk().inode();
     for (const v1::ArchiveObject& object : record.objects()) {
       const auto listed = result.unnamed.extract(object.id());
-      std::optional<ObjectFinding> finding =
+      const std::optional<ObjectFinding> finding =
           JudgeByListing(inode, object, listed.empty() ? nullptr : &listed.mapped());
-      if (!finding) {
-        APPENDFS_ASSIGN_OR_RETURN(finding, ProbeObject(bucket, cluster, inode, object));
-      }
-      if (finding->damage != v1::ArchiveObject::NO_DAMAGE || finding->is_version_gone ||
-          object.damage() != v1::ArchiveObject::NO_DAMAGE)
-        result.findings[inode][object.id()] = *finding;
-      ++result.objects;
-      result.bytes += object.stored_bytes();
+      if (finding)
+        note(inode, object, *finding);
+      else
+        probes.push_back({.inode = inode, .object = object});
     }
-    return absl::OkStatus();
+    return probes.size() < kProbesPerBatch ? absl::OkStatus() : run_probes();
   };
   absl::Status status;
   APPENDFS_RETURN_IF_ERROR(ScanChunks(tables, [&](const v1::ChunkRecord& record) {
@@ -82,6 +107,7 @@ absl::StatusOr<ObjectComparison> CompareObjects(const KeyValueReader& tables, Bu
     return status.ok();
   }));
   APPENDFS_RETURN_IF_ERROR(status);
+  APPENDFS_RETURN_IF_ERROR(run_probes());
   return result;
 }
 

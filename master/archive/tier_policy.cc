@@ -1,5 +1,7 @@
 #include "master/archive/tier_policy.h"
 
+#include <algorithm>
+
 #include "common/planted.h"
 #include "master/state/chunk_objects.h"
 
@@ -36,6 +38,27 @@ TierStep NextTierStep(const v1::ChunkRecord& record, const FileArchivePolicy& po
     if (chunk.tier() == v1::TIER_COLD) return TierStep::kMarkArchived;
   }
   return chunk.tier() == v1::TIER_LOCAL ? TierStep::kMarkArchived : TierStep::kNone;
+}
+
+uint64_t NextTierStepDueNs(const v1::ChunkRecord& record, const FileArchivePolicy& policy,
+                           uint64_t now_ns) {
+  if (record.objects().empty()) return UINT64_MAX;
+  // A cold chunk whose lock is running out must be recalled before it ends.
+  const bool needs_lock = record.chunk().tier() == v1::TIER_COLD;
+  if (policy.awaits_seal || NextTierStep(record, policy, ChunkTiers::Replicas::kAll, now_ns,
+                                         needs_lock) != TierStep::kNone)
+    return 0;
+  const auto after = [](uint64_t time_ns, uint64_t seconds) {
+    constexpr uint64_t kNsPerSecond = 1'000'000'000;
+    return time_ns + std::min(seconds, (UINT64_MAX - time_ns) / kNsPerSecond) * kNsPerSecond;
+  };
+  uint64_t due_ns = UINT64_MAX;
+  if (policy.cold_after_seconds != 0 && !policy.IsOld(record, now_ns))
+    due_ns = after(record.mtime_ns(), policy.cold_after_seconds);
+  // The retention clock advances in steps, so a retention may end a little earlier than it says.
+  if (policy.retained_seconds != 0)
+    due_ns = std::min(due_ns, after(now_ns, policy.retained_seconds / 2));
+  return due_ns;
 }
 
 }  // namespace appendfs

@@ -26,5 +26,9 @@ inline constexpr Duration kObjectLockMargin = std::chrono::hours(7 * 24);
 
 TierStep NextTierStep(const v1::ChunkRecord& record, const FileArchivePolicy& policy,
                       ChunkTiers::Replicas replicas, uint64_t now_ns, bool may_lock);
+// Returns a time before which the chunk needs no step but kLock, as long as its record and its
+// file's rules stay the same, and it does not lose its last replica.
+uint64_t NextTierStepDueNs(const v1::ChunkRecord& record, const FileArchivePolicy& policy,
+                           uint64_t now_ns);
 
 }  // namespace appendfs

@@ -1,12 +1,13 @@
 #include "master/archive/tiering_job.h"
 
 #include <algorithm>
+#include <optional>
+#include <set>
 
 #include "common/planted.h"
 #include "master/archive/archive_keys.h"
 #include "master/archive/archive_scan.h"
 #include "master/archive/damage.h"
-#include "master/archive/tier_policy.h"
 #include "master/chunks/repair/replica_command.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/directory_policy.h"
@@ -18,37 +19,75 @@ namespace {
 constexpr size_t kMaxTransfersPerBatch = 64;
 constexpr size_t kMaxChangesPerBatch = 1024;
 
-}  // namespace
-
-absl::Status TieringJob::Lock(const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
+uint64_t LockEndNs(const FileArchivePolicy& policy, uint64_t now_ns) {
   // Whole days, because the bucket refuses a retry that would shorten the lock by a second.
   constexpr uint64_t kStepNs = Duration(std::chrono::hours(24)).count();
-  const uint64_t until_ns =
-      (policy.RetainedUntilNs(context_.clock.WallNanos()) + kObjectLockMargin.count()) / kStepNs *
-      kStepNs;
-  const auto lock = [&](const std::string& key,
-                        const std::string& known) -> absl::StatusOr<std::string> {
-    APPENDFS_ASSIGN_OR_RETURN(Bucket::Version version, context_.bucket.FindVersion(key, known));
-    APPENDFS_RETURN_IF_ERROR(context_.bucket.Lock(key, version.id, until_ns));
-    return std::move(version.id);
-  };
-  // Objects are of little use without a catalogue that names them.
-  if (until_ns > catalogue_locked_until_ns_) {
-    APPENDFS_RETURN_IF_ERROR(lock(options_.catalogue, "").status());
-    catalogue_locked_until_ns_ = until_ns;
-    result_.has_locked = true;
-  }
+  return (policy.RetainedUntilNs(now_ns) + kObjectLockMargin.count()) / kStepNs * kStepNs;
+}
+
+// Returns the version that is locked.
+absl::StatusOr<std::string> LockObject(Bucket& bucket, const std::string& key,
+                                       const std::string& known_version, uint64_t until_ns) {
+  APPENDFS_ASSIGN_OR_RETURN(Bucket::Version version, bucket.FindVersion(key, known_version));
+  APPENDFS_RETURN_IF_ERROR(bucket.Lock(key, version.id, until_ns));
+  return std::move(version.id);
+}
+
+absl::StatusOr<v1::ArchiveChunksOp::Change> LockChunk(Bucket& bucket, std::string_view cluster,
+                                                      const v1::ChunkRecord& record,
+                                                      uint64_t until_ns) {
   v1::ArchiveChunksOp::Change change;
   change.set_handle(record.chunk().handle());
   change.set_last_object(LastObjectId(record));
   change.mutable_lock()->set_until_ns(until_ns);
   for (const v1::ArchiveObject& object : record.objects()) {
-    APPENDFS_ASSIGN_OR_RETURN(
-        *change.mutable_lock()->add_versions(),
-        lock(ObjectKey(context_.uuid, record.chunk().inode(), object), object.version()));
+    const std::string key = ObjectKey(cluster, record.chunk().inode(), object);
+    APPENDFS_ASSIGN_OR_RETURN(*change.mutable_lock()->add_versions(),
+                              LockObject(bucket, key, object.version(), until_ns));
   }
-  changes_.push_back(std::move(change));
-  return absl::OkStatus();
+  return change;
+}
+
+}  // namespace
+
+absl::Status TieringJob::RunLocks() {
+  if (locks_.empty()) return absl::OkStatus();
+  const std::vector<PendingLock> locks = std::exchange(locks_, {});
+  // Objects are of little use without a catalogue that names them. The shortest lock comes first,
+  // because a bucket may limit their length.
+  std::set<uint64_t> ends;
+  for (const PendingLock& lock : locks) ends.insert(lock.until_ns);
+  absl::Status catalogue;
+  for (auto end = ends.upper_bound(catalogue_locked_until_ns_); end != ends.end(); ++end) {
+    catalogue = LockObject(context_.bucket, options_.catalogue, "", *end).status();
+    if (!catalogue.ok()) break;
+    catalogue_locked_until_ns_ = *end;
+    result_.has_locked = true;
+  }
+  std::vector<std::optional<absl::StatusOr<v1::ArchiveChunksOp::Change>>> outcomes(locks.size());
+  const auto request = [&](Bucket& bucket, size_t i) {
+    if (locks[i].until_ns > catalogue_locked_until_ns_)
+      outcomes[i].emplace(catalogue);
+    else if (!IsLate())
+      outcomes[i].emplace(LockChunk(bucket, context_.uuid, locks[i].record, locks[i].until_ns));
+    return absl::OkStatus();  // one chunk must not keep the others unlocked
+  };
+  APPENDFS_RETURN_IF_ERROR(context_.bucket.RunConcurrently(locks.size(), request));
+  for (size_t i = 0; i < locks.size(); ++i) {
+    const v1::ChunkRecord& record = locks[i].record;
+    const auto& outcome = outcomes[i];
+    if (!outcome) {
+      result_.has_postponed = true;
+    } else if (outcome->ok()) {
+      changes_.push_back(**outcome);
+    } else {
+      result_.problem.Update(WithChunk(record.chunk(), outcome->status()));
+      // A recall, if the old lock is too short.
+      APPENDFS_RETURN_IF_ERROR(
+          TakeStep(record, NextStep(record, locks[i].policy, /*may_lock=*/false)));
+    }
+  }
+  return CommitChanges();
 }
 
 void TieringJob::AddTransfer(const v1::ChunkRecord& record,
@@ -62,26 +101,31 @@ void TieringJob::AddTransfer(const v1::ChunkRecord& record,
   records_.push_back(record);
 }
 
+TierStep TieringJob::NextStep(const v1::ChunkRecord& record, const FileArchivePolicy& policy,
+                              bool may_lock) {
+  const ChunkHandle handle(record.chunk().handle());
+  return NextTierStep(record, policy, context_.cluster.tiers().ReplicasOf(handle),
+                      context_.clock.WallNanos(), may_lock);
+}
+
 absl::Status TieringJob::Visit(const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
   if (record.objects().empty()) return absl::OkStatus();
+  const TierStep step = NextStep(record, policy, can_lock());
+  if (step == TierStep::kNone) return absl::OkStatus();
+  result_.has_postponed = IsLate();
+  if (result_.has_postponed) return absl::OkStatus();
+  if (step != TierStep::kLock) {
+    // Transfers may use up the time of every run, and must not starve the locks before them.
+    if (transfers_.size() + 1 >= kMaxTransfersPerBatch) APPENDFS_RETURN_IF_ERROR(RunLocks());
+    return TakeStep(record, step);
+  }
+  locks_.push_back({record, policy, LockEndNs(policy, context_.clock.WallNanos())});
+  return locks_.size() < kMaxChangesPerBatch ? absl::OkStatus() : RunLocks();
+}
+
+absl::Status TieringJob::TakeStep(const v1::ChunkRecord& record, TierStep step) {
   const v1::Chunk& chunk = record.chunk();
   ChunkTiers& tiers = context_.cluster.tiers();
-  const auto next_step = [&](bool may_lock) {
-    return NextTierStep(record, policy, tiers.ReplicasOf(ChunkHandle(chunk.handle())),
-                        context_.clock.WallNanos(), may_lock);
-  };
-  TierStep step =
-      next_step(has_catalogue() && options_.may_lock && context_.bucket.has_object_lock());
-  if (step == TierStep::kNone) return absl::OkStatus();
-  result_.has_postponed = context_.clock.Monotonic() > options_.deadline;
-  if (result_.has_postponed) return absl::OkStatus();
-  if (step == TierStep::kLock) {
-    if (const absl::Status locked = Lock(record, policy); !locked.ok()) {
-      result_.problem.Update(WithChunk(chunk, locked));
-      step = next_step(/*may_lock=*/false);  // a recall, if the old lock is too short
-    }
-  }
-
   v1::TransferRequest request;
   if (PLANTED(kColdUnverified) && step == TierStep::kVerifyAndMarkCold) step = TierStep::kMarkCold;
   switch (step) {
@@ -168,8 +212,9 @@ absl::StatusOr<TieringJob::Result> TieringJob::Run(const KeyValueReader& tables)
   APPENDFS_ASSIGN_OR_RETURN(const bool is_in_doubt, IsBucketInDoubt(*context_.cluster.Snapshot()));
   may_make_cold_ = has_catalogue() && !is_in_doubt;
   APPENDFS_RETURN_IF_ERROR(ScanChunksWithPolicy(
-      context_.cluster, tables,
+      context_, tables, can_lock() ? ScanFor::kTiersAndLocks : ScanFor::kTiers,
       [this](const auto& record, const auto& policy) { return Visit(record, policy); }));
+  APPENDFS_RETURN_IF_ERROR(RunLocks());
   APPENDFS_RETURN_IF_ERROR(Flush());
   return result_;
 }

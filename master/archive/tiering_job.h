@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "master/archive/archive_cluster.h"
+#include "master/archive/tier_policy.h"
 
 namespace appendfs {
 
@@ -34,8 +35,16 @@ class TieringJob {
   absl::StatusOr<Result> Run(const KeyValueReader& tables);
 
  private:
+  struct PendingLock {
+    v1::ChunkRecord record;
+    FileArchivePolicy policy;
+    uint64_t until_ns = 0;
+  };
   absl::Status Visit(const v1::ChunkRecord& record, const FileArchivePolicy& policy);
-  absl::Status Lock(const v1::ChunkRecord& record, const FileArchivePolicy& policy);
+  TierStep NextStep(const v1::ChunkRecord& record, const FileArchivePolicy& policy, bool may_lock);
+  absl::Status TakeStep(const v1::ChunkRecord& record, TierStep step);
+  // Locks the catalogue and the objects of `locks_`.
+  absl::Status RunLocks();
   void AddTransfer(const v1::ChunkRecord& record, absl::StatusOr<ChunkTiers::Target> target,
                    v1::TransferRequest request);
   // Records the damage that explains the failed verifications and recalls.
@@ -44,10 +53,15 @@ class TieringJob {
   absl::Status Flush();
   absl::Status CommitChanges();
   bool has_catalogue() const { return !options_.catalogue.empty(); }
+  bool can_lock() const {
+    return has_catalogue() && options_.may_lock && context_.bucket.has_object_lock();
+  }
+  bool IsLate() const { return context_.clock.Monotonic() > options_.deadline; }
 
   const ArchiveJobContext context_;
   const Options options_;
 
+  std::vector<PendingLock> locks_;
   ArchiveCluster::Changes changes_;
   std::vector<ArchiveTransfer> transfers_;
   std::vector<v1::ChunkRecord> records_;  // of each transfer

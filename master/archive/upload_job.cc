@@ -99,7 +99,7 @@ absl::StatusOr<std::unique_ptr<KeyValueReader>> UploadJob::SnapshotAfterCounting
 
 absl::Status UploadJob::PlanAllFiles(const KeyValueReader& tables) {
   size_t sort_at = 2 * kMaxPlannedBacklog;
-  return ScanChunksWithPolicy(context_.cluster, tables,
+  return ScanChunksWithPolicy(context_, tables, ScanFor::kUploads,
                               [&](const v1::ChunkRecord& record, const FileArchivePolicy& policy) {
                                 Plan(record, policy);
                                 if (policy.is_archived)
@@ -117,7 +117,8 @@ absl::Status UploadJob::PlanFailedFiles() {
   problem_ = absl::OkStatus();
   const std::unique_ptr<KeyValueReader> tables = context_.cluster.Snapshot();
   for (const uint64_t inode : std::exchange(failed_files_, {})) {
-    APPENDFS_ASSIGN_OR_RETURN(FileArchivePolicy policy, ArchivePolicyOf(*tables, InodeId(inode)));
+    APPENDFS_ASSIGN_OR_RETURN(FileArchivePolicy policy,
+                              ChargedArchivePolicy(*tables, InodeId(inode)));
     policy.is_archived = true;  // it was when the round began
     APPENDFS_RETURN_IF_ERROR(
         ScanChunksOf(*tables, InodeId(inode), 0, [&](const v1::ChunkRecord& record) {

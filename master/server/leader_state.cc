@@ -9,6 +9,7 @@
 #include "common/rpc/server.h"
 #include "master/activity/activity_monitor.h"
 #include "master/archive/archiver.h"
+#include "master/archive/settled_files.h"
 #include "master/auth/identities.h"
 #include "master/base/call_observer.h"
 #include "master/base/master_addresses.h"
@@ -95,6 +96,10 @@ absl::Status LeaderState::OpenLog() {
     if (dependencies_.on_failure) dependencies_.on_failure(why);
   };
   options.on_deposed = dependencies_.on_deposed;
+  if (!options_.archive_file.empty()) {
+    settled_files_ = std::make_unique<SettledFiles>();
+    machine_.SetObserver([this](const Overlay& changes) { settled_files_->OnOperation(changes); });
+  }
   APPENDFS_ASSIGN_OR_RETURN(
       opened_, OpenMetaLog(dependencies_.tables, machine_, dependencies_.clock, options));
   return absl::OkStatus();
@@ -226,7 +231,8 @@ absl::Status LeaderState::OpenServices() {
                         [this] {
                           open_inodes_.CloseAll(OpenInodes::kMasterItself);
                           sessions_->PurgeOrphans();
-                        }});
+                        },
+                        settled_files_.get()});
   context_->archiver = archiver_.get();
   settings_ =
       std::make_unique<Settings>(*opened_.log, *chunks_, *trash_, clock, events, LocalSettings());

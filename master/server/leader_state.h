@@ -47,6 +47,7 @@ class RetentionClock;
 class RotationDriver;
 class RpcObserver;
 class RpcServer;
+class SettledFiles;
 class Trash;
 class InodeLeases;
 
@@ -152,6 +153,7 @@ class LeaderState {
   const LeaderDependencies dependencies_;
   const LeaderOptions options_;
   LogLease lease_;
+  std::unique_ptr<SettledFiles> settled_files_;  // null without an archive file
   NamespaceStateMachine machine_;
   OpenInodes open_inodes_;
   std::unique_ptr<InodeLeases> inode_leases_;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
 #include "common/ids.h"
 #include "common/status.h"
 #include "master/tables/kv.h"
@@ -28,8 +29,14 @@ absl::Status NoteDamagedObject(KeyValueTransaction& tables, uint64_t now_ns);
 // Returns how many archived files clients have removed. Their contents may have moved into newer
 // files, as with gzip, so a catalogue that lacks those cannot keep an earlier promise.
 absl::StatusOr<uint64_t> CountArchivedRemovals(const KeyValueReader& tables);
-// Returns true if the nearest archive rule at or above the quota is not an exemption.
-absl::StatusOr<bool> IsArchivedQuota(const KeyValueReader& tables, uint64_t quota);
+
+// A file is archived if any of its names is under a rule, or the quota that it is charged to. These
+// differ for hard links, and until the background count has reached a new rule or a moved
+// directory. IsArchived answers for an operation on one name, and ArchivePolicies for all names.
+
+// `directory` has a name of the file. Other names do not count, because they keep the file.
+absl::StatusOr<bool> IsArchived(const KeyValueReader& tables, InodeId directory,
+                                const v1::InodeRecord& file);
 // Returns true if a rule wants the file in the bucket, and some of its bytes are not there.
 // `directory` has one of its names.
 absl::StatusOr<bool> AwaitsUpload(const KeyValueReader& tables, InodeId directory, InodeId inode);
@@ -43,7 +50,8 @@ struct FileArchivePolicy {
   bool is_removed = false;          // the file is in the trash, or about to be purged
   uint64_t retained_seconds = 0;    // how much longer retention protects the file
   bool is_sealed = false;
-  uint64_t tail_bytes = 0;  // the last known length of an unsealed last chunk
+  bool awaits_seal = false;  // time alone will seal the retained file
+  uint64_t tail_bytes = 0;   // the last known length of an unsealed last chunk
 
   // Returns true if the chunk's last append is older than the rule allows for local data.
   bool IsOld(const v1::ChunkRecord& record, uint64_t now_ns) const;
@@ -53,7 +61,29 @@ struct FileArchivePolicy {
   uint64_t RetainedUntilNs(uint64_t now_ns) const;
 };
 // Returns the policy of the directory that the file is charged to. A name in another directory can
-// make it archived too (master/archive/archive_scan.h), but never cold.
-absl::StatusOr<FileArchivePolicy> ArchivePolicyOf(const KeyValueReader& tables, InodeId inode);
+// make it archived too, but never cold.
+absl::StatusOr<FileArchivePolicy> ChargedArchivePolicy(const KeyValueReader& tables, InodeId inode);
+
+// The policies of the files in one snapshot, by all their names. An inode does not list its names,
+// so the first file that is charged to no rule costs a walk of all archived trees. Not thread-safe.
+class ArchivePolicies {
+ public:
+  using Inodes = absl::flat_hash_set<uint64_t>;
+  // `linked_files` saves that walk for all other files. If given, it must include the result of
+  // FindLinkedFiles, and outlive this object.
+  explicit ArchivePolicies(const KeyValueReader& tables, const Inodes* linked_files = nullptr)
+      : tables_(tables), linked_files_(linked_files) {}
+
+  absl::StatusOr<FileArchivePolicy> Of(InodeId inode);
+  // Returns the files that only a name makes archived. Reads all inodes.
+  absl::StatusOr<Inodes> FindLinkedFiles();
+
+ private:
+  absl::StatusOr<bool> HasNameUnderRule(uint64_t inode);
+
+  const KeyValueReader& tables_;
+  const Inodes* const linked_files_;
+  std::optional<Inodes> under_rules_;
+};
 
 }  // namespace appendfs

@@ -38,8 +38,9 @@ absl::StatusOr<bool> SetChunkTier(v1::ChunkTier tier, Operation& operation,
                                   v1::ChunkRecord& record) {
   const v1::ChunkTier before = record.chunk().tier();
   record.mutable_chunk()->set_tier(tier);
-  APPENDFS_ASSIGN_OR_RETURN(const FileArchivePolicy policy,
-                            ArchivePolicyOf(operation.tables, InodeId(record.chunk().inode())));
+  APPENDFS_ASSIGN_OR_RETURN(
+      const FileArchivePolicy policy,
+      ChargedArchivePolicy(operation.tables, InodeId(record.chunk().inode())));
   if (tier == v1::TIER_LOCAL) {
     if (before == v1::TIER_COLD) return false;
     record.clear_objects();

@@ -99,11 +99,11 @@ absl::StatusOr<std::string> RestoreRules(Operation& operation, const v1::InodeRe
 absl::StatusOr<std::string> DescribeLostProtection(const KeyValueReader& tables, uint64_t before,
                                                    InodeId directory) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> quotas, QuotasFrom(tables, before));
-  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
   std::vector<std::string> losses;
   const auto archive =
       std::ranges::find_if(quotas, [](const Quota& one) { return one.record.has_archive(); });
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_archived, IsArchivedQuota(tables, QuotaBelow(record)));
+  APPENDFS_ASSIGN_OR_RETURN(const auto nearest, NearestRule<v1::ArchiveRule>(tables, directory));
+  const bool is_archived = nearest && !nearest->rule.exempt();
   if (archive != quotas.end() && !archive->record.archive().exempt() && !is_archived)
     losses.emplace_back("are no longer under an archive rule");
   const auto expiry =

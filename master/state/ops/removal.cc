@@ -101,10 +101,9 @@ absl::StatusOr<uint64_t> OrphanKeepSeconds(const KeyValueReader& tables,
 }
 
 // See CountArchivedRemovals. Expiry moves no contents into another file.
-absl::Status CountIfArchived(Operation& operation, const v1::InodeRecord& record) {
+absl::Status CountIfArchived(Operation& operation, InodeId parent, const v1::InodeRecord& record) {
   if (record.tail_handle() == 0 || operation.op.has_expire()) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_archived,
-                            IsArchivedQuota(operation.tables, record.quota()));
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_archived, IsArchived(operation.tables, parent, record));
   if (!is_archived) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t count, CountArchivedRemovals(operation.tables));
   PutNumber(operation.tables, layout::kArchiveRemovalsKey, count + 1);
@@ -139,13 +138,14 @@ absl::Status DropLink(Operation& operation, InodeId inode, InodeId parent, std::
     APPENDFS_RETURN_IF_ERROR(NoteRemovedRules(operation, record, parent, name));
     return Purge(operation, record);
   }
+  // Any name counts, because the other names may be under no rule.
+  APPENDFS_RETURN_IF_ERROR(CountIfArchived(operation, parent, record));
   std::optional<v1::TrashRecord> trash;
   if (attributes.nlink() <= 1) {
     // The file may still be charged to the quota of another link, which has been removed.
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory,
                               GetDirectory(operation.tables, parent));
     APPENDFS_RETURN_IF_ERROR(ChargeByName(operation.tables, record, QuotaBelow(directory)));
-    APPENDFS_RETURN_IF_ERROR(CountIfArchived(operation, record));
     APPENDFS_ASSIGN_OR_RETURN(trash, DescribeRemoval(operation, record, parent, name));
     if (!IsOpen(operation, inode))
       return trash ? MoveToTrash(operation, record, *trash) : Purge(operation, record);

@@ -1,7 +1,11 @@
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
+
+#include <filesystem>
+#include <sstream>
 
 #include "master/archive/archive_restore.h"
 #include "master/archive/damage.h"
+#include "master/archive/extraction.h"
 #include "master/archive/tier_policy.h"
 #include "master/expiry/expiry_job.h"
 #include "master/storage/check_tables.h"
@@ -44,6 +48,16 @@ class ArchiveDataTest : public testing::Test {
     for (const v1::ChunkRecord& record : FakeSite::ChunksOf(*tables, inode))
       bytes += site_.ObjectBytesOf(record);
     return bytes;
+  }
+
+  // Returns the report of an extraction from the newest catalogue.
+  std::string Extract(const std::string& path) {
+    const std::string target = testing::TempDir() + "appendfs-extracted-" + RandomKeyPart();
+    const auto catalogue = DownloadCatalogue(bucket_, "", UINT64_MAX, [](std::string_view) {});
+    std::ostringstream out;
+    EXPECT_TRUE(ExtractFromArchive(bucket_, catalogue.value(), path, target, out).ok());
+    std::filesystem::remove_all(target);
+    return out.str();
   }
 
   static constexpr std::chrono::hours kTwoDays{48};
@@ -299,6 +313,53 @@ TEST_F(ArchiveDataTest, FileWithAnyNameUnderARule_IsArchived) {
     RoundAfter({});
     EXPECT_EQ(RestoredBytes(file), "a line\n") << name;
   }
+}
+
+TEST_F(ArchiveDataTest, Removal_CountsByTheNameOrTheQuota_AsUploadsDo) {
+  const auto make = [this](uint64_t directory, const std::string& name) {
+    const uint64_t file = site_.ns.Make(directory, name);
+    site_.Append(file, "a line\n");
+    return file;
+  };
+  const auto counts = [this](uint64_t directory, const std::string& name) {
+    const uint64_t before = CountArchivedRemovals(site_.ns.tables()).value();
+    EXPECT_FALSE(site_.Apply(site_.ns.UnlinkOp(directory, name)).has_error());
+    return CountArchivedRemovals(site_.ns.tables()).value() > before;
+  };
+  site_.Apply(site_.ns.LinkOp(make(kRoot, "outside"), directory_, "link"));
+  EXPECT_TRUE(counts(directory_, "link"));
+  EXPECT_FALSE(counts(kRoot, "outside"));
+
+  site_.Apply(site_.ns.LinkOp(make(directory_, "inside"), kRoot, "link"));
+  EXPECT_TRUE(counts(directory_, "inside"));
+  EXPECT_TRUE(counts(kRoot, "link"));
+
+  const uint64_t deep =
+      site_.ns.Make(site_.ns.Make(kRoot, "tree", v1::DIRECTORY), "deep", v1::DIRECTORY);
+  make(deep, "log");
+  site_.Apply(site_.ns.RenameOp(kRoot, "tree", directory_, "tree"));
+  EXPECT_TRUE(counts(deep, "log"));
+}
+
+TEST_F(ArchiveDataTest, Extraction_FileHasLeftAnExemptDirectory_IsReportedAsMissing) {
+  const uint64_t exempt = site_.ns.Make(directory_, "tmp", v1::DIRECTORY);
+  v1::MetaOp op;
+  op.mutable_set_archive_rule()->set_inode(exempt);
+  op.mutable_set_archive_rule()->mutable_rule()->set_exempt(true);
+  site_.Apply(op);
+  const uint64_t linked = site_.ns.Make(exempt, "linked");
+  const uint64_t moved = site_.ns.Make(site_.ns.Make(exempt, "tree", v1::DIRECTORY), "log");
+  for (const uint64_t file : {linked, moved, site_.ns.Make(exempt, "scratch")}) {
+    site_.Append(file, "a line\n");
+    site_.unreachable.insert(site_.ChunksOf(file).back().chunk().handle());
+  }
+  site_.Apply(site_.ns.LinkOp(linked, directory_, "linked"));
+  site_.Apply(site_.ns.RenameOp(exempt, "tree", directory_, "tree"));
+  RoundAfter({});
+  const std::string report = Extract("/web");
+  EXPECT_THAT(report, testing::HasSubstr("/web/linked: it had not been uploaded yet"));
+  EXPECT_THAT(report, testing::HasSubstr("/web/tree/log: it had not been uploaded yet"));
+  EXPECT_THAT(report, testing::HasSubstr("1 file was exempt"));
 }
 
 TEST_F(ArchiveDataTest, SizeLimit_WaitsForTheUpload_AndRemovesNoOtherFileMeanwhile) {

@@ -41,7 +41,7 @@ class ArchiveModelTest : public testing::TestWithParam<int> {
   void ChangeFiles() {
     if (files_.size() < 3) {
       const std::string name = StrCat(++names_);
-      files_.push_back({site_.ns.Make(archived_, name), archived_, name});
+      files_.push_back({site_.MakeInOwnGroup(archived_, name), archived_, name});
     }
     const auto file = files_.begin() + static_cast<int>(random_() % files_.size());
     const unsigned choice = random_() % 40;

@@ -10,6 +10,8 @@
 
 #include "common/util/crc32c.h"
 #include "master/archive/archive_round.h"
+#include "master/archive/archive_scan.h"
+#include "master/archive/settled_files.h"
 #include "master/archive/sweep_job.h"
 #include "master/archive/tiering_job.h"
 #include "master/sessions/open_inodes.h"
@@ -27,7 +29,9 @@ namespace appendfs {
 // reduced to the set of chunks that have replicas. Objects hold uncompressed bytes.
 class FakeSite final : public ArchiveCluster, public ChunkTiers {
  public:
-  FakeSite(FakeBucket& bucket, FakeClock& clock) : bucket_(bucket), clock_(clock) {}
+  FakeSite(FakeBucket& bucket, FakeClock& clock) : bucket_(bucket), clock_(clock) {
+    ns.machine().SetObserver([this](const Overlay& changes) { settled_.OnOperation(changes); });
+  }
 
   v1::MetaResult Apply(v1::MetaOp op) {
     clock_.Advance(std::chrono::milliseconds(1));
@@ -40,6 +44,13 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
     for (const auto& chunk : result.archived().applied())
       if (chunk.tier() == v1::TIER_COLD) replicated.erase(chunk.handle());
     return result;
+  }
+  // Creates a file that settles independently of all earlier ones.
+  uint64_t MakeInOwnGroup(uint64_t directory, const std::string& name) {
+    ns.Change([](auto& tables) {
+      TakeNumbers(tables, layout::kNextInodeKey, SettledFiles::kInodesPerGroup).IgnoreError();
+    });
+    return Apply(ns.MakeOp(directory, name)).make_node().entry().attributes().inode();
   }
   void SetRule(uint64_t directory, uint64_t cold_after_seconds) {
     v1::MetaOp op;
@@ -114,6 +125,7 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
         .context = context(), .keep = std::chrono::hours(24), .last_complete = last_complete_};
     APPENDFS_ASSIGN_OR_RETURN(ArchiveRound::Result result, round.Run());
     last_complete_ = result.last_complete;
+    APPENDFS_RETURN_IF_ERROR(CountArchiveUsage(*this, clock_.WallNanos()).status());
     return result;
   }
   absl::StatusOr<TieringJob::Result> Tier(const CatalogueRound::Result& catalogue) {
@@ -138,6 +150,7 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
     return Apply(op);
   }
   ChunkTiers& tiers() override { return *this; }
+  SettledFiles* settled_files() override { return skips_settled ? &settled_ : nullptr; }
   void RunTransfers(std::span<const ArchiveTransfer> transfers,
                     const OnTransferDone& on_done) override {
     for (size_t i = 0; i < transfers.size(); ++i)
@@ -189,6 +202,7 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
   const std::string uuid = ReadTablesId(ns.tables())->cluster_uuid;
   std::map<uint64_t, std::string> contents;    // the committed bytes of each inode
   std::set<uint64_t> replicated, unreachable;  // handles
+  bool skips_settled = true;
   uint64_t uploaded_bytes = 0, repairable_chunks = 0, lost_chunks = 0;
   std::function<bool(const v1::MetaOp&)> may_commit = [](const v1::MetaOp&) { return true; };
   std::function<void(std::string&)> damage = [](std::string&) {};  // gets each object
@@ -227,6 +241,7 @@ class FakeSite final : public ArchiveCluster, public ChunkTiers {
   FakeBucket& bucket_;
   FakeClock& clock_;
   OpenInodes open_;
+  SettledFiles settled_;
   ArchiveRound::LastComplete last_complete_;
 };
 
