@@ -187,6 +187,7 @@ usage: ./dev bench [--closed | --chunkservers N] [OPTION...]
 Without a name, it compares a one-machine cluster with a local directory, a closed cluster with an
 open one, or N chunkservers with three.
 
+  aged         a cluster after a year of daily rotations: scans, size limits, memory and starts
   archive      appends while archiving, the age of the archive, cold reads, and a restore
   clients      a master with 1,000 clients: memory, and the time to serve all after a restart
   compression  the space that logs take, and reads of raw and compressed data

@@ -10,3 +10,7 @@ benchmarks += executable('appendfs-fill-master', 'fill.cc', '../frame.cc', '../m
   build_by_default: false,
   include_directories: root,
   dependencies: [master_metadata, cli11])
+benchmarks += executable('appendfs-age-cluster', 'age.cc', '../frame.cc',
+  build_by_default: false,
+  include_directories: root,
+  dependencies: [master_metadata, chunk_store, cli11])
