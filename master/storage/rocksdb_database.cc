@@ -112,6 +112,13 @@ absl::StatusOr<std::vector<std::string>> FindFamilies(const rocksdb::Options& op
   return names;
 }
 
+// Returns the lowest key above all that start with `prefix`, or an empty string if there is none.
+std::string KeyAfterPrefix(std::string_view prefix) {
+  std::string key(prefix.substr(0, prefix.find_last_not_of('\xff') + 1));
+  if (!key.empty()) key.back() = static_cast<char>(static_cast<unsigned char>(key.back()) + 1);
+  return key;
+}
+
 absl::Status MakeDirectories(const std::string& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
@@ -203,6 +210,11 @@ absl::Status RocksDbDatabase::Scan(
   options.ignore_range_deletions = true;
   // A full table scan would evict the blocks that clients need.
   options.fill_cache = !prefix.empty();
+  // The meta table has no prefix extractor, so without a bound its iterator would step over all
+  // tombstones up to the next live key.
+  const std::string end = KeyAfterPrefix(prefix);
+  const rocksdb::Slice bound = ToSlice(end);
+  if (!end.empty() && table == Table::kMeta) options.iterate_upper_bound = &bound;
   std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options, family));
   for (at->Seek(ToSlice(std::max(prefix, from))); at->Valid(); at->Next()) {
     std::string_view key = ToView(at->key());
