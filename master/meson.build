@@ -133,6 +133,7 @@ master_expiry_sources = files(
   'expiry/expiry_driver.cc',
   'expiry/expiry_job.cc',
   'expiry/expiry_scan.cc',
+  'expiry/rotated_by_age.cc',
   'expiry/rule_change.cc')
 
 # Continues logs in new files, by time and by size.

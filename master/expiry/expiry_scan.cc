@@ -17,6 +17,7 @@ namespace appendfs {
 namespace {
 
 constexpr size_t kMaxGrowingFiles = 10'000;
+constexpr int kRotatedPerStep = 128;
 
 // The links of a file are adjacent in this order.
 bool IsOlder(const ExpiryCandidate& a, const ExpiryCandidate& b) {
@@ -35,16 +36,46 @@ ExpiryScan::ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryEx
     : tables_(std::move(tables)),
       rule_(std::move(rule)),
       options_(std::move(options)),
+      rotated_(*tables_),
       walk_(*tables_,
             rule_.rule.after_seconds() != 0 || rule_.rule.above_bytes() != 0 ? rule_.directory
                                                                              : InodeId(),
+            std::bind_front(&RotatedByAge::AddDirectory, &rotated_),
             [this](const v1::InodeRecord& directory) -> absl::StatusOr<bool> {
               APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
               return own_rule && InodeId(directory.attributes().inode()) != options_.lifted;
             }) {}
 
 absl::StatusOr<bool> ExpiryScan::Step() {
-  return walk_.Step(std::bind_front(&ExpiryScan::VisitFile, this));
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_walked,
+                            walk_.Step(std::bind_front(&ExpiryScan::VisitFile, this)));
+  if (!is_walked) return false;
+  AddGrowingFiles();
+  return StepThroughRotated();
+}
+
+absl::StatusOr<bool> ExpiryScan::StepThroughRotated() {
+  bool needs_candidates = false;  // asked once for each step, because it adds up all candidates
+  for (int visited = 0; visited < kRotatedPerStep; ++visited) {
+    if (rotated_.empty()) return true;
+    const uint64_t order_ns = rotated_.next_order_ns();
+    const bool may_be_old = IsAgeExceeded(order_ns, rule_.rule, options_.time_ns);
+    if (order_ns != 0 && !may_be_old && !has_linked_rotated_file_ && !needs_candidates) {
+      APPENDFS_ASSIGN_OR_RETURN(needs_candidates, NeedsCandidatesFrom(order_ns));
+      if (!needs_candidates) return true;
+    }
+    APPENDFS_RETURN_IF_ERROR(rotated_.VisitNext(std::bind_front(&ExpiryScan::VisitFile, this)));
+  }
+  return false;
+}
+
+absl::StatusOr<bool> ExpiryScan::NeedsCandidatesFrom(uint64_t order_ns) const {
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables_, rule_));
+  if (limit == 0 || (!has_all_oldest_ && oldest_.front().order_ns < order_ns)) return false;
+  uint64_t bytes = plan_.left.bytes + rotated_.bytes();
+  for (const ExpiryCandidate& file : oldest_)
+    if (file.order_ns < order_ns && file.is_first_link) bytes -= file.bytes;
+  return bytes > limit;
 }
 
 absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::string& name,
@@ -54,14 +85,20 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   APPENDFS_ASSIGN_OR_RETURN(const bool is_retained,
                             IsRetainedEntry(*tables_, directory, name, file));
   const bool is_first_link = file.attributes().nlink() <= 1 || linked_.insert(inode).second;
+  has_linked_rotated_file_ |= file.attributes().rotated() && file.attributes().nlink() > 1;
   // A service can keep a rotated file open for years, and its appends go to the current file.
   const InodeId log = file.attributes().rotated() ? InodeId() : LogIdOf(file.attributes());
   const bool is_open =
       log && (options_.is_open(inode) ||
               (log != inode && options_.is_open_to_append && options_.is_open_to_append(log)));
+  // The treatment costs more reads than the rest, and matters only for a file that may be due.
+  const bool may_be_due = rule_.rule.above_bytes() != 0
+                              ? !tail || options_.tail_lengths != nullptr
+                              : !tail && IsDueByAge(file, rule_.rule, options_.time_ns);
   APPENDFS_ASSIGN_OR_RETURN(
       const ExpiryTreatment treatment,
-      ChooseExpiryTreatment(*tables_, directory, name, file, options_.time_ns));
+      may_be_due ? ChooseExpiryTreatment(*tables_, directory, name, file, options_.time_ns)
+                 : ExpiryTreatment{ExpiryTreatment::Kind::kRemove});
   // The treatment of a growing file is not settled, because its size is unknown.
   const bool is_spared = !tail && treatment.kind == ExpiryTreatment::Kind::kKeep;
   const bool is_kept_open = is_open && options_.is_kept_open(log);
@@ -73,6 +110,7 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
                         .name = name,
                         .bytes = BytesCharged(file),
                         .order_ns = ExpiryOrderNs(file),
+                        .is_first_link = is_first_link,
                         .rotation_rule_id = treatment.rotation_rule_id};
   if (is_old && !is_open) {
     APPENDFS_ASSIGN_OR_RETURN(const bool waits, WaitsForUpload(entry));
@@ -132,9 +170,12 @@ void ExpiryScan::AddGrowingFiles() {
     if (growing_[i].is_removable && bytes != 0)
       has_all_oldest_ &= KeepOldest(oldest_, std::move(file));
   }
+  growing_.clear();
 }
 
 absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
+  plan_.left.files += rotated_.files();
+  plan_.left.bytes += rotated_.bytes();
   AddGrowingFiles();
   std::ranges::sort_heap(plan_.due, IsOlder);
   std::ranges::sort_heap(oldest_, IsOlder);

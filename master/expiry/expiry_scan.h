@@ -9,6 +9,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "common/ids.h"
 #include "common/status.h"
+#include "master/expiry/rotated_by_age.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/rule_walk.h"
 #include "master/tables/kv.h"
@@ -24,6 +25,7 @@ struct ExpiryCandidate {
   uint64_t bytes = 0;
   uint64_t order_ns = 0;  // see ExpiryOrderNs
   bool by_size = false;
+  bool is_first_link = true;
   // If set, this is a current log. It is rotated under that rule, and the next scan removes the
   // rotated file.
   uint64_t rotation_rule_id = 0;
@@ -47,7 +49,8 @@ struct ExpiryPlan {
 
 // Finds the files that are due under one rule, in small steps. It reads a single snapshot, because
 // a file that is renamed between two snapshots could be counted twice, and the excess would be
-// deleted. Subdirectories with a rule of their own are skipped. Not thread-safe.
+// deleted. Subdirectories with a rule of their own are skipped. Of the rotated files, it reads only
+// the oldest, and takes the totals of the others from the log index. Not thread-safe.
 class ExpiryScan {
  public:
   struct Options {
@@ -82,6 +85,10 @@ class ExpiryScan {
   };
 
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
+  // Visits some of the oldest rotated files. Returns true if the others cannot be due.
+  absl::StatusOr<bool> StepThroughRotated();
+  // Returns true if the size limit may need a file with the order `order_ns` or later.
+  absl::StatusOr<bool> NeedsCandidatesFrom(uint64_t order_ns) const;
   // Returns true if the file waits for the archive, and counts it then.
   absl::StatusOr<bool> WaitsForUpload(const ExpiryCandidate& file);
   void AddGrowingFiles();
@@ -91,7 +98,10 @@ class ExpiryScan {
   const std::shared_ptr<const KeyValueReader> tables_;
   const DirectoryExpiry rule_;
   const Options options_;
+  RotatedByAge rotated_;
   RuleWalk walk_;
+  // Another name of such a file may be in the totals of `rotated_`, so they cannot be used.
+  bool has_linked_rotated_file_ = false;
   absl::flat_hash_set<InodeId> linked_;  // the files with several links that were counted
   std::vector<ExpiryCandidate> oldest_;  // removable files that are not due by age
   bool has_all_oldest_ = true;

@@ -43,6 +43,7 @@ RotationScan::RotationScan(std::shared_ptr<const KeyValueReader> tables, Directo
       rule_(std::move(rule)),
       options_(std::move(options)),
       walk_(*tables_, HasRotationLimits(rule_.rule) ? rule_.directory : InodeId(),
+            /*on_indexed=*/nullptr,
             [this](const v1::InodeRecord& directory) -> absl::StatusOr<bool> {
               APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnRotationRule(*tables_, directory));
               return own_rule.has_value();

@@ -43,9 +43,12 @@ absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes,
 }
 
 bool IsDueByAge(const v1::InodeRecord& file, const v1::ExpiryRule& rule, uint64_t time_ns) {
-  const uint64_t since = std::max(ExpiryOrderNs(file), file.grew_ns());
-  return rule.after_seconds() != 0 && time_ns > since &&
-         (time_ns - since) / 1'000'000'000 >= rule.after_seconds();
+  return IsAgeExceeded(std::max(ExpiryOrderNs(file), file.grew_ns()), rule, time_ns);
+}
+
+bool IsAgeExceeded(uint64_t since_ns, const v1::ExpiryRule& rule, uint64_t time_ns) {
+  return rule.after_seconds() != 0 && time_ns > since_ns &&
+         (time_ns - since_ns) / 1'000'000'000 >= rule.after_seconds();
 }
 
 uint64_t ExpiryOrderNs(const v1::InodeRecord& file) {

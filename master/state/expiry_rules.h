@@ -42,6 +42,8 @@ absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes,
 
 // Returns true if the file is older than the rule allows when the rule's clock shows `time_ns`.
 bool IsDueByAge(const v1::InodeRecord& file, const v1::ExpiryRule& rule, uint64_t time_ns);
+// The same for a file whose age counts from `since_ns`.
+bool IsAgeExceeded(uint64_t since_ns, const v1::ExpiryRule& rule, uint64_t time_ns);
 // Returns the time by which a size limit orders files.
 uint64_t ExpiryOrderNs(const v1::InodeRecord& file);
 

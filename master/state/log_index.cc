@@ -3,16 +3,19 @@
 #include <optional>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "common/log_chain.h"
 #include "common/str_cat.h"
+#include "master/state/expiry_rules.h"
 #include "master/state/lost_names.h"
+#include "master/state/quotas.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
 
-// The bytes of the keys and values that one step reads. It writes about twice as many.
+// The bytes of the keys and values that one step reads. It writes about three times as many.
 constexpr size_t kIndexStepBytes = 32 << 10;
 
 using IndexRows = std::vector<std::pair<std::string, std::string>>;
@@ -21,20 +24,52 @@ std::string LogIndexPrefix(InodeId directory) {
   return StrCat(layout::kLogIndexPrefix, layout::IdKey(directory));
 }
 
-absl::StatusOr<std::vector<std::string>> IndexKeysOf(const KeyValueReader& tables,
-                                                     InodeId directory, std::string_view name,
-                                                     InodeId inode) {
+// What the index needs to have for one directory entry.
+struct IndexedEntry {
+  std::string name_key, log_key;  // empty if the entry has no such row
+  v1::IndexedFileRecord value;
+};
+
+std::string AgeKey(InodeId directory, uint64_t second, std::string_view name) {
+  return StrCat(IndexedAgesPrefix(directory), layout::EncodeNumber(second), name);
+}
+
+absl::StatusOr<IndexedEntry> DeriveEntry(const KeyValueReader& tables, InodeId directory,
+                                         std::string_view name, const v1::DentryRecord& dentry) {
   // A new inode may get its name before it is stored, and a restored one while it is in the trash.
   APPENDFS_ASSIGN_OR_RETURN(
-      const auto record, GetRecord<v1::InodeRecord>(tables, Table::kInodes, layout::IdKey(inode)));
-  const v1::Attributes& file = record ? record->attributes() : v1::Attributes::default_instance();
-  std::vector<std::string> keys;
-  if (!file.rotated() || !HasRotationStamp(name))
-    keys.push_back(StrCat(IndexedNamesPrefix(directory), name));
-  if (file.log_id() != 0)
-    keys.push_back(StrCat(IndexedLogPrefix(directory, LogIdOf(file)),
-                          layout::EncodeNumber(~file.log_offset()), name));
-  return keys;
+      const auto record,
+      GetRecord<v1::InodeRecord>(tables, Table::kInodes, layout::IdKey(InodeId(dentry.inode()))));
+  const v1::InodeRecord& file = record ? *record : v1::InodeRecord::default_instance();
+  const v1::Attributes& attributes = file.attributes();
+  IndexedEntry entry;
+  entry.value.set_inode(dentry.inode());
+  entry.value.set_type(dentry.type());
+  if (attributes.rotated() && HasRotationStamp(name)) {
+    entry.value.set_second(attributes.nlink() > 1 ? 0 : ExpiryOrderNs(file) / 1'000'000'000);
+    entry.value.set_bytes(BytesCharged(file));
+  } else {
+    entry.name_key = StrCat(IndexedNamesPrefix(directory), name);
+  }
+  if (attributes.log_id() != 0)
+    entry.log_key = StrCat(IndexedLogPrefix(directory, LogIdOf(attributes)),
+                           layout::EncodeNumber(~attributes.log_offset()), name);
+  return entry;
+}
+
+// Takes the entry out of the totals with the values that were stored for it, if it has been added.
+absl::Status RemoveAgeRow(KeyValueTransaction& tables, v1::InodeRecord& directory,
+                          std::string_view name, const IndexedEntry& entry) {
+  if (!entry.value.has_second()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const auto stored,
+                            GetRecord<v1::IndexedFileRecord>(tables, Table::kMeta, entry.log_key));
+  if (!stored || !stored->has_second()) return absl::OkStatus();
+  tables.Delete(Table::kMeta,
+                AgeKey(InodeId(directory.attributes().inode()), stored->second(), name));
+  v1::LogIndexState& index = *directory.mutable_log_index();
+  index.set_rotated_files(index.rotated_files() - 1);
+  index.set_rotated_bytes(index.rotated_bytes() - stored->bytes());
+  return absl::OkStatus();
 }
 
 // Reads the rows of one step. Sets `next_key` to where the next begins, or clears it at the end.
@@ -55,22 +90,34 @@ absl::StatusOr<IndexRows> ReadIndexStep(const KeyValueReader& tables, Table tabl
   return rows;
 }
 
-// Returns the index rows for one step of the directory's entries.
-absl::StatusOr<IndexRows> DeriveIndexStep(const KeyValueReader& tables, InodeId directory,
-                                          std::string& next_key) {
+// Visits one step of the directory's entries.
+absl::Status VisitEntriesStep(
+    const KeyValueReader& tables, InodeId directory, std::string& next_key,
+    absl::FunctionRef<absl::Status(std::string_view name, const v1::DentryRecord&)> visit) {
   APPENDFS_ASSIGN_OR_RETURN(
       const IndexRows entries,
       ReadIndexStep(tables, Table::kDentries, layout::IdKey(directory), next_key));
-  IndexRows rows;
   for (const auto& [key, value] : entries) {
     v1::DentryRecord entry;
     if (!entry.ParseFromString(value))
       return MakeError(v1::INPUT_OUTPUT, StrCat("a name in inode ", directory, " is damaged"));
-    APPENDFS_ASSIGN_OR_RETURN(
-        std::vector<std::string> keys,
-        IndexKeysOf(tables, directory, layout::DentryName(key), InodeId(entry.inode())));
-    for (std::string& derived : keys) rows.emplace_back(std::move(derived), value);
+    APPENDFS_RETURN_IF_ERROR(visit(layout::DentryName(key), entry));
   }
+  return absl::OkStatus();
+}
+
+// Returns the rows that `entry` must have, given the second with which it was indexed.
+absl::StatusOr<IndexRows> ExpectedRows(const KeyValueReader& tables, InodeId directory,
+                                       std::string_view name, IndexedEntry entry) {
+  IndexRows rows;
+  if (entry.value.has_second()) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        const auto stored, GetRecord<v1::IndexedFileRecord>(tables, Table::kMeta, entry.log_key));
+    if (stored) entry.value.set_second(stored->second());
+    rows.emplace_back(AgeKey(directory, entry.value.second(), name), "");
+  }
+  for (const std::string& key : {entry.name_key, entry.log_key})
+    if (!key.empty()) rows.emplace_back(key, entry.value.SerializeAsString());
   return rows;
 }
 
@@ -88,19 +135,44 @@ std::string IndexedLogPrefix(InodeId directory, InodeId log) {
   return StrCat(LogIndexPrefix(directory), "l", layout::IdKey(log));
 }
 
-absl::Status AddToLogIndex(KeyValueTransaction& tables, InodeId directory, std::string_view name,
-                           const v1::DentryRecord& entry) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> keys,
-                            IndexKeysOf(tables, directory, name, InodeId(entry.inode())));
-  for (const std::string& key : keys) PutRecord(tables, Table::kMeta, key, entry);
+std::string IndexedAgesPrefix(InodeId directory) { return LogIndexPrefix(directory) + "a"; }
+
+absl::Status AddToLogIndex(KeyValueTransaction& tables, v1::InodeRecord& directory,
+                           std::string_view name, const v1::DentryRecord& entry) {
+  v1::LogIndexState& index = *directory.mutable_log_index();
+  if (index.phase() == v1::LogIndexState::CLEARING) return absl::OkStatus();
+  const InodeId parent(directory.attributes().inode());
+  APPENDFS_ASSIGN_OR_RETURN(const IndexedEntry rows, DeriveEntry(tables, parent, name, entry));
+  // The build also comes across the entries that were added meanwhile.
+  if (index.phase() == v1::LogIndexState::BUILDING)
+    APPENDFS_RETURN_IF_ERROR(RemoveAgeRow(tables, directory, name, rows));
+  for (const std::string& key : {rows.name_key, rows.log_key})
+    if (!key.empty()) PutRecord(tables, Table::kMeta, key, rows.value);
+  if (!rows.value.has_second()) return absl::OkStatus();
+  tables.Put(Table::kMeta, AgeKey(parent, rows.value.second(), name), "");
+  index.set_rotated_files(index.rotated_files() + 1);
+  index.set_rotated_bytes(index.rotated_bytes() + rows.value.bytes());
   return absl::OkStatus();
 }
 
-absl::Status RemoveFromLogIndex(KeyValueTransaction& tables, InodeId directory,
+absl::Status RemoveFromLogIndex(KeyValueTransaction& tables, v1::InodeRecord& directory,
                                 std::string_view name, InodeId inode) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> keys,
-                            IndexKeysOf(tables, directory, name, inode));
-  for (const std::string& key : keys) tables.Delete(Table::kMeta, key);
+  v1::DentryRecord entry;
+  entry.set_inode(inode.value());
+  APPENDFS_ASSIGN_OR_RETURN(
+      const IndexedEntry rows,
+      DeriveEntry(tables, InodeId(directory.attributes().inode()), name, entry));
+  APPENDFS_RETURN_IF_ERROR(RemoveAgeRow(tables, directory, name, rows));
+  for (const std::string& key : {rows.name_key, rows.log_key})
+    if (!key.empty()) tables.Delete(Table::kMeta, key);
+  return absl::OkStatus();
+}
+
+absl::Status VoidLogIndexes(KeyValueTransaction& tables) {
+  APPENDFS_ASSIGN_OR_RETURN(auto state, FindReaderTables(tables));
+  if (!state) return absl::OkStatus();
+  state->set_generation(state->generation() + 1);
+  PutRecord(tables, Table::kMeta, layout::kReaderTablesKey, *state);
   return absl::OkStatus();
 }
 
@@ -121,11 +193,15 @@ absl::Status AdvanceLogIndex(KeyValueTransaction& tables, InodeId directory) {
         const IndexRows rows,
         ReadIndexStep(tables, Table::kMeta, LogIndexPrefix(directory), next_key));
     for (const auto& [key, value] : rows) tables.Delete(Table::kMeta, key);
+    index.clear_rotated_files();
+    index.clear_rotated_bytes();
     if (next_key.empty()) index.set_phase(v1::LogIndexState::BUILDING);
   }
   if (index.phase() == v1::LogIndexState::BUILDING) {
-    APPENDFS_ASSIGN_OR_RETURN(const IndexRows rows, DeriveIndexStep(tables, directory, next_key));
-    for (const auto& [key, value] : rows) tables.Put(Table::kMeta, key, value);
+    APPENDFS_RETURN_IF_ERROR(VisitEntriesStep(
+        tables, directory, next_key, [&](std::string_view name, const v1::DentryRecord& entry) {
+          return AddToLogIndex(tables, record, name, entry);
+        }));
     if (next_key.empty()) index.set_phase(v1::LogIndexState::COMPLETE);
   }
   PutInode(tables, record);
@@ -137,21 +213,30 @@ absl::StatusOr<bool> IsLogIndexCorrect(const KeyValueReader& tables,
   APPENDFS_ASSIGN_OR_RETURN(const bool is_used, HasLogIndex(tables, directory));
   if (!is_used) return true;
   const InodeId inode(directory.attributes().inode());
-  size_t expected = 0, stored = 0;
-  std::string next_key;
-  do {
-    APPENDFS_ASSIGN_OR_RETURN(const IndexRows rows, DeriveIndexStep(tables, inode, next_key));
+  uint64_t expected = 0, stored = 0, files = 0, bytes = 0;
+  bool has_all = true;
+  const auto check = [&](std::string_view name, const v1::DentryRecord& dentry) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const IndexedEntry entry, DeriveEntry(tables, inode, name, dentry));
+    files += entry.value.has_second() ? 1 : 0;
+    bytes += entry.value.bytes();
+    APPENDFS_ASSIGN_OR_RETURN(const IndexRows rows, ExpectedRows(tables, inode, name, entry));
     for (const auto& [key, value] : rows) {
       APPENDFS_ASSIGN_OR_RETURN(const auto found, tables.Get(Table::kMeta, key));
-      if (found != value) return false;
+      has_all &= found == value;
     }
     expected += rows.size();
+    return absl::OkStatus();
+  };
+  std::string next_key;
+  do {
+    APPENDFS_RETURN_IF_ERROR(VisitEntriesStep(tables, inode, next_key, check));
   } while (!next_key.empty());
   const std::string prefix = LogIndexPrefix(inode);
   APPENDFS_RETURN_IF_ERROR(
       tables.Scan(Table::kMeta, prefix, prefix,
                   [&](std::string_view, std::string_view) { return ++stored <= expected; }));
-  return stored == expected;
+  return has_all && stored == expected && files == directory.log_index().rotated_files() &&
+         bytes == directory.log_index().rotated_bytes();
 }
 
 }  // namespace appendfs

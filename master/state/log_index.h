@@ -12,8 +12,9 @@
 
 namespace appendfs {
 
-// The log index of a directory lets readers ignore its old files (docs/design/following.md). It has
-// the directory's entries without the rotated files, and the files of each log by their offset.
+// The log index of a directory lets readers and rules ignore its old files
+// (docs/design/following.md). It has the directory's entries without the rotated files, the files
+// of each log by their offset, and the rotated files by their age, with their totals.
 //
 // It is derived from the entries, and readers get the same results without it. So it needs no table
 // format of its own: after a leader that does not maintain it, it is built again.
@@ -25,12 +26,20 @@ absl::StatusOr<bool> HasLogIndex(const KeyValueReader& tables, const v1::InodeRe
 std::string IndexedNamesPrefix(InodeId directory);
 std::string IndexedLogPrefix(InodeId directory, InodeId log);
 
+// Returns the prefix of the keys for the rotated files, which continue with a second and a name.
+// The second is a lower bound of ExpiryOrderNs. It is 0 if the file had other hard links when it
+// got this name, so at most one name of a file has another.
+std::string IndexedAgesPrefix(InodeId directory);
+
 // Add or remove the rows of one entry. The rows depend on the file's log id and on whether it is
-// rotated, so remove them before those change.
-absl::Status AddToLogIndex(KeyValueTransaction& tables, InodeId directory, std::string_view name,
-                           const v1::DentryRecord& entry);
-absl::Status RemoveFromLogIndex(KeyValueTransaction& tables, InodeId directory,
+// rotated, so remove them before those change. The caller must write `directory`.
+absl::Status AddToLogIndex(KeyValueTransaction& tables, v1::InodeRecord& directory,
+                           std::string_view name, const v1::DentryRecord& entry);
+absl::Status RemoveFromLogIndex(KeyValueTransaction& tables, v1::InodeRecord& directory,
                                 std::string_view name, InodeId inode);
+
+// Marks the indexes of all directories as outdated, so that they are built again.
+absl::Status VoidLogIndexes(KeyValueTransaction& tables);
 
 // Builds the next part of the directory's index, unless it is complete. Each rotation calls this,
 // and so indexes several hundred entries for the one that it adds.

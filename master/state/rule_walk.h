@@ -13,15 +13,19 @@
 namespace appendfs {
 
 // Visits the regular files to which a directory's rule applies, in small steps and in no particular
-// order. Subdirectories with a rule of their own are skipped. Not thread-safe.
+// order. Subdirectories with a rule of their own are skipped, and so are the rotated files of a
+// directory with a log index. Not thread-safe.
 class RuleWalk {
  public:
   using HasOwnRule = std::function<absl::StatusOr<bool>(const v1::InodeRecord& directory)>;
+  using OnIndexed = std::function<absl::Status(const v1::InodeRecord& directory)>;
   using VisitFile = absl::FunctionRef<absl::Status(const v1::InodeRecord& directory,
                                                    const std::string& name, InodeId inode)>;
 
-  // `tables` must outlive the walk. If `top` is unset, the walk visits nothing.
-  RuleWalk(const KeyValueReader& tables, InodeId top, HasOwnRule has_own_rule);
+  // `tables` must outlive the walk. If `top` is unset, the walk visits nothing. `on_indexed` gets
+  // each directory whose rotated files are skipped, and may be null.
+  RuleWalk(const KeyValueReader& tables, InodeId top, OnIndexed on_indexed,
+           HasOwnRule has_own_rule);
 
   // Examines a few hundred entries. Returns true when the walk is complete.
   absl::StatusOr<bool> Step(VisitFile visit);
@@ -33,6 +37,7 @@ class RuleWalk {
   };
 
   const KeyValueReader& tables_;
+  const OnIndexed on_indexed_;
   const HasOwnRule has_own_rule_;
   std::vector<PendingDirectory> pending_;
 };

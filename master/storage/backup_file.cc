@@ -8,6 +8,7 @@
 #include "common/util/crc32c.h"
 #include "common/version.h"
 #include "master/state/format.h"
+#include "master/state/log_index.h"
 #include "master/tables/layout.h"
 #include "master/tables/overlay.h"
 #include "master/tables/records.h"
@@ -52,8 +53,9 @@ class Writer {
   const std::function<absl::Status(std::string_view)>& sink_;
 };
 
-// Writes all records of one table, and returns their number.
-absl::StatusOr<uint64_t> WriteTable(const KeyValueReader& tables, Table table, Writer& writer) {
+// Writes the records of one table, and returns their number.
+absl::StatusOr<uint64_t> WriteTable(const KeyValueReader& tables, Table table, bool omits_log_index,
+                                    Writer& writer) {
   v1::BackupFrame frame;
   const std::string name(kTableNames[static_cast<size_t>(table)]);
   uint64_t records = 0;
@@ -67,6 +69,7 @@ absl::StatusOr<uint64_t> WriteTable(const KeyValueReader& tables, Table table, W
   };
   APPENDFS_RETURN_IF_ERROR(
       tables.Scan(table, "", "", [&](std::string_view key, std::string_view value) {
+        if (omits_log_index && key.starts_with(layout::kLogIndexPrefix)) return true;
         frame.add_keys(key.data(), key.size());
         frame.add_values(value.data(), value.size());
         bytes += key.size() + value.size();
@@ -96,6 +99,9 @@ absl::StatusOr<v1::BackupTotals> WriteBackup(
   Overlay settings(&tables);
   if (use == BackupUse::kRestore) APPENDFS_RETURN_IF_ERROR(RemoveAuthority(settings));
   if (use != BackupUse::kSnapshot) APPENDFS_RETURN_IF_ERROR(FormatForStandalone(settings));
+  // A restored master builds the log indexes again in any case, and they are a third of the bytes.
+  const bool omits_log_index = use == BackupUse::kRestore;
+  if (omits_log_index) APPENDFS_RETURN_IF_ERROR(VoidLogIndexes(settings));
   APPENDFS_RETURN_IF_ERROR(writer.Write(kMagic));
   v1::BackupFrame first, last;
   v1::BackupHead& head = *first.mutable_head();
@@ -111,7 +117,8 @@ absl::StatusOr<v1::BackupTotals> WriteBackup(
   for (int i = 0; i < kTableCount; ++i) {
     const auto table = static_cast<Table>(i);
     const KeyValueReader& from = table == Table::kMeta ? settings : tables;
-    APPENDFS_ASSIGN_OR_RETURN(uint64_t count, WriteTable(from, table, writer));
+    APPENDFS_ASSIGN_OR_RETURN(
+        uint64_t count, WriteTable(from, table, omits_log_index && table == Table::kMeta, writer));
     if (table == Table::kInodes) writer.totals.set_inodes(count);
     if (table == Table::kChunks) writer.totals.set_chunks(count);
     records += count;

@@ -80,10 +80,11 @@
 //   rotation         empty: there has been a rotation rule or a rotation
 //   log.N            number: the current file of the rotated log with the id N, a binary number;
 //                    deleted with that file
-//   reader_tables    ReaderTablesRecord, which says whether the next four kinds of rows are valid.
+//   reader_tables    ReaderTablesRecord, which says whether the next five kinds of rows are valid.
 //                    D is a directory and L a log; they and all other numbers here are binary
 //   index.DnNAME     DentryRecord: an entry of D, unless it is a rotated file with a time stamp
-//   index.DlLONAME   DentryRecord: a file of the rotated log L. O is the complement of its offset
+//   index.DlLONAME   IndexedFileRecord: a file of the log L. O is the complement of its offset
+//   index.DaTNAME    empty: a rotated file with a time stamp, by the second T of its last append
 //   lost.DS          LostName with the sequence S
 //   lost_slot.N      the key of a lost name, which is deleted when the slot is used again
 //   late.LO          LateRangesRecord: what was noted while the file at the offset O was current

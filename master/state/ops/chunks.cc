@@ -9,6 +9,7 @@
 #include "master/state/disk_positions.h"
 #include "master/state/dormant_entries.h"
 #include "master/state/expiry_rules.h"
+#include "master/state/log_index.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
 #include "master/state/quotas.h"
@@ -55,6 +56,15 @@ absl::Status CheckRecovery(const v1::Chunk& chunk, uint64_t epoch, uint64_t leng
   return absl::OkStatus();
 }
 
+// A rotated file changes its size only if its last chunk has lost data, as in a forced seal. A size
+// limit must not count the old size then, and a file does not know which directories index it.
+absl::Status RecordNewSize(KeyValueTransaction& tables, const v1::InodeRecord& file,
+                           uint64_t before) {
+  if (file.attributes().rotated() && BytesCharged(file) != before)
+    APPENDFS_RETURN_IF_ERROR(VoidLogIndexes(tables));
+  return ChargeGrowth(tables, file, before);
+}
+
 // Writes the record of a chunk that is reopened or parked, and updates its file's times, size and
 // quota usage.
 template <class Request>
@@ -75,7 +85,7 @@ absl::Status RecordAppends(const v1::Chunk& chunk, const Request& request, v1::C
   APPENDFS_RETURN_IF_ERROR(
       RecordGrowthTime(operation.tables, request.length(), operation.now_ns(), file));
   file.set_tail_bytes(request.length());
-  APPENDFS_RETURN_IF_ERROR(ChargeGrowth(operation.tables, file, charged));
+  APPENDFS_RETURN_IF_ERROR(RecordNewSize(operation.tables, file, charged));
   PutInode(operation.tables, file);
   return absl::OkStatus();
 }
@@ -272,7 +282,7 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
     AdvanceTimes(file, record.mtime_ns());
     file.set_tail_sealed(true);
   }
-  APPENDFS_RETURN_IF_ERROR(ChargeGrowth(tables, file, charged));
+  APPENDFS_RETURN_IF_ERROR(RecordNewSize(tables, file, charged));
   PutInode(tables, file);
   *operation.result.mutable_chunk() = std::move(record);
   return absl::OkStatus();

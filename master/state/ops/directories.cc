@@ -27,7 +27,7 @@ absl::Status ChangeEntry(Operation& operation, InodeId parent, std::string_view 
   KeyValueTransaction& tables = operation.tables;
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord directory, GetDirectory(tables, parent));
   if (before && directory.has_log_index())
-    APPENDFS_RETURN_IF_ERROR(RemoveFromLogIndex(tables, parent, name, before->inode));
+    APPENDFS_RETURN_IF_ERROR(RemoveFromLogIndex(tables, directory, name, before->inode));
   if (before && before->type == v1::REGULAR && !operation.op.has_rotate()) {
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(tables, before->inode));
     APPENDFS_RETURN_IF_ERROR(RecordLostName(
@@ -39,7 +39,7 @@ absl::Status ChangeEntry(Operation& operation, InodeId parent, std::string_view 
     entry.set_type(after->type);
     PutRecord(tables, Table::kDentries, layout::DentryKey(parent, name), entry);
     if (directory.has_log_index())
-      APPENDFS_RETURN_IF_ERROR(AddToLogIndex(tables, parent, name, entry));
+      APPENDFS_RETURN_IF_ERROR(AddToLogIndex(tables, directory, name, entry));
   } else {
     tables.Delete(Table::kDentries, layout::DentryKey(parent, name));
   }
