@@ -12,6 +12,7 @@
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
 #include "master/tables/layout.h"
+#include "master/tables/overlay.h"
 #include "master/tables/records.h"
 #include "master/tables/table_names.h"
 
@@ -496,8 +497,11 @@ absl::StatusOr<TablesReport> CheckTables(const KeyValueReader& tables) {
 
 absl::Status CheckRestorable(const KeyValueReader& tables,
                              const std::function<absl::Status()>& on_progress) {
+  // A backup has no log indexes, and checking them takes several lookups for each file.
+  Overlay as_stored(&tables);
+  APPENDFS_RETURN_IF_ERROR(VoidLogIndexes(as_stored));
   APPENDFS_ASSIGN_OR_RETURN(const TablesReport report,
-                            CheckTables(ProgressReader(tables, on_progress)));
+                            CheckTables(ProgressReader(as_stored, on_progress)));
   if (report.fault_count == 0) return absl::OkStatus();
   return MakeError(v1::INPUT_OUTPUT,
                    StrCat("the metadata has ", report.fault_count,
