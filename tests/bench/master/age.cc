@@ -25,7 +25,7 @@ namespace {
 
 constexpr uint64_t kDayNs = 24 * 3600 * 1'000'000'000ull;
 constexpr uint64_t kLogsPerHost = 20;
-constexpr uint64_t kLinesPerFile = 64;  // as many as a dedup table keeps for one writer
+constexpr uint64_t kLinesPerFile = 64;
 constexpr std::string_view kLine = "an old line\n";
 
 // Writes one sealed replica for each chunk. The chunkservers share its files through hard links.
@@ -33,15 +33,7 @@ class ReplicaWriter {
  public:
   ReplicaWriter(std::string cluster_uuid, std::vector<std::string> directories)
       : directories_(std::move(directories)) {
-    v1::ClientMemory& writer = *sidecar_.dedup_table.add_clients();
-    writer.set_client_id(1);
-    for (uint64_t line = 0; line < kLinesPerFile; ++line) {
-      v1::ClientMemory::Outcome& outcome = *writer.add_outcomes();
-      outcome.set_sequence(line + 1);
-      outcome.set_offset(data_.size());
-      outcome.set_length(kLine.size());
-      data_ += kLine;
-    }
+    for (uint64_t line = 0; line < kLinesPerFile; ++line) data_ += kLine;
     sidecar_.cluster_uuid = std::move(cluster_uuid);
     sidecar_.sealed = true;
     sidecar_.length = sidecar_.committed_length = data_.size();

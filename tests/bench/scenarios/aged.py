@@ -11,6 +11,7 @@ from pathlib import Path
 from unittest import mock
 
 from cluster import STAGE, Cluster
+from scenarios.aged_archive import measure_archive
 from scenarios.inotify import cpu_seconds
 from tools import run
 
@@ -51,7 +52,6 @@ class AgedCluster:
             timeout=HOUR)
 
     def measure(self) -> Figures:
-        self._cluster.start()
         self._cluster.wait_safe_mode_left(HOUR)
         figures = self._chunkserver() if self._has_replicas else {}
         figures |= self._metadata() | self._scans() | self._size_limits()
@@ -117,7 +117,8 @@ class AgedCluster:
     def _size_limits(self) -> Figures:
         self._cli("mkdir", "-p", "/small")
         self._cli("expire", "/small", "--above", "1M", "--yes")
-        self._cli("expire", "/logs", "--above", self._files * BYTES_PER_FILE + 10_000, "--yes")
+        limit = self._files * BYTES_PER_FILE // 1024 + 10
+        self._cli("expire", "/logs", "--above", f"{limit}K", "--yes")
         time.sleep(1)  # the first scan of /logs begins within a poll interval
         figures = {"size limit of another directory, s": self._delay_of_limit("/small", 2 << 20)}
         self._cli("expire", "/small", "--lift", "--yes")
@@ -139,20 +140,26 @@ def main() -> None:
                         help="make the old chunks cold, so that they need no replicas")
     parser.add_argument("--baseline", type=Path, metavar="STAGE",
                         help="also measure the programs in this directory, on the same data")
+    parser.add_argument("--archive", action="store_true",
+                        help="upload all files, and measure the archive's rounds instead")
     arguments = parser.parse_args()
     logs = round(arguments.files / DAYS)
     if logs < 1:
         parser.error(f"--files must be at least {DAYS}")
+    if arguments.archive and (arguments.master_only or arguments.baseline):
+        parser.error("--archive excludes --master-only and --baseline")
     with contextlib.closing(Cluster(mounts=0, closed=False)) as cluster:
         began = time.monotonic()
         aged = AgedCluster(cluster, logs, has_replicas=not arguments.master_only)
         print(f"{logs * DAYS:,} files of {logs:,} logs, made in {time.monotonic() - began:.0f} s")
-        figures = aged.measure()
+        cluster.start()
+        figures = measure_archive(cluster, "/logs") if arguments.archive else aged.measure()
         for name, value in figures.items():
             print(f"  {name:44}{value:10.2f}", flush=True)
         if arguments.baseline:
             print("the baseline, and the ratio to it")
             with mock.patch("cluster.APPENDFS", arguments.baseline / "bin" / "appendfs"):
+                cluster.start()
                 for name, value in aged.measure().items():
                     print(f"  {name:44}{value:10.2f}{figures[name] / value:8.2f}")
 
