@@ -44,6 +44,7 @@ chunk_store_sources = files(
   'store/journal/read_plan.cc',
   'store/journal/record.cc',
   'store/journal/recovery.cc',
+  'store/journal/replica_loader.cc',
   'store/journal/stored_replica.cc',
   'store/journal/unapplied_tail.cc',
   'store/layout.cc',

@@ -97,6 +97,24 @@ std::vector<ChunkHandle> Compressor::Candidates() {
     if (clock_.Monotonic() < next_scan_) return {};
     after = after_;
   }
+  std::vector<ChunkHandle> found = ScanPage(after);
+  AddNewlySealed(found);
+  return found;
+}
+
+void Compressor::AddNewlySealed(std::vector<ChunkHandle>& found) {
+  for (size_t i = 0, candidates = 0; i < kScanPageSize && candidates < kMaxCandidates; ++i) {
+    const std::optional<ChunkHandle> handle = store_.TakeNewlySealed();
+    if (!handle) return;
+    const absl::StatusOr<ReplicaState> state = store_.State(*handle);
+    absl::MutexLock lock(&mutex_);
+    if (!state.ok() || !IsCandidate(*state)) continue;
+    ++candidates;
+    if (std::ranges::count(found, *handle) == 0) found.push_back(*handle);
+  }
+}
+
+std::vector<ChunkHandle> Compressor::ScanPage(ChunkHandle after) {
   const std::vector<ReplicaState> page = store_.List(after, kScanPageSize);
   std::vector<ChunkHandle> found;
   absl::MutexLock lock(&mutex_);

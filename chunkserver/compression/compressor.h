@@ -71,7 +71,8 @@ class Compressor {
   // Returns a small batch of replicas that could be compressed now, for the next heartbeat. It
   // includes unsealed replicas that have had no appends for an hour, because the master can seal
   // those first. Replicas in the backlog are offered again in each scan, so that a changed rule
-  // applies to them.
+  // applies to them. Each call scans a fixed number of replicas, so a scan of millions takes hours;
+  // newly sealed replicas do not wait for it.
   std::vector<ChunkHandle> Candidates();
   // Applies the master's response: one zstd level per candidate, where 0 means "not now". Empty
   // `levels` means that compression is disabled in this cluster, so candidates are then offered
@@ -89,6 +90,8 @@ class Compressor {
     std::thread thread;
   };
 
+  std::vector<ChunkHandle> ScanPage(ChunkHandle after);
+  void AddNewlySealed(std::vector<ChunkHandle>& found);
   void Run(Worker& worker);
   void Compress(Worker& worker, const Task& task);
   void Pause(Duration took);

@@ -1,5 +1,7 @@
 #include "chunkserver/core/dedup_table.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -66,6 +68,29 @@ size_t DedupTable::ClientsSince(FileOffset offset) const {
     return !client.second.empty() && !client.second.front().log_offset &&
            client.second.front().offset >= offset;
   });
+}
+
+void PackedDedupTable::Reset(const v1::DedupMemory& from) {
+  unpacked_ = std::make_unique<DedupTable>(from);
+  std::string().swap(packed_);  // clear() would keep the capacity
+}
+
+DedupTable& PackedDedupTable::Unpack() {
+  if (!unpacked_) Reset(ToProto());
+  return *unpacked_;
+}
+
+void PackedDedupTable::Pack() {
+  if (!unpacked_) return;
+  packed_ = unpacked_->ToProto().SerializeAsString();
+  unpacked_.reset();
+}
+
+v1::DedupMemory PackedDedupTable::ToProto() const {
+  if (unpacked_) return unpacked_->ToProto();
+  v1::DedupMemory table;
+  CHECK(table.ParseFromString(packed_));
+  return table;
 }
 
 }  // namespace appendfs

@@ -3,7 +3,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
+#include <string>
 
 #include "absl/container/flat_hash_map.h"
 #include "common/ids.h"
@@ -47,6 +49,25 @@ class DedupTable {
 
  private:
   absl::flat_hash_map<ClientId, std::deque<Outcome>> clients_;
+};
+
+// A DedupTable that is kept serialized while its chunk is at rest. That takes about 16 bytes per
+// outcome, instead of 48 plus 700 per client. Not thread-safe.
+class PackedDedupTable {
+ public:
+  PackedDedupTable() = default;
+  explicit PackedDedupTable(const v1::DedupMemory& from) : packed_(from.SerializeAsString()) {}
+
+  // Replaces the content, and leaves it unpacked.
+  void Reset(const v1::DedupMemory& from);
+  // Returns the table, which stays unpacked until the next call of Pack.
+  DedupTable& Unpack();
+  void Pack();
+  v1::DedupMemory ToProto() const;
+
+ private:
+  std::string packed_;  // empty while `unpacked_` is set
+  std::unique_ptr<DedupTable> unpacked_;
 };
 
 }  // namespace appendfs

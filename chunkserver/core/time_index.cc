@@ -104,4 +104,10 @@ std::optional<TimeIndex> TimeIndex::Decode(std::string_view bytes) {
   return index;
 }
 
+bool TimeIndex::HasMoreSpans(std::string_view bytes, size_t count) {
+  size_t seen = 0;
+  DecodeSpans(bytes, [&](const Span&) { return ++seen <= count; });
+  return seen > count;
+}
+
 }  // namespace appendfs

@@ -49,6 +49,8 @@ class TimeIndex {
   // The format is in chunkserver/store/layout.h. Decode returns nullopt for malformed input.
   std::string Encode() const;
   static std::optional<TimeIndex> Decode(std::string_view bytes);
+  // Returns true if the encoded index has more than `count` spans, without decoding the rest.
+  static bool HasMoreSpans(std::string_view bytes, size_t count);
 
  private:
   // All spans but the last are kept encoded, because that takes 2 to 5 bytes each instead of 32.

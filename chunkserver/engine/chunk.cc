@@ -19,7 +19,8 @@ void Chunk::BecomePrimary(Sequencer::Setup setup, const Sequencer::Options& opti
   members_ = std::move(members);
   vote_to_ = nullptr;
   setup.chain_policy = &host_.chain_policy();
-  sequencer_.emplace(std::move(setup), options, static_cast<Sequencer::Output&>(*this));
+  sequencer_ = std::make_unique<Sequencer>(std::move(setup), options,
+                                           static_cast<Sequencer::Output&>(*this));
 }
 
 void Chunk::ResignPrimary(const absl::Status& why) {

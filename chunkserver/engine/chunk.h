@@ -1,7 +1,6 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <utility>
 #include <vector>
 
@@ -96,11 +95,11 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   void SetOpened() { opened_epoch_ = epoch(); }
   bool opened() const { return opened_epoch_ == epoch(); }
 
-  bool primary() const { return sequencer_.has_value() && !sequencer_->stopped(); }
-  bool degraded() const { return sequencer_.has_value() && sequencer_->degraded(); }
-  bool needs_tick() const { return sequencer_.has_value() && sequencer_->needs_tick(); }
+  bool primary() const { return sequencer_ && !sequencer_->stopped(); }
+  bool degraded() const { return sequencer_ && sequencer_->degraded(); }
+  bool needs_tick() const { return sequencer_ && sequencer_->needs_tick(); }
   Epoch epoch() const { return replica_.epoch(); }
-  const Sequencer* sequencer() const { return sequencer_ ? &*sequencer_ : nullptr; }
+  const Sequencer* sequencer() const { return sequencer_.get(); }
 
  private:
   // Implements Replica::Output.
@@ -137,7 +136,7 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   ChunkHost& host_;
   const ReplicaIdentity identity_;
   Replica replica_;
-  std::optional<Sequencer> sequencer_;
+  std::unique_ptr<Sequencer> sequencer_;  // not inline, because most chunks are parked
   Epoch opened_epoch_;
   std::vector<Member> members_;        // the chunk's replicas, once the chunk is open
   std::shared_ptr<VoteSink> vote_to_;  // the stream from the remote primary

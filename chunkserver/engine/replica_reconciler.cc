@@ -228,10 +228,16 @@ absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source
   }
   absl::Status error;
   bool has_old_source = false;
+  std::optional<std::pair<size_t, TimeIndex>> inexact;
   for (size_t i = 0; i < source.addresses.size(); ++i) {
     const size_t next = (first + i) % source.addresses.size();
     absl::StatusOr<TimeIndex> times = FetchTimeIndex(
         fetcher_, source.addresses[next], source.handle, source.epoch, from, source.length);
+    // A source with an unreadable sidecar has one inexact span. Another may have the whole index.
+    if (times.ok() && times->span_count() == 1 && !times->spans().front().exact) {
+      if (!inexact) inexact.emplace(next, *std::move(times));
+      continue;
+    }
     if (times.ok()) {
       first = next;
       return times;
@@ -240,6 +246,10 @@ absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source
     has_old_source = has_old_source || HasReason(error, v1::NOT_SUPPORTED);
   }
   // If the only reachable source has no index, a copy without one is better than no copy.
+  if (inexact) {
+    first = inexact->first;
+    return std::move(inexact->second);
+  }
   if (error.ok() || has_old_source) return TimeIndex();
   return error;
 }

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -335,6 +336,9 @@ class ChunkStore {
     // Swaps the compressed file in for the uncompressed one. Blocking.
     virtual absl::Status Finish() = 0;
   };
+  // Removes and returns the oldest entry of a queue of the replicas that were sealed, or imported
+  // as sealed. It is only a hint: the queue is bounded, and the replica may be gone.
+  virtual std::optional<ChunkHandle> TakeNewlySealed() { return std::nullopt; }
   // Starts compressing a replica. Returns INVALID if it is not sealed or is already compressed.
   virtual absl::StatusOr<std::unique_ptr<Compression>> BeginCompression(ChunkHandle handle) {
     return MakeError(v1::NOT_SUPPORTED, "this store has no disk");

@@ -1,9 +1,9 @@
 #pragma once
 
 #include <cstdint>
-#include <set>
 #include <string>
 
+#include "absl/container/btree_set.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/os/file_system.h"
 #include "common/status.h"
@@ -40,10 +40,10 @@ class Tombstones {
   void RaiseTo(ChunkHandle handle);
   bool Contains(ChunkHandle handle) const { return handle < below_ || handles_.contains(handle); }
   ChunkHandle below() const { return below_; }
-  const std::set<ChunkHandle>& handles() const { return handles_; }
+  const absl::btree_set<ChunkHandle>& handles() const { return handles_; }
 
  private:
-  std::set<ChunkHandle> handles_;
+  absl::btree_set<ChunkHandle> handles_;
   ChunkHandle below_{1};
 };
 

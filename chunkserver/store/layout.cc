@@ -7,9 +7,18 @@
 namespace appendfs::layout {
 namespace {
 
-std::string ChunkPath(const std::string& dir, ChunkHandle handle, const char* suffix) {
-  return absl::StrFormat("%s/%016x%s", FanOutDirectory(dir, FanOutOf(handle)), handle.value(),
-                         suffix);
+constexpr size_t kHandleDigits = 16;
+
+FileName ChunkName(ChunkHandle handle, std::string_view suffix) {
+  FileName name{};
+  uint64_t rest = handle.value();
+  for (size_t i = kHandleDigits; i-- > 0; rest /= 16) name[i] = "0123456789abcdef"[rest % 16];
+  suffix.copy(&name[kHandleDigits], suffix.size());
+  return name;
+}
+
+std::string ChunkPath(const std::string& dir, ChunkHandle handle, const FileName& name) {
+  return FanOutDirectory(dir, FanOutOf(handle)) + "/" + name.data();
 }
 
 template <class Number>
@@ -24,26 +33,30 @@ std::string FanOutDirectory(const std::string& dir, uint32_t index) {
   return absl::StrFormat("%s/%02x", ChunksDirectory(dir), index);
 }
 
+FileName DataName(ChunkHandle handle) { return ChunkName(handle, ".data"); }
+FileName CompressedName(ChunkHandle handle) { return ChunkName(handle, ".zst"); }
+FileName SidecarName(ChunkHandle handle) { return ChunkName(handle, ".meta"); }
+
 std::string DataPath(const std::string& dir, ChunkHandle handle) {
-  return ChunkPath(dir, handle, ".data");
+  return ChunkPath(dir, handle, DataName(handle));
 }
 
 std::string CompressedPath(const std::string& dir, ChunkHandle handle) {
-  return ChunkPath(dir, handle, ".zst");
+  return ChunkPath(dir, handle, CompressedName(handle));
 }
 
 std::string SidecarPath(const std::string& dir, ChunkHandle handle) {
-  return ChunkPath(dir, handle, ".meta");
+  return ChunkPath(dir, handle, SidecarName(handle));
 }
 
 std::string SegmentName(uint32_t number) { return absl::StrFormat("%04u.seg", number); }
 
 std::optional<ChunkFileName> ParseChunkFileName(std::string_view name) {
-  constexpr size_t kDigits = 16;
   uint64_t handle = 0;
-  if (name.size() <= kDigits || !ParseAll(name.substr(0, kDigits), handle, 16) || handle == 0)
+  if (name.size() <= kHandleDigits || !ParseAll(name.substr(0, kHandleDigits), handle, 16) ||
+      handle == 0)
     return std::nullopt;
-  std::string_view suffix = name.substr(kDigits);
+  std::string_view suffix = name.substr(kHandleDigits);
   if (suffix == ".data") return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kData};
   if (suffix == ".zst") return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kCompressed};
   if (suffix == ".meta") return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kSidecar};

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -165,6 +166,11 @@ std::string FanOutDirectory(const std::string& dir, uint32_t index);
 inline uint32_t FanOutOf(ChunkHandle handle) {
   return static_cast<uint32_t>(handle.value() % kFanOut);
 }
+// The null-terminated name of a file in a fan-out directory, which needs no allocation.
+using FileName = std::array<char, 24>;
+FileName DataName(ChunkHandle handle);
+FileName CompressedName(ChunkHandle handle);
+FileName SidecarName(ChunkHandle handle);
 std::string DataPath(const std::string& dir, ChunkHandle handle);
 std::string CompressedPath(const std::string& dir, ChunkHandle handle);
 std::string SidecarPath(const std::string& dir, ChunkHandle handle);

@@ -35,7 +35,7 @@ std::string EncodeTables(const Sidecar& sidecar) {
 
 // Moves the time index from the parsed dedup table to its own member. An index that does not fit
 // the replica is dropped, because the data is valid without it.
-void TakeTimeIndex(Sidecar& sidecar) {
+void TakeTimeIndex(Sidecar& sidecar, SidecarParts parts) {
   google::protobuf::UnknownFieldSet& extra =
       *v1::DedupMemory::GetReflection()->MutableUnknownFields(&sidecar.dedup_table);
   for (int i = 0; i < extra.field_count(); ++i) {
@@ -43,6 +43,10 @@ void TakeTimeIndex(Sidecar& sidecar) {
     if (field.number() != kTimeIndexField ||
         field.type() != google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED)
       continue;
+    sidecar.keeps_time_index =
+        parts == SidecarParts::kResident && sidecar.sealed &&
+        TimeIndex::HasMoreSpans(field.length_delimited(), kMaxResidentTimeSpans);
+    if (sidecar.keeps_time_index) continue;
     std::optional<TimeIndex> index = TimeIndex::Decode(field.length_delimited());
     if (index && index->length() <= sidecar.length) sidecar.time_index = *std::move(index);
   }
@@ -79,7 +83,7 @@ std::string EncodeSidecar(const Sidecar& sidecar) {
 }
 
 absl::StatusOr<Sidecar> DecodeSidecar(std::string_view content, const std::string& path,
-                                      ChunkHandle handle) {
+                                      ChunkHandle handle, SidecarParts parts) {
   if (content.size() < kMagic.size() + 4) return Bad(path, "sidecar is cut short");
   std::string_view checksummed = content.substr(0, content.size() - 4);
   if (Crc32c(checksummed) != ByteReader(content.substr(checksummed.size())).U32())
@@ -121,7 +125,7 @@ absl::StatusOr<Sidecar> DecodeSidecar(std::string_view content, const std::strin
     return Bad(path, "sidecar is malformed");
   if (sidecar.identity.handle != handle)
     return Bad(path, StrCat("sidecar is of chunk ", sidecar.identity.handle));
-  TakeTimeIndex(sidecar);
+  TakeTimeIndex(sidecar, parts);
   return sidecar;
 }
 

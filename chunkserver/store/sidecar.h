@@ -31,11 +31,20 @@ struct Sidecar {
   bool keeps_time_index = false;
 };
 
+// A sealed replica keeps a time index of up to this many spans in memory. A longer one stays in the
+// sidecar file, because it would soon take more memory than the rest of a small replica.
+inline constexpr size_t kMaxResidentTimeSpans = 16;
+
+enum class SidecarParts {
+  kAll,
+  kResident,  // skips a time index that stays in the file, and sets `keeps_time_index` instead
+};
+
 std::string EncodeSidecar(const Sidecar& sidecar);
 // Decodes a sidecar and checks that it belongs to `handle`, which the caller takes from the file
 // name. `path` is used only in error messages.
 absl::StatusOr<Sidecar> DecodeSidecar(std::string_view content, const std::string& path,
-                                      ChunkHandle handle);
+                                      ChunkHandle handle, SidecarParts parts = SidecarParts::kAll);
 
 // Reads the time index from a replica's sidecar file. If the file is unreadable, the result is an
 // empty index, because the replica's data may still be needed; the scrubber reports such damage.

@@ -287,6 +287,7 @@ void GroupCommitter::CompleteChange(PendingGroup::Change& change, uint64_t seque
     replica.Apply(*fence, sequence);
   } else if (const auto* conform = std::get_if<ConformRecord>(&change.record)) {
     replica.Apply(*conform, sequence);
+    if (conform->change.seal) store_.AddNewlySealed(handle);
     store_.to_apply.insert(handle);
   }
   store_.unapplied_bytes += replica.unapplied() - before;

@@ -73,6 +73,7 @@ absl::Status ImportInstaller::Install(const Sidecar& from, const std::string& da
   if (const auto replica = store_.Find(handle)) store_.CountCompressed(*replica, -1);
   store_.replicas[handle] = std::make_shared<StoredReplica>(sidecar);
   store_.highest_handle = std::max(store_.highest_handle, handle.value());
+  if (sidecar.sealed) store_.AddNewlySealed(handle);
   store_.inodes.OnImported(handle);
   store_.deleted.Erase(handle);
   return absl::OkStatus();

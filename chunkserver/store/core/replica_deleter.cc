@@ -1,6 +1,7 @@
 #include "chunkserver/store/core/replica_deleter.h"
 
 #include <glog/logging.h>
+#include <malloc.h>
 
 #include <utility>
 
@@ -25,6 +26,7 @@ absl::Status ReplicaDeleter::RemoveSidecars() {
   absl::Status status = RemoveSidecarsOf(handles);
   if (status.ok()) {
     without_sidecar_.insert(without_sidecar_.end(), handles.begin(), handles.end());
+    TrimHeapIfDue(handles.size());
     return status;
   }
   // If the disk is too full even for a sync, free the space of the chunk files right away.
@@ -33,6 +35,16 @@ absl::Status ReplicaDeleter::RemoveSidecars() {
   absl::MutexLock lock(&store_.mutex);
   store_.removals.insert(store_.removals.end(), handles.begin(), handles.end());
   return status;
+}
+
+// The replicas that were loaded at the start are in other malloc arenas than new ones. Their memory
+// is not reused, so the process would double in size while new logs replace the old.
+void ReplicaDeleter::TrimHeapIfDue(size_t removed) {
+  constexpr size_t kRemovalsPerTrim = 50'000;  // about 20 MB
+  removed_since_trim_ += removed;
+  if (removed_since_trim_ < kRemovalsPerTrim) return;
+  removed_since_trim_ = 0;
+  ::malloc_trim(0);
 }
 
 absl::Status ReplicaDeleter::RemoveSidecarsOf(const std::vector<ChunkHandle>& handles) {

@@ -29,6 +29,7 @@ class ReplicaDeleter {
 
  private:
   absl::Status RemoveSidecarsOf(const std::vector<ChunkHandle>& handles);
+  void TrimHeapIfDue(size_t removed);
   absl::Status RemoveChunkFiles(ChunkHandle handle);
   // Removes one file. An I/O error, such as an unreadable inode, only leaks space. The disk is
   // marked as failed if that happens for three replicas in a row.
@@ -37,6 +38,7 @@ class ReplicaDeleter {
   StoreState& store_;
   FileSyncer& syncer_;
   std::deque<ChunkHandle> without_sidecar_;
+  size_t removed_since_trim_ = 0;
   // Replicas with a file that could not be removed, since the last successful removal.
   std::set<ChunkHandle> unremovable_;
 };

@@ -213,10 +213,19 @@ bool StoreCore::WasDeleted(ChunkHandle handle) const {
 std::vector<ReplicaState> StoreCore::List(ChunkHandle after, size_t limit) const {
   std::vector<ReplicaState> states;
   absl::MutexLock lock(&store_.mutex);
+  states.reserve(std::min<size_t>(limit, store_.replicas.size()));
   for (auto at = store_.replicas.upper_bound(after);
        at != store_.replicas.end() && states.size() < limit; ++at)
     states.push_back(at->second->State(/*with_dedup_table=*/false));
   return states;
+}
+
+std::optional<ChunkHandle> StoreCore::TakeNewlySealed() {
+  absl::MutexLock lock(&store_.mutex);
+  if (store_.newly_sealed.empty()) return std::nullopt;
+  const ChunkHandle handle = store_.newly_sealed.front();
+  store_.newly_sealed.pop_front();
+  return handle;
 }
 
 ChunkStore::Usage StoreCore::usage() const {

@@ -165,6 +165,7 @@ class StoreCore {
 
   // --- Compression: written to a temporary file, then swapped in by the background thread.
 
+  std::optional<ChunkHandle> TakeNewlySealed();
   // Returns INVALID unless the replica is sealed, not empty and not yet compressed.
   absl::StatusOr<CompressedFileInstaller::Compressible> BeginCompression(ChunkHandle handle) {
     return compressed_installer_.Begin(handle);

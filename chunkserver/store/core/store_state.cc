@@ -20,6 +20,12 @@ absl::StatusOr<std::shared_ptr<StoredReplica>> StoreState::FindUndamaged(ChunkHa
   return replica;
 }
 
+void StoreState::AddNewlySealed(ChunkHandle handle) {
+  constexpr size_t kMaxNewlySealed = 16 << 10;  // enough for a fleet's rotations at midnight
+  if (newly_sealed.size() == kMaxNewlySealed) newly_sealed.pop_front();
+  newly_sealed.push_back(handle);
+}
+
 absl::Status StoreState::CheckInodes() const {
   if (!inodes.is_exhausted()) return absl::OkStatus();
   return MakeError(v1::NO_SPACE,

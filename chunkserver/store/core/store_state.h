@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <string>
 #include <vector>
@@ -57,6 +58,8 @@ class StoreState {
   // Queues a record for a later group. An `internal` record comes from the store itself and
   // produces no completion.
   void Enqueue(JournalRecord record, uint64_t token, bool internal) STORE_LOCKED;
+
+  void AddNewlySealed(ChunkHandle handle) STORE_LOCKED;
 
   // Returns NO_SPACE if the disk lacks the inodes for another replica.
   absl::Status CheckInodes() const STORE_LOCKED;
@@ -150,6 +153,7 @@ class StoreState {
   Manifest manifest ABSL_GUARDED_BY(mutex);
   bool manifest_changed ABSL_GUARDED_BY(mutex) = false;  // since the file was written
   std::vector<ChunkHandle> removals ABSL_GUARDED_BY(mutex);
+  std::deque<ChunkHandle> newly_sealed ABSL_GUARDED_BY(mutex);  // see ChunkStore::TakeNewlySealed
   struct DamageFound {
     ChunkHandle handle;
     std::string why;

@@ -67,8 +67,10 @@ void DiskSelector::ChooseBetween(ChunkHandle handle, StoreDisk& known, StoreDisk
 }
 
 void DiskSelector::Set(ChunkHandle handle, StoreDisk& disk) {
-  Erase(handle);
-  routes_[handle] = &disk;
+  // A new handle is usually the highest, so the hint saves the search.
+  StoreDisk*& route = routes_.try_emplace(routes_.end(), handle, nullptr)->second;
+  if (route != nullptr) --route->chunks;
+  route = &disk;
   ++disk.chunks;
 }
 
@@ -86,6 +88,7 @@ StoreDisk* DiskSelector::Find(ChunkHandle handle) const {
 
 std::vector<ReplicaState> DiskSelector::List(ChunkHandle after, size_t limit) const {
   std::vector<ReplicaState> states;
+  states.reserve(std::min(limit, size()));
   for (auto at = routes_.upper_bound(after); at != routes_.end() && states.size() < limit; ++at)
     if (auto state = at->second->store->StateWithoutDedupTable(at->first))
       states.push_back(*std::move(state));

@@ -347,6 +347,13 @@ absl::StatusOr<std::unique_ptr<ChunkStore::Import>> DiskSet::BeginImport(
   return import.status();
 }
 
+std::optional<ChunkHandle> DiskSet::TakeNewlySealed() {
+  for (const auto& disk : selector_.disks())
+    if (const auto handle = disk->store ? disk->store->TakeNewlySealed() : std::nullopt)
+      return handle;
+  return std::nullopt;
+}
+
 absl::StatusOr<std::unique_ptr<ChunkStore::Compression>> DiskSet::BeginCompression(
     ChunkHandle handle) {
   return selector_.CallHolder(handle, [&](auto& store) { return store.BeginCompression(handle); });

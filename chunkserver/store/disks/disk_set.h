@@ -51,6 +51,7 @@ class DiskSet final : public ChunkStore {
   absl::StatusOr<TimeIndex> ReadTimeIndex(ChunkHandle handle) override;
   absl::StatusOr<std::unique_ptr<Import>> BeginImport(const ReplicaIdentity& identity,
                                                       Epoch epoch) override;
+  std::optional<ChunkHandle> TakeNewlySealed() override;
   absl::StatusOr<std::unique_ptr<Compression>> BeginCompression(ChunkHandle handle) override;
   std::unique_ptr<StoredFrames> OpenFrames(ChunkHandle handle) const override;
   Usage usage() const override;

@@ -76,6 +76,7 @@ class ThreadedChunkStore final : public ChunkStore {
   }
   absl::StatusOr<std::unique_ptr<Import>> BeginImport(const ReplicaIdentity& identity,
                                                       Epoch epoch) override;
+  std::optional<ChunkHandle> TakeNewlySealed() override { return core_->TakeNewlySealed(); }
   absl::StatusOr<std::unique_ptr<Compression>> BeginCompression(ChunkHandle handle) override;
   std::unique_ptr<StoredFrames> OpenFrames(ChunkHandle handle) const override {
     return core_->OpenFrames(handle);

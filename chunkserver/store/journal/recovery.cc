@@ -7,6 +7,7 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "chunkserver/store/journal/apply_plan.h"
+#include "chunkserver/store/journal/replica_loader.h"
 #include "chunkserver/store/layout.h"
 #include "chunkserver/store/manifest.h"
 #include "common/planted.h"
@@ -16,10 +17,6 @@
 
 namespace appendfs {
 namespace {
-
-// Running out of file descriptors says nothing about the file. Startup must fail instead, because
-// marking a replica as damaged is permanent.
-bool IsOutOfDescriptors(const absl::Status& status) { return HasReason(status, v1::NOT_READY); }
 
 bool IsEmptyAppend(const JournalRecord& record) {
   if (const auto* in_place = std::get_if<InPlaceRecord>(&record)) return in_place->length == 0;
@@ -36,11 +33,9 @@ class Recovery {
   absl::StatusOr<RecoveredStore> Run() {
     APPENDFS_ASSIGN_OR_RETURN(const bool known, ReadCheckpoint());
     out_.checkpoint_known = known;
-    APPENDFS_RETURN_IF_ERROR(LoadSidecars());
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t in_sidecars, LoadSidecars());
     APPENDFS_RETURN_IF_ERROR(DamageOutdatedSidecars());
-    uint64_t durable = out_.checkpoint.first_live_group - 1;
-    for (const auto& [handle, replica] : out_.replicas)
-      durable = std::max(durable, replica->checkpointed());
+    uint64_t durable = std::max(out_.checkpoint.first_live_group - 1, in_sidecars);
     JournalScan scan = journal_.Scan(known ? out_.checkpoint.first_live_group : 1);
     durable = std::max(durable, scan.claimed_durable);
     if (known) {
@@ -61,16 +56,9 @@ class Recovery {
  private:
   // Returns false if the checkpoint file is unreadable.
   absl::StatusOr<bool> ReadCheckpoint();
-  absl::Status LoadSidecars();
+  // Returns the newest journal group that any sidecar includes.
+  absl::StatusOr<uint64_t> LoadSidecars();
   absl::Status DamageOutdatedSidecars();
-  // Lists the chunk files and sidecars in a fan-out directory, and removes unfinished files.
-  absl::StatusOr<std::vector<layout::ChunkFileName>> ScanFanOut(const std::string& path);
-  absl::StatusOr<std::shared_ptr<StoredReplica>> LoadSidecar(ChunkHandle handle) const;
-  // Reports one step of progress. Each chunk takes two: loading its sidecar and checking its file.
-  void ReportProgress() {
-    const uint64_t done = ++steps_done_;
-    if (options_.progress) options_.progress(directory_, done, total_steps_);
-  }
 
   absl::Status Replay(const JournalScan& scan, uint64_t durable);
   absl::Status ReplayGroup(const GroupRef& group, bool was_durable, bool& torn);
@@ -85,7 +73,15 @@ class Recovery {
     auto found = out_.replicas.find(handle);
     return found == out_.replicas.end() ? nullptr : found->second.get();
   }
+  // Like Find, for a caller that may change the replica. Its file must then be checked again.
+  StoredReplica* FindToChange(ChunkHandle handle) {
+    StoredReplica* replica = Find(handle);
+    if (replica != nullptr && unchecked_.insert(handle).second)
+      (replica->compressed() ? compressed_files_ : data_files_).insert(handle);
+    return replica;
+  }
   StoredReplica& Make(ChunkHandle handle) {
+    unchecked_.insert(handle);
     auto& replica = out_.replicas[handle];
     replica = std::make_shared<StoredReplica>();
     replica->Apply(CreateReplica{.identity = {.handle = handle}}, 0);
@@ -97,7 +93,8 @@ class Recovery {
   void DamageOpenReplicas(uint64_t sequence, const std::string& why) {
     out_.problems.push_back(why);
     for (auto& [handle, replica] : out_.replicas)
-      if (!replica->sealed() && replica->checkpointed() < sequence) replica->Damage(why);
+      if (!replica->sealed() && replica->checkpointed() < sequence)
+        FindToChange(handle)->Damage(why);
   }
 
   FileSystem& fs_;
@@ -106,9 +103,9 @@ class Recovery {
   const RecoverStoreOptions& options_;
 
   RecoveredStore out_;
+  // As in LoadedReplicas. The replicas that the journal changes are added to them.
+  absl::btree_set<ChunkHandle> unchecked_;
   absl::flat_hash_set<ChunkHandle> data_files_, compressed_files_;
-  std::atomic<uint64_t> steps_done_{0};
-  uint64_t total_steps_ = 0;
   uint64_t last_ = 0;  // sequence of the last valid group
   uint64_t unapplied_ = 0;
   bool has_space_ = true;  // false once writing chunk files hit NO_SPACE
@@ -131,34 +128,16 @@ absl::StatusOr<bool> Recovery::ReadCheckpoint() {
   return false;
 }
 
-absl::Status Recovery::LoadSidecars() {
-  std::vector<absl::StatusOr<std::vector<layout::ChunkFileName>>> fan_outs(layout::kFanOut);
-  ForEachIndex(fan_outs.size(), options_.threads, [&](size_t i) {
-    fan_outs[i] = ScanFanOut(layout::FanOutDirectory(directory_, static_cast<uint32_t>(i)));
-  });
-  std::vector<ChunkHandle> handles;
-  for (const auto& names : fan_outs) {
-    APPENDFS_RETURN_IF_ERROR(names.status());
-    for (const layout::ChunkFileName& name : *names) {
-      if (name.kind == layout::ChunkFileName::Kind::kData) data_files_.insert(name.handle);
-      if (name.kind == layout::ChunkFileName::Kind::kCompressed)
-        compressed_files_.insert(name.handle);
-      if (name.kind == layout::ChunkFileName::Kind::kSidecar) handles.push_back(name.handle);
-    }
-  }
-  total_steps_ = 2 * handles.size();
-  std::vector<absl::StatusOr<std::shared_ptr<StoredReplica>>> replicas(handles.size());
-  ForEachIndex(handles.size(), options_.threads, [&](size_t i) {
-    replicas[i] = LoadSidecar(handles[i]);
-    ReportProgress();
-  });
-  for (size_t i = 0; i < handles.size(); ++i) {
-    APPENDFS_ASSIGN_OR_RETURN(out_.replicas[handles[i]], std::move(replicas[i]));
-  }
+absl::StatusOr<uint64_t> Recovery::LoadSidecars() {
+  APPENDFS_ASSIGN_OR_RETURN(LoadedReplicas loaded, LoadReplicas(fs_, directory_, options_));
+  out_.replicas = std::move(loaded.replicas);
+  unchecked_ = std::move(loaded.unchecked);
+  data_files_ = std::move(loaded.data_files);
+  compressed_files_ = std::move(loaded.compressed_files);
   if (!out_.replicas.empty())
     out_.checkpoint.highest_handle =
         std::max(out_.checkpoint.highest_handle, out_.replicas.rbegin()->first.value());
-  return absl::OkStatus();
+  return loaded.highest_sequence;
 }
 
 absl::Status Recovery::DamageOutdatedSidecars() {
@@ -170,46 +149,10 @@ absl::Status Recovery::DamageOutdatedSidecars() {
        DecodeManifest(*content, journal_.id(), path).value_or(Manifest())) {
     StoredReplica* replica = Find(handle);
     if (replica != nullptr && !replica->sealed() && replica->checkpointed() < sequence)
-      replica->Damage(
+      FindToChange(handle)->Damage(
           StrCat(layout::SidecarPath(directory_, handle), ": older than what was written last"));
   }
   return absl::OkStatus();
-}
-
-absl::StatusOr<std::vector<layout::ChunkFileName>> Recovery::ScanFanOut(const std::string& path) {
-  APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> names, fs_.List(path));
-  // An earlier process may have renamed files and crashed before it synced the directory. Make
-  // those renames durable, because this process relies on them.
-  if (!options_.read_only && !names.empty()) APPENDFS_RETURN_IF_ERROR(fs_.SyncDirectory(path));
-  std::vector<layout::ChunkFileName> found;
-  for (const std::string& name : names) {
-    const auto parsed = layout::ParseChunkFileName(name);
-    if (!parsed) continue;
-    if (parsed->kind != layout::ChunkFileName::Kind::kUnfinished)
-      found.push_back(*parsed);
-    else if (!options_.read_only)
-      APPENDFS_RETURN_IF_ERROR(fs_.Remove(StrCat(path, "/", name)));
-  }
-  return found;
-}
-
-absl::StatusOr<std::shared_ptr<StoredReplica>> Recovery::LoadSidecar(ChunkHandle handle) const {
-  const std::string path = layout::SidecarPath(directory_, handle);
-  auto content = ReadWholeFile(fs_, path);
-  if (IsOutOfDescriptors(content.status())) return content.status();
-  absl::StatusOr<Sidecar> sidecar =
-      content.ok() ? DecodeSidecar(*content, path, handle) : content.status();
-  if (!sidecar.ok()) {
-    auto replica = std::make_shared<StoredReplica>();
-    replica->Apply(CreateReplica{.identity = {.handle = handle}}, 0);
-    replica->Damage(std::string(FromAbsl(sidecar.status().message())));
-    return replica;
-  }
-  auto replica = std::make_shared<StoredReplica>(*sidecar);
-  if (!options_.cluster_uuid.empty() && !sidecar->cluster_uuid.empty() &&
-      sidecar->cluster_uuid != options_.cluster_uuid)
-    replica->Damage(StrCat(path, ": sidecar of cluster ", sidecar->cluster_uuid));
-  return replica;
 }
 
 absl::Status Recovery::Replay(const JournalScan& scan, uint64_t durable) {
@@ -283,7 +226,7 @@ absl::Status Recovery::ReplayGroup(const GroupRef& group, bool was_durable, bool
       continue;
     }
     const AppendBatch& batch = std::get<AppendRecord>((*records)[i]).batch;
-    StoredReplica* replica = Find(batch.handle);
+    StoredReplica* replica = FindToChange(batch.handle);
     if (replica == nullptr) replica = &Make(batch.handle);
     if (replica->checkpointed() < sequence)
       replica->Damage(
@@ -294,11 +237,12 @@ absl::Status Recovery::ReplayGroup(const GroupRef& group, bool was_durable, bool
 
 void Recovery::ReplayRecord(const JournalRecord& record, uint64_t sequence) {
   const ChunkHandle handle = HandleOf(record);
-  StoredReplica* replica = Find(handle);
+  StoredReplica* replica = FindToChange(handle);
   if (replica != nullptr && replica->checkpointed() >= sequence) return;
   if (std::holds_alternative<DeleteReplica>(record)) {
     if (replica != nullptr) unapplied_ -= replica->unapplied();
     out_.replicas.erase(handle);
+    unchecked_.erase(handle);
     out_.checkpoint.deleted.Add(handle);
     out_.removals.push_back(handle);
     return;
@@ -363,7 +307,8 @@ absl::Status Recovery::LimitUnapplied() {
 
 absl::Status Recovery::ApplyAll() {
   // No sync is needed, because the journal still has the data.
-  for (auto& [handle, replica] : out_.replicas) {
+  for (ChunkHandle handle : unchecked_) {
+    StoredReplica* replica = Find(handle);
     if (replica->unapplied() == 0) continue;
     // A short file is not necessarily damaged: a later record may be a truncation that was already
     // applied to it. Until that is known, write nothing beyond its end.
@@ -377,7 +322,7 @@ absl::Status Recovery::ApplyAll() {
     FinishApply(plan, *replica, /*through=*/0);
   }
   unapplied_ = 0;
-  for (auto& [handle, replica] : out_.replicas) unapplied_ += replica->unapplied();
+  for (ChunkHandle handle : unchecked_) unapplied_ += Find(handle)->unapplied();
   return absl::OkStatus();
 }
 
@@ -412,15 +357,17 @@ void Recovery::RemoveOtherFile(ChunkHandle handle, const StoredReplica& replica)
 }
 
 absl::Status Recovery::CheckFiles() {
-  const std::vector<std::pair<ChunkHandle, std::shared_ptr<StoredReplica>>> replicas(
-      out_.replicas.begin(), out_.replicas.end());
-  total_steps_ = steps_done_ + replicas.size();
+  std::vector<std::pair<ChunkHandle, StoredReplica*>> replicas;
+  for (ChunkHandle handle : unchecked_) replicas.emplace_back(handle, Find(handle));
+  // Each replica takes two steps: loading its sidecar and checking its file.
+  const uint64_t total_steps = 2 * out_.replicas.size();
+  std::atomic<uint64_t> steps_done = total_steps - replicas.size();
   std::vector<absl::Status> outcomes(replicas.size());
   ForEachIndex(replicas.size(), options_.threads, [&](size_t i) {
     const auto& [handle, replica] = replicas[i];
     outcomes[i] = CheckFile(handle, *replica);
     if (outcomes[i].ok()) RemoveOtherFile(handle, *replica);
-    ReportProgress();
+    if (options_.progress) options_.progress(directory_, ++steps_done, total_steps);
   });
   for (const absl::Status& outcome : outcomes) APPENDFS_RETURN_IF_ERROR(outcome);
   for (const auto& [handle, replica] : replicas) {
@@ -430,7 +377,8 @@ absl::Status Recovery::CheckFiles() {
       out_.problems.push_back(StrCat("chunk=", handle, " ", replica->damage()));
   }
   data_files_.merge(compressed_files_);
-  for (ChunkHandle handle : data_files_) out_.removals.push_back(handle);
+  for (ChunkHandle handle : data_files_)
+    if (Find(handle) == nullptr) out_.removals.push_back(handle);
   return absl::OkStatus();
 }
 

@@ -6,48 +6,41 @@
 #include "common/str_cat.h"
 
 namespace appendfs {
-namespace {
-
-// A sealed replica keeps a time index of up to this many spans in memory, where it takes about as
-// much as the block checksums of a 16 MiB chunk.
-constexpr size_t kMaxResidentTimeSpans = 256;
-
-}  // namespace
 
 StoredReplica::StoredReplica(const Sidecar& sidecar)
     : identity_(sidecar.identity),
       epoch_(sidecar.epoch),
-      sealed_(sidecar.sealed),
-      damaged_(sidecar.damaged),
-      damage_(sidecar.damage),
+      damage_(sidecar.damaged ? std::make_unique<std::string>(sidecar.damage) : nullptr),
       committed_(sidecar.committed_length),
       mtime_ns_(sidecar.mtime_ns),
       dedup_table_(sidecar.dedup_table),
       checksums_(sidecar.block_crc32c, sidecar.length),
-      time_index_(sidecar.time_index),
       applied_(sidecar.length),
       synced_(sidecar.length),
       stored_bytes_(sidecar.stored_bytes),
       sequence_(sidecar.sequence),
-      has_sidecar_(true),
       checkpointed_(sidecar.sequence),
+      sealed_(sidecar.sealed),
+      damaged_(sidecar.damaged),
+      has_sidecar_(true),
       saved_damaged_(sidecar.damaged),
       file_is_named_(sidecar.length > 0) {
-  time_index_.ExtendInexact(sidecar.length, sidecar.mtime_ns);
+  if (sidecar.keeps_time_index) return;
+  time_index_ = std::make_unique<TimeIndex>(sidecar.time_index);
+  time_index_->ExtendInexact(sidecar.length, sidecar.mtime_ns);
   EvictTimeIndex(sidecar);
 }
 
 void StoredReplica::EvictTimeIndex(const Sidecar& sidecar) {
-  if (!sidecar.sealed || time_index_.span_count() <= kMaxResidentTimeSpans) return;
-  std::exchange(time_index_, {});  // an assignment would keep the string's capacity
-  time_index_is_on_disk_ = true;
+  if (sealed_ && sidecar.sealed && time_index_ && time_index_->span_count() > kMaxResidentTimeSpans)
+    time_index_.reset();
 }
 
 void StoredReplica::Apply(const CreateReplica& create, uint64_t sequence) {
   identity_ = create.identity;
   epoch_ = create.epoch;
   mtime_ns_ = create.mtime_ns;
-  dedup_table_ = DedupTable(create.dedup_table);
+  dedup_table_.Reset(create.dedup_table);
   sequence_ = sequence;
 }
 
@@ -67,18 +60,19 @@ void StoredReplica::Grow(const AppendBatch& batch, uint32_t bytes, const PartChe
   checksums_.Append(bytes, parts);
   mtime_ns_ = batch.mtime_ns;
   if (batch.has_exact_time())
-    time_index_.Extend(length(), TimeIndex::SecondOf(batch.mtime_ns), /*exact=*/true);
+    time_index_->Extend(length(), TimeIndex::SecondOf(batch.mtime_ns), /*exact=*/true);
   else
-    time_index_.ExtendInexact(length(), batch.mtime_ns);
-  if (batch.client && batch.sequence > dedup_table_.Last(batch.client))
-    dedup_table_.Add(
-        batch.client,
-        {batch.sequence, FileOffset(identity_.base_offset + batch.offset), bytes, batch.crc32c});
+    time_index_->ExtendInexact(length(), batch.mtime_ns);
+  DedupTable& dedup_table = dedup_table_.Unpack();
+  if (batch.client && batch.sequence > dedup_table.Last(batch.client))
+    dedup_table.Add(batch.client, {batch.sequence, FileOffset(identity_.base_offset + batch.offset),
+                                   bytes, batch.crc32c});
   sequence_ = sequence;
 }
 
 void StoredReplica::Apply(const FenceReplica& fence, uint64_t sequence) {
   epoch_ = fence.epoch;
+  dedup_table_.Pack();  // a fence is the last record of a chunk that is being parked
   sequence_ = sequence;
 }
 
@@ -87,7 +81,7 @@ void StoredReplica::Apply(const ConformRecord& conform, uint64_t sequence) {
   if (change.length < length()) {
     checksums_.TruncateTo(change.length, conform.last_block_crc32c);
     tail_.TruncateTo(change.length);
-    time_index_.TruncateTo(change.length);
+    if (time_index_) time_index_->TruncateTo(change.length);
     applied_ = std::min(applied_, change.length);
     synced_ = std::min(synced_, change.length);
     committed_ = std::min(committed_, change.length);
@@ -97,7 +91,8 @@ void StoredReplica::Apply(const ConformRecord& conform, uint64_t sequence) {
   }
   epoch_ = change.epoch;
   mtime_ns_ = change.mtime_ns;
-  dedup_table_ = DedupTable(change.dedup_table);
+  dedup_table_.Reset(change.dedup_table);
+  dedup_table_.Pack();
   if (change.seal) {
     sealed_ = true;
     committed_ = length();
@@ -108,7 +103,7 @@ void StoredReplica::Apply(const ConformRecord& conform, uint64_t sequence) {
 void StoredReplica::Damage(std::string why) {
   if (damaged_) return;
   damaged_ = true;
-  damage_ = std::move(why);
+  damage_ = std::make_unique<std::string>(std::move(why));
   tail_ = UnappliedTail();
 }
 
@@ -161,10 +156,10 @@ ReplicaState StoredReplica::State(bool with_dedup_table) const {
   state.committed_length = committed();
   state.sealed = sealed_;
   state.damaged = damaged_;
-  state.damage = damage_;
+  state.damage = damage();
   state.mtime_ns = mtime_ns_;
   state.stored_bytes = stored_bytes_;
-  state.time_spans = time_index_.span_count();
+  state.time_spans = time_index_ ? time_index_->span_count() : 0;
   if (with_dedup_table) state.dedup_table = dedup_table_.ToProto();
   return state;
 }
@@ -176,7 +171,7 @@ Sidecar StoredReplica::ToSidecar(const std::string& cluster_uuid) const {
   sidecar.epoch = epoch_;
   sidecar.sealed = sealed_;
   sidecar.damaged = damaged_;
-  sidecar.damage = damage_;
+  sidecar.damage = damage();
   sidecar.length = length();
   sidecar.committed_length = committed();
   sidecar.mtime_ns = mtime_ns_;
@@ -184,8 +179,8 @@ Sidecar StoredReplica::ToSidecar(const std::string& cluster_uuid) const {
   sidecar.block_crc32c = checksums_.checksums();
   sidecar.dedup_table = dedup_table_.ToProto();
   sidecar.stored_bytes = stored_bytes_;
-  sidecar.time_index = time_index_;
-  sidecar.keeps_time_index = time_index_is_on_disk_;
+  if (time_index_) sidecar.time_index = *time_index_;
+  sidecar.keeps_time_index = time_index_ == nullptr;
   return sidecar;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -16,13 +17,14 @@ namespace appendfs {
 
 // The in-memory state of one replica: what is durable, and where its data is. Its contents change
 // only by applying whole journal records, in the same way after a group commit and during replay.
+// A server has millions of these, so the parts that a sealed replica does not need are freed.
 //
 // Not thread-safe; guarded by the store's lock.
 class StoredReplica {
  public:
   // Data below applied() is in the chunk file, and data from there to length() is in the in-memory
   // tail. The file may have stale bytes beyond applied().
-  StoredReplica() = default;
+  StoredReplica() : time_index_(std::make_unique<TimeIndex>()) {}
   explicit StoredReplica(const Sidecar& sidecar);
 
   // Applies a record of journal group `sequence`.
@@ -73,10 +75,10 @@ class StoredReplica {
   }
   bool sealed() const { return sealed_; }
   bool damaged() const { return damaged_; }
-  const std::string& damage() const { return damage_; }
+  std::string damage() const { return damage_ ? *damage_ : std::string(); }
   const BlockChecksums& checksums() const { return checksums_; }
   // Returns the time index, or null if it is only in the sidecar file.
-  const TimeIndex* time_index() const { return time_index_is_on_disk_ ? nullptr : &time_index_; }
+  const TimeIndex* time_index() const { return time_index_.get(); }
   const UnappliedTail& tail() const { return tail_; }
   // Returns a counter that increases whenever the replica is truncated or its file is rewritten.
   // Data read before such a change may be stale.
@@ -113,29 +115,30 @@ class StoredReplica {
 
   ReplicaIdentity identity_;
   Epoch epoch_;
-  bool sealed_ = false;
-  bool damaged_ = false;
-  std::string damage_;
+  std::unique_ptr<std::string> damage_;
   uint64_t committed_ = 0;  // committed length; exceeds length() if a commit precedes its data
   uint64_t mtime_ns_ = 0;
-  DedupTable dedup_table_;
+  PackedDedupTable dedup_table_;
   BlockChecksums checksums_;
-  TimeIndex time_index_;
-  bool time_index_is_on_disk_ = false;
+  std::unique_ptr<TimeIndex> time_index_;  // never null unless the replica is sealed
 
   UnappliedTail tail_;
   uint64_t applied_ = 0;
   uint64_t synced_ = 0;  // bytes of the chunk file that are synced; at most applied_
   uint64_t written_through_ = 0;
-  bool in_doubt_ = false;
   uint64_t cuts_ = 0;
-  uint64_t cut_ = 0;  // journal group of the last truncation
-  bool file_too_long_ = false;
+  uint64_t cut_ = 0;           // journal group of the last truncation
   uint64_t stored_bytes_ = 0;  // size of the compressed file; 0 if uncompressed
 
-  uint64_t sequence_ = 0;  // last journal group that changed the replica
+  uint64_t sequence_ = 0;      // last journal group that changed the replica
+  uint64_t checkpointed_ = 0;  // last journal group included in the sidecar
+
+  // The flags are adjacent to avoid padding.
+  bool sealed_ = false;
+  bool damaged_ = false;
+  bool in_doubt_ = false;
+  bool file_too_long_ = false;
   bool has_sidecar_ = false;
-  uint64_t checkpointed_ = 0;   // last journal group included in the sidecar
   bool saved_damaged_ = false;  // the sidecar records the damage
   bool file_is_named_ = false;
 };

@@ -44,14 +44,15 @@ void UnappliedTail::Append(uint64_t offset, const Buffer& payload) {
 
 void UnappliedTail::TruncateTo(uint64_t length) {
   while (!extents_.empty() && extents_.back().offset >= length) extents_.pop_back();
-  if (extents_.empty()) return;
+  if (extents_.empty()) return extents_.shrink_to_fit();
   Extent& last = extents_.back();
   last.length = std::min(last.length, length - last.offset);
   last.capacity = last.length;  // never refill the truncated bytes; readers may hold them
 }
 
 void UnappliedTail::DropBelow(uint64_t offset) {
-  while (!extents_.empty() && extents_.front().end() <= offset) extents_.pop_front();
+  std::erase_if(extents_, [offset](const Extent& extent) { return extent.end() <= offset; });
+  if (extents_.empty()) extents_.shrink_to_fit();
 }
 
 std::vector<UnappliedTail::Piece> UnappliedTail::Pieces(uint64_t from, uint64_t to) const {

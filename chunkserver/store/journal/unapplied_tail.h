@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -46,7 +45,8 @@ class UnappliedTail {
     Buffer Slice(uint64_t from, uint64_t to) const;
   };
 
-  std::deque<Extent> extents_;
+  // Most replicas have no tail, and an empty std::deque would take 600 bytes.
+  std::vector<Extent> extents_;
 };
 
 }  // namespace appendfs

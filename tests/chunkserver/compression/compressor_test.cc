@@ -92,6 +92,16 @@ TEST_F(CompressorTest, ReplicaAtRest_IsOfferedOnceAndCompressedIfSelected) {
   EXPECT_TRUE(*stored->ReadWordTable(0, 1 << 30) == words.Encode());
 }
 
+TEST_F(CompressorTest, NewlySealedReplica_DoesNotWaitForTheScanOfOlderOnes) {
+  for (uint64_t handle = 1; handle <= 20; ++handle)
+    Make(ChunkHandle(handle), std::string(40'000, 'x'), /*sealed=*/false, /*idle=*/true);
+  const ChunkHandle newest(21);
+  Make(newest, std::string(40'000, 'x'), /*sealed=*/true);
+  const std::vector<ChunkHandle> named = compressor_->Candidates();
+  EXPECT_LT(named.size(), 20u);
+  EXPECT_THAT(named, ::testing::Contains(newest));
+}
+
 TEST_F(CompressorTest, NoCandidateSelected_IsNotOfferedAgainImmediately) {
   Make(kA, lines_, /*sealed=*/true);
   const std::vector<ChunkHandle> named = compressor_->Candidates();

@@ -6,6 +6,7 @@
 #include <functional>
 #include <utility>
 
+#include "chunkserver/engine/chunk_reader.h"
 #include "common/security/secrets.h"
 #include "common/util/crc32c.h"
 #include "tests/chunkserver/engine/test_cluster.h"
@@ -33,6 +34,12 @@ class FakeFetcher final : public ChunkFetcher {
     if (address == bad) ++bytes.crc32c;
     return bytes;
   }
+  absl::StatusOr<v1::TimeIndexResponse> FetchTimes(const std::string& address,
+                                                   const v1::TimeIndexRequest& request) override {
+    if (!times.contains(address)) return ChunkFetcher::FetchTimes(address, request);
+    return ChunkReader::FindTimes(times[address], request.known_length(), request);
+  }
+  std::map<std::string, TimeIndex> times;
   std::map<std::string, FakeChunkStore*> stores;
   std::string bad;
   std::vector<std::string> requests;
@@ -88,6 +95,15 @@ class ReplicaReconcilerTest : public ::testing::Test {
   TestCluster cluster_;
   FakeFetcher fetcher_;
 };
+
+TEST_F(ReplicaReconcilerTest, FirstSourceHasLostItsTimeIndex_CopyGetsThatOfAnother) {
+  fetcher_.times["server-1"].Extend(9, 100, /*exact=*/false);
+  fetcher_.times["server-2"].Extend(9, 100, /*exact=*/true);
+  ConformCommand command = To("hello you", true);
+  command.sources = {"server-1", "server-2"};
+  ASSERT_TRUE(Conform(3, command).ok());
+  EXPECT_EQ(cluster_.store(3).ReadTimeIndex(kHandle)->spans(), fetcher_.times["server-2"].spans());
+}
 
 TEST_F(ReplicaReconcilerTest, Longer_IsCutAndSealed) {
   absl::StatusOr<uint32_t> crc = Conform(1, To("hello you", true));
