@@ -63,9 +63,10 @@ def test_locked_objects(make_cluster: MakeCluster, tmp_path: Path) -> None:
         cluster.cli("put", "-r", tmp_path / "logs", "/web/logs")
         cluster.cli("retain", "/web", "30d")
         cluster.cli("seal", *paths)
-        for path in paths:  # a lock needs the digest
-            wait_until(lambda path=path: "sha256" in cluster.admin_file(path)["chunks"][0], 90)
+        # A lock needs the digest, which a parked chunk gets only after this rule has sealed it.
         cluster.cli("archive", "/web", "--cold-after", "1s")
+        for path in paths:
+            wait_until(lambda path=path: "sha256" in cluster.admin_file(path)["chunks"][0], 90)
         cluster.cli("archive", "sync")
 
         with bucket.expecting_overlap():
