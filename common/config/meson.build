@@ -12,6 +12,7 @@ common_config = declare_dependency(link_with: common_config_lib, dependencies: c
 # may depend on `program`, because it brings in wait_clock_lib.
 program_lib = static_library('appendfs_program',
   'config_file.cc',
+  'log_files.cc',
   'log_level.cc',
   'log_queue.cc',
   'option_values.cc',

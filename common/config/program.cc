@@ -6,11 +6,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <functional>
 #include <iostream>
 #include <memory>
 #include <streambuf>
@@ -23,6 +25,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/mutex.h"
+#include "common/config/log_files.h"
 #include "common/config/log_level.h"
 #include "common/config/log_queue.h"
 #include "common/config/option_values.h"
@@ -78,8 +81,9 @@ void WriteToStandardError(std::string_view text) {
 
 class EscapingLogger final : public google::base::Logger {
  public:
-  // `file` is glog's own logger, or null for no file.
-  EscapingLogger(google::base::Logger* file, bool to_stderr) : file_(file), to_stderr_(to_stderr) {}
+  // `file` is glog's own logger, or null for no file. `limit_files` deletes excess files.
+  EscapingLogger(google::base::Logger* file, bool to_stderr, std::function<void()> limit_files)
+      : file_(file), to_stderr_(to_stderr), limit_files_(std::move(limit_files)) {}
 
   void Write(bool force_flush, time_t timestamp, const char* message, size_t length) override {
     std::string_view text(message, length);
@@ -87,7 +91,7 @@ class EscapingLogger final : public google::base::Logger {
     // Before it aborts, glog writes an empty message in order to flush.
     std::string line = length == 0 ? "" : EscapeControls(text) + "\n";
     LogQueue::Post([this, force_flush, timestamp, line = std::move(line)] {
-      if (file_ != nullptr) file_->Write(force_flush, timestamp, line.data(), line.size());
+      if (file_ != nullptr) WriteToFile(force_flush, timestamp, line);
       if (to_stderr_) WriteToStandardError(line);
     });
     if (length == 0 && to_stderr_) LogQueue::Flush();
@@ -98,8 +102,17 @@ class EscapingLogger final : public google::base::Logger {
   google::uint32 LogSize() override { return file_ != nullptr ? file_->LogSize() : 0; }
 
  private:
+  void WriteToFile(bool force_flush, time_t timestamp, const std::string& line) {
+    file_->Write(force_flush, timestamp, line.data(), line.size());
+    if ((unchecked_bytes_ += line.size()) < kMaxLogFileBytes / 16) return;
+    unchecked_bytes_ = 0;
+    limit_files_();
+  }
+
   google::base::Logger* const file_;
   const bool to_stderr_;
+  const std::function<void()> limit_files_;
+  std::atomic<uint64_t> unchecked_bytes_ = kMaxLogFileBytes;  // the first message checks too
 };
 
 // Makes std::cout and std::cerr escape all controls except newline and tab, if they are connected
@@ -116,7 +129,7 @@ void EscapeStreamsToTerminals() {
 // Makes each log message a single line without control characters. This applies to files and pipes
 // too, because logs are read on a terminal later. Messages go to the files in FLAGS_log_dir, or to
 // standard error if that is empty. Call it once, before other threads log.
-void EscapeLogMessages() {
+void EscapeLogMessages(const std::string& program) {
   // glog's built-in output to standard error bypasses the loggers, so turn it off.
   FLAGS_logtostderr = false;
   FLAGS_alsologtostderr = false;
@@ -126,8 +139,10 @@ void EscapeLogMessages() {
   const int to_stderr = to_files ? google::GLOG_FATAL : google::GLOG_INFO;
   for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) {
     google::base::Logger* const file = to_files ? google::base::GetLogger(severity) : nullptr;
+    const auto limit_files =
+        std::bind_front(RemoveExcessLogFiles, FLAGS_log_dir, program, severity);
     // SetLogger takes ownership of the new logger.
-    google::base::SetLogger(severity, new EscapingLogger(file, severity == to_stderr));
+    google::base::SetLogger(severity, new EscapingLogger(file, severity == to_stderr, limit_files));
   }
 }
 
@@ -295,10 +310,11 @@ void Program::StartLogging() {
     FLAGS_logfile_mode = 0640;  // log messages contain file names
     // Remove old log files, because every start of the program creates new ones.
     google::EnableLogCleaner(kLogDays);
+    FLAGS_max_log_size = kMaxLogFileBytes >> 20;
   }
   SetLogLevel(static_cast<int>(std::ranges::find(kLogLevels, log_level_) - kLogLevels.begin()));
   google::InitGoogleLogging(name_.c_str());
-  EscapeLogMessages();
+  EscapeLogMessages(name_);
   google::InstallFailureSignalHandler();
   std::signal(SIGTERM, SIG_DFL);  // glog would report SIGTERM as a crash
   if (log_dir_error != 0)

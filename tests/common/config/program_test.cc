@@ -318,6 +318,29 @@ TEST_F(ProgramTest, LogDir_FilesOlderThanAMonthAreRemoved) {
   EXPECT_TRUE(std::filesystem::exists(recent)) << recent;
 }
 
+TEST_F(ProgramTest, LogDir_KeepsEightFullFiles) {
+  const auto make = [&](const std::string& name, int age_hours, uint64_t bytes = 64 << 20) {
+    const std::filesystem::path path = dir_ / name;
+    std::ofstream(path).close();
+    std::filesystem::resize_file(path, bytes);
+    std::filesystem::last_write_time(
+        path, std::filesystem::file_time_type::clock::now() - std::chrono::hours(age_hours));
+    return path;
+  };
+  const std::string prefix = "appendfs-test.host.user.log.INFO.20260101-000000.";
+  std::vector<std::filesystem::path> kept = {make(prefix + "20", 20, /*bytes=*/1),
+                                             make(prefix + "21.gz", 20),
+                                             make("other-" + prefix + "22", 20)};
+  for (int age = 1; age <= 8; ++age) kept.push_back(make(prefix + std::to_string(age), age));
+  const std::filesystem::path ninth = make(prefix + "9", 9);
+  Run({"--log-dir", dir_.path()}, [](Program&, const Values&) {
+    LOG(INFO) << "a line";
+    return 0;
+  });
+  EXPECT_FALSE(std::filesystem::exists(ninth));
+  for (const std::filesystem::path& path : kept) EXPECT_TRUE(std::filesystem::exists(path)) << path;
+}
+
 TEST_F(ProgramTest, LogMessage_WithControls_IsOneEscapedLine) {
   const auto log = [](Program&, const Values&) {
     LOG(WARNING) << "file /a\x1b[2J\nforged";
