@@ -32,7 +32,7 @@ absl::StatusOr<v1::MetaOp> CaBootstrap::MakeAuthority() const {
 
 void CaBootstrap::EnsureCa(const Requester& requester, Then then) {
   const Duration until = context_.clock.Monotonic() + kLocalIdentityTimeout;
-  if (log_.State().number() != 0) return AwaitLocalIdentity(until, std::move(then));
+  if (log_.state_number() != 0) return AwaitLocalIdentity(until, std::move(then));
   absl::StatusOr<v1::MetaOp> op = MakeAuthority();
   if (!op.ok()) return std::move(then)(op.status());
   const std::string certificate = op->found_authority().certificate();

@@ -161,6 +161,13 @@ void CaRotation::RevokeFormerMasters() {
   }
 }
 
+// A lost host holds up a rotation until an operator acts, so a tick must not read all identities.
+bool CaRotation::IsStillBlocked(const v1::AuthorityRecord& authority) const {
+  if (blocker_ == 0 || authority.leaked()) return false;
+  const auto identity = FindIdentity(*log_.Snapshot(), blocker_);
+  return identity.ok() && *identity && !(*identity)->ended() && !IsDone(**identity, authority);
+}
+
 void CaRotation::Tick() {
   const auto authority = FindAuthority(*log_.Snapshot());
   if (!authority.ok() || !*authority || step_in_flight_) return;
@@ -169,9 +176,11 @@ void CaRotation::Tick() {
   if (!(*authority)->leaked()) leaked_since_ = {};
   if (step == Step::IN_USE) return;
   RevokeFormerMasters();
+  if (IsStillBlocked(**authority)) return;
   const absl::StatusOr<Answer> now = Describe();
   if (!now.ok()) return;
   bool is_over = now->waits_for().empty();
+  blocker_ = is_over ? 0 : now->waits_for(0).number();
   if ((*authority)->leaked()) {
     const Duration time = context_.clock.Monotonic();
     if (leaked_since_ == Duration::zero()) leaked_since_ = time;

@@ -36,6 +36,7 @@ class CaRotation {
   absl::Status CheckAllSupportRotation() const;
   void RevokeOffline(const Requester& requester, Done done);
   void RevokeFormerMasters();
+  bool IsStillBlocked(const v1::AuthorityRecord& authority) const;
   void Begin(bool is_leaked, const Requester& requester, Done done);
   void AdvanceTo(Answer::Step step);
   void TrustExternalCa(const v1::AuthorityRecord& authority);
@@ -45,6 +46,7 @@ class CaRotation {
   const IdentityBinder& binder_;
   bool step_in_flight_ = false;  // the operation that starts the next step is being logged
   Duration leaked_since_{};      // when this leader first saw that the CA key leaked; else zero
+  uint64_t blocker_ = 0;         // an identity that the rotation was last found to wait for
 };
 
 }  // namespace appendfs

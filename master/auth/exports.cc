@@ -116,7 +116,7 @@ absl::Status Exports::Check(const v1::InviteRequest& request) {
 }
 
 absl::Status Exports::CheckCluster() const {
-  if (!log_.State().refuses_open())
+  if (!log_.refuses_open())
     return MakeError(v1::NOT_SUPPORTED,
                      "this cluster is open (no authentication), so it cannot restrict clients: run "
                      "'appendfs admin close' before inviting guests");

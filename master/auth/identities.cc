@@ -133,7 +133,7 @@ Identities::Identities(Context context, std::unique_ptr<Executor> executor)
 
 void Identities::Tick() {
   log_.Refresh();
-  if (State().number() != 0) {
+  if (state_number() != 0) {
     binder_.BindConnected([] {});
     RevokeIdentitiesOfRemovedMasters(context_, log_, [] {});
     if (invitations_.SinceAged() >= kAgeEvery) invitations_.Age();
@@ -160,7 +160,7 @@ absl::Status Identities::BeginClosed() {
 
 void Identities::SyncMasterIdentities(absl::AnyInvocable<void() &&> done) {
   work_.Post([this, done = std::move(done)]() mutable {
-    if (State().number() == 0) return std::move(done)();
+    if (state_number() == 0) return std::move(done)();
     binder_.BindConnected([this, done = std::move(done)]() mutable {
       RevokeIdentitiesOfRemovedMasters(context_, log_, std::move(done));
     });
@@ -170,7 +170,7 @@ void Identities::SyncMasterIdentities(absl::AnyInvocable<void() &&> done) {
 v1::SecurityState Identities::UpdateFor(v1::Role role, const KeyRotator::CallerKey& caller,
                                         uint64_t known_number, const std::string& next_key) {
   v1::SecurityState update;
-  if (State().number() != known_number) update = log_.StateFor(role);
+  if (state_number() != known_number) update = log_.StateFor(role);
   const v1::KeyAnswer key = keys_.Answer(caller, next_key);
   if (!key.due() && key.certificate().empty()) return update;
   if (update.number() == 0) update = log_.StateFor(role);
@@ -275,7 +275,7 @@ absl::StatusOr<v1::ListIdentitiesResponse> Identities::List(Scope scope) const {
   for (const auto& [number, identity] : identities)
     *response.add_identities() = Describe(*tables, number, identity, peers);
   response.mutable_open()->Assign(open.begin(), open.end());
-  response.set_refuses_open(State().refuses_open());
+  response.set_refuses_open(log_.refuses_open());
   return response;
 }
 
@@ -358,7 +358,7 @@ void Identities::ChangeExport(const v1::ChangeExportRequest& request, Requester 
 
 template <class Response>
 void Identities::AwaitServerAcks(Response response, Done<Response> done) {
-  AwaitServerAcks(State().number(), context_.clock.Monotonic() + kAckTimeout, std::move(response),
+  AwaitServerAcks(state_number(), context_.clock.Monotonic() + kAckTimeout, std::move(response),
                   std::move(done));
 }
 

@@ -44,6 +44,7 @@ class Identities {
   // Returns the current security state, which all peers must have. Its number is 0 if the cluster
   // has no CA.
   v1::SecurityState State() const { return log_.State(); }
+  uint64_t state_number() const { return log_.state_number(); }
   // Returns the update for an authenticated peer: the security state for its role, and any
   // instruction about its key. `known_number` is the version of the state that the peer has;
   // `next_key` is the public half of its next key, if it sent one. The result's number is 0 if the

@@ -12,7 +12,7 @@ namespace appendfs {
 
 void IdentityIndex::Contents::Add(uint64_t number, const v1::IdentityRecord& identity) {
   by_key[absl::HashOf(identity.public_key(), identity.secret_hash())] = number;
-  if (identity.ended() || !valid.insert(number).second) return;
+  if (identity.ended() || !valid.emplace(number, identity.key_floor()).second) return;
   names.insert(identity.name());
   if (StoresClusterData(identity.role())) servers.push_back(number);
 }
@@ -50,6 +50,12 @@ void IdentityIndex::AddExternal(uint64_t number, const v1::IdentityRecord& ident
 size_t IdentityIndex::valid_count() const {
   absl::MutexLock lock(&mutex_);
   return contents_.valid.size();
+}
+
+uint64_t IdentityIndex::KeyFloorOf(uint64_t number) const {
+  absl::MutexLock lock(&mutex_);
+  const auto found = contents_.valid.find(number);
+  return found == contents_.valid.end() ? 0 : found->second;
 }
 
 std::vector<uint64_t> IdentityIndex::servers() const {

@@ -27,6 +27,8 @@ class IdentityIndex {
   void AddExternal(uint64_t number, const v1::IdentityRecord& identity);
 
   size_t valid_count() const;
+  // Returns the number of the oldest key that a valid identity may present, and otherwise 0.
+  uint64_t KeyFloorOf(uint64_t number) const;
   // Returns the numbers of the valid masters and chunkservers.
   std::vector<uint64_t> servers() const;
   // Returns ENTRY_EXISTS if a valid identity has this name.
@@ -42,9 +44,9 @@ class IdentityIndex {
   struct Contents {
     void Add(uint64_t number, const v1::IdentityRecord& identity);
 
-    uint64_t below = 1;  // all identities with lower numbers are indexed
-    absl::flat_hash_set<uint64_t> valid;
-    absl::flat_hash_set<std::string> names;  // of valid identities
+    uint64_t below = 1;                             // all identities with lower numbers are indexed
+    absl::flat_hash_map<uint64_t, uint64_t> valid;  // the key floors, by identity
+    absl::flat_hash_set<std::string> names;         // of valid identities
     std::vector<uint64_t> servers;
     absl::flat_hash_map<size_t, uint64_t> by_key;  // by the hash of the public key and the secret
     // Where the search for a free name continues. All hosts from one image may have the same name.

@@ -118,6 +118,16 @@ v1::SecurityState IdentityLog::State() const {
   return state_;
 }
 
+uint64_t IdentityLog::state_number() const {
+  absl::MutexLock lock(&mutex_);
+  return state_.number();
+}
+
+bool IdentityLog::refuses_open() const {
+  absl::MutexLock lock(&mutex_);
+  return state_.refuses_open();
+}
+
 v1::SecurityState IdentityLog::StateFor(v1::Role role) const {
   absl::MutexLock lock(&mutex_);
   if (role == v1::ROLE_MASTER) return state_;
@@ -161,7 +171,7 @@ void IdentityLog::Refresh() {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::AuthorityRecord> authority,
                               FindAuthority(*tables));
     if (!authority) return absl::OkStatus();
-    if (authority->state_number() == State().number()) return index_.AddNew(*tables);
+    if (authority->state_number() == state_number()) return index_.AddNew(*tables);
     APPENDFS_ASSIGN_OR_RETURN(v1::SecurityState state, ReadSecurityState(*tables));
     APPENDFS_ASSIGN_OR_RETURN(std::string hash, KeyHash(authority->certificate()));
     APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(*tables));

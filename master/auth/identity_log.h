@@ -72,6 +72,10 @@ class IdentityLog {
 
   // Returns the cached security state. Its number is 0 if the cluster has no CA.
   v1::SecurityState State() const;
+  // Return single fields, because the whole state has an entry for each identity with a rotated
+  // key.
+  uint64_t state_number() const;
+  bool refuses_open() const;
   // Returns the part of the security state that peers of this role need. Clients never verify other
   // clients, so they do not get the key numbers of clients. Only masters learn which masters have
   // no identity yet.

@@ -138,6 +138,11 @@ void KeyRotator::Tick() {
       peers.push_back(std::move(caller));
     for (const auto& [number, subject] : external_identities_) numbers.push_back(number);
   }
+  // Unless a new CA is being introduced, only a peer with a new key has progress to record.
+  if ((*authority)->next_certificate().empty())
+    std::erase_if(peers, [this](const ConnectedPeer& peer) {
+      return peer.role != v1::ROLE_MASTER && peer.key <= log_.index().KeyFloorOf(peer.identity);
+    });
   for (const ConnectedPeer& peer : peers) numbers.push_back(peer.identity);
   for (const auto& [number, presented] : presented_) numbers.push_back(number);
   const absl::StatusOr<IdentityRecords> identities = ReadIdentities(*tables, numbers);

@@ -19,7 +19,7 @@ constexpr v1::Role kInvitedRoles[] = {v1::ROLE_SERVER, v1::ROLE_MOUNT};
 
 void TlsMigration::Close(const v1::CloseClusterRequest& request, const Requester& requester,
                          Done done) {
-  if (log_.State().refuses_open()) {
+  if (log_.refuses_open()) {
     v1::CloseClusterResponse response;
     response.set_closed(true);
     return std::move(done)(std::move(response));

@@ -24,6 +24,7 @@ constexpr uint32_t kMaxChunksInLookup = 100;
 // How long a create waits for the first chunk. A client that creates a file for appending would
 // request that chunk next, so it loses nothing by waiting here.
 constexpr Duration kFirstChunkTimeout = std::chrono::milliseconds(300);
+constexpr size_t kRemovedInodesPerInvalidation = 256;
 
 // Returns true for a regular file that is empty, or has an unsealed last chunk and a small plan.
 bool MayOpenInLookup(const v1::LookupRequest& request, const v1::Entry& entry) {
@@ -67,6 +68,15 @@ auto InodesChangedBy(const v1::RenameRequest& request) {
     return std::vector<InodeId>{from, to, InodeId(renamed.inode()),
                                 InodeId(renamed.replaced_inode())};
   };
+}
+
+template <class Response>
+InodeId InodeRemovedBy(const Response&) {
+  return InodeId();
+}
+InodeId InodeRemovedBy(const v1::UnlinkResponse& unlinked) { return InodeId(unlinked.inode()); }
+InodeId InodeRemovedBy(const v1::RenameResponse& renamed) {
+  return InodeId(renamed.replaced_inode());
 }
 
 }  // namespace
@@ -148,11 +158,24 @@ Reply<ResponseOf<Request>> ClientStream::AnswerChange(CallContext call_context,
              absl::StatusOr<ResponseOf<Request>> result) mutable {
     if (!result.ok()) return std::move(answer)(std::move(result));
     const std::vector<InodeId> changed = inodes(*result);
+    const InodeId removed = InodeRemovedBy(*result);
     self->leases_.Change(changed, self->watcher_,
                          [answer = std::move(answer), result = std::move(result)]() mutable {
                            std::move(answer)(std::move(result));
                          });
+    if (removed) self->EndLeaseLater(removed);
   };
+}
+
+void ClientStream::EndLeaseLater(InodeId removed) {
+  std::vector<InodeId> batch;
+  {
+    absl::MutexLock lock(&removed_mutex_);
+    removed_.push_back(removed);
+    if (removed_.size() < kRemovedInodesPerInvalidation) return;
+    batch.swap(removed_);
+  }
+  leases_.Change(batch, /*except=*/0, [] {});
 }
 
 absl::Status ClientStream::OnMessage(const FrameParser::Frame& frame) {

@@ -121,6 +121,10 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
                                              Reply<v1::MakeNodeResponse> answer);
   absl::StatusOr<v1::FilePlan> Open(const v1::OpenRequest& request);
 
+  // A client keeps its lease on an inode that it changes itself, and no later change would end the
+  // lease on a removed one. Invalidates those in batches, for which no request waits.
+  void EndLeaseLater(InodeId removed);
+
   // The client's authenticated identity; null on a plaintext connection.
   const std::shared_ptr<const Subject> peer_;
   MasterCalls& calls_;
@@ -136,6 +140,8 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
   // soon. Only used on the connection's thread.
   LruMap<std::pair<uint64_t, std::string>, std::monostate> expected_{kMaxExpected};
   std::atomic<int64_t> in_flight_{0};
+  absl::Mutex removed_mutex_;
+  std::vector<InodeId> removed_ ABSL_GUARDED_BY(removed_mutex_);
 };
 
 }  // namespace appendfs

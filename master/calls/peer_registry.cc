@@ -31,7 +31,9 @@ std::string DescribeIdleClient(Duration idle_time, Duration session_timeout) {
 
 void PeerRegistry::Record(ClientId client, const Caller& caller, uint64_t state_number) {
   absl::MutexLock lock(&mutex_);
-  clients_[client] = {caller, state_number, 0};
+  Seen& seen = clients_[client];
+  seen.caller = caller;
+  seen.state_number = state_number;
 }
 
 void PeerRegistry::Record(ServerId server, const Caller& caller, uint64_t state_number,
@@ -92,27 +94,43 @@ void PeerRegistry::AddServers(std::vector<ConnectedPeer>& all) const {
   }
 }
 
-void PeerRegistry::AddClients(std::vector<ConnectedPeer>& all) const {
-  auto clients = FindClients(*context_.log.Snapshot(), context_.sessions, context_.open_inodes,
-                             context_.sessions.clients());
+std::optional<std::string> PeerRegistry::DescriptionOf(ClientId client) const {
+  if (!context_.sessions.IsLive(client)) return std::nullopt;
+  {
+    absl::MutexLock lock(&mutex_);
+    if (const auto seen = clients_.find(client); seen != clients_.end() && seen->second.description)
+      return seen->second.description;
+  }
+  const auto found =
+      FindClients(*context_.log.Snapshot(), context_.sessions, context_.open_inodes, {client});
   // A metadata read error also fails the log, which stops this master, so it is not reported here.
-  if (!clients.ok()) return;
-  const bool all_have_called = context_.clock.Monotonic() - leader_since_ > kReconnectWindow;
+  if (!found.ok() || found->empty()) return std::nullopt;
   absl::MutexLock lock(&mutex_);
-  for (ClientInfo& client : *clients) {
-    const auto seen = clients_.find(client.client);
+  if (const auto seen = clients_.find(client); seen != clients_.end())
+    seen->second.description = found->front().description;
+  return found->front().description;
+}
+
+void PeerRegistry::AddClients(std::vector<ConnectedPeer>& all) const {
+  const bool all_have_called = context_.clock.Monotonic() - leader_since_ > kReconnectWindow;
+  for (const ClientId client : context_.sessions.clients()) {
+    std::optional<std::string> description = DescriptionOf(client);
+    if (!description) continue;
+    const Duration idle_time = context_.sessions.IdleTime(client);
+    absl::MutexLock lock(&mutex_);
+    const auto seen = clients_.find(client);
     if (seen == clients_.end() && all_have_called) continue;
     ConnectedPeer& peer = all.emplace_back();
     peer.role = v1::ROLE_MOUNT;
-    peer.description = std::move(client.description);
+    peer.description = *std::move(description);
     if (seen == clients_.end()) continue;
     peer.identity = seen->second.caller.identity;
     peer.key = seen->second.caller.key;
     peer.state_number = seen->second.state_number;
     peer.can_renew = seen->second.caller.protocol >= kProtocolWithKeyRotation;
     if (peer.identity != 0) continue;
-    if (client.idle_time > kReconnectWindow)
-      peer.join_blocker = DescribeIdleClient(client.idle_time, context_.sessions.timeout());
+    if (idle_time > kReconnectWindow)
+      peer.join_blocker = DescribeIdleClient(idle_time, context_.sessions.timeout());
     else if (seen->second.caller.protocol < kProtocolWithAutoJoin)
       peer.join_blocker = kTooOld;
   }

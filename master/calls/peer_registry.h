@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -53,7 +55,11 @@ class PeerRegistry final : public ConnectedPeers {
     Caller caller;
     uint64_t state_number = 0;
     uint64_t grant_key = 0;
+    // Cached from a client's session record, because the peers are listed every second.
+    mutable std::optional<std::string> description{};
   };
+  // Returns nullopt if the session has ended.
+  std::optional<std::string> DescriptionOf(ClientId client) const;
   void AddClients(std::vector<ConnectedPeer>& all) const;
   void AddServers(std::vector<ConnectedPeer>& all) const;
   void AddMasters(std::vector<ConnectedPeer>& all) const;

@@ -112,7 +112,7 @@ void AdviseInvitingServers(const LeaderContext& context, const v1::ListIdentitie
 }
 
 absl::Status AddSecurity(const LeaderContext& context, v1::GetStatusResponse& status) {
-  if (!context.identities || context.identities->State().number() == 0) return absl::OkStatus();
+  if (!context.identities || context.identities->state_number() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::ListIdentitiesResponse list,
                             context.identities->List(Identities::Scope::kServers));
   status.set_closed(list.refuses_open());

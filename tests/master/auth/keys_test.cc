@@ -74,6 +74,17 @@ class KeysTest : public IdentitiesFixture {
       for (Program* program : programs) Call(*program);
     }
   }
+  // Returns the minimum of several periods, because some also age the invitations.
+  int RowsPerTick() {
+    std::vector<int> rows;
+    for (int period = 0; period < 5; ++period) {
+      const int before = log_.rows_read();
+      Pass(seconds(10));
+      rows.push_back((log_.rows_read() - before) / 10);
+    }
+    EXPECT_GT(std::ranges::min(rows), 0);
+    return std::ranges::min(rows);
+  }
   absl::StatusOr<Step> Replace(bool leaked = false, bool although = false) {
     v1::ReplaceAuthorityRequest request;
     request.set_leaked(leaked);
@@ -105,6 +116,24 @@ TEST_F(KeysTest, AfterAMonth_KeysRotate_AndTheOldKeyIsRetired) {
   Pass(seconds(2));
   EXPECT_EQ(diary_.Count("key-returned"), 1);
   EXPECT_THAT(identities_->Warnings(), SizeIs(1));
+}
+
+TEST_F(KeysTest, Tick_MoreConnectedHosts_ReadsNoMoreRows) {
+  const auto web = Begin(v1::ROLE_MOUNT, "web");
+  Pass(kMonth);
+  CallFor(seconds(120), {web.get()});
+  ASSERT_EQ(web->subject().key, 1u);
+  const int at_first = RowsPerTick();
+  connected_.peers.insert(connected_.peers.end(), 100, ConnectedPeer(connected_.peers.back()));
+  EXPECT_EQ(RowsPerTick(), at_first);
+}
+
+TEST_F(KeysTest, Tick_CaRotationWaitsForLostHosts_DoesNotReadThemAll) {
+  constexpr int kLostHosts = 50;
+  for (int host = 0; host < kLostHosts; ++host)
+    ASSERT_TRUE(Join(Invite(v1::ROLE_MOUNT), "web").ok());
+  ASSERT_TRUE(Replace().ok());
+  EXPECT_LT(RowsPerTick(), kLostHosts);
 }
 
 TEST_F(KeysTest, JoinedWhileTheClockWasAhead_StillRotatesItsKey) {

@@ -31,9 +31,22 @@ class Observer final : public CallObserver {
   std::atomic<v1::MasterCall::CallCase> last{v1::MasterCall::CALL_NOT_SET};
 };
 
+class InvalidationCounter final : public MasterInvalidations::Listener {
+ public:
+  void OnChanged(const v1::Changed& changed, AckCallback ack) override {
+    inodes += changed.inodes_size();
+    std::move(ack)();
+  }
+  void OnRefused() override {}
+  void OnLateResponse() override {}
+  void OnLost() override {}
+  std::atomic<uint64_t> inodes = 0;
+};
+
 class ClientStreamTest : public MasterFixture {
  protected:
   ClientStreamTest() {
+    link_->invalidations().Listen(&invalidated_);
     v1::MasterCall call;
     *call.mutable_open_session() = SessionRequest();
     absl::StatusOr<v1::MasterAnswer> answer = Call(std::move(call));
@@ -80,6 +93,7 @@ class ClientStreamTest : public MasterFixture {
   const SystemClock real_clock_{};
   MasterCalls calls_{leader_context()};
   Observer observer_;
+  InvalidationCounter invalidated_;
   InodeLeases leases_{real_clock_, ClientStream::kCacheLease, /*restarted=*/false};
   std::unique_ptr<LinkServer> server_ = std::make_unique<LinkServer>([this](const auto& link) {
     return std::make_shared<ClientStream>(link, calls_, leases_, observer_);
@@ -107,6 +121,21 @@ TEST_F(ClientStreamTest, MutationAndReads_GoThrough) {
   call.mutable_open()->set_inode(inode);
   EXPECT_EQ(Call(call)->plan().attributes().inode(), inode);
   EXPECT_EQ(observer_.last, v1::MasterCall::kOpen);
+}
+
+TEST_F(ClientStreamTest, LeasesOnRemovedFiles_End) {
+  constexpr uint64_t kFiles = 300;
+  for (uint64_t file = 0; file < kFiles; ++file) {
+    v1::MasterCall make = MakeFile(2 * file + 1, "f"), remove;
+    make.set_watch(true);
+    ASSERT_TRUE(Call(make).ok());
+    v1::UnlinkRequest& unlink = *remove.mutable_unlink();
+    *unlink.mutable_mutation() = MakeRequest(client_, 2 * file + 2, "f").mutation();
+    unlink.set_parent(1);
+    unlink.set_name("f");
+    ASSERT_TRUE(Call(remove).ok());
+  }
+  EXPECT_GT(invalidated_.inodes.load(), kFiles / 2);
 }
 
 TEST_F(ClientStreamTest, LookupThatOpens_RegistersTheFile) {
