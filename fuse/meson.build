@@ -58,6 +58,7 @@ fuse_inotify_sources = files(
   'inotify/notifier.cc',
   'inotify/notifier_filter.cc',
   'inotify/notifier_process.cc',
+  'inotify/stale_entry_evictor.cc',
   'inotify/watch_scanner.cc',
   'inotify/watch_warner.cc')
 

@@ -26,6 +26,7 @@ KernelNames::Entry& KernelNames::Put(const EntryName& name, InodeId node, v1::Fi
         {name.directory.value(), static_cast<uint64_t>(type), uint64_t{node != inode}}, name.name);
   latest = {{inode, type, name, node, latest.known.found_at}};
   Entry& entry = entries_[name];
+  if (!entry.node) ++added_;
   if (entry.node != node) entry = {inode, node, type};
   return entry;
 }
@@ -101,23 +102,65 @@ void KernelNames::Keep(InodeId inode) {
     latest->second.is_new = true;
 }
 
+bool KernelNames::IsInKernel(InodeId inode) const {
+  return inodes_.Knows(inode) || inodes_.Knows(SealedNodeOf(inode));
+}
+
+void KernelNames::EraseLatest(InodeId inode) {
+  if (journal_ != nullptr) journal_->records.Erase({RecordKind::kKernelName, inode.value()});
+  latest_.erase(inode);
+}
+
 void KernelNames::Prune() {
   absl::MutexLock lock(&mutex_);
-  const size_t before = latest_.size();
   for (auto at = latest_.begin(); at != latest_.end();) {
     const auto latest = at++;
-    if (std::exchange(latest->second.is_new, false) || inodes_.Knows(latest->first) ||
-        inodes_.Knows(SealedNodeOf(latest->first)))
-      continue;
-    if (journal_ != nullptr)
-      journal_->records.Erase({RecordKind::kKernelName, latest->first.value()});
-    latest_.erase(latest);
+    if (!std::exchange(latest->second.is_new, false) && !IsInKernel(latest->first))
+      EraseLatest(latest->first);
   }
-  if (latest_.size() == before) return;
   for (auto at = entries_.begin(); at != entries_.end();) {
     const auto entry = at++;
     if (!latest_.contains(entry->second.inode)) entries_.erase(entry);
   }
+}
+
+void KernelNames::MarkRemoved(const EntryName& name) {
+  absl::MutexLock lock(&mutex_);
+  const auto entry = entries_.find(name);
+  if (entry == entries_.end()) return;
+  if (const auto latest = latest_.find(entry->second.inode); latest != latest_.end())
+    latest->second.is_removed = true;
+}
+
+void KernelNames::OnForget(InodeId node) {
+  const InodeId inode = InodeOfNode(node);
+  absl::MutexLock lock(&mutex_);
+  const auto latest = latest_.find(inode);
+  if (latest == latest_.end() || !latest->second.is_removed || IsInKernel(inode)) return;
+  const auto entry = entries_.find(latest->second.known.name);
+  if (entry == entries_.end() || entry->second.inode != inode) EraseLatest(inode);
+}
+
+size_t KernelNames::size() const {
+  absl::MutexLock lock(&mutex_);
+  return entries_.size();
+}
+
+size_t KernelNames::TakeAddedCount() {
+  absl::MutexLock lock(&mutex_);
+  return std::exchange(added_, 0);
+}
+
+std::vector<KernelNames::Known> KernelNames::NextSample(size_t count) {
+  std::vector<Known> sample;
+  absl::MutexLock lock(&mutex_);
+  auto at = entries_.find(next_sample_);
+  for (; sample.size() < count && sample.size() < entries_.size(); ++at) {
+    if (at == entries_.end()) at = entries_.begin();
+    sample.push_back({at->second.inode, at->second.type, at->first, at->second.node});
+  }
+  next_sample_ = at == entries_.end() ? EntryName() : at->first;
+  return sample;
 }
 
 }  // namespace appendfs::fuse

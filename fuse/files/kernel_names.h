@@ -4,6 +4,7 @@
 #include <string>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
@@ -81,6 +82,16 @@ class KernelNames {
   void Keep(InodeId inode);
   // Drops the records of inodes that the kernel has forgotten.
   void Prune();
+  // The record of a removed file need not wait for Prune: after MarkRemoved and Erase, OnForget
+  // drops it as soon as the kernel has forgotten the inode.
+  void MarkRemoved(const EntryName& name);
+  void OnForget(InodeId node);
+
+  size_t size() const;
+  // Returns the number of entries that were added since the last call.
+  size_t TakeAddedCount();
+  // Returns up to `count` entries in hash order, continuing after those of the last call.
+  std::vector<Known> NextSample(size_t count);
 
  private:
   struct Entry {
@@ -93,10 +104,14 @@ class KernelNames {
     Known known;
     // The record is made before the reply that raises the lookup count, so Prune spares it once.
     bool is_new = true;
+    bool is_removed = false;
   };
 
   Entry& Put(const EntryName& name, InodeId node, v1::FileType type)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  bool IsInKernel(InodeId inode) const;
+  void EraseLatest(InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const InodeMap& inodes_;
   const Clock& clock_;
@@ -104,6 +119,8 @@ class KernelNames {
   mutable absl::Mutex mutex_;
   absl::flat_hash_map<EntryName, Entry> entries_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<InodeId, Latest> latest_ ABSL_GUARDED_BY(mutex_);
+  size_t added_ ABSL_GUARDED_BY(mutex_) = 0;
+  EntryName next_sample_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace appendfs::fuse

@@ -32,6 +32,7 @@ void LocalChanges::Scope::Created(const FileStatus& status) {
 
 void LocalChanges::Scope::Removed() {
   if (changes_ == nullptr) return;
+  changes_->names_.MarkRemoved(names_[0]);
   changes_->names_.Erase(names_[0]);
   changes_->Record({names_[0], std::nullopt});
 }

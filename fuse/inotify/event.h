@@ -13,7 +13,8 @@ inline constexpr uint32_t kListingPageEntries = 1000;
 
 // A change by another client, for which the kernel is to emit inotify events.
 struct Event {
-  enum class Kind : uint32_t { kModify, kCreate, kRename, kRemove };
+  // kEvict emits nothing. It is an ordinary lookup, after which the kernel drops a stale entry.
+  enum class Kind : uint32_t { kModify, kCreate, kRename, kRemove, kEvict };
 
   Kind kind = Kind::kModify;
   FileStatus status;

@@ -135,6 +135,10 @@ void EventSender::Run(NotifierProcess& notifier) {
 }
 
 void EventSender::Deliver(NotifierProcess& notifier, Event event) {
+  if (event.kind == Event::Kind::kEvict) {
+    CallOnce(notifier, event, /*yield_to_lookups=*/false);  // a later sample retries a failure
+    return;
+  }
   if (event.kind == Event::Kind::kRemove) {
     // The kernel subtracts one link, and ends all watches on the file if none is left.
     const absl::StatusOr<FileStatus> now = state_.client.Stat(event.status.inode);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/os/mount_table.h"
+#include "fuse/inotify/stale_entry_evictor.h"
 #include "fuse/inotify/watch_scanner.h"
 
 namespace appendfs::fuse {
@@ -88,6 +89,7 @@ InotifyRelay::~InotifyRelay() {
   stop_.Fire(why);
   scans_->Stop(why);
   if (thread_.joinable()) thread_.join();
+  if (evictor_thread_.joinable()) evictor_thread_.join();
 }
 
 absl::Status InotifyRelay::Start() {
@@ -101,6 +103,11 @@ absl::Status InotifyRelay::Start() {
     scans_->scanner.StartAt(state_.clock.WallNanos() - kRestartGap.count());
   std::thread(&Scans::Run, scans_, *device).detach();
   thread_ = std::thread([this] { Run(); });
+  evictor_thread_ = std::thread([this] {
+    pthread_setname_np(pthread_self(), "evict-entries");
+    const InterruptionScope interruption(&stop_);
+    RunStaleEntryEvictor(state_, [this](Event event) { sender_.Post(std::move(event)); });
+  });
   return absl::OkStatus();
 }
 

@@ -45,7 +45,7 @@ class InotifyRelay {
   EventSender sender_;
   GrowthPoller poller_;
   DirectoryTracker tracker_;
-  std::thread thread_;
+  std::thread thread_, evictor_thread_;
 };
 
 }  // namespace appendfs::fuse

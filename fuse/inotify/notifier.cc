@@ -73,12 +73,16 @@ int SetMtime(const UniqueFd& file) {
   return ErrnoOfCall(utimensat(file.get(), "", times, AT_EMPTY_PATH));
 }
 
+int LookUpName(int parent, const char* name) {
+  struct statx unused = {};
+  constexpr int kOnlyLookUp = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
+  return ErrnoOfCall(statx(parent, name, kOnlyLookUp, 0, &unused));
+}
+
 // Repeats the creation of a directory that the kernel already knows; see
 // NotifierFilter::AnswerDirectoryLookup.
 int RemakeDirectory(int parent, const NotifierCall& call) {
-  struct statx unused = {};
-  constexpr int kOnlyLookUp = AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
-  if (statx(parent, call.new_path.name, kOnlyLookUp, 0, &unused) != 0) return errno;
+  if (const int error = LookUpName(parent, call.new_path.name); error != 0) return error;
   return ErrnoOfCall(mkdirat(parent, call.path.name, 0));
 }
 
@@ -95,6 +99,7 @@ int MakeCall(int root, const NotifierCall& call) {
       if (S_ISLNK(call.type)) return ErrnoOfCall(symlinkat(".", parent.get(), name));
       return ErrnoOfCall(mknodat(parent.get(), name, call.type, 0));
     case Event::Kind::kRemove: return ErrnoOfCall(unlinkat(parent.get(), name, 0));
+    case Event::Kind::kEvict: return LookUpName(parent.get(), name);
     case Event::Kind::kRename: {
       const UniqueFd new_parent = OpenParent(root, call.new_path);
       if (new_parent.get() < 0) return errno;

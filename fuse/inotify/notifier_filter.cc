@@ -135,6 +135,7 @@ std::optional<NotifierFilter::Reply> NotifierFilter::Answer(Script& script,
                                                             const fuse_in_header& header,
                                                             std::string_view body) {
   const Event& event = script.event;
+  if (event.kind == Event::Kind::kEvict && header.opcode != FUSE_STATFS) return std::nullopt;
   const InodeId inode = state_.inodes.ToId(header.nodeid);
   const auto is_expected = [&](Event::Kind kind) {
     return event.kind == kind && inode == event.name.directory;

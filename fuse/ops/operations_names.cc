@@ -61,6 +61,7 @@ void Lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
 void ForgetInode(MountState& state, fuse_ino_t node, uint64_t count) {
   const InodeId inode = state.inodes.ToId(node);
   state.inodes.Forget(inode, count);
+  if (state.kernel_names != nullptr) state.kernel_names->OnForget(inode);
   if (state.offline != nullptr && IsProvisional(inode) && !state.inodes.Knows(inode))
     state.offline->OnForgotten(inode);
 }

@@ -33,6 +33,17 @@ TEST_F(LocalChangesTest, Rename_IsUnsettledUntilItIsTaken) {
   EXPECT_EQ(names_.Find(file_.inode).value().name, new_name_);
 }
 
+TEST_F(LocalChangesTest, RemovedFile_LosesItsRecordOnceTheKernelForgetsIt) {
+  names_.OnLookup(old_name_, file_);
+  inodes_.AddLookups(file_.inode, 2);
+  LocalChanges::Scope(&changes_, kRootInode, "a").Removed();
+  for (const bool is_in_kernel : {true, false}) {
+    inodes_.Forget(file_.inode, 1);
+    names_.OnForget(file_.inode);
+    EXPECT_EQ(names_.Find(file_.inode).has_value(), is_in_kernel);
+  }
+}
+
 TEST_F(LocalChangesTest, FailedRequest_LeavesNoRecord) {
   { const LocalChanges::Scope change(&changes_, kRootInode, "a"); }
   EXPECT_TRUE(changes_.UnsettledNames().empty());

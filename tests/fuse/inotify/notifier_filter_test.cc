@@ -65,8 +65,8 @@ TEST_F(NotifierFilterTest, AnyRequestOfANotifier_ReachesTheCallbacksOnlyIfItRead
   // Without a script, as when the notifier was killed with a request in flight.
   for (uint32_t opcode = 0; opcode < 100; ++opcode)
     EXPECT_EQ(Request(opcode, "log"), reading.contains(opcode) ? kPassedOn : EPERM) << opcode;
-  for (const Event::Kind kind :
-       {Event::Kind::kModify, Event::Kind::kCreate, Event::Kind::kRename, Event::Kind::kRemove}) {
+  for (const Event::Kind kind : {Event::Kind::kModify, Event::Kind::kCreate, Event::Kind::kRename,
+                                 Event::Kind::kRemove, Event::Kind::kEvict}) {
     filter_.Begin(kNotifier, {kind, remote_, {kRootInode, "log"}}, false);
     for (uint32_t opcode = 0; opcode < 100; ++opcode)
       EXPECT_TRUE(Request(opcode, "log") != kPassedOn || reading.contains(opcode)) << opcode;
