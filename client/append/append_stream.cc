@@ -54,6 +54,11 @@ class LinkAppendStream final : public AppendStream,
   void Attach(ChunkHandle handle, std::weak_ptr<AppendSink> sink) override {
     absl::MutexLock lock(&mutex_);
     sinks_[handle] = std::move(sink);
+    if (sinks_.size() < prune_at_) return;
+    // A weak pointer keeps the memory of a destroyed appender. Its destructor cannot detach it: it
+    // may run under this mutex, or after the file's next appender has attached.
+    absl::erase_if(sinks_, [](const auto& one) { return one.second.expired(); });
+    prune_at_ = 2 * sinks_.size() + 16;
   }
   void Detach(ChunkHandle handle) override {
     absl::MutexLock lock(&mutex_);
@@ -239,6 +244,7 @@ class LinkAppendStream final : public AppendStream,
   absl::Mutex mutex_;
   std::deque<OutgoingBatch> waiting_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<ChunkHandle, std::weak_ptr<AppendSink>> sinks_ ABSL_GUARDED_BY(mutex_);
+  size_t prune_at_ ABSL_GUARDED_BY(mutex_) = 0;
   bool writing_ ABSL_GUARDED_BY(mutex_) = true;      // initially true, for the hello message
   Duration next_message_ ABSL_GUARDED_BY(mutex_){};  // earliest time for the next FlushSoon message
   bool pacing_ ABSL_GUARDED_BY(mutex_) = false;      // FlushPaced is scheduled

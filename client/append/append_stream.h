@@ -35,7 +35,7 @@ class AppendSink {
 class AppendStream {
  public:
   virtual ~AppendStream() = default;
-  // From now on outcomes of `handle` go to `sink`, until Detach.
+  // From now on outcomes of `handle` go to `sink`, until Detach or the end of the sink.
   virtual void Attach(ChunkHandle handle, std::weak_ptr<AppendSink> sink) = 0;
   virtual void Detach(ChunkHandle handle) = 0;
   // Queues the batches to be sent in order. Returns false if the stream is broken.

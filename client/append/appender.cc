@@ -161,6 +161,23 @@ bool Appender::OnRemoved(Duration time) {
   return true;
 }
 
+Sequence Appender::BeginRemoval() {
+  absl::MutexLock lock(&mutex_);
+  ++own_removal_.in_flight;
+  return core_.spill_policy().spooled();
+}
+
+void Appender::EndRemoval(Sequence through) {
+  absl::MutexLock lock(&mutex_);
+  --own_removal_.in_flight;
+  own_removal_.through = std::max(own_removal_.through, through);
+}
+
+OwnRemoval Appender::own_removal() const {
+  absl::MutexLock lock(&mutex_);
+  return own_removal_;
+}
+
 void Appender::Append(std::string_view record, std::optional<FileOffset> expected, Appended done,
                       const WriteContext& context) {
   bool refused = is_rotated_ || record.empty() || record.size() > shared_.options.batch_bytes;

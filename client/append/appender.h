@@ -182,6 +182,11 @@ class Appender final : public AppendSink,
   // Called when the log's file was removed at `time`. Returns true, once, if it was appended to
   // since.
   bool OnRemoved(Duration time);
+  // These bracket a request of this client that removes the log's last name. BeginRemoval returns
+  // the newest spooled batch. Pass that to EndRemoval if the master has confirmed the removal, and
+  // otherwise an unset sequence.
+  Sequence BeginRemoval();
+  void EndRemoval(Sequence through);
   // Returns and clears the first append failure since the last call.
   absl::Status TakeFailure();
 
@@ -206,6 +211,7 @@ class Appender final : public AppendSink,
   }
   void OnFreed(uint64_t bytes) override { held_bytes_ -= bytes; }
   void OnUnlinked(const absl::Status& why) override;
+  OwnRemoval own_removal() const override;
   void OnDrop() override;
   void OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why) override;
 
@@ -271,6 +277,7 @@ class Appender final : public AppendSink,
   LateBatchDetector late_batches_ ABSL_GUARDED_BY(mutex_){shared_.options.spool_after};
   uint64_t spooled_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   Sequence abandoned_ ABSL_GUARDED_BY(mutex_);  // batches up to this one are not sent any more
+  OwnRemoval own_removal_ ABSL_GUARDED_BY(mutex_);
   bool is_handed_over_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<AppendStream> stream_ ABSL_GUARDED_BY(mutex_);  // stream to the tail's primary
   // A stream with batches that FlushStream still has to send.

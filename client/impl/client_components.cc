@@ -578,6 +578,8 @@ absl::StatusOr<v1::Entry> ClientComponents::GetEntry(InodeId inode, Duration dea
   absl::StatusOr<v1::Entry> entry = session_->Call(std::move(request), deadline);
   if (meta_cache_ && entry.ok()) meta_cache_->CacheEntry(version, *entry);
   ForgetIfGone(inode, entry.status());
+  if (entry.ok() ? entry->attributes().nlink() == 0 : HasReason(entry.status(), v1::NO_ENTRY))
+    ForgetName(inode);
   return entry;
 }
 

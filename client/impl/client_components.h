@@ -109,6 +109,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   void RecordName(InodeId parent, std::string_view name, uint64_t inode) {
     if (has_spool()) paths_.Add(parent, name, InodeId(inode));
   }
+  void ForgetName(InodeId inode) { paths_.Erase(inode); }
   // Opens a file and prefetches its contents if it is small; see Client::OpenToRead.
   absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode);
   std::shared_ptr<ChangeWatcher> WatchChanges();

@@ -54,6 +54,33 @@ std::set<std::shared_ptr<Appender>> AppendersOf(const OpenFiles& files) {
   return appenders;
 }
 
+// Spans a request that may remove a name of `file`, so that the spool can tell this client's own
+// removal from that of another host.
+class RemovalScope {
+ public:
+  RemovalScope(ClientComponents& components, const v1::Attributes& file) : components_(components) {
+    if (file.nlink() != 1) return;
+    inode_ = InodeId(file.inode());
+    if (!file.rotated()) appender_ = components.appender_registry().Find(LogIdOf(file));
+    if (appender_ != nullptr) spooled_ = appender_->BeginRemoval();
+  }
+  RemovalScope(const RemovalScope&) = delete;
+  ~RemovalScope() {
+    if (appender_ != nullptr) appender_->EndRemoval(is_confirmed_ ? spooled_ : Sequence());
+    if (is_confirmed_) components_.ForgetName(inode_);
+  }
+
+  // `removed` is from the master's response. Another file may have taken the name meanwhile.
+  void Confirm(InodeId removed) { is_confirmed_ = removed == inode_; }
+
+ private:
+  ClientComponents& components_;
+  InodeId inode_;
+  std::shared_ptr<Appender> appender_;
+  Sequence spooled_;
+  bool is_confirmed_ = false;
+};
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Connect(ClientOptions options) {
@@ -298,21 +325,24 @@ absl::StatusOr<FileStatus> ClientImpl::Link(InodeId inode, InodeId parent, std::
   return statuses_.AsKnown(*entry);
 }
 
-absl::Status ClientImpl::ReportBeforeRemoval(InodeId parent, std::string_view name) {
+absl::StatusOr<v1::Attributes> ClientImpl::ReportBeforeRemoval(InodeId parent,
+                                                               std::string_view name) {
   const MetaCache* const cache = components_->CacheIfValid();
   std::optional<v1::Entry> entry = cache ? cache->FindName(parent, name) : std::nullopt;
-  // Without `keep_removed` only a warning depends on the report, which is not worth a lookup.
-  if (!entry && components_->options().keep_removed) {
+  ClientSpool* const spool = components_->spool();
+  // In the other cases only a warning depends on the entry, which is not worth a lookup.
+  if (!entry && (components_->options().keep_removed || (spool && !spool->spool().empty()))) {
     absl::StatusOr<v1::Entry> found = LookupEntry(parent, name);
     if (IsTransient(found.status()) || HasReason(found.status(), v1::INTERRUPTED))
       return found.status();
     if (found.ok()) entry = *std::move(found);
   }
-  if (entry) files_.ReportBeforeRemoval(*entry);
-  return absl::OkStatus();
+  if (!entry) return v1::Attributes();
+  files_.ReportBeforeRemoval(*entry);
+  return entry->attributes();
 }
 
-absl::Status ClientImpl::Remove(InodeId parent, std::string_view name, bool directory) {
+absl::StatusOr<InodeId> ClientImpl::Remove(InodeId parent, std::string_view name, bool directory) {
   v1::UnlinkRequest request;
   request.set_parent(parent.value());
   request.set_name(std::string(name));
@@ -320,22 +350,31 @@ absl::Status ClientImpl::Remove(InodeId parent, std::string_view name, bool dire
   const MetaCache::Version version = components_->CacheVersion();
   const auto response = MutateAfterClose(*components_, request);
   AfterFailure(response.status());
-  if (meta_cache_ && response.ok())
-    meta_cache_->OnRemoved(version, parent, name, InodeId(response->inode()), response->after());
-  return response.status();
+  if (!response.ok()) return response.status();
+  const InodeId inode(response->inode());
+  if (meta_cache_) meta_cache_->OnRemoved(version, parent, name, inode, response->after());
+  return inode;
 }
 absl::Status ClientImpl::Unlink(InodeId parent, std::string_view name) {
-  APPENDFS_RETURN_IF_ERROR(ReportBeforeRemoval(parent, name));
-  return Remove(parent, name, false);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::Attributes file, ReportBeforeRemoval(parent, name));
+  RemovalScope removal(*components_, file);
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId removed, Remove(parent, name, false));
+  removal.Confirm(removed);
+  return absl::OkStatus();
 }
 absl::Status ClientImpl::RemoveDirectory(InodeId parent, std::string_view name) {
-  return Remove(parent, name, true);
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId removed, Remove(parent, name, true));
+  components_->ForgetName(removed);
+  return absl::OkStatus();
 }
 
 absl::Status ClientImpl::Rename(InodeId parent, std::string_view name, InodeId new_parent,
                                 std::string_view new_name, RenameFlags flags) {
-  if (!flags.no_replace && !flags.exchange)
-    APPENDFS_RETURN_IF_ERROR(ReportBeforeRemoval(new_parent, new_name));
+  v1::Attributes replaced;
+  if (!flags.no_replace && !flags.exchange) {
+    APPENDFS_ASSIGN_OR_RETURN(replaced, ReportBeforeRemoval(new_parent, new_name));
+  }
+  RemovalScope removal(*components_, replaced);
   v1::RenameRequest request;
   request.set_parent(parent.value());
   request.set_name(std::string(name));
@@ -346,6 +385,8 @@ absl::Status ClientImpl::Rename(InodeId parent, std::string_view name, InodeId n
   const MetaCache::Version version = components_->CacheVersion();
   const auto response = MutateAfterClose(*components_, request);
   AfterFailure(response.status());
+  if (response.ok() && response->replaced_inode() != response->inode())
+    removal.Confirm(InodeId(response->replaced_inode()));
   if (response.ok()) components_->RecordName(new_parent, new_name, response->inode());
   if (response.ok()) files_.SetTemporary(InodeId(response->inode()), false);
   if (meta_cache_ && response.ok())

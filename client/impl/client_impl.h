@@ -129,8 +129,10 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
                                                      const OpenOptions& options);
   // Calls OpenFiles::ReportBeforeRemoval for the file with this name, if there is one. Fails only
   // if the master is unavailable or the caller was interrupted.
-  absl::Status ReportBeforeRemoval(InodeId parent, std::string_view name);
-  absl::Status Remove(InodeId parent, std::string_view name, bool directory);
+  // Returns the file's attributes, which are empty if they are not known.
+  absl::StatusOr<v1::Attributes> ReportBeforeRemoval(InodeId parent, std::string_view name);
+  // Returns the inode that had the name.
+  absl::StatusOr<InodeId> Remove(InodeId parent, std::string_view name, bool directory);
 
   const std::unique_ptr<ClientComponents> components_;
   MetaCache* const meta_cache_;  // null if metadata is not cached

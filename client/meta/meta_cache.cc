@@ -10,6 +10,7 @@ namespace {
 constexpr uint32_t kNamesPerMiss = 64;
 // Leaves most of the cache to other directories.
 constexpr uint32_t kMaxListedNames = 32'768;
+constexpr size_t kMinNamesBetweenPrunes = 256;
 
 // Returns true if the entry can change only through the master, that is, the file is not growing.
 bool IsStable(const v1::Entry& entry) {
@@ -23,6 +24,11 @@ MetaCache::Version MetaCache::CurrentVersion() const {
   Version version;
   version.value = changes_;
   return version;
+}
+
+size_t MetaCache::name_count() const {
+  absl::MutexLock lock(&mutex_);
+  return names_.size();
 }
 
 std::optional<v1::Entry> MetaCache::FindName(InodeId parent, std::string_view name) const {
@@ -221,6 +227,7 @@ void MetaCache::DropAll() {
   bulk_invalidations_.clear();
   nodes_.Clear();
   names_.Clear();
+  prune_at_ = 0;
 }
 
 MetaCache::Node& MetaCache::NodeOf(InodeId inode) {
@@ -240,11 +247,29 @@ void MetaCache::PutReadEntry(const v1::Entry& entry) {
 
 void MetaCache::PutName(InodeId parent, std::string_view name, const Name& meaning) {
   const uint64_t since = NodeOf(parent).since;
+  if (names_.size() >= prune_at_) PruneNames();
   if (names_.is_full()) EvictOldestName();
   Name& known = names_[{parent, std::string(name)}];
   if (known.since == since && meaning.index != 0 && meaning.index <= known.index) return;
   known = meaning;
   known.since = since;
+  known.set_at = changes_;
+}
+
+void MetaCache::PruneNames() {
+  size_t live = 0;
+  names_.EraseIf([&](const auto& key, const Name& name) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    Node* const directory = nodes_.Find(key.first);
+    if (directory == nullptr || directory->since != name.since) return true;
+    const bool was_removed = !name.inode && name.index != 0;
+    if (!was_removed) ++live;
+    if (!was_removed || name.set_at > last_pruned_) return false;
+    // Without the entry's index, the late response to an earlier create would revive the name.
+    directory->read = std::max(directory->read, name.set_at);
+    return true;
+  });
+  last_pruned_ = changes_;
+  prune_at_ = names_.size() + live + kMinNamesBetweenPrunes;
 }
 
 void MetaCache::EvictOldestName() {

@@ -38,6 +38,7 @@ class MetaCache final : public MasterClient::Watcher {
     uint64_t value = 0;
   };
   Version CurrentVersion() const;
+  size_t name_count() const;
 
   // FindName and FindEntry return the cached entry of a name or inode, or nullopt on a miss. An
   // empty entry means that the name does not exist. For a growing file, no chunk or epoch after the
@@ -88,16 +89,17 @@ class MetaCache final : public MasterClient::Watcher {
 
  private:
   struct Name {
-    InodeId inode;       // unset for a negative entry
-    uint64_t index = 0;  // log index of the local mutation that set the name; 0 for a read
-    uint64_t since = 0;  // the name is valid only while this equals its directory's Node::since
+    InodeId inode;        // unset for a negative entry
+    uint64_t index = 0;   // log index of the local mutation that set the name; 0 for a read
+    uint64_t since = 0;   // the name is valid only while this equals its directory's Node::since
+    uint64_t set_at = 0;  // cache version when the name was set
   };
   struct Node {
     std::optional<v1::Entry> entry;
     uint64_t entry_index = 0;  // log index of the newest local mutation that set `entry`
     bool whole = false;        // the directory is fully cached, so other names do not exist
     uint64_t since = 0;        // cache version when the node was created and its lease began
-    uint64_t read = 0;         // version when a read last added a name
+    uint64_t read = 0;         // version when a read last added a name; see also PruneNames
     uint64_t entry_read = 0;   // version when a read last set `entry`
     uint32_t misses = 0;       // lookups in the directory that the master answered with NO_ENTRY
     uint32_t list_at = 2;      // the number of misses at which to list the directory
@@ -127,6 +129,8 @@ class MetaCache final : public MasterClient::Watcher {
   void PutReadEntry(const v1::Entry& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void PutName(InodeId parent, std::string_view name, const Name& meaning)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Drops the names of invalidated directories, and those that this client has removed a while ago.
+  void PruneNames() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void EvictOldestName() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void PutReadName(InodeId parent, std::string_view name, InodeId inode)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -140,6 +144,8 @@ class MetaCache final : public MasterClient::Watcher {
   LruMap<InodeId, Node> nodes_ ABSL_GUARDED_BY(mutex_){kMaxNames};
   LruMap<std::pair<InodeId, std::string>, Name> names_ ABSL_GUARDED_BY(mutex_){kMaxNames};
   uint64_t changes_ ABSL_GUARDED_BY(mutex_) = 0;
+  size_t prune_at_ ABSL_GUARDED_BY(mutex_) = 0;       // a size of `names_`
+  uint64_t last_pruned_ ABSL_GUARDED_BY(mutex_) = 0;  // a cache version
   uint64_t all_changed_ ABSL_GUARDED_BY(mutex_) = 0;
   std::deque<BulkInvalidation> bulk_invalidations_ ABSL_GUARDED_BY(mutex_);
   // Version of the last change, by inode shard.

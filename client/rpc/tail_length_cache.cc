@@ -37,6 +37,7 @@ uint64_t TailLengthCache::OnRequest(const std::vector<Tail>& tails) {
 void TailLengthCache::OnAnswer(uint64_t request, const Tail& tail,
                                const std::optional<TailLength>& length, Duration sent,
                                Duration until) {
+  if (known_.size() >= prune_at_) PruneExpired(sent);
   Known* const found = known_.Find(tail.handle);
   if (found == nullptr || found->epoch != tail.epoch) return;
   Known& known = *found;
@@ -56,6 +57,13 @@ void TailLengthCache::OnAppended(const LengthChange& change) {
   if (change.end.bytes() < known.base_offset) return;
   known.length.length = std::max(known.length.length, change.end - FileOffset(known.base_offset));
   known.length.mtime_ns = std::max(known.length.mtime_ns, change.mtime_ns);
+}
+
+void TailLengthCache::PruneExpired(Duration now) {
+  known_.EraseIf([now](ChunkHandle, const Known& known) {
+    return known.pending_request == 0 && std::max(known.until, known.busy_until) <= now;
+  });
+  prune_at_ = 2 * known_.size() + kMinPruned;
 }
 
 void TailLengthCache::Drop(Known& known) {

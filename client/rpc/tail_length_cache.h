@@ -65,8 +65,11 @@ class TailLengthCache {
   // come.
   void OnSeen(ChunkHandle handle, uint64_t length);
   void OnLost() { known_.Clear(); }
+  size_t size() const { return known_.size(); }
 
  private:
+  static constexpr size_t kMinPruned = 128;  // a smaller cache keeps its expired lengths
+
   struct Known {
     Epoch epoch;  // the epoch that `length` belongs to
     uint64_t base_offset = 0;
@@ -77,9 +80,11 @@ class TailLengthCache {
     Duration busy_until = Duration::min();
   };
   void Drop(Known& known);
+  void PruneExpired(Duration now);
 
   LruMap<ChunkHandle, Known> known_{kMaxEntries};
   uint64_t requests_ = 0;
+  size_t prune_at_ = kMinPruned;
 };
 
 }  // namespace appendfs

@@ -15,6 +15,10 @@ constexpr Duration kVerifyRetry = std::chrono::milliseconds(100);
 constexpr Duration kNameValidity = std::chrono::milliseconds(250);
 constexpr Duration kMinTransitMargin = std::chrono::milliseconds(100);
 
+bool HasFoundNoFile(const DeliveryVerifier::Delivery& delivery) {
+  return HasReason(delivery.outcome, v1::NO_ENTRY);
+}
+
 }  // namespace
 
 DeliveryVerifier::DeliveryVerifier(MasterClient& master, const Clock& clock, Executor& thread,
@@ -117,16 +121,32 @@ absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deli
     check_session_();
   }
   const auto is_appended = [](const Delivery& one) { return one.outcome.ok(); };
-  if (!deliveries.empty() && std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
+  if (!deliveries.empty() && std::ranges::none_of(deliveries, is_appended))
+    return std::ranges::any_of(deliveries, HasFoundNoFile) ? VerifyRemoved(inode, deliveries)
+                                                           : absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const bool has_name, Report(inode, deliveries, deadline));
-  if (absl::MutexLock lock(&mutex_); names_.contains(inode))
+  if (absl::MutexLock lock(&mutex_); names_.Find(inode) != nullptr)
     names_[inode] = {has_name, clock_.Monotonic() + kNameValidity};
-  if (has_name) return absl::OkStatus();
+  return has_name ? absl::OkStatus() : VerifyRemoved(inode, deliveries);
+}
+
+absl::Status DeliveryVerifier::VerifyRemoved(InodeId inode, std::vector<Delivery>& deliveries) {
+  // The master shows a removal to other requests before it responds to the removal itself.
+  const OwnRemoval own = spool_.OwnRemovalOf(inode);
+  if (own.in_flight > 0)
+    return MakeError(v1::NOT_READY, "the master has not yet confirmed the removal of a file");
   const absl::Status removed =
       MakeError(v1::NO_ENTRY, "the file was removed while its records were in the spool");
-  for (Delivery& one : deliveries)
-    if (is_appended(one)) one.outcome = removed;
-  spool_.OnUnlinked(inode, removed);
+  bool may_abandon = deliveries.empty();
+  for (Delivery& one : deliveries) {
+    if (one.sequence <= own.through) {
+      if (HasFoundNoFile(one)) one.outcome = absl::OkStatus();
+    } else if (one.outcome.ok()) {
+      one.outcome = removed;
+      may_abandon = true;
+    }
+  }
+  if (may_abandon) spool_.OnUnlinked(inode, removed);
   return absl::OkStatus();
 }
 

@@ -12,6 +12,7 @@
 #include "client/spool/spool_session.h"
 #include "common/clock.h"
 #include "common/executor.h"
+#include "common/util/lru_map.h"
 
 namespace appendfs {
 
@@ -19,7 +20,8 @@ namespace appendfs {
 // saved in refused/. An acknowledgement alone is not enough: a removed file accepts appends for as
 // long as an open handle or the trash keeps its inode, and then the records vanish with it. So the
 // verifier asks the master after the append whether the file still has a name. Asking before would
-// miss a batch that was already in flight when the network was cut.
+// miss a batch that was already in flight when the network was cut. Batches that were spooled
+// before this client itself removed the file are deleted with it, as on a local disk.
 //
 // The same request reports when late batches were written (docs/design/time-index.md). So they stay
 // in the spool until the master has stored that.
@@ -65,6 +67,8 @@ class DeliveryVerifier {
   void Run();
   // Replaces each outcome by the verdict: OK, or why the batch belongs in refused/.
   absl::Status Verify(InodeId inode, std::vector<Delivery>& deliveries, Duration deadline);
+  // Like Verify, for a log that has no name.
+  absl::Status VerifyRemoved(InodeId inode, std::vector<Delivery>& deliveries);
   // Reports the late ones among `deliveries`, and returns whether the log still has a name.
   absl::StatusOr<bool> Report(InodeId inode, const std::vector<Delivery>& deliveries,
                               Duration deadline);
@@ -86,7 +90,7 @@ class DeliveryVerifier {
     bool has_name = false;
     Duration valid_until = Duration::min();
   };
-  std::map<InodeId, NameCheck> names_ ABSL_GUARDED_BY(mutex_);  // the logs passed to HasName
+  LruMap<InodeId, NameCheck> names_ ABSL_GUARDED_BY(mutex_){1024};  // the logs passed to HasName
   bool scheduled_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };

@@ -24,6 +24,11 @@ class PathCache {
     names_[inode] = {parent, std::string(name)};
   }
 
+  void Erase(InodeId inode) {
+    absl::MutexLock lock(&mutex_);
+    names_.Erase(inode);
+  }
+
   // Returns "/web/app.log", or only its end ("app.log") if a parent directory is unknown. Returns
   // an empty string if the inode is unknown.
   std::string PathOf(InodeId inode, InodeId root) {

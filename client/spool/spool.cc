@@ -190,6 +190,11 @@ void Spool::OnUnlinked(InodeId inode, const absl::Status& why) {
   if (const auto file = Find(inode)) file->OnUnlinked(why);
 }
 
+OwnRemoval Spool::OwnRemovalOf(InodeId inode) const {
+  const auto file = Find(inode);
+  return file ? file->own_removal() : OwnRemoval();
+}
+
 absl::StatusOr<std::vector<SpoolBacklog>> Spool::FindBacklogs(const std::string& file) {
   const auto found = std::make_shared<PendingAnswer<std::vector<SpoolBacklog>>>();
   {

@@ -40,6 +40,7 @@ class Spool {
     virtual void OnFreed(uint64_t /*bytes*/) {}
     // The file has no name any more. The appender may call Discard with `why`. Any thread.
     virtual void OnUnlinked(const absl::Status& /*why*/) {}
+    virtual OwnRemoval own_removal() const { return {}; }
     // An operator wants the file's records deleted. The appender calls Discard. Any thread.
     virtual void OnDrop() {}
     // A batch of a provisional inode was saved in refused/.
@@ -92,6 +93,7 @@ class Spool {
   void Discard(InodeId inode, Sequence through, const absl::Status& refusal);
   // Calls File::OnUnlinked, if the file has batches.
   void OnUnlinked(InodeId inode, const absl::Status& why);
+  OwnRemoval OwnRemovalOf(InodeId inode) const;
   // See SpoolCore::FindBacklogs. Waits for the spool's thread.
   absl::StatusOr<std::vector<SpoolBacklog>> FindBacklogs(const std::string& file);
   // Deletes all records of these logs, and waits until no file in the directory contains them.

@@ -42,6 +42,12 @@ struct SequenceRange {
   }
 };
 
+// Which spooled batches of a log this client has itself deleted, by removing the log's file.
+struct OwnRemoval {
+  Sequence through;
+  int in_flight = 0;  // requests that may raise `through`
+};
+
 // What a spool directory has of one log.
 struct SpoolBacklog {
   InodeId inode;

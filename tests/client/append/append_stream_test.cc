@@ -133,6 +133,19 @@ TEST_F(AppendStreamTest, Batches_ArriveInOrder_AndAreAnswered) {
   EXPECT_EQ(received_.payload, expected);
 }
 
+TEST_F(AppendStreamTest, DestroyedSinks_AreForgotten) {
+  auto stream = Stream();
+  // A deleter lives until the last weak pointer is gone, so the copies of `token` count those.
+  const auto token = std::make_shared<int>();
+  for (uint64_t handle = 100; handle < 1100; ++handle)
+    stream->Attach(ChunkHandle(handle),
+                   std::shared_ptr<AppendSink>(sink_.get(), [token](AppendSink*) {}));
+  EXPECT_LT(token.use_count(), 50);
+  ASSERT_TRUE(stream->Send(Batch(1, "x")));
+  stream->Flush();
+  EXPECT_TRUE(sink_->AwaitOutcomes(1));
+}
+
 TEST_F(AppendStreamTest, UnawaitedBatches_ShareMessages) {
   auto stream = Stream();
   ASSERT_TRUE(stream->Send(Batch(1, "x")));

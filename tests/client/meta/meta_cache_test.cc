@@ -46,6 +46,14 @@ class MetaCacheTest : public ::testing::Test {
     const std::optional<v1::Entry> entry = cache_.FindEntry(inode);
     return entry ? entry->attributes().mode() : 0;
   }
+  void CreateAndRemoveManyFiles() {
+    for (uint64_t number = 100; number < 5000; ++number) {
+      const std::string name = std::to_string(number);
+      cache_.OnCreated(cache_.CurrentVersion(), kDirectory, name, EntryOf(InodeId(number)),
+                       After());
+      cache_.OnRemoved(cache_.CurrentVersion(), kDirectory, name, InodeId(number), After());
+    }
+  }
 
   MetaCache cache_;
   uint64_t last_index_ = 0;
@@ -58,6 +66,33 @@ TEST_F(MetaCacheTest, Answer_IsCached) {
   EXPECT_EQ(Find(kDirectory, "f"), "10");
   EXPECT_EQ(Find(kDirectory, "g"), "absent");
   EXPECT_TRUE(cache_.FindEntry(kFile));
+}
+
+TEST_F(MetaCacheTest, RemovedNames_ArePruned_AndLiveOnesStay) {
+  cache_.CachePage(cache_.CurrentVersion(), kDirectory, {}, /*whole=*/true);
+  Insert("f", kFile);
+  CreateAndRemoveManyFiles();
+  EXPECT_LT(cache_.name_count(), 600u);
+  EXPECT_EQ(Find(kDirectory, "f"), "10");
+  EXPECT_EQ(Find(kDirectory, "100"), "absent");
+}
+
+TEST_F(MetaCacheTest, NamesOfInvalidatedDirectory_ArePruned) {
+  for (int number = 0; number < 5000; ++number) {
+    Insert(std::to_string(number), kFile);
+    cache_.OnLocalChange({kDirectory});
+  }
+  EXPECT_LT(cache_.name_count(), 600u);
+}
+
+TEST_F(MetaCacheTest, LateCreateResponse_AfterItsRemovalWasPruned_DoesNotReviveTheName) {
+  Insert("f", kFile);
+  const MetaCache::Version before = cache_.CurrentVersion();
+  const v1::AfterChange created = After();
+  cache_.OnRemoved(before, kDirectory, "late", kNew, After());
+  CreateAndRemoveManyFiles();
+  cache_.OnCreated(before, kDirectory, "late", EntryOf(kNew), created);
+  EXPECT_FALSE(cache_.HasCurrentName(cache_.CurrentVersion(), kDirectory, "late", kNew));
 }
 
 TEST_F(MetaCacheTest, Change_DropsAttributesAndNames) {

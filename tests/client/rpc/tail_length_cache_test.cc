@@ -35,6 +35,16 @@ class TailLengthCacheTest : public testing::Test {
   TailLengthCache cache_;
 };
 
+TEST_F(TailLengthCacheTest, ExpiredLengths_ArePruned) {
+  Answer(cache_.OnRequest({TailAt(1), TailAt(2)}), TailAt(1), 10);
+  for (uint64_t handle = 3; handle < 2000; ++handle)
+    cache_.OnAnswer(cache_.OnRequest({TailAt(handle)}), TailAt(handle), TailLength(),
+                    milliseconds(handle), milliseconds(handle + 1));
+  EXPECT_LT(cache_.size(), 200u);
+  EXPECT_EQ(LengthOf(TailAt(1)), 10u);
+  EXPECT_TRUE(cache_.Find(TailAt(2), kNow).in_flight);
+}
+
 TEST_F(TailLengthCacheTest, Length_IsCachedUntilItsLeaseExpires) {
   const uint64_t request = cache_.OnRequest({TailAt(1), TailAt(2)});
   EXPECT_TRUE(cache_.Find(TailAt(1), kNow).in_flight);

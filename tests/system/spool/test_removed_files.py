@@ -1,0 +1,61 @@
+"""Removed files leave nothing behind on a host that logs."""
+
+import contextlib
+import os
+import signal
+from collections.abc import Iterator
+
+import pytest
+
+from cluster import PATIENCE, Cluster
+from rotation.logger_mount import logger_mount
+from rotation.logs import opened, write_synced
+from tools import wait_until
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    with contextlib.closing(Cluster(mounts=1)) as one:
+        yield one
+
+
+@contextlib.contextmanager
+def chunkservers_paused(cluster: Cluster) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for process in cluster.status()["processes"]:
+            if process["role"] == "chunkserver":
+                stack.callback(os.kill, process["pid"], signal.SIGCONT)
+                os.kill(process["pid"], signal.SIGSTOP)
+        yield
+
+
+def test_own_removal_deletes_only_the_records_before_it(cluster: Cluster) -> None:
+    names = ("unlinked", "replaced", "linked", "foreign", "continued")
+    for name in (*names, "new"):
+        os.mknod(cluster.m / name)
+    os.link(cluster.m / "linked", cluster.m / "link")
+    with logger_mount(cluster, "host") as host:
+        with opened(host.point / "continued") as continued, chunkservers_paused(cluster):
+            for name in names:
+                with opened(host.point / name) as log:
+                    write_synced(log, b"before\n")
+            for name in ("unlinked", "linked", "continued"):
+                (host.point / name).unlink()
+            (host.point / "new").rename(host.point / "replaced")
+            for name in ("foreign", "link"):
+                (cluster.m / name).unlink()
+            write_synced(continued, b"after\n")
+        host.await_drained()
+    refused = {path.stem: path.read_text() for path in cluster.dir.glob("spool-host/refused/*")}
+    assert refused == {"foreign": "before\n", "linked": "before\n", "continued": "after\n"}
+
+
+def test_kernel_forgets_the_files_that_another_host_has_removed(cluster: Cluster) -> None:
+    never_evicted = 256  # kMinEntriesToEvict
+    names = [f"job-{number}" for number in range(2 * never_evicted)]
+    with logger_mount(cluster, "host") as host:
+        for name in names:
+            os.mknod(host.point / name)
+            (cluster.m / name).unlink()
+        wait_until(lambda: cluster.json("mount-stats", host.point)["inodes"] <= never_evicted,
+                   PATIENCE, "the kernel has forgotten the files")
