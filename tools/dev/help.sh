@@ -189,6 +189,7 @@ open one, or N chunkservers with three.
 
   aged         a cluster after a year of daily rotations: scans, size limits, memory and starts
   archive      appends while archiving, the age of the archive, cold reads, and a restore
+  churn        memory, descriptors and disk after one and ten rounds of files, hosts and rotations
   clients      a master with 1,000 clients: memory, and the time to serve all after a restart
   compression  the space that logs take, and reads of raw and compressed data
   consensus    metadata operations on three masters and on one
