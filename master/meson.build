@@ -119,9 +119,12 @@ master_auth_sources = files(
 master_jobs_sources = files(
   'jobs/catalogue.cc',
   'jobs/dedup_trimmer.cc',
+  'jobs/job_runner.cc',
+  'jobs/policy_feed.cc',
   'jobs/quota_counter.cc',
   'jobs/quota_trash_scan.cc',
   'jobs/retention_clock.cc',
+  'jobs/rule_scheduler.cc',
   'jobs/settings.cc',
   'jobs/trash.cc',
   'jobs/trash_clock.cc')
@@ -130,7 +133,7 @@ master_jobs_sources = files(
 master_expiry_sources = files(
   'expiry/current_log.cc',
   'expiry/expiry_clock.cc',
-  'expiry/expiry_driver.cc',
+  'expiry/expiry_monitor.cc',
   'expiry/expiry_job.cc',
   'expiry/expiry_scan.cc',
   'expiry/rotated_by_age.cc',

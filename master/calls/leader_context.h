@@ -20,7 +20,7 @@ class ActivityMonitor;
 class Archiver;
 class Audit;
 class Credentials;
-class ExpiryDriver;
+class ExpiryMonitor;
 class Identities;
 class Locks;
 class PeerRegistry;
@@ -45,7 +45,7 @@ struct LeaderContext {
   PeerRegistry* peers = nullptr;
   std::shared_ptr<Credentials> credentials;  // this process's TLS credentials; may be null
   // Background jobs that contribute to the cluster's status. Null if they do not run.
-  const ExpiryDriver* expiry = nullptr;
+  const ExpiryMonitor* expiry = nullptr;
   Archiver* archiver = nullptr;
   Locks* locks = nullptr;              // null if there are no file locks
   RotationDriver* rotation = nullptr;  // null if logs are not rotated

@@ -1,11 +1,6 @@
 #pragma once
 
-#include <cstdint>
-#include <memory>
-
-#include "common/clock.h"
-#include "common/executor.h"
-#include "master/tables/meta_log.h"
+#include "master/jobs/leader_job.h"
 
 namespace appendfs {
 
@@ -13,19 +8,16 @@ namespace appendfs {
 // parked last chunk. The next append would do that too, but a log file that is never appended to
 // again could keep entries for a thousand mounts forever, in a record that every stat reads. Scans
 // all files and then all dormant entries once a day, one batch per second; a new leader restarts
-// the scan. Owned by `LeaderState`. The log must be stopped before this is destroyed.
-class DedupTrimmer {
+// the scan.
+class DedupTrimmer final : public LeaderJob {
  public:
-  // `executor` must be dedicated to this object.
-  DedupTrimmer(MetaLog& log, const Clock& clock, std::unique_ptr<Executor> executor);
+  absl::StatusOr<JobStep> Step() override;
+  void OnResult(const v1::MetaResult& result) override;
 
  private:
-  void Step(const v1::ForgetClientsOp& batch, Executor& executor);
-
-  MetaLog& log_;
-  const Clock& clock_;
-  // Declared last because its tasks use the other members.
-  const std::unique_ptr<Executor> executor_;
+  static constexpr Duration kBatchPause = std::chrono::seconds(1);
+  v1::ForgetClientsOp batch_;
+  Duration pause_ = kBatchPause;  // before the next batch
 };
 
 }  // namespace appendfs

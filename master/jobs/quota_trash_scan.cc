@@ -8,6 +8,7 @@
 #include "master/state/expiry_rules.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
+#include "master/tables/layout.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -17,21 +18,10 @@ constexpr int kMaxExaminedForQuotas = 5000, kMaxPurgedForQuotas = 100;
 // The scan restarts, because the retention of skipped files may have expired.
 constexpr Duration kQuotaRescanInterval = std::chrono::minutes(1);
 
-absl::StatusOr<std::map<uint64_t, uint64_t>> ExcessByQuota(const KeyValueReader& tables) {
-  std::map<uint64_t, uint64_t> excess;
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_rules, MayHaveExpiryRules(tables));
-  if (!has_rules) return excess;
-  // A subtree that was moved away stays charged to its old quota until it has been counted.
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_counting, IsCountingAny(tables));
-  if (is_counting) return excess;
-  APPENDFS_RETURN_IF_ERROR(ForEachPolicy(tables, [&](uint64_t id, const v1::QuotaRecord& policy) {
-    const uint64_t above = policy.expiry().above_bytes(), quota = policy.max_bytes();
-    const uint64_t wanted = quota - quota / 20;
-    if (SizeLimitUnderQuota(above, quota) != above && policy.used_bytes() > wanted &&
-        !IsRulePaused(tables, policy.expiry()).value_or(true))
-      excess[id] = policy.used_bytes() - wanted;
-  }));
-  return excess;
+uint64_t BytesToFree(const v1::QuotaRecord& policy) {
+  const uint64_t above = policy.expiry().above_bytes(), quota = policy.max_bytes();
+  if (policy.removed() || SizeLimitUnderQuota(above, quota) == above) return 0;
+  return policy.used_bytes() - std::min(policy.used_bytes(), quota - quota / 20);
 }
 
 // Returns true if the file has to be purged, and then subtracts it from `excess`.
@@ -56,6 +46,27 @@ absl::StatusOr<bool> TakeFromExcess(const KeyValueReader& tables, InodeId inode,
 }
 
 }  // namespace
+
+absl::StatusOr<std::map<uint64_t, uint64_t>> QuotaTrashScan::ExcessByQuota(
+    const KeyValueReader& tables) {
+  APPENDFS_RETURN_IF_ERROR(policies_.Poll(tables, [this](uint64_t id, const auto& policy) {
+    nearly_full_.erase(id);
+    if (BytesToFree(policy) != 0) nearly_full_.insert(id);
+  }));
+  std::map<uint64_t, uint64_t> excess;
+  if (nearly_full_.empty()) return excess;
+  // A subtree that was moved away stays charged to its old quota until it has been counted.
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_counting, IsCountingAny(tables));
+  if (is_counting) return excess;
+  for (const uint64_t id : nearly_full_) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto policy, GetRecord<v1::QuotaRecord>(tables, Table::kQuotas,
+                                                                            layout::QuotaKey(id)));
+    if (policy && BytesToFree(*policy) != 0 &&
+        !IsRulePaused(tables, policy->expiry()).value_or(true))
+      excess[id] = BytesToFree(*policy);
+  }
+  return excess;
+}
 
 absl::StatusOr<v1::PurgeTrashOp> QuotaTrashScan::NextStep(const KeyValueReader& tables,
                                                           Duration now) {

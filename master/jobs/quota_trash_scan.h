@@ -2,10 +2,12 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 
 #include "common/clock.h"
 #include "common/status.h"
+#include "master/jobs/policy_feed.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
 
@@ -16,11 +18,17 @@ namespace appendfs {
 // so expiry alone would leave the quota used up. Owned by Trash; not thread-safe.
 class QuotaTrashScan {
  public:
+  explicit QuotaTrashScan(PolicyFeed& policies) : policies_(policies) {}
+
   // Returns the oldest files that bring such quotas back to 95 %. Does a bounded amount of work,
   // and continues in the next call.
   absl::StatusOr<v1::PurgeTrashOp> NextStep(const KeyValueReader& tables, Duration now);
 
  private:
+  absl::StatusOr<std::map<uint64_t, uint64_t>> ExcessByQuota(const KeyValueReader& tables);
+
+  PolicyFeed& policies_;
+  std::set<uint64_t> nearly_full_;       // quota ids, according to `policies_`
   std::map<uint64_t, uint64_t> excess_;  // the bytes to free, by quota id
   std::string after_;                    // the key up to which the trash has been scanned
   Duration started_at_{};

@@ -8,6 +8,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/path_prefix.h"
+#include "master/jobs/job_runner.h"
 #include "master/state/ops/trash_table.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -110,16 +111,14 @@ absl::StatusOr<ClusterSpace::Shortage> SpaceHeldBy(const KeyValueReader& tables,
 
 }  // namespace
 
-Trash::Trash(MetaLog& log, ChunkManager& chunks, const Clock& clock,
-             std::unique_ptr<Executor> executor, ClusterEvents& events)
+Trash::Trash(MetaLog& log, ChunkManager& chunks, const Clock& clock, PolicyFeed& policies,
+             ClusterEvents& events)
     : log_(log),
       chunks_(chunks),
       clock_(clock),
       events_(events),
       time_(clock, SavedTime(*log.Snapshot())),
-      executor_(std::move(executor)) {
-  executor_->Post([this, &work = *executor_] { Tick(work); });
-}
+      quota_scan_(policies) {}
 
 void Trash::Propose(v1::MetaOp op, Done<v1::MetaResult> done) {
   op.set_now_ns(clock_.WallNanos());
@@ -127,15 +126,10 @@ void Trash::Propose(v1::MetaOp op, Done<v1::MetaResult> done) {
                [this, done = std::move(done)](absl::StatusOr<v1::MetaResult> result) mutable {
                  if (!result.ok()) return std::move(done)(result.status());
                  if (result->has_error()) return std::move(done)(FromProto(result->error()));
-                 Discard(*result);
+                 if (const auto& garbage = result->garbage(); !garbage.empty())
+                   chunks_.AddGarbage(std::vector<ChunkHandle>(garbage.begin(), garbage.end()));
                  std::move(done)(*std::move(result));
                });
-}
-
-void Trash::Discard(const v1::MetaResult& result) {
-  std::vector<ChunkHandle> garbage;
-  for (uint64_t handle : result.garbage()) garbage.emplace_back(handle);
-  if (!garbage.empty()) chunks_.AddGarbage(std::move(garbage));
 }
 
 uint64_t Trash::ReadClock() {
@@ -156,27 +150,22 @@ absl::StatusOr<bool> Trash::MustSaveTime(uint64_t time) const {
   return IsInUse(*log_.Snapshot());
 }
 
-void Trash::Tick(Executor& executor) {
+absl::StatusOr<JobStep> Trash::Step() {
   const uint64_t time = ReadClock();
-  absl::StatusOr<v1::PurgeTrashOp> step = NextStep(time);
-  const absl::StatusOr<bool> saves_time = MustSaveTime(time);
-  if (!step.ok()) LOG(ERROR) << "the trash cannot be read: " << step.status().message();
-  if (!step.ok() || (step->inodes().empty() && !saves_time.value_or(false)))
-    return executor.PostAfter(kTrashTick, [this, &executor] { Tick(executor); });
-  if (step->inodes().empty()) saved_time_ = time;
-  v1::MetaOp op;
-  *op.mutable_purge_trash() = *std::move(step);
-  op.set_now_ns(time);
-  log_.Propose(std::move(op), [this, &executor](const absl::StatusOr<v1::MetaResult>& result) {
-    if (!result.ok()) return;  // the metadata log has failed, which stops the master
-    if (result->has_error()) {
-      LOG(ERROR) << "the trash cannot be purged: " << result->error().message();
-      return executor.PostAfter(kTrashTick, [this, &executor] { Tick(executor); });
-    }
-    Discard(*result);
-    if (result->id() != 0) LOG(INFO) << "purged " << result->id() << " files from the trash";
-    executor.Post([this, &executor] { Tick(executor); });
-  });
+  APPENDFS_ASSIGN_OR_RETURN(v1::PurgeTrashOp purge, NextStep(time));
+  if (purge.inodes().empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool saves_time, MustSaveTime(time));
+    if (!saves_time) return JobStep{.wait = kTrashTick};
+    saved_time_ = time;
+  }
+  JobStep step;
+  *step.op.emplace().mutable_purge_trash() = std::move(purge);
+  step.op->set_now_ns(time);
+  return step;
+}
+
+void Trash::OnResult(const v1::MetaResult& result) {
+  LOG_IF(INFO, result.id() != 0) << "purged " << result.id() << " files from the trash";
 }
 
 absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
@@ -228,9 +217,7 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
   }
   if (reached_end) lacks_space_ = to_free_.any();
   if (reached_end && step.inodes().empty()) to_free_ = {};
-  // Without a live chunkserver, nothing has confirmed that the metadata is current.
-  if (step.inodes().empty() && space.is_reclaiming && space.total_bytes != 0)
-    return NextStepForQuotas(*tables);
+  if (step.inodes().empty() && MayChooseFilesToDelete(space)) return NextStepForQuotas(*tables);
   return step;
 }
 

@@ -2,14 +2,13 @@
 
 #include <atomic>
 #include <cstdint>
-#include <memory>
 #include <string>
 
 #include "absl/functional/any_invocable.h"
 #include "common/clock.h"
-#include "common/executor.h"
 #include "master/base/events.h"
 #include "master/chunks/chunk_manager.h"
+#include "master/jobs/leader_job.h"
 #include "master/jobs/quota_trash_scan.h"
 #include "master/jobs/trash_clock.h"
 #include "master/tables/meta_log.h"
@@ -22,16 +21,18 @@ namespace appendfs {
 // first) when free space runs out, and serves users' requests. Works in small steps, so that other
 // metadata operations never wait long and a new leader can continue with the next step.
 //
-// Owned by `LeaderState`. The log must be stopped before this is destroyed. Thread-safe; callbacks
-// run on the log's thread or before the call returns.
-class Trash {
+// Owned by `LeaderJobs`. The log must be stopped before this is destroyed. The methods for requests
+// are thread-safe; their callbacks run on the log's thread or before the call returns.
+class Trash final : public LeaderJob {
  public:
   template <class Response>
   using Done = absl::AnyInvocable<void(absl::StatusOr<Response>) &&>;
 
-  // `executor` must be dedicated to this object.
-  Trash(MetaLog& log, ChunkManager& chunks, const Clock& clock, std::unique_ptr<Executor> executor,
+  Trash(MetaLog& log, ChunkManager& chunks, const Clock& clock, PolicyFeed& policies,
         ClusterEvents& events = *ClusterEvents::None());
+
+  absl::StatusOr<JobStep> Step() override;
+  void OnResult(const v1::MetaResult& result) override;
 
   void Set(const v1::SetTrashRequest& request, Done<v1::SetTrashResponse> done);
   // Returns one page of the trash. Blocks for up to two seconds while it queries chunkservers for
@@ -43,7 +44,6 @@ class Trash {
   void Purge(const v1::PurgeTrashRequest& request, Done<v1::PurgeTrashResponse> done);
 
  private:
-  void Tick(Executor& executor);
   // Returns the next batch of files to purge automatically.
   absl::StatusOr<v1::PurgeTrashOp> NextStep(uint64_t time);
   absl::StatusOr<v1::PurgeTrashOp> NextStepForQuotas(const KeyValueReader& tables);
@@ -54,14 +54,12 @@ class Trash {
   // in use.
   absl::StatusOr<bool> MustSaveTime(uint64_t time) const;
   void Propose(v1::MetaOp op, Done<v1::MetaResult> done);
-  // Passes the garbage chunks in `result` to the chunk manager for deletion.
-  void Discard(const v1::MetaResult& result);
 
   MetaLog& log_;
   ChunkManager& chunks_;
   const Clock& clock_;
   ClusterEvents& events_;
-  // The following members, up to `lacks_space_`, are only used on the executor.
+  // The following members, up to `lacks_space_`, are only used by the job.
   TrashClock time_;
   uint64_t saved_time_ = 0;  // the time last saved in the metadata
   QuotaTrashScan quota_scan_;
@@ -74,9 +72,6 @@ class Trash {
   bool lacks_space_ = false;    // purging all eligible files did not free enough space
 
   std::atomic<uint64_t> ahead_ns_ = 0;  // how far the wall clock is ahead of the trash clock
-
-  // Declared last because its tasks use the other members.
-  const std::unique_ptr<Executor> executor_;
 };
 
 }  // namespace appendfs

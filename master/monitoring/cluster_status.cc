@@ -10,7 +10,7 @@
 #include "master/archive/archiver.h"
 #include "master/auth/identities.h"
 #include "master/base/problems.h"
-#include "master/expiry/expiry_driver.h"
+#include "master/expiry/expiry_monitor.h"
 #include "master/monitoring/configuration_health.h"
 #include "master/monitoring/masters_health.h"
 #include "master/monitoring/quota_health.h"

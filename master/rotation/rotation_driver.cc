@@ -2,7 +2,6 @@
 
 #include <glog/logging.h>
 
-#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -13,35 +12,15 @@
 #include "common/util/plural.h"
 #include "common/wait.h"
 #include "master/base/problems.h"
-#include "master/chunks/tail_lengths.h"
 #include "master/state/paths.h"
-#include "master/state/reads.h"
-#include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
 
-constexpr Duration kRotationRetry = std::chrono::seconds(10);
 constexpr Duration kStopCheckInterval = std::chrono::milliseconds(100);
 constexpr int kMaxRotationProblems = 5;
 
 }  // namespace
-
-RotationDriver::RotationDriver(RotationContext context, const OpenInodes& open_inodes,
-                               ClusterEvents& events, std::unique_ptr<Executor> executor)
-    : context_(std::move(context)),
-      open_inodes_(open_inodes),
-      events_(events),
-      job_(context_.clock, {.snapshot = [this] { return context_.log.Snapshot(); },
-                            .scan_options = [this] { return ScanOptions(); },
-                            .may_rotate =
-                                [this] {
-                                  return !stopped_ && open_inodes_.IsComplete() &&
-                                         context_.chunks.CheckMetadataIsCurrent().ok();
-                                }}),
-      executor_(std::move(executor)) {
-  executor_->Post([this, &work = *executor_] { Tick(work); });
-}
 
 RotationScan::Options RotationDriver::ScanOptions() const {
   return {.time_ns = RotationTimeNs(context_),
@@ -50,65 +29,43 @@ RotationScan::Options RotationDriver::ScanOptions() const {
                 return open_inodes_.HasReportedWriter(log) || open_inodes_.HasOlderWriter(log);
               },
           .has_older_writer = [this](InodeId log) { return open_inodes_.HasOlderWriter(log); },
-          .tail_lengths =
-              [this](const auto& tails) { return QueryTailLengths(context_.chunks, tails); }};
+          .tail_lengths = tail_lengths_};
 }
 
-void RotationDriver::Tick(Executor& executor) {
-  const absl::StatusOr<RotationJob::Action> action = job_.Step();
-  if (action.ok()) {
-    if (action->report) Publish(*action->report);
-    RotateOrWarn(action->rotations);
-  } else {
-    LOG(ERROR) << "rotation cannot read the metadata: " << action.status().message();
-  }
-  executor.PostAfter(action.ok() ? action->wait : kRotationRetry,
-                     [this, &executor] { Tick(executor); });
-}
-
-std::vector<absl::StatusOr<v1::RotatedFile>> RotationDriver::Rotate(
-    const std::vector<v1::RotateOp>& ops) {
-  // The callbacks can outlive this object, and a log that has lost the leadership drops them.
-  struct Results {
+absl::StatusOr<v1::RotatedFile> RotationDriver::Rotate(const v1::RotateOp& op) {
+  // The callback can outlive this object, and a log that has lost the leadership drops it.
+  struct Result {
     absl::Mutex mutex;
-    std::vector<absl::StatusOr<v1::RotatedFile>> files;
-    size_t pending = 0;
-    bool IsComplete() const { return pending == 0; }
+    absl::StatusOr<v1::RotatedFile> file =
+        MakeError(v1::IN_DOUBT, "the leader has changed, and the file may have been rotated");
+    bool is_known = false;
   };
-  const auto results = std::make_shared<Results>();
-  results->files.assign(
-      ops.size(),
-      MakeError(v1::IN_DOUBT, "the leader has changed, and the file may have been rotated"));
-  results->pending = ops.size();
-  for (size_t i = 0; i < ops.size(); ++i)
-    RotateFile(context_, ops[i], [results, i](absl::StatusOr<v1::RotatedFile> file) {
-      absl::MutexLock lock(&results->mutex);
-      results->files[i] = std::move(file);
-      --results->pending;
-    });
-  absl::MutexLock lock(&results->mutex);
-  while (!results->IsComplete() && !stopped_)
-    Await(results->mutex, absl::Condition(std::as_const(results).get(), &Results::IsComplete),
-          kStopCheckInterval);
-  for (const absl::StatusOr<v1::RotatedFile>& file : results->files)
-    if (file.ok() && file->successor() != 0) ++rotations_;
-  return results->files;
+  const auto result = std::make_shared<Result>();
+  RotateFile(context_, op, [result](absl::StatusOr<v1::RotatedFile> file) {
+    absl::MutexLock lock(&result->mutex);
+    result->file = std::move(file);
+    result->is_known = true;
+  });
+  absl::MutexLock lock(&result->mutex);
+  while (!result->is_known && !stopped_)
+    Await(result->mutex, absl::Condition(&result->is_known), kStopCheckInterval);
+  if (result->file.ok() && result->file->successor() != 0) ++*rotations_;
+  return result->file;
 }
 
-void RotationDriver::RotateOrWarn(const std::vector<v1::RotateOp>& ops) {
-  const std::vector<absl::StatusOr<v1::RotatedFile>> results = Rotate(ops);
-  for (size_t i = 0; i < results.size(); ++i)
-    LOG_IF(WARNING, !results[i].ok())
-        << "inode=" << ops[i].inode()
-        << " was not rotated, and the next scan tries again: " << results[i].status().message();
+void RotationDriver::RotateOrWarn(const v1::RotateOp& op, std::function<void()> done) {
+  RotateFile(context_, op,
+             [count = rotations_, inode = op.inode(), done = std::move(done)](const auto& file) {
+               LOG_IF(WARNING, !file.ok())
+                   << "inode=" << inode << " was not rotated, and the next scan tries again: "
+                   << file.status().message();
+               if (file.ok() && file->successor() != 0) ++*count;
+               done();
+             });
 }
 
 void RotationDriver::Publish(const RotationJob::Report& report) {
-  {
-    absl::MutexLock lock(&mutex_);
-    const RotationJob::Report before = std::exchange(reports_[report.directory], report);
-    if (report.blocked.count == 0 || before.blocked.count != 0) return;
-  }
+  if (reports_.Replace(report).blocked.count != 0 || report.blocked.count == 0) return;
   const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
   const auto rule = NearestRotationRule(*tables, report.directory);
   if (!rule.ok() || !*rule) return;
@@ -129,12 +86,7 @@ absl::StatusOr<v1::RotationInfo> RotationDriver::Describe(const KeyValueReader& 
     info.set_state(state);
     info.set_problem(ToValidUtf8(EscapeControls(StrCat("rotation of ", info.path(), text))));
   };
-  RotationJob::Report report;
-  {
-    absl::MutexLock lock(&mutex_);
-    if (const auto found = reports_.find(rule.directory); found != reports_.end())
-      report = found->second;
-  }
+  const RotationJob::Report report = reports_.Of(rule.directory);
   APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRulePaused(tables, rule.rule));
   if (paused) {
     set_problem(v1::RotationInfo::PAUSED,
@@ -157,28 +109,15 @@ absl::StatusOr<v1::RotationInfo> RotationDriver::Describe(const KeyValueReader& 
 }
 
 absl::StatusOr<v1::ListRotationResponse> RotationDriver::List(std::string_view path) const {
-  const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
-  std::vector<DirectoryRotation> rules;
-  if (path.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(rules, AllRules<v1::RotationRule>(*tables));
-  } else {
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, DirectoryAt(*tables, path));
-    APPENDFS_ASSIGN_OR_RETURN(auto nearest, NearestRotationRule(*tables, directory));
-    if (nearest) rules.push_back(*std::move(nearest));
-  }
-  v1::ListRotationResponse response;
-  for (const DirectoryRotation& rule : rules) {
-    APPENDFS_ASSIGN_OR_RETURN(*response.add_directories(), Describe(*tables, rule));
-  }
-  std::ranges::sort(*response.mutable_directories(), {}, &v1::RotationInfo::path);
-  return response;
+  return DescribeRules<v1::RotationRule, v1::ListRotationResponse>(
+      *context_.log.Snapshot(), path, std::bind_front(&RotationDriver::Describe, this));
 }
 
 absl::Status RotationDriver::FillStatus(v1::GetStatusResponse& status) const {
   APPENDFS_ASSIGN_OR_RETURN(const v1::ListRotationResponse rules, List(""));
   v1::RotationStatus& rotation = *status.mutable_rotation();
   rotation.set_rules(static_cast<uint32_t>(rules.directories_size()));
-  rotation.set_rotations(rotations_);
+  rotation.set_rotations(*rotations_);
   int listed = 0;
   for (const v1::RotationInfo& rule : rules.directories()) {
     if (rule.problem().empty()) continue;

@@ -2,15 +2,13 @@
 
 #include <atomic>
 #include <functional>
-#include <map>
 #include <memory>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "absl/base/thread_annotations.h"
-#include "absl/synchronization/mutex.h"
-#include "common/executor.h"
 #include "master/base/events.h"
+#include "master/jobs/rule_reports.h"
 #include "master/rotation/rotate_file.h"
 #include "master/rotation/rotation_job.h"
 #include "master/sessions/open_inodes.h"
@@ -18,21 +16,26 @@
 
 namespace appendfs {
 
-// Runs `RotationJob`, and reports the state of the rules. Owned by `LeaderState`. Thread-safe.
+// Rotates files for the jobs and for operators, and reports the state of the rules. Owned by
+// `LeaderJobs`. Thread-safe.
 class RotationDriver {
  public:
-  // `executor` must be dedicated to this object.
+  using TailLengths = decltype(RotationScan::Options::tail_lengths);
   RotationDriver(RotationContext context, const OpenInodes& open_inodes, ClusterEvents& events,
-                 std::unique_ptr<Executor> executor);
-  ~RotationDriver() { Stop(); }
+                 TailLengths tail_lengths)
+      : context_(std::move(context)),
+        open_inodes_(open_inodes),
+        events_(events),
+        tail_lengths_(std::move(tail_lengths)) {}
 
   // Ends the waits of Rotate.
   void Stop() { stopped_ = true; }
 
-  // Rotates the files concurrently, and blocks until all results are known.
-  std::vector<absl::StatusOr<v1::RotatedFile>> Rotate(const std::vector<v1::RotateOp>& ops);
-  // Like Rotate, for the result of a scan. Failures are only logged, because the next scan retries.
-  void RotateOrWarn(const std::vector<v1::RotateOp>& ops);
+  // Rotates the file, and blocks until the result is known.
+  absl::StatusOr<v1::RotatedFile> Rotate(const v1::RotateOp& op);
+  // For the result of a scan; does not block. A failure is only logged, because the next scan
+  // retries.
+  void RotateOrWarn(const v1::RotateOp& op, std::function<void()> done);
   // Returns the options for a scan that starts now.
   RotationScan::Options ScanOptions() const;
 
@@ -40,25 +43,23 @@ class RotationDriver {
   absl::StatusOr<v1::ListRotationResponse> List(std::string_view path) const;
   absl::Status FillStatus(v1::GetStatusResponse& status) const;
 
- private:
-  void Tick(Executor& executor);
   // Stores the report, and emits an event if the rule has become blocked.
   void Publish(const RotationJob::Report& report);
+  void OnLifted(InodeId directory) { reports_.Erase(directory); }
+
+ private:
   absl::StatusOr<v1::RotationInfo> Describe(const KeyValueReader& tables,
                                             const DirectoryRotation& rule) const;
 
   const RotationContext context_;
   const OpenInodes& open_inodes_;
   ClusterEvents& events_;
-  RotationJob job_;  // only used on the executor
+  const TailLengths tail_lengths_;
+  // Shared, because the callback of a rotation can outlive this object.
+  const std::shared_ptr<std::atomic<uint64_t>> rotations_ =
+      std::make_shared<std::atomic<uint64_t>>();
   std::atomic<bool> stopped_ = false;
-  std::atomic<uint64_t> rotations_ = 0;
-
-  mutable absl::Mutex mutex_;
-  std::map<InodeId, RotationJob::Report> reports_ ABSL_GUARDED_BY(mutex_);
-
-  // Declared last because its tasks use the other members.
-  const std::unique_ptr<Executor> executor_;
+  RuleReports<RotationJob::Report> reports_;
 };
 
 }  // namespace appendfs

@@ -2,20 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 #include <utility>
+#include <vector>
 
 namespace appendfs {
 namespace {
 
-constexpr Duration kRotationPoll = std::chrono::milliseconds(500);
-// A scan rests this many times as long as it has worked.
-constexpr int kScanRestFactor = 4;
-// The next scan of a rule starts after this many times the work of the last, within the bounds, or
-// with the next period.
-constexpr int kRescanFactor = 100;
-constexpr Duration kMinRescan = std::chrono::seconds(1);
-constexpr Duration kMaxRescan = std::chrono::minutes(1);
 // All logs are due at midnight. At this rate 10,000 take 80 seconds, and other appends hardly
 // notice. The rotations of a batch share their log writes and commands.
 constexpr size_t kRotationsPerBatch = 16;
@@ -23,80 +15,76 @@ constexpr Duration kBatchInterval = std::chrono::milliseconds(125);
 
 }  // namespace
 
-absl::StatusOr<RotationJob::Action> RotationJob::Step() {
-  if (!pass_) return StartPass();
-  if (!environment_.may_rotate()) {
-    pass_.reset();
-    return Action{.wait = kRotationPoll};
+class RotationJob::Task final : public RuleTask {
+ public:
+  Task(RotationJob& job, DirectoryRotation rule) : job_(job), rule_(std::move(rule)) {}
+
+  // A log grows without the master, so only a scan can rule out that it is too large.
+  Excess excess() const override {
+    return rule_.rule.above_bytes() == 0 ? Excess::kNone : Excess::kLikely;
   }
-  if (!pass_->scan) return ContinueRotations();
-  absl::StatusOr<Action> action = ContinueScan();
-  if (!action.ok()) pass_.reset();
-  return action;
-}
+  Duration deadline() const override { return next_period_; }
 
-absl::StatusOr<RotationJob::Action> RotationJob::StartPass() {
-  const Duration now = clock_.Monotonic();
-  const std::shared_ptr<const KeyValueReader> tables = environment_.snapshot();
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<DirectoryRotation> all,
-                            AllRules<v1::RotationRule>(*tables));
-  std::map<uint64_t, Rule> rules;
-  const DirectoryRotation* first = nullptr;
-  for (const DirectoryRotation& one : all) {
-    APPENDFS_ASSIGN_OR_RETURN(const bool paused, IsRulePaused(*tables, one.rule));
-    if (paused) continue;
-    const Rule& rule = rules[one.rule.id()] = std::move(rules_[one.rule.id()]);
-    if (!first || rule.next_scan < rules.at(first->rule.id()).next_scan) first = &one;
+  absl::Status BeginPass(std::shared_ptr<const KeyValueReader> tables,
+                         const v1::QuotaRecord&) override {
+    next_period_ = Duration::max();
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_paused, IsRulePaused(*tables, rule_.rule));
+    if (is_paused) return absl::OkStatus();
+    RotationScan::Options options = job_.environment_.scan_options();
+    options.watched_sizes = watched_sizes_;  // copied, because the pass may be dropped
+    if (const uint64_t every = rule_.rule.every_seconds(); every != 0)
+      next_period_ = job_.source_.clock.Monotonic() + std::chrono::seconds(every) -
+                     Duration(options.time_ns - PeriodStartNs(every, options.time_ns));
+    scan_ = std::make_unique<RotationScan>(std::move(tables), rule_, std::move(options));
+    return absl::OkStatus();
   }
-  rules_ = std::move(rules);
-  if (!first || !environment_.may_rotate()) return Action{.wait = kRotationPoll};
-  Rule& rule = rules_.at(first->rule.id());
-  if (rule.next_scan > now) return Action{.wait = std::min(rule.next_scan - now, kRotationPoll)};
-
-  rule.next_scan = now + kMinRescan;  // a scan that fails must not starve the other rules
-  RotationScan::Options options = environment_.scan_options();
-  options.watched_sizes = std::move(rule.watched_sizes);
-  pass_ = Pass{.rule = *first};
-  if (const uint64_t every = first->rule.every_seconds(); every != 0)
-    pass_->next_period = clock_.Monotonic() + std::chrono::seconds(every) -
-                         Duration(options.time_ns - PeriodStartNs(every, options.time_ns));
-  pass_->scan = std::make_unique<RotationScan>(tables, *first, std::move(options));
-  return Action{.wait = (clock_.Monotonic() - now) * kScanRestFactor};
-}
-
-absl::StatusOr<RotationJob::Action> RotationJob::ContinueScan() {
-  const Duration began = clock_.Monotonic();
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_complete, pass_->scan->Step());
-  // A step that has waited for a chunkserver has not worked for that long.
-  const Duration work = std::min<Duration>(clock_.Monotonic() - began, kBatchInterval);
-  pass_->scan_work += work;
-  if (!is_complete) return Action{.wait = work * kScanRestFactor};
-  RotationPlan plan = pass_->scan->Finish();
-  pass_->scan.reset();
-  pass_->due = std::move(plan.due);
-  rules_.at(pass_->rule.rule.id()).watched_sizes = std::move(plan.watched_sizes);
-  return Action{.report = Report{pass_->rule.directory, pass_->rule.rule.id(), plan.logs,
-                                 std::move(plan.blocked)}};
-}
-
-RotationJob::Action RotationJob::ContinueRotations() {
-  const Duration now = clock_.Monotonic();
-  std::vector<v1::RotateOp>& due = pass_->due;
-  if (due.empty()) {
-    rules_.at(pass_->rule.rule.id()).next_scan =
-        std::min(pass_->next_period,
-                 now + std::clamp(pass_->scan_work * kRescanFactor, kMinRescan, kMaxRescan));
-    pass_.reset();
-    return {};
+  bool has_pass() const override { return scan_ || !due_.empty(); }
+  void DropPass() override {
+    scan_.reset();
+    due_ = std::vector<v1::RotateOp>();
   }
-  if (now < next_rotations_) return {.wait = next_rotations_ - now};
-  const auto count = static_cast<int>(std::min(due.size(), kRotationsPerBatch));
-  next_rotations_ = now + kBatchInterval * count / static_cast<int>(kRotationsPerBatch);
-  Action action;
-  action.rotations.assign(std::make_move_iterator(due.end() - count),
-                          std::make_move_iterator(due.end()));
-  due.erase(due.end() - count, due.end());
-  return action;
+
+  absl::StatusOr<JobStep> Step() override {
+    if (!scan_) return NextRotations();
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_complete, scan_->Step());
+    if (!is_complete) return JobStep();
+    RotationPlan plan = std::exchange(scan_, nullptr)->Finish();
+    due_ = std::move(plan.due);
+    watched_sizes_ = std::move(plan.watched_sizes);
+    job_.environment_.on_report(
+        {rule_.directory, rule_.rule.id(), plan.logs, std::move(plan.blocked)});
+    return JobStep();
+  }
+
+ private:
+  // The wait follows the batch, so that the lanes share the rate and none can starve another.
+  JobStep NextRotations() {
+    const Duration now = job_.source_.clock.Monotonic();
+    Duration& next = job_.next_rotations_;
+    JobStep step;
+    for (; !due_.empty() && step.rotations.size() < kRotationsPerBatch; due_.pop_back()) {
+      step.rotations.push_back(std::move(due_.back()));
+      next = std::max(next, now) + kBatchInterval / static_cast<int>(kRotationsPerBatch);
+    }
+    step.wait = next - now;
+    return step;
+  }
+
+  RotationJob& job_;
+  const DirectoryRotation rule_;
+  absl::flat_hash_map<InodeId, uint64_t> watched_sizes_;
+  Duration next_period_ = Duration::max();  // when the period in which the last scan began ends
+  std::unique_ptr<RotationScan> scan_;      // null once it is complete
+  std::vector<v1::RotateOp> due_;
+};
+
+RotationJob::RotationJob(Source source, Environment environment)
+    : RuleScheduler(std::move(source), {.rest_factor = 4, .max_interval = std::chrono::minutes(1)}),
+      environment_(std::move(environment)) {}
+
+std::unique_ptr<RuleTask> RotationJob::MakeTask(const v1::QuotaRecord& policy) {
+  return std::make_unique<Task>(*this,
+                                DirectoryRotation{InodeId(policy.directory()), policy.rotation()});
 }
 
 }  // namespace appendfs

@@ -19,13 +19,9 @@
 #include "master/calls/peer_registry.h"
 #include "master/chunks/chunk_manager.h"
 #include "master/chunks/fleet_control.h"
-#include "master/expiry/expiry_driver.h"
-#include "master/jobs/dedup_trimmer.h"
-#include "master/jobs/quota_counter.h"
-#include "master/jobs/retention_clock.h"
-#include "master/jobs/trash.h"
+#include "master/chunks/tail_lengths.h"
 #include "master/monitoring/event_log.h"
-#include "master/rotation/rotation_driver.h"
+#include "master/server/leader_jobs.h"
 #include "master/services/services.h"
 #include "master/sessions/locks.h"
 #include "master/sessions/sessions.h"
@@ -61,7 +57,7 @@ LeaderState::LeaderState(const LeaderDependencies& dependencies, const LeaderOpt
 LeaderState::~LeaderState() {
   if (opened_.log) opened_.log->Abandon();
   if (archiver_) archiver_->Stop();
-  if (rotation_) rotation_->Stop();
+  if (jobs_) jobs_->rotation().Stop();
   if (server_) server_->Shutdown(Duration::zero());
   if (clients_) clients_->End();
   if (inode_leases_) inode_leases_->Stop();
@@ -180,39 +176,23 @@ void LeaderState::OpenIdentities() {
   identities_ = std::make_unique<Identities>(identity_context, MakeThreadExecutor("identities"));
 }
 
-void LeaderState::StartExpiry() {
-  ExpiryDriver::Context context{
-      .log = *opened_.log,
+void LeaderState::StartJobs() {
+  const auto invalidate = [this](const auto& changed, absl::AnyInvocable<void() &&> then) {
+    inode_leases_->Change(changed, 0, std::move(then));
+  };
+  jobs_ = std::make_unique<LeaderJobs>(LeaderJobs::Context{
+      .leader = {*opened_.log, *chunks_, dependencies_.clock, invalidate},
       .open_inodes = open_inodes_,
-      .clock = dependencies_.clock,
+      .policies = policies_,
       .events = dependencies_.events,
-      .may_delete =
-          [this] {
-            // Without a live chunkserver, nothing has confirmed that the metadata is current.
-            const ClusterSpace space = chunks_->space();
-            return space.is_reclaiming && space.total_bytes != 0;
-          },
+      .tail_lengths = [this](const auto& tails) { return QueryTailLengths(*chunks_, tails); },
       .is_archive_failing = [this] { return archiver_->IsFailing(); },
-      .on_removed =
-          [this](const std::vector<InodeId>& changed, std::vector<ChunkHandle> garbage) {
-            if (!garbage.empty()) chunks_->AddGarbage(std::move(garbage));
-            inode_leases_->Change(changed, 0, [] {});
-          },
-      .rotate = [this](const std::vector<v1::RotateOp>& ops) { rotation_->RotateOrWarn(ops); }};
-  expiry_ = std::make_unique<ExpiryDriver>(std::move(context), MakeThreadExecutor("expiry"));
-  context_->expiry = expiry_.get();
+      .make_executor = MakeThreadExecutor});
+  context_->expiry = &jobs_->expiry();
+  context_->rotation = &jobs_->rotation();
 }
 
-void LeaderState::StartRotation() {
-  RotationContext context{
-      *opened_.log, *chunks_, dependencies_.clock,
-      [this](const std::vector<InodeId>& changed, absl::AnyInvocable<void() &&> then) {
-        inode_leases_->Change(changed, 0, std::move(then));
-      }};
-  rotation_ = std::make_unique<RotationDriver>(
-      std::move(context), open_inodes_, dependencies_.events, MakeThreadExecutor("rotation"));
-  context_->rotation = rotation_.get();
-}
+Trash& LeaderState::trash() { return jobs_->trash(); }
 
 absl::Status LeaderState::OpenServices() {
   const Clock& clock = dependencies_.clock;
@@ -220,8 +200,6 @@ absl::Status LeaderState::OpenServices() {
   calls_ = std::make_unique<MasterCalls>(*context_);
   inode_leases_ = MakeInodeLeases();
   clients_ = std::make_unique<ClientStreams>(*calls_, *inode_leases_, dependencies_.calls);
-  trash_ =
-      std::make_unique<Trash>(*opened_.log, *chunks_, clock, MakeThreadExecutor("trash"), events);
   archiver_ = std::make_unique<Archiver>(
       Archiver::Context{options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock,
                         events, chunks_->tiers(), opened_.incarnation, dependencies_.credentials,
@@ -234,14 +212,9 @@ absl::Status LeaderState::OpenServices() {
                         },
                         settled_files_.get()});
   context_->archiver = archiver_.get();
+  StartJobs();
   settings_ =
-      std::make_unique<Settings>(*opened_.log, *chunks_, *trash_, clock, events, LocalSettings());
-  quotas_ = std::make_unique<QuotaCounter>(*opened_.log, clock, MakeThreadExecutor("quotas"));
-  trimmer_ = std::make_unique<DedupTrimmer>(*opened_.log, clock, MakeThreadExecutor("memory"));
-  retention_ =
-      std::make_unique<RetentionClock>(*opened_.log, clock, MakeThreadExecutor("retention"));
-  StartRotation();
-  StartExpiry();
+      std::make_unique<Settings>(*opened_.log, *chunks_, trash(), clock, events, LocalSettings());
   archiver_->Start();
   services_.push_back(MakeAdminService(*context_));
   services_.push_back(MakeEventsService(events));
@@ -252,7 +225,7 @@ absl::Status LeaderState::OpenServices() {
   services_.push_back(MakeArchiveAccessService(*context_, *archiver_));
   services_.push_back(MakeLockService(*context_, *locks_));
   services_.push_back(MakePressureService(*context_));
-  services_.push_back(MakeTrashService(*context_, *trash_, *inode_leases_));
+  services_.push_back(MakeTrashService(*context_, trash(), *inode_leases_));
   services_.push_back(MakeSettingsService(*context_, *settings_));
   services_.push_back(MakeRegistryService(*context_, *settings_));
   services_.push_back(MakeQuotaService(*context_));

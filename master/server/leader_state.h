@@ -19,6 +19,7 @@
 #include "master/base/leader_lease.h"
 #include "master/base/log_lease.h"
 #include "master/calls/leader_context.h"
+#include "master/jobs/policy_feed.h"
 #include "master/jobs/settings.h"
 #include "master/sessions/open_inodes.h"
 #include "master/state/ops/namespace_state_machine.h"
@@ -40,11 +41,8 @@ class EventLog;
 class Identities;
 class Locks;
 class MasterCalls;
-class DedupTrimmer;
+class LeaderJobs;
 class PeerRegistry;
-class QuotaCounter;
-class RetentionClock;
-class RotationDriver;
 class RpcObserver;
 class RpcServer;
 class SettledFiles;
@@ -134,7 +132,7 @@ class LeaderState {
   Identities* identities() { return identities_.get(); }
 
   const LeaderContext& context() const { return *context_; }
-  Trash& trash() { return *trash_; }
+  Trash& trash();
   const Settings& settings() const { return *settings_; }
   bool bootstrapped_cluster() const { return opened_.created; }
 
@@ -144,8 +142,7 @@ class LeaderState {
   absl::Status OpenLog();
   absl::Status OpenChunks();
   void OpenIdentities();
-  void StartExpiry();
-  void StartRotation();
+  void StartJobs();
   absl::Status OpenServices();
   std::unique_ptr<InodeLeases> MakeInodeLeases() const;
   std::map<std::string_view, Settings::MasterSetting> LocalSettings();
@@ -155,6 +152,7 @@ class LeaderState {
   LogLease lease_;
   std::unique_ptr<SettledFiles> settled_files_;  // null without an archive file
   NamespaceStateMachine machine_;
+  PolicyFeeds policies_{machine_};
   OpenInodes open_inodes_;
   std::unique_ptr<InodeLeases> inode_leases_;
   std::unique_ptr<ActivityMonitor> activity_;
@@ -166,14 +164,9 @@ class LeaderState {
   std::unique_ptr<PeerRegistry> peers_;
   std::unique_ptr<Identities> identities_;
   std::optional<LeaderContext> context_;  // holds references to the members above
-  std::unique_ptr<Trash> trash_;
   std::unique_ptr<Archiver> archiver_;
+  std::unique_ptr<LeaderJobs> jobs_;
   std::unique_ptr<Settings> settings_;
-  std::unique_ptr<QuotaCounter> quotas_;
-  std::unique_ptr<DedupTrimmer> trimmer_;
-  std::unique_ptr<RetentionClock> retention_;
-  std::unique_ptr<RotationDriver> rotation_;
-  std::unique_ptr<ExpiryDriver> expiry_;  // uses `rotation_`
   std::vector<std::unique_ptr<grpc::Service>> services_;
   std::unique_ptr<RpcServer> server_;
   std::unique_ptr<ClientStreams> clients_;

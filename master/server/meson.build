@@ -1,5 +1,5 @@
 master_jobs_lib = static_library('appendfs_master_jobs',
-  master_jobs_sources, master_rotation_sources, master_expiry_sources,
+  master_jobs_sources, master_rotation_sources, master_expiry_sources, 'leader_jobs.cc',
   dependencies: [master_chunks, program])
 
 # A whole master without main(), so that tests can start one.

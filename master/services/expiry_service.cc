@@ -10,7 +10,7 @@
 #include "common/util/units.h"
 #include "master/calls/lease_check.h"
 #include "master/chunks/tail_lengths.h"
-#include "master/expiry/expiry_driver.h"
+#include "master/expiry/expiry_monitor.h"
 #include "master/expiry/rule_change.h"
 #include "master/services/change_rule.h"
 #include "master/services/reply.h"

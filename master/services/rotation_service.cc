@@ -220,7 +220,7 @@ class RotationService final : public v1::Rotation::CallbackService {
   absl::StatusOr<v1::RotatedFile> RotateWithRetries(const v1::RotateOp& op) {
     const Duration deadline = context_.clock.Monotonic() + std::chrono::seconds(3);
     for (Backoff backoff = Backoff::ForReplicas();;) {
-      absl::StatusOr<v1::RotatedFile> rotated = context_.rotation->Rotate({op}).front();
+      absl::StatusOr<v1::RotatedFile> rotated = context_.rotation->Rotate(op);
       const bool is_busy = HasReason(rotated.status(), v1::QUORUM_LOST) ||
                            HasReason(rotated.status(), v1::TIMED_OUT);
       const Duration left = deadline - context_.clock.Monotonic();

@@ -27,6 +27,7 @@ test('master_calls', executable('master_calls_test',
   suite: 'unit', protocol: 'gtest')
 test('master_jobs', executable('master_jobs_test',
     'jobs/settings_test.cc', 'jobs/quota_counter_test.cc', 'jobs/retention_clock_test.cc',
+    'jobs/job_runner_test.cc', 'jobs/rule_scheduler_test.cc',
     'jobs/trash_clock_test.cc', 'jobs/trash_job_test.cc', 'expiry/expiry_test.cc',
     'expiry/expiry_model_test.cc', 'archive/archive_test.cc', '../common/s3/s3_test.cc',
     'archive/settled_files_test.cc',

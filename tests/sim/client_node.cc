@@ -14,6 +14,7 @@
 #include "tests/sim/fiber_executor.h"
 #include "tests/sim/invariant_checker.h"
 #include "tests/sim/namespace_workload.h"
+#include "tests/sim/rule_workload.h"
 #include "tests/sim/server_node.h"
 #include "tests/sim/sim_length_client.h"
 #include "tests/sim/sim_lock_client.h"
@@ -272,6 +273,10 @@ void ClientNode::Process::Run() {
     files_.clear();
     if (records_) records_->Erase({RecordKind::kSession});
   }
+  if (world_.rotates)
+    world_.kernel.StartFiber(node_.host, [this] {
+      RunRuleWorkload(world_, master_, *session_, clock_, node_.writing_);
+    });
   if (node_.workload_.mounts) {
     BeginMount();
     return session_->Run(*this);

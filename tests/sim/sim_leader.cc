@@ -3,8 +3,7 @@
 #include <utility>
 
 #include "master/chunks/manager/chunk_manager_impl.h"
-#include "master/jobs/trash.h"
-#include "master/rotation/rotate_file.h"
+#include "master/server/leader_jobs.h"
 #include "master/state/format.h"
 #include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
@@ -136,8 +135,9 @@ absl::Status SimLeader::AdmitCall(uint64_t meant_for) const {
 absl::Status SimLeader::OpenLog() {
   APPENDFS_ASSIGN_OR_RETURN(TablesId identity, ReadTablesId(deps_.tables));
   cluster_uuid_ = identity.cluster_uuid;
-  log_ = std::make_unique<SimMetaLog>(deps_.world.kernel, deps_.host, deps_.tables, machine_,
-                                      open_inodes_, deps_.committer, identity.applied_index);
+  log_ =
+      std::make_unique<SimMetaLog>(deps_.world.kernel, deps_.host, deps_.tables, checked_machine_,
+                                   open_inodes_, deps_.committer, identity.applied_index);
   return absl::OkStatus();
 }
 
@@ -220,8 +220,19 @@ absl::Status SimLeader::StartComponents() {
   sessions_->Start(
       [this](std::vector<ChunkHandle> handles) { chunks_->AddGarbage(std::move(handles)); },
       std::make_unique<SimExecutor>(world.kernel, deps_.host));
-  trash_ = std::make_unique<Trash>(*log_, *chunks_, clock,
-                                   std::make_unique<SimExecutor>(world.kernel, deps_.host));
+  const auto make_executor = [this](const std::string&) {
+    return std::make_unique<SimExecutor>(deps_.world.kernel, deps_.host);
+  };
+  timers_ = make_executor("timers");
+  jobs_ = std::make_unique<LeaderJobs>(LeaderJobs::Context{
+      .leader = MakeRotationContext(),
+      .open_inodes = open_inodes_,
+      .policies = policies_,
+      .events = *ClusterEvents::None(),
+      // The real query blocks. To a scan, this is as if no chunkserver had responded.
+      .tail_lengths = [](const auto& tails) { return std::vector<uint64_t>(tails.size()); },
+      .is_archive_failing = [] { return false; },
+      .make_executor = make_executor});
   calls_ = std::make_unique<MasterCalls>(LeaderContext{.log = *log_,
                                                        .open_inodes = open_inodes_,
                                                        .sessions = *sessions_,
@@ -233,16 +244,26 @@ absl::Status SimLeader::StartComponents() {
                                                        .lease = deps_.lease,
                                                        .masters = deps_.masters,
                                                        .locks = locks_.get()});
-  if (world.rotates && !deps_.is_old_copy) {
-    rotations_ = std::make_unique<SimExecutor>(world.kernel, deps_.host);
-    RotateLater();
-  }
+  if (world.rotates && !deps_.is_old_copy) RotateLater();
   return absl::OkStatus();
+}
+
+void SimLeader::Propose(v1::MetaOp op) {
+  op.set_now_ns(deps_.clock.WallNanos());
+  log_->Propose(std::move(op), [](const auto&) {});
+}
+
+RotationContext SimLeader::MakeRotationContext() {
+  const auto invalidate = [this](const std::vector<InodeId>&, absl::AnyInvocable<void() &&> then) {
+    timers_->PostAfter(deps_.world.kernel.Between(microseconds(100), milliseconds(20)),
+                       std::move(then));
+  };
+  return {*log_, *chunks_, deps_.clock, invalidate};
 }
 
 void SimLeader::RotateLater() {
   Kernel& kernel = deps_.world.kernel;
-  rotations_->PostAfter(kernel.Between(milliseconds(10), milliseconds(600)), [this, &kernel] {
+  timers_->PostAfter(kernel.Between(milliseconds(10), milliseconds(600)), [this, &kernel] {
     RotateLater();
     const std::unique_ptr<KeyValueReader> tables = log_->Snapshot();
     v1::RotateOp op;
@@ -254,11 +275,7 @@ void SimLeader::RotateLater() {
     // As if another host had just looked up a name that it will create.
     if (kernel.Chance(0.5))
       chunks_->PrepareFirstChunk(InodeId(*GetNumber(*tables, layout::kNextInodeKey)), ClientId());
-    const auto invalidate = [this, &kernel](const std::vector<InodeId>&,
-                                            absl::AnyInvocable<void() &&> then) {
-      rotations_->PostAfter(kernel.Between(microseconds(100), milliseconds(20)), std::move(then));
-    };
-    RotateFile({*log_, *chunks_, deps_.clock, invalidate}, std::move(op),
+    RotateFile(MakeRotationContext(), std::move(op),
                [&kernel](const absl::StatusOr<v1::RotatedFile>& rotated) {
                  if (!rotated.ok())
                    kernel.counts["rotations refused"]++;

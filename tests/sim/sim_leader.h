@@ -9,15 +9,18 @@
 #include "master/base/known_masters.h"
 #include "master/base/leader_lease.h"
 #include "master/calls/master_calls.h"
+#include "master/jobs/policy_feed.h"
 #include "master/sessions/locks.h"
 #include "master/sessions/open_inodes.h"
 #include "master/sessions/sessions.h"
 #include "master/state/ops/namespace_state_machine.h"
+#include "tests/sim/rule_workload.h"
 #include "tests/sim/sim_meta_log.h"
 
 namespace appendfs {
 class ChunkMapCache;
-class Trash;
+class LeaderJobs;
+struct RotationContext;
 }  // namespace appendfs
 
 namespace appendfs::sim {
@@ -25,7 +28,7 @@ namespace appendfs::sim {
 struct World;
 
 // The state of a master while it is the leader: the product's namespace, sessions, chunk manager,
-// trash and request handlers, wired together as in Leadership, over in-memory tables. Uncommitted
+// jobs and request handlers, wired together as in LeaderState, over in-memory tables. Uncommitted
 // proposals are lost when it is destroyed.
 class SimLeader {
  public:
@@ -54,6 +57,8 @@ class SimLeader {
   ChunkManager& chunks() { return *chunks_; }
   MasterCalls& calls() { return *calls_; }
   Locks& locks() { return *locks_; }
+  // Logs an operator's change, and ignores the result.
+  void Propose(v1::MetaOp op);
   // Performs the checks that the product runs before every client request.
   absl::Status AdmitCall(uint64_t meant_for = 0) const;
   // Records that this chunkserver has registered, and so rejects commands of older masters.
@@ -73,6 +78,7 @@ class SimLeader {
   void CheckNotRolledBack(std::string_view action) const;
   absl::Status OpenLog();
   absl::Status StartComponents();
+  RotationContext MakeRotationContext();
   void RotateLater();
   v1::MetaOp StartMaster() const;
   // Every second incarnation enables the trash. Files that are left in it are purged by the next
@@ -85,15 +91,17 @@ class SimLeader {
   Duration began_{};                 // on this master's clock
   std::set<ServerId> unregistered_;  // servers known at startup that have not registered
   NamespaceStateMachine machine_;
+  PolicyFeeds policies_{machine_};
   OpenInodes open_inodes_;
+  JobChecker checked_machine_{deps_.world, machine_, open_inodes_, deps_.clock, deps_.is_old_copy};
   std::unique_ptr<SimMetaLog> log_;
   std::unique_ptr<Sessions> sessions_;
   std::unique_ptr<SessionTable> chunk_sessions_;  // the sessions as the chunk manager sees them
   std::unique_ptr<Locks> locks_;
   std::unique_ptr<ChunkManager> chunks_;
-  std::unique_ptr<Trash> trash_;
+  std::unique_ptr<LeaderJobs> jobs_;
   std::unique_ptr<MasterCalls> calls_;
-  std::unique_ptr<Executor> rotations_;  // null unless World::rotates is set
+  std::unique_ptr<Executor> timers_;
 };
 
 // Initializes empty tables, with the same contents in every run.

@@ -11,6 +11,7 @@
 #include "tests/sim/invariant_checker.h"
 #include "tests/sim/member_node.h"
 #include "tests/sim/raft_invariant_checker.h"
+#include "tests/sim/rule_workload.h"
 
 namespace appendfs::sim {
 namespace {
@@ -204,7 +205,7 @@ bool Simulation::Settled() {
     if (!client->host.up || !client->idle()) return false;
   for (const auto& server : world_.servers)
     if (server->store() == nullptr) return false;
-  return world_.history->FindUnrepaired().empty();
+  return world_.history->FindUnrepaired().empty() && FindUnfinishedJob(world_).empty();
 }
 
 void Simulation::CheckMasters() {
@@ -261,6 +262,7 @@ std::string Simulation::Run() {
     for (const auto& server : world_.servers)
       if (server->store() == nullptr) why += StrCat(server->host.name, " is down. ");
     if (why.empty()) why = world_.history->FindUnrepaired();
+    if (why.empty()) why = FindUnfinishedJob(world_);
     kernel.Fail(StrCat("does not heal: ", why));
   }
   // Let the readers reach the end of every file.

@@ -7,7 +7,7 @@
 #include "common/web/responses.h"
 #include "common/web/template.h"
 #include "master/activity/activity_monitor.h"
-#include "master/expiry/expiry_driver.h"
+#include "master/expiry/expiry_monitor.h"
 #include "master/monitoring/cluster_status.h"
 #include "master/monitoring/pages/list_pages.h"
 #include "master/monitoring/pages/path_answers.h"

@@ -372,11 +372,9 @@ TEST_F(ArchiveDataTest, SizeLimit_WaitsForTheUpload_AndRemovesNoOtherFileMeanwhi
   op.mutable_set_expiry()->mutable_rule()->set_above_bytes(10);
   ASSERT_FALSE(site_.Apply(op).has_error());
   const auto run_expiry = [this] {
-    const auto never = [](InodeId) { return false; };
-    ExpiryJob job(clock_, {.snapshot = [this] { return site_.Snapshot(); },
-                           .is_open = never,
-                           .is_open_to_append = never,
-                           .may_remove = [] { return true; }});
+    PolicyFeed policies;
+    const OpenInodes none;
+    ExpiryJob job({clock_, policies, [this] { return site_.Snapshot(); }}, {none});
     for (int step = 0; step < 10; ++step)
       if (const auto expire = job.Step().value().op) job.OnResult(site_.Apply(*expire));
     return site_.ns.List(directory_);

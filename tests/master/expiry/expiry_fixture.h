@@ -35,14 +35,15 @@ class ExpiryFixture : public testing::Test {
   void BecomeLeader() {
     open_ = std::make_unique<OpenInodes>();
     pending_.reset();
-    job_.emplace(clock_, ExpiryJob::Environment{
-                             .snapshot = [this] { return Snapshot(); },
-                             .is_open = [this](InodeId inode) { return open_->IsOpen(inode); },
-                             .is_open_to_append =
-                                 [this](InodeId inode) { return open_->IsOpenToAppend(inode); },
-                             .may_remove = [this] { return open_->IsComplete(); },
-                             .max_candidates = 8});
+    job_.emplace(RuleScheduler::Source{clock_, policies_.emplace(ns_.machine()).expiry,
+                                       [this] { return Snapshot(); }},
+                 ExpiryJob::Environment{
+                     .open_inodes = *open_,
+                     .on_report = [this](const auto& report) { OnReport(report); },
+                     .on_removed = [this](const auto& file) { removed_bytes_ += file.bytes; },
+                     .max_candidates = 8});
   }
+  virtual void OnReport(const ExpiryJob::Report& report) { report_ = report; }
   virtual std::shared_ptr<const KeyValueReader> Snapshot() {
     return static_cast<const DurableTables&>(ns_.tables()).Snapshot();
   }
@@ -105,14 +106,18 @@ class ExpiryFixture : public testing::Test {
       job_->OnResult(result);
       return true;
     }
-    ExpiryJob::Action action = job_->Step().value();
+    if (!open_->IsComplete()) {
+      EXPECT_TRUE(job_->Suspend().ok());
+      return false;
+    }
+    JobStep action = job_->Step().value();
     for (const v1::RotateOp& rotate : action.rotations) {
       v1::MetaOp op;
       *op.mutable_rotate() = rotate;
       EXPECT_FALSE(Apply(op).has_error());
     }
     pending_ = std::move(action.op);
-    if (action.report) report_ = *action.report;
+    wait_ = action.wait;
     return pending_ || action.wait == Duration::zero();
   }
   virtual void OnApplied(const v1::ExpireOp&, const v1::ExpiredFiles&) {}
@@ -126,9 +131,12 @@ class ExpiryFixture : public testing::Test {
   JumpingClock clock_;
   TinyNamespace ns_;
   std::unique_ptr<OpenInodes> open_;
+  std::optional<PolicyFeeds> policies_;
   std::optional<ExpiryJob> job_;
   std::optional<v1::MetaOp> pending_;
   ExpiryJob::Report report_;
+  uint64_t removed_bytes_ = 0;
+  Duration wait_{};  // that of the last step
 };
 
 }  // namespace appendfs

@@ -39,9 +39,11 @@ class ExpiryModelTest : public ExpiryFixture, public testing::WithParamInterface
     return bytes;
   }
 
-  std::shared_ptr<const KeyValueReader> Snapshot() override {
+  // The tree is so small that a scan takes its snapshot and reports in the same step.
+  void OnReport(const ExpiryJob::Report& report) override {
+    if (report.directory != InodeId(web_)) return;
     scanned_ = files_;
-    return ExpiryFixture::Snapshot();
+    report_ = report;
   }
 
   void OnApplied(const v1::ExpireOp& op, const v1::ExpiredFiles& result) override {

@@ -83,7 +83,7 @@ TEST_F(ExpiryTest, BySize_PurgesTheOldest_AndIgnoresTheTrash) {
   EXPECT_THAT(ns_.List(web_), ElementsAre("10", "11", "12", "empty"));
   EXPECT_EQ(ns_.CountPairs(Table::kTrash), 1);
   EXPECT_FALSE(report_.is_blocked);
-  EXPECT_EQ(job_->removed().bytes_by_size(), 1700u);
+  EXPECT_EQ(removed_bytes_, 1700u);
 }
 
 TEST_F(ExpiryTest, BySize_OnlyOpenAndRetainedFilesLeft_IsBlocked) {

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 
 #include "master/state/directory_policy.h"
-#include "tests/master/master_fixture.h"
+#include "tests/master/jobs/job_fixture.h"
 
 namespace appendfs {
 namespace {
@@ -28,14 +28,9 @@ class RecordingLog final : public MetaLog {
   MetaLog& log_;
 };
 
-class QuotaCounterTest : public MasterFixture {
+class QuotaCounterTest : public JobFixture {
  protected:
-  QuotaCounterTest() {
-    auto executor = std::make_unique<FakeExecutor>();
-    work_ = executor.get();
-    counter_ = std::make_unique<QuotaCounter>(log_, clock_, std::move(executor));
-  }
-  ~QuotaCounterTest() override { opened_.log->Stop(); }
+  QuotaCounterTest() { StartJob(counter_, log_); }
 
   uint64_t MakeDirectory(uint64_t parent, const std::string& name) {
     v1::MetaOp op = MakeFileOp(client_, ++sequence_, name);
@@ -57,16 +52,12 @@ class QuotaCounterTest : public MasterFixture {
   }
   bool IsCounting() { return IsCountingAny(*opened_.log->Snapshot()).value(); }
   void Count() {
-    for (int i = 0; i < 100 && IsCounting(); ++i) {
-      work_->RunAll();
-      EXPECT_TRUE(ProposeAndWait(*opened_.log, {}).ok());  // waits for earlier proposals
-    }
+    for (int i = 0; i < 100 && IsCounting(); ++i) Step();
     EXPECT_FALSE(IsCounting());
   }
 
   RecordingLog log_{*opened_.log};
-  FakeExecutor* work_ = nullptr;
-  std::unique_ptr<QuotaCounter> counter_;
+  QuotaCounter counter_{log_};
   const uint64_t client_ = OpenSession(*opened_.log);
   uint64_t sequence_ = 0;
 };

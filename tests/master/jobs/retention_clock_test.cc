@@ -3,7 +3,7 @@
 #include "master/jobs/retention_clock.h"
 
 #include "master/state/retention.h"
-#include "tests/master/master_fixture.h"
+#include "tests/master/jobs/job_fixture.h"
 
 namespace appendfs {
 namespace {
@@ -11,15 +11,13 @@ namespace {
 using std::chrono::hours;
 using std::chrono::seconds;
 
-class RetentionClockTest : public MasterFixture {
+class RetentionClockTest : public JobFixture {
  protected:
-  ~RetentionClockTest() override { opened_.log->Stop(); }
-
   void Begin() {
-    auto executor = std::make_unique<FakeExecutor>();
-    work_ = executor.get();
-    retention_ = std::make_unique<RetentionClock>(*opened_.log, clock_, std::move(executor));
-    RunPending();
+    retention_ = std::make_unique<RetentionClock>(*opened_.log,
+                                                  policies_.emplace(machine_).retention, clock_);
+    StartJob(*retention_, *opened_.log);
+    Step();
   }
   void Retain(uint64_t keep_seconds) {
     v1::MetaOp op;
@@ -27,48 +25,43 @@ class RetentionClockTest : public MasterFixture {
     op.mutable_set_retention()->set_keep_seconds(keep_seconds);
     EXPECT_FALSE(ProposeAndWait(*opened_.log, op)->has_error());
   }
-  void RunPending() {
-    work_->RunAll();
-    EXPECT_TRUE(ProposeAndWait(*opened_.log, {}).ok());  // waits for earlier proposals
-  }
   uint64_t Time() { return RetentionTime(*opened_.log->Snapshot()).value(); }
 
-  FakeExecutor* work_ = nullptr;
   std::unique_ptr<RetentionClock> retention_;
 };
 
 TEST_F(RetentionClockTest, NothingIsRetained_NothingIsLogged) {
   Begin();
   clock_.Advance(hours(1));
-  RunPending();
+  Step();
   EXPECT_EQ(Time(), 0u);
 }
 
 TEST_F(RetentionClockTest, Passes_InStepsThatSuitTheShortestTime) {
   Begin();
   Retain(1000);
-  RunPending();
+  Step();
   clock_.Advance(seconds(9));
-  RunPending();
+  Step();
   const uint64_t begin = Time();
   clock_.Advance(seconds(1));
-  RunPending();
+  Step();
   EXPECT_EQ(Time(), begin + 10'000);
   clock_.Advance(hours(1));
-  RunPending();
+  Step();
   EXPECT_EQ(Time(), begin + 20'000) << "files may have come to rest just now";
 }
 
 TEST_F(RetentionClockTest, NewLeader_CountsFromItsOwnStart) {
   Begin();
   Retain(1000);
-  RunPending();
+  Step();
   clock_.Advance(seconds(9));
-  RunPending();
+  Step();
   const uint64_t before = Time();
   Begin();
   clock_.Advance(seconds(9));
-  RunPending();
+  Step();
   EXPECT_EQ(Time(), before);
 }
 

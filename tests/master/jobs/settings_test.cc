@@ -7,18 +7,17 @@
 #include "common/config/log_level.h"
 #include "master/jobs/trash.h"
 #include "tests/common/fake_time.h"
-#include "tests/master/master_fixture.h"
+#include "tests/master/jobs/job_fixture.h"
 
 namespace appendfs {
 namespace {
 
 using ::testing::HasSubstr;
 
-class SettingsTest : public MasterFixture {
+class SettingsTest : public JobFixture {
  protected:
   SettingsTest() {
-    trash_ =
-        std::make_unique<Trash>(*opened_.log, chunks_, clock_, std::make_unique<FakeExecutor>());
+    trash_ = std::make_unique<Trash>(*opened_.log, chunks_, clock_, policies_->trash);
     Restart();
   }
   ~SettingsTest() override { opened_.log->Stop(); }

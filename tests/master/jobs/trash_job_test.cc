@@ -4,7 +4,7 @@
 
 #include "absl/synchronization/notification.h"
 #include "master/jobs/trash.h"
-#include "tests/master/master_fixture.h"
+#include "tests/master/jobs/job_fixture.h"
 #include "tests/master/recording_events.h"
 
 namespace appendfs {
@@ -12,21 +12,6 @@ namespace {
 
 using std::chrono::hours;
 using std::chrono::minutes;
-
-// Queues all work, ignoring delays, for the test to run.
-class FakeTrashExecutor final : public Executor {
- public:
-  explicit FakeTrashExecutor(std::vector<absl::AnyInvocable<void() &&>>& work) : work_(work) {}
-  void Post(absl::AnyInvocable<void() &&> work) override {
-    absl::MutexLock lock(&mutex_);
-    work_.push_back(std::move(work));
-  }
-  void PostAfter(Duration, absl::AnyInvocable<void() &&> work) override { Post(std::move(work)); }
-
- private:
-  absl::Mutex mutex_;
-  std::vector<absl::AnyInvocable<void() &&>>& work_;
-};
 
 // Counts reads of inode records.
 class LogThatCountsReads final : public MetaLog {
@@ -63,7 +48,7 @@ class LogThatCountsReads final : public MetaLog {
   MetaLog& log_;
 };
 
-class TrashJobTest : public MasterFixture {
+class TrashJobTest : public JobFixture {
  protected:
   TrashJobTest() {
     client_ = OpenSession(*opened_.log);
@@ -76,10 +61,9 @@ class TrashJobTest : public MasterFixture {
   ~TrashJobTest() override { opened_.log->Stop(); }
 
   void BecomeLeader() {
-    trash_.reset();
-    work_.clear();
-    auto executor = std::make_unique<FakeTrashExecutor>(work_);
-    trash_ = std::make_unique<Trash>(log_, chunks_, clock_, std::move(executor), diary_);
+    trash_ =
+        std::make_unique<Trash>(log_, chunks_, clock_, policies_.emplace(machine_).trash, diary_);
+    StartJob(*trash_, log_);
   }
   // Runs `call` with a callback, and returns the result that the callback receives.
   template <class Response, class Call>
@@ -92,13 +76,6 @@ class TrashJobTest : public MasterFixture {
     });
     answered.WaitForNotification();
     return answer;
-  }
-  // Waits until all earlier proposals have completed.
-  void Settle() { EXPECT_TRUE(ProposeAndWait(*opened_.log, {}).ok()); }
-  void Step() {
-    std::vector<absl::AnyInvocable<void()&&>> due = std::exchange(work_, {});
-    for (auto& work : due) std::move(work)();
-    Settle();
   }
   uint64_t Remove(const std::string& name) {
     v1::MetaOp make = MakeFileOp(client_, ++sequence_, name);
@@ -140,7 +117,6 @@ class TrashJobTest : public MasterFixture {
 
   LogThatCountsReads log_{*opened_.log};
   RecordingEvents diary_;
-  std::vector<absl::AnyInvocable<void() &&>> work_;
   uint64_t client_ = 0, sequence_ = 0;
   std::unique_ptr<Trash> trash_;
 };

@@ -35,8 +35,7 @@ class RotationTest : public ExpiryFixture {
   std::vector<v1::RotateOp> RunRotation(Duration time) {
     std::vector<v1::RotateOp> asked;
     for (const Duration end = clock_.now + time; clock_.now < end;) {
-      const RotationJob::Action action = rotation_.Step().value();
-      if (action.report) rotation_report_ = *action.report;
+      const JobStep action = rotation_.Step().value();
       for (const v1::RotateOp& rotate : action.rotations) {
         v1::MetaOp op;
         *op.mutable_rotate() = asked.emplace_back(rotate);
@@ -83,10 +82,9 @@ class RotationTest : public ExpiryFixture {
   uint64_t tail_length_ = 0;
   const uint64_t web_ = Make(kRoot, "web", v1::DIRECTORY);
   const uint64_t first_ = Write(web_, "app.log", 10);
-  RotationJob rotation_{clock_,
-                        {.snapshot = [this] { return Snapshot(); },
-                         .scan_options = [this] { return ScanOptions(); },
-                         .may_rotate = [this] { return open_->IsComplete(); }}};
+  RotationJob rotation_{{clock_, policies_->rotation, [this] { return Snapshot(); }},
+                        {.scan_options = [this] { return ScanOptions(); },
+                         .on_report = [this](const auto& report) { rotation_report_ = report; }}};
   RotationJob::Report rotation_report_;
 };
 
@@ -206,13 +204,11 @@ TEST_F(RotationTest, Period_RotatesOpenAndGrownLogsOnceEach) {
   EXPECT_THAT(RunRotation(std::chrono::seconds(50)), named("grown.log"));
 }
 
-TEST_F(RotationTest, NewLeader_WaitsForTheOpenFilesAndThenPacesTheRotations) {
+TEST_F(RotationTest, ManyDueLogs_AreRotatedAtALimitedRate) {
   OpenToAppend(first_);
   for (int i = 0; i < 299; ++i) OpenToAppend(Write(web_, StrCat(i, ".log"), 10));
   SetRotation(0, 1);
-  open_->ExpectReclaim(kClient);
-  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::IsEmpty());
-  open_->Reclaim(kClient, {});
+  clock_.now += std::chrono::seconds(5);  // or the last file would look like a copy
   const size_t early = RunRotation(std::chrono::seconds(1)).size();
   EXPECT_LT(early, 150u);
   EXPECT_EQ(early + RunRotation(std::chrono::seconds(2)).size(), 300u);

@@ -29,6 +29,28 @@ def expiry_rule(world: World, directory: str, variant: int) -> None:
     change_rule(world, "expire", directory, options[variant % len(options)] + " --yes")
 
 
+@action(needs="many_rules")
+def neighbours_rule(world: World, variant: int) -> None:
+    """Overfills several directories beside the model's at once. Their rules stay active."""
+    if world.faults or world.has_dead_session:
+        raise NotApplicable("expiry may be suspended")
+    directories = [f"neighbour{number}" for number in range(4 + variant % 4)]
+    for directory in directories:
+        world.operate("mkdir", "-p", world.path(directory))
+        change_rule(world, "expire", directory, "--above 1K --yes")
+        if "rotation" in world.features:
+            world.operate("rotate", world.path(directory), "--every", "1s", "--above", "1K")
+    for directory in directories:
+        world.cluster.cli("append", world.path(f"{directory}/data"), input="line\n" * 400)
+
+    def require_empty() -> None:
+        with world.program(1) as root:
+            left = [name for name in directories if root.call("listdir", name)]
+        require(not left, "size limit does not act", left)
+
+    eventually(require_empty, RECOVERY_SECONDS)
+
+
 @action(needs="archive")
 def archive_rule(world: World, directory: str, variant: int) -> None:
     usual = "--cold-after 1s" if "cold" in world.features else "--cold-after off"

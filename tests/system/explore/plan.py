@@ -18,6 +18,7 @@ FEATURES = {
     "retention": "", "expiry": "", "archive": "", "cold": "archive", "compression": "",
     "small_chunks": "", "rotation": "", "lines": "",
     "lone_faults": "",  # a check precedes each fault, so that more is promised during it
+    "many_rules": "expiry",
 }
 LOGGER = frozenset({"spool", "offline", "ack_spool", "lines"})
 README_SETUP = LOGGER | {"rotation", "expiry"}
@@ -133,7 +134,9 @@ def draw_plan(seed: int) -> Plan:
     draw = random.Random(f"explore {seed}")
     drawn: set[str] = set()
     for name, needed in FEATURES.items():
-        if (not needed or needed in drawn) and draw.random() < (0.7 if needed else 0.5):
+        if name == "many_rules":  # its steps take seconds, so few episodes have it
+            drawn |= {name, needed} if seed % 5 == 3 else set()
+        elif (not needed or needed in drawn) and draw.random() < (0.7 if needed else 0.5):
             drawn.add(name)
     if seed % 2 == 0:  # most users run this setup, and independent draws would seldom give it
         drawn |= README_SETUP

@@ -123,3 +123,21 @@ def test_age_limit_across_a_restart_and_a_restore(
     cluster.cli("expire", "--resume", "--yes")
     await_names(web, "keep")
     assert (web / "keep" / "log").read_bytes() == b"a line\n"
+
+
+def test_many_size_limits_act_beside_a_large_tree(make_cluster: Callable[..., Cluster]) -> None:
+    cluster, web = start(make_cluster)
+    for number in range(2200):  # its scan outgrows the scheduler's first lane
+        (web / str(number)).mkdir()
+    write(web / "0" / "old", b"x")
+    limited = [cluster.m / f"limited{number}" for number in range(5)]
+    for directory in limited:
+        directory.mkdir()
+        cluster.cli("expire", f"/{directory.name}", "--above", "1K")
+    cluster.cli("expire", "/web", "--after", "30d")
+    for directory in limited:
+        write(directory / "file", b"x" * 2 * KIB)
+    for directory in limited:
+        await_names(directory)
+    wait_until(lambda: state_of(cluster, "/web") == "active")
+    assert (web / "0" / "old").exists()
