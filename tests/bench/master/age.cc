@@ -44,7 +44,6 @@ class ReplicaWriter {
   }
 
   const std::string& data() const { return data_; }
-  bool has_servers() const { return !directories_.empty(); }
 
   void Write(const v1::ChunkRecord& record) {
     const v1::Chunk& chunk = record.chunk();
@@ -96,10 +95,10 @@ class History {
     Apply(end);
   }
 
-  void PassDay() {
+  void PassDay(bool is_cold) {
     for (v1::MetaOp& rotation : rotations_) {
       now_ns_ += kDayNs / rotations_.size();
-      AddChunk(rotation.rotate().inode());
+      AddChunk(rotation.rotate().inode(), is_cold);
       rotation.mutable_rotate()->set_inode(Apply(rotation).rotated().successor());
     }
     Must(tables_.Commit(*changes_));
@@ -127,7 +126,7 @@ class History {
     return Apply(op).make_node().entry().attributes().inode();
   }
 
-  void AddChunk(uint64_t inode) {
+  void AddChunk(uint64_t inode, bool is_cold) {
     v1::MetaOp op;
     op.mutable_reserve_handles()->set_count(1);
     const uint64_t handle = Apply(op).id();
@@ -148,7 +147,7 @@ class History {
     seal.set_crc32c(Crc32c(replicas_.data()));
     seal.set_mtime_ns(now_ns_);
     v1::ChunkRecord record = Apply(op).chunk();
-    if (replicas_.has_servers()) return replicas_.Write(record);
+    if (!is_cold) return replicas_.Write(record);
     // The leader expects no replicas of a cold chunk. No bucket has this object.
     v1::ArchiveObject& object = *record.add_objects();
     object.set_length(seal.length());
@@ -167,19 +166,21 @@ class History {
 
 int AgeCluster(int argc, char** argv) {
   uint64_t logs = 0, days = 0;
+  bool cold = false;
   std::string master;
   std::vector<std::string> chunkservers;
   CLI::App app("Adds rotated logs to a stopped cluster.");
   app.add_option("--logs", logs)->required()->check(CLI::PositiveNumber);
   app.add_option("--days", days)->required()->check(CLI::PositiveNumber);
+  app.add_flag("--cold", cold, "Give replicas only to the chunks of the last day");
   app.add_option("master", master, "The master's data directory")->required();
-  app.add_option("chunkservers", chunkservers, "Those of all three, or none for cold chunks");
+  app.add_option("chunkservers", chunkservers, "Their data directories")->required()->expected(3);
   CLI11_PARSE(app, argc, argv);
   const auto tables = Must(OpenRocksDbTables(master));
   ReplicaWriter replicas(Must(ReadTablesId(*tables)).cluster_uuid, chunkservers);
   History history(*tables, replicas, SystemClock().WallNanos() - days * kDayNs - kDayNs / 24);
   history.CreateLogs(logs);
-  for (uint64_t day = 0; day < days; ++day) history.PassDay();
+  for (uint64_t day = 0; day < days; ++day) history.PassDay(cold && day + 1 < days);
   return 0;
 }
 

@@ -2,11 +2,14 @@
 
 import argparse
 import contextlib
+import importlib
 import math
 import os
 import re
+import sys
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
 
@@ -45,11 +48,12 @@ def seconds_until(is_done: Callable[[], bool]) -> float:
 class AgedCluster:
     def __init__(self, cluster: Cluster, logs: int, has_replicas: bool) -> None:
         self._cluster, self._files, self._has_replicas = cluster, logs * DAYS, has_replicas
+        self._expired = 0
         cluster.cli("admin", "config", "set", "compress", "off")  # it would catch up for a year
         cluster.stop()
-        names = ["master", "cs1", "cs2", "cs3"] if has_replicas else ["master"]
-        run(AGE_CLUSTER, "--logs", logs, "--days", DAYS, *(cluster.dir / name for name in names),
-            timeout=HOUR)
+        run(AGE_CLUSTER, "--logs", logs, "--days", DAYS, *([] if has_replicas else ["--cold"]),
+            *(cluster.dir / name for name in ("master", "cs1", "cs2", "cs3")), timeout=HOUR)
+        self._paths = [f"/logs/host{n // 20}/app{n % 20}.log" for n in range(logs)]
 
     def measure(self) -> Figures:
         self._cluster.wait_safe_mode_left(HOUR)
@@ -63,7 +67,8 @@ class AgedCluster:
         return int(self._cluster.process(name)["pid"])
 
     def _cli(self, *arguments: object, text: str = "") -> str:
-        return str(self._cluster.cli(*arguments, input=text, timeout=HOUR).stdout)
+        result = self._cluster.cli("--timeout", HOUR, *arguments, input=text, timeout=HOUR)
+        return str(result.stdout)
 
     def _master_cpu(self, action: Callable[[], object]) -> float:
         master = [self._pid("master")]
@@ -88,12 +93,24 @@ class AgedCluster:
         backup.unlink()
         return figures
 
+    def _append_to_all(self, line: str) -> None:
+        sys.path.append(str(STAGE / "lib" / "python3" / "dist-packages"))
+        client = importlib.import_module("appendfs").connect(self._cluster.master)
+
+        def append(path: str) -> None:
+            with client.open_file(path, os.O_WRONLY | os.O_APPEND) as log:
+                log.append(line.encode())
+
+        with contextlib.closing(client), ThreadPoolExecutor(16) as pool:
+            list(pool.map(append, self._paths))
+
     def _scans(self) -> Figures:
-        word = os.urandom(8).hex()
-        self._cli("append", "/logs/host0/app0.log", text=f"{word}\n")
+        word = os.urandom(4).hex()
+        self._append_to_all(f"{word}\n")
 
         def grep() -> None:
-            assert self._cli("grep", "-h", "--since", "10m", word, "/logs/*/*.log") == f"{word}\n"
+            found = self._cli("grep", "-h", "--since", "10m", word, "/logs/*/*.log")
+            assert found == f"{word}\n" * len(self._paths)
 
         return {
             "grep --since 10m, master CPU s": self._master_cpu(grep),
@@ -104,32 +121,38 @@ class AgedCluster:
                 lambda: self._cli("rotate", "/logs", "--every", "1d", "--dry-run")),
         }
 
-    def _delay_of_limit(self, directory: str, size: int) -> float:
+    def _delay_of_limit(self, directory: str) -> float:
         """Returns the time from a rotation that exceeds a size limit to the first removal."""
         def removed() -> int:
             return int(self._cluster.admin_status()["expiry"]["removed_files"])
 
         before = removed()
-        self._cli("append", f"{directory}/burst.log", text="x" * size)
+        self._cli("append", f"{directory}/burst.log", text="123456789\n" * 150_000)
         self._cli("rotate", f"{directory}/burst.log", "--now")
-        return seconds_until(lambda: removed() > before)
+        delay = seconds_until(lambda: removed() > before)
+        for name in self._cli("ls", directory).split():
+            if name.startswith("burst"):
+                self._cli("rm", f"{directory}/{name}")
+        return delay
 
     def _size_limits(self) -> Figures:
         self._cli("mkdir", "-p", "/small")
         self._cli("expire", "/small", "--above", "1M", "--yes")
-        limit = self._files * BYTES_PER_FILE // 1024 + 10
+        # The tree is 1 MiB below this limit, until the burst.
+        limit = (self._files - self._expired) * BYTES_PER_FILE // 1024 + 1024
         self._cli("expire", "/logs", "--above", f"{limit}K", "--yes")
         time.sleep(1)  # the first scan of /logs begins within a poll interval
-        figures = {"size limit of another directory, s": self._delay_of_limit("/small", 2 << 20)}
+        figures = {"size limit of another directory, s": self._delay_of_limit("/small")}
         self._cli("expire", "/small", "--lift", "--yes")
         scanned = seconds_until(lambda: "starting" not in self._cli("expire", "/logs"))
         figures["size limit of the large tree, s"] = (
-            scanned if math.isinf(scanned) else self._delay_of_limit("/logs", 20_000))
+            scanned if math.isinf(scanned) else self._delay_of_limit("/logs"))
         self._cli("rotate", "/logs", "--every", "1d")
         figures["idle leader with both rules, % of a core"] = 5 * self._master_cpu(
             lambda: time.sleep(20))
         self._cli("rotate", "/logs", "--lift")
-        self._cli("expire", "/logs", "--after", "off", "--above", "off", "--yes")
+        self._cli("expire", "/logs", "--never")
+        self._expired += self._cluster.admin_status()["expiry"]["removed_files"]
         return figures
 
 
