@@ -53,6 +53,8 @@ absl::Status S3Bucket::RunConcurrently(size_t count, const Request& request) {
                                                            credentials_, is_cancelled_));
     idle_connections_.back()->SetObserver(observer_);
   }
+  const auto limiter = std::make_shared<RequestLimiter>(kMaxConcurrentRequests);
+  for (const auto& connection : idle_connections_) connection->limiter_ = limiter;
   absl::Mutex mutex;  // guards `idle_connections_`
   return TryEachIndex(count, kMaxConcurrentRequests, [&](size_t i) {
     std::unique_ptr<S3Bucket> connection;
@@ -88,6 +90,7 @@ absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& requ
     http.max_response_bytes =
         request.headers.contains("range") ? kMaxS3ErrorBytes : kMaxObjectBytes;
   APPENDFS_ASSIGN_OR_RETURN(HttpTransport::Response response, transport_->Send(http));
+  was_throttled_ = response.status == 429 || response.status == 503;
   clock_skew_seconds_ = ClockSkewSeconds(response, clock_.WallNanos());
   if (observer_) observer_(request, response);
   if (!IsFailure(http, response)) return response;
@@ -100,7 +103,10 @@ absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& requ
 
 absl::StatusOr<HttpTransport::Response> S3Bucket::Send(const S3Request& request) {
   auto result = SendWithRetries(*transport_, [&](int attempt) {
+    if (limiter_) limiter_->Begin();
+    was_throttled_ = false;
     absl::StatusOr<HttpTransport::Response> response = SendOnce(request);
+    if (limiter_) limiter_->End(was_throttled_);
     // No other writer uses the key, so an earlier attempt has succeeded and its response was lost.
     if (attempt > 1 && HasReason(response.status(), v1::ENTRY_EXISTS)) response.emplace();
     return response;

@@ -14,6 +14,7 @@
 #include "common/s3/bucket_config.h"
 #include "common/s3/credential_process.h"
 #include "common/s3/http_transport.h"
+#include "common/s3/request_limiter.h"
 #include "common/s3/signer.h"
 #include "common/s3/xml_elements.h"
 
@@ -85,6 +86,8 @@ class S3Bucket final : public Bucket {
   // For RunConcurrently. Without the function, the bucket has only its own connection.
   std::function<std::unique_ptr<HttpTransport>()> make_transport_;
   std::vector<std::unique_ptr<S3Bucket>> idle_connections_;
+  std::shared_ptr<RequestLimiter> limiter_;  // set in those connections
+  bool was_throttled_ = false;               // the last request
   bool supports_conditional_put_ = true, supports_batch_deletion_ = true;
   std::optional<int64_t> clock_skew_seconds_;
 };

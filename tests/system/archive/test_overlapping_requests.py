@@ -2,6 +2,7 @@
 
 import contextlib
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -88,3 +89,37 @@ def test_locked_objects(make_cluster: MakeCluster, tmp_path: Path) -> None:
             report = master("--data-dir", tmp_path / "restored", "--archive", file,
                             "--restore-archive", "--servers-lost", "--read-only", check=False)
         assert "1 file is DAMAGED" in report.stdout and f"/web/logs/{number}.log" in report.stdout
+
+
+class NarrowBucket(FakeBucket):
+    """Serves four slow downloads at a time, and refuses further ones."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._slots = threading.Semaphore(4)
+
+    def answer(
+        self, method: str, path: str, headers: dict[str, str], body: bytes
+    ) -> tuple[int, bytes]:
+        if method == "GET" and "/data/" in path.partition("?")[0]:
+            if not self._slots.acquire(blocking=False):
+                return 503, b"<Error><Code>SlowDown</Code></Error>"
+            time.sleep(0.2)
+            self._slots.release()
+        return super().answer(method, path, headers, body)
+
+
+def test_bucket_that_limits_concurrency(make_cluster: MakeCluster, tmp_path: Path) -> None:
+    bucket, file = NarrowBucket(), tmp_path / "archive.conf"
+    (tmp_path / "logs").mkdir()
+    for number in range(FILES):
+        (tmp_path / "logs" / f"{number}.log").write_text(f"line {number}\n")
+    with bucket.running():
+        write_archive_file(file, bucket.settings())
+        cluster = start_site(make_cluster, file, closed=False, mounts=0)
+        cluster.cli("put", "-r", tmp_path / "logs", "/web/logs")
+        cluster.cli("archive", "/web")
+        cluster.cli("archive", "sync")
+        cluster.stop()
+        master("--archive", file, "--extract", "/web/logs", "--to", tmp_path / "copy")
+    run("diff", "-r", tmp_path / "logs", tmp_path / "copy")
