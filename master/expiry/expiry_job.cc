@@ -69,9 +69,15 @@ class ExpiryJob::Task final : public RuleTask {
 
   absl::StatusOr<JobStep> Step() override {
     if (pass_->scan) {
-      APPENDFS_ASSIGN_OR_RETURN(const bool is_complete, pass_->scan->Step());
-      if (!is_complete) return JobStep();
-      APPENDFS_RETURN_IF_ERROR(FinishScan());
+      const absl::StatusOr<bool> is_complete = pass_->scan->Step();
+      if (is_complete.ok() && !*is_complete) return JobStep();
+      if (absl::Status status = is_complete.ok() ? FinishScan() : is_complete.status();
+          !status.ok()) {
+        job_.environment_.on_report({.directory = pass_->rule.directory,
+                                     .rule_id = pass_->rule.rule.id(),
+                                     .failure = status});
+        return status;
+      }
     }
     if (!pass_->rotations.empty()) return NextRotations();
     if (std::exchange(pass_->must_save_time, false) || pass_->next < pass_->plan.due.size())

@@ -23,6 +23,7 @@ class ExpiryJob final : public RuleScheduler {
     ExpiryPlan::Total not_rotated;  // zero while other removals may still free the quota
     bool is_blocked = false;
     Duration clock_lag{};
+    absl::Status failure;  // why the scan did not finish; the totals are unknown then
   };
   struct Environment {
     const OpenInodes& open_inodes;

@@ -56,7 +56,8 @@ void ExpiryMonitor::LogRemovals() {
 
 void ExpiryMonitor::Publish(const ExpiryJob::Report& report) {
   const ExpiryJob::Report before = reports_.Replace(report);
-  const bool blocks = (report.is_blocked && !before.is_blocked) ||
+  const bool blocks = (!report.failure.ok() && before.failure.ok()) ||
+                      (report.is_blocked && !before.is_blocked) ||
                       (report.not_rotated.files > 0 && before.not_rotated.files == 0);
   const bool lags = report.clock_lag > kMaxClockLag && before.clock_lag <= kMaxClockLag;
   if (!blocks && !lags) return;
@@ -89,6 +90,9 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
   } else if (report.rule_id != rule.rule.id()) {
     info.set_state(v1::ExpiryInfo::WAITING);
     return info;
+  } else if (!report.failure.ok()) {
+    set_problem(v1::ExpiryInfo::BLOCKED,
+                StrCat(" cannot read the metadata: ", FromAbsl(report.failure.message())));
   } else if (report.is_blocked) {
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" cannot meet its limit of ", BytesToString(rule.rule.above_bytes()), ": ",

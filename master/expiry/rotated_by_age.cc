@@ -16,8 +16,8 @@ namespace {
 absl::Status DamagedIndexError(InodeId directory) {
   return MakeError(v1::INPUT_OUTPUT,
                    StrCat("the log index of directory ", directory,
-                          " or of another under its rule differs from the entries: check the "
-                          "metadata with 'appendfs-master --check'"));
+                          " or of another under its rule differs from the entries: restore a new "
+                          "backup of the metadata, which rebuilds the indexes"));
 }
 
 }  // namespace

@@ -286,5 +286,15 @@ TEST_F(ExpiryTest, FirstRule_WithAnOlderMaster_IsRefused) {
   EXPECT_TRUE(HasReason(Plan(request, OlderPeer()).status(), v1::VERSION_MISMATCH));
 }
 
+TEST_F(ExpiryTest, ScanFindsDamage_ItIsReported) {
+  const InodeId file(Write(kRoot, "damaged", 10));
+  SetRule(kRoot, 1000, 0);
+  ns_.Change([file](KeyValueTransaction& tables) {
+    tables.Put(Table::kInodes, layout::IdKey(file), "\xff");
+  });
+  RunAfter(std::chrono::seconds(1));
+  EXPECT_TRUE(HasReason(report_.failure, v1::INPUT_OUTPUT));
+}
+
 }  // namespace
 }  // namespace appendfs
