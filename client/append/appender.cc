@@ -164,7 +164,7 @@ bool Appender::OnRemoved(Duration time) {
 Sequence Appender::BeginRemoval() {
   absl::MutexLock lock(&mutex_);
   ++own_removal_.in_flight;
-  return core_.spill_policy().spooled();
+  return appended_;
 }
 
 void Appender::EndRemoval(Sequence through) {
@@ -502,6 +502,7 @@ void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
   if (shipped.sequence <= abandoned_) return;
   spooled_bytes_ -= shipped.bytes;
   if (shipped.outcome.ok()) OnAppended(*shipped.outcome, shipped.bytes);
+  if (shipped.outcome.ok()) appended_ = shipped.sequence;
   waiters_->OnShipped(shipped, due_);
   if (shared_.verifier != nullptr) {
     DeliveryVerifier::Delivery delivery{shipped.sequence, shipped.bytes, shipped.outcome.status(),

@@ -183,8 +183,8 @@ class Appender final : public AppendSink,
   // since.
   bool OnRemoved(Duration time);
   // These bracket a request of this client that removes the log's last name. BeginRemoval returns
-  // the newest spooled batch. Pass that to EndRemoval if the master has confirmed the removal, and
-  // otherwise an unset sequence.
+  // the newest spooled batch that is in the file; the program may not have seen later ones. Pass
+  // that to EndRemoval if the master has confirmed the removal, and otherwise an unset sequence.
   Sequence BeginRemoval();
   void EndRemoval(Sequence through);
   // Returns and clears the first append failure since the last call.
@@ -277,6 +277,7 @@ class Appender final : public AppendSink,
   LateBatchDetector late_batches_ ABSL_GUARDED_BY(mutex_){shared_.options.spool_after};
   uint64_t spooled_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   Sequence abandoned_ ABSL_GUARDED_BY(mutex_);  // batches up to this one are not sent any more
+  Sequence appended_ ABSL_GUARDED_BY(mutex_);   // the newest spooled batch that was acknowledged
   OwnRemoval own_removal_ ABSL_GUARDED_BY(mutex_);
   bool is_handed_over_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<AppendStream> stream_ ABSL_GUARDED_BY(mutex_);  // stream to the tail's primary

@@ -62,11 +62,11 @@ class RemovalScope {
     if (file.nlink() != 1) return;
     inode_ = InodeId(file.inode());
     if (!file.rotated()) appender_ = components.appender_registry().Find(LogIdOf(file));
-    if (appender_ != nullptr) spooled_ = appender_->BeginRemoval();
+    if (appender_ != nullptr) appended_ = appender_->BeginRemoval();
   }
   RemovalScope(const RemovalScope&) = delete;
   ~RemovalScope() {
-    if (appender_ != nullptr) appender_->EndRemoval(is_confirmed_ ? spooled_ : Sequence());
+    if (appender_ != nullptr) appender_->EndRemoval(is_confirmed_ ? appended_ : Sequence());
     if (is_confirmed_) components_.ForgetName(inode_);
   }
 
@@ -77,7 +77,7 @@ class RemovalScope {
   ClientComponents& components_;
   InodeId inode_;
   std::shared_ptr<Appender> appender_;
-  Sequence spooled_;
+  Sequence appended_;
   bool is_confirmed_ = false;
 };
 

@@ -15,10 +15,6 @@ constexpr Duration kVerifyRetry = std::chrono::milliseconds(100);
 constexpr Duration kNameValidity = std::chrono::milliseconds(250);
 constexpr Duration kMinTransitMargin = std::chrono::milliseconds(100);
 
-bool HasFoundNoFile(const DeliveryVerifier::Delivery& delivery) {
-  return HasReason(delivery.outcome, v1::NO_ENTRY);
-}
-
 }  // namespace
 
 DeliveryVerifier::DeliveryVerifier(MasterClient& master, const Clock& clock, Executor& thread,
@@ -121,9 +117,7 @@ absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deli
     check_session_();
   }
   const auto is_appended = [](const Delivery& one) { return one.outcome.ok(); };
-  if (!deliveries.empty() && std::ranges::none_of(deliveries, is_appended))
-    return std::ranges::any_of(deliveries, HasFoundNoFile) ? VerifyRemoved(inode, deliveries)
-                                                           : absl::OkStatus();
+  if (!deliveries.empty() && std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const bool has_name, Report(inode, deliveries, deadline));
   if (absl::MutexLock lock(&mutex_); names_.Find(inode) != nullptr)
     names_[inode] = {has_name, clock_.Monotonic() + kNameValidity};
@@ -139,9 +133,7 @@ absl::Status DeliveryVerifier::VerifyRemoved(InodeId inode, std::vector<Delivery
       MakeError(v1::NO_ENTRY, "the file was removed while its records were in the spool");
   bool may_abandon = deliveries.empty();
   for (Delivery& one : deliveries) {
-    if (one.sequence <= own.through) {
-      if (HasFoundNoFile(one)) one.outcome = absl::OkStatus();
-    } else if (one.outcome.ok()) {
+    if (one.outcome.ok() && one.sequence > own.through) {
       one.outcome = removed;
       may_abandon = true;
     }

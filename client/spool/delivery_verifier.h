@@ -20,7 +20,7 @@ namespace appendfs {
 // saved in refused/. An acknowledgement alone is not enough: a removed file accepts appends for as
 // long as an open handle or the trash keeps its inode, and then the records vanish with it. So the
 // verifier asks the master after the append whether the file still has a name. Asking before would
-// miss a batch that was already in flight when the network was cut. Batches that were spooled
+// miss a batch that was already in flight when the network was cut. Batches that were appended
 // before this client itself removed the file are deleted with it, as on a local disk.
 //
 // The same request reports when late batches were written (docs/design/time-index.md). So they stay

@@ -29,7 +29,8 @@ def chunkservers_paused(cluster: Cluster) -> Iterator[None]:
         yield
 
 
-def test_own_removal_deletes_only_the_records_before_it(cluster: Cluster) -> None:
+def test_own_removal_saves_undelivered_records(cluster: Cluster) -> None:
+    """The sizes lack them, so a program that archives and removes the files has missed them."""
     names = ("unlinked", "replaced", "linked", "foreign", "continued")
     for name in (*names, "new"):
         os.mknod(cluster.m / name)
@@ -47,7 +48,20 @@ def test_own_removal_deletes_only_the_records_before_it(cluster: Cluster) -> Non
             write_synced(continued, b"after\n")
         host.await_drained()
     refused = {path.stem: path.read_text() for path in cluster.dir.glob("spool-host/refused/*")}
-    assert refused == {"foreign": "before\n", "linked": "before\n", "continued": "after\n"}
+    assert refused == dict.fromkeys(names, "before\n") | {"continued": "before\nafter\n"}
+
+
+def test_own_removal_deletes_delivered_records(cluster: Cluster) -> None:
+    with logger_mount(cluster, "host") as host:
+        for number in range(10):
+            path = host.point / f"job-{number}"
+            with opened(path) as log, path.open("rb", buffering=0) as reader:
+                with chunkservers_paused(cluster):
+                    write_synced(log, b"line\n")
+                assert reader.read() == b"line\n"  # the end of file waits for the spool
+                path.unlink()
+        host.await_drained()
+    assert not list(cluster.dir.glob("spool-host/refused/*"))
 
 
 def test_kernel_forgets_the_files_that_another_host_has_removed(cluster: Cluster) -> None:
