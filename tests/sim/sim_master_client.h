@@ -18,8 +18,8 @@ inline constexpr bool kIsOneOf = (std::is_same_v<Type, Types> || ...);
 // would change the order of events, and so the runs of the known seeds.
 template <class Request>
 inline constexpr bool kIsSimulated =
-    !kIsOneOf<Request, v1::SetAttributesRequest, v1::ReadLinkRequest, v1::LinkRequest,
-              v1::ReadDirectoryRequest, v1::StatFsRequest, v1::OpenRequest, v1::ReleaseRequest>;
+    !kIsOneOf<Request, v1::SetAttributesRequest, v1::ReadLinkRequest, v1::ReadDirectoryRequest,
+              v1::StatFsRequest, v1::OpenRequest, v1::ReleaseRequest>;
 
 // The MasterClient of a simulated client. As in the product, blocking calls are retried until their
 // deadline, and fail over to the leader.
