@@ -25,6 +25,8 @@ absl::StatusOr<std::unique_ptr<ChunkStore::Compression>> ReplicaCompression::Beg
     StoreCore& core, ChunkHandle handle, RunInBackground background) {
   APPENDFS_ASSIGN_OR_RETURN(CompressedFileInstaller::Compressible found,
                             core.BeginCompression(handle));
+  // The new sidecar would hide damage of the old one, which may have the only time index here.
+  APPENDFS_RETURN_IF_ERROR(core.VerifySidecar(handle));
   auto compression = std::unique_ptr<ReplicaCompression>(
       new ReplicaCompression(core, handle, std::move(found), std::move(background)));
   APPENDFS_ASSIGN_OR_RETURN(

@@ -74,6 +74,14 @@ TEST_F(StoreTimeIndexTest, SidecarIsCorruptedLater_BytesAreStillCovered) {
   EXPECT_EQ(Index(), (Spans{{0, 3000, TimeIndex::kUnknownSecond, false}}));
 }
 
+TEST_F(StoreTimeIndexTest, SidecarIsCorruptedLater_CompressionReportsTheDamage) {
+  AppendSeconds(100, 300);
+  Seal(kA);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  WriteSidecarFile("garbage");
+  EXPECT_TRUE(HasReason(CompressReplica(*core_, kA, Fetch(kA), 1000), v1::CHECKSUM_MISMATCH));
+}
+
 TEST_F(StoreTimeIndexTest, SidecarOfOlderRelease_OldBytesAreInexact_NewOnesExact) {
   AppendSeconds(100, 3);
   ASSERT_TRUE(core_->Checkpoint().ok());
