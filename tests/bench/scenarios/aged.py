@@ -58,7 +58,7 @@ class AgedCluster:
     def measure(self) -> Figures:
         self._cluster.wait_safe_mode_left(HOUR)
         figures = self._chunkserver() if self._has_replicas else {}
-        figures |= self._metadata() | self._scans() | self._size_limits()
+        figures |= self._scans() | self._size_limits()
         figures["master's heap, MiB"] = heap_mib(self._pid("master"))
         self._cluster.stop()
         return figures
@@ -84,7 +84,8 @@ class AgedCluster:
         assert len(self._cli("cat", f"/logs/host0/{newest}")) == BYTES_PER_FILE
         return figures
 
-    def _metadata(self) -> Figures:
+    def measure_metadata(self) -> Figures:
+        """Not for a baseline, which would copy rows that it does not write itself."""
         backup = self._cluster.dir / "backup"
         self._cli("admin", "backup", backup)
         stored = sum(file.stat().st_size for file in (self._cluster.dir / "master").glob("*.sst"))
@@ -176,7 +177,8 @@ def main() -> None:
         aged = AgedCluster(cluster, logs, has_replicas=not arguments.master_only)
         print(f"{logs * DAYS:,} files of {logs:,} logs, made in {time.monotonic() - began:.0f} s")
         cluster.start()
-        figures = measure_archive(cluster, "/logs") if arguments.archive else aged.measure()
+        figures = aged.measure_metadata()
+        figures |= measure_archive(cluster, "/logs") if arguments.archive else aged.measure()
         for name, value in figures.items():
             print(f"  {name:44}{value:10.2f}", flush=True)
         if arguments.baseline:

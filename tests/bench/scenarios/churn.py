@@ -1,8 +1,8 @@
 """./dev bench churn: what each process occupies after one and ten rounds of churn.
 
 The live data is the same after each round. The masters' memtables and Raft logs are bounded, but
-take longer to fill than this runs. The part `files` therefore counts the rows of the metadata too,
-and the part `raft` fills those buffers many times over and reports the peaks.
+files would take long to fill them. So the part `raft` fills them many times over and reports the
+peaks, and the part `files` then runs on the same cluster.
 """
 
 import argparse
@@ -147,7 +147,7 @@ def run_raft(cluster: Cluster, arguments: argparse.Namespace) -> None:
     compare(run_round, peaks.copy)
 
 
-PARTS = {"files": run_files, "raft": run_raft}
+PARTS = {"raft": run_raft, "files": run_files}
 
 
 def main() -> None:
@@ -157,9 +157,9 @@ def main() -> None:
         parser.add_argument(f"--{name}", type=int, default=default, help="in each round")
     arguments = parser.parse_args()
     own_mounts.enter()
-    for part in [arguments.part] if arguments.part else PARTS:
-        print(f"{part}:")
-        with contextlib.closing(Cluster(mounts=1, masters=3)) as cluster:
+    with contextlib.closing(Cluster(mounts=1, masters=3)) as cluster:
+        for part in [arguments.part] if arguments.part else PARTS:
+            print(f"{part}:")
             PARTS[part](cluster, arguments)
 
 
