@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 
 #include "absl/synchronization/mutex.h"
 
@@ -22,16 +23,18 @@ class RequestLimiter {
     --in_flight_;
     if (is_throttled) {
       limit_ = std::max(1, std::min(limit_ - 1, in_flight_));
-      accepted_ = 0;
-    } else if (++accepted_ == kAcceptedPerIncrease) {
+    } else if (++accepted_ % kAcceptedPerIncrease == 0) {
       limit_ = std::min(limit_ + 1, max_requests_);
-      accepted_ = 0;
     }
+  }
+  // Returns the number of requests that the service has not refused.
+  uint64_t accepted() {
+    absl::MutexLock lock(&mutex_);
+    return accepted_;
   }
 
  private:
-  // Each increase may cost one request an attempt, which must hardly ever hit the same one again.
-  static constexpr int kAcceptedPerIncrease = 256;
+  static constexpr uint64_t kAcceptedPerIncrease = 256;
 
   bool HasRoom() const ABSL_SHARED_LOCKS_REQUIRED(mutex_) { return in_flight_ < limit_; }
 
@@ -39,7 +42,7 @@ class RequestLimiter {
   absl::Mutex mutex_;
   int limit_ ABSL_GUARDED_BY(mutex_);
   int in_flight_ ABSL_GUARDED_BY(mutex_) = 0;
-  int accepted_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t accepted_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace appendfs

@@ -102,17 +102,24 @@ absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& requ
 }
 
 absl::StatusOr<HttpTransport::Response> S3Bucket::Send(const S3Request& request) {
-  auto result = SendWithRetries(*transport_, [&](int attempt) {
+  int attempts = 0;
+  const auto attempt = [&](int) {
     if (limiter_) limiter_->Begin();
     was_throttled_ = false;
     absl::StatusOr<HttpTransport::Response> response = SendOnce(request);
     if (limiter_) limiter_->End(was_throttled_);
     // No other writer uses the key, so an earlier attempt has succeeded and its response was lost.
-    if (attempt > 1 && HasReason(response.status(), v1::ENTRY_EXISTS)) response.emplace();
+    if (++attempts > 1 && HasReason(response.status(), v1::ENTRY_EXISTS)) response.emplace();
     return response;
-  });
-  if (!result.ok()) return WithLocation(result.status());
-  return result;
+  };
+  while (true) {
+    const uint64_t accepted = limiter_ ? limiter_->accepted() : 0;
+    auto result = SendWithRetries(*transport_, attempt);
+    if (result.ok()) return result;
+    // Under a rate limit, the other connections can take every turn of one request.
+    const bool is_crowded_out = was_throttled_ && limiter_ && limiter_->accepted() > accepted;
+    if (!is_crowded_out) return WithLocation(result.status());
+  }
 }
 
 absl::Status S3Bucket::Put(const std::string& key, std::string_view bytes) {
