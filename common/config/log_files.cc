@@ -1,7 +1,9 @@
 #include "common/config/log_files.h"
 
 #include <glog/logging.h>
+#include <sys/utsname.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <map>
 #include <system_error>
@@ -14,12 +16,15 @@ namespace {
 constexpr size_t kMaxFullLogFiles = 8;
 
 // glog names a file PROGRAM.HOST.USER.log.SEVERITY.DATE-TIME.PID. An operator's copy, such as a
-// compressed one, has a further suffix.
+// compressed one, has a further suffix, and other hosts may share the directory.
 bool IsLogFileName(std::string_view name, std::string_view program, int severity) {
   const std::string middle = StrCat(".log.", google::GetLogSeverityName(severity), ".");
   const size_t at = name.rfind(middle);
-  return name.starts_with(StrCat(program, ".")) && at != name.npos &&
-         name.find_first_not_of("0123456789-.", at + middle.size()) == name.npos;
+  utsname host{};
+  if (at == name.npos || uname(&host) != 0) return false;
+  const std::string_view end = name.substr(at + middle.size());
+  return name.starts_with(StrCat(program, ".", std::string_view(host.nodename), ".")) &&
+         end.find_first_not_of("0123456789-.") == end.npos && std::ranges::count(end, '.') == 1;
 }
 
 }  // namespace

@@ -327,10 +327,13 @@ TEST_F(ProgramTest, LogDir_KeepsEightFullFiles) {
         path, std::filesystem::file_time_type::clock::now() - std::chrono::hours(age_hours));
     return path;
   };
-  const std::string prefix = "appendfs-test.host.user.log.INFO.20260101-000000.";
-  std::vector<std::filesystem::path> kept = {make(prefix + "20", 20, /*bytes=*/1),
-                                             make(prefix + "21.gz", 20),
-                                             make("other-" + prefix + "22", 20)};
+  char host[256] = {};
+  ASSERT_EQ(gethostname(host, sizeof(host) - 1), 0);
+  const std::string middle = ".user.log.INFO.20260101-000000.";
+  const std::string prefix = "appendfs-test." + std::string(host) + middle;
+  std::vector<std::filesystem::path> kept = {
+      make(prefix + "20", 20, /*bytes=*/1), make(prefix + "21.gz", 20), make(prefix + "21.1", 20),
+      make("appendfs-test.another-host" + middle + "23", 20), make("other-" + prefix + "22", 20)};
   for (int age = 1; age <= 8; ++age) kept.push_back(make(prefix + std::to_string(age), age));
   const std::filesystem::path ninth = make(prefix + "9", 9);
   Run({"--log-dir", dir_.path()}, [](Program&, const Values&) {
