@@ -29,8 +29,8 @@ bool IsStaleEntry(MountState& state, const KernelNames::Known& entry) {
   // This request also makes the client forget the path of a removed file.
   const absl::Status by_inode =
       offline ? offline->FindReal(entry.inode).status() : state.client.Stat(entry.inode).status();
-  // Evicting a directory that was only renamed would detach the mounts below it.
-  return entry.type != v1::DIRECTORY || HasReason(by_inode, v1::NO_ENTRY);
+  // Evicting an entry that was only renamed would detach the mounts on it or below it.
+  return HasReason(by_inode, v1::NO_ENTRY);
 }
 
 }  // namespace

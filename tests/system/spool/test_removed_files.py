@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster import PATIENCE, Cluster
+from cluster import PATIENCE, Cluster, mounts_below
 from rotation.logger_mount import logger_mount
 from rotation.logs import opened, write_synced
-from tools import wait_until
+from tools import run, wait_until
 
 
 @pytest.fixture
@@ -68,8 +68,15 @@ def test_kernel_forgets_the_files_that_another_host_has_removed(cluster: Cluster
     never_evicted = 256  # kMinEntriesToEvict
     names = [f"job-{number}" for number in range(2 * never_evicted)]
     with logger_mount(cluster, "host") as host:
+        # A mount on a file that was only renamed must survive.
+        os.mknod(host.point / "covered")
+        (cluster.dir / "cover").touch()
+        run("mount", "--bind", cluster.dir / "cover", host.point / "covered")
+        (cluster.m / "covered").rename(cluster.m / "renamed")
         for name in names:
             os.mknod(host.point / name)
             (cluster.m / name).unlink()
         wait_until(lambda: cluster.json("mount-stats", host.point)["inodes"] <= never_evicted,
                    PATIENCE, "the kernel has forgotten the files")
+        assert str(host.point / "covered") in mounts_below(host.point)
+        assert not (host.point / "covered").exists()  # this lookup detaches it
