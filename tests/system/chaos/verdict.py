@@ -93,7 +93,10 @@ class Verdict:
             text = "".join(log.read_text(errors="replace") for log in logs)
             handles = set(re.findall(r"released from quarantine: chunk=(\d+)", text))
             places = [self.cluster.hosts[name].place for name in self.cluster.servers]
-            return not any(chunk_files(place, int(one)) for place in places for one in handles)
+            # Only the removal of the sidecar is synced. Servers that simulate power loss keep that
+            # of the chunk file in memory.
+            stored = {int(file.stem, 16) for place in places for file in place.rglob("*.meta")}
+            return stored.isdisjoint(map(int, handles))
 
         # A merge that runs meanwhile adds replicas, so the count alone may never get this low.
         expected = replicas() - self.cluster.admin_status()["quarantined_replicas"]
