@@ -1,0 +1,82 @@
+"""Counts the requests that it takes to read unsealed logs again."""
+
+import os
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster import Cluster
+from here import Here
+from operations.scrape import metrics
+
+LINE = b"x" * 199 + b"\n"
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    """No other test's clients add to the counts of this master."""
+    one = Cluster(closed=False)
+    yield one
+    one.close()
+
+
+@pytest.fixture(params=["plain", "logger"])
+def point(here: Here, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Path]:
+    options = f"logger,spool={tmp_path}/spool" if request.param == "logger" else ""
+    with here.cluster.mounted(options, subdirectory=here.name) as mounted:
+        yield mounted
+
+
+def count_requests(cluster: Cluster, point: Path) -> Counter[str]:
+    calls = cluster.json("mount-stats", point)["calls"]
+    counts = Counter({name: call["count"] for name, call in calls.items()})
+    for (name, labels), count in metrics(cluster.master).items():
+        if name == "appendfs_master_call_seconds_count":
+            counts[f"master {labels[0][1]}"] += int(count)
+    return counts
+
+
+def average(counts: Counter[str], steps: int) -> Counter[str]:
+    """Rounding drops the requests that depend on time, such as lease renewals."""
+    return Counter({name: round(count / steps) for name, count in counts.items()})
+
+
+def scan(path: Path, buffer_bytes: int) -> bytes:
+    """Makes the system calls of grep and awk, independently of their versions."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fstat(descriptor)
+        return b"".join(iter(lambda: os.read(descriptor, buffer_bytes), b""))
+    finally:
+        os.close(descriptor)
+
+
+def test_a_small_log_waits_for_the_master_once(here: Here, point: Path) -> None:
+    names, content = [f"{number}.log" for number in range(40)], LINE * 50
+    for name in names:
+        (here.m / name).write_bytes(content)
+    for name in names:
+        assert scan(point / name, 96 << 10) == content
+    before = count_requests(here.cluster, point)
+    for name in names:
+        assert scan(point / name, 96 << 10) == content
+    cost = average(count_requests(here.cluster, point) - before, len(names))
+    # Releases are sent in the background, and share a request only if the reader is fast.
+    limits = Counter({"lookup": 1, "getattr": 2, "open": 1, "read": 2, "flush": 1, "release": 1,
+                      "master open": 1, "master release": 1})
+    assert cost["open"] == 1
+    assert not cost - limits
+
+
+def test_a_small_read_takes_one_request_and_no_cache_miss(here: Here, point: Path) -> None:
+    content = LINE * 7500
+    (here.m / "log").write_bytes(content)
+    assert scan(point / "log", 128 << 10) == content
+    misses = here.cluster.json("mount-stats", point)["cache_misses"]
+    before = count_requests(here.cluster, point)
+    assert scan(point / "log", 4096) == content
+    cost = average(count_requests(here.cluster, point) - before, len(content) // 4096)
+    assert cost == Counter(read=1)
+    assert here.cluster.json("mount-stats", point)["cache_misses"] == misses
