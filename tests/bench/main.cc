@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <functional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ struct Options {
   int rounds = 1;
   bool closed = false;
   bool json = false;
+  bool drain = false;
   int chunkservers = 0;  // if not 0, a cluster of this size is compared with one of three
 };
 
@@ -99,8 +101,10 @@ std::vector<Result> RunIn(const WorkloadDirs& dirs, const std::string& name,
                           const Workload& workload, const Scale& scale) {
   fs::create_directories(dirs.directory / name);
   ::sync();  // flush earlier writes, so that they do not count as load
-  std::vector<Result> results =
-      workload.run({dirs.directory / name, dirs.other_view / name, dirs.cpu, dirs.rereads}, scale);
+  WorkloadDirs own = dirs;
+  own.directory /= name;
+  own.other_view /= name;
+  std::vector<Result> results = workload.run(own, scale);
   fs::remove_all(dirs.directory / name);
   return results;
 }
@@ -125,6 +129,13 @@ void RunEverything(const Options& options, const std::array<Side, 2>& sides) {
             sides[0].name);
     }
   }
+}
+
+// The parent process has made the mounts, so it knows how to watch their spools.
+void AskParentToAwaitDrain() {
+  std::puts("drain");
+  std::fflush(stdout);
+  if (std::getchar() != '\n') throw std::runtime_error("--drain expects an empty line on stdin");
 }
 
 // For `./dev bench peers`, which measures one filesystem at a time.
@@ -165,6 +176,9 @@ int Main(int argc, char** argv) {
   app.add_option("--mount2", options.mount2, "The same filesystem, mounted again");
   app.add_flag("--json", options.json, "Measure only the mounts, and print a line for each phase")
       ->needs("--mount", "--mount2");
+  app.add_flag("--drain", options.drain,
+               "Before a phase that writes ends, print 'drain' and wait for an empty line on stdin")
+      ->needs("--json");
   std::vector<std::string> names = {"library"};
   for (const Workload& workload : Workloads()) names.push_back(workload.name);
   app.add_option("--only", options.only, "Run these workloads only, separated by commas")
@@ -196,7 +210,9 @@ int Main(int argc, char** argv) {
   }
 
   if (options.json) {
-    PrintJson(options, {.directory = options.mount, .other_view = options.mount2, .rereads = true});
+    WorkloadDirs dirs{.directory = options.mount, .other_view = options.mount2, .rereads = true};
+    if (options.drain) dirs.await_drained = AskParentToAwaitDrain;
+    PrintJson(options, dirs);
     return 0;
   }
   const Scratch scratch(options.scratch);

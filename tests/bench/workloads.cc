@@ -39,6 +39,7 @@ std::vector<Result> Stream(const WorkloadDirs& dirs, const Scale& scale) {
     meter.Add(Timed([&] { file.Write(line); }));
   }
   file.Sync();
+  dirs.await_drained();
   meter.Stop();
   VerifyLines(dirs, "log", lines);
   return {meter.Finish("append, 1 writer", lines * kLineBytes)};
@@ -57,6 +58,7 @@ std::vector<Result> SyncedLines(const WorkloadDirs& dirs, int writers, uint64_t 
       }));
     }
   });
+  dirs.await_drained();
   meter.Stop();
   for (int writer = 0; writer < writers; ++writer)
     VerifyLines(dirs, std::to_string(writer), lines_each);
@@ -76,6 +78,7 @@ std::vector<Result> FanIn(const WorkloadDirs& dirs, const Scale& scale) {
     for (const Descriptor& file : files) meter.Add(Timed([&] { file.Write(line); }));
   }
   for (const Descriptor& file : files) file.Sync();
+  dirs.await_drained();
   meter.Stop();
   for (size_t f = 0; f < files.size(); ++f) VerifyLines(dirs, std::to_string(f), rounds);
   return {meter.Finish("append to 1000 files, fsync", rounds * files.size() * kLineBytes)};
@@ -101,6 +104,7 @@ std::vector<Result> Bulk(const WorkloadDirs& dirs, const Scale& scale) {
       meter.Add(Timed([&] { file.Write(bytes()); }));
     }
     file.Sync();
+    dirs.await_drained();
     results.push_back(meter.Finish("1 MiB writes, fsync", blocks * kBlockBytes));
   }
   ::sync();
@@ -141,6 +145,7 @@ std::vector<Result> MetadataOps(const WorkloadDirs& dirs, const Scale& scale) {
   auto phase = [&](const std::string& name, auto&& operation) {
     Meter meter(dirs.cpu);
     for (uint64_t i = 0; i < count; ++i) meter.Add(Timed([&] { operation(i); }));
+    dirs.await_drained();
     results.push_back(meter.Finish(name));
   };
   struct stat status;

@@ -18,6 +18,8 @@ struct WorkloadDirs {
   CpuSeconds cpu = BusyCpuSeconds;  // covers all processes that do the work
   // If set, a follower that reads wrong bytes reads again, and the result's remark says so.
   bool rereads = false;
+  // Returns when the servers have all that was written. With `-o logger`, fsync can return earlier.
+  std::function<void()> await_drained = [] {};
 };
 
 // Scales the amount of work; a `factor` of 1 is the full size.

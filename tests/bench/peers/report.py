@@ -1,10 +1,11 @@
 """Turns the results into the table of docs/benchmarks.md and the chart of README.md."""
 
+import re
 import statistics
 from dataclasses import dataclass
 from html import escape
 
-from peers.systems import OURS
+from peers.systems import OURS, PEERS
 
 # By system and phase: the result of each turn, as appendfs-bench prints it.
 Results = dict[str, dict[str, list[dict[str, float]]]]
@@ -22,6 +23,15 @@ class Row:
 
 
 ROWS = (
+    Row("Python's WatchedFileHandler", "WatchedFileHandler"),
+    Row("Python's RotatingFileHandler", "RotatingFileHandler"),
+    Row("open, write, close", "reopen"),
+    Row("open, flock, write, close", "reopen and lock"),
+    Row("new logs of 10 KB", "new logs"),
+    Row("grep -r of those logs again", "grep again"),
+    Row("awk over an unsealed log again, MB/s", "awk again"),
+    Row("nginx requests with an access log", "nginx"),
+    Row("write to one file from two mounts", "shared log"),
     Row("write + fsync, 1 writer", "append+fsync, 1 writer"),
     Row("write + fsync, 16 writers", "append+fsync, 16 writers"),
     Row("write, 1 writer", "append, 1 writer"),
@@ -36,7 +46,11 @@ ROWS = (
     Row("library, 16 writers wait", "library, 16 writers wait"),
     Row("library, 1 writer does not wait", "library, 1 writer streams"),
 )
-COLORS = ("#1f77b4", "#ff7f0e")
+# The chart's configurations, each with its legend and colour.
+BARS = {
+    "logger": ("-o logger (recommended)", "#1f77b4"),
+    "production": ("plain mount, or library", "#ff7f0e"),
+}
 
 
 def medians(results: Results, row: Row) -> dict[str, float]:
@@ -50,7 +64,7 @@ def ratios(results: Results, row: Row) -> dict[str, float]:
     """Compares our configurations with the best peer. Above 1, AppendFS is better."""
     values = medians(results, row)
     scores = {name: 1 / max(value, 1) if row.is_delay else value for name, value in values.items()}
-    peers = [score for name, score in scores.items() if name not in OURS]
+    peers = [score for name, score in scores.items() if name in PEERS]
     return {name: scores[name] / max(peers) for name in OURS if name in scores and peers}
 
 
@@ -61,6 +75,11 @@ def table(results: Results) -> str:
             name: f"{value / 1000:,.1f}" if row.is_delay else f"{value:,.0f}"
             for name, value in medians(results, row).items()
         }
+        if not cells:
+            continue
+        for name in cells:
+            if any(turn.get("remark") for turn in results[name][row.phase]):
+                cells[name] += " (wrong data)"
         compared = [
             f"{ratio:.2f}" if ratio >= 1 else f"**{ratio:.2f}**"
             for ratio in ratios(results, row).values()
@@ -74,19 +93,22 @@ def chart(results: Results) -> str:
     left, unit, longest, top, step = 270, 90, 4.5, 56, 32
     bottom = top + step * len(ROWS)
     shapes = ['<text x="10" y="20" font-weight="bold">AppendFS against the best of MooseFS, '
-              'GlusterFS, CephFS and NATS; above 1 is better</text>']
-    for number, name in enumerate(("one master", "three masters and TLS")):
-        x = left + 120 * number
-        shapes += [f'<rect x="{x}" y="31" width="12" height="12" fill="{COLORS[number]}"/>',
-                   f'<text x="{x + 16}" y="42">{name}</text>']
+              'GlusterFS, CephFS and NATS; above 1 is better</text>',
+              '<text x="10" y="42">Three masters and TLS</text>']
+    for number, (legend, color) in enumerate(BARS.values()):
+        x = left + 210 * number
+        shapes += [f'<rect x="{x}" y="31" width="12" height="12" fill="{color}"/>',
+                   f'<text x="{x + 16}" y="42">{legend}</text>']
     for index, row in enumerate(ROWS):
         y = top + step * index
-        shapes.append(f'<text x="{left - 8}" y="{y + 17}" text-anchor="end">'
-                      f'{escape(row.title.removesuffix(", ms").removesuffix(", MiB/s"))}</text>')
-        for number, ratio in enumerate(ratios(results, row).values()):
+        title = escape(re.sub(r", (ms|Mi?B/s)$", "", row.title))
+        shapes.append(f'<text x="{left - 8}" y="{y + 17}" text-anchor="end">{title}</text>')
+        measured = ratios(results, row)
+        bars = [(measured[name], color) for name, (_, color) in BARS.items() if name in measured]
+        for number, (ratio, color) in enumerate(bars):
             width, bar = round(min(ratio, longest) * unit), y + 13 * number
             shapes += [
-                f'<rect x="{left}" y="{bar}" width="{width}" height="12" fill="{COLORS[number]}"/>',
+                f'<rect x="{left}" y="{bar}" width="{width}" height="12" fill="{color}"/>',
                 f'<text x="{left + max(width, unit) + 4}" y="{bar + 10}" font-size="11">'
                 f'{ratio:.2f}</text>',
             ]

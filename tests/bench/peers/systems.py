@@ -8,11 +8,13 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cluster import APPENDFS, environment
+from peers.spool import METRICS_ADDRESSES
 from tools import wait_until
 
 # MooseFS and GlusterFS refuse servers on 127.0.0.0/8.
 ADDRESS = "192.0.2.1"
 NATS = "127.0.0.1:4221"
+PRODUCTION = ("--masters", "3", "--closed")
 Start = Callable[[Path, list[Path]], None]
 
 
@@ -34,6 +36,19 @@ def appendfs(*options: str) -> Start:
                 *(f"--mount={mount}" for mount in mounts))
 
     return start
+
+
+def logger(data: Path, mounts: list[Path]) -> None:
+    """Adds the mounts one by one, because each needs its own spool and metrics port."""
+    for mount, address in zip(mounts, METRICS_ADDRESSES, strict=True):
+        options = f"logger,spool={data}/spool-{mount.name},metrics={address}"
+        appendfs(*PRODUCTION, "-o", options)(data, [mount])
+
+
+def local_disk(data: Path, mounts: list[Path]) -> None:
+    (data / "files").mkdir()
+    for mount in mounts:
+        execute("mount", "--bind", data / "files", mount)
 
 
 def moosefs(data: Path, mounts: list[Path]) -> None:
@@ -136,7 +151,9 @@ def nats(data: Path, _mounts: list[Path]) -> None:
 
 
 SYSTEMS: dict[str, Start] = {
-    "AppendFS": appendfs(), "production": appendfs("--masters", "3", "--closed"),
+    "AppendFS": appendfs(), "production": appendfs(*PRODUCTION), "logger": logger,
     "MooseFS": moosefs, "GlusterFS": glusterfs, "CephFS": cephfs, "NATS": nats,
+    "local": local_disk,
 }
-OURS = ("AppendFS", "production")
+OURS = ("AppendFS", "production", "logger")
+PEERS = ("MooseFS", "GlusterFS", "CephFS", "NATS")
