@@ -198,7 +198,7 @@ def job_logs(target: Target) -> Iterator[Result]:
     for _ in range(megabytes):
         append(target.directory / "large", megabyte)
     target.await_drained()
-    time.sleep(3)  # part of the load: the logs are idle when somebody searches them
+    time.sleep(3)  # part of the load: the logs are idle when an operator searches them
     yield reread(target, ["grep", "-rh", "job", "jobs"], len(logs), "".join(logs.values()))
     yield reread(target, ["awk", "END { print NR, $0 }", "large"], megabytes,
                  f"{megabytes * 5000} {line(4999)}")
