@@ -5,6 +5,8 @@
 
 #include <fstream>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "common/escape.h"
 #include "common/os/run_program.h"
@@ -23,6 +25,24 @@ bool CgroupContains(std::string_view text) {
   return false;
 }
 
+// The name, the D-Bus signature and the value, as arguments of busctl.
+using UnitProperty = std::vector<std::string>;
+
+// busctl comes with systemd, so that the mount needs no D-Bus library for this one call.
+absl::Status StartTransientUnit(const std::string& unit,
+                                const std::vector<UnitProperty>& properties, StandardError errors) {
+  // clang-format off
+  std::vector<std::string> command = {
+      "busctl", "--quiet", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd1",
+      "org.freedesktop.systemd1.Manager", "StartTransientUnit", "ssa(sv)a(sa(sv))", unit, "fail",
+      StrCat(properties.size())};
+  // clang-format on
+  for (const UnitProperty& property : properties)
+    command.insert(command.end(), property.begin(), property.end());
+  command.emplace_back("0");  // no auxiliary units
+  return RunProgram(std::move(command), errors);
+}
+
 }  // namespace
 
 bool IsRootInLoginSession() {
@@ -30,22 +50,24 @@ bool IsRootInLoginSession() {
          CgroupContains(":/user.slice/");
 }
 
-// busctl comes with systemd, so that the mount needs no D-Bus library for this one call.
 absl::Status MoveToOwnScope(const std::string& mountpoint) {
   const std::string pid = StrCat(getpid()), scope = StrCat("appendfs-mount-", pid, ".scope");
-  // Without the default dependencies, a shutdown does not stop the scope. It unmounts the mount
-  // after the services, and that ends the processes.
-  // clang-format off
-  APPENDFS_RETURN_IF_ERROR(RunProgram({
-      "busctl", "--quiet", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd1",
-      "org.freedesktop.systemd1.Manager", "StartTransientUnit", "ssa(sv)a(sa(sv))", scope, "fail",
-      "4",
-      "PIDs", "au", "1", pid,
-      "Description", "s", StrCat("AppendFS mount on ", EscapeControls(mountpoint)),
-      "DefaultDependencies", "b", "false",
-      "CollectMode", "s", "inactive-or-failed",
-      "0"}));
-  // clang-format on
+  std::vector<UnitProperty> properties = {
+      {"PIDs", "au", "1", pid},
+      {"Description", "s", StrCat("AppendFS mount on ", EscapeControls(mountpoint))},
+      // Without the default dependencies, a shutdown does not stop the scope. It unmounts the mount
+      // after the services, and that ends the processes.
+      {"DefaultDependencies", "b", "false"},
+      {"CollectMode", "s", "inactive-or-failed"},
+      // The keeper replaces a daemon that the OOM killer has ended. By default, systemd would stop
+      // the keeper too, which unmounts.
+      {"OOMPolicy", "s", "continue"}};
+  // An older systemd refuses OOMPolicy on a scope. Its version does not show that, because
+  // distributions have backported the property from systemd 253.
+  if (!StartTransientUnit(scope, properties, StandardError::kDiscard).ok()) {
+    properties.pop_back();
+    APPENDFS_RETURN_IF_ERROR(StartTransientUnit(scope, properties, StandardError::kInherit));
+  }
   // The call only queues a job. A child that is started before it has run would stay behind.
   for (int polls = 0; polls < kMaxPolls; ++polls) {
     if (CgroupContains(scope)) return absl::OkStatus();

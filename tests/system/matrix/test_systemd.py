@@ -1,5 +1,6 @@
-"""The client package on real kernels with systemd: boots, shutdowns, power cuts and upgrades."""
+"""The client package on real kernels with systemd: reboots, power cuts, OOM kills and upgrades."""
 
+import json
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -26,6 +27,11 @@ ExecStop=sh -c 'for n in 1 2 3 4 5; do sleep 1; logger -t app stopping; done; sl
 [Install]
 WantedBy=multi-user.target
 """
+# Makes systemd refuse the property OOMPolicy, as a release does that does not know it.
+OLD_BUSCTL = """#!/bin/bash
+exec /usr/bin/busctl "${@/#OOMPolicy/UnknownPolicy}"
+"""
+SCOPE_DROP_IN = "/lib/systemd/system/appendfs-mount-.scope.d"
 StartGuest = Callable[..., Guest]
 
 
@@ -104,6 +110,59 @@ def test_no_line_is_lost_in_reboots_outages_and_power_cuts(
     wait_until(lambda: (count(guest, "synced"), count(guest, "started")) == (1, 3), SECONDS)
     guest.shut_down()
     assert count(guest, "stopping") == 10
+
+
+def keeper_of(guest: Guest, point: str) -> int:
+    return int(json.loads(guest.shell(f"appendfs mount-stats --json {point}"))["pid"])
+
+
+def unit_of(guest: Guest, point: str) -> str:
+    return Path(guest.shell(f"cat /proc/{keeper_of(guest, point)}/cgroup").strip()).name
+
+
+def check_survives_oom_kill(guest: Guest, point: str) -> None:
+    keeper, unit, log = keeper_of(guest, point), unit_of(guest, point), f"{Path(point).name}.log"
+    # systemd gets the cgroup's event before the daemon is gone, and handles it before any request.
+    state = guest.shell(f"""
+        exec 3>>{point}/{log}; echo before >&3
+        daemon=$(pgrep -P {keeper})
+        echo 1000 >/proc/$daemon/oom_score_adj; echo f >/proc/sysrq-trigger
+        while [ -e /proc/$daemon ]; do sleep 0.1; done
+        echo after >&3; exec 3>&-
+        systemctl show -P ActiveState {unit}
+    """)
+    assert state == "active\n" and keeper_of(guest, point) == keeper
+    wait_until(lambda: guest.cli("cat", f"/{log}") == "before\nafter\n", SECONDS)
+
+
+def test_every_kind_of_mount_survives_an_oom_kill(start_guest: StartGuest) -> None:
+    guest = start_guest("6.1")
+    mount = f"mount.appendfs -o connect_timeout=1m {MASTER}"
+    # The client tarball has no drop-in.
+    guest.shell(f"rm -r {SCOPE_DROP_IN}; systemctl daemon-reload; mkdir /mnt/{{hand,old,service}}")
+    assert guest.shell(f"{mount} /mnt/hand") == ""
+    check_survives_oom_kill(guest, "/mnt/hand")
+
+    guest.shell("install -D /dev/stdin /old/busctl", input=OLD_BUSCTL)
+    assert guest.shell(f"PATH=/old:$PATH {mount} /mnt/old") == ""
+    scope = unit_of(guest, "/mnt/old")
+    assert scope.startswith("appendfs-mount-")
+    # This scope is also what release 0.3.0 has made, and the package must correct it.
+    assert guest.shell(f"systemctl show -P OOMPolicy {scope}") == "stop\n"
+    guest.install(client_package("build"))
+    check_survives_oom_kill(guest, "/mnt/old")
+
+    guest.shell("install -D /dev/stdin /etc/appendfs/mounts/mnt-service",
+                input=f"APPENDFS_SOURCE={MASTER}\n")
+    guest.shell("systemctl start appendfs-mount@mnt-service")
+    check_survives_oom_kill(guest, "/mnt/service")
+
+    set_fstab(guest, f"{FSTAB_OPTIONS},logger")
+    guest.shell("appendfs join --mount /mnt/logs", input=guest.invite("mount"))
+    assert unit_of(guest, "/mnt/logs") == "mnt-logs.mount"
+    check_survives_oom_kill(guest, "/mnt/logs")
+    guest.shell("systemctl stop /mnt/logs")
+    assert "not permitted" in guest.shell("echo lost >>/mnt/logs/app.log", check=False)
 
 
 def test_first_access_mounts_an_automount(start_guest: StartGuest) -> None:
