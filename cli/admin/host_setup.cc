@@ -14,6 +14,7 @@
 #include "cli/mounts/local_mounts.h"
 #include "cli/support/local_io.h"
 #include "common/link/join.h"
+#include "common/os/mount_point_guard.h"
 #include "common/os/mount_table.h"
 #include "common/os/run_program.h"
 #include "common/os/unique_fd.h"
@@ -23,6 +24,9 @@ namespace appendfs::cli {
 namespace {
 
 constexpr const char* kFstab = "/etc/fstab";
+// A mount first reads its whole spool. After a long outage, that can take more than the 90 seconds
+// after which systemd would kill it, at every attempt.
+constexpr const char* kFstabOptions = "_netdev,nosuid,logger,x-systemd.mount-timeout=10m";
 
 bool IsSystemdRunning() { return access("/run/systemd/system", F_OK) == 0; }
 
@@ -98,7 +102,7 @@ absl::Status AddLoggerLine(const Fstab& fstab, const std::string& masters,
   };
   const std::string line =
       StrCat(fstab.text.empty() || fstab.text.ends_with('\n') ? "" : "\n", escape(masters), "  ",
-             escape(mount_point), "  appendfs  _netdev,nosuid,logger  0  0\n");
+             escape(mount_point), "  appendfs  ", kFstabOptions, "  0  0\n");
   absl::Status written = WriteAndSync(fstab.file, line, kFstab);
   // Half a line, without _netdev, could stop the next boot.
   if (!written.ok() && ftruncate(fstab.file.get(), static_cast<off_t>(fstab.text.size())) != 0)
@@ -191,6 +195,17 @@ absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1:
                             " is not empty, and the mount would hide its files: stop the programs "
                             "that write there, and move the files away"));
   return mount_point;
+}
+
+absl::Status ProtectMountPoint(const std::string& mount_point) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_mounted, HasAppendfsMount(mount_point));
+  const UniqueFd directory =
+      is_mounted ? OpenCoveredDirectory(mount_point) : OpenMountPoint(mount_point);
+  if (directory.get() < 0) return ErrnoError("open the local directory", mount_point, errno);
+  // An automount may have mounted the cluster just now, and its root must keep its mode.
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_mounted_now, HasAppendfsMount(mount_point));
+  if (is_mounted_now && !is_mounted) return ProtectMountPoint(mount_point);
+  return GuardMountPointPermanently(directory, mount_point);
 }
 
 absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,

@@ -22,6 +22,9 @@ absl::StatusOr<StartedServer> StartInvitedServer(const JoinToken& token, Duratio
 // mistake does not use up the token.
 absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1::Role role);
 
+// Makes writes to the mount point fail whenever nothing is mounted there. It may be mounted now.
+absl::Status ProtectMountPoint(const std::string& mount_point);
+
 // Adds a line with the option `logger` to /etc/fstab, and mounts it. An existing line or mount is
 // kept, so that a host can enrol again with the same command. Returns a description of what it did.
 // Fails if the resulting mount is of another cluster, or has no spool.

@@ -170,6 +170,16 @@ absl::Status StartServerAndPrint(const Context& context, const JoinArguments& ar
   return absl::OkStatus();
 }
 
+// A missing protection is no error, because an unprivileged container cannot set the flag.
+absl::StatusOr<std::string> ProtectAndMount(const Context& context, const Joined& joined) {
+  if (const absl::Status status = ProtectMountPoint(joined.mount_point); !status.ok())
+    context.Warn(StrCat("while ", joined.mount_point,
+                        " is not mounted, root can write logs to the local disk there (",
+                        status.message(), "): see MOUNT POINT in mount.appendfs(8)"));
+  return InstallLoggerMount(joined.stored.identity->subject().cluster_uuid, joined.masters,
+                            joined.mount_point);
+}
+
 ExitCode JoinAndPrint(Context context, const JoinArguments& arguments) {
   context.default_master = nullptr;  // the token names the cluster
   if (arguments.starts_server) {
@@ -179,10 +189,7 @@ ExitCode JoinAndPrint(Context context, const JoinArguments& arguments) {
   const absl::StatusOr<Joined> joined = JoinByInvitation(context, arguments);
   if (!joined.ok()) return context.Report(joined.status());
   const absl::StatusOr<std::string> outcome =
-      joined->mount_point.empty()
-          ? NextStep(*joined)
-          : InstallLoggerMount(joined->stored.identity->subject().cluster_uuid, joined->masters,
-                               joined->mount_point);
+      joined->mount_point.empty() ? NextStep(*joined) : ProtectAndMount(context, *joined);
   if (!outcome.ok()) return context.Report(outcome.status());
   const Subject& subject = joined->stored.identity->subject();
   if (context.json)

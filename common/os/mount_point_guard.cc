@@ -4,6 +4,7 @@
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -32,17 +33,24 @@ constexpr int kMaxGuardedDepth = 32;
 
 bool HasGuardMark(int file) { return fgetxattr(file, kGuardAttribute, nullptr, 0) >= 0; }
 
+absl::Status SetImmutableFlag(int file, const std::string& path) {
+  int flags = 0;
+  if (ioctl(file, FS_IOC_GETFLAGS, &flags) != 0) return ErrnoError("chattr +i", path, errno);
+  if ((flags & FS_IMMUTABLE_FL) != 0) return absl::OkStatus();
+  flags |= FS_IMMUTABLE_FL;
+  if (ioctl(file, FS_IOC_SETFLAGS, &flags) != 0) return ErrnoError("chattr +i", path, errno);
+  return absl::OkStatus();
+}
+
 // The mark is set first and removed last, so a crash never leaves an unmarked immutable inode.
 absl::Status GuardInode(int file, const std::string& path) {
   int flags = 0;
   if (ioctl(file, FS_IOC_GETFLAGS, &flags) != 0) return ErrnoError("chattr +i", path, errno);
   if ((flags & FS_IMMUTABLE_FL) != 0) return absl::OkStatus();
   if (fsetxattr(file, kGuardAttribute, "", 0, 0) != 0) return ErrnoError("setxattr", path, errno);
-  flags |= FS_IMMUTABLE_FL;
-  if (ioctl(file, FS_IOC_SETFLAGS, &flags) == 0) return absl::OkStatus();
-  const int error = errno;
-  fremovexattr(file, kGuardAttribute);
-  return ErrnoError("chattr +i", path, error);
+  absl::Status status = SetImmutableFlag(file, path);
+  if (!status.ok()) fremovexattr(file, kGuardAttribute);
+  return status;
 }
 
 absl::Status ReleaseInode(int file, const std::string& path) {
@@ -118,6 +126,23 @@ absl::StatusOr<bool> ReleaseMountPoint(const UniqueFd& directory, const std::str
   APPENDFS_RETURN_IF_ERROR(ChangeContents(directory.get(), path, ReleaseInode));
   APPENDFS_RETURN_IF_ERROR(ReleaseInode(directory.get(), path));
   return true;
+}
+
+absl::Status GuardMountPointPermanently(const UniqueFd& directory, const std::string& path) {
+  struct statvfs disk = {};
+  if (fstatvfs(directory.get(), &disk) == 0 && (disk.f_flag & ST_RDONLY) != 0)
+    return absl::OkStatus();
+  // With the mark of GuardMountPoint, the next mount would clear the flag.
+  APPENDFS_RETURN_IF_ERROR(ReleaseMountPoint(directory, path).status());
+  if (absl::Status status = SetImmutableFlag(directory.get(), path); !status.ok()) {
+    if (fchmod(directory.get(), 0555) != 0) return ErrnoError("chmod", path, errno);
+    return status;
+  }
+  APPENDFS_ASSIGN_OR_RETURN(
+      const std::vector<std::string> names,
+      ListDirectoryNames(UniqueFd(openat(directory.get(), ".", O_RDONLY | O_CLOEXEC)), path));
+  if (names.empty()) return absl::OkStatus();
+  return MakeError(v1::DIRECTORY_NOT_EMPTY, "the local directory has files, which the mount hides");
 }
 
 }  // namespace appendfs

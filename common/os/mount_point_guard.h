@@ -25,4 +25,10 @@ absl::Status GuardMountPoint(const UniqueFd& directory, const std::string& path)
 // Undoes GuardMountPoint. Returns false if the directory was not guarded.
 absl::StatusOr<bool> ReleaseMountPoint(const UniqueFd& directory, const std::string& path);
 
+// Protects the directory until an administrator runs `chattr -i`: no mount releases it. A directory
+// on a read-only filesystem is left as it is. Fails if root can still write there, which is the
+// case if the directory has files or cannot be made immutable. The latter loses its write
+// permissions, which stops the other users.
+absl::Status GuardMountPointPermanently(const UniqueFd& directory, const std::string& path);
+
 }  // namespace appendfs

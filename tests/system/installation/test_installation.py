@@ -20,6 +20,7 @@ pytestmark = [
 
 INSTALL, RECIPE = "docs/operations/install.md", "docs/operations/autoscaling.md"
 MASTERS, SERVERS, WEBS = ([f"{kind}{n}" for n in (1, 2, 3)] for kind in ("m", "s", "web"))
+UNPROTECTED = "root can write logs to the local disk"
 APP = """
 [Service]
 Type=oneshot
@@ -58,7 +59,7 @@ def await_ok(machines: Machines) -> None:
 @pytest.fixture(scope="module")
 def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
     names = [*MASTERS, *SERVERS, *WEBS]
-    later = ["spare", "image", "auto1", "auto2", "auto3"]
+    later = ["spare", "guarded", "ramfs", "image", "auto1", "auto2", "auto3"]
     with machines_named(names + later, tmp_path_factory.mktemp("machines")) as made:
         for name in names:
             made.start(name)
@@ -146,6 +147,68 @@ def test_mistake_does_not_use_up_the_token(machines: Machines) -> None:
                        input=ask(machines, "admin invite mount"))
     assert plain.returncode and "without the option logger" in plain.stderr, plain
     assert host.shell("stat -c %a /srv/b").stdout == "755\n"
+
+
+def join_and_mount(machines: Machines, host: Machine, point: str) -> str:
+    """Returns the warnings."""
+    given = ask(machines, "admin invite mount")
+    return host.shell(f"appendfs join --mount {point}", input=given).stderr
+
+
+def error_while_unmounted(host: Machine, point: str, user: str = "root") -> str:
+    host.shell(f"appendfs umount {point}")
+    append = f"setpriv --reuid {user} --regid {user} --clear-groups tee -a {point}/app.log"
+    return host.shell(append, input="lost\n", check=False).stderr
+
+
+def test_write_to_an_unmounted_mount_point_fails(machines: Machines) -> None:
+    host = machines.start("guarded")
+    assert join_and_mount(machines, host, "/mnt/logs") == ""
+    assert "not permitted" in error_while_unmounted(host, "/mnt/logs")
+
+    # The host has mounted an unprotected directory before it joins again.
+    host.shell("chattr -i /mnt/logs; mount /mnt/logs")
+    assert UNPROTECTED not in join_and_mount(machines, host, "/mnt/logs")
+    assert "not permitted" in error_while_unmounted(host, "/mnt/logs")
+
+    host.shell("chattr -i /mnt/logs; touch /mnt/logs/app.log; mount /mnt/logs")
+    assert "the local directory has files" in join_and_mount(machines, host, "/mnt/logs")
+
+    # The protection after a crash would last only until the next mount.
+    host.shell("mkdir /mnt/crashed; mount -t appendfs -o connect_timeout=1m m1:9400 /mnt/crashed")
+    keeper = json.loads(host.shell("appendfs mount-stats --json /mnt/crashed").stdout)["pid"]
+    host.shell(f"kill -KILL {keeper}")
+    wait_until(lambda: "protected" in host.shell("appendfs umount --dead /mnt/crashed").stdout)
+    assert UNPROTECTED not in join_and_mount(machines, host, "/mnt/crashed")
+    assert "not permitted" in error_while_unmounted(host, "/mnt/crashed")
+    host.shell("appendfs umount /mnt/logs")  # or the cluster would report a silent spool
+    host.cut_power()
+
+
+def test_mount_point_without_the_immutable_attribute(machines: Machines) -> None:
+    host = machines.start("ramfs")
+    host.shell("mkdir -p /srv; mount -t ramfs none /srv; install -d -o www-data /srv/logs")
+    assert UNPROTECTED in join_and_mount(machines, host, "/srv/logs")
+    assert "Permission denied" in error_while_unmounted(host, "/srv/logs", "www-data")
+
+    host.shell(commands(INSTALL, "Protect the mount point"))
+    assert UNPROTECTED not in join_and_mount(machines, host, "/srv/appendfs/logs")
+    assert host.shell("grep -c fuse.appendfs /proc/mounts").stdout == "1\n"
+    host.shell("echo line >>/srv/appendfs/logs/ramfs.log")
+    wait_until(lambda: ask(machines, "cat /ramfs.log") == "line\n", PATIENCE)
+    assert "Read-only file system" in error_while_unmounted(host, "/srv/appendfs/logs")
+    host.cut_power()
+
+
+def test_units_override_the_defaults_that_would_end_them(machines: Machines) -> None:
+    def settings(unit: str) -> set[str]:
+        return set(machines["web1"].shell(f"systemctl show {unit}").stdout.splitlines())
+
+    for unit in "appendfs-master", "appendfs-chunkserver", "appendfs-mount@srv":
+        assert not {"StartLimitIntervalUSec=0", "TimeoutStartUSec=10min"} - settings(unit), unit
+    for unit in "appendfs-master", "appendfs-mount@srv":  # a chunkserver has no child processes
+        assert "OOMPolicy=continue" in settings(unit), unit
+    assert "TimeoutUSec=10min" in settings("mnt-logs.mount")
 
 
 def test_shutdown_waits_for_delivery(machines: Machines, token: str) -> None:

@@ -29,7 +29,7 @@ mount -t tmpfs -o mode=755 none /var/spool
 mkdir /mnt/sbin
 ln -s {STAGE}/sbin/mount.appendfs /mnt/sbin
 mount -t overlay -o lowerdir=/mnt/sbin:/sbin none /sbin
-trap 'appendfs umount /mnt/logs' EXIT
+trap '! grep -q " /mnt/logs " /proc/mounts || appendfs umount /mnt/logs' EXIT
 """
 
 Sender = Callable[[list[str]], None]
@@ -44,10 +44,16 @@ def run_first_block(cluster: Cluster, afterwards: str = "") -> None:
         env=environment(PATH=f"{APPENDFS.parent}:{os.environ['PATH']}"))
 
 
-def test_first_block_lets_a_service_log(make_cluster: Callable[..., Cluster]) -> None:
+def test_first_block_lets_a_service_log_only_to_the_cluster(
+    make_cluster: Callable[..., Cluster]
+) -> None:
     cluster = make_cluster(mounts=1, closed=False)
-    run_first_block(cluster, "setpriv --reuid www-data --regid www-data --clear-groups "
-                             "sh -c 'echo line >> /mnt/logs/web/app.log'")
+    run_first_block(cluster, """
+        setpriv --reuid www-data --regid www-data --clear-groups \
+            sh -c 'echo line >> /mnt/logs/web/app.log'
+        appendfs umount /mnt/logs
+        sh -c 'echo lost >> /mnt/logs/app.log' 2>&1 | grep 'not permitted'
+    """)
     assert (cluster.m / "web" / "app.log").read_text() == "line\n"
     wait_until(lambda: cluster.json("rotate", "/web")["directories"][0]["logs"] == 1)
     assert cluster.json("expire", "/web")["directories"][0]["after_seconds"] == 30 * 86400

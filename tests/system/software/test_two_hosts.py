@@ -78,14 +78,21 @@ def send_burst(host: Host, start: int) -> None:
 
 
 def test_setup(here: Here, tmp_path: Path) -> None:
-    point = here.cluster.dir / "mnt" / "setup"
-    point.mkdir()
+    point = here.cluster.dir / "mnt" / "setup" / "logs"
+    point.parent.mkdir()
     script = recipe("setup.sh", {
         "mount -t appendfs": STAGE / "sbin" / "mount.appendfs", "m1:9400": here.cluster.master,
         "/mnt/logs": point, "-o logger": f"-o logger,spool={tmp_path}/spool",
     })
     path = f"{APPENDFS.parent}:{os.environ['PATH']}"
-    bash(f"{script}\necho line >> {point}/web/app.log; umount {point}", env=environment(
+    # The immutable mount point vanishes with the tmpfs.
+    bash(f"""
+        mount -t tmpfs -o mode=755 none {point.parent}
+        trap 'umount --lazy {point.parent}' EXIT
+        {script}
+        echo line >> {point}/web/app.log; umount {point}
+        if echo lost >> {point}/app.log; then exit 1; fi
+    """, env=environment(
         PATH=path, APPENDFS_MASTER=here.cluster.master, **here.cluster.identity()
     ))
     wait_until(lambda: here.cluster.json("rotate", "/web")["directories"][0]["logs"] == 1)
