@@ -7,6 +7,22 @@
 #include "common/str_cat.h"
 
 namespace appendfs::csi {
+namespace {
+
+std::string_view ExplainApiStatus(int status) {
+  switch (status) {
+    case 401: return "the API server does not accept the token of this pod's ServiceAccount";
+    case 403: return "this pod's ServiceAccount must be allowed to get and update the Secret";
+    case 404: return "the Secret must exist; apply the chart or the manifests again";
+    case 409: return "another client changed the Secret at the same time";
+    case 429: return "the API server is overloaded and limits the rate of requests";
+    default:
+      return status >= 500 ? "the API server or one of its admission webhooks is unavailable"
+                           : "see the log of the API server";
+  }
+}
+
+}  // namespace
 
 SecretClient::SecretClient(FileSystem& files, std::string url, const std::string& account)
     : files_(files),
@@ -54,8 +70,7 @@ absl::StatusOr<nlohmann::json> SecretClient::Send(const std::string& method,
   return absl::UnavailableError(
       StrCat("the Kubernetes API answered ", method, " with status ", response->status, " (",
              has_message ? answer["message"].get<std::string>() : "no message",
-             "): the Secret must exist, and this pod's ServiceAccount must be allowed to get and "
-             "update it"));
+             "): ", ExplainApiStatus(response->status)));
 }
 
 }  // namespace appendfs::csi
