@@ -6,6 +6,7 @@ namespace appendfs::csi {
 namespace {
 
 constexpr char kJoinTokenKey[] = "joinToken";
+constexpr char kReadOnlyKey[] = "readOnly";
 
 void EncodeExport(const std::string& prefix, const v1::Export& access, StringMap& entries) {
   entries[prefix + "Rights"] = RightsText(access);
@@ -27,6 +28,7 @@ StringMap EncodePublishContext(const std::string& token, const PublishContext::A
   if (!token.empty()) entries[kJoinTokenKey] = token;
   EncodeExport("granted", access.granted, entries);
   EncodeExport("default", access.defaults, entries);
+  if (access.forces_read_only) entries[kReadOnlyKey] = "true";
   return entries;
 }
 
@@ -39,6 +41,7 @@ absl::StatusOr<PublishContext> DecodePublishContext(const StringMap& entries) {
     PublishContext::Access access;
     APPENDFS_ASSIGN_OR_RETURN(access.granted, DecodeExport("granted", entries));
     APPENDFS_ASSIGN_OR_RETURN(access.defaults, DecodeExport("default", entries));
+    access.forces_read_only = entries.contains(kReadOnlyKey);
     context.access = std::move(access);
   }
   return context;

@@ -14,6 +14,9 @@ struct PublishContext {
   struct Access {
     v1::Export granted;   // the rights and the owner of the node's identity
     v1::Export defaults;  // those of a PersistentVolume without attributes
+    // Set if `csi.readOnly` alone makes the PersistentVolume read-only. Kubernetes passes that
+    // field to the controller, but not to the node.
+    bool forces_read_only = false;
   };
   std::optional<JoinToken> token;  // absent if the node had joined already
   std::optional<Access> access;    // absent in the contexts of release 0.2

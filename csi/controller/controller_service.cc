@@ -133,8 +133,11 @@ grpc::Status ControllerService::ControllerPublishVolume(grpc::ServerContext* con
     APPENDFS_ASSIGN_OR_RETURN(
         access.granted,
         ApplyAttributes(access.defaults, DriverParameters(request->volume_context())));
-    if (request->readonly() || IsReadOnly(request->volume_capability()))
-      access.granted.set_rights(v1::RIGHTS_READ);
+    if (IsReadOnly(request->volume_capability())) access.granted.set_rights(v1::RIGHTS_READ);
+    // If the node can see that this volume is read-only, it can refuse a writer of the same handle.
+    access.forces_read_only = request->readonly() && access.granted.rights() != v1::RIGHTS_READ &&
+                              !HasReadOnlyOption(MountOptionsOf(request->volume_capability()));
+    if (request->readonly()) access.granted.set_rights(v1::RIGHTS_READ);
     APPENDFS_ASSIGN_OR_RETURN(const std::string token,
                               Attach(admin, id, request->node_id(), access.granted));
     *response->mutable_publish_context() = EncodePublishContext(token, access);

@@ -36,7 +36,8 @@ absl::StatusOr<bool> CheckPodAccess(const spec::PublishRequest& request,
   APPENDFS_ASSIGN_OR_RETURN(v1::Export wanted,
                             ApplyAttributes(access ? access->defaults : v1::Export(),
                                             DriverParameters(request.volume_context())));
-  if (AsksForReadOnly(request)) wanted.set_rights(v1::RIGHTS_READ);
+  if (AsksForReadOnly(request) || (access && access->forces_read_only))
+    wanted.set_rights(v1::RIGHTS_READ);
   const bool only_reads = wanted.rights() == v1::RIGHTS_READ;
   if (!access) return only_reads;
   const v1::Export& granted = access->granted;

@@ -50,10 +50,26 @@ def test_reader_beside_a_writer_changes_nothing(driver: Driver, node: Node, kind
     assert_only_reads(node.publish(volume, "upgraded", publish_context={}, **fields))
 
 
-@pytest.mark.parametrize("kind", READERS)
-def test_writer_after_a_reader_is_refused(driver: Driver, node: Node, kind: str) -> None:
-    volume = driver.create(f"read-{kind}")
-    driver.start_pod(volume, node, *(["ro"] if kind == "option" else []), **READERS[kind])
+@pytest.mark.parametrize("attributes", [{}, {"rights": "append"}])
+def test_csi_read_only_reaches_the_pod(
+    driver: Driver, node: Node, attributes: dict[str, str]
+) -> None:
+    """Kubernetes passes that field of a PersistentVolume only to the controller."""
+    volume = driver.create(f"field-{len(attributes)}")
+    (driver.start_pod(volume, node) / "log").write_text("line\n")
+    handle = f"collector:{volume}"
+    node.stage(handle, driver.attach(handle, node.name, readonly=True, volume_context=attributes))
+    assert_only_reads(node.publish(handle, "collector", volume_context=attributes))
+
+
+@pytest.mark.parametrize("flag", [False, True])
+@pytest.mark.parametrize("kind", ["attribute", "mode", "option"])
+def test_writer_after_a_reader_is_refused(
+    driver: Driver, node: Node, kind: str, flag: bool
+) -> None:
+    volume = driver.create(f"read-{kind}-{int(flag)}")
+    options = ["ro"] if kind == "option" else []
+    driver.start_pod(volume, node, *options, readonly=flag, **READERS[kind])
     with refused("FAILED_PRECONDITION", "a volumeHandle of its own"):
         node.publish(volume, "writer", volume_capability=capability())
 

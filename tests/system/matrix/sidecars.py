@@ -125,6 +125,7 @@ class ControllerSidecars:
             context = self._controller.attach(
                 source["volumeHandle"], node, volume_capability=capability_of(volume),
                 volume_context=source.get("volumeAttributes", {}),
+                readonly=source.get("readOnly", False),
             )
             status = {"attached": True, "attachmentMetadata": context}
             self._request("PATCH", f"{path}/status", {"status": status})

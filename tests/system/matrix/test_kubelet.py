@@ -66,12 +66,13 @@ class Kubernetes:
             "resources": {"requests": {"storage": "1Gi"}}, **spec,
         })
 
-    def add_static_claim(self, name: str, handle: str, rights: str) -> None:
+    def add_static_claim(self, name: str, handle: str, rights: str, **source: Any) -> None:
         modes = ["ReadOnlyMany" if rights == "read" else "ReadWriteMany"]
         self.create("PersistentVolume", name, {
             "capacity": {"storage": "1Gi"}, "accessModes": modes,
             "csi": {
-                "driver": DRIVER, "volumeHandle": handle, "volumeAttributes": {"rights": rights}
+                "driver": DRIVER, "volumeHandle": handle, "volumeAttributes": {"rights": rights},
+                **source,
             },
         })
         self.add_claim(name, storageClassName="", volumeName=name, accessModes=modes)
@@ -206,6 +207,10 @@ def test_each_volume_of_a_directory_has_its_own_rights(kubernetes: Kubernetes) -
     kubernetes.add_static_claim("reader", volume, "read")
     kubernetes.add_pod("reader", "reader", f"{cannot_remove}; echo >/logs/reader.log; exit 0")
     assert kubernetes.await_exit("reader") == "Succeeded"
+
+    kubernetes.add_static_claim("field", f"field:{volume}", "write", readOnly=True)
+    kubernetes.add_pod("field", "field", f"{cannot_remove}; echo >/logs/field.log; exit 0")
+    assert kubernetes.await_exit("field") == "Succeeded"
 
     kubernetes.add_static_claim("shared", volume, "append")
     kubernetes.add_pod("shared", "shared", cannot_remove)
