@@ -15,6 +15,7 @@
 #include "chunkserver/store/scrub/explain_directory.h"
 #include "common/config/option_values.h"
 #include "common/config/program.h"
+#include "common/os/listen_sockets.h"
 #include "common/str_cat.h"
 #include "common/util/failure_domain.h"
 
@@ -82,7 +83,7 @@ int CheckProgram(const std::string& program, const std::vector<std::string>& dir
 int ChunkserverMain(int argc, char** argv) {
   constexpr char kName[] = "appendfs-chunkserver";
   ChunkserverOptions options;
-  options.listen = "127.0.0.1:9410";
+  options.listen = LoopbackAddress(kChunkserverPort);
   Program program(kName, "Stores chunk replicas and orders appends to them.");
   std::vector<std::string> check;
   program

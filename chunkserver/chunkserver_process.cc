@@ -60,6 +60,7 @@
 #include "common/rpc/server.h"
 #include "common/security/credentials.h"
 #include "common/str_cat.h"
+#include "common/util/address.h"
 #include "common/util/worker_pool.h"
 #include "common/version.h"
 #include "common/wait.h"
@@ -75,7 +76,6 @@ constexpr int kSyncThreads = 16;
 constexpr int kOpenThreads = 32;
 constexpr Duration kSlowAppend = std::chrono::seconds(1);  // default of the slow-append setting
 constexpr Duration kJoinTimeout = std::chrono::seconds(5);
-constexpr char kDefaultMaster[] = "127.0.0.1:9400";
 
 // Reports startup progress to the master, because a server cannot register until it has scanned its
 // replicas. A new server, which has no id yet, reports nothing. Copies of this object share the
@@ -218,7 +218,7 @@ absl::Status ChunkserverProcess::Components::LoadIdentity(const ChunkserverOptio
   APPENDFS_ASSIGN_OR_RETURN(std::optional<JoinToken> invitation, LoadJoinToken(*fs, options.join));
   APPENDFS_RETURN_IF_ERROR(identity->Load(std::move(invitation)));
   std::string masters = options.master.empty() ? identity->masters() : options.master;
-  if (masters.empty()) masters = kDefaultMaster;
+  if (masters.empty()) masters = LoopbackAddress(kMasterPort);
   master = std::make_unique<LeaderClient>(absl::StrSplit(masters, ','),
                                           [this](const std::string& at, Duration timeout) {
                                             return MakeGrpcRegistryClient(at, timeout, credentials);

@@ -77,7 +77,8 @@ ExitCode Change(const Context& context, const Arguments& arguments, bool create,
   if (!cluster->OperatorFile().empty())
     std::cout << "\nOther commands need this cluster's identity. To set it, run: " << shell << "\n";
   else if (master != StrCat("127.0.0.1:", kMasterPort))  // no hint for the default address
-    std::cout << "\nTo use this cluster, pass --master " << master << " or run: " << shell << "\n";
+    std::cout << "\nTo use this cluster, pass --master " << ForShell(master) << " or run: " << shell
+              << "\n";
   return code;
 }
 

@@ -4,6 +4,7 @@
 #include "cli/cluster/cluster.h"
 #include "cli/cluster/ports.h"
 #include "cli/mounts/mounts.h"
+#include "common/os/listen_sockets.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 
@@ -13,8 +14,6 @@ namespace {
 constexpr int kDefaultMasters = 1;
 constexpr int kDefaultChunkservers = 3;
 constexpr int kPortStep = 10;
-
-std::string Address(int port) { return StrCat("127.0.0.1:", port); }
 
 int PortOf(const ClusterProcess& process) {
   return std::atoi(process.address.c_str() + process.address.rfind(':') + 1);
@@ -40,7 +39,7 @@ void AddMasters(ClusterLayout& layout, const std::string& dir, const std::vector
     const std::string name = standalone ? "master" : NameNextMaster(layout, dir);
     ClusterProcess master{.name = name,
                           .role = "master",
-                          .address = Address(ports[i]),
+                          .address = LoopbackAddress(ports[i]),
                           .data_dir = StrCat(dir, "/", name)};
     if (options.chunk_bytes) master.options = {"--chunk-bytes", StrCat(*options.chunk_bytes)};
     const auto first = std::ranges::find(layout.processes, "master", &ClusterProcess::role);
@@ -80,7 +79,7 @@ absl::Status AddServers(ClusterLayout& layout, const std::string& dir, int maste
     std::string name = StrCat("cs", i);
     ClusterProcess server{.name = name,
                           .role = "chunkserver",
-                          .address = Address(*port++),
+                          .address = LoopbackAddress(*port++),
                           .data_dir = dir + "/" + name};
     // Each chunkserver simulates a separate host.
     const std::string rack =

@@ -235,7 +235,7 @@ void AddConsoleVerb(CLI::App& app, Context& context) {
       AddVerb(app, context, "console",
               "Serve the web console on this machine, with your identity and a search in files",
               [&context, port] { return context.Report(ServeConsole(context, *port)); });
-  verb->add_option("--port", *port, "Port to listen on, at 127.0.0.1 (default: any free port)")
+  verb->add_option("--port", *port, "Loopback port to listen on (default: any free port)")
       ->check(CLI::Range(0, 65535));
 }
 

@@ -22,9 +22,11 @@ std::string_view Trim(std::string_view text) {
   return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
 }
 
-// Returns true for a list such as [A, B], but not for an IPv6 address such as [::1]:9400.
+// Returns true for a list such as [A, B], but not for addresses such as [::1]:9400,m2:9400.
 bool BeginsList(std::string_view text) {
-  return text.starts_with('[') && !ParseAddress(text, kMasterPort, AddressUse::kListen).ok();
+  // A join token and a mount's source have a slash after their addresses.
+  const std::string_view first = text.substr(0, text.find_first_of(",/"));
+  return text.starts_with('[') && !ParseAddress(first, kMasterPort, AddressUse::kListen).ok();
 }
 
 std::vector<std::string> Values(std::string_view text) {

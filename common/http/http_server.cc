@@ -27,6 +27,7 @@
 #include "common/os/listen_sockets.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
+#include "common/util/address.h"
 #include "httplib.h"
 
 namespace appendfs {
@@ -218,7 +219,10 @@ class HttplibServer final : public HttpServer {
   }
 
   void ReplyPagesMoved(const httplib::Request& request, httplib::Response& response) {
-    const std::string host = request.get_header_value("Host");
+    // ssh takes an IPv6 address without brackets.
+    const std::string host =
+        SplitAddress(ParseAddress(request.get_header_value("Host"), kMasterPort).value_or("HOST"))
+            .first;
     absl::MutexLock lock(&move_mutex_);
     response.status = 403;
     response.set_content(
@@ -226,8 +230,7 @@ class HttplibServer final : public HttpServer {
                "web console.\nRun 'appendfs console' on a machine with an operator's or viewer's "
                "identity, and "
                "open the address that it prints.\nWithout an identity, run 'ssh -L 9401:",
-               pages_socket_, " root@", host.substr(0, host.rfind(':')),
-               "' and open http://localhost:9401/\n"),
+               pages_socket_, " root@", host, "' and open http://localhost:9401/\n"),
         kText);
     response.set_header("X-Content-Type-Options", "nosniff");
   }

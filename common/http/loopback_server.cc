@@ -32,7 +32,7 @@ bool SendNext(ResponseStream& stream, httplib::DataSink& sink) {
 class HttplibLoopbackServer final : public LoopbackServer {
  public:
   HttplibLoopbackServer(ListenSockets listening, Handler handler)
-      : handler_(std::move(handler)), port_(listening.port) {
+      : handler_(std::move(handler)), address_(LoopbackAddress(listening.port)) {
     listener_.new_task_queue = [] { return new httplib::ThreadPool(kLoopbackThreads); };
     // The body of a refused request is never read, and must not be taken for the next request.
     listener_.set_keep_alive_max_count(1);
@@ -53,14 +53,14 @@ class HttplibLoopbackServer final : public LoopbackServer {
     listener_.Begin(std::move(listening.sockets.front()));
   }
 
-  std::string url() const override { return StrCat("http://127.0.0.1:", port_, prefix_, "/"); }
+  std::string url() const override { return StrCat("http://", address_, prefix_, "/"); }
 
  private:
   void Serve(const httplib::Request& request, httplib::Response& response) const {
     if (!allowed_hosts_.Contains(request.get_header_value("Host")))
       return RefuseRequest(response, 403,
                            "This server does not answer under that name, as a protection against "
-                           "DNS rebinding. Use 127.0.0.1.");
+                           "DNS rebinding. Use its IP address.");
     const std::string_view path = request.path;
     if (!ConstantTimeEquals(prefix_, path.substr(0, path.find('/', 1))))
       return RefuseRequest(response, 403,
@@ -81,7 +81,7 @@ class HttplibLoopbackServer final : public LoopbackServer {
   }
 
   const Handler handler_;
-  const int port_;
+  const std::string address_;
   const std::string prefix_ = "/" + NewSecret();
   const AllowedHosts allowed_hosts_{std::vector<std::string>()};
   HttpListener listener_;  // declared last, because its threads use the other members
@@ -90,7 +90,7 @@ class HttplibLoopbackServer final : public LoopbackServer {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<LoopbackServer>> LoopbackServer::Start(int port, Handler handler) {
-  APPENDFS_ASSIGN_OR_RETURN(ListenSockets listening, ListenOn(StrCat("127.0.0.1:", port)));
+  APPENDFS_ASSIGN_OR_RETURN(ListenSockets listening, ListenOn(LoopbackAddress(port)));
   return std::make_unique<HttplibLoopbackServer>(std::move(listening), std::move(handler));
 }
 

@@ -20,7 +20,7 @@ class ResponseStream {
   virtual std::optional<std::string> Next() = 0;
 };
 
-// An HTTP server on 127.0.0.1 for the user that started the process. All local users and all pages
+// An HTTP server on loopback for the user that started the process. All local users and all pages
 // in a browser can reach such a port, so every URL must begin with a random secret. The secret is
 // not kept in a cookie, because a browser sends cookies to all ports of a host, including those of
 // other users. Handles requests on its own threads.

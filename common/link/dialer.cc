@@ -65,10 +65,11 @@ void Dialer::OnTried(size_t which, const asio::error_code& error) {
     Cancel();
     return std::move(done)(error, std::move(socket));
   }
+  if (which == 0) first_error_ = error;
   if (++failed_ < endpoints_.size()) return TryNext();
   Done done = std::exchange(done_, nullptr);
   Cancel();
-  std::move(done)(error, asio::ip::tcp::socket(context_));
+  std::move(done)(first_error_, asio::ip::tcp::socket(context_));
 }
 
 }  // namespace appendfs

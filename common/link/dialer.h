@@ -18,7 +18,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
  public:
   using Endpoint = asio::ip::tcp::endpoint;
   // The completion callback. It runs once, unless the Dialer is cancelled, with a connected socket
-  // or the last error.
+  // or the error of the first address. The resolver lists addresses without a route last.
   using Done = absl::AnyInvocable<void(const asio::error_code& error, asio::ip::tcp::socket) &&>;
 
   // `timeout` is how long the caller will wait. All attempts start within half of it.
@@ -42,6 +42,7 @@ class Dialer : public std::enable_shared_from_this<Dialer> {
   asio::steady_timer next_timer_;
   std::vector<asio::ip::tcp::socket> tried_;  // one socket for each address tried so far
   size_t failed_ = 0;
+  asio::error_code first_error_;
 };
 
 }  // namespace appendfs

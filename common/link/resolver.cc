@@ -1,5 +1,6 @@
 #include "common/link/resolver.h"
 
+#include <ifaddrs.h>
 #include <netdb.h>
 #include <pthread.h>
 
@@ -25,11 +26,23 @@ struct Answer {
   Resolver::Endpoints endpoints;
 };
 
+// Returns true if no interface has an IPv6 address, not even the loopback interface.
+bool IsIpv6Disabled() {
+  ifaddrs* interfaces = nullptr;
+  if (getifaddrs(&interfaces) != 0) return false;
+  bool has_ipv6 = false;
+  for (const ifaddrs* one = interfaces; one != nullptr; one = one->ifa_next)
+    has_ipv6 |= one->ifa_addr != nullptr && one->ifa_addr->sa_family == AF_INET6;
+  freeifaddrs(interfaces);
+  return !has_ipv6;
+}
+
 Answer LookUp(const std::string& address) {
   const auto [host, port] = SplitAddress(address);
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_ADDRCONFIG;
+  // AI_ADDRCONFIG ignores the loopback interface, so it would hide 127.0.0.1 in an IPv6 network.
+  hints.ai_family = IsIpv6Disabled() ? AF_INET : AF_UNSPEC;
   addrinfo* list = nullptr;
   const int result = getaddrinfo(host.c_str(), port.c_str(), &hints, &list);
   if (result != 0) return {result == EAI_SYSTEM ? std::strerror(errno) : gai_strerror(result), {}};

@@ -68,6 +68,20 @@ int PortOf(const UniqueFd& socket) {
 
 bool IsNotOfThisMachine(int error) { return error == EADDRNOTAVAIL || error == EAFNOSUPPORT; }
 
+// Tries to bind, because the servers' systemd units forbid the netlink socket of getifaddrs.
+bool LacksLoopback(sa_family_t family) {
+  SocketAddress at;
+  at.address.ss_family = family;
+  if (family == AF_INET)
+    reinterpret_cast<sockaddr_in&>(at.address).sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  else
+    reinterpret_cast<sockaddr_in6&>(at.address).sin6_addr = in6addr_loopback;
+  const UniqueFd socket(::socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const auto* address = reinterpret_cast<const sockaddr*>(&at.address);
+  return (socket.get() < 0 || bind(socket.get(), address, sizeof(at.address)) != 0) &&
+         IsNotOfThisMachine(errno);
+}
+
 // Listens on each of these addresses that this machine has. Returns 0 or an errno.
 int OpenAll(std::vector<SocketAddress> found, ListenSockets& listening) {
   bool has_ipv4 = false;
@@ -143,6 +157,11 @@ absl::StatusOr<ListenSockets> ListenPrivately(const std::string& path) {
   struct stat there = {};
   if (lstat(path.c_str(), &there) == 0 && S_ISSOCK(there.st_mode)) unlink(path.c_str());
   return ListenOnPath(path, kPrivateMode);
+}
+
+std::string LoopbackAddress(int port) {
+  const bool has_only_ipv6 = LacksLoopback(AF_INET) && !LacksLoopback(AF_INET6);
+  return JoinHostAndPort(has_only_ipv6 ? "::1" : "127.0.0.1", port);
 }
 
 std::string AdvertisedAddress(const std::string& listen, int port) {

@@ -23,6 +23,9 @@ absl::StatusOr<ListenSockets> ListenOn(const std::string& address);
 // `path` is assumed to be stale and is replaced.
 absl::StatusOr<ListenSockets> ListenPrivately(const std::string& path);
 
+// Returns 127.0.0.1:PORT, or [::1]:PORT on a machine whose loopback interface has only IPv6.
+std::string LoopbackAddress(int port);
+
 // Returns the address to advertise for a server that listens on `listen` and is bound to `port`. A
 // wildcard host is replaced with this machine's host name.
 std::string AdvertisedAddress(const std::string& listen, int port);

@@ -28,7 +28,7 @@ struct BootstrapOptions {
   std::string task;
   MasterPod pod{.data_directory = "/var/lib/appendfs/master"};
   // Not the master's own HTTP port, or the pod's startup probe would pass before the master starts.
-  std::string http = "0.0.0.0:9402";
+  std::string http = ":9402";
   std::vector<std::string> command;
 
   std::vector<std::string> secrets;

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/config/option_values.h"
 #include "common/os/file_system.h"
+#include "common/os/listen_sockets.h"
 #include "common/os/server_file_system.h"
 #include "common/security/join_token.h"
 #include "common/str_cat.h"
@@ -70,6 +71,7 @@ void AddOptions(Program& program, CommandLine& line) {
            "UUID of the cluster that --data-dir must hold (see 'appendfs admin status'); the "
            "master then refuses to serve another cluster or create a new one")
       ->check(IsUuid);
+  line.options.listen = LoopbackAddress(kMasterPort);
   program.Add("--listen", line.options.listen, "Address to serve on, HOST:PORT")
       ->transform(AddressWith(kMasterPort, AddressUse::kListen));
   program

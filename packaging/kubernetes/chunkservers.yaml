@@ -76,7 +76,7 @@ spec:
           command:
             - appendfs-chunkserver
             - --data-dir=/var/lib/appendfs/chunkserver
-            - --listen=0.0.0.0:9410
+            - --listen=:9410
             - --advertise=$(POD).appendfs-chunkserver.$(NAMESPACE).svc:9410
             - --domain=host=$(NODE)
             - --master=$(MASTERS)

@@ -69,7 +69,7 @@ spec:
             - mount.appendfs
             - --foreground
             - -o
-            - connect_timeout=1m,metrics=0.0.0.0:9421
+            - connect_timeout=1m,metrics=:9421
             - appendfs-master-0.appendfs-master:9400,appendfs-master-1.appendfs-master:9400,appendfs-master-2.appendfs-master:9400
             - /mounts/logs
           ports:

@@ -374,7 +374,8 @@ absl::StatusOr<const ServerState*> ServerTable::FindNamed(const std::string& nam
   std::vector<const ServerState*> on_host;
   for (const ServerState& server : all()) {
     if (server.address == name || StrCat(server.id) == name) return &server;
-    if (SplitAddress(server.address).first == name) on_host.push_back(&server);
+    const std::string host = SplitAddress(server.address).first;
+    if (name == host || name == StrCat("[", host, "]")) on_host.push_back(&server);
   }
   if (on_host.size() == 1) return on_host.front();
   if (!on_host.empty())

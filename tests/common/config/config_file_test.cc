@@ -48,6 +48,12 @@ class ConfigFileTest : public testing::Test {
   std::shared_ptr<ConfigFile> file_;
 };
 
+TEST_F(ConfigFileTest, Values_BeginningWithAnIpv6Address_AreNotLists) {
+  EXPECT_EQ(Read("listen = [2001:db8::1]:9400,[2001:db8::2]\ndomain = [::1]:9400/a/b\n"), "");
+  EXPECT_EQ(listen_, "[2001:db8::1]:9400,[2001:db8::2]");
+  EXPECT_EQ(domain_, "[::1]:9400/a/b");
+}
+
 TEST_F(ConfigFileTest, Values_AreWhatFollowsTheEqualsSign) {
   EXPECT_EQ(Read("# a comment\n"
                  "; another\n"

@@ -45,6 +45,8 @@ def remove_leftovers():
 
 
 class Network:
+    observer = OBSERVER.partition("/")[0]
+
     def __init__(self, hosts):
         self._prefix = f"{NAMES}-{os.getpid()}-{next(serial)}"
         self.addresses = {host: f"{SUBNET}.{i + 1}" for i, host in enumerate(hosts)}
@@ -66,7 +68,7 @@ class Network:
 
     def _join(self):
         self._ip(self._switch, "link", "add", "switch", "type", "bridge")
-        self._ip(self._switch, "addr", "add", OBSERVER, "dev", "switch")
+        self._assign(self._switch, self.observer, "switch")
         self._ip(self._switch, "link", "set", "switch", "up")
         for host in self.addresses:
             self._connect(host)
@@ -78,8 +80,11 @@ class Network:
             "peer", "name", "eth0", "netns", own,
         )
         self._ip(self._switch, "link", "set", self._port(host), "master", "switch", "up")
-        self._ip(own, "addr", "add", f"{self.addresses[host]}/24", "dev", "eth0")
+        self._assign(own, self.addresses[host], "eth0")
         self._ip(own, "link", "set", "eth0", "up")
+
+    def _assign(self, namespace: str, address: str, device: str) -> None:
+        self._ip(namespace, "addr", "add", f"{address}/24", "dev", device)
 
     def add_host(self, host: str) -> str:
         """Adds a host to the running network, and returns its address."""

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from chaos.network import Network
 from cluster import STAGE, Questions, environment, live_clusters, mounts_below
+from containers.networks import bracketed
 from tools import DIES_WITH_US, run, wait_until
 
 ENTER = Path(__file__).with_name("enter.sh")
@@ -40,11 +41,13 @@ class Container:
 class Engine(Questions):
     """Runs containers on one node. `enter` is where the outside is: it reaches all of them."""
 
-    def __init__(self, containers: dict[str, Container], masters: list[str]) -> None:
+    def __init__(
+        self, containers: dict[str, Container], masters: list[str], network: type[Network] = Network
+    ) -> None:
         self.dir = Path(tempfile.mkdtemp(prefix="appendfs-containers-")).resolve()
         self.dir.chmod(0o755)
         self._containers = containers
-        self._network = Network([f"c{number}" for number in range(len(containers))])
+        self._network = network([f"c{number}" for number in range(len(containers))])
         self._hosts = dict(zip(containers, self._network.addresses))
         self._running: dict[str, subprocess.Popen[bytes]] = {}
         (self.dir / "log").mkdir()
@@ -54,7 +57,8 @@ class Engine(Questions):
             self.enter = self._network.enter()
             self.master = ",".join(f"{self.address(master)}:9400" for master in masters)
             (self.dir / "hosts").write_text("127.0.0.1 localhost\n" + "".join(
-                f"{self.address(name)} {' '.join(one.names)}\n" for name, one in containers.items()
+                f"{self.address(name).strip('[]')} {' '.join(one.names)}\n"
+                for name, one in containers.items()
             ))
             self._node = self._make_node()
         except BaseException:
@@ -62,7 +66,7 @@ class Engine(Questions):
             raise
 
     def address(self, name: str) -> str:
-        return str(self._network.addresses[self._hosts[name]])
+        return bracketed(self._network.addresses[self._hosts[name]])
 
     def _make_node(self) -> subprocess.Popen[bytes]:
         """The mount namespace that all containers are started from. Volumes are shared in it, as

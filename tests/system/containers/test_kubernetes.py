@@ -12,10 +12,12 @@ from pathlib import Path
 
 import pytest
 
+from chaos.network import Network
 from cluster import STAGE
 from containers import manifests
 from containers.engine import Container, Engine, Volume
 from containers.manifests import Object, of_kind
+from containers.networks import Ipv6Network, NetworkWithoutIpv6
 from tools import daemon, fails_with, run, wait_until
 
 pytestmark = pytest.mark.several_masters
@@ -64,7 +66,12 @@ def make_secrets(engine: Engine) -> None:
 
 
 @pytest.fixture
-def idle_engine(objects: list[Object]) -> Iterator[Engine]:
+def network() -> type[Network]:
+    return Network
+
+
+@pytest.fixture
+def idle_engine(objects: list[Object], network: type[Network]) -> Iterator[Engine]:
     containers = {}
     for stateful in of_kind(objects, "StatefulSet").values():
         containers.update(manifests.pods(stateful))
@@ -74,7 +81,7 @@ def idle_engine(objects: list[Object]) -> Iterator[Engine]:
     containers[MOUNT] = manifests.container(MOUNT, template, mount, [MOUNT])
     containers[USER] = user_pod()
     masters = [name for name in containers if name.startswith(MASTER)]
-    with contextlib.closing(Engine(containers, masters)) as made:
+    with contextlib.closing(Engine(containers, masters, network)) as made:
         yield made
 
 
@@ -95,6 +102,7 @@ def start_mount(engine: Engine) -> None:
     wait_until(lambda: " /mnt/logs " in engine.inside(USER, "cat", "/proc/self/mountinfo"))
 
 
+@pytest.mark.parametrize("network", [NetworkWithoutIpv6, Ipv6Network])
 def test_pods_are_a_cluster_whose_mount_comes_back(engine: Engine, objects: list[Object]) -> None:
     wait_until(lambda: engine.admin_status()["servers_alive"] == 3, what="three chunkservers")
     start_mount(engine)
@@ -219,6 +227,11 @@ def answers(engine: Engine, pod: str, probed: Object, probe: str) -> bool:
     program = f"import urllib.request as r; print(r.urlopen({url!r}, timeout=5).status)"
     said = run(*engine.enter, "/usr/bin/python3", "-c", program, check=False)
     return bool(said.stdout == "200\n")
+
+
+def test_no_packaged_listener_is_limited_to_ipv4() -> None:
+    found = run("grep", "-rF", "0.0.0.0", manifests.DIRECTORY.parent, check=False)
+    assert found.returncode == 1, found.stdout
 
 
 def test_selectors_find_the_pods_that_are_meant(objects: list[Object]) -> None:

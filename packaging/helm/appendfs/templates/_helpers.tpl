@@ -35,7 +35,7 @@ default of every value that release 0.2 did not have.
 {{- end }}
 {{- end }}
 
-{{- /* The probes of an appendfs-csi process that has --http=0.0.0.0:9431. */}}
+{{- /* The probes of an appendfs-csi process that has --http=:9431. */}}
 {{- define "appendfs.csiReadiness" -}}
 ports:
   - {name: http, containerPort: 9431}

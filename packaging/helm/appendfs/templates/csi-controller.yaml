@@ -49,7 +49,7 @@ spec:
             - --socket=/csi/csi.sock
             - --join=/run/secrets/appendfs-join/line
             - --directory={{ .Values.csi.directory }}
-            - --http=0.0.0.0:9431
+            - --http=:9431
           {{- include "appendfs.csiReadiness" . | nindent 10 }}
           {{- include "appendfs.csiLiveness" . | nindent 10 }}
           securityContext: {{ include "appendfs.unprivileged" . }}

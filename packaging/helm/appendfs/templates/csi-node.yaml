@@ -47,7 +47,7 @@ spec:
             - --master={{ include "appendfs.masters" . }}
             - --socket=/csi/csi.sock
             - --node-id=$(NODE)
-            - --http=0.0.0.0:9431
+            - --http=:9431
           {{- include "appendfs.csiReadiness" . | nindent 10 }}
           {{- include "appendfs.csiLiveness" . | nindent 10 }}
           securityContext: {privileged: true}
@@ -97,7 +97,7 @@ spec:
       containers:
         - name: mounts
           image: {{ include "appendfs.image" . }}
-          command: [appendfs-csi, mounts, --http=0.0.0.0:9431]
+          command: [appendfs-csi, mounts, --http=:9431]
           {{- include "appendfs.csiReadiness" . | nindent 10 }}
           securityContext: {privileged: true}
           resources:

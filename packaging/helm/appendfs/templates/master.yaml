@@ -72,7 +72,7 @@ spec:
             - |
               exec appendfs-bootstrap master --master="$MASTERS" --index="${POD##*-}" \
                 --token-file=/run/secrets/appendfs-join/line -- \
-                appendfs-master --data-dir=/var/lib/appendfs/master --listen=0.0.0.0:9400 \
+                appendfs-master --data-dir=/var/lib/appendfs/master --listen=:9400 \
                 --advertise="$POD.appendfs-master.$NAMESPACE.svc:9400"
           ports:
             - {name: appendfs, containerPort: 9400}

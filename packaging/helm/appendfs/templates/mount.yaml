@@ -68,7 +68,7 @@ spec:
             - mount.appendfs
             - --foreground
             - -o
-            - connect_timeout=1m,metrics=0.0.0.0:9421
+            - connect_timeout=1m,metrics=:9421
             - {{ include "appendfs.masters" . }}
             - /mounts/logs
           ports:
