@@ -10,8 +10,25 @@ from pathlib import Path
 from typing import Any
 
 from containers.manifests import NODE, Object
+from containers.networks import bracketed
 from ports import free_port
 from tools import DIES_WITH_US, daemon, run, wait_until
+
+# As in some managed clusters, pods of the system priority classes need a quota.
+ADMISSION = """
+apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+  - name: ResourceQuota
+    configuration:
+      apiVersion: apiserver.config.k8s.io/v1
+      kind: ResourceQuotaConfiguration
+      limitedResources:
+        - resource: pods
+          matchScopes:
+            - {scopeName: PriorityClass, operator: In, values: [system-cluster-critical]}
+            - {scopeName: PriorityClass, operator: In, values: [system-node-critical]}
+"""
 
 
 class ApiServer:
@@ -32,6 +49,8 @@ class ApiServer:
         )
         run("openssl", "genrsa", "-out", self.directory / "accounts.key", "2048")
         (self.directory / "kubeconfig").write_text(self.kubeconfig("admin"))
+        (self.directory / "admission.yaml").write_text(ADMISSION)
+        services = "2001:db8:1::/112" if ":" in self.address else "10.0.0.0/24"
         self.spawn(
             "etcd", "--data-dir=etcd", f"--listen-client-urls={etcd}",
             f"--advertise-client-urls={etcd}", f"--listen-peer-urls={peer}",
@@ -41,7 +60,8 @@ class ApiServer:
             "kube-apiserver", f"--etcd-servers={etcd}", f"--bind-address={self.address}",
             f"--advertise-address={self.address}", "--endpoint-reconciler-type=none",
             f"--secure-port={self.port}", "--cert-dir=.", "--token-auth-file=tokens",
-            "--authorization-mode=Node,RBAC",
+            "--authorization-mode=Node,RBAC", "--admission-control-config-file=admission.yaml",
+            f"--service-cluster-ip-range={services}",
             "--enable-admission-plugins=NodeRestriction,PodSecurity", "--allow-privileged",
             "--service-account-issuer=https://localhost", "--service-account-key-file=accounts.key",
             "--service-account-signing-key-file=accounts.key",
@@ -55,6 +75,13 @@ class ApiServer:
         self.spawn(
             "kube-controller-manager", *options, f"--root-ca-file={self.certificate}",
             "--service-account-private-key-file=accounts.key", "--node-monitor-grace-period=20m",
+        )
+
+    def start_quota_controller(self) -> None:
+        """A quota admits no pod until this controller has counted its usage."""
+        self.spawn(
+            "kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false",
+            "--secure-port=0", "--controllers=resourcequota",
         )
 
     def close(self) -> None:
@@ -73,7 +100,7 @@ class ApiServer:
         return json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": {
-                "server": f"https://{self.address}:{self.port}",
+                "server": f"https://{bracketed(self.address)}:{self.port}",
                 "certificate-authority": self.certificate.name,
             }}],
             "users": [{"name": "test", "user": {"token": self._tokens[user]}}],

@@ -13,7 +13,7 @@ from chart.api_server import ApiServer, api_server
 from chart.helm import CHART, RELEASE, render
 from containers import manifests
 from containers.manifests import NAMESPACE, Object, of_kind
-from tools import run
+from tools import run, wait_until
 
 PREVIOUS_RELEASE = "d087aa41"
 
@@ -31,6 +31,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiServer]:
         running.add_namespace(NAMESPACE, "privileged")
         running.add_namespace("restricted", "restricted")
         running.helm("install", *RELEASE)
+        running.start_quota_controller()
         yield running
         running.helm("uninstall", "appendfs", f"--namespace={NAMESPACE}")
 
@@ -54,8 +55,35 @@ def test_only_the_node_pods_need_privileges(server: ApiServer) -> None:
         spec = workload["spec"]["template"]["spec"]
         if workload["kind"] == "StatefulSet":
             spec["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data"}})
-        assert is_admitted(server, NAMESPACE, spec)
+        wait_until(lambda: is_admitted(server, NAMESPACE, spec))
+        spec.pop("priorityClassName", None)  # the other namespace has no quota
         assert is_admitted(server, "restricted", spec) == (workload["kind"] != "DaemonSet")
+
+
+def test_critical_pod_is_admitted_only_under_the_quota(server: ApiServer) -> None:
+    spec = {
+        "priorityClassName": "system-node-critical", "containers": [{"name": "a", "image": "a"}]
+    }
+    wait_until(lambda: is_admitted(server, NAMESPACE, spec))
+    server.add_namespace("other", "privileged")
+    with pytest.raises(AssertionError, match="insufficient quota"):
+        is_admitted(server, "other", spec)
+
+
+@pytest.mark.parametrize("values, expected", [
+    ("csi.enabled=false", []),
+    ("csi.node.priorityClassName=,csi.controller.priorityClassName=logs", []),
+    ("csi.node.priorityClassName=logs", ["system-cluster-critical"]),
+    *(
+        (f"csi.enabled=false,{part}.priorityClassName=system-node-critical",
+         ["system-node-critical"])
+        for part in ("master", "chunkserver", "nodeMount")
+    ),
+])
+def test_quota_covers_the_system_classes_in_use(values: str, expected: list[str]) -> None:
+    quotas = of_kind(render(f"--set=nodeMount.enabled=true,{values}"), "ResourceQuota").values()
+    covered = [one["spec"]["scopeSelector"]["matchExpressions"][0]["values"] for one in quotas]
+    assert covered == ([expected] if expected else [])
 
 
 def test_restricted_pod_may_use_a_claim_but_no_host_path(server: ApiServer) -> None:
@@ -105,6 +133,8 @@ def test_previous_release_upgrades(tmp_path: Path, values: str) -> None:
         node = server.get("-n", NAMESPACE, "daemonset", "appendfs-csi-node")["spec"]["template"]
         assert node["spec"]["tolerations"] == [{"operator": "Exists"}]
         assert node["spec"]["priorityClassName"] == "system-node-critical"
+        quota = server.get("-n", NAMESPACE, "resourcequota", "appendfs-critical-pods")
+        assert len(quota["spec"]["scopeSelector"]["matchExpressions"][0]["values"]) == 2
         masters = server.get("-n", NAMESPACE, "statefulset", "appendfs-master")
         assert masters["spec"]["replicas"] == 3
 

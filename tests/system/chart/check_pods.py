@@ -10,9 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from chaos.network import Network
 from chart.helm import RELEASE
 from chart.pods import MASTERS, Pods, idle_pods
 from containers.manifests import NAMESPACE
+from containers.networks import Ipv6Network
 from csi.client import ControllerClient, CsiClient, capability
 from tools import fails_with, run, wait_until
 
@@ -23,8 +25,13 @@ CONTROLLER, NODE, MOUNTS = "appendfs-csi-controller", "appendfs-csi-node", "appe
 
 
 @pytest.fixture
-def uninstalled(tmp_path: Path) -> Iterator[Pods]:
-    with idle_pods(tmp_path) as made:
+def network() -> type[Network]:
+    return Network
+
+
+@pytest.fixture
+def uninstalled(tmp_path: Path, network: type[Network]) -> Iterator[Pods]:
+    with idle_pods(tmp_path, network) as made:
         yield made
 
 
@@ -116,11 +123,14 @@ def test_reinstalling_keeps_the_cluster_unless_its_volumes_are_deleted(pods: Pod
     await_controller(pods).create("new")
 
 
+@pytest.mark.parametrize("network", [Network, Ipv6Network])
 def test_volume_reaches_the_node_and_outlives_the_plugin(pods: Pods) -> None:
     engine = pods.engine
     controller = await_controller(pods)
     node = CsiClient(engine.dir / "volumes" / "plugin" / "csi.sock")
     node.wait_until_listening()
+    for name in (NODE, MOUNTS):
+        pods.await_ready(name, "9431/readyz")
     host = engine.root("host") / "kubelet"
     (host / "staging").mkdir()
     volume = controller.create("logs")

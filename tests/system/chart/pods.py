@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from chaos.network import OBSERVER
+from chaos.network import Network
 from chart.api_server import ApiServer, api_server
 from chart.helm import render
 from containers import manifests
@@ -101,10 +101,10 @@ class Pods:
 
 
 @contextlib.contextmanager
-def idle_pods(directory: Path) -> Iterator[Pods]:
-    api = {"KUBERNETES_SERVICE_HOST": OBSERVER.partition("/")[0]}
+def idle_pods(directory: Path, network: type[Network] = Network) -> Iterator[Pods]:
+    api = {"KUBERNETES_SERVICE_HOST": network.observer}
     containers = containers_of(render(), api)
-    with contextlib.closing(Engine(containers, MASTERS)) as engine:
+    with contextlib.closing(Engine(containers, MASTERS, network)) as engine:
         with api_server(directory, api["KUBERNETES_SERVICE_HOST"], engine.enter) as server:
             api["KUBERNETES_SERVICE_PORT"] = str(server.port)
             yield Pods(engine, server, list(containers))
