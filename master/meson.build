@@ -162,6 +162,7 @@ master_archive_sources = files(
   'archive/extraction.cc',
   'archive/grpc_transfers.cc',
   'archive/leader_cluster.cc',
+  'archive/lifecycle_monitor.cc',
   'archive/maintenance_driver.cc',
   'archive/name_list.cc',
   'archive/object_comparison.cc',

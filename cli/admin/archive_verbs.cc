@@ -59,9 +59,11 @@ absl::Status SetArchiveRule(const MasterAdminClient& master, const ArchiveRuleAr
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(), MasterPaths(context).Find(arguments.path));
   request.set_exempt(arguments.never);
   request.set_lift(arguments.lift);
-  const absl::Status status =
-      master.WithTimeoutOfAtLeast(kSetArchiveRuleTimeout).Call(std::move(request)).status();
-  return status.ok() ? status : WithPath(arguments.path, status);
+  const absl::StatusOr<v1::SetArchiveRuleResponse> response =
+      master.WithTimeoutOfAtLeast(kSetArchiveRuleTimeout).Call(std::move(request));
+  if (!response.ok()) return WithPath(arguments.path, response.status());
+  for (const std::string& warning : response->warnings()) context.Warn(warning);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<ExitCode> PrintArchiveRules(const MasterAdminClient& master, Output& output) {
@@ -162,7 +164,7 @@ absl::StatusOr<ExitCode> CallAndPrintArchive(const MasterAdminClient& master, Ou
                          : StrCat("compared with the metadata at ",
                                   LocalTime(status.compared_ns())))
                  << "\n";
-    if (!status.problem().empty()) output.out << EscapeControls(status.problem()) << "\n";
+    output.out << DescribeArchiveProblems(status);
     if (!archive.catalogues().empty()) output.out << table.Render();
   }
   return status.problem().empty() && !status.behind() ? ExitCode::kDone : ExitCode::kUnhealthy;
@@ -208,6 +210,7 @@ absl::StatusOr<ExitCode> SyncArchive(const MasterAdminClient& master, const Cont
   APPENDFS_ASSIGN_OR_RETURN(
       const v1::ArchiveStatus status,
       AwaitSync(master, master.options().timeout, !output.json && Progress::IsTerminal()));
+  if (!status.lifecycle_problem().empty()) context.Warn(status.lifecycle_problem());
   if (status.rules() == 0)
     context.Warn(status.usage().objects() == 0
                      ? "no directory has an archive rule, so only the metadata is in the bucket"
@@ -261,6 +264,8 @@ Json ArchiveStatusToJson(const v1::ArchiveStatus& status) {
   return {
       {"state", status.state().empty() ? "off" : status.state()},
       {"problem", status.problem()},
+      {"lifecycle_problem", status.lifecycle_problem()},
+      {"warnings", std::vector(status.warnings().begin(), status.warnings().end())},
       {"location", status.location()},
       {"metadata_as_of", status.restorable_ns() ? Json(IsoTime(status.restorable_ns())) : Json()},
       {"behind", status.behind()},
@@ -301,6 +306,22 @@ std::string DescribeArchive(const v1::ArchiveStatus& status) {
                     ? "; metadata (no file data)"
                     : "; file data is incomplete; metadata",
                 " as of ", LocalTime(status.restorable_ns()), " in ", status.location());
+}
+
+std::string DescribeArchiveProblems(const v1::ArchiveStatus& status) {
+  std::string lines;
+  if (!status.problem().empty() && status.problem() != status.lifecycle_problem())
+    lines = EscapeControls(status.problem()) + "\n";
+  return lines + DescribeLifecycle(status);
+}
+
+std::string DescribeLifecycle(const v1::ArchiveStatus& status) {
+  std::string lines;
+  if (!status.lifecycle_problem().empty())
+    lines = EscapeControls(status.lifecycle_problem()) + "\n";
+  for (const std::string& warning : status.warnings())
+    lines += StrCat("warning: ", EscapeControls(warning), "\n");
+  return lines;
 }
 
 std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage) {

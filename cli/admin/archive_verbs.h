@@ -16,6 +16,9 @@ Json ArchiveStatusToJson(const v1::ArchiveStatus& status);
 // Returns one line with the time up to which the metadata can be restored.
 std::string DescribeArchive(const v1::ArchiveStatus& status);
 std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage);
+// These return whole lines: all problems and warnings, or only those about lifecycle rules.
+std::string DescribeArchiveProblems(const v1::ArchiveStatus& status);
+std::string DescribeLifecycle(const v1::ArchiveStatus& status);
 
 // Adds `verify` and `accept-loss` to `appendfs archive`.
 void AddArchiveVerifyVerbs(CLI::App& archive, Context& context);

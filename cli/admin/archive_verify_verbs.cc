@@ -162,8 +162,9 @@ absl::StatusOr<ExitCode> VerifyArchive(const MasterAdminClient& master, double p
                        {"archive", ArchiveStatusToJson(status)}})
                << "\n";
   } else if (!is_drill && check.problem().empty()) {
-    output.out << DescribeArchive(status) << "\n";
-    if (!status.problem().empty()) output.out << EscapeControls(status.problem()) << "\n";
+    output.out << DescribeArchive(status) << "\n" << DescribeArchiveProblems(status);
+  } else {
+    output.out << DescribeLifecycle(status);
   }
   if (!check.problem().empty()) return MakeError(v1::INPUT_OUTPUT, check.problem());
   if (!synced.ok() && status.problem().empty()) return synced;
@@ -171,7 +172,8 @@ absl::StatusOr<ExitCode> VerifyArchive(const MasterAdminClient& master, double p
                           std::ranges::any_of(check.files(), [](const auto& file) {
                             return file.state() != v1::DamagedFile::ACCEPTED;
                           });
-  return has_damage || !synced.ok() ? ExitCode::kUnhealthy : ExitCode::kDone;
+  return has_damage || !synced.ok() || !status.lifecycle_problem().empty() ? ExitCode::kUnhealthy
+                                                                           : ExitCode::kDone;
 }
 
 absl::StatusOr<ExitCode> AcceptArchiveLoss(const MasterAdminClient& master, bool confirmed,

@@ -47,6 +47,7 @@ class Bucket {
   struct Version {
     std::string id;  // empty in a bucket without versions
     uint64_t bytes = 0;
+    std::string expiration;  // the header x-amz-expiration, if the server has sent it
   };
   // Requests the object as a read would. Returns NO_ENTRY unless it exists in this version, and
   // NOT_PERMITTED if it is offline.

@@ -118,6 +118,7 @@ class CurlTransport final : public HttpTransport {
     transfer.response.date = ResponseHeader(easy.get(), "date");
     transfer.response.content_range = ResponseHeader(easy.get(), "content-range");
     transfer.response.version = ResponseHeader(easy.get(), "x-amz-version-id");
+    transfer.response.expiration = ResponseHeader(easy.get(), "x-amz-expiration");
     return std::move(transfer.response);
   }
 

@@ -35,6 +35,7 @@ class HttpTransport {
     std::string date;  // the Date header
     std::string body;
     std::string content_range, version;  // the headers Content-Range and x-amz-version-id
+    std::string expiration;              // the header x-amz-expiration
   };
 
   virtual ~HttpTransport() = default;

@@ -1,13 +1,14 @@
 #include "common/s3/responses.h"
 
-#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/time/time.h"
 #include "common/escape.h"
+#include "common/s3/lifecycle.h"
 #include "common/s3/xml_elements.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
@@ -18,16 +19,6 @@ namespace {
 // Amazon S3 refuses a request whose time differs from its own by more than this.
 constexpr int64_t kMaxSkewSeconds = int64_t{15} * 60;
 constexpr size_t kMaxQuotedBytes = 200;
-
-// An object in an archive tier of INTELLIGENT_TIERING is offline too, but keeps its class. Only a
-// read shows that, and reading every object would keep it in the most expensive tier.
-constexpr std::string_view kOnlineClasses[] = {"",
-                                               "STANDARD",
-                                               "STANDARD_IA",
-                                               "ONEZONE_IA",
-                                               "GLACIER_IR",
-                                               "INTELLIGENT_TIERING",
-                                               "REDUCED_REDUNDANCY"};
 
 std::string UrlDecode(const std::string& text) {
   const auto is_hex = [&text](size_t at) {
@@ -62,6 +53,13 @@ constexpr std::string_view kWrongToken =
 constexpr std::string_view kExpiredUrl = "the signed URL has expired: check NTP on the leader";
 constexpr std::string_view kServerFailed = "the server is overloaded or has failed";
 constexpr std::string_view kLacksFeature = "the server lacks a feature";
+constexpr std::string_view kKmsDenied =
+    "the encryption key cannot be used: allow kms:GenerateDataKey and kms:Decrypt";
+constexpr std::string_view kKmsKeyMissing = "the encryption key does not exist: check kms-key";
+constexpr std::string_view kKmsKeyDisabled =
+    "the encryption key is disabled or pending deletion: enable it in the KMS";
+constexpr std::string_view kKmsFailed =
+    "the server's KMS is overloaded or has failed: check its state and its request quota";
 // The first match wins.
 constexpr KnownS3Error kKnownS3Errors[] = {
     {"InvalidAccessKeyId", "", v1::ACCESS_DENIED, kWrongAccessKey},
@@ -74,9 +72,21 @@ constexpr KnownS3Error kKnownS3Errors[] = {
     {"InvalidTokenId", "", v1::ACCESS_DENIED, kWrongToken},
     {"ExpiredRequest", "", v1::ACCESS_DENIED, kExpiredUrl},
     {"AccessDenied", "Request has expired", v1::ACCESS_DENIED, kExpiredUrl},
-    {"AccessDenied", "kms:", v1::ACCESS_DENIED,
-     "the encryption key cannot be used: allow kms:GenerateDataKey and kms:Decrypt"},
-    {"KMS.NotFoundException", "", v1::INVALID, "the encryption key does not exist: check kms-key"},
+    {"AccessDenied", "kms:", v1::ACCESS_DENIED, kKmsDenied},
+    {"AccessDenied", "KMS", v1::ACCESS_DENIED, kKmsDenied},
+    {"KMS.AccessDeniedException", "", v1::ACCESS_DENIED, kKmsDenied},
+    {"KMS.NotFoundException", "", v1::INVALID, kKmsKeyMissing},
+    {"kms:KeyNotFound", "", v1::INVALID, kKmsKeyMissing},
+    {"KMS.DisabledException", "", v1::INVALID, kKmsKeyDisabled},
+    {"KMS.KMSInvalidStateException", "", v1::INVALID, kKmsKeyDisabled},
+    {"KMS.ThrottlingException", "", v1::UNREACHABLE, kKmsFailed},
+    {"KMS.KMSInternalException", "", v1::UNREACHABLE, kKmsFailed},
+    {"KMS.KeyUnavailableException", "", v1::UNREACHABLE, kKmsFailed},
+    {"KMS.DependencyTimeoutException", "", v1::UNREACHABLE, kKmsFailed},
+    {"ThrottlingException", "KMS", v1::UNREACHABLE, kKmsFailed},
+    {"ThrottlingException", "", v1::UNREACHABLE, kServerFailed},
+    {"NotImplemented", "KMS", v1::NOT_SUPPORTED,
+     "the server has no KMS: configure one, or remove encryption from the archive file"},
     {"InvalidStorageClass", "", v1::INVALID,
      "the server does not have the storage class: check storage-class"},
     {"ObjectLockedByBucketPolicy", "", v1::ACCESS_DENIED,
@@ -126,7 +136,7 @@ absl::StatusOr<ListingPage> ParseListingPage(std::string_view body) {
     if (path == "/ListBucketResult/Contents/Size" && !absl::SimpleAtoi(text, &object.bytes))
       return invalid("a size is not a number");
     if (path == "/ListBucketResult/Contents/StorageClass")
-      object.may_be_offline = std::ranges::count(kOnlineClasses, text) == 0;
+      object.may_be_offline = !IsOnlineStorageClass(text);
     if (path == "/ListBucketResult/Contents") page.objects.push_back(std::exchange(object, {}));
     if (path == "/ListBucketResult/CommonPrefixes/Prefix") page.objects.push_back({text, 0});
     if (path == "/ListBucketResult/IsTruncated") truncated = text;
@@ -195,6 +205,14 @@ absl::Status S3Error(const HttpTransport::Response& response, uint64_t now_ns) {
   for (const KnownS3Error& known : kKnownS3Errors)
     if (code == known.code && message.find(known.phrase) != message.npos)
       return error(known.reason, known.text);
+  const bool is_transient =
+      response.status == 408 || response.status == 429 || response.status >= 500;
+  if (absl::StartsWithIgnoreCase(code, "kms") || absl::StrContains(message, "KMS"))
+    return is_transient && response.status != 501
+               ? error(v1::UNREACHABLE, kKmsFailed)
+               : error(v1::INVALID,
+                       "the encryption key cannot be used: check encryption and kms-key, and the "
+                       "key's state and policy in the KMS");
   if (response.status == 507) return error(v1::NO_SPACE, kBucketFull);
   if (response.status == 501) return error(v1::NOT_SUPPORTED, kLacksFeature);
   if (response.status == 407)
@@ -205,8 +223,7 @@ absl::Status S3Error(const HttpTransport::Response& response, uint64_t now_ns) {
     return error(v1::UNREACHABLE,
                  "the server redirects the request: use the endpoint of the bucket's region");
   if (response.status == 412) return error(v1::ENTRY_EXISTS, "the object already exists");
-  if (response.status == 408 || response.status == 429 || response.status >= 500)
-    return error(v1::UNREACHABLE, kServerFailed);
+  if (is_transient) return error(v1::UNREACHABLE, kServerFailed);
   return error(v1::INVALID, "the server refused the request: check the endpoint and the region");
 }
 

@@ -94,6 +94,8 @@ absl::StatusOr<HttpTransport::Response> S3Bucket::SendOnce(const S3Request& requ
   clock_skew_seconds_ = ClockSkewSeconds(response, clock_.WallNanos());
   if (observer_) observer_(request, response);
   if (!IsFailure(http, response)) return response;
+  // Many valid keys may not read the rules, which is no reason to run the credential-process again.
+  if (request.query.contains("lifecycle") && ParseLifecycle(response)) return response;
   absl::Status error = S3Error(response, clock_.WallNanos());
   if (!has_process || !HasReason(error, v1::ACCESS_DENIED)) return error;
   credentials_->OnAccessDenied();
@@ -163,17 +165,25 @@ absl::StatusOr<std::vector<Bucket::Object>> S3Bucket::List(const std::string& di
 absl::StatusOr<std::vector<Bucket::Object>> S3Bucket::ListInPages(const std::string& directory,
                                                                   int page_size) {
   std::vector<Object> objects;
-  APPENDFS_RETURN_IF_ERROR(VisitListing(directory, page_size, /*recursive=*/false,
+  APPENDFS_RETURN_IF_ERROR(VisitListing(directory, page_size, Listing::kDirectory,
+                                        [&](const Object& object) { objects.push_back(object); }));
+  return objects;
+}
+
+absl::StatusOr<std::vector<Bucket::Object>> S3Bucket::ListFirstPage(const std::string& directory,
+                                                                    int page_size) {
+  std::vector<Object> objects;
+  APPENDFS_RETURN_IF_ERROR(VisitListing(directory, page_size, Listing::kFirstPageOfTree,
                                         [&](const Object& object) { objects.push_back(object); }));
   return objects;
 }
 
 absl::Status S3Bucket::ListTree(const std::string& directory,
                                 const std::function<void(const Object&)>& visit) {
-  return VisitListing(directory, kMaxKeysPerPage, /*recursive=*/true, visit);
+  return VisitListing(directory, kMaxKeysPerPage, Listing::kTree, visit);
 }
 
-absl::Status S3Bucket::VisitListing(const std::string& directory, int page_size, bool recursive,
+absl::Status S3Bucket::VisitListing(const std::string& directory, int page_size, Listing listing,
                                     const std::function<void(const Object&)>& visit) {
   const std::string prefix = config_.prefix + directory;
   // Without the encoding, one foreign key with a control character would make the XML invalid.
@@ -183,7 +193,7 @@ absl::Status S3Bucket::VisitListing(const std::string& directory, int page_size,
                               {"list-type", "2"},
                               {"max-keys", StrCat(page_size)},
                               {"prefix", prefix}}};
-  if (recursive) request.query.erase("delimiter");
+  if (listing != Listing::kDirectory) request.query.erase("delimiter");
   std::set<std::string> tokens;
   while (true) {
     APPENDFS_ASSIGN_OR_RETURN(const HttpTransport::Response response, Send(request));
@@ -195,7 +205,7 @@ absl::Status S3Bucket::VisitListing(const std::string& directory, int page_size,
       if (object.key != prefix)
         visit({object.key.substr(config_.prefix.size()), object.bytes, object.may_be_offline});
     }
-    if (page->next_token.empty()) return absl::OkStatus();
+    if (page->next_token.empty() || listing == Listing::kFirstPageOfTree) return absl::OkStatus();
     if (!tokens.insert(page->next_token).second)
       return WithLocation(MakeError(v1::INPUT_OUTPUT, "the server repeats a page of its listing"));
     request.query["continuation-token"] = page->next_token;
@@ -242,7 +252,7 @@ absl::StatusOr<Bucket::Version> S3Bucket::FindVersion(const std::string& key,
   const absl::StatusOr<HttpTransport::Response> response = Send(request);
   if (HasReason(response.status(), v1::CHECKSUM_MISMATCH)) return Version{version, 0};  // no byte 0
   if (!response.ok()) return response.status();
-  Version found{response->version, response->body.size()};
+  Version found{response->version, response->body.size(), response->expiration};
   const std::string& range = response->content_range;
   if (!range.empty() && !absl::SimpleAtoi(range.substr(range.rfind('/') + 1), &found.bytes))
     return WithLocation(MakeError(v1::INPUT_OUTPUT, "the server does not report an object's size"));
@@ -256,20 +266,12 @@ absl::StatusOr<std::vector<XmlElement>> S3Bucket::GetXml(const S3Request& reques
   return elements;
 }
 
-absl::StatusOr<bool> S3Bucket::ExpiresOldVersions() {
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<XmlElement> elements,
-                            GetXml({.method = "GET", .query = {{"lifecycle", ""}}}));
-  bool is_enabled = false, expires = false, covers_prefix = true;
-  for (const auto& [path, text] : elements) {
-    if (path.ends_with("/Rule/Status")) is_enabled = text == "Enabled";
-    if (path.ends_with("/NoncurrentVersionExpiration/NoncurrentDays")) expires = true;
-    if (path.ends_with("/Prefix")) covers_prefix = config_.prefix.starts_with(text);
-    if (!path.ends_with("/Rule")) continue;
-    if (is_enabled && expires && covers_prefix) return true;
-    is_enabled = expires = false;
-    covers_prefix = true;
-  }
-  return false;
+absl::StatusOr<Lifecycle> S3Bucket::GetLifecycle() {
+  const S3Request request{.method = "GET", .query = {{"lifecycle", ""}}};
+  APPENDFS_ASSIGN_OR_RETURN(const HttpTransport::Response response, Send(request));
+  if (std::optional<Lifecycle> lifecycle = ParseLifecycle(response)) return *std::move(lifecycle);
+  return WithLocation(
+      MakeError(v1::INPUT_OUTPUT, "the server's lifecycle configuration is malformed"));
 }
 
 absl::StatusOr<S3Bucket::Retention> S3Bucket::GetRetention(const std::string& key,

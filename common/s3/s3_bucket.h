@@ -14,6 +14,7 @@
 #include "common/s3/bucket_config.h"
 #include "common/s3/credential_process.h"
 #include "common/s3/http_transport.h"
+#include "common/s3/lifecycle.h"
 #include "common/s3/request_limiter.h"
 #include "common/s3/signer.h"
 #include "common/s3/xml_elements.h"
@@ -61,8 +62,10 @@ class S3Bucket final : public Bucket {
     uint64_t until_ns = 0;
   };
   absl::StatusOr<Retention> GetRetention(const std::string& key, const std::string& version);
-  // Returns true if the bucket has an enabled lifecycle rule that deletes noncurrent versions.
-  absl::StatusOr<bool> ExpiresOldVersions();
+  // Succeeds also if the key may not read the rules, or the server does not have that API.
+  absl::StatusOr<Lifecycle> GetLifecycle();
+  // Returns up to `page_size` objects below `directory`, at any depth, with one request.
+  absl::StatusOr<std::vector<Object>> ListFirstPage(const std::string& directory, int page_size);
   // Returns how far the local clock was ahead of the server's at the last response.
   std::optional<int64_t> clock_skew_seconds() const { return clock_skew_seconds_; }
   const BucketConfig& config() const { return config_; }
@@ -70,7 +73,8 @@ class S3Bucket final : public Bucket {
  private:
   absl::StatusOr<HttpTransport::Response> Send(const S3Request& request);
   absl::StatusOr<HttpTransport::Response> SendOnce(const S3Request& request);
-  absl::Status VisitListing(const std::string& directory, int page_size, bool recursive,
+  enum class Listing { kDirectory, kTree, kFirstPageOfTree };
+  absl::Status VisitListing(const std::string& directory, int page_size, Listing listing,
                             const std::function<void(const Object&)>& visit);
   absl::Status WithLocation(const absl::Status& status) const;
   absl::Status PutRetention(const std::string& key, const std::string& version, uint64_t until_ns);

@@ -40,15 +40,17 @@ std::string CatalogueTime(const Catalogue& catalogue) {
 
 std::string RandomKeyPart() { return absl::BytesToHexString(RandomBytes(kKeyDigits / 2)); }
 
+std::string CatalogueDirectory(std::string_view cluster) { return StrCat(cluster, "/catalogues/"); }
+
 std::string NewCatalogueKey(std::string_view cluster, const Catalogue& catalogue) {
-  return StrCat(cluster,
-                absl::StrFormat("/catalogues/%016x-%016x-%016x-", catalogue.made_ns,
-                                catalogue.generation, catalogue.index),
+  return StrCat(CatalogueDirectory(cluster),
+                absl::StrFormat("%016x-%016x-%016x-", catalogue.made_ns, catalogue.generation,
+                                catalogue.index),
                 RandomKeyPart());
 }
 
 absl::StatusOr<std::vector<Catalogue>> ListCatalogues(Bucket& bucket, std::string_view cluster) {
-  const std::string directory = StrCat(cluster, "/catalogues/");
+  const std::string directory = CatalogueDirectory(cluster);
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Bucket::Object> objects, bucket.List(directory));
   std::vector<Catalogue> catalogues;
   for (const Bucket::Object& object : objects) {

@@ -33,6 +33,7 @@ struct Catalogue {
 std::string CatalogueTime(const Catalogue& catalogue);
 
 std::string RandomKeyPart();
+std::string CatalogueDirectory(std::string_view cluster);
 // Returns the key for a new catalogue with these numbers.
 std::string NewCatalogueKey(std::string_view cluster, const Catalogue& catalogue);
 // Returns the catalogues, oldest first. Objects with other names are left out.

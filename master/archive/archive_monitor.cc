@@ -4,6 +4,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/units.h"
 #include "master/archive/archive_scan.h"
 
 namespace appendfs {
@@ -36,10 +37,27 @@ std::string DescribeDoubt(const v1::ArchiveDamageRecord& damage, const v1::Archi
                       kMeanwhile);
 }
 
+void AddLifecycleReport(const LifecycleReport& report, v1::ArchiveStatus& status) {
+  status.mutable_warnings()->Assign(report.warnings.begin(), report.warnings.end());
+  if (report.problem.empty()) return;
+  // Without file data the rule affects only catalogues, and the leader replaces a lost one.
+  if (status.rules() == 0 && status.usage().objects() == 0)
+    return status.add_warnings(report.problem);
+  std::string problem = StrCat(report.problem, ". Until then, no data becomes cold");
+  if (const uint64_t bytes = status.usage().cold_bytes() + status.usage().recalling_bytes())
+    problem += StrCat(". The bucket has the only copy of ", BytesToString(bytes),
+                      ", which 'appendfs archive DIR --cold-after off' recalls");
+  status.set_lifecycle_problem(problem);
+  if (status.problem().empty()) status.set_problem(problem);
+}
+
 }  // namespace
 
 ArchiveMonitor::ArchiveMonitor(const ArchiveContext& context, LeaderCluster& cluster)
-    : context_(context), cluster_(cluster), completed_at_(context.clock.Monotonic()) {
+    : context_(context),
+      cluster_(cluster),
+      lifecycle_(context.cluster, context.events),
+      completed_at_(context.clock.Monotonic()) {
   state_.mutable_status()->set_state("starting");
 }
 
@@ -212,6 +230,7 @@ absl::StatusOr<v1::GetArchiveResponse> ArchiveMonitor::Get(Duration period) cons
     status.set_rules(status.rules() + !policy.archive().exempt());
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t data_ns, ValidDataTime(*tables, status.data_ns()));
   status.set_data_ns(status.lost_chunks() == 0 && status.rules() > 0 ? data_ns : 0);
+  AddLifecycleReport(lifecycle_.report(), status);
   return response;
 }
 

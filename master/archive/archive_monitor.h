@@ -7,6 +7,7 @@
 #include "absl/synchronization/mutex.h"
 #include "master/archive/archive_round.h"
 #include "master/archive/leader_cluster.h"
+#include "master/archive/lifecycle_monitor.h"
 #include "master/archive/tiering_job.h"
 #include "proto/archive.pb.h"
 
@@ -18,6 +19,7 @@ class ArchiveMonitor {
  public:
   ArchiveMonitor(const ArchiveContext& context, LeaderCluster& cluster);
 
+  LifecycleMonitor& lifecycle() { return lifecycle_; }
   void SetLocation(const std::string& location);
   // Scans the tables for the usage and the lost chunks.
   void CountUsage();
@@ -42,6 +44,7 @@ class ArchiveMonitor {
 
   const ArchiveContext& context_;
   LeaderCluster& cluster_;
+  LifecycleMonitor lifecycle_;
   absl::Mutex count_mutex_;  // keeps an older count from replacing a newer one
   mutable absl::Mutex mutex_;
   v1::GetArchiveResponse state_ ABSL_GUARDED_BY(mutex_);

@@ -99,7 +99,12 @@ absl::StatusOr<ArchiveRound::Result> Archiver::TryRound(bool take_over) {
           [this](const std::vector<Catalogue>& listed) {
             return monitor_.OnListed(listed, keep_);
           }};
-  return round.Run();
+  absl::StatusOr<ArchiveRound::Result> result = round.Run();
+  // A lifecycle rule can be added at any time. A bucket that does not respond would only delay the
+  // report of that failure.
+  if (!HasReason(result.status(), v1::UNREACHABLE))
+    monitor_.lifecycle().Inspect(*bucket).IgnoreError();  // the status has it
+  return result;
 }
 
 absl::Status Archiver::RunRound(bool take_over) {
@@ -132,7 +137,15 @@ absl::Status Archiver::FillStatus(v1::GetStatusResponse& status) const {
   APPENDFS_ASSIGN_OR_RETURN(const v1::GetArchiveResponse archive, Get());
   if (!archive.has_status()) return absl::OkStatus();
   *status.mutable_archive() = archive.status();
-  if (archive.status().problem().empty()) return absl::OkStatus();
+  const std::string& lifecycle = archive.status().lifecycle_problem();
+  const v1::ArchiveUsage& usage = archive.status().usage();
+  if (!lifecycle.empty())
+    problems::Add(status,
+                  usage.cold_bytes() + usage.recalling_bytes() > 0 ? problems::kColdDataAtRisk
+                                                                   : problems::kArchiveLifecycle,
+                  lifecycle);
+  if (archive.status().problem().empty() || archive.status().problem() == lifecycle)
+    return absl::OkStatus();
   problems::Add(
       status, archive.status().lost_chunks() > 0 ? problems::kArchiveLostData : problems::kArchive,
       archive.status().problem());
@@ -223,7 +236,8 @@ void Archiver::TakeOver(Done<v1::GetArchiveResponse> done) {
   });
 }
 
-absl::Status Archiver::TrySetRule(const v1::SetArchiveRuleOp& rule) {
+absl::StatusOr<std::vector<std::string>> Archiver::CheckBucketFor(
+    const v1::SetArchiveRuleOp& rule) {
   APPENDFS_ASSIGN_OR_RETURN(const auto policies, AllArchivePolicies(*cluster_.Snapshot()));
   if (policies.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
@@ -233,19 +247,33 @@ absl::Status Archiver::TrySetRule(const v1::SetArchiveRuleOp& rule) {
       if (!test.error().empty())
         return MakeError(v1::INPUT_OUTPUT, StrCat("the bucket has failed the test '", test.name(),
                                                   "': ", test.error()));
+    return std::vector(check.warnings().begin(), check.warnings().end());
   }
+  // Later rules do not wait for the bucket, unless it has a problem that may just have been fixed.
+  LifecycleReport report = monitor_.lifecycle().report();
+  if (rule.rule().cold_after_seconds() == 0 || report.problem.empty()) return report.warnings;
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
+  report = monitor_.lifecycle().Inspect(*bucket).value_or(report);
+  if (report.problem.empty()) return report.warnings;
+  return MakeError(v1::INPUT_OUTPUT, StrCat("no data can become cold, because ", report.problem));
+}
+
+absl::StatusOr<v1::SetArchiveRuleResponse> Archiver::TrySetRule(const v1::SetArchiveRuleOp& rule) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> warnings, CheckBucketFor(rule));
   v1::MetaOp op;
   *op.mutable_set_archive_rule() = rule;
   APPENDFS_RETURN_IF_ERROR(cluster_.Commit(std::move(op)).status());
   has_data_ = true;
   is_round_requested_ = true;
-  return absl::OkStatus();
+  v1::SetArchiveRuleResponse response;
+  if (rule.rule().cold_after_seconds() != 0)
+    response.mutable_warnings()->Assign(warnings.begin(), warnings.end());
+  return response;
 }
 
 void Archiver::SetRule(v1::SetArchiveRuleOp op, Done<v1::SetArchiveRuleResponse> done) {
   requests_->Post([this, op = std::move(op), done = std::move(done)]() mutable {
-    if (const absl::Status status = TrySetRule(op); !status.ok()) return std::move(done)(status);
-    std::move(done)(v1::SetArchiveRuleResponse());
+    std::move(done)(TrySetRule(op));
   });
 }
 

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "common/clock.h"
@@ -69,7 +70,9 @@ class Archiver {
   // Runs a round, and records and reports its outcome.
   absl::Status RunRound(bool take_over);
   absl::StatusOr<ArchiveRound::Result> TryRound(bool take_over);
-  absl::Status TrySetRule(const v1::SetArchiveRuleOp& rule);
+  // Returns an error if the bucket is unfit for the rule, and otherwise the warnings about it.
+  absl::StatusOr<std::vector<std::string>> CheckBucketFor(const v1::SetArchiveRuleOp& rule);
+  absl::StatusOr<v1::SetArchiveRuleResponse> TrySetRule(const v1::SetArchiveRuleOp& rule);
   absl::Status TryForget();
   absl::StatusOr<v1::AcceptArchiveLossResponse> TryAcceptLoss(bool confirmed);
 

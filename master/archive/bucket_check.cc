@@ -1,5 +1,6 @@
 #include "master/archive/bucket_check.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <functional>
 #include <set>
@@ -12,6 +13,7 @@
 #include "common/security/secrets.h"
 #include "common/str_cat.h"
 #include "master/archive/archive_keys.h"
+#include "master/archive/lifecycle_monitor.h"
 
 namespace appendfs {
 namespace {
@@ -22,10 +24,11 @@ constexpr size_t kCheckObjectBytes = 64 << 10;
 
 class BucketChecker {
  public:
-  BucketChecker(S3Bucket& bucket, std::string directory, const Clock& clock,
+  BucketChecker(S3Bucket& bucket, std::string_view cluster, const Clock& clock,
                 const std::function<bool()>& is_cancelled)
       : bucket_(bucket),
-        directory_(std::move(directory)),
+        cluster_(cluster),
+        directory_(StrCat(cluster, "/checks/", RandomKeyPart(), "/")),
         clock_(clock),
         presigned_([&] { return MakeCurlTransport(bucket.config().ca_file, is_cancelled); },
                    clock) {}
@@ -100,6 +103,12 @@ class BucketChecker {
                : found;
   }
 
+  absl::Status CheckLifecycle() {
+    APPENDFS_ASSIGN_OR_RETURN(const LifecycleReport report, InspectLifecycle(bucket_, cluster_));
+    warnings_.insert(warnings_.end(), report.warnings.begin(), report.warnings.end());
+    return Require(report.problem.empty(), report.problem);
+  }
+
   absl::Status LookForOldVersions() {
     const std::string key = directory_ + "versioned";
     APPENDFS_RETURN_IF_ERROR(bucket_.Put(key, "test"));
@@ -109,7 +118,7 @@ class BucketChecker {
     written_.erase(key);
     if (version.id.empty() ||
         HasReason(bucket_.FindVersion(key, version.id).status(), v1::NO_ENTRY) ||
-        bucket_.ExpiresOldVersions().value_or(false))
+        ExpiresOldVersions())
       return absl::OkStatus();
     warnings_.emplace_back(
         "the bucket keeps deleted objects as old versions, and no lifecycle rule that expires them "
@@ -132,13 +141,20 @@ class BucketChecker {
   }
 
  private:
+  bool ExpiresOldVersions() {
+    const std::string directory = StrCat(bucket_.config().prefix, cluster_, "/");
+    const Lifecycle lifecycle = bucket_.GetLifecycle().value_or(Lifecycle());
+    return std::ranges::any_of(lifecycle.rules, [&](const LifecycleRule& rule) {
+      return rule.expires_old_versions && rule.CoversAllOf(directory);
+    });
+  }
   absl::Status Require(bool condition, std::string_view problem) const {
     return condition ? absl::OkStatus()
                      : MakeError(v1::INVALID, StrCat(bucket_.location(), ": ", problem));
   }
 
   S3Bucket& bucket_;
-  const std::string directory_;
+  const std::string cluster_, directory_;
   const Clock& clock_;
   PresignedClient presigned_;
   const std::string bytes_ = RandomBytes(kCheckObjectBytes);
@@ -159,12 +175,12 @@ v1::CheckArchiveResponse CheckBucket(S3Bucket& bucket, std::string_view cluster,
       {"refuse a damaged upload", &BucketChecker::WriteDamaged},
       {"presigned URLs and ranges", &BucketChecker::UsePresignedUrls},
       {"Object Lock", &BucketChecker::Lock},
+      {"lifecycle rules", &BucketChecker::CheckLifecycle},
       {"delete in a batch", &BucketChecker::DeleteMany},
       {"delete", &BucketChecker::Delete},
       {"old versions", &BucketChecker::LookForOldVersions},
       {"list after deleting", &BucketChecker::List}};
-  BucketChecker checker(bucket, StrCat(cluster, "/checks/", RandomKeyPart(), "/"), clock,
-                        is_cancelled);
+  BucketChecker checker(bucket, cluster, clock, is_cancelled);
   v1::CheckArchiveResponse response;
   response.set_location(bucket.location());
   response.set_uses_tls(bucket.config().uses_tls);

@@ -88,12 +88,18 @@ absl::StatusOr<bool> MaintenanceDriver::RunSweep(const KeyValueReader& tables) {
 
 absl::StatusOr<TieringJob::Result> MaintenanceDriver::RunTiering(const TieringInput& input) {
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
+  const auto keeps_objects = [&](std::vector<std::string> keys) -> absl::StatusOr<bool> {
+    APPENDFS_ASSIGN_OR_RETURN(const LifecycleReport report,
+                              monitor_.lifecycle().Inspect(*bucket, std::move(keys)));
+    return report.problem.empty();
+  };
   TieringJob job(cluster_.JobContext(*bucket),
                  {.catalogue = input.catalogue,
                   .may_lock = rounds_ >= next_lock_round_ ||
                               clock_.Monotonic() - locked_at_ >= kMaintenanceDay,
                   .deadline = clock_.Monotonic() + kMaxTieringTime,
-                  .on_recalled = [this](uint64_t bytes) { monitor_.OnRecalled(bytes); }});
+                  .on_recalled = [this](uint64_t bytes) { monitor_.OnRecalled(bytes); },
+                  .keeps_objects = keeps_objects});
   APPENDFS_ASSIGN_OR_RETURN(TieringJob::Result result,
                             input.tables ? job.Run(*input.tables) : job.Run(*cluster_.Snapshot()));
   if (result.has_locked && !result.has_postponed) {

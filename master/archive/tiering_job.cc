@@ -140,6 +140,8 @@ absl::Status TieringJob::TakeStep(const v1::ChunkRecord& record, TierStep step) 
       if (has_catalogue()) changes_.push_back(TierChange(record, v1::TIER_LOCAL));
       break;
     case TierStep::kVerifyAndMarkCold:
+      // Otherwise each run would download chunks that cannot become cold.
+      if (may_make_cold_ && !std::exchange(has_checked_lifecycle_, true)) ConfirmBucketKeeps({});
       request.set_verify(chunk.handle());
       if (may_make_cold_) AddTransfer(record, tiers.ChooseUploader(chunk, 0), std::move(request));
       break;
@@ -168,6 +170,23 @@ absl::Status TieringJob::OnFailed(const std::vector<std::pair<size_t, absl::Stat
   return RecordFindings(context_.cluster, findings, report);
 }
 
+bool TieringJob::ConfirmBucketKeeps(std::vector<std::string> keys) {
+  const absl::StatusOr<bool> keeps = options_.keeps_objects(std::move(keys));
+  result_.problem.Update(keeps.status());
+  may_make_cold_ &= keeps.value_or(false);
+  return keeps.value_or(false);
+}
+
+void TieringJob::MakeCold(const std::vector<size_t>& verified) {
+  std::vector<std::string> keys;
+  for (const size_t i : verified)
+    for (const v1::ArchiveObject& object : records_[i].objects())
+      keys.push_back(ObjectKey(context_.uuid, records_[i].chunk().inode(), object));
+  // A rule may apply to these objects only, or may have been added during the downloads.
+  if (verified.empty() || !ConfirmBucketKeeps(std::move(keys))) return;
+  for (const size_t i : verified) changes_.push_back(TierChange(records_[i], v1::TIER_COLD));
+}
+
 absl::Status TieringJob::CommitChanges() {
   ArchiveCluster::Changes changes = std::exchange(changes_, {});
   const auto makes_cold = [](const auto& change) { return change.tier() == v1::TIER_COLD; };
@@ -187,19 +206,20 @@ absl::Status TieringJob::CommitChanges() {
 absl::Status TieringJob::Flush() {
   APPENDFS_RETURN_IF_ERROR(CommitChanges());
   std::vector<std::pair<size_t, absl::Status>> failures;
+  std::vector<size_t> verified;
   context_.cluster.RunTransfers(
       transfers_, [&](size_t i, const absl::StatusOr<v1::TransferResponse>& response) {
         const v1::Chunk& chunk = records_[i].chunk();
         if (HasReason(response.status(), v1::UNKNOWN_CHUNK)) return;  // removed or merged meanwhile
         if (!response.ok()) return failures.push_back({i, response.status()});
-        if (transfers_[i].request.has_verify())
-          return changes_.push_back(TierChange(records_[i], v1::TIER_COLD));
+        if (transfers_[i].request.has_verify()) return verified.push_back(i);
         context_.cluster.tiers().OnRecalled(ChunkHandle(chunk.handle()),
                                             ServerId(transfers_[i].target.origin.server_id()));
         result_.has_changed = true;
         options_.on_recalled(chunk.length());
       });
   APPENDFS_RETURN_IF_ERROR(OnFailed(failures));
+  MakeCold(verified);
   transfers_.clear();
   records_.clear();
   return CommitChanges();

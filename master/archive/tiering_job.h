@@ -23,6 +23,10 @@ class TieringJob {
     bool may_lock = false;
     Duration deadline = Duration::max();  // the rest is left for the next run
     std::function<void(uint64_t bytes)> on_recalled = [](uint64_t) {};
+    // Returns false if a lifecycle rule is going to delete these or other data objects, or to take
+    // them offline.
+    std::function<absl::StatusOr<bool>(std::vector<std::string> keys)> keeps_objects =
+        [](const std::vector<std::string>&) { return true; };
   };
   TieringJob(ArchiveJobContext context, Options options)
       : context_(std::move(context)), options_(std::move(options)) {}
@@ -49,6 +53,10 @@ class TieringJob {
                    v1::TransferRequest request);
   // Records the damage that explains the failed verifications and recalls.
   absl::Status OnFailed(const std::vector<std::pair<size_t, absl::Status>>& failures);
+  // Calls Options::keeps_objects. Unless that returns true, this run makes no more chunks cold.
+  bool ConfirmBucketKeeps(std::vector<std::string> keys);
+  // Adds the changes for the transfers with these indexes, which have read their chunks back.
+  void MakeCold(const std::vector<size_t>& verified);
   // Commits `changes_`, runs `transfers_`, and commits their results.
   absl::Status Flush();
   absl::Status CommitChanges();
@@ -66,7 +74,7 @@ class TieringJob {
   std::vector<ArchiveTransfer> transfers_;
   std::vector<v1::ChunkRecord> records_;  // of each transfer
   uint64_t catalogue_locked_until_ns_ = 0;
-  bool may_make_cold_ = false;
+  bool may_make_cold_ = false, has_checked_lifecycle_ = false;
   Result result_;
 };
 

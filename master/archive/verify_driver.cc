@@ -102,6 +102,7 @@ void VerifyDriver::RunCheck(uint64_t number, double read_percent) {
     VerifyJob job(cluster_.JobContext(**bucket),
                   [&](const VerifyJob::Progress& progress) { return Publish(number, progress); });
     status = TryCheck(job, read_percent);
+    if (status.ok()) status = monitor_.lifecycle().Inspect(**bucket).status();
     Publish(number, job.progress());
     files = job.report().Files(*cluster_.Snapshot());
     status.Update(files.status());

@@ -78,6 +78,8 @@ inline constexpr Kind kDormantSpoolsOff{"dormant-spools-off", kDegraded,
 inline constexpr Kind kExpiry{"expiry", kDegraded, "expire"};
 inline constexpr Kind kRotation{"rotation", kDegraded, "rotate"};
 inline constexpr Kind kArchive{"archive", kDegraded, "archive status"};
+inline constexpr Kind kArchiveLifecycle{"archive-lifecycle", kDegraded, "archive status"};
+inline constexpr Kind kColdDataAtRisk{"cold-data-at-risk", kCritical, "archive status"};
 inline constexpr Kind kArchiveLostData{"archive-lost-data", kCritical, "archive status"};
 
 // Returns a problem of this kind. `text` is one line in the form "cause: remedy".

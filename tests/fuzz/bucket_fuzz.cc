@@ -4,6 +4,7 @@
 
 #include "common/escape.h"
 #include "common/s3/bucket_config.h"
+#include "common/s3/lifecycle.h"
 #include "common/s3/responses.h"
 #include "common/str_cat.h"
 #include "tests/fuzz/fuzz_target.h"
@@ -33,6 +34,22 @@ bool FuzzBucketError(std::string_view bytes) {
   return true;
 }
 
+std::vector<std::string> BucketLifecycleSeeds() {
+  return {
+      "<LifecycleConfiguration><Rule><ID>a&#10;b</ID><Status>Enabled</Status><Filter><Prefix>p"
+      "</Prefix></Filter><Expiration><Days>9</Days></Expiration><Transition><Days>1</Days>"
+      "<StorageClass>GLACIER</StorageClass></Transition></Rule></LifecycleConfiguration>",
+      R"(expiry-date="Sun, 01 Jan 2040 00:00:00 GMT", rule-id="old")"};
+}
+
+bool FuzzBucketLifecycle(std::string_view bytes) {
+  Lifecycle lifecycle =
+      ParseLifecycle({.status = 200, .body = std::string(bytes)}).value_or(Lifecycle());
+  if (const auto announced = ParseExpirationHeader(bytes)) lifecycle.rules.push_back(*announced);
+  for (const LifecycleRule& rule : lifecycle.rules) CHECK_EQ(rule.id, EscapeControls(rule.id));
+  return !lifecycle.rules.empty();
+}
+
 std::vector<std::string> BucketConfigSeeds() {
   return {
       "endpoint = https://s3.test:9000\nbucket = b\nprefix = a/b\naccess-key = A\nsecret-key = "
@@ -54,7 +71,8 @@ FuzzTarget BucketTarget() {
   return {"bucket",
           {{"listing", BucketListingSeeds, FuzzBucketListing},
            {"error", BucketErrorSeeds, FuzzBucketError},
-           {"config", BucketConfigSeeds, FuzzBucketConfig}}};
+           {"config", BucketConfigSeeds, FuzzBucketConfig},
+           {"lifecycle", BucketLifecycleSeeds, FuzzBucketLifecycle}}};
 }
 
 }  // namespace appendfs

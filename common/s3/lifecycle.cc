@@ -1,0 +1,120 @@
+#include "common/s3/lifecycle.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "common/escape.h"
+#include "common/s3/responses.h"
+#include "common/s3/xml_elements.h"
+#include "common/str_cat.h"
+
+namespace appendfs {
+namespace {
+
+std::string PrintableRuleText(std::string_view text) {
+  constexpr size_t kMaxRuleIdBytes = 255;
+  return EscapeControls(text.substr(0, kMaxRuleIdBytes));
+}
+
+Lifecycle ParseLifecycleRules(const std::vector<XmlElement>& elements) {
+  const std::string& root = elements.back().path;
+  // A server that does not know the request may respond with a listing of the bucket.
+  if (root.find("Lifecycle") == root.npos) return {Lifecycle::Access::kUnsupported};
+  Lifecycle lifecycle;
+  struct {
+    LifecycleRule rule;
+    LifecycleRule::Transition transition;
+    std::string status;
+    bool needs_tag = false;
+  } current;
+  for (const XmlElement& element : elements) {
+    const std::string path = element.path.substr(root.size());
+    const std::string text = PrintableRuleText(FromAbsl(absl::StripAsciiWhitespace(element.text)));
+    LifecycleRule& rule = current.rule;
+    if (path == "/Rule/Transition" && !current.transition.storage_class.empty())
+      rule.transitions.push_back(std::exchange(current.transition, {}));
+    if (path == "/Rule") {
+      // Every S3 rule has a status, so this one is in another service's format.
+      if (current.status.empty())
+        lifecycle.access = Lifecycle::Access::kUnsupported;
+      else if (current.status != "Disabled" && !current.needs_tag)
+        lifecycle.rules.push_back(std::move(rule));
+      current = {};
+    }
+    if (text.empty()) continue;
+    const std::string when = path.ends_with("/Days")
+                                 ? StrCat("after ", text, text == "1" ? " day" : " days")
+                                 : StrCat("from ", text.substr(0, text.find('T')));
+    if (path == "/Rule/ID") rule.id = text;
+    if (path == "/Rule/Status") current.status = text;
+    if (path == "/Rule/Prefix" || path == "/Rule/Filter/Prefix" ||
+        path == "/Rule/Filter/And/Prefix")
+      rule.prefix = element.text;
+    if (path == "/Rule/Filter/Tag/Key" || path == "/Rule/Filter/And/Tag/Key")
+      current.needs_tag = true;
+    if (path == "/Rule/Expiration/Days" || path == "/Rule/Expiration/Date") rule.expiration = when;
+    if (path == "/Rule/Transition/Days" || path == "/Rule/Transition/Date")
+      current.transition.when = when;
+    if (path == "/Rule/Transition/StorageClass") current.transition.storage_class = text;
+    if (path == "/Rule/NoncurrentVersionExpiration/NoncurrentDays")
+      rule.expires_old_versions = true;
+  }
+  return lifecycle;
+}
+
+}  // namespace
+
+std::optional<Lifecycle> ParseLifecycle(const HttpTransport::Response& response) {
+  const std::vector<XmlElement> elements =
+      ParseXmlElements(response.body).value_or(std::vector<XmlElement>());
+  const auto found = std::ranges::find(elements, "/Error/Code", &XmlElement::path);
+  const std::string code = found == elements.end() ? "" : found->text;
+  if (response.status / 100 == 2) {
+    if (response.body.empty()) return Lifecycle();
+    if (elements.empty() || !code.empty()) return std::nullopt;
+    return ParseLifecycleRules(elements);
+  }
+  // Garage sends no error code for a bucket without rules.
+  if (response.status == 404 && (code.empty() || code == "NoSuchLifecycleConfiguration"))
+    return Lifecycle();
+  if (response.status == 403 && (code.empty() || code == "AccessDenied"))
+    return Lifecycle{Lifecycle::Access::kDenied};
+  // A retry or renewed keys may show the rules.
+  const absl::Status error = S3Error({.status = response.status, .body = response.body}, 0);
+  if (IsTransient(error) || HasReason(error, v1::ACCESS_DENIED) || code == "NoSuchBucket")
+    return std::nullopt;
+  return Lifecycle{Lifecycle::Access::kUnsupported};
+}
+
+std::optional<LifecycleRule> ParseExpirationHeader(std::string_view header) {
+  const auto value_after = [header](std::string_view start) {
+    const size_t at = header.find(start);
+    const std::string_view rest = at == header.npos ? "" : header.substr(at + start.size());
+    return PrintableRuleText(rest.substr(0, rest.find('"')));
+  };
+  const std::string date = value_after("expiry-date=\"");
+  if (date.empty()) return std::nullopt;
+  return LifecycleRule{.id = value_after("rule-id=\""),
+                       .expiration = StrCat("(one of them on ", date, ")")};
+}
+
+bool IsOnlineStorageClass(std::string_view name) {
+  // An object in an archive tier of INTELLIGENT_TIERING is offline too, but keeps its class. Only a
+  // read shows that, and reading every object would keep it in the most expensive tier.
+  constexpr std::string_view kOnlineClasses[] = {"",
+                                                 "STANDARD",
+                                                 "STANDARD_IA",
+                                                 "ONEZONE_IA",
+                                                 "GLACIER_IR",
+                                                 "INTELLIGENT_TIERING",
+                                                 "REDUCED_REDUNDANCY"};
+  return std::ranges::count(kOnlineClasses, name) != 0;
+}
+
+bool IsOfflineStorageClass(std::string_view name) {
+  const std::string upper = absl::AsciiStrToUpper(ToAbsl(name));
+  return upper == "GLACIER" || upper.ends_with("ARCHIVE");
+}
+
+}  // namespace appendfs
