@@ -98,14 +98,19 @@ absl::Status AdoptObjectsOf(const v1::ChunkRecord& newer, KeyValueTransaction& t
   if (newer.objects().empty()) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(auto record, FindChunk(tables, ChunkHandle(newer.chunk().handle())));
   if (!record || record->chunk().inode() != newer.chunk().inode() ||
-      LastObjectId(*record) == LastObjectId(newer) ||
       ArchivedLength(*record) > ArchivedLength(newer))
     return absl::OkStatus();
+  const bool was_sealed_since =
+      record->chunk().state() != v1::SEALED && newer.chunk().state() == v1::SEALED;
+  if (LastObjectId(*record) == LastObjectId(newer) && !was_sealed_since) return absl::OkStatus();
   *record->mutable_objects() = newer.objects();
   record->set_locked_until_ns(newer.locked_until_ns());
   if (HasWrongObjects(*record)) return absl::OkStatus();
   if (IsFullyArchived(*record)) record->mutable_chunk()->set_tier(v1::TIER_ARCHIVED);
   record->set_is_from_backup(record->chunk().state() != v1::SEALED);
+  // The seal is left to the recovery, because only replicas have the deduplication table.
+  record->set_has_final_objects(was_sealed_since && IsFullyArchived(newer) &&
+                                !FirstDamagedObject(newer));
   PutChunk(tables, *record);
   return absl::OkStatus();
 }

@@ -46,6 +46,7 @@ absl::StatusOr<std::string> ToRecover(const std::string& value) {
     return record.SerializeAsString();
   }
   record.set_is_from_backup(!record.objects().empty());
+  record.clear_has_final_objects();  // of an earlier restore
   chunk.set_state(v1::RECOVERING);
   chunk.set_epoch(chunk.epoch() + kEpochSkip);
   chunk.clear_length();

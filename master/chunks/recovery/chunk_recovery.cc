@@ -70,10 +70,18 @@ bool ChunkRecovery::lacks_data() const {
 }
 
 bool ChunkRecovery::has_become_cold() const {
-  return state_ == State::kFencing && logged_.may_be_cold && logged_.archived > 0 &&
-         logged_.archived >= logged_.at_least &&
-         std::ranges::all_of(replicas_, [](const Replica& r) {
-           return r.fence == Fence::kUnusable && r.is_missing;
+  if (state_ != State::kFencing || !logged_.may_be_cold || logged_.archived == 0 ||
+      logged_.archived < logged_.at_least)
+    return false;
+  const auto is_missing = [](const Replica& r) {
+    return r.fence == Fence::kUnusable && r.is_missing;
+  };
+  if (!is_archive_final()) return std::ranges::all_of(replicas_, is_missing);
+  // A forced seal takes the longest replica, whose excess bytes were never committed.
+  return std::ranges::any_of(replicas_, is_missing) &&
+         std::ranges::all_of(replicas_, [this](const Replica& r) {
+           return r.answer ? r.answer->durable_length <= logged_.archived
+                           : !r.up || r.fence == Fence::kUnusable;
          });
 }
 

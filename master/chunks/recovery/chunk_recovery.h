@@ -166,8 +166,9 @@ class ChunkRecovery {
     uint64_t at_least = 0;
     // Set if the chunk has had no primary since that length was logged, with its checksum.
     std::optional<uint32_t> final_crc32c;
-    uint64_t archived = 0;     // the bytes that the archive has
-    bool may_be_cold = false;  // see ChunkRecord.is_from_backup
+    uint64_t archived = 0;          // the bytes that the archive has
+    bool may_be_cold = false;       // see ChunkRecord.is_from_backup
+    bool is_archive_final = false;  // see ChunkRecord.has_final_objects
   };
   void OnBeginLogged(const absl::Status& status, Duration now) { OnBeginLogged(status, {}, now); }
   void OnBeginLogged(const absl::Status& status, const LoggedLength& logged, Duration now);
@@ -205,7 +206,11 @@ class ChunkRecovery {
   bool lacks_data() const;
   // Returns true if the chunk has evidently become cold after the backup that was restored: every
   // member says that it has no replica, and the archive has all bytes that are known to exist.
+  // If the archive is final, one such member is enough once the other live ones have responded.
   bool has_become_cold() const;
+  // Returns true if the archive is known to have all committed bytes, so that a chunkserver that is
+  // down cannot have more.
+  bool is_archive_final() const { return logged_.may_be_cold && logged_.is_archive_final; }
   // Returns the servers whose answers do not count, because they have lost writes.
   std::vector<ServerId> ServersInDoubt() const;
   Epoch epoch() const { return epoch_; }

@@ -323,7 +323,9 @@ void RecoveryDriver::SealColdChunks(Duration now) {
       !cluster_.servers.LiveReported())
     return;
   for (const ServerState& server : cluster_.servers.all())
-    if (!server.alive) return;
+    if (!server.alive)
+      std::erase_if(cold, [this](ChunkHandle handle)
+                              CLUSTER_LOCKED { return !Find(handle)->is_archive_final(); });
   for (const ChunkHandle handle : cold)
     if (OpenChunk* chunk = cluster_.chunks.FindOpen(handle))
       Force(*chunk, "the master, because the chunk has become cold since the backup");

@@ -44,6 +44,7 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogBegin& step) {
             logged.at_least = chunk.history.min_length();
             logged.archived = ArchivedLength(result->chunk());
             logged.may_be_cold = result->chunk().is_from_backup();
+            logged.is_archive_final = result->chunk().has_final_objects();
             if (chunk.history.parked_through_epoch() == chunk.record.epoch())
               logged.final_crc32c = chunk.history.parked_crc32c();
           }

@@ -178,6 +178,34 @@ def test_older_backup_keeps_the_data_that_has_become_cold(
     assert (tmp_path / "web" / "newer").read_bytes() == b"only copy\n"
 
 
+def test_older_backup_keeps_cold_data_although_a_chunkserver_is_lost(
+    make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
+) -> None:
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    cluster.cli("archive", "/web")
+    for name in ("grows", "stays"):
+        write(cluster.m / "web" / name, b"before\n")
+    cluster.cli("archive", "sync")
+    cluster.cli("admin", "backup", tmp_path / "backup")
+    write(cluster.m / "web" / "grows", b"after\n")
+    member = cluster.admin_file("/web/grows")["chunks"][0]["replicas"][0]
+    lost = cluster.name_of_server(member["address"])
+    cluster.cli("archive", "/web", "--cold-after", "1s")
+    for name in ("grows", "stays"):
+        await_tier(cluster, f"/web/{name}", "cold")
+    await_no_replicas(cluster)
+
+    for name in ("mount1", "master", lost):
+        cluster.kill(name)
+    data_dir = cluster.process("master")["data_dir"]
+    shutil.rmtree(data_dir)
+    master("--data-dir", data_dir, "--restore", tmp_path / "backup", "--archive", archive_file)
+    cluster.restart("master")
+    wait_until(lambda: cluster.cli("admin", "safe-mode", "--leave"))
+    wait_until(lambda: cluster.cli("cat", "/web/stays").stdout == "before\n")
+    wait_until(lambda: cluster.cli("cat", "/web/grows").stdout == "before\nafter\n")
+
+
 def test_extract_gets_files_back_as_of_a_time(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
 ) -> None:
