@@ -292,6 +292,49 @@ TEST_F(S3BucketTest, List_IncompleteOrEndless_IsAnError) {
   EXPECT_THAT(std::string(bucket_.List("").status().message()), HasSubstr("repeats"));
 }
 
+TEST(S3Error, OfTheKms_NamesTheKeyAndNotTheRegion) {
+  const auto error = [](int status, std::string_view code, std::string_view message = "") {
+    return S3Error(
+        {status, "",
+         StrCat("<Error><Code>", code, "</Code><Message>", message, "</Message></Error>")},
+        0);
+  };
+  for (const absl::Status& status :
+       {error(400, "KMS.DisabledException"), error(400, "KMS.InvalidKeyUsageException"),
+        error(404, "kms:KeyNotFound"), error(400, "InvalidArgument", "Invalid KMS key"),
+        error(403, "AccessDenied", "no policy allows kms:Decrypt")}) {
+    EXPECT_THAT(std::string(status.message()), HasSubstr("the encryption key"));
+    EXPECT_FALSE(IsTransient(status));
+    // These two would mark an intact object as damaged.
+    EXPECT_FALSE(HasReason(status, v1::NO_ENTRY) || HasReason(status, v1::NOT_PERMITTED));
+  }
+  EXPECT_TRUE(IsTransient(error(400, "KMS.ThrottlingException")));
+  EXPECT_TRUE(IsTransient(error(400, "ThrottlingException", "too many calls to KMS")));
+}
+
+TEST_F(S3BucketTest, GetLifecycle_FailureOrTruncatedBody_NeverMeansNoRules) {
+  const std::string rules =
+      "<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration>"
+      "<Days>30</Days></Expiration></Rule></LifecycleConfiguration>";
+  for (size_t length = 1; length < rules.size(); ++length) {
+    Respond(200, rules.substr(0, length));
+    EXPECT_FALSE(bucket_.GetLifecycle().ok()) << length;
+  }
+  for (const auto& [status, code] :
+       {std::pair(400, "ExpiredToken"), {404, "NoSuchBucket"}, {200, "InternalError"}}) {
+    Respond(status, Error(code));
+    EXPECT_FALSE(bucket_.GetLifecycle().ok()) << code;
+  }
+  Respond(503, Error("SlowDown"));
+  Respond(200, rules);
+  EXPECT_EQ(bucket_.GetLifecycle().value().rules.at(0).expiration, "after 30 days");
+}
+
+TEST(ExpirationHeader, WithoutADate_AnnouncesNothing) {
+  EXPECT_FALSE(ParseExpirationHeader("").has_value());
+  EXPECT_FALSE(ParseExpirationHeader("NotImplemented").has_value());
+}
+
 TEST_F(S3BucketTest, PermanentErrors_NameTheirCause_AndAreNotRetried) {
   for (const auto& [code, cause] : {std::pair("InvalidAccessKeyId", "access-key"),
                                     {"SignatureDoesNotMatch", "secret-key"},

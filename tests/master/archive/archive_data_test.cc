@@ -99,6 +99,25 @@ TEST_F(ArchiveDataTest, BacklogAfterTheDeadline_CatalogueIsWritten_ButPromisesNo
   EXPECT_EQ(cut[0].known_bytes, 4u);
 }
 
+TEST_F(ArchiveDataTest, LifecycleRuleOrFailedInspectionAfterTheDownload_KeepsTheReplicas) {
+  WriteChunk("line\n");
+  const CatalogueRound::Result catalogue = RoundAfter(kTwoDays);
+  const auto has_replicas_after = [&](absl::StatusOr<bool> outcome) {
+    TieringJob::Options options{.catalogue = catalogue.catalogues.back().key};
+    options.keeps_objects = [&](const std::vector<std::string>& keys) -> absl::StatusOr<bool> {
+      if (keys.empty()) return true;
+      EXPECT_THAT(keys, testing::ElementsAre(KeyOf(Tail())));
+      return outcome;
+    };
+    EXPECT_EQ(TieringJob(site_.context(), options).Run(*catalogue.tables)->problem.ok(),
+              outcome.ok());
+    return site_.replicated.contains(Tail().chunk().handle());
+  };
+  EXPECT_TRUE(has_replicas_after(false));
+  EXPECT_TRUE(has_replicas_after(MakeError(v1::UNREACHABLE, "overloaded")));
+  EXPECT_FALSE(has_replicas_after(true));
+}
+
 TEST_F(ArchiveDataTest, ForcedSealWithoutReplicas_KeepsTheArchivedBytes) {
   site_.Append(file_, "archived\n");
   RoundAfter({});

@@ -26,6 +26,19 @@ from tools import run, wait_until
 GARAGE = Path("/usr/local/lib/appendfs-dev/garage/bin/garage")
 MINIO = Path("/usr/local/lib/appendfs-dev/minio/bin/minio")
 GARAGE_ENVIRONMENT: dict[str, str] = {}  # the user's variables could override its configuration
+EXPIRATION = "<Expiration><Days>30</Days></Expiration>"
+NO_LIFECYCLE = 404, b"<Error><Code>NoSuchLifecycleConfiguration</Code></Error>"
+
+
+def lifecycle_rule(
+    action: str, condition: str = "", status: str = "Enabled", name: str = "old"
+) -> str:
+    return (f"<Rule><ID>{name}</ID><Status>{status}</Status><Filter>{condition}</Filter>"
+            f"{action}</Rule>")
+
+
+def lifecycle_of(*rules: str) -> bytes:
+    return f"<LifecycleConfiguration>{''.join(rules)}</LifecycleConfiguration>".encode()
 
 
 class Range(bytes):
@@ -110,6 +123,7 @@ class FakeBucket(Server):
         self.requests = self.fetched_bytes = 0
         self.latency = 0.0  # seconds
         self.is_failing = False
+        self.lifecycle = NO_LIFECYCLE  # the response; the bucket does not apply the rules
 
     def settings(self) -> dict[str, str]:
         return {
@@ -127,6 +141,8 @@ class FakeBucket(Server):
             return 503, b"<Error><Code>SlowDown</Code></Error>"
         url = urlsplit(path)
         key = url.path.removeprefix("/logs/")
+        if url.query.startswith("lifecycle"):
+            return self.lifecycle
         if "list-type" in url.query:
             return 200, self.listing(dict(parse_qsl(url.query, keep_blank_values=True)))
         if method == "POST":
@@ -258,6 +274,11 @@ class S3Objects(MutableMapping[str, bytes]):
 
     def __len__(self) -> int:
         return sum(1 for _ in self)
+
+    def set_lifecycle(self, configuration: bytes) -> None:
+        digest = base64.b64encode(hashlib.md5(configuration).digest()).decode()
+        self.request("?lifecycle=", "-X", "PUT", "-H", f"Content-MD5: {digest}",
+                     "--data-binary", "@-", body=configuration)
 
     def below(self, directory: str) -> list[str]:
         return sorted(key for key in self if f"/{directory}/" in key)

@@ -1,7 +1,5 @@
 """What storage services need: temporary keys, proxies, encryption, versions and slow links."""
 
-import base64
-import hashlib
 import json
 import os
 import re
@@ -27,12 +25,14 @@ LIFECYCLE = (
 )
 
 
-def temporary_keys(minio: Minio) -> dict[str, object]:
-    """Keys from MinIO's AssumeRole, as a credential process prints them."""
+def temporary_keys(minio: Minio, *actions: str) -> dict[str, object]:
+    """Keys from MinIO's AssumeRole, as a credential process prints them. `actions` limit them."""
+    statement = {"Effect": "Allow", "Action": actions or ["s3:*"], "Resource": ["arn:aws:s3:::*"]}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
     xml = run(
         "curl", "-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:sts",
         "--user", f"tester:{minio.secret}", "-d", "Action=AssumeRole&Version=2011-06-15",
-        f"http://127.0.0.1:{minio.port}/",
+        "--data-urlencode", f"Policy={policy}", f"http://127.0.0.1:{minio.port}/",
     ).stdout
     names = "AccessKeyId|SecretAccessKey|SessionToken|Expiration"
     return {"Version": 1, **dict(re.findall(f"<({names})>(.*?)</", xml))}
@@ -71,6 +71,7 @@ def test_temporary_keys_proxy_encryption_and_storage_class(
             ({"credential-process": "exit 3"}, "credential-process has failed with exit code 3"),
             ({"proxy": f"http://127.0.0.1:{proxy.server_port}"}, "the proxy refuses"),
             ({"storage-class": "FAST"}, "check storage-class"),
+            ({"kms-key": "unknown"}, "the encryption key does not exist"),
         ):
             write_archive_file(file, settings | wrong)
             assert cause in cluster.cli("archive", "check", check=False).stderr
@@ -84,9 +85,7 @@ def test_bucket_with_versions_and_locks(make_cluster: MakeCluster, tmp_path: Pat
         write_archive_file(file, minio.settings())
         cluster = start_site(make_cluster, file, closed=False)
         assert "NoncurrentVersionExpiration" in cluster.cli("archive", "check").stdout
-        digest = base64.b64encode(hashlib.md5(LIFECYCLE.encode()).digest()).decode()
-        objects.request("?lifecycle=", "-X", "PUT", "-H", f"Content-MD5: {digest}",
-                        "--data-binary", "@-", body=LIFECYCLE.encode())
+        objects.set_lifecycle(LIFECYCLE.encode())
         assert cluster.json("archive", "check")["warnings"] == []
 
         cluster.cli("retain", "/web", "30d")

@@ -6,10 +6,12 @@ import shutil
 import signal
 import time
 
+from archive.buckets import EXPIRATION, NO_LIFECYCLE, lifecycle_of, lifecycle_rule
 from chaos.plan import Fault
 from cluster import mounts_below
+from explore.model import require
 from explore.oracle import verify
-from explore.plan import action
+from explore.plan import DIRECTORIES, action
 from explore.world import NotApplicable, World
 from rollback import copy_contents
 from tools import run, wait_until
@@ -191,12 +193,37 @@ def quota_exhausted(world: World, directory: str, variant: int) -> None:
     world.operate("quota", "set", path, *(("--files", "2"), ("--bytes", "4K"))[variant % 2])
 
 
+def add_lifecycle_rule(world: World) -> None:
+    """Until the next check. A file that is first uploaded under the rule must not become cold."""
+    def check_and_remove() -> None:
+        status = world.cluster.cli("archive", "status", "--timeout", "5s", check=False).stdout
+        require("lifecycle rule 'old'" in status, "lifecycle rule is not reported", status)
+        for directory in DIRECTORIES:
+            listing = world.cluster.cli("ls", "--json", world.path(directory), check=False).stdout
+            for entry in json.loads(listing or "[]"):
+                is_new = f"/data/{entry['inode']:016x}/" not in earlier_keys
+                if is_new and entry["type"] == "regular file":
+                    path = world.path(f"{directory}/{entry['name']}")
+                    tiers = {chunk["tier"] for chunk in world.cluster.admin_file(path)["chunks"]}
+                    require("cold" not in tiers, "data is cold despite a lifecycle rule", path)
+        world.bucket.lifecycle = NO_LIFECYCLE
+
+    if world.bucket.lifecycle != NO_LIFECYCLE:
+        raise NotApplicable("the bucket has the rule")
+    world.disturb(check_and_remove)
+    world.bucket.lifecycle = 200, lifecycle_of(lifecycle_rule(EXPIRATION))
+    earlier_keys = " ".join([*world.objects, *world.damaged_objects])
+
+
 @action(needs="archive")
 def bucket_down(world: World, seconds: int, variant: int) -> None:
+    """The bucket fails, hangs, or is unfit for cold data."""
     def end() -> None:
         bucket.is_failing = False
         bucket.responds.set()
 
+    if variant % 3 == 2:
+        return add_lifecycle_rule(world)
     bucket = world.bucket
     world.disturb()
     if variant % 2:
