@@ -99,12 +99,7 @@ absl::StatusOr<ArchiveRound::Result> Archiver::TryRound(bool take_over) {
           [this](const std::vector<Catalogue>& listed) {
             return monitor_.OnListed(listed, keep_);
           }};
-  absl::StatusOr<ArchiveRound::Result> result = round.Run();
-  // A lifecycle rule can be added at any time. A bucket that does not respond would only delay the
-  // report of that failure.
-  if (!HasReason(result.status(), v1::UNREACHABLE))
-    monitor_.lifecycle().Inspect(*bucket).IgnoreError();  // the status has it
-  return result;
+  return round.Run();
 }
 
 absl::Status Archiver::RunRound(bool take_over) {

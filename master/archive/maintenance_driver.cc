@@ -35,7 +35,8 @@ MaintenanceDriver::MaintenanceDriver(LeaderCluster& cluster, ArchiveMonitor& mon
       clock_(clock),
       sample_bytes_(sample_bytes),
       tiering_(MakeThreadExecutor("archive-tiers")),
-      sweeping_(MakeThreadExecutor("archive-sweep")) {
+      sweeping_(MakeThreadExecutor("archive-sweep")),
+      inspecting_(MakeThreadExecutor("archive-rules")) {
   tiering_->Post([this, &executor = *tiering_] { PollTiering(executor); });
 }
 
@@ -45,6 +46,8 @@ void MaintenanceDriver::OnRound(const CatalogueRound::Result* catalogue) {
     next_tiering_ = catalogue ? TieringInput{catalogue->tables, catalogue->catalogues.back().key}
                               : TieringInput();
   }
+  // A lifecycle rule can be added at any time, also when all data is already cold.
+  if (!is_inspection_queued_.exchange(true)) inspecting_->Post([this] { RefreshLifecycle(); });
   // A running sweep may have listed the bucket before the request, so the request waits for it.
   if (next_sweep_round_ != INT64_MAX && (std::exchange(is_sweep_requested_, false) ||
                                          clock_.Monotonic() - swept_at_ >= kMaintenanceDay))
@@ -61,6 +64,13 @@ void MaintenanceDriver::OnRound(const CatalogueRound::Result* catalogue) {
     next_sweep_round_ =
         rounds_ + (is_whole.value_or(false) ? kRoundsPerSweep : kRoundsPerSweepRetry);
   });
+}
+
+void MaintenanceDriver::RefreshLifecycle() {
+  is_inspection_queued_ = false;
+  // The rounds report an archive file that cannot be used, and the status has the other errors.
+  const absl::StatusOr<std::unique_ptr<S3Bucket>> bucket = cluster_.OpenBucket();
+  if (bucket.ok()) monitor_.lifecycle().Inspect(**bucket).IgnoreError();
 }
 
 absl::StatusOr<bool> MaintenanceDriver::RunSweep(const KeyValueReader& tables) {

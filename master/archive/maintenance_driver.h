@@ -12,8 +12,9 @@
 
 namespace appendfs {
 
-// Runs a TieringJob after each round, and a SweepJob about once a day. Each has its own thread,
-// because either may take hours, and must not delay the uploads. Owned by the Archiver.
+// Runs a TieringJob and an inspection of the lifecycle rules after each round, and a SweepJob about
+// once a day. Each has its own thread, because the jobs may take hours, and nothing may delay the
+// uploads. Owned by the Archiver.
 class MaintenanceDriver {
  public:
   // `sample_bytes` is how much the sweeps may read back per day. It must outlive this object.
@@ -32,6 +33,7 @@ class MaintenanceDriver {
     std::shared_ptr<const KeyValueReader> tables;
     std::string catalogue;
   };
+  void RefreshLifecycle();
   void PollTiering(Executor& executor);
   absl::StatusOr<TieringJob::Result> RunTiering(const TieringInput& input);
   // Returns true unless the bucket is in doubt.
@@ -47,6 +49,7 @@ class MaintenanceDriver {
   int good_rounds_ = 0;                        // in a row; used only by OnRound
   bool is_sweep_requested_ = false;            // used only on the rounds' thread
   Duration swept_at_{};                        // likewise
+  std::atomic<bool> is_inspection_queued_ = false;
   // The sample budget is used up until this time. Used only by the sweeping thread.
   Duration sampled_until_ = Duration::min();
   // Used only by the tiering thread.
@@ -58,7 +61,7 @@ class MaintenanceDriver {
   std::optional<TieringInput> next_tiering_ ABSL_GUARDED_BY(mutex_);
 
   // Declared last because their tasks use the other members.
-  const std::unique_ptr<Executor> tiering_, sweeping_;
+  const std::unique_ptr<Executor> tiering_, sweeping_, inspecting_;
 };
 
 }  // namespace appendfs
