@@ -165,7 +165,7 @@ void RaiseOpenFileLimit() {
 
 // Kills the process with the signal's default action, as if the signal had not been blocked.
 void DieFromSignal(int signal_number) {
-  LOG(INFO) << "terminated by signal " << signal_number << " during startup";
+  LOG(INFO) << "terminated by signal " << signal_number;
   google::FlushLogFiles(google::INFO);
   std::signal(signal_number, SIG_DFL);
   sigset_t set = StopSignals();
