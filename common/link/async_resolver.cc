@@ -63,10 +63,7 @@ void AsyncResolver::End(const std::shared_ptr<Lookup>& lookup,
   std::move(done)(std::move(found));
 }
 
-void AsyncResolver::Invalidate(const std::string& address) {
-  asio::post(context_,
-             [this, address] { asio::use_service<Resolver>(context_).Invalidate(address); });
-}
+void AsyncResolver::Invalidate(const std::string& address) { thread_.InvalidateAddress(address); }
 
 void AsyncResolver::Stop() {
   {

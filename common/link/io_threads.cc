@@ -4,10 +4,12 @@
 
 #include <asio/executor_work_guard.hpp>
 #include <asio/io_context.hpp>
+#include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
 #include <thread>
 
 #include "common/link/connect_timeouts.h"
+#include "common/link/resolver.h"
 #include "common/security/credentials.h"
 
 namespace appendfs {
@@ -105,6 +107,13 @@ asio::io_context& IoThreads::ForHandshakes() {
     handshakes_ = std::make_unique<Loop>(name_ + "-tls", static_cast<int>(loops_.size()),
                                          /*has_sockets=*/false);
   return handshakes_->context;
+}
+
+void IoThreads::InvalidateAddress(const std::string& address) {
+  for (const auto& loop : loops_)
+    asio::post(loop->context, [&context = loop->context, address] {
+      asio::use_service<Resolver>(context).Invalidate(address);
+    });
 }
 
 void IoThreads::Add(std::weak_ptr<User> user) {

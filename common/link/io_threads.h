@@ -49,6 +49,8 @@ class IoThreads {
   // Returns a separate pool of the same size for the CPU-heavy steps of TLS handshakes. Its threads
   // start on first use.
   asio::io_context& ForHandshakes();
+  // Makes new links to `address` (host:port) resolve it again, because the host may have moved.
+  void InvalidateAddress(const std::string& address);
   // Registers `user` to be stopped with the threads. If they have already stopped, stops it now.
   void Add(std::weak_ptr<User> user);
   // Stops all users and returns after the last callback has run. Must not be called from a

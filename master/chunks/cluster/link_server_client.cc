@@ -79,6 +79,7 @@ class LinkServerClient final : public ServerClient {
 
   void Reconnect(const std::string& address) override {
     grpc_client_->Reconnect(address);
+    threads_.InvalidateAddress(address);
     std::shared_ptr<CommandLink> link;
     {
       absl::MutexLock lock(&mutex_);

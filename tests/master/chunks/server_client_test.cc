@@ -180,6 +180,23 @@ TEST_F(CommandsTest, ServerOfThisRelease_GetsThemOverALink) {
   }
 }
 
+TEST_F(CommandsTest, ServerThatRegistersAgain_IsResolvedAgain) {
+  LinkServer server(
+      [](const auto& link) { return std::make_shared<FakeCommandStream>(link, true); });
+  const std::string numeric = server.address();
+  const std::string address = "replaced.test" + numeric.substr(numeric.rfind(':'));
+  auto lookups = std::make_shared<std::atomic<int>>(0);
+  FakeDns::Set("replaced.test", {"127.0.0.1", [lookups] { ++*lookups; }});
+  client_->SetProtocol(address, 7);
+  ASSERT_TRUE(Create(address).ok());
+  client_->SetProtocol(address, 6);  // ends the link, as the server's exit would
+
+  client_->Reconnect(address);
+  client_->SetProtocol(address, 7);
+  ASSERT_TRUE(Create(address).ok());
+  EXPECT_EQ(*lookups, 2);
+}
+
 TEST_F(CommandsTest, ServerThatWentBackToTheReleaseBefore_GetsThemByGrpc) {
   FakeControl service;
   const std::unique_ptr<RpcServer> server = *RpcServer::Start("127.0.0.1:0", {&service});
