@@ -13,7 +13,6 @@
 #include "chunkserver/chunkserver_process.h"
 #include "chunkserver/store/scrub/check_directory.h"
 #include "chunkserver/store/scrub/explain_directory.h"
-#include "common/config/option_values.h"
 #include "common/config/program.h"
 #include "common/os/listen_sockets.h"
 #include "common/str_cat.h"
@@ -90,21 +89,18 @@ int ChunkserverMain(int argc, char** argv) {
       .Add("--data-dir", options.data_dirs,
            "Directory for chunk replicas, one per disk; for several, repeat the flag or separate "
            "them with commas")
-      ->delimiter(',')
-      ->allow_extra_args(false)
-      ->type_name("DIR")
-      ->default_str("");
-  program.app()
-      .add_option("--check", check, "Verify data directories that are not in use, then exit")
-      ->type_name("DIR");
+      .CommaSeparated()
+      .TypeName("DIR");
+  program.AddArgument("--check", check, "Verify data directories that are not in use, then exit")
+      .TypeName("DIR");
   program.Add("--listen", options.listen, "HOST:PORT to serve on")
-      ->transform(AddressWith(kChunkserverPort, AddressUse::kListen));
+      .Address(kChunkserverPort, AddressUse::kListen);
   program
       .Add("--advertise", options.advertise,
            "HOST:PORT that clients and other servers use to reach this chunkserver (default: the "
            "--listen address, with a wildcard host such as 0.0.0.0 replaced by this machine's host "
            "name)")
-      ->transform(AddressWith(kChunkserverPort, AddressUse::kConnect));
+      .Address(kChunkserverPort, AddressUse::kConnect);
   program.Add("--http", options.http,
               "HOST:PORT for /metrics, /healthz and /readyz, or 'none' to disable HTTP (default: "
               "the --listen port plus one)");
@@ -112,7 +108,7 @@ int ChunkserverMain(int argc, char** argv) {
       .Add("--master", options.master,
            "HOST:PORT of the master, or a comma-separated list of masters (default: the masters "
            "through which this server joined, otherwise 127.0.0.1:9400)")
-      ->transform(AddressesWith(kMasterPort));
+      .Addresses(kMasterPort);
   program.Add("--join", options.join,
               "Invitation (join token) for a closed (mutual TLS) cluster, as printed by 'appendfs "
               "admin invite server', or the absolute PATH of a file that contains it; ignored "
@@ -123,28 +119,27 @@ int ChunkserverMain(int argc, char** argv) {
   program.Add("--domain", options.domain,
               "Failure domain of this server, from widest to narrowest level, such as "
               "rack=r1,host=h7 (default: host= followed by this machine's host name)");
-  const CLI::Option* park_after =
-      program
-          .Add("--park-after", options.park_after,
-               "Seconds without an append after which a chunk is parked")
-          ->transform(TimeIn(std::chrono::seconds(1)));
-  const CLI::Option* park_slow_after =
+  const Option park_after = program
+                                .Add("--park-after", options.park_after,
+                                     "Seconds without an append after which a chunk is parked")
+                                .Time(std::chrono::seconds(1));
+  const Option park_slow_after =
       program
           .Add("--park-slow-after", options.park_slow_after,
                "Seconds without an append after which the chunk of a slow log is parked; a log is "
                "slow if a shorter pause has already caused it to be parked. The default does not "
                "apply if park-after is set")
-          ->transform(TimeIn(std::chrono::seconds(1)));
+          .Time(std::chrono::seconds(1));
   program
       .Add("--scrub-period", options.scrub_period,
            "Days in which the scrub reads and verifies all stored data once; with 0, it runs only "
            "on 'appendfs admin scrub --now'")
-      ->transform(TimeIn(std::chrono::hours(24)));
+      .Time(std::chrono::hours(24));
   program
       .Add("--scrub-rate", options.scrub_rate,
            "Maximum scrub rate for each disk, in MiB per second")
-      ->transform(BytesIn(1 << 20))
-      ->check(CLI::Range(1, 1 << 20));
+      .Bytes(1 << 20)
+      .Range(1, 1 << 20);
   if (int code = program.Parse(argc, argv); code >= 0) return code;
   if (!check.empty()) return CheckProgram(kName, check);
   if (options.data_dirs.empty()) {
@@ -152,8 +147,8 @@ int ChunkserverMain(int argc, char** argv) {
     return 2;
   }
 
-  options.park_after_is_set = park_after->count() > 0;
-  options.park_slow_after_is_set = park_slow_after->count() > 0;
+  options.park_after_is_set = park_after.is_set();
+  options.park_slow_after_is_set = park_slow_after.is_set();
   if (options.domain.empty()) options.domain = HostDomain();
   if (auto parts = ParseDomain(options.domain); !parts.ok()) {
     PrintError(kName, std::string(parts.status().message()));

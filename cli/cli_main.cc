@@ -1,5 +1,6 @@
 #include "cli/cli_main.h"
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <initializer_list>
 #include <iostream>
@@ -68,7 +69,7 @@ int CliMain(int argc, char** argv) {
   program
       .Add("--cluster", context.cluster,
            "Cluster alias to use instead of --master; see 'appendfs cluster-name'")
-      ->envname(cli::kClusterVariable);
+      .Variable(cli::kClusterVariable);
   program.Add("--identity", context.identity,
               "Identity file (TLS key and certificate) for a closed cluster, or 'none' (default: "
               "the one saved by 'appendfs join')");

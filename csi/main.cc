@@ -146,10 +146,9 @@ int main(int argc, char** argv) {
   constexpr char kName[] = "appendfs-csi";
   appendfs::Program program(kName, "Provides AppendFS directories as Kubernetes volumes (CSI).");
   DriverOptions options;
-  program.app()
-      .add_option("ROLE", options.role, "The part of the driver to run")
-      ->required()
-      ->check(CLI::IsMember({"controller", "node", "mounts"}));
+  program.AddArgument("ROLE", options.role, "The part of the driver to run")
+      .Required()
+      .OneOf({"controller", "node", "mounts"});
   program.Add("--master", options.master,
               "Addresses of the masters as HOST:PORT, separated by commas");
   program.Add("--socket", options.socket, "Unix socket on which to serve CSI requests");

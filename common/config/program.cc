@@ -25,6 +25,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/mutex.h"
+#include "common/config/config_file.h"
 #include "common/config/log_files.h"
 #include "common/config/log_level.h"
 #include "common/config/log_queue.h"
@@ -206,23 +207,41 @@ Program::Program(std::string name, std::string description, ProgramKind kind)
     : name_(std::move(name)),
       kind_(kind),
       signals_(std::make_shared<Signals>()),
-      app_(std::move(description), name_),
-      file_(std::make_shared<ConfigFile>(app_)),
+      app_(std::make_unique<CLI::App>(std::move(description), name_)),
+      file_(std::make_shared<ConfigFile>(*app_)),
       log_level_(kind == ProgramKind::kServer ? "info" : "warning") {
   OccupyStandardDescriptors();
   EscapeStreamsToTerminals();
-  app_.set_version_flag("--version", StrCat(name_, " ", ProgramVersion()));
-  app_.config_formatter(file_);
-  app_.allow_config_extras(CLI::config_extras_mode::error);
+  app_->set_version_flag("--version", StrCat(name_, " ", ProgramVersion()));
+  app_->config_formatter(file_);
+  app_->allow_config_extras(CLI::config_extras_mode::error);
   // A configuration file that was named explicitly must exist. The default one is optional.
   const char* config_file = std::getenv("APPENDFS_CONFIG");
-  app_.set_config("--config", config_file ? config_file : StrCat("/etc/appendfs/", name_, ".conf"),
-                  "Configuration file with one NAME = VALUE option per line (Env:APPENDFS_CONFIG)",
-                  config_file != nullptr);
+  app_->set_config("--config", config_file ? config_file : StrCat("/etc/appendfs/", name_, ".conf"),
+                   "Configuration file with one NAME = VALUE option per line (Env:APPENDFS_CONFIG)",
+                   config_file != nullptr);
   Add("--log-dir", log_dir_, "Directory for log files (default: standard error)");
-  Add("--log-level", log_level_, "Minimum severity of logged messages")
+  Add("--log-level", log_level_, "Minimum severity of logged messages");
+  app_->get_option("--log-level")
       ->transform(AnyLogLevel())
       ->check(CLI::IsMember({"debug", "info", "warning", "error"}));
+}
+
+Program::~Program() = default;
+
+Option Program::AddValue(const std::string& name, Value value, const std::string& help,
+                         bool shows_default) {
+  CLI::Option* const option =
+      std::visit([&](auto* variable) { return app_->add_option(name, *variable, help); }, value);
+  return Option(shows_default ? option->capture_default_str() : option);
+}
+
+Option Program::AddSwitch(const std::string& flag, bool& value, const std::string& help) {
+  return Option(app_->add_flag(flag, value, help));
+}
+
+std::string Program::chosen_log_level() const {
+  return app_->count("--log-level") > 0 ? log_level_ : "";
 }
 
 std::string Program::EnvironmentName(const std::string& flag) {
@@ -240,17 +259,17 @@ int Program::Parse(int argc, char** argv) {
 }
 
 int Program::Parse(std::vector<std::string> arguments) {
-  arguments = WithHelpAsFlag(app_, std::move(arguments));
+  arguments = WithHelpAsFlag(*app_, std::move(arguments));
   try {
     ApplyEnvironmentDefaults();
-    std::vector<std::string> values = WithoutLists(app_, arguments);
+    std::vector<std::string> values = WithoutLists(*app_, arguments);
     std::ranges::reverse(values);  // CLI11 expects the arguments in reverse order
-    app_.parse(std::move(values));
+    app_->parse(std::move(values));
     ApplySkippedVariables();
   } catch (const CLI::Success& success) {  // CLI11 throws Success for --help and --version
-    return app_.exit(success);
+    return app_->exit(success);
   } catch (const CLI::Error& error) {
-    const std::string why = ExplainUsage(app_, error, *file_, arguments);
+    const std::string why = ExplainUsage(*app_, error, *file_, arguments);
     if (usage_error_handler_)
       usage_error_handler_(why);
     else
@@ -277,7 +296,7 @@ int Program::Parse(std::vector<std::string> arguments) {
 }
 
 void Program::ApplyEnvironmentDefaults() {
-  for (CLI::Option* option : app_.get_options()) {
+  for (CLI::Option* option : app_->get_options()) {
     if (option->get_envname().empty()) continue;
     const std::string variable = absl::StrReplaceAll(
         option->get_envname(), {{kVariablePrefix, StrCat(kVariablePrefix, "DEFAULT_")}});
@@ -291,7 +310,7 @@ void Program::ApplyEnvironmentDefaults() {
 // CLI11 2.4 silently skips a variable that an option's validator rejects. That would hide a wrong
 // value, and drop a correct list, which it validates before splitting it.
 void Program::ApplySkippedVariables() {
-  for (CLI::Option* option : app_.get_options()) {
+  for (CLI::Option* option : app_->get_options()) {
     if (option->get_envname().empty() || option->count() > 0) continue;
     const char* const value = std::getenv(option->get_envname().c_str());
     if (value != nullptr && *value != '\0') option->add_result(std::string(value))->run_callback();

@@ -1,21 +1,28 @@
 #pragma once
 
-#include <CLI/CLI.hpp>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
-#include "common/config/config_file.h"
+#include "common/config/option.h"
+
+namespace CLI {
+class App;
+}
 
 namespace appendfs {
+
+class ConfigFile;
 
 // Startup code shared by all AppendFS programs: flags, APPENDFS_* environment variables and a
 // configuration file with the same option names; glog; --version; signal handling.
 //
 //   Program program("appendfs-master", "Serves the namespace ...");
-//   program.Add("--data-dir", dir, "Where the namespace is stored")->required();
+//   program.Add("--data-dir", dir, "Where the namespace is stored").Required();
 //   if (int code = program.Parse(argc, argv); code >= 0) return code;
 //   program.ExitOnSignals();  // during startup
 //   ...
@@ -29,19 +36,25 @@ class Program {
  public:
   Program(std::string name, std::string description, ProgramKind kind = ProgramKind::kServer);
   Program(const Program&) = delete;
+  ~Program();
 
-  CLI::App& app() { return app_; }
+  // For a program with subcommands.
+  CLI::App& app() { return *app_; }
   // Adds an option that can also be set by the environment variable APPENDFS_<NAME> and by the
   // configuration file key <name>. For "--data-dir" these are APPENDFS_DATA_DIR and data-dir.
   template <class T>
-  CLI::Option* Add(const std::string& flag, T& value, const std::string& help) {
-    return app_.add_option(flag, value, help)
-        ->envname(EnvironmentName(flag))
-        ->capture_default_str();
+  Option Add(const std::string& flag, T& value, const std::string& help) {
+    return AddValue(flag, &value, help, /*shows_default=*/true).Variable(EnvironmentName(flag));
   }
-  CLI::Option* AddFlag(const std::string& flag, bool& value, const std::string& help) {
-    return app_.add_flag(flag, value, help)->envname(EnvironmentName(flag));
+  Option AddFlag(const std::string& flag, bool& value, const std::string& help) {
+    return AddSwitch(flag, value, help).Variable(EnvironmentName(flag));
   }
+  // Like Add and AddFlag, but without a variable. A name without a dash is a positional argument.
+  template <class T>
+  Option AddArgument(const std::string& name, T& value, const std::string& help) {
+    return AddValue(name, &value, help, /*shows_default=*/false);
+  }
+  Option AddSwitch(const std::string& flag, bool& value, const std::string& help);
   static std::string EnvironmentName(const std::string& flag);
 
   // Parses the options and sets up logging. For a server it also raises the soft limit on open
@@ -53,6 +66,9 @@ class Program {
   // APPENDFS_DEFAULT_<NAME>, with which a systemd unit sets its defaults.
   int Parse(int argc, char** argv);
   int Parse(std::vector<std::string> arguments);  // `arguments` omits the program's name
+
+  // Returns the log level that the user has set, or "".
+  std::string chosen_log_level() const;
 
   // Sets a function that reports command-line errors, instead of the default line on standard
   // error.
@@ -71,6 +87,10 @@ class Program {
   void Stop();
 
  private:
+  using Value = std::variant<std::string*, std::vector<std::string>*, int*, uint32_t*, uint64_t*>;
+
+  Option AddValue(const std::string& name, Value value, const std::string& help,
+                  bool shows_default);
   void ApplyEnvironmentDefaults();
   void ApplySkippedVariables();
   void StartLogging();
@@ -82,7 +102,7 @@ class Program {
   const std::string name_;
   const ProgramKind kind_;
   const std::shared_ptr<Signals> signals_;
-  CLI::App app_;
+  const std::unique_ptr<CLI::App> app_;
   const std::shared_ptr<ConfigFile> file_;
   std::string log_dir_, log_level_;
   std::function<void(const std::string&)> usage_error_handler_;

@@ -133,22 +133,21 @@ int main(int argc, char** argv) {
   constexpr char kName[] = "appendfs-bootstrap";
   appendfs::Program program(kName, "Forms a closed AppendFS cluster from Kubernetes pods.");
   BootstrapOptions options;
-  program.app()
-      .add_option("TASK", options.task,
-                  "master: wait until this pod's master may start, and run COMMAND. tokens: keep "
-                  "valid join tokens in Secrets")
-      ->required()
-      ->check(CLI::IsMember({"master", "tokens"}));
-  program.app().add_option("COMMAND", options.command, "The master's command line, after --");
+  program
+      .AddArgument("TASK", options.task,
+                   "master: wait until this pod's master may start, and run COMMAND. tokens: keep "
+                   "valid join tokens in Secrets")
+      .Required()
+      .OneOf({"master", "tokens"});
+  program.AddArgument("COMMAND", options.command, "The master's command line, after --");
   program.Add("--master", options.pod.masters, "Addresses of all masters, separated by commas")
-      ->required();
+      .Required();
   program.Add("--data-dir", options.pod.data_directory, "The data directory of this pod's master");
   program.Add("--index", options.pod.index, "master: this pod's position in --master, from 0");
   program.Add("--token-file", options.pod.token_file, "master: the file with the join token");
   program.Add("--http", options.http, "master: HOST:PORT for /readyz while it waits");
   program.Add("--secret", options.secrets, "tokens: ROLE=NAME of a Secret; may be repeated")
-      ->allow_extra_args(false)
-      ->default_str("");
+      .Repeated();
   program.Add("--service-account", options.account,
               "tokens: the directory with the files token, ca.crt and namespace");
   program.Add("--guest-directory", options.guest_directory, "tokens: the directory of guests");

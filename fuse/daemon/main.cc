@@ -170,21 +170,21 @@ struct CommandLine {
 
 // Registers the options with `program`. `line` must outlive Program::Parse, which fills it.
 void AddOptions(Program& program, CommandLine& line) {
-  CLI::App& app = program.app();
-  app.add_option("source", line.source,
-                 "host:port[/sub/directory], or a saved cluster's name for host:port")
-      ->required();
-  app.add_option("mountpoint", line.mountpoint, "An existing directory")->required();
-  app.add_option("-o", line.lists, "Mount options, separated by commas")->allow_extra_args(false);
-  app.add_flag("-F,--foreground", line.foreground, "Stay in the foreground");
-  app.add_flag("-d,--debug", line.debug, "Trace every request; implies -F");
-  app.add_flag("-f,--fake", line.fake, "Check everything but do not mount");
-  app.add_flag("-v,--verbose", line.verbose, "Print what was mounted");
-  app.add_flag("-s,--sloppy", line.sloppy, "Ignore unknown mount options");
-  app.add_option("-N,--namespace", line.mount_namespace,
-                 "Mount in the mount namespace of this file, as /proc/PID/ns/mnt");
-  app.add_flag("-n", line.ignored, "Ignored: mount(8) passes it");
-  app.add_option("-t", line.ignored_type, "Ignored: mount(8) passes it");
+  program
+      .AddArgument("source", line.source,
+                   "host:port[/sub/directory], or a saved cluster's name for host:port")
+      .Required();
+  program.AddArgument("mountpoint", line.mountpoint, "An existing directory").Required();
+  program.AddArgument("-o", line.lists, "Mount options, separated by commas").Repeated();
+  program.AddSwitch("-F,--foreground", line.foreground, "Stay in the foreground");
+  program.AddSwitch("-d,--debug", line.debug, "Trace every request; implies -F");
+  program.AddSwitch("-f,--fake", line.fake, "Check everything but do not mount");
+  program.AddSwitch("-v,--verbose", line.verbose, "Print what was mounted");
+  program.AddSwitch("-s,--sloppy", line.sloppy, "Ignore unknown mount options");
+  program.AddArgument("-N,--namespace", line.mount_namespace,
+                      "Mount in the mount namespace of this file, as /proc/PID/ns/mnt");
+  program.AddSwitch("-n", line.ignored, "Ignored: mount(8) passes it");
+  program.AddArgument("-t", line.ignored_type, "Ignored: mount(8) passes it");
   line.named = {
       {"ack", "What write(2) and fsync(2) wait for: buffered, commit or spool (default: buffered)"},
       {"timeout", "Timeout of every request, after which it fails with EIO (default: 30s)"},
@@ -464,8 +464,8 @@ int main(int argc, char** argv) {
   AddOptions(program, line);
   if (const int code = program.Parse(argc, argv); code >= 0) return code == 0 ? 0 : kExitUsage;
   // A keeper's daemons take their log level from the environment.
-  if (const CLI::Option* level = program.app().get_option("--log-level"); level->count() > 0)
-    setenv("APPENDFS_LOG_LEVEL", level->results().back().c_str(), 1);
+  if (const std::string level = program.chosen_log_level(); !level.empty())
+    setenv("APPENDFS_LOG_LEVEL", level.c_str(), 1);
   StopSignals::Unblock();  // stop signals may kill the process until the mount starts
   return Run(line);
 }

@@ -5,7 +5,6 @@
 
 #include "absl/strings/ascii.h"
 #include "common/clock.h"
-#include "common/config/option_values.h"
 #include "common/os/file_system.h"
 #include "common/os/listen_sockets.h"
 #include "common/os/server_file_system.h"
@@ -38,16 +37,9 @@ std::string IsUuid(const std::string& text) {
   return is ? "" : text + " is not a cluster UUID: 'appendfs admin status' shows the UUID";
 }
 
-// Validates a list of addresses. A join token is parsed later, because CLI11 would print its secret
-// in an error message.
-CLI::Validator AddressesOrInvitation() {
-  const CLI::Validator addresses = AddressesWith(kMasterPort);
-  return CLI::Validator(
-      [addresses](std::string& text) {
-        return text == kNoInvitation || text.find('/') != std::string::npos ? std::string()
-                                                                            : addresses(text);
-      },
-      "");
+// A join token is parsed later, because CLI11 would print its secret in an error message.
+bool MayBeInvitation(const std::string& text) {
+  return text == kNoInvitation || text.find('/') != std::string::npos;
 }
 
 // Returns true if the file exists and is blank, which is what a failed `appendfs admin invite
@@ -61,30 +53,30 @@ bool IsEmptyFile(FileSystem& files, const std::string& path) {
 }  // namespace
 
 void AddOptions(Program& program, CommandLine& line) {
-  CLI::Option* const data_dir =
+  const Option data_dir =
       program
           .Add("--data-dir", line.options.data_dir,
                "Directory for the metadata; if it is empty or missing, a new cluster is created")
-          ->required();
+          .Required();
   program
       .Add("--cluster", line.options.cluster,
            "UUID of the cluster that --data-dir must hold (see 'appendfs admin status'); the "
            "master then refuses to serve another cluster or create a new one")
-      ->check(IsUuid);
+      .Check(IsUuid);
   line.options.listen = LoopbackAddress(kMasterPort);
   program.Add("--listen", line.options.listen, "Address to serve on, HOST:PORT")
-      ->transform(AddressWith(kMasterPort, AddressUse::kListen));
+      .Address(kMasterPort, AddressUse::kListen);
   program
       .Add("--advertise", line.options.advertise,
            "HOST:PORT at which clients, chunkservers and other masters reach this master. Default: "
            "the --listen address")
-      ->transform(AddressWith(kMasterPort, AddressUse::kConnect));
+      .Address(kMasterPort, AddressUse::kConnect);
   program
       .Add("--join", line.join,
            "If --data-dir is empty, join these masters, HOST:PORT[,HOST:PORT...], instead of "
            "creating a cluster. For a closed cluster, give the join token that 'appendfs admin "
            "invite master' prints, or the full path of a file that contains it")
-      ->transform(AddressesOrInvitation());
+      .Addresses(kMasterPort, MayBeInvitation);
   line.closed = program.AddFlag("--closed", line.options.closed,
                                 "If --data-dir is empty, create a closed cluster (mutual TLS), "
                                 "which refuses clients and servers without an identity");
@@ -100,43 +92,41 @@ void AddOptions(Program& program, CommandLine& line) {
            "Additional host names under which browsers may open the web console, separated by "
            "commas; "
            "'*' for any. IP addresses, localhost and this machine's name always work")
-      ->delimiter(',')
-      ->allow_extra_args(false)
-      ->type_name("NAME")
-      ->default_str("")
-      ->check([](const std::string& name) {
+      .CommaSeparated()
+      .TypeName("NAME")
+      .Check([](const std::string& name) {
         return name == "*" ? "" : std::string(ParseAddress(name, kMasterPort).status().message());
       });
   program
       .Add("--preview", line.options.preview,
            "Which files' contents the web console shows: 'all', 'public' (world-readable files) or "
            "'none'. Default: 'public' if only this machine can reach the web console, else 'none'")
-      ->check(CLI::IsMember({"none", "public", "all"}));
+      .OneOf({"none", "public", "all"});
   program
       .Add("--viewer-preview", line.options.viewer_preview,
            "Which files' last lines 'appendfs console' shows to viewers, which cannot read files "
            "otherwise: 'all', 'public' (world-readable files) or 'none'")
-      ->check(CLI::IsMember({"none", "public", "all"}));
+      .OneOf({"none", "public", "all"});
   program.Add("--chunk-bytes", line.options.chunk_bytes, "Maximum size of a new chunk")
-      ->transform(BytesIn(1))
-      ->check(CLI::Range(kMinChunkBytes, kMaxChunkBytes));
+      .Bytes(1)
+      .Range(kMinChunkBytes, kMaxChunkBytes);
   program
       .Add("--session-timeout", line.options.session_timeout_seconds,
            "Seconds after which an unresponsive client loses its locks and open files")
-      ->transform(TimeIn(kSecond))
-      ->check(CLI::Range(kMinSessionTimeout, kMaxSessionTimeout));
+      .Time(kSecond)
+      .Range(kMinSessionTimeout, kMaxSessionTimeout);
   program
       .Add("--repair-after", line.options.repair_after_seconds,
            "Seconds that a chunkserver may be down before its chunks are re-replicated; chunks "
            "with a single replica left wait at most 5s")
-      ->transform(TimeIn(kSecond))
-      ->check(CLI::Range(uint64_t{1}, kMaxDelaySeconds));
+      .Time(kSecond)
+      .Range(1, kMaxDelaySeconds);
   program
       .Add("--keep-merged", line.options.keep_merged_seconds,
            "Seconds to keep small chunks after they have been merged; set it higher than the age "
            "of the oldest backup that you would restore")
-      ->transform(TimeIn(kSecond))
-      ->check(CLI::Range(kMinKeepMerged, kMaxKeepMerged));
+      .Time(kSecond)
+      .Range(kMinKeepMerged, kMaxKeepMerged);
   program.Add("--archive", line.options.archive_file,
               "File with the endpoint and keys of an S3 bucket, to which the leader uploads "
               "backups of the metadata, and the files under an 'appendfs archive' rule");
@@ -145,61 +135,74 @@ void AddOptions(Program& program, CommandLine& line) {
       .Add("--grant-key-period", line.options.grant_key_seconds,
            "Seconds between rotations of the key that signs the grants of guests (restricted "
            "clients)")
-      ->transform(TimeIn(kSecond))
-      ->check(CLI::Range(uint64_t{1}, kMaxDelaySeconds))
-      ->group("");
+      .Time(kSecond)
+      .Range(1, kMaxDelaySeconds)
+      .Hidden();
   // Offline operations, which run instead of the server. A configuration file cannot select them.
-  CLI::App& app = program.app();
-  CLI::Option* offline[] = {
-      app.add_flag("--check", line.check, "Check the metadata in --data-dir, and exit"),
-      app.add_option("--restore", line.backup,
-                     "Restore this backup into an empty --data-dir, check it, and exit"),
-      app.add_flag("--forget-unknown", line.forget_unknown,
-                   "After a restore: allow the master to delete orphaned chunks, which belong to "
-                   "no file, and exit"),
-      app.add_flag("--alone", line.alone,
-                   "After a permanent loss of quorum: show the age of the metadata in --data-dir, "
-                   "and exit"),
-      app.add_flag("--restore-archive", line.restore_archive,
-                   "Restore the metadata from the bucket of --archive into an empty --data-dir, "
-                   "check it, and exit. Add --servers-lost if the chunkservers are gone too"),
-      app.add_option("--extract", line.extract,
-                     "Copy this file or directory from the bucket of --archive to --to, and exit. "
-                     "Needs no --data-dir and no running cluster")
-          ->type_name("PATH")
-          ->each([data_dir](const std::string&) { data_dir->required(false); })};
-  for (CLI::Option* one : offline) {
-    one->configurable(false);
-    for (CLI::Option* other : offline)
-      if (one != other) one->excludes(other);
+  const Option offline[] = {
+      program.AddSwitch("--check", line.check, "Check the metadata in --data-dir, and exit"),
+      program.AddArgument("--restore", line.backup,
+                          "Restore this backup into an empty --data-dir, check it, and exit"),
+      program.AddSwitch(
+          "--forget-unknown", line.forget_unknown,
+          "After a restore: allow the master to delete orphaned chunks, which belong to "
+          "no file, and exit"),
+      program.AddSwitch(
+          "--alone", line.alone,
+          "After a permanent loss of quorum: show the age of the metadata in --data-dir, "
+          "and exit"),
+      program.AddSwitch(
+          "--restore-archive", line.restore_archive,
+          "Restore the metadata from the bucket of --archive into an empty --data-dir, "
+          "check it, and exit. Add --servers-lost if the chunkservers are gone too"),
+      program
+          .AddArgument(
+              "--extract", line.extract,
+              "Copy this file or directory from the bucket of --archive to --to, and exit. "
+              "Needs no --data-dir and no running cluster")
+          .TypeName("PATH")
+          .Check([data_dir](const std::string&) {
+            data_dir.Required(false);
+            return "";
+          })};
+  for (const Option one : offline) {
+    one.NotInConfigFile();
+    for (const Option other : offline)
+      if (one != other) one.Excludes(other);
   }
-  app.add_flag("--yes-lose-names", line.yes_lose_names,
-               "With --alone: make this master standalone, and accept losing the metadata changes "
-               "that it never received")
-      ->configurable(false)
-      ->needs(offline[3]);
-  app.add_option("--at", line.restore_at,
-                 "With --restore-archive or --extract: use the newest backup up to this time, such "
-                 "as 2h or "
-                 "'2026-03-01 14:00'")
-      ->configurable(false)
-      ->check([](const std::string& time) {
+  program
+      .AddSwitch(
+          "--yes-lose-names", line.yes_lose_names,
+          "With --alone: make this master standalone, and accept losing the metadata changes "
+          "that it never received")
+      .NotInConfigFile()
+      .Needs(offline[3]);
+  program
+      .AddArgument(
+          "--at", line.restore_at,
+          "With --restore-archive or --extract: use the newest backup up to this time, such "
+          "as 2h or "
+          "'2026-03-01 14:00'")
+      .NotInConfigFile()
+      .Check([](const std::string& time) {
         return std::string(ParseTimeNs(time, SystemClock().WallNanos()).status().message());
       });
-  offline[5]->needs(
-      app.add_option("--to", line.extract_to, "With --extract: the local path to create")
-          ->type_name("PATH")
-          ->configurable(false)
-          ->needs(offline[5]));
-  app.add_flag("--servers-lost", line.servers_lost,
-               "With --restore-archive: forget all chunkservers, and cut each file to the bytes "
-               "that are in the bucket")
-      ->configurable(false)
-      ->needs(offline[4]);
-  app.add_flag("--read-only", line.read_only,
-               "With --restore-archive: a drill, which never writes to the bucket")
-      ->configurable(false)
-      ->needs(offline[4]);
+  offline[5].Needs(
+      program.AddArgument("--to", line.extract_to, "With --extract: the local path to create")
+          .TypeName("PATH")
+          .NotInConfigFile()
+          .Needs(offline[5]));
+  program
+      .AddSwitch("--servers-lost", line.servers_lost,
+                 "With --restore-archive: forget all chunkservers, and cut each file to the bytes "
+                 "that are in the bucket")
+      .NotInConfigFile()
+      .Needs(offline[4]);
+  program
+      .AddSwitch("--read-only", line.read_only,
+                 "With --restore-archive: a drill, which never writes to the bucket")
+      .NotInConfigFile()
+      .Needs(offline[4]);
 }
 
 absl::Status ResolveJoinOption(CommandLine& line) {

@@ -13,7 +13,7 @@ namespace appendfs {
 struct CommandLine {
   MasterOptions options;
   std::string join;  // the raw value of --join; see ResolveJoinOption()
-  const CLI::Option* closed = nullptr;
+  Option closed;
 
   bool check = false, forget_unknown = false, alone = false, yes_lose_names = false;
   std::string backup;  // path of the backup to restore

@@ -36,7 +36,7 @@ int MasterMain(int argc, char** argv) {
   // The tables hold the CA key of a closed cluster, and RocksDB would make them world-readable.
   umask(umask(0) | S_IRWXO);
   MasterOptions& options = line.options;
-  options.must_be_closed = options.closed && line.closed->count() > 0;
+  options.must_be_closed = options.closed && line.closed.is_set();
   if (!line.restore_at.empty() && !line.restore_archive && line.extract.empty()) {
     PrintError(kName, "--at requires --restore-archive or --extract");
     return 2;
