@@ -16,7 +16,7 @@ version_lib = static_library('appendfs_version', 'version.cc',
   override_options: ['unity=off'])
 
 # Status, ids, clocks and the protocol version.
-common_base_lib = static_library('appendfs_common_base',
+common_base_sources = files(
   'escape.cc',
   'file_lock.cc',
   'file_lock_proto.cc',
@@ -24,23 +24,40 @@ common_base_lib = static_library('appendfs_common_base',
   'protocol.cc',
   'status.cc',
   'utf8.cc',
-  'wait.cc',
-  link_whole: version_lib,
-  include_directories: root,
-  dependencies: [messages, absl, threads, tsan])
-common_base = declare_dependency(link_with: common_base_lib,
-  dependencies: [messages, absl, threads, tsan])
+  'wait.cc')
 
-# One library for each layer, from the lowest to the highest (tests/include_rule has the order).
+# The layers, from the lowest to the highest (tests/include_rule has the order).
 subdir('util')
 subdir('os')
 subdir('lease')
 subdir('config')
 
 # What every part of the product uses.
-common_libs = [common_config_lib, common_lease_lib, common_os_lib, common_util_lib, common_base_lib]
-common = declare_dependency(link_with: common_libs, include_directories: root,
+common_lib = static_library('appendfs_common',
+  common_base_sources, common_util_sources, common_os_sources, common_lease_sources,
+  common_config_sources,
+  link_whole: version_lib,
+  include_directories: root,
+  dependencies: [messages, absl, threads, tsan, isal])
+common = declare_dependency(link_with: common_lib, include_directories: root,
   dependencies: [messages, absl, threads, tsan])
+
+# The file system of the servers. It is a separate library so that tests/power_loss can replace it.
+server_files_lib = static_library('appendfs_server_file_system',
+  'os/server_file_system.cc',
+  include_directories: root,
+  dependencies: common)
+server_files = declare_dependency(link_with: server_files_lib, dependencies: common)
+
+# Replaces libc's syscall(), so it is for our own executables only.
+wait_clock_lib = static_library('appendfs_wait_clock', 'os/futex_monotonic_shim.cc',
+  include_directories: root, dependencies: common)
+
+# No library that users link or load may depend on `program`, because it brings in wait_clock_lib.
+program_lib = static_library('appendfs_program', program_sources,
+  dependencies: [common, cli11, glog])
+program = declare_dependency(link_with: [program_lib, wait_clock_lib],
+  link_args: '-Wl,--undefined=syscall', dependencies: [common, cli11, glog])
 
 subdir('security')
 subdir('link')

@@ -6,6 +6,7 @@ protoc = find_program('protoc')
 grpc_plugin = find_program('grpc_cpp_plugin')
 
 # The messages of appends, reads, metadata requests and chunk reports, and all that they import.
+# The others, except `locks`, are optimized for code size, which halves their compile time.
 core_protos = ['types', 'master', 'master_calls', 'registry', 'chunkserver', 'meta_log', 'consensus',
   'search', 'position', 'pressure', 'security', 'masters', 'archive_object']
 message_sources = []

@@ -1,7 +1,7 @@
 # The C++ interface, client/appendfs.h, for programs outside of this tree: one static library, as
 # C++ has no interface that outlives a release, and the headers that it includes.
 programs += custom_target('appendfs-cpp',
-  input: [client_libs, links_lib, rpc_lib, security_lib, common_libs, services_lib, messages_lib],
+  input: [client_libs, links_lib, rpc_lib, security_lib, common_lib, services_lib, messages_lib],
   output: 'libappendfs-cpp.a',
   command: [files('join_archives.sh'), '@OUTPUT@', '@INPUT@'],
   install: true,

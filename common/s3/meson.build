@@ -11,6 +11,6 @@ s3_lib = static_library('appendfs_s3',
   'signer.cc',
   'xml_elements.cc',
   include_directories: root,
-  dependencies: [security, common_config, json, dependency('libcurl', version: '>=7.87'),
+  dependencies: [security, json, dependency('libcurl', version: '>=7.87'),
     dependency('expat')])
-s3 = declare_dependency(link_with: s3_lib, dependencies: [security, common_config])
+s3 = declare_dependency(link_with: s3_lib, dependencies: [security])

@@ -1,5 +1,5 @@
 # Checksums, containers, executors, units and addresses.
-common_util_lib = static_library('appendfs_common_util',
+common_util_sources = files(
   'adaptive_ticker.cc',
   'address.cc',
   'append_tally.cc',
@@ -14,7 +14,4 @@ common_util_lib = static_library('appendfs_common_util',
   'text_lines.cc',
   'thread_executor.cc',
   'time_parser.cc',
-  'worker_pool.cc',
-  include_directories: root,
-  dependencies: [common_base, isal])
-common_util = declare_dependency(link_with: common_util_lib, dependencies: common_base)
+  'worker_pool.cc')

@@ -2,9 +2,15 @@ master_jobs_lib = static_library('appendfs_master_jobs',
   master_jobs_sources, master_rotation_sources, master_expiry_sources, 'leader_jobs.cc',
   dependencies: [master_chunks, program])
 
+master_archive_lib = static_library('appendfs_master_archive', master_archive_sources,
+  dependencies: [master_calls, s3, zstd, json, program])
+
+master_services_lib = static_library('appendfs_master_services',
+  master_monitoring_sources, master_services_sources, page_assets,
+  dependencies: [master_calls, master_raft, s3, web, json, program])
+
 # A whole master without main(), so that tests can start one.
 master_server_lib = static_library('appendfs_master_server',
-  master_archive_sources, master_monitoring_sources, master_services_sources, page_assets,
   'command_line.cc',
   'master_main.cc',
   'offline.cc',
@@ -24,7 +30,8 @@ master_server_lib = static_library('appendfs_master_server',
   'standalone_master.cc',
   include_directories: root,
   dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files])
-master_server = declare_dependency(link_with: [master_server_lib, master_jobs_lib],
+master_server = declare_dependency(
+  link_with: [master_server_lib, master_services_lib, master_archive_lib, master_jobs_lib],
   dependencies: [master_calls, master_raft, s3, web, zstd, json, program, server_files])
 
 master_program = executable('appendfs-master', 'main.cc',
