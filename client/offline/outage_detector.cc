@@ -2,12 +2,14 @@
 
 #include <glog/logging.h>
 
-#include "common/interruption.h"
+#include <utility>
+#include <vector>
 
 namespace appendfs {
 
-OutageDetector::OutageDetector(const Clock& clock, Duration limit, bool is_offline)
-    : clock_(clock), limit_(limit), timers_(MakeThreadExecutor("afs-outage")) {
+OutageDetector::OutageDetector(const Clock& clock, Duration limit, bool is_offline,
+                               std::unique_ptr<Executor> timers)
+    : clock_(clock), limit_(limit), timers_(std::move(timers)) {
   if (is_offline) offline_since_ = clock.Monotonic() - limit;
 }
 
@@ -39,18 +41,45 @@ bool OutageDetector::IsAnswered(absl::FunctionRef<absl::Status()> request) {
   const auto limited = std::make_shared<Interruption>();
   Interruption* const caller = Interruption::OfThisThread();
   const OnInterruption forward([limited, caller] { limited->Fire(caller->status()); });
-  timers_->PostAfter(limit_, [weak = std::weak_ptr(limited)] {
-    if (const auto running = weak.lock())
-      running->Fire(MakeError(v1::INTERRUPTED, "the cluster did not respond in time"));
-  });
+  std::list<RunningRequest>::iterator running;
+  {
+    absl::MutexLock lock(&mutex_);
+    running = running_.insert(running_.end(), {clock_.Monotonic() + limit_, limited});
+    if (!has_timer_) StartTimer(*timers_, limit_);
+  }
   absl::Status status;
   {
     const InterruptionScope scope(limited.get());
     status = request();
   }
+  {
+    absl::MutexLock lock(&mutex_);
+    running_.erase(running);
+  }
   if (!InterruptionStatus().ok()) return true;  // the caller has given up, and gets that error
   return !IsTransient(status) && !HasReason(status, v1::INTERRUPTED) &&
          !HasReason(status, v1::IN_DOUBT) && !HasReason(status, v1::SESSION_EXPIRED);
+}
+
+// Takes the executor as an argument, because the last run may overlap the destruction of `timers_`.
+void OutageDetector::StartTimer(Executor& thread, Duration delay) {
+  has_timer_ = true;
+  thread.PostAfter(delay, [this, &thread] { InterruptOverdue(thread); });
+}
+
+void OutageDetector::InterruptOverdue(Executor& thread) {
+  std::vector<std::shared_ptr<Interruption>> overdue;
+  {
+    absl::MutexLock lock(&mutex_);
+    has_timer_ = false;
+    const Duration now = clock_.Monotonic();
+    auto next = running_.begin();
+    for (; next != running_.end() && next->deadline <= now; ++next)
+      overdue.push_back(next->interruption);
+    if (next != running_.end()) StartTimer(thread, next->deadline - now);
+  }
+  for (const std::shared_ptr<Interruption>& interruption : overdue)
+    interruption->Fire(MakeError(v1::INTERRUPTED, "the cluster did not respond in time"));
 }
 
 void OutageDetector::BeginOutage() {

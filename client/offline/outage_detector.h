@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <list>
 #include <memory>
 #include <optional>
 
@@ -8,6 +9,7 @@
 #include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "common/executor.h"
+#include "common/interruption.h"
 #include "common/status.h"
 
 namespace appendfs {
@@ -19,7 +21,8 @@ class OutageDetector {
   // A call that began with a guessed answer has reached the mount within this time.
   static constexpr Duration kGuessLifetime = std::chrono::minutes(1);
 
-  OutageDetector(const Clock& clock, Duration limit, bool is_offline);
+  OutageDetector(const Clock& clock, Duration limit, bool is_offline,
+                 std::unique_ptr<Executor> timers = MakeThreadExecutor("afs-outage"));
 
   bool is_offline() const;
   // Returns for how long the master has not responded, or zero.
@@ -53,7 +56,16 @@ class OutageDetector {
   }
 
  private:
+  struct RunningRequest {
+    Duration deadline;
+    std::shared_ptr<Interruption> interruption;
+  };
+
   bool IsAnswered(absl::FunctionRef<absl::Status()> request);
+  // All requests share one timer. A timer for each would wake the thread for every lookup, stat and
+  // open, long after the request has ended.
+  void StartTimer(Executor& thread, Duration delay) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void InterruptOverdue(Executor& thread);
   void BeginOutage();
 
   const Clock& clock_;
@@ -61,7 +73,9 @@ class OutageDetector {
   std::atomic<Duration> guesses_until_{Duration::min()};
   mutable absl::Mutex mutex_;
   std::optional<Duration> offline_since_ ABSL_GUARDED_BY(mutex_);
-  const std::unique_ptr<Executor> timers_;
+  std::list<RunningRequest> running_ ABSL_GUARDED_BY(mutex_);  // ordered by deadline
+  bool has_timer_ ABSL_GUARDED_BY(mutex_) = false;
+  const std::unique_ptr<Executor> timers_;  // last, because its thread uses the other members
 };
 
 }  // namespace appendfs
