@@ -334,7 +334,7 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
     if (!first->has_error()) again = take(*first);
     return std::move(reply)(CheckLeaderLease(context_, std::move(again)));
   }
-  // No append to a file is dated before its creation, so a wrong time would misdate all its lines.
+  // A file's append times may start from its creation, so a wrong time could misdate all its lines.
   const Duration skew = op.has_make_node() ? context_.chunks.ClockSkew() : Duration::zero();
   op.set_now_ns(context_.clock.WallNanos() - static_cast<uint64_t>(skew.count()));
   context_.log.Propose(std::move(op), [this, mutation, take, reply = std::move(reply)](
@@ -353,7 +353,13 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
 template <class Request>
 void MasterCalls::Mutate(const Request& request, Reply<ResponseOf<Request>> reply) {
   using Response = ResponseOf<Request>;
-  auto take = [this, appender = AppenderOfNewFile(request)](v1::MetaResult& result) {
+  const std::optional<ClientId> appender = AppenderOfNewFile(request);
+  // The chunkservers sync the first chunk's replicas while the masters commit the create. This
+  // bypasses the InodePredictor, so that a series of refused creates shares one chunk.
+  if (appender)
+    if (const auto next = GetNumber(*context_.log.Snapshot(), layout::kNextInodeKey); next.ok())
+      context_.chunks.PrepareFirstChunk(InodeId(*next), *appender);
+  auto take = [this, appender](v1::MetaResult& result) {
     if (appender && result.make_node().created())
       BeginTail(*appender, InodeId(result.make_node().entry().attributes().inode()));
     return TakeResponse<Response>(reads_, result);

@@ -312,6 +312,25 @@ TEST_F(MasterCallsTest, MadeOpen_IsOpenAlready_AlsoWhenSentAgain) {
   EXPECT_TRUE(GetAttributes(file).ok());
 }
 
+TEST_F(MasterCallsTest, CreateToAppend_PreparesOneChunkBeforeItsResultIsKnown) {
+  const auto create = [&](const std::string& name, bool appends) {
+    v1::MakeNodeRequest request = MakeRequest(client_, ++sequence_, name);
+    request.set_exclusive(true);
+    request.set_open(true);
+    request.set_appends(appends);
+    return Make(request);
+  };
+  ASSERT_TRUE(create("empty", /*appends=*/false).ok());
+  EXPECT_EQ(chunks_.prepared(), InodeId());
+
+  for (int i = 0; i < 3; ++i) ASSERT_FALSE(create("empty", /*appends=*/true).ok());
+  const InodeId prepared = chunks_.prepared();
+  const auto made = create("log", /*appends=*/true);
+  ASSERT_TRUE(made.ok()) << made.status();
+  EXPECT_EQ(InodeId(made->entry().attributes().inode()), prepared);
+  EXPECT_EQ(chunks_.prepared(), prepared);
+}
+
 // With an open chunk, the empty file could not be removed until that chunk is parked.
 TEST_F(MasterCallsTest, NewFileUnderRetention_GetsNoEarlyChunk) {
   const auto has_one = [&](const std::string& name) {
