@@ -12,6 +12,11 @@
 namespace appendfs {
 namespace {
 
+// Most long timers are the timeouts of requests that have ended long before. Rounding their times
+// up lets them share a wake-up (timer coalescing).
+constexpr Duration kLongDelay = std::chrono::milliseconds(250);
+constexpr Duration kLongDelayStep = std::chrono::milliseconds(10);
+
 class ThreadExecutor final : public Executor {
  public:
   explicit ThreadExecutor(std::string name) : name_(std::move(name)), thread_([this] { Run(); }) {}
@@ -29,7 +34,9 @@ class ThreadExecutor final : public Executor {
   }
   void PostAfter(Duration delay, absl::AnyInvocable<void() &&> work) override {
     absl::MutexLock lock(&mutex_);
-    auto added = delayed_.emplace(clock_.Monotonic() + delay, std::move(work));
+    Duration due = clock_.Monotonic() + delay;
+    if (delay >= kLongDelay) due += kLongDelayStep - due % kLongDelayStep;
+    auto added = delayed_.emplace(due, std::move(work));
     // Wake the thread only for a new earliest timer. For a later timer it wakes up in time anyway.
     if (added == delayed_.begin()) earlier_timer_ = true;
   }

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <sys/resource.h>
 #include <memory>
 #include <thread>
 #include <vector>
@@ -68,6 +69,22 @@ TEST(ThreadExecutor, PostAfter_RunsInOrderOfTime_NotBeforeIt) {
   EXPECT_EQ(seen, (std::vector<int>{1, 2, 3}));
   EXPECT_GE(first - start, milliseconds(20));
   EXPECT_GE(last - start, milliseconds(60));
+}
+
+TEST(ThreadExecutor, PostAfter_LongTimersShareWakeUps) {
+  constexpr int kTimers = 500;
+  absl::Notification done;
+  std::vector<int64_t> sleeps;
+  const auto executor = MakeThreadExecutor("test");
+  for (int i = 0; i < kTimers; ++i)
+    executor->PostAfter(milliseconds(300) + i * std::chrono::microseconds(200), [&] {
+      rusage usage = {};
+      getrusage(RUSAGE_THREAD, &usage);
+      sleeps.push_back(usage.ru_nvcsw);
+      if (sleeps.size() == kTimers) done.Notify();
+    });
+  done.WaitForNotification();
+  EXPECT_LT(sleeps.back() - sleeps.front(), kTimers / 4);
 }
 
 TEST(ThreadExecutor, PostAfter_EarlierThanTheOneWaitedFor_IsNotDelayed) {
