@@ -32,6 +32,9 @@ constexpr Duration kSpoolPollInterval = std::chrono::milliseconds(100);
 // A removed file still gets a backlog of up to this size, so that a short delay leaves no gap in a
 // file that is restored from the trash. A larger one would only fill the cluster.
 constexpr uint64_t kMaxBacklogOfRemovedFile = 8 << 20;
+// The DeliveryVerifier takes a round trip for each log in turn, so only this many may prefer the
+// spool.
+constexpr size_t kMaxLogsPassingSpool = 16;
 
 bool IsRefusal(const absl::Status& status) {
   return IsOutOfSpace(status) || IsPermanent(ReasonOf(status));
@@ -327,7 +330,12 @@ void Appender::FlushTo(bool spool, FlushCallback done) {
 void Appender::FlushQueue(bool to_spool, FlushCallback done) {
   if (core_.ends_spooled()) return FlushSpooled(to_spool, std::move(done));
   if (!to_spool) return core_.Flush(std::move(done));
-  core_.FlushToSpool(std::move(done), shared_.clock.Monotonic());
+  const Duration now = shared_.clock.Monotonic();
+  // The holder of a lock gains nothing, because its unlock waits for the cluster.
+  const bool is_disk_faster = shared_.spool != nullptr && shared_.latencies.IsDiskFaster(now) &&
+                              !CurrentGuard().session &&
+                              shared_.spool->HasSpareCapacity(kMaxLogsPassingSpool);
+  core_.FlushToSpool(std::move(done), now, is_disk_faster);
 }
 
 void Appender::FlushSpooled(bool to_spool, FlushCallback done) {
@@ -353,6 +361,35 @@ void Appender::AfterDelivery(absl::AnyInvocable<void() &&> done) {
       self ? self->AfterDelivery(std::move(done)) : std::move(done)();
     });
   });
+}
+
+bool Appender::IsPunctual() {
+  if (IsProvisional(inode_)) return false;
+  return spooled_bytes_ == 0 || (core_.spill_policy().IsPunctual(shared_.clock.Monotonic()) &&
+                                 !IsRefusal(core_.tail_failure()));
+}
+
+absl::StatusOr<bool> Appender::AwaitDelivery() {
+  {
+    absl::MutexLock lock(&mutex_);
+    if (!IsPunctual()) return false;
+    if (core_.queued_bytes() == 0 && spooled_bytes_ == 0) return true;
+  }
+  struct Wait {
+    absl::Mutex mutex;
+    bool is_over = false;
+  };
+  const auto wait = std::make_shared<Wait>();
+  Flush([wait] {
+    absl::MutexLock lock(&wait->mutex);
+    wait->is_over = true;
+  });
+  absl::MutexLock lock(&wait->mutex);
+  if (AwaitUnlessInterrupted(wait->mutex, absl::Condition(&wait->is_over),
+                             shared_.options.spool_after, wait))
+    return true;
+  APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+  return false;
 }
 
 uint64_t Appender::KnownLogBytes() const {
@@ -456,8 +493,19 @@ void Appender::GiveToSpool() {
     if (PLANTED(kReleaseUnspooled)) OnReleased(spilled.batch.sequence);
     batches.push_back(std::move(spilled.batch));
   }
+  if (urgent && !timed_) {
+    timed_ = batches.back().sequence;
+    timed_since_ = now;
+  }
   shared_.spool->Put(inode_, shared_from_this(), std::move(batches), urgent,
                      CurrentGuard().session);
+}
+
+void Appender::EndTiming(Sequence stored) {
+  if (!timed_ || stored < timed_) return;
+  timed_ = Sequence();
+  const Duration now = shared_.clock.Monotonic();
+  shared_.latencies.OnDiskSync(now - timed_since_, now);
 }
 
 absl::Status Appender::SpoolBlockage() const {
@@ -492,6 +540,7 @@ void Appender::AbandonBacklog(const absl::Status& refusal) {
   if (core_.has_queued()) GiveToSpool();
   abandoned_ = core_.spill_policy().spooled();
   spooled_bytes_ = 0;
+  timed_ = Sequence();
   if (!IsProvisional(inode_)) core_.AbandonSpooled(why);  // a provisional inode keeps spooling
   waiters_->OnAbandoned(abandoned_, why, due_);
   shared_.spool->Discard(inode_, abandoned_, refusal);
@@ -501,6 +550,7 @@ void Appender::AbandonBacklog(const absl::Status& refusal) {
 void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
   if (shipped.sequence <= abandoned_) return;
   spooled_bytes_ -= shipped.bytes;
+  EndTiming(shipped.sequence);
   if (shipped.outcome.ok()) OnAppended(*shipped.outcome, shipped.bytes);
   if (shipped.outcome.ok()) appended_ = shipped.sequence;
   waiters_->OnShipped(shipped, due_);
@@ -533,6 +583,7 @@ void Appender::OnDurable(Sequence newest) {
   OnReleased(newest);
   {
     absl::MutexLock lock(&mutex_);
+    EndTiming(newest);
     waiters_->OnDurable(newest, due_);
   }
   Finish();
@@ -613,6 +664,8 @@ void Appender::Step() {
   if (waiters_) waiters_->Expire(shared_.clock.Monotonic(), due_);
   while (true) {
     AppenderCore::Output output = core_.Poll(shared_.clock.Monotonic());
+    if (output.commit_time)
+      shared_.latencies.OnCommit(*output.commit_time, shared_.clock.Monotonic());
     if (attached_as_ != core_.client()) DropStream();
     for (AppenderCore::Completion& answer : output.answers) due_.push_back(std::move(answer));
     for (const AppenderCore::Shipped& shipped : output.shipped) OnShipped(shipped);

@@ -15,6 +15,7 @@
 #include "client/append/limit_warnings.h"
 #include "client/append/queue_budget.h"
 #include "client/append/spool_waiters.h"
+#include "client/append/sync_latencies.h"
 #include "client/known_size.h"
 #include "client/rpc/master_client.h"
 #include "client/rpc/session.h"
@@ -88,6 +89,7 @@ class Appender final : public AppendSink,
     // of writing threads could all be admitted to the same free space.
     std::shared_ptr<std::atomic<uint64_t>> admitted_bytes =
         std::make_shared<std::atomic<uint64_t>>();
+    SyncLatencies latencies{};
   };
 
   // `log` is the log's id. `plan` is the master's chunk list from when a file of it was opened, or
@@ -112,6 +114,8 @@ class Appender final : public AppendSink,
   // Calls `done` once the records queued so far have completed and left the spool, however long
   // that takes. Runs it on the calling thread if there are none.
   void AfterDelivery(absl::AnyInvocable<void() &&> done);
+  // See LogAccess::AwaitDelivery. Requires a spool.
+  absl::StatusOr<bool> AwaitDelivery();
   // Records that an earlier client left batches of this file in the spool, up to `newest`.
   void BeginSpooled(Sequence newest, uint64_t bytes);
   // Queues and sends the records that an earlier process left in the journal.
@@ -234,6 +238,9 @@ class Appender final : public AppendSink,
     is_handed_over_ = true;
     return spooled_bytes_;
   }
+  // Returns false if the spool has a backlog of this log, or is about to get one.
+  bool IsPunctual() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void EndTiming(Sequence stored) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void GiveToSpool() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnShipped(const AppenderCore::Shipped& shipped) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Interrupt(uint64_t record, const absl::Status& why);
@@ -279,6 +286,9 @@ class Appender final : public AppendSink,
   Sequence abandoned_ ABSL_GUARDED_BY(mutex_);  // batches up to this one are not sent any more
   Sequence appended_ ABSL_GUARDED_BY(mutex_);   // the newest spooled batch that was acknowledged
   OwnRemoval own_removal_ ABSL_GUARDED_BY(mutex_);
+  // The spooled batch whose sync is being timed, if any.
+  Sequence timed_ ABSL_GUARDED_BY(mutex_);
+  Duration timed_since_ ABSL_GUARDED_BY(mutex_){};
   bool is_handed_over_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<AppendStream> stream_ ABSL_GUARDED_BY(mutex_);  // stream to the tail's primary
   // A stream with batches that FlushStream still has to send.

@@ -150,10 +150,12 @@ void AppenderCore::Flush(FlushCallback done) {
   queue_.Flush(std::move(done));
 }
 
-void AppenderCore::FlushToSpool(FlushCallback done, Duration now) {
+void AppenderCore::FlushToSpool(FlushCallback done, Duration now, bool is_disk_faster) {
   if (queue_.empty() || !spill_policy_.possible()) return Flush(std::move(done));
   send_policy_.OnFlush();
-  queue_.FlushToSpool(std::move(done), now + kSpoolFlushDelay);
+  // Without a tail or with a condition, a refusal is likely enough that the caller should see it.
+  const bool spills = is_disk_faster && tail_ && !queue_.back().expected;
+  queue_.FlushToSpool(std::move(done), spills ? now : now + kSpoolFlushDelay);
 }
 
 bool AppenderCore::in_doubt() const {
@@ -298,6 +300,7 @@ void AppenderCore::LoseTail(Reason reason, const absl::Status& why, Duration now
   failed_tail_ = {tail_->handle, tail_->epoch, reason};
   last_failure_ = why;
   queue_.OnTailLost();
+  timed_ = Sequence();
   tail_.reset();
   lost_at_ = now;
   needs_grant_ = false;
@@ -383,6 +386,8 @@ void AppenderCore::Fail(const absl::Status& status) {
 
 void AppenderCore::OnOutcome(ChunkHandle handle, Epoch epoch, Sequence sequence,
                              const absl::StatusOr<FileOffset>& outcome, Duration now) {
+  if (timed_ && sequence >= timed_ && std::exchange(timed_, {}) == sequence && outcome.ok())
+    commit_time_ = now - timed_since_;
   const std::optional<size_t> found = queue_.Find(sequence);
   if (!found || queue_[*found].outcome) return;  // the batch was abandoned or already completed
   const size_t index = *found;
@@ -464,7 +469,7 @@ void AppenderCore::SwitchClient(ClientId client, bool has_expired) {
     if (failed_tail_.failed_handle) failed_tail_.failed_reason = v1::SESSION_EXPIRED;
   }
   client_ = client;
-  newest_sent_ = Sequence();
+  newest_sent_ = timed_ = Sequence();
   tail_.reset();  // the master must confirm that the chunk still deduplicates for this id
   needs_grant_ = false;
   full_ = absl::OkStatus();
@@ -526,6 +531,11 @@ void AppenderCore::SendBatches(Output& output, Duration now) {
     if (queue_.in_flight() == 0) last_progress_ = now;
     send_policy_.OnSent(now);
     const Batch& batch = queue_.SendNext();
+    if (spill_policy_.possible() && !timed_ && batch.sequence > newest_sent_ &&
+        batch.size() < options_.small_batch_bytes) {
+      timed_ = batch.sequence;
+      timed_since_ = now;
+    }
     newest_sent_ = std::max(newest_sent_, batch.sequence);
     const bool closes = ClosesChunk();
     output.send.push_back({tail_->handle, tail_->epoch, batch.sequence, batch.predecessor,
@@ -570,7 +580,11 @@ void AppenderCore::RequestSpill(Duration now) {
 
 std::vector<AppenderCore::Spilled> AppenderCore::Spill() {
   std::vector<Spilled> spilled = queue_.Spill();
-  for (const Spilled& one : spilled) spill_policy_.OnSpooled(one.batch.sequence);
+  for (const Spilled& one : spilled) {
+    const WriteTime& written = one.batch.written;
+    spill_policy_.OnSpilled(one.batch.sequence,
+                            written.monotonic - std::chrono::milliseconds(written.span_ms));
+  }
   return spilled;
 }
 
@@ -583,6 +597,7 @@ void AppenderCore::AbandonSpooled(const absl::Status& why) {
   for (Batch& batch : queue_)
     if (batch.spooled && !batch.outcome) Complete(batch, why);
   spill_policy_.OnLoaded(spill_policy_.spooled());
+  spill_policy_.OnShipped(spill_policy_.spooled());
   spill_policy_.OnAnswered();
 }
 
@@ -600,6 +615,8 @@ AppenderCore::Output AppenderCore::Poll(Duration now) {
   CheckTimeout(now);
   if (has_several_senders()) SkipDelivered();
   queue_.TakeCompletions(output.answers, output.shipped, output.flushes);
+  if (!output.shipped.empty()) spill_policy_.OnShipped(output.shipped.back().sequence);
+  output.commit_time = std::exchange(commit_time_, std::nullopt);
   FollowSender();
   if (SpillTime() <= now) {
     output.spill = true;

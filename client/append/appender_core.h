@@ -147,6 +147,7 @@ class AppenderCore {
     // Flushes that followed failed records, and must still wait for the file's batches in the
     // spool.
     std::vector<AppendBatches::Flusher> flushes;
+    std::optional<Duration> commit_time;  // of a small batch that has just been acknowledged
   };
 
   AppenderCore(const AppenderOptions& options, ClientId client, SequenceSource& sequences,
@@ -192,8 +193,8 @@ class AppenderCore {
   // Runs `done` after all records queued so far have completed. Requires !ends_spooled().
   void Flush(FlushCallback done);
   // Like Flush, for a caller that is satisfied with the spool. Records that the cluster does not
-  // acknowledge soon are moved there.
-  void FlushToSpool(FlushCallback done, Duration now);
+  // acknowledge soon are moved there, or at once if that disk is faster.
+  void FlushToSpool(FlushCallback done, Duration now, bool is_disk_faster = false);
 
   // --- incoming events; call Poll afterwards -------------------------------
   void OnTail(ClientId requested_as, const AppendTail& tail, Duration now);
@@ -337,6 +338,9 @@ class AppenderCore {
   absl::Status last_failure_;
   Duration last_progress_{};  // time of the last outcome, or of a send with nothing in flight
   Duration primary_silent_since_ = Duration::max();
+  Sequence timed_;  // the batch whose commit time is being measured, if any
+  Duration timed_since_{};
+  std::optional<Duration> commit_time_;
 
   // The reservation of the chunk that follows `space_.chunk()`.
   struct Reservation {

@@ -94,6 +94,11 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   // Fetches the inode's entry from the master and caches it.
   absl::StatusOr<v1::Entry> GetEntry(InodeId inode, Duration deadline);
   absl::StatusOr<FileStatus> StatLog(InodeId log);  // as in LogAccess
+  absl::StatusOr<bool> AwaitDelivery(InodeId log) {
+    if (!has_spool()) return false;
+    const std::shared_ptr<Appender> appender = registry_.Find(log);
+    return appender == nullptr ? true : appender->AwaitDelivery();
+  }
   absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, const v1::ChunkPage& page,
                                        uint32_t from_index, Duration deadline) override;
   // Looks up a name and registers the file as open, in one request.

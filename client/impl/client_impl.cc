@@ -338,6 +338,9 @@ absl::StatusOr<v1::Attributes> ClientImpl::ReportBeforeRemoval(InodeId parent,
     if (found.ok()) entry = *std::move(found);
   }
   if (!entry) return v1::Attributes();
+  // Records that are only passing through the spool would otherwise end up in refused/.
+  if (spool != nullptr && !spool->spool().empty() && !entry->attributes().rotated())
+    APPENDFS_RETURN_IF_ERROR(AwaitDelivery(LogIdOf(entry->attributes())).status());
   files_.ReportBeforeRemoval(*entry);
   return entry->attributes();
 }

@@ -42,6 +42,9 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
                                           absl::FunctionRef<bool()> opens) override;
   absl::StatusOr<FileStatus> Stat(InodeId inode) override;
   absl::StatusOr<FileStatus> StatLog(InodeId log) override { return components_->StatLog(log); }
+  absl::StatusOr<bool> AwaitDelivery(InodeId log) override {
+    return components_->AwaitDelivery(log);
+  }
   absl::StatusOr<DirectoryPage> ListEntries(v1::ReadDirectoryRequest request,
                                             bool with_lengths) override;
   absl::StatusOr<v1::ListLogsResponse> ListLogs(v1::ListLogsRequest request) override {

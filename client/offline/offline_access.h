@@ -46,8 +46,9 @@ class OfflineAccess {
   virtual std::optional<absl::StatusOr<FileStatus>> ChangePending(
       InodeId node, const AttributeChange& change) = 0;
 
-  // Like Client::Stat. During an outage it returns `last`, an earlier result, if that is of a
-  // rotated file or if the host no longer remembers a name of the node.
+  // Like Client::Stat, but waits for no queued record. During an outage it returns `last`, an
+  // earlier result, if that is of a rotated file or if the host no longer remembers a name of the
+  // node.
   virtual absl::StatusOr<FileStatus> StatOr(InodeId node,
                                             const std::optional<FileStatus>& last) = 0;
   // Returns the node's log id as far as the host knows it, and otherwise RealInodeOr.

@@ -131,15 +131,16 @@ std::optional<absl::StatusOr<FileStatus>> OfflineClient::TryStatFile(InodeId nod
   return std::nullopt;
 }
 
+absl::StatusOr<FileStatus> OfflineClient::Stat(InodeId node) {
+  APPENDFS_RETURN_IF_ERROR(AwaitDelivery(LogOf(node)).status());
+  return StatOr(node, std::nullopt);
+}
+
 absl::StatusOr<FileStatus> OfflineClient::StatOr(InodeId node,
                                                  const std::optional<FileStatus>& last) {
   std::optional<FileStatus> known;
   if (!last || !last->rotated) {
     if (const std::optional<FileStatus> pending = local_->StatPending(node)) return *pending;
-    // The log may be open under another node, whose queue the caller does not know.
-    if (const std::shared_ptr<File> writer = local_->WriterOf(node);
-        writer != nullptr && writer->queued_bytes() > 0)
-      APPENDFS_RETURN_IF_ERROR(AwaitInSpool(*writer));
     known = local_->StatKnown(node);
   }
   if (!known) known = last;

@@ -101,9 +101,12 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override;
   absl::StatusOr<FileStatus> LookupToOpen(InodeId parent, std::string_view name,
                                           absl::FunctionRef<bool()> opens) override;
-  absl::StatusOr<FileStatus> Stat(InodeId node) override { return StatOr(node, std::nullopt); }
+  absl::StatusOr<FileStatus> Stat(InodeId node) override;
   absl::StatusOr<FileStatus> StatOr(InodeId node, const std::optional<FileStatus>& last) override;
   absl::StatusOr<FileStatus> StatLog(InodeId log) override;
+  absl::StatusOr<bool> AwaitDelivery(InodeId log) override {
+    return outage_.is_offline() ? false : components_.AwaitDelivery(log);
+  }
   std::optional<FileStatus> AllButSize(InodeId node) const override {
     return cluster_->AllButSize(node);
   }

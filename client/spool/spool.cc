@@ -81,6 +81,12 @@ bool Spool::is_full() const {
   return contents_.is_draining || shares_.budget.is_full();
 }
 
+bool Spool::HasSpareCapacity(size_t max_logs) const {
+  if (is_full()) return false;
+  absl::MutexLock lock(&mutex_);
+  return contents_.error.ok() && files_.size() <= max_logs;
+}
+
 void Spool::Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,
                 bool urgent, ClientId lock_session) {
   absl::MutexLock lock(&mutex_);

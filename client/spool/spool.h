@@ -73,6 +73,8 @@ class Spool {
   // as many may be unwritten as the reserve file could take.
   SpoolBudget::Admission Admit(InodeId inode, SpoolBudget::Write write);
   bool is_full() const;
+  // Returns true if the disk works and has space, and at most `max_logs` have batches.
+  bool HasSpareCapacity(size_t max_logs) const;
   // Stores batches, which must be in file order. `urgent` means that a caller is waiting for them
   // to become durable. `lock_session` is set if they were written under an exclusive lock.
   void Put(InodeId inode, std::shared_ptr<File> file, std::vector<SpooledBatch> batches,

@@ -111,8 +111,8 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
   if (!ChangesAnything(change)) return state.Stat(node);
   // Flush first, so that an earlier append does not overwrite the new mtime.
   const std::shared_ptr<File> file = state.inodes.OpenFile(node);
-  if (file != nullptr && !IsSealedNode(node) && (change.mtime_ns || change.mtime_now))
-    APPENDFS_RETURN_IF_ERROR(WaitForQueue(*file));
+  if (!IsSealedNode(node) && (change.mtime_ns || change.mtime_now))
+    APPENDFS_RETURN_IF_ERROR(file ? WaitForQueue(*file) : state.AwaitOwnRecords(node, nullptr));
   APPENDFS_ASSIGN_OR_RETURN(FileStatus changed, state.client.SetAttributes(inode, change));
   if (state.IsOtherFile(node, inode)) return state.Stat(node);
   changed.inode = node;

@@ -146,7 +146,10 @@ void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
       state.client.locks().Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
   if (handle->journal()) handle->journal()->Erase();
   // close(2) has already waited for the queued writes, unless its process was killed.
-  if (!IsSealedNode(node)) (void)WaitForQueue(handle->file(), DurabilityLevel::kInSpool);
+  if (!IsSealedNode(node))
+    (void)(state.options.ack == Ack::kSpool
+               ? WaitForQueue(handle->file(), DurabilityLevel::kInSpool)
+               : state.AwaitOwnRecords(node, &handle->file()));
   state.inodes.RemoveHandle(node, handle->access() == WriteAccess::kNone);
 }
 

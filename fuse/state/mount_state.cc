@@ -32,21 +32,6 @@ std::optional<FileStatus> LastStatusOf(MountState& state, InodeId node, bool is_
   return last;
 }
 
-// Waits for the queued records before their file's size is fetched. A size lacks spooled records,
-// and a wait for the spool moves them there within 50 ms. So a slow cluster first gets the time
-// that any append has.
-absl::Status WaitForSize(MountState& state, File& file) {
-  if (state.spool.active() && file.queued_bytes() > 0 && file.spooled_bytes() == 0 &&
-      (state.offline == nullptr || state.offline->OutageAge() == Duration::zero())) {
-    const auto ended = std::make_shared<PendingAnswer<bool>>();
-    file.SyncAsync([ended](const absl::Status&) { ended->Set(true); });
-    state.call_timers->PostAfter(InheritedDescriptors::kMaxClusterWait,
-                                 [ended] { ended->Set(true); });
-    APPENDFS_RETURN_IF_ERROR(ended->Take().status());
-  }
-  return WaitForQueue(file, DurabilityLevel::kInSpool);
-}
-
 }  // namespace
 
 SpoolMonitor::SpoolMonitor(Client& client, bool enabled)
@@ -117,13 +102,25 @@ FileStatus MountState::ObserveKnown(const FileStatus& status) {
   return reported;
 }
 
+absl::Status MountState::AwaitOwnRecords(InodeId node, File* file) {
+  // A size lacks spooled records, and a wait for the spool moves them there within 50 ms. So a slow
+  // cluster first gets the time that any append has.
+  if (logs != nullptr && !options.spool.empty()) {
+    const InodeId number = file != nullptr && offline != nullptr ? offline->NumberOf(*file) : node;
+    const InodeId log = file != nullptr && !IsProvisional(number) ? file->log() : LogOf(number);
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_delivered, logs->AwaitDelivery(log));
+    if (is_delivered && !IsProvisional(log)) return absl::OkStatus();
+  }
+  return file == nullptr ? absl::OkStatus() : WaitForQueue(*file, DurabilityLevel::kInSpool);
+}
+
 absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
   const InodeId inode = InodeOfNode(node);
   const bool was_log_node = inodes.FindLogNode(node).has_value();
   // No queued record can reach a rotated file.
-  const std::shared_ptr<File> file =
-      node != inode || was_log_node ? nullptr : inodes.OpenFile(node);
-  if (file != nullptr) APPENDFS_RETURN_IF_ERROR(WaitForSize(*this, *file));
+  const bool is_rotated = node != inode || was_log_node;
+  const std::shared_ptr<File> file = is_rotated ? nullptr : inodes.OpenFile(node);
+  if (!is_rotated) APPENDFS_RETURN_IF_ERROR(AwaitOwnRecords(node, file.get()));
   const bool is_own_file = file != nullptr && file->inode() == inode;
   absl::StatusOr<FileStatus> status =
       offline != nullptr ? offline->StatOr(inode, LastStatusOf(*this, node, file != nullptr))

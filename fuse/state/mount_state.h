@@ -209,8 +209,10 @@ struct MountState {
   // already counted locally queued writes, and derives the offset of an RWF_APPEND from that size.
   // So they stay included, and the size is marked as doubtful until the next stat(2).
   FileStatus ObserveKnown(const FileStatus& status);
-  // Returns a fresh status. If the file is open on this mount, first waits for its queued appends.
-  // Spooled data is not included in the size, because waiting for it could take hours. Blocks.
+  // Waits until this mount's records for the node's log are in the cluster. If they are late, it
+  // waits only for the spool, because their delivery could take hours. `file` may be null.
+  absl::Status AwaitOwnRecords(InodeId node, File* file);
+  // Returns a fresh status, after AwaitOwnRecords. Blocks.
   absl::StatusOr<FileStatus> Stat(InodeId node);
   // Completes Stat for a plain node whose file may be rotated. `own` is the result for that file.
   // Descriptors and bind mounts still take appends after it has expired, and programs call fstat(2)
