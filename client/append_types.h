@@ -106,4 +106,13 @@ class SequenceSource {
   std::atomic<uint64_t> next_;
 };
 
+// The records of one log that this client has queued or spooled.
+struct PendingBytes {
+  uint64_t bytes = 0;
+  // The file offset at which they follow, unless another client appends first or the file is
+  // rotated. Unset if there are none, if they are late, or if the offset is unknown.
+  std::optional<uint64_t> begin;
+  uint64_t file_begin = 0;  // the offset of that file in the log
+};
+
 }  // namespace appendfs

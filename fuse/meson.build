@@ -76,7 +76,8 @@ fuse_ops_sources = files(
   'ops/operations_xattrs.cc',
   'ops/outage_guard.cc',
   'ops/own_remainders.cc',
-  'ops/reply.cc')
+  'ops/reply.cc',
+  'ops/writers_size.cc')
 
 # The keeper process, and the daemon's side of a restart.
 fuse_keeper_sources = files(

@@ -369,6 +369,13 @@ bool Appender::IsPunctual() {
                                  !IsRefusal(core_.tail_failure()));
 }
 
+PendingBytes Appender::FindPendingBytes() {
+  absl::MutexLock lock(&mutex_);
+  PendingBytes pending = core_.FindPendingBytes(spooled_bytes_);
+  if (!IsPunctual()) pending.begin.reset();
+  return pending;
+}
+
 absl::StatusOr<bool> Appender::AwaitDelivery() {
   {
     absl::MutexLock lock(&mutex_);

@@ -116,6 +116,7 @@ class Appender final : public AppendSink,
   void AfterDelivery(absl::AnyInvocable<void() &&> done);
   // See LogAccess::AwaitDelivery. Requires a spool.
   absl::StatusOr<bool> AwaitDelivery();
+  PendingBytes FindPendingBytes();
   // Records that an earlier client left batches of this file in the spool, up to `newest`.
   void BeginSpooled(Sequence newest, uint64_t bytes);
   // Queues and sends the records that an earlier process left in the journal.

@@ -254,6 +254,7 @@ class AppenderCore {
   ClientId client() const { return client_; }
   bool idle() const { return queue_.idle(); }
   uint64_t queued_bytes() const { return queue_.bytes(); }
+  PendingBytes FindPendingBytes(uint64_t spooled_bytes) const;
   // Returns the value for OpenTailRequest.returned_bytes. With a spool, no record is at risk.
   uint64_t ReturnedBytes() const;
   // Returns how many bytes certainly fit into the current chunk after the queue, for a file known
@@ -338,7 +339,8 @@ class AppenderCore {
   absl::Status last_failure_;
   Duration last_progress_{};  // time of the last outcome, or of a send with nothing in flight
   Duration primary_silent_since_ = Duration::max();
-  Sequence timed_;  // the batch whose commit time is being measured, if any
+  uint64_t acknowledged_end_ = 0;  // log offset; 0 until this tail has acknowledged a batch
+  Sequence timed_;                 // the batch whose commit time is being measured, if any
   Duration timed_since_{};
   std::optional<Duration> commit_time_;
 

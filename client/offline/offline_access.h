@@ -6,6 +6,7 @@
 #include <optional>
 #include <string_view>
 
+#include "client/append_types.h"
 #include "client/appendfs.h"
 #include "client/offline/offline_types.h"
 #include "common/clock.h"
@@ -53,6 +54,7 @@ class OfflineAccess {
                                             const std::optional<FileStatus>& last) = 0;
   // Returns the node's log id as far as the host knows it, and otherwise RealInodeOr.
   virtual InodeId LogOf(InodeId node) = 0;
+  virtual PendingBytes FindPendingBytes(InodeId log) = 0;
 
   // Returns for how long the master has not responded, or zero.
   virtual Duration OutageAge() const = 0;

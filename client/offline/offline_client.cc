@@ -165,6 +165,11 @@ absl::StatusOr<FileStatus> OfflineClient::StatLog(InodeId log) {
                                            log, " is not known on this host"));
 }
 
+PendingBytes OfflineClient::FindPendingBytes(InodeId log) {
+  const std::shared_ptr<Appender> appender = components_.appender_registry().Find(log);
+  return appender == nullptr ? PendingBytes() : appender->FindPendingBytes();
+}
+
 absl::StatusOr<std::string> OfflineClient::ReadLinkInCluster(InodeId node) {
   APPENDFS_ASSIGN_OR_RETURN(std::string target, cluster_->ReadLink(node));
   local_->UpdateNames([&](KnownNames& names) { names.OnSymlinkRead(node, target); });

@@ -104,6 +104,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   absl::StatusOr<FileStatus> Stat(InodeId node) override;
   absl::StatusOr<FileStatus> StatOr(InodeId node, const std::optional<FileStatus>& last) override;
   absl::StatusOr<FileStatus> StatLog(InodeId log) override;
+  PendingBytes FindPendingBytes(InodeId log) override;
   absl::StatusOr<bool> AwaitDelivery(InodeId log) override {
     return outage_.is_offline() ? false : components_.AwaitDelivery(log);
   }

@@ -117,6 +117,15 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // Returns the file's final size if the handle uses the page cache.
   std::optional<uint64_t> cached_size() const { return cached_size_; }
 
+  // Records the process that has opened the handle, and whether with O_WRONLY and O_APPEND. Call it
+  // before other threads can find the handle.
+  void SetOpener(pid_t process, bool is_append_only) {
+    opener_ = process;
+    is_append_only_ = is_append_only;
+  }
+  pid_t opener() const { return opener_; }
+  bool is_append_only() const { return is_append_only_; }
+
   // --- Locks ---------------------------------------------------------------
   // The client marks this object when a lock taken through the handle is lost. All reads and writes
   // through the handle then fail with INPUT_OUTPUT.
@@ -177,6 +186,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   const std::optional<HandleJournal> journal_;
   InodeId target_, log_node_;  // constant once the kernel knows the handle
   bool is_sealed_ = false;     // the same
+  pid_t opener_ = 0;
+  bool is_append_only_ = false;
   std::atomic<bool> is_read_unchecked_ = false;
   const std::shared_ptr<State> state_;
   std::optional<uint64_t> cached_size_;  // constant once the kernel knows the handle

@@ -22,7 +22,8 @@ void InodeMap::Save(InodeId inode, const Node& node) const {
       {RecordKind::kNode, inode.value()},
       {node.log.value(), node.largest_size, uint64_t{node.is_log_node}, uint64_t{node.has_name},
        uint64_t{node.last_status != nullptr}, last.mode, last.nlink, last.uid, last.gid,
-       last.mtime_ns, uint64_t{node.log_permissions.has_value()}, log.mode, log.uid, log.gid});
+       last.mtime_ns, uint64_t{node.log_permissions.has_value()}, log.mode, log.uid, log.gid,
+       node.predicted_size});
 }
 
 void InodeMap::Load(const SharedRecords::Record& saved) {
@@ -32,6 +33,7 @@ void InodeMap::Load(const SharedRecords::Record& saved) {
   node.lookups = 1;  // the kernel returns all of the earlier lookups at once
   node.log = InodeId(saved.number(0));
   node.largest_size = saved.number(1);
+  node.predicted_size = saved.number(14);
   node.is_log_node = saved.number(2) != 0;
   node.has_name = saved.number(3) != 0;
   if (saved.number(4) != 0)
@@ -340,11 +342,40 @@ void InodeMap::OnSizeFetched(InodeId inode) {
     node->second.has_inherited_size = false;
 }
 
-bool InodeMap::HasOffsetWriter(InodeId inode) const {
+bool InodeMap::HasSizeByCaller(InodeId inode) const {
+  absl::MutexLock lock(&mutex_);
+  const auto found = nodes_.find(inode);
+  if (found == nodes_.end()) return false;
+  const Node& node = found->second;
+  return node.predicted_size > node.largest_size ||
+         (node.write_state != nullptr && node.write_state->offset_writers > 0);
+}
+
+uint64_t InodeMap::PredictedSize(InodeId inode) const {
   absl::MutexLock lock(&mutex_);
   const auto node = nodes_.find(inode);
-  return node != nodes_.end() && node->second.write_state != nullptr &&
-         node->second.write_state->offset_writers > 0;
+  return node == nodes_.end() ? 0 : node->second.predicted_size;
+}
+
+void InodeMap::RaisePredictedSize(InodeId inode, uint64_t size) {
+  Update(inode, [size](Node& node) { node.predicted_size = std::max(node.predicted_size, size); });
+}
+
+void InodeMap::ForgetPredictedSize(InodeId inode, uint64_t size) {
+  Update(inode, [size](Node& node) {
+    if (node.predicted_size <= size) node.predicted_size = 0;
+  });
+}
+
+FileStatus InodeMap::ObserveForWriter(const FileStatus& status) {
+  FileStatus reported = Observe(status);
+  absl::MutexLock lock(&mutex_);
+  const auto node = nodes_.find(status.inode);
+  if (node == nodes_.end()) return reported;
+  reported.size = std::max(reported.size, node->second.predicted_size);
+  if (const auto& write_state = node->second.write_state)
+    write_state->RaiseKernelSize(reported.size);
+  return reported;
 }
 
 bool InodeMap::HasSetId(InodeId inode) const {

@@ -97,7 +97,15 @@ class InodeMap {
   // then.
   bool HasInheritedSize(InodeId inode) const;
   void OnSizeFetched(InodeId inode);
-  bool HasOffsetWriter(InodeId inode) const;  // see InodeWriteState::offset_writers
+  // Returns true if the size depends on the caller, so that the kernel must not cache it: see
+  // InodeWriteState::offset_writers and PredictedSize.
+  bool HasSizeByCaller(InodeId inode) const;
+  // The largest size with undelivered records that a writer was told (fuse/ops/writers_size.h).
+  uint64_t PredictedSize(InodeId inode) const;
+  void RaisePredictedSize(InodeId inode, uint64_t size);
+  void ForgetPredictedSize(InodeId inode, uint64_t size);  // unless it has risen above `size`
+  // Like Observe, but returns at least the predicted size.
+  FileStatus ObserveForWriter(const FileStatus& status);
   // Returns true if the inode's last known mode has a setuid or setgid bit that a write clears.
   bool HasSetId(InodeId inode) const;
 
@@ -141,7 +149,7 @@ class InodeMap {
   struct Node {
     uint64_t lookups = 0;
     uint64_t handles = 0, readers = 0;
-    uint64_t largest_size = 0;
+    uint64_t largest_size = 0, predicted_size = 0;
     bool set_id = false;
     bool is_log_node = false, has_name = false, has_inherited_size = false;
     std::optional<Permissions> log_permissions;

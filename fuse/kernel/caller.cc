@@ -95,6 +95,15 @@ std::vector<uint32_t> NumbersOf(const std::string& status, const char* name) {
   return numbers;
 }
 
+bool IsOpenWith(const SystemCall& call, unsigned long wanted) {
+  unsigned long flags = O_RDONLY;
+  if (call.number == SYS_openat) flags = call.arguments[2];
+#ifdef SYS_open
+  if (call.number == SYS_open) flags = call.arguments[1];
+#endif
+  return (flags & (wanted | O_ACCMODE | O_EXCL | O_PATH)) == wanted;
+}
+
 bool IsFstat(const SystemCall& call) {
   if (call.number == SYS_statx) return (call.arguments[2] & AT_EMPTY_PATH) != 0;
 #ifdef SYS_newfstatat
@@ -155,14 +164,11 @@ bool DiesOfSignal(pid_t thread) {
 }
 
 bool OpensToAppend(pid_t thread) {
-  const SystemCall call = CurrentSystemCall(thread);
-  unsigned long flags = O_RDONLY;
-  if (call.number == SYS_openat) flags = call.arguments[2];
-#ifdef SYS_open
-  if (call.number == SYS_open) flags = call.arguments[1];
-#endif
-  constexpr unsigned long kAppendFlags = O_WRONLY | O_APPEND | O_CREAT;
-  return (flags & (kAppendFlags | O_ACCMODE | O_EXCL | O_PATH)) == kAppendFlags;
+  return IsOpenWith(CurrentSystemCall(thread), O_WRONLY | O_APPEND | O_CREAT);
+}
+
+bool IsInAppendOnlyOpen(pid_t thread) {
+  return IsOpenWith(AwaitSystemCall(thread), O_WRONLY | O_APPEND);
 }
 
 bool IsInOpenByPath(pid_t thread, int flags) {

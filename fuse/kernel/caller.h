@@ -39,6 +39,8 @@ bool DiesOfSignal(pid_t thread);
 // Call this only for a thread that is waiting for a lookup or getattr. execve sends those before it
 // takes its exec lock, and takes that lock only when the program has no other threads left.
 bool OpensToAppend(pid_t thread);
+// Like OpensToAppend, but also without O_CREAT, and waits until the thread's call is visible.
+bool IsInAppendOnlyOpen(pid_t thread);
 
 // Returns true if the thread opens a path, so that the kernel retries after ESTALE. `flags` are
 // those of the open request that the thread is waiting for.

@@ -13,6 +13,7 @@
 #include "fuse/ops/outage_guard.h"
 #include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
+#include "fuse/ops/writers_size.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -237,6 +238,8 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
     fuse_reply_attr(request, &attributes, 0);
     return;
   }
+  const WritersSize own_size(request, inode, info);
+  if (own_size.ReplyWithoutWaiting()) return;
   const uint64_t cache_version = state.client.DrawTicket();
   const uint64_t seen = state.inodes.LargestSize(inode);
   const std::optional<FileStatus> last = LimitIfInherited(state, inode, fuse_req_ctx(request)->pid);
@@ -253,6 +256,7 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
     return;
   }
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
+  if (own_size.ReplyIfBelowPrediction(*status)) return;
   if (info != nullptr) {
     FileStatus end = state.inodes.Observe(*status, seen);
     const uint64_t sought = FileOf(request, info)->SeekToEnd(end, state.spool.active());

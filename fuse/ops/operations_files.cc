@@ -64,6 +64,8 @@ void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, Wri
   if (state.journal != nullptr) journal.emplace(*state.journal, info->fh);
   const auto handle =
       std::make_shared<FileHandle>(std::move(file), access, std::move(write_state), journal);
+  handle->SetOpener(ProcessOf(fuse_req_ctx(request)->pid),
+                    (info->flags & (O_ACCMODE | O_APPEND)) == (O_WRONLY | O_APPEND));
   if (IsSealedNode(node)) handle->SetSealed();
   if (state.IsOtherFile(node, handle->inode())) handle->SetOpenedThroughLog(node);
   if (state.offline != nullptr) {
@@ -113,7 +115,7 @@ absl::Status UsePageCacheIfFinal(MountState& state, fuse_file_info* info) {
 void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info) {
   MountState& state = StateOf(request);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  const pid_t process = ProcessOf(fuse_req_ctx(request)->pid);
+  const pid_t process = handle->opener();
   if (state.inherited != nullptr) state.inherited->OnOpen(*handle, process);
   if (handle->access() == WriteAccess::kNone) state.followers.OnOpen(inode, info->fh, process);
   if (!handle->journal()) return;
@@ -126,7 +128,8 @@ void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info)
                                  .cached_size = handle->cached_size(),
                                  .is_read_unchecked = handle->is_read_unchecked(),
                                  .is_sealed = IsSealedNode(handle->node()),
-                                 .is_through_log = handle->is_through_log()});
+                                 .is_through_log = handle->is_through_log(),
+                                 .is_append_only = handle->is_append_only()});
 }
 
 void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {

@@ -173,7 +173,7 @@ struct MountState {
   }
   // Returns the attribute timeout for a result of ObserveKnown.
   double KnownTimeout(const FileStatus& status) const {
-    if (IsLogNode(status) || inodes.HasOffsetWriter(status.inode)) return 0;
+    if (IsLogNode(status) || inodes.HasSizeByCaller(status.inode)) return 0;
     return status.growing || status.doubtful_size ? 0 : AttributeTimeout(status.type);
   }
   // Returns the attribute timeout for a status that was fetched after `cache_version` was taken,
@@ -182,7 +182,7 @@ struct MountState {
   double LeaseAttributes(KernelLeases::ReplyScope& reply_scope, uint64_t cache_version,
                          const FileStatus& status, bool with_name) const {
     if (status.doubtful_size) return 0;
-    if (IsLogNode(status) || inodes.HasOffsetWriter(status.inode)) return 0;
+    if (IsLogNode(status) || inodes.HasSizeByCaller(status.inode)) return 0;
     if (options.attr_timeout_seconds)
       return with_name && status.growing ? 0 : *options.attr_timeout_seconds;
     return std::max(reply_scope.Attributes(cache_version, status.inode),

@@ -115,6 +115,7 @@ ADAPTERS = {
             "fuse/ops/operations*",
             "fuse/ops/outage_guard.*",
             "fuse/ops/own_remainders.*",
+            "fuse/ops/writers_size.*",
             "fuse/ops/reply.*",
             "fuse/daemon/session.*",
         ],

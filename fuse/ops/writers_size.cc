@@ -1,0 +1,100 @@
+#include "fuse/ops/writers_size.h"
+
+#include <algorithm>
+
+#include "client/spool/provisional_inode.h"
+#include "fuse/kernel/attributes.h"
+#include "fuse/kernel/caller.h"
+
+namespace appendfs::fuse {
+
+WritersSize::WritersSize(fuse_req_t request, InodeId node, const fuse_file_info* info)
+    : request_(request),
+      state_(StateOf(request)),
+      node_(node),
+      seeker_(info == nullptr ? nullptr : FileOf(request, info)) {}
+
+// A writer keeps its descriptor through a rotation, so its handle can be of another node.
+WritersSize::Usage WritersSize::FindUsage() const {
+  const pid_t process = ProcessOf(fuse_req_ctx(request_)->pid);
+  const InodeId log = state_.LogOf(node_);
+  const auto is_held = [this](const FileLock& lock) { return state_.client.locks().HasAny(lock); };
+  Usage usage;
+  const bool is_excluded = state_.files.AnyOf([&](const FileHandle& handle) {
+    const InodeId target = handle.target();
+    const bool is_of_log =
+        (IsProvisional(target) ? state_.offline->LogOf(target) : handle.file().log()) == log;
+    const bool is_own = &handle == seeker_.get() || (process != 0 && handle.opener() == process);
+    const bool reads = handle.node() == node_ && !handle.is_append_only();
+    usage.has_reader |= reads;
+    usage.is_writer |= is_own && is_of_log && handle.is_append_only();
+    return (is_own && reads) || (is_of_log && std::ranges::any_of(handle.TrackedLocks(), is_held));
+  });
+  usage.is_writer &= !is_excluded;
+  return usage;
+}
+
+std::optional<FileStatus> WritersSize::StatFromLeases() const {
+  // Without a lease on the length, the request would only add to the wait.
+  if (state_.client.AllButSize(node_)) return std::nullopt;
+  const absl::StatusOr<FileStatus> status = state_.offline->StatOr(node_, std::nullopt);
+  if (!status.ok() || !status->growing || status->rotated) return std::nullopt;
+  return *status;
+}
+
+bool WritersSize::ReplyWithoutWaiting() const {
+  OfflineAccess* const offline = state_.offline;
+  if (offline == nullptr || IsSealedNode(node_)) return false;
+  const InodeId log = state_.LogOf(node_);
+  if (!offline->FindPendingBytes(log).begin || !state_.inodes.Knows(node_) ||
+      state_.inodes.FindLogNode(node_) || offline->RedirectOf(node_))
+    return false;
+  const Usage usage = FindUsage();
+  // All descriptors of a node share the kernel's size, so a reader's SEEK_END could return this
+  // one.
+  if (!usage.is_writer || usage.has_reader) {
+    if (seeker_ != nullptr || !IsInAppendOnlyOpen(fuse_req_ctx(request_)->pid)) return false;
+    const std::optional<FileStatus> status = StatFromLeases();
+    if (status) ReplyAttributes(request_, *status);  // an open needs only the permissions
+    return status.has_value();
+  }
+  const std::optional<FileStatus> status = StatFromLeases();
+  if (!status) return false;
+  const PendingBytes pending = offline->FindPendingBytes(log);
+  // Bytes beyond the last acknowledgement may be another host's, or the pending ones themselves.
+  if (!pending.begin || pending.file_begin != status->log_offset || status->size > *pending.begin)
+    return false;
+  offline->OnSizeReported(node_, status->size);
+  state_.inodes.RaisePredictedSize(node_, *pending.begin + pending.bytes);
+  Reply(*status);
+  return true;
+}
+
+bool WritersSize::ReplyIfBelowPrediction(const FileStatus& status) const {
+  if (state_.offline == nullptr) return false;
+  const uint64_t predicted = state_.inodes.PredictedSize(node_);
+  if (status.size >= predicted) return false;
+  if (!status.rotated && !status.doubtful_size &&
+      state_.offline->FindPendingBytes(state_.LogOf(node_)).bytes == 0) {
+    // The records have either arrived since `status` was fetched, or were refused. In that case the
+    // larger size would add zeros to other programs' copies.
+    const absl::StatusOr<FileStatus> newer = state_.Stat(node_);
+    if (newer.ok() && !newer->rotated && !newer->doubtful_size && newer->size < predicted) {
+      state_.inodes.ForgetPredictedSize(node_, predicted);
+      return false;
+    }
+  }
+  if (!FindUsage().is_writer) return false;
+  Reply(status);
+  return true;
+}
+
+void WritersSize::Reply(const FileStatus& status) const {
+  const FileStatus reported = state_.inodes.ObserveForWriter(status);
+  if (seeker_ != nullptr) seeker_->OnEndReported(reported.size);
+  struct stat attributes = ToStat(reported);
+  attributes.st_ino = state_.offline->RealInodeOr(node_).value();
+  fuse_reply_attr(request_, &attributes, 0);
+}
+
+}  // namespace appendfs::fuse

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <optional>
+
+#include "fuse/ops/reply.h"
+
+namespace appendfs::fuse {
+
+// With the option `offline`, a process that only appends to a log gets its size without waiting for
+// the mount's records (docs/design/caching.md#a-writers-own-size). Serves one getattr request.
+class WritersSize {
+ public:
+  WritersSize(fuse_req_t request, InodeId node, const fuse_file_info* info);
+
+  // Replies and returns true if the log has undelivered records that the caller need not wait for.
+  bool ReplyWithoutWaiting() const;
+  // Replies and returns true if the caller may have been told a larger size than that of `status`.
+  // Programs take a size that shrinks for a truncation.
+  bool ReplyIfBelowPrediction(const FileStatus& status) const;
+
+ private:
+  // What the open handles of the log say about this request.
+  struct Usage {
+    bool is_writer = false;   // the caller only appends, and the log is not locked here
+    bool has_reader = false;  // the node has a handle that can do more than append
+  };
+
+  Usage FindUsage() const;
+  std::optional<FileStatus> StatFromLeases() const;
+  void Reply(const FileStatus& status) const;
+
+  fuse_req* const request_;
+  MountState& state_;
+  const InodeId node_;
+  const std::shared_ptr<FileHandle> seeker_;  // null unless the request comes from lseek(2)
+};
+
+}  // namespace appendfs::fuse
