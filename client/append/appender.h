@@ -89,7 +89,7 @@ class Appender final : public AppendSink,
     // of writing threads could all be admitted to the same free space.
     std::shared_ptr<std::atomic<uint64_t>> admitted_bytes =
         std::make_shared<std::atomic<uint64_t>>();
-    SyncLatencies latencies{};
+    SyncLatencies latencies{options.spool_margin};
   };
 
   // `log` is the log's id. `plan` is the master's chunk list from when a file of it was opened, or

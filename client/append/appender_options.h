@@ -30,6 +30,8 @@ struct AppenderOptions {
   // Records that are not acknowledged within this time move to the spool. Zero if there is no
   // spool.
   Duration spool_after{};
+  // A sync prefers the spool's disk only if that is this much faster than the cluster.
+  Duration spool_margin = std::chrono::milliseconds(8);
 };
 
 }  // namespace appendfs

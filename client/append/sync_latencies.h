@@ -13,17 +13,18 @@ namespace appendfs {
 // hiccup of a nearby cluster must not add load to it. Thread-safe.
 class SyncLatencies {
  public:
-  static constexpr Duration kMargin = std::chrono::milliseconds(8);
   static constexpr Duration kMemory = std::chrono::seconds(10);
   static constexpr int kSlowCommits = 8;
+
+  explicit SyncLatencies(Duration margin) : margin_(margin) {}
 
   void OnCommit(Duration took, Duration now) {
     absl::MutexLock lock(&mutex_);
     // Without this, one slow sync would keep the disk from ever being tried again.
     if (now >= disk_valid_until_) disk_ = Duration::zero();
-    const bool is_slow = took > disk_ + kMargin;
+    const bool is_slow = took > disk_ + margin_;
     slow_commits_ = is_slow ? std::min(slow_commits_ + 1, kSlowCommits) : 0;
-    if (took <= kMargin) near_until_ = now + kMemory;
+    if (took <= margin_) near_until_ = now + kMemory;
   }
   void OnDiskSync(Duration took, Duration now) {
     absl::MutexLock lock(&mutex_);
@@ -36,6 +37,7 @@ class SyncLatencies {
   }
 
  private:
+  const Duration margin_;
   mutable absl::Mutex mutex_;
   Duration disk_ ABSL_GUARDED_BY(mutex_){};  // a moving average
   Duration disk_valid_until_ ABSL_GUARDED_BY(mutex_) = Duration::min();

@@ -353,6 +353,8 @@ bool ClientNode::Process::Begin() {
   if (node_.workload_.spools) {
     while (!OpenSpool()) world_.kernel.Wait([] { return false; }, milliseconds(50));
     options.spool_after = milliseconds(250);
+    // Some clients take the cluster for a distant one, so that their syncs go to the spool at once.
+    if (session_->id().value() % 2 == 0) options.spool_margin = -seconds(1);
   }
   shared_.reset(new Appender::Shared{clock_, executor_, master_, streams_, *session_, *sequences_,
                                      budget_, options});

@@ -146,6 +146,51 @@ TEST_F(SpooledCoreTest, FlushToSpool_SpillsWithoutWaitingASecond) {
   EXPECT_EQ(spool_[0].spool_flushes.size(), 1u);
 }
 
+TEST_F(SpooledCoreTest, FasterDisk_TakesSyncsAtOnceUntilTheWriterIsFarAhead) {
+  spooled_.OnTail(kClient, kFirst, now_);
+  for (int line = 0; line < 65; ++line) {
+    Write("one");
+    spooled_.FlushToSpool([] {}, now_, /*is_disk_faster=*/true);
+    Run();
+  }
+  ASSERT_EQ(spool_.size(), 64u);
+  Load(0);
+  Answer(1, FileOffset(0));
+  EXPECT_EQ(spool_.size(), 65u);
+  EXPECT_TRUE(spooled_.spill_policy().IsPunctual(now_));
+
+  now_ += seconds(1);  // in an outage, no sync waits for the cluster
+  EXPECT_FALSE(spooled_.spill_policy().IsPunctual(now_));
+  Write("two");
+  spooled_.FlushToSpool([] {}, now_);
+  Run();
+  EXPECT_EQ(spool_.size(), 66u);
+}
+
+TEST_F(SpooledCoreTest, FasterDisk_DoesNotHideALikelyRefusal) {
+  Write("one");
+  spooled_.FlushToSpool([] {}, now_, /*is_disk_faster=*/true);
+  Run();
+  EXPECT_TRUE(spool_.empty());
+}
+
+TEST_F(SpooledCoreTest, PendingBytes_FollowTheLastAcknowledgementAndCountOnce) {
+  spooled_.OnTail(kClient, kFirst, now_);
+  Write("one");
+  EXPECT_FALSE(spooled_.FindPendingBytes(0).begin);
+  Answer(1, FileOffset(100));
+  Write("two");
+  now_ += seconds(1);
+  Run();
+  Load(0);
+  Write("three");
+  const PendingBytes pending = spooled_.FindPendingBytes(/*spooled_bytes=*/3);
+  EXPECT_EQ(pending.begin, 103u);
+  EXPECT_EQ(pending.bytes, 8u);
+  spooled_.OnTail(kClient, kSecond, now_);  // "two" may be in the old chunk
+  EXPECT_FALSE(spooled_.FindPendingBytes(3).begin);
+}
+
 TEST_F(SpooledCoreTest, RecordFails_ItsFlushStillWaitsForTheSpool) {
   Write("one");
   now_ += seconds(1);

@@ -1,0 +1,54 @@
+"""Measures logging programs on a mount with `logger`, with and without a distance between hosts."""
+
+import argparse
+import contextlib
+import os
+import time
+from collections.abc import Iterator
+
+from chaos.hosts import Hosts
+from distance.network import Distance, DistantNetwork
+from distance.place import CHUNK_BYTES
+from peers.applications import HEADER, Result, Target, line, lines, python_handlers, reopened_logs
+from tools import wait_until
+
+
+def synced_lines(target: Target) -> Iterator[Result]:
+    with target.start_log("synced").open("ab", buffering=0) as log:
+        def write(number: int) -> None:
+            log.write(line(number).encode())
+            os.fsync(log)
+
+        start = time.monotonic()
+        count = target.repeat(write)
+    yield target.finish("write + fsync", start, count,
+                        lambda: target.read("synced") == HEADER + lines(count))
+
+
+def measure(round_trip_ms: float) -> list[Result]:
+    with contextlib.closing(Hosts(
+        3, 2, CHUNK_BYTES, network=DistantNetwork, masters=3, closed=True, has_guest=False,
+        spool=True, mount_options=["logger"],
+    )) as hosts:
+        here, there = hosts.mount_points
+
+        def await_drained() -> None:
+            wait_until(lambda: hosts.json("mount-stats", here)["spool"]["bytes"] == 0, 300)
+
+        hosts.network.set_distance(Distance(round_trip_ms))
+        target = Target(here, there, 1, await_drained)
+        return [*python_handlers(target), *reopened_logs(target), *synced_lines(target)]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="./dev bench distant-logger", description=__doc__)
+    parser.add_argument("--rtt", type=float, default=20, metavar="MS", help="default: 20")
+    round_trip_ms = parser.parse_args().rtt
+    print(f"{'lines per second':22} {'0 ms':>8} {round_trip_ms:5g} ms {'ratio':>6}")
+    for near, far in zip(measure(0), measure(round_trip_ms)):
+        print(f"{near.phase:22} {near.ops_per_second:8.0f} {far.ops_per_second:8.0f} "
+              f"{far.ops_per_second / near.ops_per_second:6.2f} {near.remark or far.remark}")
+
+
+if __name__ == "__main__":
+    main()

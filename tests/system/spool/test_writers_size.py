@@ -1,0 +1,121 @@
+"""With `logger`, a process that only appends gets the size of its log without the cluster."""
+
+import contextlib
+import fcntl
+import itertools
+import os
+import signal
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from cluster import PATIENCE, Cluster
+from mounts.keeper_load import kill_daemon
+from rotation.logger_mount import LoggerMount, logger_mount
+from tools import run, wait_until
+
+LINE = b"a line\n"
+APPEND = os.O_WRONLY | os.O_APPEND | os.O_CREAT
+WAYS: dict[str, Callable[[int, Path], int]] = {
+    "stat": lambda _, path: path.stat().st_size,
+    "fstat": lambda log, _: os.fstat(log).st_size,
+    "seek": lambda log, _: os.lseek(log, 0, os.SEEK_END),
+}
+NUMBERS = itertools.count()
+
+
+@pytest.fixture(scope="module")
+def host() -> Iterator[LoggerMount]:
+    with contextlib.closing(Cluster(mounts=1)) as cluster, logger_mount(cluster, "host") as mount:
+        yield mount
+
+
+@contextlib.contextmanager
+def new_log(host: LoggerMount, flags: int = APPEND) -> Iterator[tuple[int, Path]]:
+    path = host.point / f"{next(NUMBERS)}.log"
+    log = os.open(path, flags)
+    try:
+        yield log, path
+    finally:
+        os.close(log)
+
+
+@contextlib.contextmanager
+def uncommitted_line(host: LoggerMount, log: int, path: Path) -> Iterator[None]:
+    """Stores one line, and writes another that no chunkserver takes during the block."""
+    processes = host.cluster.status()["processes"]
+    os.write(log, LINE)
+    host.await_drained()
+    wait_until(lambda: path.stat().st_size == len(LINE))  # this takes the lease on the length
+    with contextlib.ExitStack() as stack:
+        for pid in (one["pid"] for one in processes if one["role"] == "chunkserver"):
+            stack.callback(os.kill, pid, signal.SIGCONT)
+            os.kill(pid, signal.SIGSTOP)
+        os.write(log, LINE)
+        yield
+
+
+@pytest.mark.parametrize("way, is_rotated", [*((way, False) for way in WAYS), ("stat", True)])
+def test_only_the_writer_counts_its_queued_line(
+    host: LoggerMount, way: str, is_rotated: bool,
+) -> None:
+    for _ in range(20):
+        with new_log(host) as (log, path):
+            if is_rotated:
+                os.write(log, LINE)
+                host.await_drained()
+                host.cluster.cli("rotate", f"/{path.name}", "--now")
+            with uncommitted_line(host, log, path):
+                if WAYS[way](log, path) == len(LINE):
+                    continue  # the lease has run out first
+                if int(run("stat", "-c%s", path).stdout) != len(LINE):
+                    continue  # the line has overtaken the signals
+                assert WAYS[way](log, path) == 2 * len(LINE)  # the line is in the spool now
+                kill_daemon(host.keeper)
+                assert WAYS[way](log, path) == 2 * len(LINE)
+        wait_until(lambda: (host.cluster.m / path.name).read_bytes() == 2 * LINE, PATIENCE)
+        return
+    pytest.fail("the writer and another process have always got the same size")
+
+
+@pytest.mark.parametrize("reason", ["readable", "reader", "lock"])
+def test_other_writers_get_only_stored_lines(host: LoggerMount, reason: str) -> None:
+    flags = os.O_RDWR | os.O_APPEND | os.O_CREAT if reason == "readable" else APPEND
+    with new_log(host, flags) as (log, path), contextlib.ExitStack() as stack:
+        if reason == "reader":
+            stack.enter_context(path.open())
+        if reason == "lock":
+            fcntl.flock(log, fcntl.LOCK_EX)
+        for _ in range(50):
+            os.write(log, LINE)
+            assert os.fstat(log).st_size <= (host.cluster.m / path.name).stat().st_size
+
+
+def test_refused_lines_leave_the_size(host: LoggerMount) -> None:
+    with contextlib.suppress(PermissionError), new_log(host) as (log, path):
+        with ThreadPoolExecutor(1) as pool, contextlib.suppress(PermissionError):
+            seal = pool.submit(host.cluster.cli, "seal", f"/{path.name}")
+            while not seal.done():
+                os.write(log, LINE)
+                os.fstat(log)
+        seal.result()
+        host.await_drained()
+        stored = len((host.cluster.m / path.name).read_bytes())
+        wait_until(lambda: os.fstat(log).st_size == stored, PATIENCE)
+
+
+def test_size_never_shrinks_or_counts_a_line_twice(host: LoggerMount) -> None:
+    """A slow cluster can move lines to the spool, which a size may lack."""
+    before = total = 0
+    with new_log(host) as (log, path):
+        for number in range(2000):
+            if number % 500 == 250:
+                with (host.cluster.m / path.name).open("ab") as other:
+                    total += other.write(LINE)
+            total += os.write(log, LINE)
+            size = path.stat().st_size
+            assert before <= size <= total
+            before = size
+        wait_until(lambda: path.stat().st_size == total, PATIENCE)
