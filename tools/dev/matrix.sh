@@ -1,6 +1,6 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
-MATRIX_JOBS=(faults client packages upgrade mount systemd kubelet trixie arm64)
+MATRIX_JOBS=(faults client packages upgrade mount systemd containers kubelet trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
 UPGRADE_FROM=d087aa41
 # Release 0.3.0, the first whose mounts can have rotated logs open.
@@ -72,6 +72,23 @@ matrix_systemd() {
   make_guest_image
   package_both_releases
   matrix_tests systemd
+}
+
+# Debian 12 has only version 1 of docker-compose, so a current one comes from conda-forge.
+install_container_tools() {
+  install_packages podman podman-compose crun netavark aardvark-dns iptables catatonit
+  install_kubernetes
+  [ -x "$UNPACKED/docker-compose/bin/docker-compose" ] ||
+    micromamba create -q -y -p "$UNPACKED/docker-compose" --override-channels -c conda-forge \
+      docker-compose >&2 </dev/null
+}
+
+matrix_containers() {
+  install_container_tools
+  bootstrap_suite bookworm
+  [ -n "${APPENDFS_PACKAGES:-}" ] || verb_deb --quick
+  APPENDFS_PACKAGES=${APPENDFS_PACKAGES:-$PWD/$BUILD/deb} \
+    PATH=$UNPACKED/docker-compose/bin:$KUBERNETES_TOOLS/bin:$PATH matrix_tests containers
 }
 
 # The runtime is only unpacked, because it must not run on this machine.
