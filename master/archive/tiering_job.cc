@@ -128,6 +128,13 @@ absl::Status TieringJob::TakeStep(const v1::ChunkRecord& record, TierStep step) 
   ChunkTiers& tiers = context_.cluster.tiers();
   v1::TransferRequest request;
   if (PLANTED(kColdUnverified) && step == TierStep::kVerifyAndMarkCold) step = TierStep::kMarkCold;
+  if (may_make_cold_ && (step == TierStep::kMarkCold || step == TierStep::kVerifyAndMarkCold)) {
+    // Otherwise each run would download chunks that cannot become cold.
+    if (!bucket_keeps_objects_.has_value()) ConfirmBucketKeeps({});
+    // While the objects last, they can still serve reads after a loss of the replicas.
+    if (bucket_keeps_objects_ != true)
+      step = chunk.tier() == v1::TIER_LOCAL ? TierStep::kMarkArchived : TierStep::kNone;
+  }
   switch (step) {
     case TierStep::kNone:
     case TierStep::kLock: break;
@@ -140,8 +147,6 @@ absl::Status TieringJob::TakeStep(const v1::ChunkRecord& record, TierStep step) 
       if (has_catalogue()) changes_.push_back(TierChange(record, v1::TIER_LOCAL));
       break;
     case TierStep::kVerifyAndMarkCold:
-      // Otherwise each run would download chunks that cannot become cold.
-      if (may_make_cold_ && !std::exchange(has_checked_lifecycle_, true)) ConfirmBucketKeeps({});
       request.set_verify(chunk.handle());
       if (may_make_cold_) AddTransfer(record, tiers.ChooseUploader(chunk, 0), std::move(request));
       break;
@@ -173,7 +178,7 @@ absl::Status TieringJob::OnFailed(const std::vector<std::pair<size_t, absl::Stat
 bool TieringJob::ConfirmBucketKeeps(std::vector<std::string> keys) {
   const absl::StatusOr<bool> keeps = options_.keeps_objects(std::move(keys));
   result_.problem.Update(keeps.status());
-  may_make_cold_ &= keeps.value_or(false);
+  bucket_keeps_objects_ = keeps.value_or(false);
   return keeps.value_or(false);
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -74,7 +75,8 @@ class TieringJob {
   std::vector<ArchiveTransfer> transfers_;
   std::vector<v1::ChunkRecord> records_;  // of each transfer
   uint64_t catalogue_locked_until_ns_ = 0;
-  bool may_make_cold_ = false, has_checked_lifecycle_ = false;
+  bool may_make_cold_ = false;
+  std::optional<bool> bucket_keeps_objects_;  // unknown until the first chunk is due to become cold
   Result result_;
 };
 
