@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <limits>
 #include <optional>
@@ -105,6 +106,10 @@ class SequenceSource {
  private:
   std::atomic<uint64_t> next_;
 };
+
+// Younger records also pass through the spool of a healthy cluster, above all of a distant one, and
+// are no reason for a warning.
+inline constexpr std::chrono::milliseconds kBacklogAge{1000};
 
 // The records of one log that this client has queued or spooled.
 struct PendingBytes {

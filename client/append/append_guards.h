@@ -38,6 +38,7 @@ class AppendGuards {
     const auto found = guards_.find(inode);
     return found == guards_.end() ? Guard() : found->second;
   }
+  bool empty() const { return count_.load() == 0; }
   std::vector<InodeId> Files() const {
     std::vector<InodeId> inodes;
     absl::MutexLock lock(&mutex_);

@@ -172,10 +172,11 @@ Sequence Appender::BeginRemoval() {
   return appended_;
 }
 
-void Appender::EndRemoval(Sequence through) {
+void Appender::EndRemoval(std::optional<Sequence> through) {
   absl::MutexLock lock(&mutex_);
   --own_removal_.in_flight;
-  own_removal_.through = std::max(own_removal_.through, through);
+  own_removal_.through = std::max(own_removal_.through, through.value_or(Sequence()));
+  is_unlinked_ |= through.has_value();
 }
 
 OwnRemoval Appender::own_removal() const {
@@ -333,9 +334,11 @@ void Appender::FlushQueue(bool to_spool, FlushCallback done) {
   if (core_.ends_spooled()) return FlushSpooled(to_spool, std::move(done));
   if (!to_spool) return core_.Flush(std::move(done));
   const Duration now = shared_.clock.Monotonic();
-  // The holder of a lock gains nothing, because its unlock waits for the cluster.
+  // A lock may protect other files than its own, and its next holder expects their records. Those
+  // of a removed file would go to refused/.
   const bool is_disk_faster = shared_.spool != nullptr && shared_.latencies.IsDiskFaster(now) &&
-                              !CurrentGuard().session &&
+                              (shared_.guards == nullptr || shared_.guards->empty()) &&
+                              !is_unlinked_ &&
                               shared_.spool->HasSpareCapacity(kMaxLogsPassingSpool);
   core_.FlushToSpool(std::move(done), now, is_disk_faster);
 }
@@ -527,6 +530,7 @@ absl::Status Appender::SpoolBlockage() const {
 void Appender::OnUnlinked(const absl::Status& why) {
   {
     absl::MutexLock lock(&mutex_);
+    is_unlinked_ = true;
     if (spooled_bytes_ > kMaxBacklogOfRemovedFile || IsOutOfSpace(core_.tail_failure()))
       AbandonBacklog(why);
   }

@@ -189,9 +189,9 @@ class Appender final : public AppendSink,
   bool OnRemoved(Duration time);
   // These bracket a request of this client that removes the log's last name. BeginRemoval returns
   // the newest spooled batch that is in the file; the program may not have seen later ones. Pass
-  // that to EndRemoval if the master has confirmed the removal, and otherwise an unset sequence.
+  // that to EndRemoval if the master has confirmed the removal, and otherwise nullopt.
   Sequence BeginRemoval();
-  void EndRemoval(Sequence through);
+  void EndRemoval(std::optional<Sequence> through);
   // Returns and clears the first append failure since the last call.
   absl::Status TakeFailure();
 
@@ -290,6 +290,7 @@ class Appender final : public AppendSink,
   // The spooled batch whose sync is being timed, if any.
   Sequence timed_ ABSL_GUARDED_BY(mutex_);
   Duration timed_since_ ABSL_GUARDED_BY(mutex_){};
+  bool is_unlinked_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_handed_over_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<AppendStream> stream_ ABSL_GUARDED_BY(mutex_);  // stream to the tail's primary
   // A stream with batches that FlushStream still has to send.

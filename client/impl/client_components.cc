@@ -269,6 +269,9 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
 // because a file with an abandoned close is released as soon as its queue is empty. The append
 // streams stay alive, with closed links, for late OpenTail responses.
 ClientComponents::~ClientComponents() {
+  // Records that only pass through the spool must not have to wait for the next client.
+  for (const auto& appender : registry_.All())
+    if (appender->spooled_bytes() > 0) appender->AwaitDelivery().IgnoreError();
   identity_->cluster()->OnMasters(nullptr);
   identity_->Stop();
   session_->Close();

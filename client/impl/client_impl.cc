@@ -66,7 +66,8 @@ class RemovalScope {
   }
   RemovalScope(const RemovalScope&) = delete;
   ~RemovalScope() {
-    if (appender_ != nullptr) appender_->EndRemoval(is_confirmed_ ? appended_ : Sequence());
+    if (appender_ != nullptr)
+      appender_->EndRemoval(is_confirmed_ ? std::optional(appended_) : std::nullopt);
     if (is_confirmed_) components_.ForgetName(inode_);
   }
 

@@ -32,6 +32,17 @@ constexpr Duration kPollInterval = std::chrono::seconds(5);
 int LevelOf(const v1::SpoolFill& fill) {
   return fill.bytes() == 0 ? 0 : fill.bytes() < fill.room_bytes() / 5 * 4 ? 1 : 2;
 }
+
+// A report stands for up to a minute, in which the leader would see these records grow old. An age
+// of 0 is unknown.
+v1::SpoolFill WithoutPassingRecords(v1::SpoolFill fill) {
+  if (fill.oldest_ms() == 0 || std::chrono::milliseconds(fill.oldest_ms()) >= kBacklogAge)
+    return fill;
+  fill.set_bytes(0);
+  fill.set_oldest_ms(0);
+  return fill;
+}
+
 constexpr Duration kEraseTimeout = std::chrono::minutes(2);
 constexpr Duration kDropReportTimeout = std::chrono::seconds(1);
 constexpr Duration kLastWrite = std::chrono::seconds(10);
@@ -146,7 +157,7 @@ void ClientSpool::CheckLater() {
 }
 
 bool ClientSpool::IsCheckDue() const {
-  const v1::SpoolFill fill = Fill();
+  const v1::SpoolFill fill = WithoutPassingRecords(Fill());
   if (clock_.Monotonic() >= next_check_ || LevelOf(fill) != LevelOf(reported_) ||
       fill.refused_records() != reported_.refused_records())
     return true;
@@ -166,7 +177,7 @@ v1::SpoolFill ClientSpool::Fill() const {
   fill.set_refused_bytes(contents.refused_bytes);
   const uint64_t now_ns = clock_.WallNanos();
   const bool has_age = contents.oldest_ns != 0 && contents.oldest_ns < now_ns;
-  fill.set_oldest_ms(has_age ? (now_ns - contents.oldest_ns) / 1'000'000 : 0);
+  fill.set_oldest_ms(has_age ? (now_ns - contents.oldest_ns) / 1'000'000 + 1 : 0);
   // The master takes 0 for unknown.
   fill.set_room_bytes(std::max(contents.usable_bytes, contents.refused_bytes + 1) -
                       contents.refused_bytes);
@@ -249,7 +260,7 @@ void ClientSpool::OnExpired() {
 
 void ClientSpool::Check() {
   const ClientId before = session_->id();
-  reported_ = Fill();
+  reported_ = WithoutPassingRecords(Fill());
   const SequenceRange held = spool_->GetContents().held;
   const absl::StatusOr<bool> renewed =
       session_->Check(reported_, clock_.Monotonic() + MasterClient::kAttempt, held);

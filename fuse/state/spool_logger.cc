@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "client/append_types.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 
@@ -24,7 +25,7 @@ std::vector<SpoolLogger::Line> SpoolLogger::OnReport(const SpoolReport& now) {
   if (changed(unavailable_, now.unavailable) && !now.unavailable.empty())
     add_line(true,
              StrCat("the spool is unavailable, so writes wait for the cluster: ", now.unavailable));
-  if (changed(used_, now.bytes > 0)) {
+  if (changed(used_, now.bytes > 0 && (used_ || now.oldest >= kBacklogAge))) {
     if (used_)
       add_line(true, StrCat(spool, " is in use: some appends are delayed or refused"));
     else if (now.refused_files > 0)

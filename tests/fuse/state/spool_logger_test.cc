@@ -20,11 +20,17 @@ class SpoolLoggerTest : public testing::Test {
     return messages;
   }
 
-  SpoolReport now_{.directory = "/spool", .limit_bytes = 1000};
+  SpoolReport now_{.directory = "/spool", .limit_bytes = 1000, .oldest = std::chrono::seconds(1)};
   SpoolLogger logger_;
 };
 
 TEST_F(SpoolLoggerTest, NothingHappens_NothingIsLogged) { EXPECT_THAT(Report(0), IsEmpty()); }
+
+TEST_F(SpoolLoggerTest, RecordsThatOnlyPassThrough_AreNotLogged) {
+  now_.oldest = std::chrono::milliseconds(100);
+  EXPECT_THAT(Report(1), IsEmpty());
+  EXPECT_THAT(Report(0), IsEmpty());
+}
 
 TEST_F(SpoolLoggerTest, UsedFullAndEmpty_AreLoggedOnceEach) {
   EXPECT_THAT(Report(1), ElementsAre(HasSubstr("W spool /spool is in use")));

@@ -79,3 +79,18 @@ def test_call_after_close_follows_the_spooled_lines(hosts: Hosts, call: str) -> 
         assert call != "utime" or path.stat().st_mtime == 1000
         return
     pytest.fail("every attempt has left a backlog")
+
+
+def test_synced_lines_of_a_removed_file_are_not_refused(hosts: Hosts) -> None:
+    def has_no_refusal() -> bool:
+        path = hosts.mount_points[0] / "temporary"
+        append_lines(path, 12)
+        refused = spool(hosts)["refused_records"]
+        with path.open("ab", buffering=0) as log:
+            path.unlink()
+            log.write(LINE)
+            os.fsync(log)
+        wait_until(lambda: spool(hosts)["bytes"] == 0, PATIENCE)
+        return bool(spool(hosts)["refused_records"] == refused)
+
+    wait_until(has_no_refusal, PATIENCE)  # a commit that takes 50 ms does use the spool

@@ -9,7 +9,7 @@ import pytest
 
 from cluster import Cluster
 from here import Here
-from operations.scrape import metrics
+from request_counts import average, count_requests
 
 LINE = b"x" * 199 + b"\n"
 
@@ -27,20 +27,6 @@ def point(here: Here, tmp_path: Path, request: pytest.FixtureRequest) -> Iterato
     options = f"logger,spool={tmp_path}/spool" if request.param == "logger" else ""
     with here.cluster.mounted(options, subdirectory=here.name) as mounted:
         yield mounted
-
-
-def count_requests(cluster: Cluster, point: Path) -> Counter[str]:
-    calls = cluster.json("mount-stats", point)["calls"]
-    counts = Counter({name: call["count"] for name, call in calls.items()})
-    for (name, labels), count in metrics(cluster.master).items():
-        if name == "appendfs_master_call_seconds_count":
-            counts[f"master {labels[0][1]}"] += int(count)
-    return counts
-
-
-def average(counts: Counter[str], steps: int) -> Counter[str]:
-    """Rounding drops the requests that depend on time, such as lease renewals."""
-    return Counter({name: round(count / steps) for name, count in counts.items()})
 
 
 def scan(path: Path, buffer_bytes: int) -> bytes:
