@@ -5,7 +5,6 @@
 
 #include "absl/strings/ascii.h"
 #include "common/escape.h"
-#include "common/s3/responses.h"
 #include "common/s3/xml_elements.h"
 #include "common/str_cat.h"
 
@@ -75,16 +74,15 @@ std::optional<Lifecycle> ParseLifecycle(const HttpTransport::Response& response)
     if (elements.empty() || !code.empty()) return std::nullopt;
     return ParseLifecycleRules(elements);
   }
-  // Garage sends no error code for a bucket without rules.
-  if (response.status == 404 && (code.empty() || code == "NoSuchLifecycleConfiguration"))
+  // Garage sends no body for a bucket without rules.
+  if (response.status == 404 && (response.body.empty() || code == "NoSuchLifecycleConfiguration"))
     return Lifecycle();
   if (response.status == 403 && (code.empty() || code == "AccessDenied"))
     return Lifecycle{Lifecycle::Access::kDenied};
-  // A retry or renewed keys may show the rules.
-  const absl::Status error = S3Error({.status = response.status, .body = response.body}, 0);
-  if (IsTransient(error) || HasReason(error, v1::ACCESS_DENIED) || code == "NoSuchBucket")
-    return std::nullopt;
-  return Lifecycle{Lifecycle::Access::kUnsupported};
+  if (response.status == 405 || response.status == 501 || code == "NotImplemented" ||
+      code == "UnsupportedOperation")
+    return Lifecycle{Lifecycle::Access::kUnsupported};
+  return std::nullopt;  // a retry or renewed keys may show the rules
 }
 
 std::optional<LifecycleRule> ParseExpirationHeader(std::string_view header) {

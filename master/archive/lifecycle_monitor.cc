@@ -31,7 +31,7 @@ std::string DescribeHarmfulRule(const LifecycleRule& rule, std::string_view obje
 
 // `directory` is the cluster's, with the bucket's prefix and without a final slash.
 LifecycleReport JudgeLifecycleRules(const Lifecycle& lifecycle, const std::string& directory) {
-  LifecycleReport report;
+  LifecycleReport report{.has_read_rules = lifecycle.access == Lifecycle::Access::kRead};
   if (lifecycle.access == Lifecycle::Access::kDenied)
     report.warnings.emplace_back(
         "the key may not read the bucket's lifecycle rules, so a rule that makes cold data "
@@ -123,6 +123,9 @@ absl::StatusOr<LifecycleReport> LifecycleMonitor::Inspect(S3Bucket& bucket,
     if (number > last_reported_) report_.warnings = {error};
     return MakeError(ReasonOf(report.status()), error);
   }
+  // A rule that can no longer be read has not been removed.
+  if (!report->has_read_rules && report->problem.empty() && report_.expiring_key.empty())
+    report->problem = report_.problem;
   const bool is_new_problem = !report->problem.empty() && report_.problem.empty();
   // The inspections that have begun meanwhile do not know this object, and may miss its rule.
   if (is_new_problem && !report->expiring_key.empty()) number = ++last_begun_;

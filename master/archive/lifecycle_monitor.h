@@ -20,6 +20,7 @@ struct LifecycleReport {
   std::string problem;
   std::string expiring_key;           // the object whose header has shown `problem`, if one has
   std::vector<std::string> warnings;  // what could not be checked, and rules for catalogues only
+  bool has_read_rules = false;
 };
 
 // Reads the lifecycle rules, and the x-amz-expiration headers of `keys` and of two other objects.

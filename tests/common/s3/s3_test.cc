@@ -320,8 +320,11 @@ TEST_F(S3BucketTest, GetLifecycle_FailureOrTruncatedBody_NeverMeansNoRules) {
     Respond(200, rules.substr(0, length));
     EXPECT_FALSE(bucket_.GetLifecycle().ok()) << length;
   }
-  for (const auto& [status, code] :
-       {std::pair(400, "ExpiredToken"), {404, "NoSuchBucket"}, {200, "InternalError"}}) {
+  for (const auto& [status, code] : {std::pair(400, "ExpiredToken"),
+                                     {404, "NoSuchBucket"},
+                                     {200, "InternalError"},
+                                     {400, "BadRequest"},
+                                     {404, ""}}) {
     Respond(status, Error(code));
     EXPECT_FALSE(bucket_.GetLifecycle().ok()) << code;
   }

@@ -178,3 +178,17 @@ def test_failing_lifecycle_api_keeps_the_replicas_but_a_missing_one_does_not(
     bucket.lifecycle = 501, b""
     await_tier(cluster, "/web/log", "cold")
     cluster.wait_healthy()
+
+
+def test_rule_that_can_no_longer_be_read_still_counts(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
+) -> None:
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    cluster.cli("archive", "/web", "--cold-after", "1s")
+    bucket.lifecycle = 200, lifecycle_of(lifecycle_rule(transition("GLACIER")))
+    wait_until(lambda: "archive-lifecycle" in problems_of(cluster))
+    bucket.lifecycle = 403, b"<Error><Code>AccessDenied</Code></Error>"
+    write(cluster.m / "web" / "log", b"a line\n")
+    assert_keeps_replicas(cluster, "/web/log")
+    bucket.lifecycle = 200, lifecycle_of()
+    await_tier(cluster, "/web/log", "cold")
