@@ -33,6 +33,11 @@ constexpr int kMaxGuardedDepth = 32;
 
 bool HasGuardMark(int file) { return fgetxattr(file, kGuardAttribute, nullptr, 0) >= 0; }
 
+bool IsImmutable(int file) {
+  int flags = 0;
+  return ioctl(file, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_IMMUTABLE_FL) != 0;
+}
+
 absl::Status SetImmutableFlag(int file, const std::string& path) {
   int flags = 0;
   if (ioctl(file, FS_IOC_GETFLAGS, &flags) != 0) return ErrnoError("chattr +i", path, errno);
@@ -115,17 +120,17 @@ UniqueFd OpenCoveredDirectory(const std::string& path) {
 
 absl::Status GuardMountPoint(const UniqueFd& directory, const std::string& path) {
   APPENDFS_RETURN_IF_ERROR(GuardInode(directory.get(), path));
-  // Without the mark, an administrator has set the flag, and no release would follow.
-  if (!HasGuardMark(directory.get())) return absl::OkStatus();
   return ChangeContents(directory.get(), path, GuardInode);
 }
 
 absl::StatusOr<bool> ReleaseMountPoint(const UniqueFd& directory, const std::string& path) {
-  if (!HasGuardMark(directory.get())) return false;
+  const bool has_mark = HasGuardMark(directory.get());
+  // A directory that is protected permanently has no mark, but its contents may have.
+  if (!has_mark && !IsImmutable(directory.get())) return false;
   // The directory comes last, so that an interrupted release is repeated.
   APPENDFS_RETURN_IF_ERROR(ChangeContents(directory.get(), path, ReleaseInode));
   APPENDFS_RETURN_IF_ERROR(ReleaseInode(directory.get(), path));
-  return true;
+  return has_mark;
 }
 
 absl::Status GuardMountPointPermanently(const UniqueFd& directory, const std::string& path) {

@@ -20,7 +20,7 @@ UniqueFd OpenMountPoint(const std::string& path);
 // is negative on failure, for example before Linux 5.2.
 UniqueFd OpenCoveredDirectory(const std::string& path);
 
-// Protects the directory, unless it is immutable already. `path` is for messages.
+// Protects the directory and its contents. `path` is for messages.
 absl::Status GuardMountPoint(const UniqueFd& directory, const std::string& path);
 // Undoes GuardMountPoint. Returns false if the directory was not guarded.
 absl::StatusOr<bool> ReleaseMountPoint(const UniqueFd& directory, const std::string& path);

@@ -93,11 +93,15 @@ def test_hidden_files_are_reported_protected_and_released(
 
 
 def test_flag_of_an_administrator_stays(cluster: Cluster, point: Path) -> None:
+    (point / "hidden").touch()
     run("chattr", "+i", point)
     mount(cluster, point)
     crash_and_clean_up(cluster, point)
+    with fails_with(errno.EPERM):
+        append(point / "hidden")
     mount(cluster, point)
     run("umount", point)
+    append(point / "hidden")
     with fails_with(errno.EPERM):
         append(point / "syslog")
 
