@@ -15,23 +15,21 @@ WritersSize::WritersSize(fuse_req_t request, InodeId node, const fuse_file_info*
       seeker_(info == nullptr ? nullptr : FileOf(request, info)) {}
 
 // A writer keeps its descriptor through a rotation, so its handle can be of another node.
-WritersSize::Usage WritersSize::FindUsage() const {
+bool WritersSize::IsForWriter() const {
   const pid_t process = ProcessOf(fuse_req_ctx(request_)->pid);
   const InodeId log = state_.LogOf(node_);
   const auto is_held = [this](const FileLock& lock) { return state_.client.locks().HasAny(lock); };
-  Usage usage;
+  bool is_writer = false;
   const bool is_excluded = state_.files.AnyOf([&](const FileHandle& handle) {
     const InodeId target = handle.target();
     const bool is_of_log =
         (IsProvisional(target) ? state_.offline->LogOf(target) : handle.file().log()) == log;
     const bool is_own = &handle == seeker_.get() || (process != 0 && handle.opener() == process);
     const bool reads = handle.node() == node_ && !handle.is_append_only();
-    usage.has_reader |= reads;
-    usage.is_writer |= is_own && is_of_log && handle.is_append_only();
-    return (is_own && reads) || (is_of_log && std::ranges::any_of(handle.TrackedLocks(), is_held));
+    is_writer |= is_own && is_of_log && handle.is_append_only();
+    return reads || (is_of_log && std::ranges::any_of(handle.TrackedLocks(), is_held));
   });
-  usage.is_writer &= !is_excluded;
-  return usage;
+  return is_writer && !is_excluded;
 }
 
 std::optional<FileStatus> WritersSize::StatFromLeases() const {
@@ -49,10 +47,7 @@ bool WritersSize::ReplyWithoutWaiting() const {
   if (!offline->FindPendingBytes(log).begin || !state_.inodes.Knows(node_) ||
       state_.inodes.FindLogNode(node_) || offline->RedirectOf(node_))
     return false;
-  const Usage usage = FindUsage();
-  // All descriptors of a node share the kernel's size, so a reader's SEEK_END could return this
-  // one.
-  if (!usage.is_writer || usage.has_reader) {
+  if (!IsForWriter()) {
     if (seeker_ != nullptr || !IsInAppendOnlyOpen(fuse_req_ctx(request_)->pid)) return false;
     const std::optional<FileStatus> status = StatFromLeases();
     if (status) ReplyAttributes(request_, *status);  // an open needs only the permissions
@@ -84,7 +79,7 @@ bool WritersSize::ReplyIfBelowPrediction(const FileStatus& status) const {
       return false;
     }
   }
-  if (!FindUsage().is_writer) return false;
+  if (!IsForWriter()) return false;
   Reply(status);
   return true;
 }

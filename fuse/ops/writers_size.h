@@ -19,13 +19,9 @@ class WritersSize {
   bool ReplyIfBelowPrediction(const FileStatus& status) const;
 
  private:
-  // What the open handles of the log say about this request.
-  struct Usage {
-    bool is_writer = false;   // the caller only appends, and the log is not locked here
-    bool has_reader = false;  // the node has a handle that can do more than append
-  };
-
-  Usage FindUsage() const;
+  // Returns true if the caller appends to the log, the log is not locked here, and all handles of
+  // the node can only append. They share the kernel's size, which a reader's SEEK_END would return.
+  bool IsForWriter() const;
   std::optional<FileStatus> StatFromLeases() const;
   void Reply(const FileStatus& status) const;
 

@@ -5,6 +5,7 @@ import fcntl
 import itertools
 import os
 import signal
+import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -75,6 +76,11 @@ def test_only_the_writer_counts_its_queued_line(
                 assert WAYS[way](log, path) == 2 * len(LINE)  # the line is in the spool now
                 kill_daemon(host.keeper)
                 assert WAYS[way](log, path) == 2 * len(LINE)
+                # The size would reach this other process through SEEK_END.
+                with subprocess.Popen(["sh", "-c", 'exec 3<"$0"; echo; cat', path],
+                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE) as reader:
+                    assert reader.stdout and reader.stdout.readline()
+                    assert WAYS[way](log, path) == len(LINE)
         wait_until(lambda: (host.cluster.m / path.name).read_bytes() == 2 * LINE, PATIENCE)
         return
     pytest.fail("the writer and another process have always got the same size")
