@@ -106,10 +106,13 @@ class Podman:
     def fetch(self, url: str) -> str:
         return self.shell(f"curl -fsS --max-time 10 {shlex.quote(url)}")
 
+    def save_log(self, container: str, directory: Path) -> None:
+        log = self.shell(f"podman logs {container} 2>&1", check=False)
+        (directory / f"{container}.log").write_text(log)
+
     def save_logs(self, directory: Path) -> None:
         for name in self.run("ps", "--all", "--format={{.Names}}").split():
-            log = self.shell(f"podman logs {name} 2>&1", check=False)
-            (directory / f"{name}.log").write_text(log)
+            self.save_log(name, directory)
 
     def remove_all_but_images(self) -> None:
         self.run("pod", "rm", "--all", "--force", "--time=0")

@@ -71,6 +71,7 @@ class PodmanPods:
         grace = pod["spec"]["terminationGracePeriodSeconds"]
         self._podman.run("stop", f"--time={grace}", *containers)
         for name in containers:
+            self._podman.save_log(name, self._server.directory)
             code = self._podman.inspect(name)["State"]["ExitCode"]
             assert code in (0, 128 + signal.SIGTERM), name
         self._podman.run("pod", "rm", "--force", pod["metadata"]["name"])
