@@ -37,6 +37,9 @@ chunkserver:
 # Admit only pods of this namespace, and of namespaces labelled appendfs/clients=yes, to the servers.
 networkPolicy: true
 
+# Create the ResourceQuota without which some clusters refuse pods of the system priority classes.
+priorityQuota: true
+
 csi:
   enabled: true
   directory: /volumes  # the parent of new volumes in AppendFS

@@ -71,7 +71,7 @@ def test_critical_pod_is_admitted_only_under_the_quota(server: ApiServer) -> Non
 
 
 @pytest.mark.parametrize("values, expected", [
-    ("csi.enabled=false", []),
+    ("csi.enabled=false", []), ("priorityQuota=false", []),
     ("csi.node.priorityClassName=,csi.controller.priorityClassName=logs", []),
     ("csi.node.priorityClassName=logs", ["system-cluster-critical"]),
     *(

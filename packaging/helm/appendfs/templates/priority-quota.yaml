@@ -13,7 +13,7 @@
 {{- range list "system-cluster-critical" "system-node-critical" }}
 {{- if has . $classes }}{{ $system = append $system . }}{{ end }}
 {{- end }}
-{{- if $system }}
+{{- if and $system (ne (toString .Values.priorityQuota) "false") }}
 # Some clusters admit pods of the system priority classes only in a namespace with a quota for them.
 apiVersion: v1
 kind: ResourceQuota
