@@ -19,7 +19,8 @@ std::string PrintableRuleText(std::string_view text) {
 Lifecycle ParseLifecycleRules(const std::vector<XmlElement>& elements) {
   const std::string& root = elements.back().path;
   // A server that does not know the request may respond with a listing of the bucket.
-  if (root.find("Lifecycle") == root.npos) return {Lifecycle::Access::kUnsupported};
+  if (root.find("Lifecycle") == root.npos || root.find(':') != root.npos)
+    return {Lifecycle::Access::kUnsupported};
   Lifecycle lifecycle;
   struct {
     LifecycleRule rule;
@@ -52,7 +53,11 @@ Lifecycle ParseLifecycleRules(const std::vector<XmlElement>& elements) {
       rule.prefix = element.text;
     if (path == "/Rule/Filter/Tag/Key" || path == "/Rule/Filter/And/Tag/Key")
       current.needs_tag = true;
-    if (path == "/Rule/Expiration/Days" || path == "/Rule/Expiration/Date") rule.expiration = when;
+    if (path == "/Rule/Expiration/Days" || path == "/Rule/Expiration/Date" ||
+        path == "/Rule/AllVersionsExpiration/Days")
+      rule.expiration = when;
+    else if (path.starts_with("/Rule/Expiration/") && !path.starts_with("/Rule/Expiration/Expired"))
+      rule.expiration = "under a condition that is unknown to AppendFS";
     if (path == "/Rule/Transition/Days" || path == "/Rule/Transition/Date")
       current.transition.when = when;
     if (path == "/Rule/Transition/StorageClass") current.transition.storage_class = text;
@@ -70,14 +75,15 @@ std::optional<Lifecycle> ParseLifecycle(const HttpTransport::Response& response)
   const auto found = std::ranges::find(elements, "/Error/Code", &XmlElement::path);
   const std::string code = found == elements.end() ? "" : found->text;
   if (response.status / 100 == 2) {
-    if (response.body.empty()) return Lifecycle();
+    if (response.body.empty())
+      return response.status == 204 ? Lifecycle() : Lifecycle{Lifecycle::Access::kUnsupported};
     if (elements.empty() || !code.empty()) return std::nullopt;
     return ParseLifecycleRules(elements);
   }
   // Garage sends no body for a bucket without rules.
   if (response.status == 404 && (response.body.empty() || code == "NoSuchLifecycleConfiguration"))
     return Lifecycle();
-  if (response.status == 403 && (code.empty() || code == "AccessDenied"))
+  if (response.status == 403 && (response.body.empty() || code == "AccessDenied"))
     return Lifecycle{Lifecycle::Access::kDenied};
   if (response.status == 405 || response.status == 501 || code == "NotImplemented" ||
       code == "UnsupportedOperation")

@@ -149,6 +149,7 @@ def test_check_judges_filters_actions_and_servers(
         (EXPIRATION, "<ObjectSizeGreaterThan>999999</ObjectSizeGreaterThan>", "after 30 days"),
         ("<Expiration><Date>2040-01-01T00:00:00Z</Date></Expiration>", "", "from 2040-01-01"),
         (transition("GLACIER") + transition("STANDARD_IA"), "", "GLACIER after 9 days"),
+        ("<Expiration><Weeks>2</Weeks></Expiration>", "", "condition that is unknown"),
         (transition("DEEP_ARCHIVE"), "", "offline storage class DEEP_ARCHIVE"),
     ):
         assert cause in check(200, lifecycle_of(*harmless, lifecycle_rule(action, condition)))[0]
@@ -157,6 +158,7 @@ def test_check_judges_filters_actions_and_servers(
         (200, lifecycle_of(lifecycle_rule(EXPIRATION, f"<Prefix>{top}/cat</Prefix>")),
          "deletes catalogues"),
         (501, b"<Error><Code>NotImplemented</Code></Error>", "does not report"),
+        (200, b"", "does not report"),
         (405, b"", "does not report"),
         (200, b"<ListBucketResult/>", "does not report"),
         (200, lifecycle_of("<Rule><Action><Delete/></Action></Rule>"), "does not report"),
