@@ -286,11 +286,13 @@ absl::StatusOr<Unmounted> Unmount(const UnmountArguments& arguments) {
     if (arguments.dead) return nothing;
     const std::string path = AbsolutePath(arguments.mountpoint);
     APPENDFS_ASSIGN_OR_RETURN(const bool released, ReleaseMountPoint(OpenMountPoint(path), path));
-    if (!released) return mount.status();
-    nothing.text = "nothing was mounted; the directory is writable again";
+    if (!arguments.lazy) nothing.left = FindAbandoned(geteuid(), path);
+    // Either shows that a dead mount was removed here, as systemd's unit does. A directory that is
+    // protected permanently has nothing to release.
+    if (!released && (!nothing.left || nothing.left->waiting_bytes() == 0)) return mount.status();
+    nothing.text =
+        released ? "nothing was mounted; the directory is writable again" : "nothing was mounted";
     if (arguments.lazy) return nothing;
-    // The protection shows that a dead mount was removed here, as systemd's unit does.
-    nothing.left = FindAbandoned(geteuid(), path);
     if (arguments.wait) nothing.left->doubt = kDaemonKilled;
     return nothing;
   }

@@ -106,6 +106,20 @@ def test_flag_of_an_administrator_stays(cluster: Cluster, point: Path) -> None:
         append(point / "syslog")
 
 
+def test_abandoned_spool_of_a_protected_mount_point_is_reported(
+    cluster: Cluster, point: Path, tmp_path: Path,
+) -> None:
+    run("chattr", "+i", point)
+    mount(cluster, point, "-o", f"logger,spool={tmp_path}/spool")
+    append(point / "abandoned.log")
+    with cluster.servers_paused():
+        append(point / "abandoned.log")
+        crash_and_clean_up(cluster, point)
+        assert "only on this host" in cluster.cli("umount", point, check=False).stderr
+    mount(cluster, point, "-o", f"logger,spool={tmp_path}/spool")
+    cluster.cli("umount", "--wait", "1m", point)
+
+
 def test_directory_below_another_mount_is_left_writable(cluster: Cluster, point: Path) -> None:
     run("mount", "-t", "tmpfs", "none", point)
     mount(cluster, point)
