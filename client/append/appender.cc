@@ -24,10 +24,8 @@ namespace {
 // takes less than this, and a lost request costs the full timeout.
 constexpr Duration kOpenTailTimeout = std::chrono::seconds(4);
 constexpr Duration kTailCheckTimeout = std::chrono::seconds(2);
-// With a spool, wait only this long for the cluster to free queue memory, and then spill. A stream
-// that has spilled once tends to stay in the spool, so the first spill outwaits a change of chunks.
+// With a spool, wait only this long for the cluster to free queue memory, and then spill.
 constexpr Duration kWaitForCluster = std::chrono::milliseconds(50);
-constexpr Duration kFirstWaitForCluster = std::chrono::milliseconds(500);
 // How often a writer checks whether the spool has space again: at first, and at the least.
 constexpr Duration kFirstSpoolPoll = std::chrono::milliseconds(2);
 constexpr Duration kSpoolPollInterval = std::chrono::milliseconds(100);
@@ -97,7 +95,7 @@ bool QueueSpaceWaiter::TakeFromQueue(bool is_acknowledged) const {
 
 bool QueueSpaceWaiter::Await(absl::FunctionRef<bool(Duration)> wait) const {
   if (shared_.spool != nullptr) {
-    if (wait(shared_.spool->empty() ? kFirstWaitForCluster : kWaitForCluster)) return true;
+    if (wait(kWaitForCluster)) return true;
     if (!InterruptionStatus().ok()) return false;
     // Spilling into a full spool would block files that the cluster is still serving.
     if (shared_.spill_all && !shared_.spool->is_full()) shared_.spill_all();
