@@ -39,7 +39,7 @@ Lifecycle ParseLifecycleRules(const std::vector<XmlElement>& elements) {
       if (current.status.empty())
         lifecycle.access = Lifecycle::Access::kUnsupported;
       else if (current.status != "Disabled" && !current.needs_tag)
-        lifecycle.rules.push_back(std::move(rule));
+        lifecycle.rules.push_back(rule);
       current = {};
     }
     if (text.empty()) continue;
