@@ -1,10 +1,10 @@
-"""docs/log-software.md as the tests run it: blocks with a file name after the language."""
+"""The manual's recipes as the tests run them: blocks with a file name after the language."""
 
 import re
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
-PAGES = (DOCS / "log-software.md", DOCS / "libraries.md")
+PAGES = (DOCS / "log-software.md", DOCS / "other-setups.md", DOCS / "libraries.md")
 BLOCK = re.compile(r"^```\S+ (?P<name>\S+)\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)
 
 

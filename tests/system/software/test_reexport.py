@@ -19,7 +19,7 @@ def ganesha(directory, tmp_path):
     port, log = free_port(), tmp_path / "ganesha.log"
     conf = write_recipe(tmp_path, "ganesha.conf", {"/mnt/logs": directory, "2049": port})
     if "V6." in run("ganesha.nfsd", "-v").stdout:
-        pytest.skip("NFS-Ganesha 6 cannot export a mount: see docs/log-software.md")
+        pytest.skip("NFS-Ganesha 6 cannot export a mount: see docs/other-setups.md")
     with daemon(
         "ganesha.nfsd", "-F", "-f", conf, "-L", log, "-p", tmp_path / "ganesha.pid",
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
