@@ -119,7 +119,7 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
   }
   const absl::StatusOr<bool> renewed =
       self->session_->Check(self->Fill(), deadline, self->spool_->GetContents().held);
-  if (renewed.ok() && *renewed) self->perhaps_twice_ = self->spool_->records_in_doubt();
+  if (renewed.ok() && *renewed) self->CountPossibleDuplicates(self->spool_->records_in_doubt());
   if (!self->session_->id() && config.may_defer && IsTransient(renewed.status()))
     APPENDFS_RETURN_IF_ERROR(self->session_->Defer());
   if (!self->session_->id()) {
@@ -261,7 +261,8 @@ void ClientSpool::OnExpired() {
 void ClientSpool::Check() {
   const ClientId before = session_->id();
   reported_ = WithoutPassingRecords(Fill());
-  const SequenceRange held = spool_->GetContents().held;
+  const SpoolContents contents = spool_->GetContents();
+  const SequenceRange held = contents.held;
   const absl::StatusOr<bool> renewed =
       session_->Check(reported_, clock_.Monotonic() + MasterClient::kAttempt, held);
   drain_unreported_ = session_->HasDrainedEarlier(held);
@@ -269,8 +270,16 @@ void ClientSpool::Check() {
   if (session_->report_failed()) pause = std::min(pause, kReportRetryInterval);
   if (session_->id() != before) pause = {};  // the master has no report for a new session yet
   next_check_ = clock_.Monotonic() + pause;
-  if (renewed.ok() && *renewed) perhaps_twice_ += spool_->GetContents().loaded_records;
+  // An appender may already have delivered its batches under the new session.
+  if (renewed.ok() && *renewed)
+    CountPossibleDuplicates(
+        std::max(contents.loaded_records, spool_->GetContents().loaded_records));
   checked_(session_->id());
+}
+
+void ClientSpool::CountPossibleDuplicates(uint64_t records) {
+  spool_->NoteDuplicates(records);
+  perhaps_twice_ += records;
 }
 
 void ClientSpool::Close() {

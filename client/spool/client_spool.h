@@ -72,6 +72,7 @@ class ClientSpool {
  private:
   ClientSpool(const Clock& clock, Options options);
   void Check();
+  void CountPossibleDuplicates(uint64_t records);
   void CheckLater();
   bool IsCheckDue() const;
   v1::SpoolFill Fill() const;

@@ -30,14 +30,15 @@ absl::Status DeadLetterFiles::Save(InodeId inode, std::string_view bytes) {
   return saved;
 }
 
-void DeadLetterFiles::NoteLoss(std::string_view text) {
+void DeadLetterFiles::Note(const std::string& name, std::string_view text) {
+  LOG(ERROR) << spool_ << ": " << text;
   const std::string line = StrCat(text, "\n");
-  absl::Status noted = Write("lost", line);
+  absl::Status noted = Write(name, line);
   if (HasReason(noted, v1::NO_SPACE) && reserve_.Release()) {
-    noted = Write("lost", line);
+    noted = Write(name, line);
     ReserveSpace();
   }
-  LOG_IF(ERROR, !noted.ok()) << "cannot note the loss of records: " << noted.message();
+  LOG_IF(ERROR, !noted.ok()) << "cannot write refused/" << name << ": " << noted.message();
 }
 
 absl::Status DeadLetterFiles::Write(const std::string& name, std::string_view bytes) {
@@ -58,7 +59,8 @@ absl::Status DeadLetterFiles::Write(const std::string& name, std::string_view by
 
 void DeadLetterFiles::SetSize(const std::string& name, uint64_t bytes) {
   Saved& file = saved_[name];
-  if (name == "lost" && bytes == 0) bytes = 1;  // the disk had no room for the text
+  if ((name == "lost" || name == "duplicates") && bytes == 0)
+    bytes = 1;  // the disk had no room for the text
   bytes_ += bytes - std::exchange(file.bytes, bytes);
   const size_t label = name.rfind(kInodeLabel);
   if (label == std::string::npos) return;

@@ -42,7 +42,9 @@ class DeadLetterFiles {
   absl::Status Save(InodeId inode, std::string_view bytes);
   // Adds a line to the file `lost`. Until an operator removes it, the host counts as one with
   // undelivered records. Logs a failure, because the other records must still be delivered.
-  void NoteLoss(std::string_view text);
+  void NoteLoss(std::string_view text) { Note("lost", text); }
+  // Like NoteLoss, for records that may have been appended twice.
+  void NoteDuplicates(std::string_view text) { Note("duplicates", text); }
   std::string PathOf(InodeId inode) const;
   // Deletes the inode's files durably.
   absl::Status Remove(InodeId inode);
@@ -55,6 +57,7 @@ class DeadLetterFiles {
   uint64_t bytes() const { return bytes_; }
 
  private:
+  void Note(const std::string& name, std::string_view text);
   std::string NameOf(InodeId inode) const;
   void SetSize(const std::string& name, uint64_t bytes);
   std::string Directory() const { return spool_ + "/refused"; }

@@ -170,6 +170,7 @@ absl::StatusOr<std::unique_ptr<SpoolJournal>> SpoolJournal::Open(FileSystem& dis
                                                                  const Options& options,
                                                                  std::vector<Found>& found) {
   std::unique_ptr<SpoolJournal> journal(new SpoolJournal(disk, std::move(directory), options));
+  const spool_format::Extent synced = journal->ReadExtent();
   APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> names, disk.List(journal->directory_));
   std::vector<uint32_t> numbers;
   for (const std::string& name : names)
@@ -186,7 +187,45 @@ absl::StatusOr<std::unique_ptr<SpoolJournal>> SpoolJournal::Open(FileSystem& dis
   for (auto& [number, segment] : segments)
     APPENDFS_RETURN_IF_ERROR(
         journal->Scan(number, std::move(segment), number == numbers.back(), found));
+  const uint64_t present = journal->MeasureExtent(synced.first, synced.last).bytes;
+  // A running client may have deleted segments since a reader has read the extent.
+  if (present < synced.bytes && journal->ReadExtent() == synced)
+    journal->missing_bytes_ = synced.bytes - present;
   return journal;
+}
+
+std::string SpoolJournal::ExtentPath() const {
+  return StrCat(directory_, "/", spool_format::kExtentName);
+}
+
+spool_format::Extent SpoolJournal::ReadExtent() const {
+  return spool_format::DecodeExtent(ReadWholeFile(disk_, ExtentPath()).value_or(""));
+}
+
+spool_format::Extent SpoolJournal::MeasureExtent(uint32_t first, uint32_t last) const {
+  spool_format::Extent extent{.first = first, .last = last};
+  for (const auto& [number, segment] : segments_)
+    if (number >= first && number <= last) extent.bytes += segment.bytes - kSegmentHeaderBytes;
+  return extent;
+}
+
+absl::Status SpoolJournal::WriteExtent() {
+  if (!extent_file_) {
+    APPENDFS_ASSIGN_OR_RETURN(extent_file_,
+                              disk_.Open(ExtentPath(), FileSystem::OpenMode::kCreateOrOpen));
+  }
+  return extent_file_->Write(
+      0, spool_format::EncodeExtent(MeasureExtent(extent_first_, last_number_)));
+}
+
+absl::Status SpoolJournal::ShrinkExtent(uint32_t first) {
+  extent_first_ = first;
+  if (WriteExtent().ok() && extent_file_->Sync().ok()) return absl::OkStatus();
+  // A full disk must still be able to delete segments.
+  extent_file_.reset();
+  if (disk_.Exists(ExtentPath()).value_or(true))
+    APPENDFS_RETURN_IF_ERROR(disk_.Remove(ExtentPath()));
+  return disk_.SyncDirectory(directory_);
 }
 
 // A batch appears twice if compaction had copied it but not yet deleted its old segment. The later
@@ -350,6 +389,7 @@ absl::StatusOr<std::vector<SpoolJournal::Location>> SpoolJournal::Append(
   }
   bytes_ += at - segment.bytes;
   segment.bytes = at;
+  WriteExtent().IgnoreError();  // the records are durable without it
   return locations;
 }
 
@@ -470,8 +510,8 @@ void SpoolJournal::DropDead() {
     const bool written_to = writing_ && oldest->first == segments_.rbegin()->first;
     if (written_to || oldest->second.held > 0) return;
     const std::string path = PathOf(oldest->first);
-    absl::Status status;
-    if (disk_.Exists(path).value_or(true)) status = disk_.Remove(path);
+    absl::Status status = ShrinkExtent(oldest->first + 1);
+    if (status.ok() && disk_.Exists(path).value_or(true)) status = disk_.Remove(path);
     if (status.ok()) status = disk_.SyncDirectory(directory_);
     if (!status.ok()) {
       LOG_EVERY_N(WARNING, 100) << "cannot delete the spool segment " << path << ": "

@@ -69,6 +69,10 @@ class SpoolJournal {
   uint64_t bytes() const { return bytes_; }
   // Returns the size of the corrupt ranges that Open has skipped.
   uint64_t damaged_bytes() const { return damaged_bytes_; }
+  // Returns the size of the synced records that Open has not found, because a segment is missing or
+  // its end is damaged. Every Open finds this loss again until ResetExtent is called.
+  uint64_t missing_bytes() const { return missing_bytes_; }
+  absl::Status ResetExtent() { return ShrinkExtent(oldest()); }
   // Returns the oldest segment, which pins all later ones, or 0 if there is none.
   uint32_t oldest() const { return segments_.empty() ? 0 : segments_.begin()->first; }
   uint32_t newest() const { return last_number_; }
@@ -92,6 +96,13 @@ class SpoolJournal {
   // Turns one batch record into a mark. Returns false if the record cannot be marked.
   absl::StatusOr<bool> MarkInPlace(Location location);
   void DropDead();
+  std::string ExtentPath() const;
+  spool_format::Extent ReadExtent() const;
+  // Returns the extent of the present segments with numbers in this range.
+  spool_format::Extent MeasureExtent(uint32_t first, uint32_t last) const;
+  absl::Status WriteExtent();
+  // Durably stops claiming the segments before `first`.
+  absl::Status ShrinkExtent(uint32_t first);
 
   FileSystem& disk_;
   const std::string directory_;
@@ -103,6 +114,9 @@ class SpoolJournal {
   Sequence segment_tag_;          // random tag of the segment being written
   uint64_t bytes_ = 0;
   uint64_t damaged_bytes_ = 0;
+  uint64_t missing_bytes_ = 0;
+  std::unique_ptr<LocalFile> extent_file_;  // null until it is written
+  uint32_t extent_first_ = 0;               // earlier segments are deleted, or about to be
 };
 
 }  // namespace appendfs

@@ -16,6 +16,7 @@ static_assert(std::endian::native == std::endian::little);
 
 constexpr std::string_view kMagic = "AFSSPOOL";
 constexpr std::string_view kSegmentPrefix = "journal-";
+constexpr size_t kExtentBytes = 20;
 constexpr uint64_t kAnywhere = ~uint64_t{0};
 
 template <class Number>
@@ -28,6 +29,22 @@ Number GetNumber(std::string_view from, size_t at) {
 }
 
 }  // namespace
+
+std::string EncodeExtent(const Extent& extent) {
+  std::string bytes(kExtentBytes, '\0');
+  PutNumber(bytes, 4, extent.first);
+  PutNumber(bytes, 8, extent.last);
+  PutNumber(bytes, 12, extent.bytes);
+  PutNumber(bytes, 0, Crc32c(std::string_view(bytes).substr(4)));
+  return bytes;
+}
+
+Extent DecodeExtent(std::string_view bytes) {
+  if (bytes.size() != kExtentBytes || GetNumber<uint32_t>(bytes, 0) != Crc32c(bytes.substr(4)))
+    return {};
+  return {GetNumber<uint32_t>(bytes, 4), GetNumber<uint32_t>(bytes, 8),
+          GetNumber<uint64_t>(bytes, 12)};
+}
 
 std::string SegmentHeader(uint32_t version) {
   std::string header(kSegmentHeaderBytes, '\0');

@@ -17,6 +17,7 @@ namespace appendfs {
 //     lock                     held by the client that uses the spool
 //     spool                    the spool's identity (spool_identity.h)
 //     journal-0000000000000001 segments; the highest number is being written
+//     extent                   how much of the journal has been synced
 //     paths                    of the files that have batches here (spooled_paths.h)
 //     names, pending           only with the option `offline` (client/offline/offline_format.h)
 //     refused/PATH.inode-17    records that could not be appended, concatenated
@@ -50,6 +51,13 @@ namespace appendfs {
 // Anywhere else it is corruption, and recovery searches for the start of the next write. Instead of
 // a sequence, these marks carry a random tag chosen per segment, so that no payload can be mistaken
 // for the start of a write. Journals of earlier releases have no such marks.
+//
+//   extent   0 CRC32C of the 16 bytes that follow   4 first segment   8 last segment
+//           12 total size of the records in these segments
+//
+// The extent distinguishes a torn write from synced records that the disk has lost. It never claims
+// too much: it grows after a write is synced, and shrinks durably before a segment is deleted. Its
+// growth is not synced, which would double the cost of an fsync.
 namespace spool_format {
 
 inline constexpr uint32_t kBaseVersion = 1;
@@ -69,6 +77,16 @@ struct Record {
   InodeId moved_to;  // set only in a move
   uint32_t span_ms = 0;
 };
+
+struct Extent {
+  uint32_t first = 0, last = 0;
+  uint64_t bytes = 0;
+  friend bool operator==(const Extent&, const Extent&) = default;
+};
+inline constexpr char kExtentName[] = "extent";
+std::string EncodeExtent(const Extent& extent);
+// Returns an empty extent if `bytes` are not valid.
+Extent DecodeExtent(std::string_view bytes);
 
 std::string SegmentHeader(uint32_t version = kBaseVersion);
 // Returns OK if the segment can be read, NOT_READY if its header was never completely written, and

@@ -268,6 +268,21 @@ void Spool::Recount() {
   });
 }
 
+void Spool::NoteDuplicates(uint64_t records) {
+  const auto is_done = std::make_shared<PendingAnswer<bool>>();
+  {
+    absl::MutexLock lock(&mutex_);
+    if (stopped_ || records == 0) return;
+    thread_.Post([this, records, is_done] {
+      core_->NoteDuplicates(records);
+      absl::MutexLock lock(&mutex_);
+      contents_ = core_->GetContents();
+      is_done->Set(true);
+    });
+  }
+  is_done->Take().IgnoreError();
+}
+
 void Spool::Expedite() {
   absl::MutexLock lock(&mutex_);
   urgent_ = true;

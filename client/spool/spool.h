@@ -103,6 +103,8 @@ class Spool {
   absl::Status Drop(std::vector<SpoolBacklog>& logs, Duration timeout);
   // Measures the directory and the disk again, because others may have changed them.
   void Recount();
+  // Leaves a note in refused/ that so many records are sent again under a new session. Blocks.
+  void NoteDuplicates(uint64_t records);
   // Writes pending batches now, because a caller is waiting for them to become durable.
   void Expedite();
 

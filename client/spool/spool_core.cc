@@ -83,10 +83,14 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
   std::vector<SpoolJournal::Found> found;
   APPENDFS_ASSIGN_OR_RETURN(core->journal_, SpoolJournal::Open(disk, std::move(directory),
                                                                {options.segment_bytes}, found));
+  // The note comes first, because the next two steps delete the evidence.
+  if (const uint64_t damaged = core->journal_->damaged_bytes() + core->journal_->missing_bytes();
+      damaged != 0)
+    core->refused_.NoteLoss(StrCat(
+        damaged,
+        " bytes of the journal are damaged or missing: undelivered records in them are lost"));
+  core->journal_->ResetExtent().IgnoreError();  // a read-only disk must still deliver
   core->Recover(std::move(found));
-  if (const uint64_t damaged = core->journal_->damaged_bytes(); damaged != 0)
-    core->refused_.NoteLoss(
-        StrCat(damaged, " bytes of the journal are damaged: undelivered records in them are lost"));
   APPENDFS_RETURN_IF_ERROR(
       core->locks_.Load([&core](InodeId inode) { return core->queues_.contains(inode); }));
   core->Recount();
@@ -242,6 +246,17 @@ absl::Status SpoolCore::Erase(InodeId inode) {
   journal_->End();
   erase_through_ = journal_->newest();
   return refused_.Remove(inode);
+}
+
+void SpoolCore::NoteDuplicates(uint64_t records) {
+  std::string text =
+      StrCat("up to ", records,
+             " records may have been appended twice, because the spool lost its session after "
+             "end-spool, a restore or a new identity; check these logs:");
+  for (const auto& [inode, queue] : queues_)
+    if (!IsProvisional(inode))
+      text += StrCat(" inode ", inode, " (", refused_.paths().NameOf(inode), ")");
+  refused_.NoteDuplicates(text);
 }
 
 void SpoolCore::Recount() {

@@ -112,6 +112,8 @@ class SpoolCore {
   // Deletes the file's records in refused/, and starts to replace all segments of the journal, so
   // that no dropped or delivered batch remains in them.
   absl::Status Erase(InodeId inode);
+  // Leaves a note in refused/ that names the files whose batches may be appended twice.
+  void NoteDuplicates(uint64_t records);
   // Measures the files that other components or an operator may have changed.
   void Recount();
   Output Work(Duration now);

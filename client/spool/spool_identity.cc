@@ -4,6 +4,7 @@
 #include <sstream>
 #include <utility>
 
+#include "client/spool/journal_format.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -11,6 +12,7 @@ namespace {
 
 constexpr int kIdentityVersion = 2;
 constexpr size_t kIdentityBytes = 512;  // the identity file is padded to one sector
+constexpr std::string_view kExtentLine = "\nextent 1";
 
 constexpr uint64_t kSecondsUntil2025 = 1'735'689'600;
 // The last minute that is used as a generation, in the year 2054. A clock that is further ahead is
@@ -47,8 +49,16 @@ absl::StatusOr<std::unique_ptr<SpoolIdentity>> SpoolIdentity::Take(FileSystem& d
         StrCat(directory, " is the spool of cluster ", identity->cluster_uuid_, ", not of ",
                cluster_uuid,
                ": use a separate spool directory for each cluster (option spool=DIR)"));
+  const std::string extent = StrCat(directory, "/", spool_format::kExtentName);
+  if (!MaintainsExtent(disk, directory) && disk.Remove(extent).ok())
+    APPENDFS_RETURN_IF_ERROR(disk.SyncDirectory(directory));
   APPENDFS_RETURN_IF_ERROR(identity->BeginGeneration(MinutesSince2025(clock)));
   return identity;
+}
+
+bool SpoolIdentity::MaintainsExtent(FileSystem& disk, const std::string& directory) {
+  const absl::StatusOr<std::string> text = ReadWholeFile(disk, directory + "/spool");
+  return !text.ok() || text->find(kExtentLine) != std::string::npos;
 }
 
 absl::Status SpoolIdentity::BeginGeneration(uint64_t minute) {
@@ -127,6 +137,7 @@ std::string SpoolIdentity::ToText() const {
     if (count != 0 && (client == sessions_.client ||
                        std::ranges::count(sessions_.earlier, client, &Earlier::client) != 0))
       text += StrCat("\nreports ", client, " ", count);
+  text += kExtentLine;
   text.resize(std::max(text.size(), kIdentityBytes - 1), ' ');
   return text + '\n';
 }
@@ -143,6 +154,7 @@ absl::Status SpoolIdentity::Overwrite(std::string text) {
   APPENDFS_ASSIGN_OR_RETURN(const auto file, disk_.Open(path_, FileSystem::OpenMode::kReadWrite));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
   // Files written by earlier releases have no padding.
+  if (size < kIdentityBytes) text.erase(text.rfind(kExtentLine), kExtentLine.size());
   if (text.find_last_not_of(" \n") >= size || size > kIdentityBytes)
     return MakeError(v1::NO_SPACE, StrCat("write ", path_, ": the disk is full"));
   text.resize(size, ' ');

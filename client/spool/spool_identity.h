@@ -23,6 +23,7 @@ namespace appendfs {
 //   owner 16 LOCATION  the process that the master accepted as its owner, and where that ran
 //   earlier 4 12 0     batches up to generation 4 belong to client 12; 1 at the end: disputed
 //   reports 17 40      client 17 has reported 40 times; older releases ignore this line
+//   extent 1           the file `extent` is up to date; older releases drop this line
 //
 // The file is padded with spaces so that it can be overwritten in place when the disk is full.
 // Generations follow the wall clock in minutes, so a host that is rolled back to a snapshot does
@@ -49,6 +50,10 @@ class SpoolIdentity {
                                                              const std::string& directory,
                                                              const std::string& cluster_uuid,
                                                              const Clock& clock);
+
+  // Returns false if the directory was last used by a release that deletes segments without
+  // updating the journal's extent (journal_format.h).
+  static bool MaintainsExtent(FileSystem& disk, const std::string& directory);
 
   ClientId client() const { return sessions_.client; }
   const Sessions& sessions() const { return sessions_; }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/spool/journal.h"
+#include "client/spool/spool_identity.h"
 #include "client/spool/spooled_paths.h"
 #include "common/os/file_system.h"
 #include "common/str_cat.h"
@@ -54,6 +55,8 @@ absl::StatusOr<SpoolReader> SpoolReader::Open(FileSystem& disk, const std::strin
   std::vector<SpoolJournal::Found> found;
   APPENDFS_ASSIGN_OR_RETURN(reader.snapshot_->journal, OpenJournalToRead(disk, directory, found));
   reader.damaged_bytes_ = reader.snapshot_->journal->damaged_bytes();
+  if (SpoolIdentity::MaintainsExtent(disk, directory))
+    reader.damaged_bytes_ += reader.snapshot_->journal->missing_bytes();
   for (const SpoolJournal::Found& batch : SpoolJournal::PendingBatches(std::move(found)))
     reader.snapshot_->batches[batch.record.inode].push_back(batch);
   const SpooledPaths paths(disk, directory);

@@ -134,7 +134,8 @@ std::vector<std::string> SpoolSegmentSeeds() {
       journal->Hold(journal->Append(write).value().front());
     std::string& seed = seeds.emplace_back();
     const std::vector<std::string> names = fs.List(kSpoolDirectory).value();
-    for (const std::string& name : names) seed += ReadWholeFile(fs, SpoolFile(name)).value();
+    for (const std::string& name : names)
+      if (spool_format::SegmentNumber(name)) seed += ReadWholeFile(fs, SpoolFile(name)).value();
   }
   return seeds;
 }

@@ -329,6 +329,33 @@ TEST_F(SpoolCoreTest, DamagedRecord_OnlyItsBatchIsLost) {
   }
 }
 
+TEST_F(SpoolCoreTest, SyncedRecordsAreMissing_TheLossIsNotedOnce) {
+  for (const std::string_view damage : {"flipped", "truncated", "last segment", "first segment"}) {
+    SCOPED_TRACE(damage);
+    for (uint64_t i = 1; i <= 8; ++i) {
+      Put(5, i, BytesOf(i, 300));
+      Work();
+    }
+    const std::string batch = BytesOf(damage == "first segment" ? 1 : 8, 300);
+    const std::string path = SegmentWith(batch);
+    const uint64_t offset = OffsetOf(batch, path);
+    if (damage == "flipped") {
+      ASSERT_TRUE(disk_.FlipBit(path, offset + 70, 3).ok());
+    } else if (damage == "truncated") {
+      ASSERT_TRUE(
+          disk_.Open(path, FileSystem::OpenMode::kReadWrite).value()->Truncate(offset).ok());
+    } else {
+      ASSERT_TRUE(disk_.Remove(path).ok());
+    }
+    Restart(/*power=*/false);
+    EXPECT_TRUE(disk_.Remove("/spool/refused/lost").ok());
+    Restart(/*power=*/false);
+    EXPECT_EQ(core_->GetContents().refused_bytes, 0u);
+    Done(5, 8);
+    Work();
+  }
+}
+
 // A batch's payload is itself a journal of another spool.
 TEST_F(SpoolCoreTest, CopiedJournalInADamagedBatch_IsNotTakenForRecords) {
   ASSERT_TRUE(disk_.MakeDirectory("/other").ok());
@@ -475,6 +502,7 @@ TEST_F(SpoolCoreTest, AnyCrashes_NothingDurableIsLostAndOrderIsKept) {
         if (random() % 2 == 0)
           disk_.FailPowerAfter(1 + random() % 4), Put(inode, next++, "late"), Work();
         Restart(/*power=*/true);
+        ASSERT_EQ(core_->GetContents().refused_bytes, 0u) << "a torn write is not a loss";
         for (auto& [file, sequences] : waits) {
           auto at = sequences.begin();
           for (const std::string& one : loaded_[file]) {

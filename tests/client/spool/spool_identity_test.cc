@@ -102,6 +102,17 @@ TEST_F(SpoolIdentityTest, FullDiskWithTheFileOfAnEarlierRelease_IsTakenWhileItsL
   EXPECT_EQ((*Take("a"))->client(), ClientId(17));
 }
 
+TEST_F(SpoolIdentityTest, UsedByAnOlderRelease_TheStaleExtentIsRemoved) {
+  ASSERT_TRUE(Take("a").ok());
+  ASSERT_TRUE(ReplaceFile(disk_, "/spool/extent", "any").ok());
+  ASSERT_TRUE(Take("a").ok());
+  EXPECT_TRUE(disk_.Exists("/spool/extent").value());
+  const std::string older = "appendfs spool 1\ncluster a\ngeneration 98\nclient 17\n";
+  ASSERT_TRUE(ReplaceFile(disk_, "/spool/spool", older).ok());
+  ASSERT_TRUE(Take("a").ok());
+  EXPECT_FALSE(disk_.Exists("/spool/extent").value());
+}
+
 // With 2^24 generations the 64 bits of a sequence number are used up.
 TEST_F(SpoolIdentityTest, GenerationOutOfRange_IsRefusedAndLeftAsItIs) {
   ASSERT_TRUE(Take("a").ok());
