@@ -55,6 +55,13 @@ absl::StatusOr<std::string> ToRecover(const std::string& value) {
   return record.SerializeAsString();
 }
 
+// A restore keeps these sessions, so that chunks still deduplicate the batches that were in flight,
+// and the leader names the hosts that do not return.
+bool IsSpoolSession(const std::string& value) {
+  v1::SessionRecord record;
+  return record.ParseFromString(value) && record.spool();
+}
+
 absl::Status SkipIdsAhead(KeyValueTransaction& tables) {
   for (std::string_view key :
        {layout::kAppliedIndexKey, layout::kIncarnationKey, layout::kNextInodeKey,
@@ -145,10 +152,11 @@ absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const Back
   Overlay settings(&tables);
   auto take = [&](const v1::BackupFrame& frame) -> absl::Status {
     APPENDFS_ASSIGN_OR_RETURN(Table table, TableNamed(frame.table()));
-    if (table == Table::kSessions || table == Table::kResults) return absl::OkStatus();
+    if (table == Table::kResults) return absl::OkStatus();
     Overlay changes(&tables);
     for (int i = 0; i < frame.keys_size(); ++i) {
       std::string value = frame.values(i);
+      if (table == Table::kSessions && !IsSpoolSession(value)) continue;
       if (table == Table::kChunks) {
         APPENDFS_ASSIGN_OR_RETURN(value, ToRecover(value));
       }
