@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <optional>
 #include <sstream>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,7 @@
 #include "common/os/run_program.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
+#include "common/util/address_list.h"
 
 namespace appendfs::cli {
 namespace {
@@ -77,20 +79,26 @@ absl::StatusOr<Fstab> OpenFstab() {
   }
 }
 
+struct FstabLine {
+  std::string source, options;
+};
+
 // Fails if the mount point has a line for another type of filesystem.
-absl::StatusOr<bool> HasAppendfsLine(const Fstab& fstab, const std::string& mount_point) {
+absl::StatusOr<std::optional<FstabLine>> FindAppendfsLine(const Fstab& fstab,
+                                                          const std::string& mount_point) {
   std::istringstream lines(fstab.text);
   for (std::string line; std::getline(lines, line);) {
-    std::string source, target, type;
-    std::istringstream(line) >> source >> target >> type;
+    std::string source, target, type, options;
+    std::istringstream(line) >> source >> target >> type >> options;
     if (source.starts_with('#') || !target.starts_with('/') ||
         NormalMountPoint(UnescapeMountField(target)) != mount_point)
       continue;
-    if (type == "appendfs" || type == "fuse.appendfs") return true;
+    if (type == "appendfs" || type == "fuse.appendfs")
+      return FstabLine{UnescapeMountField(source), options};
     return MakeError(v1::ENTRY_EXISTS, StrCat(kFstab, " already mounts ", type, " on ", mount_point,
                                               ": remove that line, or choose another directory"));
   }
-  return false;
+  return std::nullopt;
 }
 
 // Appends instead of replacing the file, which keeps its owner, mode and security label.
@@ -135,6 +143,26 @@ absl::Status CheckIsLoggerOf(const std::string& cluster_uuid, const std::string&
                           ": unmount it, check its line in ", kFstab, ", and mount it again"));
 }
 
+// The running mount may have been made by hand, but the next boot uses the line.
+absl::Status CheckKeptLine(const FstabLine& line, const std::string& masters,
+                           const std::string& mount_point) {
+  APPENDFS_ASSIGN_OR_RETURN(const MountEntry mount, FindMountAt(mount_point));
+  const auto masters_in = [](const std::string& source) {
+    return SplitAddressList(source.substr(0, source.find('/')));
+  };
+  std::string problem;
+  if (!HaveCommonAddress(masters_in(line.source),
+                         MergeAddresses(masters_in(mount.source), SplitAddressList(masters))))
+    problem = StrCat("names ", line.source, " instead of ", masters);
+  else if (StrCat(",", line.options, ",").find(",logger,") == std::string::npos)
+    problem = "lacks the option logger";
+  else
+    return absl::OkStatus();
+  return MakeError(v1::ENTRY_EXISTS,
+                   StrCat("the host has joined, but the line for ", mount_point, " in ", kFstab,
+                          " ", problem, ": correct it before the next boot"));
+}
+
 }  // namespace
 
 absl::StatusOr<StartedServer> StartInvitedServer(const JoinToken& token, Duration timeout) {
@@ -154,8 +182,10 @@ absl::StatusOr<StartedServer> StartInvitedServer(const JoinToken& token, Duratio
   if (RunProgram({"systemctl", "--quiet", "is-active", unit}).ok())
     return MakeError(v1::ENTRY_EXISTS, StrCat(unit, " is already running: to give it a new token, ",
                                               "run 'systemctl stop ", unit, "' first"));
-  // The server would retry a name that does not resolve, and report that only in its log.
+  // The server would retry an unknown host name or an expired token, and report that only in its
+  // log.
   APPENDFS_ASSIGN_OR_RETURN(const std::string cluster_uuid, FindInvitingCluster(token, timeout));
+  APPENDFS_RETURN_IF_ERROR(CheckJoinToken(token, timeout));
 
   APPENDFS_RETURN_IF_ERROR(SaveServerToken(token, program));
   if (!RunProgram({"systemctl", "--quiet", "enable", unit}).ok())
@@ -173,8 +203,13 @@ absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1:
   if (geteuid() != 0) return MakeError(v1::NOT_PERMITTED, "--mount needs root");
   std::string mount_point = NormalMountPoint(directory);
   APPENDFS_ASSIGN_OR_RETURN(const Fstab fstab, OpenFstab());
-  APPENDFS_RETURN_IF_ERROR(HasAppendfsLine(fstab, mount_point).status());
+  APPENDFS_RETURN_IF_ERROR(FindAppendfsLine(fstab, mount_point).status());
   APPENDFS_ASSIGN_OR_RETURN(const bool is_mounted, HasAppendfsMount(mount_point));
+  // A covered filesystem cannot be write-protected, and systemd does not mount over a visible one.
+  if (HasForeignMount(mount_point) && (is_mounted || IsSystemdRunning()))
+    return MakeError(v1::ENTRY_EXISTS,
+                     StrCat("another filesystem is mounted on ", mount_point,
+                            ": unmount everything there, or choose another directory"));
   if (is_mounted) return mount_point;
 
   std::error_code error;
@@ -212,8 +247,9 @@ absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
                                                const std::string& masters,
                                                const std::string& mount_point) {
   APPENDFS_ASSIGN_OR_RETURN(const Fstab fstab, OpenFstab());
-  APPENDFS_ASSIGN_OR_RETURN(const bool had_line, HasAppendfsLine(fstab, mount_point));
-  if (!had_line) APPENDFS_RETURN_IF_ERROR(AddLoggerLine(fstab, masters, mount_point));
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<FstabLine> kept,
+                            FindAppendfsLine(fstab, mount_point));
+  if (!kept) APPENDFS_RETURN_IF_ERROR(AddLoggerLine(fstab, masters, mount_point));
   if (IsSystemdRunning()) APPENDFS_RETURN_IF_ERROR(RunProgram({"systemctl", "daemon-reload"}));
   APPENDFS_ASSIGN_OR_RETURN(const bool was_mounted, HasAppendfsMount(mount_point));
   if (!was_mounted && !MountFromFstab(mount_point).ok())
@@ -221,8 +257,9 @@ absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
                      StrCat("the host has joined and ", kFstab, " has its line, but the mount has ",
                             "failed: run 'mount ", mount_point, "' to retry and see the cause"));
   APPENDFS_RETURN_IF_ERROR(CheckIsLoggerOf(cluster_uuid, mount_point));
+  if (kept) APPENDFS_RETURN_IF_ERROR(CheckKeptLine(*kept, masters, mount_point));
   return StrCat(mount_point, was_mounted ? " was already mounted; " : " is mounted; ",
-                had_line ? "kept its line in " : "added it to ", kFstab);
+                kept ? "kept its line in " : "added it to ", kFstab);
 }
 
 }  // namespace appendfs::cli

@@ -14,8 +14,8 @@ struct StartedServer {
 };
 
 // Enables and starts the packaged master or chunkserver, depending on the token's role. The server
-// redeems the token, because only it knows its data directories. Nothing is changed unless a master
-// responds within `timeout`.
+// redeems the token, because only it knows its data directories. Nothing is changed unless the
+// leader confirms the token within `timeout`.
 absl::StatusOr<StartedServer> StartInvitedServer(const JoinToken& token, Duration timeout);
 
 // Creates the mount point and returns its canonical path. Call it before the join, so that a local
@@ -27,7 +27,7 @@ absl::Status ProtectMountPoint(const std::string& mount_point);
 
 // Adds a line with the option `logger` to /etc/fstab, and mounts it. An existing line or mount is
 // kept, so that a host can enrol again with the same command. Returns a description of what it did.
-// Fails if the resulting mount is of another cluster, or has no spool.
+// Fails if the line or the mount is for another cluster, or lacks `logger`.
 absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
                                                const std::string& masters,
                                                const std::string& mount_point);

@@ -146,15 +146,16 @@ absl::Status JoinError(const JoinToken& token, const absl::Status& why) {
 }
 
 // Sets `was_too_slow` if a master accepted the connection, but did not respond in time.
-absl::StatusOr<StoredIdentity> JoinWithKey(const JoinToken& token, const std::string& name,
-                                           const NewKey& key, const std::string& cluster_uuid,
-                                           Duration timeout, bool& was_too_slow) {
+absl::StatusOr<v1::JoinAnswer> SendJoinToLeader(const JoinToken& token, const std::string& name,
+                                                const std::string& public_key,
+                                                const std::string& cluster_uuid, Duration timeout,
+                                                bool& was_too_slow) {
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<const TlsContext> context,
                             TlsContext::ForJoining(token.authority));
   v1::JoinCall call;
   *call.mutable_version() = OurProtocol();
   call.set_secret(token.secret);
-  call.set_public_key(key.public_der);
+  call.set_public_key(public_key);
   call.set_name(name);
 
   IoThreads threads("join");
@@ -172,7 +173,7 @@ absl::StatusOr<StoredIdentity> JoinWithKey(const JoinToken& token, const std::st
       if (!tried.insert(masters.front()).second) continue;
       const auto answer = SendJoinRequest(threads, masters.front(), context, call, cluster_uuid,
                                           std::min(left, attempt_timeout.Get()));
-      if (answer.ok() && !answer->has_refusal()) return MakeStoredIdentity(token, key, *answer);
+      if (answer.ok() && !answer->has_refusal()) return *answer;
       last = answer.ok() ? FromProto(answer->refusal()) : answer.status();
       if (!answer.ok() && HasReason(last, v1::ACCESS_DENIED)) last = WrongCaError(last);
       should_retry |= IsTransient(last);
@@ -213,8 +214,10 @@ absl::StatusOr<StoredIdentity> ClusterJoiner::Join(const JoinToken& token, const
     timeout = std::max(timeout, timeout_->Get());
   }
   bool was_too_slow = false;
+  const absl::StatusOr<v1::JoinAnswer> answer =
+      SendJoinToLeader(token, name, key.public_der, required.cluster_uuid, timeout, was_too_slow);
   absl::StatusOr<StoredIdentity> joined =
-      JoinWithKey(token, name, key, required.cluster_uuid, timeout, was_too_slow);
+      answer.ok() ? MakeStoredIdentity(token, key, *answer) : answer.status();
   {
     absl::MutexLock lock(&mutex_);
     if (!joined.ok()) {
@@ -245,6 +248,14 @@ absl::StatusOr<std::string> FindInvitingCluster(const JoinToken& token, Duration
     last = peer.status();
   }
   return JoinError(token, last);
+}
+
+absl::Status CheckJoinToken(const JoinToken& token, Duration timeout) {
+  bool was_too_slow = false;
+  const absl::Status checked = SendJoinToLeader(token, /*name=*/"", /*public_key=*/"",
+                                                /*cluster_uuid=*/"", timeout, was_too_slow)
+                                   .status();
+  return HasReason(checked, v1::INVALID) ? absl::OkStatus() : checked;
 }
 
 absl::StatusOr<StoredIdentity> Join(const JoinToken& token, const std::string& name,

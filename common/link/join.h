@@ -43,6 +43,10 @@ class ClusterJoiner {
 // master that responds. Does not send the secret. Returns the same errors as Join.
 absl::StatusOr<std::string> FindInvitingCluster(const JoinToken& token, Duration timeout);
 
+// Asks the leader whether a join token is valid, without using it up. Returns the same errors as
+// Join, and OK if the leader is too old to check it.
+absl::Status CheckJoinToken(const JoinToken& token, Duration timeout);
+
 // Joins a cluster with a join token: generates a key and has the leader sign a certificate for it.
 // `name` is the requested name of the identity. The secret is sent only to a master with a
 // certificate from the CA that the token names. Blocks for at most `timeout`. Returns ACCESS_DENIED

@@ -83,6 +83,18 @@ std::optional<MountEntry> FindMount(const std::vector<MountEntry>& table,
   return std::nullopt;
 }
 
+bool HasForeignMount(std::string_view mountpoint) {
+  std::ifstream lines(kMounts);
+  for (std::string line; std::getline(lines, line);) {
+    const std::vector<std::string> fields = absl::StrSplit(line, ' ');
+    const auto dash = std::find(fields.begin(), fields.end(), "-");
+    if (fields.size() < 6 || fields.end() - dash < 4) continue;
+    if (UnescapeMountField(fields[4]) == mountpoint && dash[1] != kType && dash[1] != "autofs")
+      return true;
+  }
+  return false;
+}
+
 std::string RunDirectory(uid_t owner) {
   if (const char* chosen = std::getenv("APPENDFS_RUN_DIR"); chosen != nullptr && *chosen != 0)
     return chosen;

@@ -34,6 +34,9 @@ absl::StatusOr<std::vector<MountEntry>> ReadMountTable();
 // Returns the topmost mount at this absolute path, if it is an AppendFS mount.
 std::optional<MountEntry> FindMount(const std::vector<MountEntry>& table,
                                     std::string_view mountpoint);
+// Returns true if another type of filesystem is mounted at this absolute path, even if it is
+// hidden. An automount point does not count.
+bool HasForeignMount(std::string_view mountpoint);
 
 // Returns the directory for the control sockets of a user's mounts. This is $APPENDFS_RUN_DIR if
 // set. Otherwise it is /run/appendfs for root, and $XDG_RUNTIME_DIR/appendfs for other users

@@ -18,6 +18,9 @@
 namespace appendfs {
 
 void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done done) {
+  const bool only_checks = call.public_key().empty() && call.name().empty();
+  const absl::Status valid = only_checks ? CheckUnexpired(call.secret()) : CheckCall(call);
+  if (only_checks && valid.ok()) return std::move(done)(v1::JoinAnswer());
   auto answer = [this, address, received_ns = context_.clock.WallNanos(),
                  done = std::move(done)](absl::StatusOr<v1::MetaResult> joined) mutable {
     const std::string description =
@@ -43,7 +46,7 @@ void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done
                                              ", invited by ", joined->identity().invited_by()));
     std::move(done)(Sign(joined->identity_number(), joined->identity()));
   };
-  if (absl::Status valid = CheckCall(call); !valid.ok()) return answer(valid);
+  if (!valid.ok()) return answer(valid);
   v1::MetaOp op;
   v1::JoinOp& join = *op.mutable_join();
   join.set_secret_hash(Sha256(call.secret()));
@@ -72,6 +75,17 @@ absl::Status Enrollment::CheckCall(const v1::JoinCall& call) const {
   trial.set_name(call.name());
   trial.set_public_key(call.public_key());
   return Sign(1, trial).status();
+}
+
+absl::Status Enrollment::CheckUnexpired(const std::string& secret) const {
+  const auto passed_ms =
+      static_cast<uint64_t>(invitations_.SinceAged() / std::chrono::milliseconds(1));
+  APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*log_.Snapshot()));
+  const std::string hash = Sha256(secret);
+  for (const auto& [number, invitation] : invitations)
+    if (invitation.secret_hash() == hash && invitation.left_ms() > passed_ms)
+      return absl::OkStatus();
+  return NoSuchInvitation();
 }
 
 // Checks the secret against a snapshot, so that guesses by unauthenticated peers cannot fill the

@@ -24,6 +24,8 @@ class Enrollment {
 
  private:
   absl::Status CheckCall(const v1::JoinCall& call) const;
+  // Checks that a join token is valid, without using it.
+  absl::Status CheckUnexpired(const std::string& secret) const;
   // Returns the name that the join token prescribes, which may be empty.
   absl::StatusOr<std::string> CheckSecret(const v1::JoinOp& join);
   absl::StatusOr<v1::JoinAnswer> Sign(uint64_t number, const v1::IdentityRecord& identity) const;

@@ -59,7 +59,7 @@ def await_ok(machines: Machines) -> None:
 @pytest.fixture(scope="module")
 def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
     names = [*MASTERS, *SERVERS, *WEBS]
-    later = ["spare", "guarded", "ramfs", "image", "auto1", "auto2", "auto3"]
+    later = ["spare", "guarded", "manual", "ramfs", "image", "auto1", "auto2", "auto3"]
     with machines_named(names + later, tmp_path_factory.mktemp("machines")) as made:
         for name in names:
             made.start(name)
@@ -122,6 +122,8 @@ def test_mistake_does_not_use_up_the_token(machines: Machines) -> None:
     host, before = machines.start("spare"), "# /x /srv/a\\040b ext4\nnone /srv/other tmpfs noauto"
     host.shell("cat >/etc/fstab; mkdir -p /srv/full; touch /srv/full/app.log", input=before)
     mount, server = (ask(machines, f"admin invite {role}") for role in ("mount", "server"))
+    expired = ask(machines, "admin invite server --for 1s")
+    wait_until(lambda: ask(machines, "admin invites --json").count('"server"') == 1)
     as_user = "setpriv --reuid www-data env HOME=/tmp"
     for machine, command, given, message in (
         (host, "appendfs join --mount /srv/full", mount, "is not empty"),
@@ -130,6 +132,7 @@ def test_mistake_does_not_use_up_the_token(machines: Machines) -> None:
         (host, f"{as_user} appendfs join --mount /tmp/new", mount, "needs root"),
         (host, "appendfs join --mount /srv/new", server, "invite mount"),
         (host, "appendfs join --start", mount, "invite server"),
+        (host, "appendfs join --start", expired, "expired"),
         (host, "appendfs join --start", "", "standard input"),
         (machines["s1"], "appendfs join --start", server, "already running"),
     ):
@@ -182,6 +185,28 @@ def test_write_to_an_unmounted_mount_point_fails(machines: Machines) -> None:
     assert UNPROTECTED not in join_and_mount(machines, host, "/mnt/crashed")
     assert "not permitted" in error_while_unmounted(host, "/mnt/crashed")
     host.shell("appendfs umount /mnt/logs")  # or the cluster would report a silent spool
+    host.cut_power()
+
+
+def test_mount_by_hand_hides_no_mistake(machines: Machines) -> None:
+    def refusal(point: str) -> str:
+        given = ask(machines, "admin invite mount")
+        result = host.shell(f"appendfs join --mount {point}", input=given, check=False)
+        assert result.returncode, result
+        return result.stderr
+
+    host = machines.start("manual")
+    host.shell("appendfs join", input=ask(machines, "admin invite mount"))
+    host.shell("mkdir -p /mnt/logs /mnt/stacked; mount -t tmpfs none /mnt/stacked")
+    host.shell("mount -t appendfs -o connect_timeout=1m m1:9400 /mnt/stacked")
+    assert "another filesystem" in refusal("/mnt/stacked")
+    host.shell("mount -t appendfs -o logger,connect_timeout=1m m1:9400 /mnt/logs")
+    for source, options, message in (
+        ("spare:9400", "logger", "names spare:9400"), ("m1:9400", "rw", "lacks the option logger"),
+    ):
+        host.shell("cat >/etc/fstab", input=f"{source} /mnt/logs appendfs _netdev,{options}\n")
+        assert message in refusal("/mnt/logs")
+    host.shell("appendfs umount /mnt/logs")
     host.cut_power()
 
 
