@@ -50,6 +50,7 @@ struct MountLocation {
   std::string mountpoint;  // the mount point's path within the mount namespace
   pid_t pid = 0;           // a process in the mount namespace; 0 for this process's namespace
   std::string command;     // command name of the process `pid`
+  bool is_writable = true;
 };
 
 namespace fs = std::filesystem;
@@ -70,7 +71,8 @@ void AddLocations(const MountEntry& mount, const fs::path& process, pid_t pid,
                   std::vector<MountLocation>& locations) {
   for (const MountEntry& other : ParseMountTable(TextOf(process / "mountinfo"))) {
     if (other.device != mount.device || other.source != mount.source) continue;
-    MountLocation location{.mountpoint = other.mountpoint, .pid = pid};
+    MountLocation location{
+        .mountpoint = other.mountpoint, .pid = pid, .is_writable = other.options.starts_with("rw")};
     if (pid != 0) std::getline(std::istringstream(TextOf(process / "comm")), location.command);
     locations.push_back(std::move(location));
   }
@@ -102,6 +104,10 @@ std::string Describe(const std::vector<MountLocation>& locations) {
     if (location.pid != 0) text += StrCat(" of ", location.command, " (pid ", location.pid, ")");
   }
   return text;
+}
+
+milliseconds MillisecondsSince(Duration begun) {
+  return std::chrono::duration_cast<milliseconds>(SystemClock().Monotonic() - begun);
 }
 
 // Returns true if the process exits within `timeout`.
@@ -213,8 +219,13 @@ MountReport AwaitDraining(MountReport report) {
   return report;
 }
 
-// Fails with NOT_PERMITTED, and changes nothing, if the mount is in use.
-absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report) {
+bool IsAnyWritable(const std::vector<MountLocation>& locations) {
+  return std::ranges::any_of(locations, &MountLocation::is_writable);
+}
+
+// Fails with NOT_PERMITTED, and changes nothing, if the mount is in use. Waits for up to `timeout`
+// until no other location accepts writes.
+absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report, milliseconds timeout = {}) {
   const MountEntry& mount = report.mount;
   if (report.state == MountState::kDead) {
     APPENDFS_ASSIGN_OR_RETURN(Unmounted done,
@@ -231,7 +242,10 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report) {
     done.left->doubt = UndeliveredOf(report).doubt;
   APPENDFS_RETURN_IF_ERROR(Detach(mount.mountpoint, /*lazy=*/false));
   if (!report.stats || daemon.get() < 0) return done;
-  APPENDFS_ASSIGN_OR_RETURN(done.locations, AwaitDurable(mount, daemon, pid));
+  const Duration begun = SystemClock().Monotonic();
+  do {
+    APPENDFS_ASSIGN_OR_RETURN(done.locations, AwaitDurable(mount, daemon, pid));
+  } while (IsAnyWritable(done.locations) && MillisecondsSince(begun) < timeout);
   if (done.locations.empty()) {
     done.left = FindAfterExit(mount.owner, *report.stats);
     return done;
@@ -260,14 +274,16 @@ absl::Status CheckUnusedElsewhere(const MountReport& report) {
 absl::StatusOr<Unmounted> UnmountWhenDelivered(const MountEntry& mount, milliseconds timeout) {
   const Duration begun = SystemClock().Monotonic();
   for (;; std::this_thread::sleep_for(kExitPollInterval)) {
-    const bool is_last =
-        std::chrono::duration_cast<milliseconds>(SystemClock().Monotonic() - begun) >= timeout;
+    const bool is_last = MillisecondsSince(begun) >= timeout;
     const MountReport report = ReportMount(mount, kDaemonTimeout);
     const Undelivered left = UndeliveredOf(report);
     if (report.state == MountState::kDead || (report.stats && left.waiting_bytes() == 0)) {
       const absl::Status unused = CheckUnusedElsewhere(report);
-      absl::StatusOr<Unmounted> done = unused.ok() ? UnmountAndVerify(report) : unused;
+      absl::StatusOr<Unmounted> done =
+          unused.ok() ? UnmountAndVerify(report, timeout - MillisecondsSince(begun)) : unused;
       if (done.ok() && done->was_dead && done->left) done->left->doubt = kDaemonKilled;
+      if (done.ok() && done->left && IsAnyWritable(done->locations))
+        done->left->doubt = StrCat("programs can still write to ", Describe(done->locations));
       if (is_last || !HasReason(done.status(), v1::NOT_PERMITTED)) return done;
     } else if (is_last) {
       return Unmounted{.mountpoint = mount.mountpoint,
@@ -285,13 +301,18 @@ absl::StatusOr<Unmounted> Unmount(const UnmountArguments& arguments) {
     Unmounted nothing{.mountpoint = arguments.mountpoint, .unmounted = false};
     if (arguments.dead) return nothing;
     const std::string path = AbsolutePath(arguments.mountpoint);
-    APPENDFS_ASSIGN_OR_RETURN(const bool released, ReleaseMountPoint(OpenMountPoint(path), path));
+    APPENDFS_ASSIGN_OR_RETURN(const GuardRelease released,
+                              ReleaseMountPoint(OpenMountPoint(path), path));
     if (!arguments.lazy) nothing.left = FindAbandoned(geteuid(), path);
     // Either shows that a dead mount was removed here, as systemd's unit does. A directory that is
     // protected permanently has nothing to release.
-    if (!released && (!nothing.left || nothing.left->waiting_bytes() == 0)) return mount.status();
-    nothing.text =
-        released ? "nothing was mounted; the directory is writable again" : "nothing was mounted";
+    if (released == GuardRelease::kNothing &&
+        (!nothing.left || (nothing.left->waiting_bytes() == 0 && !nothing.left->has_refused)))
+      return mount.status();
+    nothing.text = "nothing was mounted";
+    if (released == GuardRelease::kDirectory) nothing.text += "; the directory is writable again";
+    if (released == GuardRelease::kContents)
+      nothing.text += "; the directory stays immutable, but its files are writable again";
     if (arguments.lazy) return nothing;
     if (arguments.wait) nothing.left->doubt = kDaemonKilled;
     return nothing;

@@ -29,8 +29,9 @@ absl::StatusOr<Undelivered> ReadUndelivered(uid_t owner, const std::string& dire
   for (const SpoolReader::PendingFile& file : spool.files()) left.spooled_bytes += file.bytes;
   for (const SpoolReader::RefusedFile& file : spool.refused()) left.refused_bytes += file.bytes;
   left.has_refused =
-      left.refused_bytes != 0 ||
-      std::ranges::any_of(spool.refused(), [](const auto& file) { return file.name == "lost"; });
+      left.refused_bytes != 0 || std::ranges::any_of(spool.refused(), [](const auto& file) {
+        return file.name == "lost" || file.name == "duplicates";
+      });
   if (spool.damaged_bytes() != 0) left.doubt = StrCat("a part of ", directory, " is corrupt");
   return left;
 }
@@ -85,9 +86,15 @@ Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint) {
   std::string directory;
   if (OpenTrustedDirectory(RunDirectory(owner), owner).ok())
     directory = std::filesystem::read_symlink(SpoolLinkOf(owner, mountpoint), no_link);
+  if (directory == kNoSpoolTarget) return {};
+  if (!directory.empty()) return ReadIfPresent(owner, directory);
   // An older daemon leaves no link.
-  if (directory.empty() && owner == geteuid()) directory = DefaultSpoolDirectory(mountpoint);
-  return ReadIfPresent(owner, directory);
+  Undelivered left = FindInDefaultSpool(owner, mountpoint, /*current=*/"");
+  if (left.doubt.empty())
+    left.doubt =
+        "its daemon has not recorded where its spool is; if it had the option spool=DIR, check "
+        "'appendfs spool ls DIR'";
+  return left;
 }
 
 absl::Status CheckDelivered(const std::string& mountpoint, const Undelivered& left) {
@@ -103,7 +110,8 @@ absl::Status CheckDelivered(const std::string& mountpoint, const Undelivered& le
     return MakeError(
         v1::NOT_PERMITTED,
         StrCat(mountpoint, ": records that could not be appended are only in ", left.directory,
-               "/refused, or are listed as lost there; append those that the log or its copy in "
+               "/refused, or are listed there as lost or as duplicates; append those that the log "
+               "or its copy in "
                "the trash lacks, and remove these files"));
   if (left.doubt.empty()) return absl::OkStatus();
   return MakeError(

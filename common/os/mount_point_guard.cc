@@ -10,9 +10,14 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <charconv>
+#include <chrono>
 #include <filesystem>
+#include <thread>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
+#include "common/clock.h"
 #include "common/os/directory_names.h"
 #include "common/str_cat.h"
 
@@ -48,11 +53,12 @@ absl::Status SetImmutableFlag(int file, const std::string& path) {
 }
 
 // The mark is set first and removed last, so a crash never leaves an unmarked immutable inode.
-absl::Status GuardInode(int file, const std::string& path) {
+absl::Status GuardInode(int file, const std::string& path, const std::string& mark) {
   int flags = 0;
   if (ioctl(file, FS_IOC_GETFLAGS, &flags) != 0) return ErrnoError("chattr +i", path, errno);
   if ((flags & FS_IMMUTABLE_FL) != 0) return absl::OkStatus();
-  if (fsetxattr(file, kGuardAttribute, "", 0, 0) != 0) return ErrnoError("setxattr", path, errno);
+  if (fsetxattr(file, kGuardAttribute, mark.data(), mark.size(), 0) != 0)
+    return ErrnoError("setxattr", path, errno);
   absl::Status status = SetImmutableFlag(file, path);
   if (!status.ok()) fremovexattr(file, kGuardAttribute);
   return status;
@@ -68,6 +74,37 @@ absl::Status ReleaseInode(int file, const std::string& path) {
   return absl::OkStatus();
 }
 
+// Returns true if the inode's ctime is later than the time in its mark. Older marks are empty.
+bool HasChangedSinceGuard(int file) {
+  char mark[32];
+  const ssize_t length = fgetxattr(file, kGuardAttribute, mark, sizeof mark);
+  int64_t limit_ns = 0;
+  struct stat status = {};
+  return length > 0 && std::from_chars(mark, mark + length, limit_ns).ec == std::errc() &&
+         fstat(file, &status) == 0 &&
+         int64_t{status.st_ctim.tv_sec} * 1'000'000'000 + status.st_ctim.tv_nsec > limit_ns;
+}
+
+// On an immutable directory, `chattr +i` changes only the ctime. The mark cannot be written after
+// the flag, so it holds an upper bound for our own ctime, which has passed when this function
+// returns.
+absl::Status GuardTopDirectory(int directory, const std::string& path) {
+  using std::chrono::milliseconds;
+  constexpr milliseconds kCtimeLag(20);  // two ticks of the slowest kernel timer
+  constexpr milliseconds kMaxMargin(5000);
+  if (IsImmutable(directory)) return absl::OkStatus();
+  for (milliseconds margin(10); margin < kMaxMargin; margin *= 4) {
+    const uint64_t limit_ns = SystemClock().WallNanos() + std::chrono::nanoseconds(margin).count();
+    APPENDFS_RETURN_IF_ERROR(GuardInode(directory, path, StrCat(limit_ns)));
+    if (!HasChangedSinceGuard(directory)) {
+      std::this_thread::sleep_for(margin + kCtimeLag);
+      return absl::OkStatus();
+    }
+    APPENDFS_RETURN_IF_ERROR(ReleaseInode(directory, path));
+  }
+  return GuardInode(directory, path, "");
+}
+
 // Returns true for a file or directory that is reachable only through a directory on `device`. A
 // file with a second link may be in use under its other name.
 bool IsHiddenByMount(const struct stat& entry, dev_t device) {
@@ -78,7 +115,8 @@ bool IsHiddenByMount(const struct stat& entry, dev_t device) {
 // Applies `change` to everything below the directory, and returns the first error. Follows no
 // symbolic links, because other users may control the contents.
 absl::Status ChangeContents(int directory, const std::string& path,
-                            absl::Status (*change)(int, const std::string&), int depth = 0) {
+                            absl::FunctionRef<absl::Status(int, const std::string&)> change,
+                            int depth = 0) {
   struct stat own = {};
   if (fstat(directory, &own) != 0) return ErrnoError("stat", path, errno);
   if (depth == kMaxGuardedDepth) return absl::OkStatus();
@@ -119,18 +157,26 @@ UniqueFd OpenCoveredDirectory(const std::string& path) {
 }
 
 absl::Status GuardMountPoint(const UniqueFd& directory, const std::string& path) {
-  APPENDFS_RETURN_IF_ERROR(GuardInode(directory.get(), path));
-  return ChangeContents(directory.get(), path, GuardInode);
+  APPENDFS_RETURN_IF_ERROR(GuardTopDirectory(directory.get(), path));
+  return ChangeContents(directory.get(), path, [](int file, const std::string& below) {
+    return GuardInode(file, below, "");
+  });
 }
 
-absl::StatusOr<bool> ReleaseMountPoint(const UniqueFd& directory, const std::string& path) {
-  const bool has_mark = HasGuardMark(directory.get());
-  // A directory that is protected permanently has no mark, but its contents may have.
-  if (!has_mark && !IsImmutable(directory.get())) return false;
+absl::StatusOr<GuardRelease> ReleaseMountPoint(const UniqueFd& directory, const std::string& path) {
+  const bool has_mark = HasGuardMark(directory.get()), is_immutable = IsImmutable(directory.get());
+  GuardRelease released = GuardRelease::kNothing;
+  // A directory that is protected permanently may have no mark, although its contents have.
+  if (!has_mark && !is_immutable) return released;
+  const auto release = [&released](int file, const std::string& below) {
+    if (HasGuardMark(file)) released = GuardRelease::kContents;
+    return ReleaseInode(file, below);
+  };
+  APPENDFS_RETURN_IF_ERROR(ChangeContents(directory.get(), path, release));
+  if (!has_mark || (is_immutable && HasChangedSinceGuard(directory.get()))) return released;
   // The directory comes last, so that an interrupted release is repeated.
-  APPENDFS_RETURN_IF_ERROR(ChangeContents(directory.get(), path, ReleaseInode));
   APPENDFS_RETURN_IF_ERROR(ReleaseInode(directory.get(), path));
-  return has_mark;
+  return GuardRelease::kDirectory;
 }
 
 absl::Status GuardMountPointPermanently(const UniqueFd& directory, const std::string& path) {

@@ -22,8 +22,10 @@ UniqueFd OpenCoveredDirectory(const std::string& path);
 
 // Protects the directory and its contents. `path` is for messages.
 absl::Status GuardMountPoint(const UniqueFd& directory, const std::string& path);
-// Undoes GuardMountPoint. Returns false if the directory was not guarded.
-absl::StatusOr<bool> ReleaseMountPoint(const UniqueFd& directory, const std::string& path);
+enum class GuardRelease { kNothing, kContents, kDirectory };
+// Undoes GuardMountPoint, and returns what has become writable. The directory itself stays
+// immutable if an administrator has run `chattr +i` on it, before or after GuardMountPoint.
+absl::StatusOr<GuardRelease> ReleaseMountPoint(const UniqueFd& directory, const std::string& path);
 
 // Protects the directory until an administrator runs `chattr -i`: no mount releases it. A directory
 // on a read-only filesystem is left as it is. Fails if root can still write there, which is the

@@ -14,5 +14,7 @@ std::string DefaultSpoolDirectory(std::string_view mountpoint);
 // Returns the path of the symbolic link to a mount's spool. A daemon that is killed leaves it
 // behind, so that `appendfs umount` can still look for undelivered records.
 std::string SpoolLinkOf(uid_t owner, std::string_view mountpoint);
+// The target of that link for a mount without a spool.
+inline constexpr char kNoSpoolTarget[] = "/dev/null";
 
 }  // namespace appendfs

@@ -92,19 +92,24 @@ absl::Status MakeRunDirectory(const std::string& directory) {
 class SpoolLink {
  public:
   explicit SpoolLink(const MountOptions& options)
-      : path_(SpoolLinkOf(geteuid(), options.mountpoint)), spool_(options.spool) {
+      : mountpoint_(options.mountpoint),
+        path_(SpoolLinkOf(geteuid(), mountpoint_)),
+        spool_(options.spool.empty() ? kNoSpoolTarget : options.spool) {
     std::error_code ignored;
     std::filesystem::remove(path_, ignored);
-    if (!spool_.empty()) std::filesystem::create_symlink(spool_, path_, ignored);
+    std::filesystem::create_symlink(spool_, path_, ignored);
   }
   ~SpoolLink() {
-    // After a lazy unmount, the link may belong to the next mount.
+    // After a lazy unmount, the link may belong to the next mount. After an aborted connection, the
+    // dead mount still needs it.
+    if (const auto table = ReadMountTable(); table.ok() && FindMount(*table, mountpoint_)) return;
     std::error_code ignored;
-    if (!spool_.empty() && std::filesystem::read_symlink(path_, ignored) == spool_)
+    if (std::filesystem::read_symlink(path_, ignored) == spool_)
       std::filesystem::remove(path_, ignored);
   }
 
  private:
+  const std::string mountpoint_;
   const std::filesystem::path path_, spool_;
 };
 

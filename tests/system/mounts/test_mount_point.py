@@ -106,6 +106,26 @@ def test_flag_of_an_administrator_stays(cluster: Cluster, point: Path) -> None:
         append(point / "syslog")
 
 
+def test_flag_that_is_set_after_a_crash_stays(cluster: Cluster, point: Path) -> None:
+    mount(cluster, point)
+    crash_and_clean_up(cluster, point)
+    run("chattr", "+i", point)
+    mount(cluster, point)
+    run("umount", point)
+    with fails_with(errno.EPERM):
+        append(point / "syslog")
+
+
+def test_release_of_only_the_hidden_files_is_reported(cluster: Cluster, point: Path) -> None:
+    (point / "hidden").touch()
+    run("chattr", "+i", point)
+    mount(cluster, point)
+    crash_and_clean_up(cluster, point)
+    assert "its files are writable again" in cluster.cli("umount", point).stdout
+    append(point / "hidden")
+    assert cluster.cli("umount", point, check=False).returncode == 3
+
+
 def test_abandoned_spool_of_a_protected_mount_point_is_reported(
     cluster: Cluster, point: Path, tmp_path: Path,
 ) -> None:

@@ -1,5 +1,6 @@
 """Lines that are only on a host fail `appendfs umount`, and the cluster names that host."""
 
+import contextlib
 import json
 import shutil
 import socket
@@ -128,6 +129,53 @@ def test_wait_covers_a_writer_in_a_bind_mount(make_host: MakeHost, tmp_path: Pat
             assert mounts_below(host.point)
     finally:
         run("umount", "-l", container)
+
+
+@pytest.mark.parametrize("mode, expected", [("rw", IN_DOUBT), ("ro", 0)])
+def test_wait_covers_an_idle_bind_mount(
+    make_host: MakeHost, tmp_path: Path, mode: str, expected: int
+) -> None:
+    host, container = make_host("web"), tmp_path / "container"
+    container.mkdir()
+    run("mount", "-o", f"bind,{mode}", host.point, container)
+    try:
+        code, said = wait_until(lambda: (
+            result if (result := umount(host, "--wait", "0s"))[1].get("unmounted") else None))
+        assert code == expected, said
+    finally:
+        run("umount", "-l", container)
+
+
+@pytest.mark.parametrize("damage", ["overwritten", "truncated", "removed"])
+def test_damage_at_the_end_of_the_journal_is_reported(
+    cluster: Cluster, make_host: MakeHost, damage: str
+) -> None:
+    host = make_host("web")
+    with cluster.servers_paused():
+        append(host.point / "log")
+        host.crash()
+    segment = max(host.spool.glob("journal-*"))
+    if damage == "removed":
+        segment.unlink()
+    else:
+        segment.write_bytes(segment.read_bytes()[:-2] + (b"??" if damage == "overwritten" else b""))
+    assert "corrupt" in cluster.cli("spool", "ls", host.spool, check=False).stderr
+    host.mount()
+    assert umount(host, *WAIT)[0] == REFUSED
+    (host.spool / "refused" / "lost").unlink()
+    host.mount()
+    assert umount(host, *WAIT)[0] == 0
+
+
+def test_killed_daemon_with_an_unknown_spool_fails_the_unmount(make_host: MakeHost) -> None:
+    host = make_host("web")
+    kill_mount({"pid": host.pid, "daemon_pid": daemon_of(host.pid)})
+    wait_until(lambda: mount_state(host) == "dead")
+    for link in Path("/run/appendfs").glob("spool-*"):  # release 0.3.0 creates no such link
+        with contextlib.suppress(FileNotFoundError):
+            if link.readlink() == host.spool:
+                link.unlink()
+    assert umount(host)[0] == IN_DOUBT
 
 
 def test_snapshot_with_a_part_of_the_backlog_dismisses_nothing(
