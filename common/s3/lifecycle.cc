@@ -80,9 +80,8 @@ std::optional<Lifecycle> ParseLifecycle(const HttpTransport::Response& response)
     if (elements.empty() || !code.empty()) return std::nullopt;
     return ParseLifecycleRules(elements);
   }
-  // Garage sends no body for a bucket without rules.
   if (response.status == 404 && (response.body.empty() || code == "NoSuchLifecycleConfiguration"))
-    return Lifecycle();
+    return Lifecycle{.is_bare_404 = response.body.empty()};
   if (response.status == 403 && (response.body.empty() || code == "AccessDenied"))
     return Lifecycle{Lifecycle::Access::kDenied};
   if (response.status == 405 || response.status == 501 || code == "NotImplemented" ||

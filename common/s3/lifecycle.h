@@ -31,6 +31,9 @@ struct Lifecycle {
   enum class Access { kRead, kDenied, kUnsupported };
   Access access = Access::kRead;
   std::vector<LifecycleRule> rules;  // all their texts but the prefix are safe to print
+  // The response was a 404 without a body. Garage means "no rules" by that, but a proxy that has
+  // lost its route to the server sends the same.
+  bool is_bare_404 = false;
 };
 
 // Parses any response to GetBucketLifecycleConfiguration. Returns nullopt for a failure that says

@@ -66,6 +66,11 @@ void ArchiveMonitor::SetLocation(const std::string& location) {
   state_.mutable_status()->set_location(location);
 }
 
+bool ArchiveMonitor::HasColdData() const {
+  absl::MutexLock lock(&mutex_);
+  return state_.status().usage().cold_bytes() != 0;
+}
+
 void ArchiveMonitor::CountUsage() {
   absl::MutexLock counting(&count_mutex_);
   if (!MayHaveArchivedData(*cluster_.Snapshot()).value_or(false)) return;

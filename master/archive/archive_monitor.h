@@ -23,6 +23,7 @@ class ArchiveMonitor {
   void SetLocation(const std::string& location);
   // Scans the tables for the usage and the lost chunks.
   void CountUsage();
+  bool HasColdData() const;  // as of the last count
   // Compares the catalogues in the bucket with those of the last round. Returns false if the newest
   // is gone or has changed.
   bool OnListed(const std::vector<Catalogue>& listed, Duration keep);

@@ -31,7 +31,7 @@ std::string DescribeHarmfulRule(const LifecycleRule& rule, std::string_view obje
 
 // `directory` is the cluster's, with the bucket's prefix and without a final slash.
 LifecycleReport JudgeLifecycleRules(const Lifecycle& lifecycle, const std::string& directory) {
-  LifecycleReport report{.has_read_rules = lifecycle.access == Lifecycle::Access::kRead};
+  LifecycleReport report{.access = lifecycle.access, .is_bare_404 = lifecycle.is_bare_404};
   if (lifecycle.access == Lifecycle::Access::kDenied)
     report.warnings.emplace_back(
         "the key may not read the bucket's lifecycle rules, so a rule that makes cold data "
@@ -42,8 +42,10 @@ LifecycleReport JudgeLifecycleRules(const Lifecycle& lifecycle, const std::strin
         "that no rule deletes objects or moves them to an offline storage class");
   for (const LifecycleRule& rule : lifecycle.rules) {
     if (rule.CoversAnyOf(DataDirectory(directory))) {
-      if (report.problem.empty())
+      if (report.problem.empty()) {
         report.problem = DescribeHarmfulRule(rule, "the archive's objects");
+        report.is_transition = !report.problem.empty() && rule.expiration.empty();
+      }
       for (const auto& [storage_class, when] : rule.transitions)
         if (!IsOnlineStorageClass(storage_class) && !IsOfflineStorageClass(storage_class))
           report.warnings.push_back(
@@ -75,11 +77,19 @@ absl::Status AddSampleKeys(S3Bucket& bucket, std::string_view cluster,
   return absl::OkStatus();
 }
 
+// A bare 404 counts only if it is repeated after the same endpoint has served the bucket.
+absl::StatusOr<Lifecycle> GetConfirmedLifecycle(S3Bucket& bucket, std::string_view cluster) {
+  absl::StatusOr<Lifecycle> first = bucket.GetLifecycle();
+  if (!first.ok() || !first->is_bare_404) return first;
+  APPENDFS_RETURN_IF_ERROR(bucket.ListFirstPage(StrCat(cluster, "/"), 1).status());
+  return bucket.GetLifecycle();
+}
+
 }  // namespace
 
 absl::StatusOr<LifecycleReport> InspectLifecycle(S3Bucket& bucket, std::string_view cluster,
                                                  std::vector<std::string> keys) {
-  APPENDFS_ASSIGN_OR_RETURN(const Lifecycle lifecycle, bucket.GetLifecycle());
+  APPENDFS_ASSIGN_OR_RETURN(const Lifecycle lifecycle, GetConfirmedLifecycle(bucket, cluster));
   LifecycleReport report = JudgeLifecycleRules(lifecycle, StrCat(bucket.config().prefix, cluster));
   if (!report.problem.empty()) return report;
 
@@ -123,9 +133,15 @@ absl::StatusOr<LifecycleReport> LifecycleMonitor::Inspect(S3Bucket& bucket,
     if (number > last_reported_) report_.warnings = {error};
     return MakeError(ReasonOf(report.status()), error);
   }
-  // A rule that can no longer be read has not been removed.
-  if (!report->has_read_rules && report->problem.empty() && report_.expiring_key.empty())
+  // A rule that can no longer be read has not been removed. Garage has no transitions, so a bare
+  // 404 after one is not from Garage.
+  const bool has_read =
+      report->access == Lifecycle::Access::kRead && !(report->is_bare_404 && report_.is_transition);
+  has_read_rules_ |= has_read;
+  if (!has_read && report->problem.empty() && report_.expiring_key.empty()) {
     report->problem = report_.problem;
+    report->is_transition = report_.is_transition;
+  }
   const bool is_new_problem = !report->problem.empty() && report_.problem.empty();
   // The inspections that have begun meanwhile do not know this object, and may miss its rule.
   if (is_new_problem && !report->expiring_key.empty()) number = ++last_begun_;
@@ -135,6 +151,20 @@ absl::StatusOr<LifecycleReport> LifecycleMonitor::Inspect(S3Bucket& bucket,
   last_reported_ = number;
   report_ = *report;
   return report;
+}
+
+absl::StatusOr<bool> LifecycleMonitor::AllowsCold(S3Bucket& bucket, std::vector<std::string> keys,
+                                                  bool has_cold_data) {
+  APPENDFS_ASSIGN_OR_RETURN(const LifecycleReport report, Inspect(bucket, std::move(keys)));
+  if (!report.problem.empty()) return false;
+  if (report.access != Lifecycle::Access::kDenied) return true;
+  // Keys that were made for 0.3.0 lack the permission. A cluster that already relies on the cold
+  // tier would fill its disks without it, so it goes by the objects' headers alone.
+  absl::MutexLock lock(&mutex_);
+  if (has_cold_data && !has_read_rules_) return true;
+  return MakeError(v1::NOT_PERMITTED,
+                   "the key may not read the bucket's lifecycle rules, so the replicas are kept: "
+                   "allow s3:GetLifecycleConfiguration");
 }
 
 LifecycleReport LifecycleMonitor::report() const {

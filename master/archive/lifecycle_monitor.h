@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
+#include "common/s3/lifecycle.h"
 #include "common/status.h"
 #include "master/base/events.h"
 
@@ -20,7 +21,9 @@ struct LifecycleReport {
   std::string problem;
   std::string expiring_key;           // the object whose header has shown `problem`, if one has
   std::vector<std::string> warnings;  // what could not be checked, and rules for catalogues only
-  bool has_read_rules = false;
+  Lifecycle::Access access = Lifecycle::Access::kRead;
+  bool is_bare_404 = false;    // see Lifecycle
+  bool is_transition = false;  // `problem` is about a storage class
 };
 
 // Reads the lifecycle rules, and the x-amz-expiration headers of `keys` and of two other objects.
@@ -38,6 +41,10 @@ class LifecycleMonitor {
 
   // Runs InspectLifecycle. After an error, a known problem stays in the report.
   absl::StatusOr<LifecycleReport> Inspect(S3Bucket& bucket, std::vector<std::string> keys = {});
+  // Inspects the bucket, and returns true if the chunks with these objects may lose their replicas.
+  // Fails if the rules are unknown and the operator can change that.
+  absl::StatusOr<bool> AllowsCold(S3Bucket& bucket, std::vector<std::string> keys,
+                                  bool has_cold_data);
   LifecycleReport report() const;
 
  private:
@@ -46,6 +53,7 @@ class LifecycleMonitor {
 
   mutable absl::Mutex mutex_;
   LifecycleReport report_ ABSL_GUARDED_BY(mutex_);
+  bool has_read_rules_ ABSL_GUARDED_BY(mutex_) = false;  // in any inspection
   // Inspections are numbered, so that a slow one does not replace the report of a later one.
   uint64_t last_begun_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t last_reported_ ABSL_GUARDED_BY(mutex_) = 0;

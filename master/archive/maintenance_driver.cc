@@ -98,10 +98,8 @@ absl::StatusOr<bool> MaintenanceDriver::RunSweep(const KeyValueReader& tables) {
 
 absl::StatusOr<TieringJob::Result> MaintenanceDriver::RunTiering(const TieringInput& input) {
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<S3Bucket> bucket, cluster_.OpenBucket());
-  const auto keeps_objects = [&](std::vector<std::string> keys) -> absl::StatusOr<bool> {
-    APPENDFS_ASSIGN_OR_RETURN(const LifecycleReport report,
-                              monitor_.lifecycle().Inspect(*bucket, std::move(keys)));
-    return report.problem.empty();
+  const auto keeps_objects = [&](std::vector<std::string> keys) {
+    return monitor_.lifecycle().AllowsCold(*bucket, std::move(keys), monitor_.HasColdData());
   };
   TieringJob job(cluster_.JobContext(*bucket),
                  {.catalogue = input.catalogue,

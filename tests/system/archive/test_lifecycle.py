@@ -17,6 +17,7 @@ from operations.test_backup import write
 from tools import wait_until
 
 UNHEALTHY = 7
+DENIED = 403, b"<Error><Code>AccessDenied</Code></Error>"
 TAG = "<Tag><Key>kind</Key><Value>temporary</Value></Tag>"
 
 
@@ -93,9 +94,17 @@ def test_key_that_may_not_read_the_rules_goes_by_the_header(
         keys = temporary_keys(minio, "s3:ListBucket", "s3:GetObject", "s3:PutObject",
                               "s3:DeleteObject")
         (tmp_path / "keys.json").write_text(json.dumps(keys))
+        write_archive_file(file, minio.settings())
+        cluster = start_site(make_cluster, file, closed=False)
+        cluster.cli("archive", "/web", "--cold-after", "1s")
+        write(cluster.m / "web" / "first", b"a line\n")
+        await_tier(cluster, "/web/first", "cold")
+        # As after an upgrade from 0.3.0: there is cold data, and the leader has never read a rule.
+        cluster.stop()
         write_archive_file(file, {"endpoint": minio.settings()["endpoint"], "bucket": "logs",
                                   "credential-process": f"cat {tmp_path}/keys.json"})
-        cluster = start_site(make_cluster, file, closed=False)
+        cluster.start()
+        wait_until(lambda: archive_of(cluster)["warnings"])
         objects.set_lifecycle(lifecycle_of(lifecycle_rule(EXPIRATION)))
         assert "rule 'old' deletes" in cluster.cli("archive", "check", check=False).stderr
 
@@ -182,14 +191,31 @@ def test_failing_lifecycle_api_keeps_the_replicas_but_a_missing_one_does_not(
     cluster.wait_healthy()
 
 
-def test_rule_that_can_no_longer_be_read_still_counts(
+def test_denied_rules_keep_the_replicas(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
+) -> None:
+    bucket.lifecycle = DENIED
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    cluster.cli("archive", "/web", "--cold-after", "1s")
+    for path in ("/web/never-allowed", "/web/no-longer-allowed"):
+        bucket.lifecycle = DENIED
+        cluster.cli("append", path, input="a line\n")
+        wait_until(lambda: "s3:GetLifecycleConfiguration" in archive_of(cluster)["problem"])
+        await_tier(cluster, path, "archived")
+        bucket.lifecycle = 200, lifecycle_of()
+        await_tier(cluster, path, "cold")
+        cluster.wait_healthy()
+
+
+@pytest.mark.parametrize("response", [DENIED, (404, b"")], ids=["denied", "bare-404"])
+def test_rule_that_can_no_longer_be_read_still_counts(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, response: tuple[int, bytes]
 ) -> None:
     cluster = start_site(make_cluster, archive_file, closed=False)
     cluster.cli("archive", "/web", "--cold-after", "1s")
     bucket.lifecycle = 200, lifecycle_of(lifecycle_rule(transition("GLACIER")))
     wait_until(lambda: "archive-lifecycle" in problems_of(cluster))
-    bucket.lifecycle = 403, b"<Error><Code>AccessDenied</Code></Error>"
+    bucket.lifecycle = response
     write(cluster.m / "web" / "log", b"a line\n")
     assert_keeps_replicas(cluster, "/web/log")
     bucket.lifecycle = 200, lifecycle_of()
