@@ -182,7 +182,7 @@ class Extractor {
   struct PendingFile {
     v1::Attributes attributes;
     std::vector<v1::ArchiveObject> objects;
-    bool has_all = false;
+    bool has_all = false, is_archived = false;
     std::string path, local;
   };
 
@@ -195,15 +195,16 @@ class Extractor {
     const bool is_archived = policy.is_archived;
     APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables_, inode, 0, [&](const v1::ChunkRecord& record) {
       objects.insert(objects.end(), record.objects().begin(), record.objects().end());
-      // Only a complete round says that a growing chunk had no more bytes.
-      has_all = HasKnownLength(record.chunk())
-                    ? IsFullyArchived(record)
-                    : is_complete_ && (is_archived || !record.objects().empty());
+      // Only a complete round says that a growing chunk had no more bytes. It skips a file that has
+      // left its rule, although that keeps its objects for a while.
+      has_all =
+          HasKnownLength(record.chunk()) ? IsFullyArchived(record) : is_complete_ && is_archived;
       return has_all;
     }));
     if (!objects.empty() || has_all) {
       for (const v1::ArchiveObject& object : objects) downloads_.Push(inode, object);
-      pending_.push_back({file.attributes(), std::move(objects), has_all, path, local});
+      pending_.push_back(
+          {file.attributes(), std::move(objects), has_all, is_archived, path, local});
       return pending_.size() < DownloadQueue::kMaxBatchObjects ? absl::OkStatus()
                                                                : WritePendingFiles();
     }
@@ -222,7 +223,9 @@ class Extractor {
     for (const PendingFile& file : std::exchange(pending_, {})) {
       APPENDFS_ASSIGN_OR_RETURN(std::string gaps,
                                 WriteFile(file.attributes, file.objects, file.local));
-      if (!file.has_all) gaps += "; its end had not been uploaded yet";
+      if (!file.has_all)
+        gaps += file.is_archived ? "; its end had not been uploaded yet"
+                                 : "; it had left its archive rule, so its end may be missing";
       if (!gaps.empty()) Report(file.path, gaps.substr(2));
     }
     return absl::OkStatus();

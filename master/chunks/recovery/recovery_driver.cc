@@ -430,12 +430,18 @@ void RecoveryDriver::Act(OpenChunk& chunk, ChunkRecovery::Sealed& end) {
   } else {
     SealedChunk& sealed = cluster_.chunks.AddSealed(chunk.record);
     // A seal takes the bytes of the archive if the replicas have fewer.
-    if (sealed.in_bucket())
-      cluster_.events().Emit(
-          {"recovered-from-archive", ClusterEvent::Level::kError,
-           StrCat("chunk ", chunk.handle(), ": its replicas have lost committed data; the ",
-                  chunk.record.length(), " archived bytes are kept, but later ones may be lost"),
-           ServerId(), chunk.handle(), chunk.inode()});
+    if (sealed.in_bucket()) {
+      const bool is_whole = running_.at(chunk.handle())->recovery.is_archive_final();
+      const std::string outcome =
+          is_whole ? StrCat("it was sealed after the backup, and the archive has all its ",
+                            chunk.record.length(), " bytes")
+                   : StrCat("its replicas lack committed data; the ", chunk.record.length(),
+                            " archived bytes are kept, but later ones may be lost");
+      cluster_.events().Emit({"recovered-from-archive",
+                              is_whole ? ClusterEvent::Level::kInfo : ClusterEvent::Level::kError,
+                              StrCat("chunk ", chunk.handle(), ": ", outcome), ServerId(),
+                              chunk.handle(), chunk.inode()});
+    }
     const ReplicaHealth health =
         sealed.in_bucket() ? ReplicaHealth::kDamaged : ReplicaHealth::kHolder;
     for (ServerId server : end.holders) sealed.Set(*cluster_.servers.Find(server), health);

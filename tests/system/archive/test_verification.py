@@ -14,6 +14,7 @@ from archive.buckets import GARAGE, FakeBucket, Garage, S3Objects, write_archive
 from archive.sites import MakeCluster, archive_of, await_no_replicas, await_tier, start_site
 from cluster import Cluster
 from operations.test_backup import master, write
+from operations.test_events import events
 from tools import fails_with, wait_until
 
 KINDS = ("missing", "empty", "truncated", "flipped", "stale")
@@ -204,6 +205,24 @@ def test_older_backup_keeps_cold_data_although_a_chunkserver_is_lost(
     wait_until(lambda: cluster.cli("admin", "safe-mode", "--leave"))
     wait_until(lambda: cluster.cli("cat", "/web/stays").stdout == "before\n")
     wait_until(lambda: cluster.cli("cat", "/web/grows").stdout == "before\nafter\n")
+    for event in wait_until(lambda: events(cluster, "--kind", "recovered-from-archive")):
+        assert event["level"] == "info" and "the archive has all" in event["text"]
+
+
+def test_extract_reports_a_file_that_has_grown_outside_its_rule(
+    make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
+) -> None:
+    cluster = start_site(make_cluster, archive_file, park_after="1h", closed=False)
+    cluster.cli("admin", "config", "set", "archive-period", "1h")
+    cluster.cli("archive", "/web")
+    cluster.cli("append", "/web/log", input="uploaded\n")
+    cluster.cli("archive", "sync")
+    cluster.cli("mv", "/web/log", "/log")
+    cluster.cli("append", "/log", input="only local\n")
+    cluster.cli("archive", "sync")
+    result = master("--archive", archive_file, "--extract", "/log", "--to", tmp_path / "log",
+                    check=False)
+    assert result.returncode == 1 and "archive rule" in result.stdout
 
 
 def test_extract_gets_files_back_as_of_a_time(
