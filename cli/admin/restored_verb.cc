@@ -89,6 +89,8 @@ void PrintUnknown(const v1::ListUnknownResponse& unknown, Output& output) {
   for (const v1::ServerAddress& server : unknown.silent())
     output.out << "chunkserver " << server.server_id() << " (" << server.address()
                << ") is not responding and may have more orphaned chunks\n";
+  output.out << "files that have left the trash since the backup are in it again, and stay until "
+                "--forget-unknown: see 'appendfs trash ls'\n";
   Table table("rrrrll");
   table.Add({"HANDLE", "INODE", "OFFSET", "LENGTH", "SERVERS", "FILE"});
   for (const v1::UnknownChunk& chunk : unknown.chunks()) {

@@ -6,6 +6,7 @@
 
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
+#include "master/state/last_restore.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
 #include "master/tables/layout.h"
@@ -84,11 +85,14 @@ absl::StatusOr<v1::PurgeTrashOp> QuotaTrashScan::NextStep(const KeyValueReader& 
   v1::PurgeTrashOp step;
   if (excess_.empty()) return step;
 
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t held_before_ns, TrashHeldBeforeNs(tables));
   absl::StatusOr<bool> is_taken = false;
   int examined = 0;
   is_at_end_ = true;
   APPENDFS_RETURN_IF_ERROR(ScanTrash(tables, std::string(after_), [&](TrashEntry& entry) {
-    is_taken = TakeFromExcess(tables, entry.inode, excess_);
+    is_taken = entry.record.deleted_ns() < held_before_ns
+                   ? false
+                   : TakeFromExcess(tables, entry.inode, excess_);
     if (!is_taken.ok()) return false;
     if (*is_taken) step.add_inodes(entry.inode.value());
     after_ = std::move(entry.key);

@@ -9,6 +9,7 @@
 #include "common/str_cat.h"
 #include "common/util/path_prefix.h"
 #include "master/jobs/job_runner.h"
+#include "master/state/last_restore.h"
 #include "master/state/ops/trash_table.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -179,6 +180,7 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
   }
   v1::PurgeTrashOp step;
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t held_before_ns, TrashHeldBeforeNs(*tables));
   absl::Status status;
   bool early = false, reached_end = true;
   int scanned_entries = 0;
@@ -192,7 +194,7 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
     status = retained.status();
     if (!status.ok()) return false;
     after_ = std::move(entry.key);
-    if (*retained) return true;
+    if (*retained || entry.record.deleted_ns() < held_before_ns) return true;
     step.add_inodes(entry.inode.value());
     if (!to_free_.any()) return true;
     const absl::StatusOr<ClusterSpace::Shortage> held = SpaceHeldBy(*tables, entry.inode);

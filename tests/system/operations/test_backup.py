@@ -2,11 +2,12 @@
 
 import os
 import shutil
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from cluster import STAGE, environment
+from cluster import STAGE, Cluster, environment
 from operations.test_events import events
 from tools import Acks, finish_writer, run, start_writer, wait_until
 
@@ -165,3 +166,40 @@ def test_root_makes_a_backup_by_the_socket_of_any_master(make_cluster, tmp_path)
             env=environment(APPENDFS_MASTER=socket),
         )
         assert (tmp_path / name).stat().st_size > 0
+
+
+def test_restore_purges_no_file_that_has_left_the_trash_since(
+    make_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    def trashed() -> set[str]:
+        return {file["path"] for file in cluster.json("trash", "ls", "/")["files"]}
+
+    cluster = make_cluster(mounts=1, closed=False)
+    cluster.cli("append", "/live", input="line\n")
+    keep_seconds = 1
+
+    def back_up_while_trashed() -> bool:
+        """A slow machine purges the file too early, and tries again with more time."""
+        nonlocal keep_seconds
+        keep_seconds *= 2
+        cluster.cli("trash", "keep", f"{keep_seconds}s")
+        cluster.cli("rm", "/live")
+        cluster.cli("admin", "backup", tmp_path / "backup")
+        if cluster.cli("trash", "restore", "/live", check=False).returncode == 0:
+            return True
+        cluster.cli("append", "/live", input="line\n")
+        return False
+
+    wait_until(back_up_while_trashed)
+    cluster.kill("mount1")
+    data_dir = lose_the_disk(cluster, tmp_path / "lost")
+    master("--data-dir", data_dir, "--restore", tmp_path / "backup")
+    cluster.restart("master")
+
+    # The trash is purged in order, so the later file proves that the first one was due.
+    cluster.cli("append", "/later", input="line\n")
+    inodes = cluster.admin_status()["inodes"]
+    cluster.cli("rm", "/later")
+    wait_until(lambda: cluster.admin_status()["inodes"] < inodes and "/later" not in trashed())
+    cluster.cli("trash", "restore", "/live")
+    wait_until(lambda: cluster.cli("cat", "/live").stdout == "line\n")
