@@ -584,25 +584,48 @@ SpoolReport ClientImpl::Spool() const {
 
 absl::Status ClientImpl::CheckNotRenamed(ClientSpool& spool, const std::string& path) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<SpoolBacklog> logs, spool.spool().FindBacklogs(path));
-  // A drop must work in an outage. The spool's own path is then all that is known.
-  const Duration deadline = components_->clock().Monotonic() + std::chrono::seconds(2);
-  for (const SpoolBacklog& log : logs) {
-    if (log.records == 0 || IsProvisional(log.inode)) continue;
+  const auto is_waiting = [](const SpoolBacklog& log) {
+    return log.records != 0 && !IsProvisional(log.inode);
+  };
+  const auto waiting = std::ranges::find_if(logs, is_waiting);
+  // A drop must not wait for the end of an outage, but a busy leader must not make it fail.
+  const std::chrono::seconds timeout(waiting == logs.end() ? 2 : 10);
+  const auto get_attributes = [&](InodeId inode) {
     v1::GetAttributesRequest request;
     request.set_client_id(spool.session().id().value());
-    request.set_inode(log.inode.value());
-    request.set_of_log(true);
-    const absl::StatusOr<v1::Entry> file = master_.Call(request, deadline);
+    request.set_inode(inode.value());
+    request.set_of_log(inode != root());
+    return master_.Call(request, components_->clock().Monotonic() + timeout);
+  };
+  if (const absl::Status reached = get_attributes(root()).status(); !reached.ok()) {
+    if (waiting == logs.end()) return absl::OkStatus();
+    return MakeError(v1::INVALID,
+                     StrCat("no master has confirmed that the file that was opened as '", path,
+                            "' still has that name: check its records with `appendfs spool cat`, "
+                            "and name it by its inode, ",
+                            waiting->inode, " (", FromAbsl(reached.message()), ")"));
+  }
+  const absl::StatusOr<ResolvedPath> now = ResolvePath(*this, path, /*follow_last=*/true);
+  if (IsTransient(now.status())) return now.status();
+  const InodeId current = now.ok() && now->entry ? LogIdOf(now->entry->attributes()) : InodeId();
+  for (const SpoolBacklog& log : logs) {
+    if (!is_waiting(log) || log.inode == current) continue;
+    const absl::StatusOr<v1::Entry> file = get_attributes(log.inode);
+    if (!file.ok() && !HasReason(file.status(), v1::NO_ENTRY)) return file.status();
     if (!file.ok() || file->attributes().nlink() == 0) continue;
-    const absl::StatusOr<ResolvedPath> now = ResolvePath(*this, path, /*follow_last=*/true);
-    if (IsTransient(now.status())) return now.status();
-    if (now.ok() && now->entry && LogIdOf(now->entry->attributes()) == log.inode) continue;
     return MakeError(
         v1::INVALID,
         StrCat("the file that was opened as '", path, "' has been renamed: name it by its inode, ",
                log.inode, ", or a newer file by the inode that `appendfs spool ls` shows"));
   }
-  return absl::OkStatus();
+  if (!current || std::ranges::count(logs, current, &SpoolBacklog::inode) != 0)
+    return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<SpoolBacklog> others,
+                            spool.spool().FindBacklogs(StrCat(current)));
+  if (others.empty()) return absl::OkStatus();
+  return MakeError(v1::INVALID,
+                   StrCat("the spool has the records of '", path,
+                          "' under another path: name the file by its inode, ", current));
 }
 
 absl::StatusOr<BacklogDropped> ClientImpl::DropBacklog(const BacklogToDrop& request) {

@@ -102,7 +102,8 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
   absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop& request) override;
 
  private:
-  // Fails if records that were spooled for `path` belong to a file that has another name by now.
+  // Fails if records that were spooled for `path` may belong to a file that has another name by
+  // now, or if the file at `path` was spooled under another name.
   absl::Status CheckNotRenamed(ClientSpool& spool, const std::string& path);
   // Implementation of PathNodes.
   absl::StatusOr<v1::Entry> Root() override;

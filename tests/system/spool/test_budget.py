@@ -202,18 +202,24 @@ def test_drop_refuses_the_old_path_of_a_renamed_file(cluster: Cluster, host: Off
     wait_until(lambda: host.spool_stats()["bytes"] == 5)
     refused = cluster.cli("spool", "drop", host.point, "/full/app.log", "--yes", check=False)
     assert "has been renamed" in refused.stderr and host.spool_stats()["bytes"] == 5
+    refused = cluster.cli("spool", "drop", host.point, "/full/first", "--yes", check=False)
+    assert refused.returncode == 2 and "under another path" in refused.stderr
 
 
 def test_drop_in_an_outage_is_audited_afterwards(cluster: Cluster, host: OfflineHost) -> None:
     with contextlib.ExitStack() as stack:
         logs = {path: stack.enter_context(open_log(host, path)) for path in ("/old", "/kept")}
+        inode = os.fstat(logs["/old"].fileno()).st_ino
         cluster.lose_power()
         try:
             logs["/new"] = stack.enter_context(open_log(host, "/new"))
             for path, log in logs.items():
                 log.write(b"before\n" if path == "/kept" else b"password\n")
-            for path in ("/old", "/new"):
-                dropped = cluster.json("spool", "drop", host.point, path, "--yes")
+            # Another host may have renamed the file.
+            refused = cluster.cli("spool", "drop", host.point, "/old", "--yes", check=False)
+            assert refused.returncode == 2 and f"by its inode, {inode} " in refused.stderr
+            for file in (inode, "/new"):
+                dropped = cluster.json("spool", "drop", host.point, file, "--yes")
                 assert (dropped["records"], dropped["audited"]) == (1, False)
             os.fsync(logs["/kept"])
             assert not any(b"password" in data for data in spool_files(host))
