@@ -151,6 +151,8 @@ class StoreCore {
   bool HasRemovals() const { return deleter_.HasRemovals(); }
   bool WantsSegment() const { return store_.journal->WantsSegment(); }
   absl::Status MakeSegment();
+  // See Journal. Must be called before any other thread uses the store.
+  absl::Status EraseFreeSegments() { return store_.journal->EraseFreeSegments(); }
   // Updates the free space, and checks that the directory still exists and belongs to this store.
   absl::Status RefreshSpace();
 

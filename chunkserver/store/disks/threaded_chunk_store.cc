@@ -43,6 +43,10 @@ absl::StatusOr<std::unique_ptr<ChunkStore>> ChunkStore::Open(FileSystem& fs, con
 absl::StatusOr<std::unique_ptr<ThreadedChunkStore>> ThreadedChunkStore::Open(
     FileSystem& fs, const Clock& clock, std::string directory, const StoreOptions& options) {
   APPENDFS_ASSIGN_OR_RETURN(auto core, StoreCore::Open(fs, clock, std::move(directory), options));
+  // A clean stop frees all segments, so a restart removes a purged secret from the journal. A disk
+  // that is too full for this can still serve reads.
+  if (const absl::Status erased = core->EraseFreeSegments(); !erased.ok())
+    LOG(WARNING) << "the journal may still hold data of deleted files: " << erased.message();
   return std::make_unique<ThreadedChunkStore>(std::move(core), clock, options);
 }
 

@@ -26,6 +26,29 @@ std::string ReadReadable(const File& file, uint64_t bytes) {
   return content;
 }
 
+// Zeroes everything in a segment but the group headers. Writes only the parts that change.
+absl::Status EraseGroupBodies(File& file, uint64_t bytes, uint64_t journal_id) {
+  constexpr uint64_t kPartBytes = 256 << 10;
+  static_assert(kPartBytes % layout::kGroupAlignment == 0);
+  std::string buffer(kPartBytes, '\0'), erased;
+  bool has_written = false;
+  for (uint64_t offset = 0; offset < bytes; offset += kPartBytes) {
+    APPENDFS_ASSIGN_OR_RETURN(const size_t length, file.Read(offset, buffer.data(),
+                                                             std::min(kPartBytes, bytes - offset)));
+    const std::string_view part(buffer.data(), length);
+    erased.assign(length, '\0');
+    for (size_t at = 0; at + GroupHeader::kBytes <= length; at += layout::kGroupAlignment) {
+      const auto header = GroupHeader::Decode(part.substr(at, GroupHeader::kBytes));
+      if (header && header->journal_id == journal_id)
+        part.copy(&erased[at], GroupHeader::kBytes, at);
+    }
+    if (erased == part) continue;
+    APPENDFS_RETURN_IF_ERROR(file.Write(offset, erased));
+    has_written = true;
+  }
+  return has_written ? file.Sync() : absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Journal>> Journal::Open(FileSystem& fs, std::string directory,
@@ -387,6 +410,20 @@ void Journal::Trim(uint64_t first_live) {
   for (const auto& segment : segments_)
     if (segment->use == Segment::Use::kLive && segment->last_sequence < first_live)
       segment->use = Segment::Use::kFree;
+}
+
+absl::Status Journal::EraseFreeSegments() {
+  std::vector<Segment*> unused;
+  {
+    absl::MutexLock lock(&mutex_);
+    for (const auto& segment : segments_)
+      if (segment->use == Segment::Use::kFree) unused.push_back(segment.get());
+  }
+  for (Segment* const segment : unused)
+    if (const absl::Status status = EraseGroupBodies(*segment->file, segment->bytes, journal_id_);
+        !status.ok())
+      return Reopen(*segment, status);
+  return absl::OkStatus();
 }
 
 uint64_t Journal::live_bytes() const {

@@ -98,6 +98,10 @@ class Journal {
   absl::Status MakeSegment();
   // Releases the groups before `first_live`, so that their segments can be reused.
   void Trim(uint64_t first_live);
+  // Overwrites the records and payloads in free segments with zeros, because they may belong to
+  // deleted files. Group headers stay, as evidence of what was durable. Must be called after Scan,
+  // and before any other thread uses the journal.
+  absl::Status EraseFreeSegments();
   uint64_t live_bytes() const;  // bytes that a replay would read
   bool full() const;            // no free segment is large enough, and the journal cannot grow
 

@@ -228,6 +228,22 @@ TEST_F(StoreDamageTest, Journal_LastGroupBadButMarkedDurable_IsDamage) {
   EXPECT_TRUE(State(kA).damaged);
 }
 
+TEST_F(StoreDamageTest, Journal_ErasingFreeSegments_KeepsTheLiveGroups) {
+  Create(kA);
+  Append(kA, "checkpointed ");
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  std::string expected = "checkpointed ";
+  for (int start = 0; start < 3; ++start) {
+    CrashAndOpen();
+    ASSERT_TRUE(core_->EraseFreeSegments().ok());
+    Append(kA, "live ");
+    expected += "live ";
+  }
+  CrashAndOpen();
+  EXPECT_FALSE(State(kA).damaged);
+  EXPECT_EQ(Fetch(kA), expected);
+}
+
 TEST_F(StoreDamageTest, Journal_LastGroupBadButMarked_IsDamageAfterAPowerFailureToo) {
   Create(kA);
   Append(kA, "kept");

@@ -91,3 +91,7 @@ def test_a_secret_was_logged(mount: LoggerMount) -> None:
         assert cluster.cli("trash", "restore", "/web", check=False).returncode != 0
         assert cluster.cli("cat", "/web/app.log*").stdout == "after\n"
         wait_until(lambda: places() == {"cs/journal"})
+    cluster.stop()
+    cluster.start()
+    assert cluster.cli("cat", "/web/app.log").stdout == "after\n"
+    wait_until(lambda: not places())
