@@ -190,6 +190,8 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
       AddBytes(json, "path", directory);
       json["applied"] = due->applied();
       if (!output.json) PrintDueFiles(*due, output);
+      if (due->applied() && request.above_bytes() != 0)
+        WarnOfQuotasBelowExpiry(master, directory, context);
     }
   }
   absl::StatusOr<v1::ListExpiryResponse> rules = ExpiryAt(master, path);

@@ -1,4 +1,5 @@
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 
 #include "cli/policy/verbs.h"
@@ -8,7 +9,9 @@
 #include "cli/support/master_paths.h"
 #include "cli/support/paths.h"
 #include "cli/support/run_command.h"
+#include "common/expiry_limit.h"
 #include "common/str_cat.h"
+#include "common/util/path_prefix.h"
 #include "common/util/units.h"
 
 namespace appendfs::cli {
@@ -27,16 +30,16 @@ absl::StatusOr<uint64_t> ParseLimit(const std::string& text,
   return limit;
 }
 
-// The master refuses a quota that would remove files at once, but it counts recent appends late.
+// The master refuses a quota that would remove files at once, but later ones go earlier too.
 void WarnOfLoweredExpiry(const MasterAdminClient& master, const std::string& path, uint64_t quota,
                          const Context& context) {
   v1::ListExpiryRequest request;
   request.set_path(path);
   const absl::StatusOr<v1::ListExpiryResponse> rules = master.Call(request);
   if (!rules.ok()) return;  // the quota has been set, so the command must not fail
-  const uint64_t limit = quota - quota / 10;  // as in master/state/expiry_rules.h
   for (const v1::ExpiryInfo& rule : rules->directories())
-    if (rule.path() == path && rule.above_bytes() > limit && rule.above_bytes() <= quota)
+    if (const uint64_t limit = SizeLimitUnderQuota(rule.above_bytes(), quota);
+        rule.path() == path && limit != rule.above_bytes())
       context.Warn(StrCat(PrintableName(path), ": expiry now removes the oldest files above ",
                           BytesWithUnit(limit), ", so that appends do not reach the quota"));
 }
@@ -60,7 +63,10 @@ absl::StatusOr<ExitCode> Set(const MasterAdminClient& master, const Limits& limi
   const std::string path = request.path();
   const absl::Status status = master.Call(request).status();
   if (!status.ok()) return WithPath(limits.path, status);
-  if (request.max_bytes() != 0) WarnOfLoweredExpiry(master, path, request.max_bytes(), context);
+  if (request.max_bytes() != 0) {
+    WarnOfLoweredExpiry(master, path, request.max_bytes(), context);
+    WarnOfQuotasBelowExpiry(master, path, context);
+  }
   APPENDFS_ASSIGN_OR_RETURN(v1::ListQuotasResponse quotas, QuotasAt(master, path));
   while (quotas.quotas_size() > 1) quotas.mutable_quotas()->RemoveLast();
   PrintQuotas(quotas, output);
@@ -98,6 +104,30 @@ absl::StatusOr<v1::ListQuotasResponse> QuotasAt(const MasterAdminClient& master,
   v1::ListQuotasRequest request;
   request.set_path(path);
   return master.Call(std::move(request));
+}
+
+void WarnOfQuotasBelowExpiry(const MasterAdminClient& master, const std::string& path,
+                             const Context& context) {
+  // The change has been made, so the command must not fail.
+  const absl::StatusOr<v1::ListQuotasResponse> quotas = QuotasAt(master, path);
+  if (!quotas.ok() || quotas->quotas().empty()) return;
+  const absl::StatusOr<v1::ListExpiryResponse> rules = master.Call(v1::ListExpiryRequest());
+  if (!rules.ok()) return;
+  for (const v1::QuotaInfo& quota : quotas->quotas()) {
+    uint64_t kept = 0;
+    for (const v1::ExpiryInfo& rule : rules->directories()) {
+      if (!IsAtOrBelow(rule.path(), quota.path())) continue;
+      const uint64_t limit = rule.path() == quota.path()
+                                 ? SizeLimitUnderQuota(rule.above_bytes(), quota.max_bytes())
+                                 : rule.above_bytes();
+      kept += std::min(limit, UINT64_MAX - kept);
+    }
+    if (quota.max_bytes() != 0 && kept >= quota.max_bytes())
+      context.Warn(StrCat(
+          "the quota of ", PrintableName(quota.path()), " (", BytesWithUnit(quota.max_bytes()),
+          ") can stop appends before files expire, because the size limits in it add up to ",
+          BytesWithUnit(kept), ": raise the quota, or lower 'expire --above'"));
+  }
 }
 
 void PrintQuotas(const v1::ListQuotasResponse& quotas, Output& output) {

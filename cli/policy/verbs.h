@@ -31,6 +31,11 @@ void AddQuotaVerbs(CLI::App& app, Context& context);
 absl::StatusOr<v1::ListQuotasResponse> QuotasAt(const MasterAdminClient& master,
                                                 const std::string& path);
 
+// Warns of each quota at or above `path` that is used up before the expiry rules in it remove
+// files. Only the operator can decide which of those rules should give way.
+void WarnOfQuotasBelowExpiry(const MasterAdminClient& master, const std::string& path,
+                             const Context& context);
+
 void PrintQuotas(const v1::ListQuotasResponse& quotas, Output& output);
 
 // --- retention_verbs.cc ---

@@ -3,6 +3,7 @@
 #include "common/log_chain.h"
 #include "common/util/address.h"
 #include "master/sessions/host_name.h"
+#include "master/state/quotas.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -27,6 +28,18 @@ void ActivityMonitor::OnTail(const KeyValueReader& tables, ClientId client,
     absl::MutexLock lock(&mutex_);
     window_.AddRefusal(LogIdOf(file), host, ReasonOf(result), clock_.Monotonic());
   }
+}
+
+void ActivityMonitor::OnCreateRefused(const KeyValueReader& tables, InodeId directory) {
+  const absl::StatusOr<v1::InodeRecord> record = GetInode(tables, directory);
+  if (!record.ok()) return;  // it has been removed since
+  absl::MutexLock lock(&mutex_);
+  refused_creates_.OnRefused(QuotaBelow(*record), clock_.Monotonic());
+}
+
+std::vector<uint64_t> ActivityMonitor::QuotasRefusingFiles() {
+  absl::MutexLock lock(&mutex_);
+  return refused_creates_.RecentlyRefusing(clock_.Monotonic());
 }
 
 void ActivityMonitor::OnHeartbeat(const KeyValueReader& tables,

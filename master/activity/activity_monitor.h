@@ -3,11 +3,13 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "master/activity/activity_window.h"
 #include "master/activity/log_path_finder.h"
+#include "master/chunks/tails/quota_overruns.h"
 #include "proto/admin.pb.h"
 #include "proto/registry.pb.h"
 
@@ -27,6 +29,10 @@ class ActivityMonitor {
   // Records the result of a client's request for the tail of `file`.
   void OnTail(const KeyValueReader& tables, ClientId client, const v1::Attributes& file,
               const absl::Status& result);
+  // Records that a quota has refused a new file in `directory`.
+  void OnCreateRefused(const KeyValueReader& tables, InodeId directory);
+  // Returns the nearest quotas of the directories in which that has happened recently.
+  std::vector<uint64_t> QuotasRefusingFiles();
   void OnHeartbeat(const KeyValueReader& tables, const v1::HeartbeatRequest& heartbeat);
 
   // May scan the tables, so do not call it on a thread that serves clients or heartbeats.
@@ -48,6 +54,7 @@ class ActivityMonitor {
   // When a report arrives, a short command may have exited, and a rotated file may have expired.
   LruMap<ClientId, std::string> hosts_ ABSL_GUARDED_BY(mutex_){kMaxCached};
   LruMap<InodeId, InodeId> logs_ ABSL_GUARDED_BY(mutex_){kMaxCached};
+  QuotaOverruns refused_creates_ ABSL_GUARDED_BY(mutex_);
   std::set<uint64_t> reporting_servers_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -337,10 +337,13 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
   // A file's append times may start from its creation, so a wrong time could misdate all its lines.
   const Duration skew = op.has_make_node() ? context_.chunks.ClockSkew() : Duration::zero();
   op.set_now_ns(context_.clock.WallNanos() - static_cast<uint64_t>(skew.count()));
-  context_.log.Propose(std::move(op), [this, mutation, take, reply = std::move(reply)](
+  const InodeId creates_in(op.make_node().parent());
+  context_.log.Propose(std::move(op), [this, mutation, take, creates_in, reply = std::move(reply)](
                                           absl::StatusOr<v1::MetaResult> result) mutable {
     if (!result.ok()) return std::move(reply)(result.status());
     context_.sessions.Remember(mutation, *result);
+    if (creates_in && context_.activity && result->error().reason() == v1::QUOTA_EXCEEDED)
+      context_.activity->OnCreateRefused(*context_.log.Snapshot(), creates_in);
     if (result->has_error()) return std::move(reply)(FromProto(result->error()));
     if (!result->garbage().empty()) context_.chunks.AddGarbage(GarbageOf(*result));
     if (!result->removed_rules().empty())

@@ -55,6 +55,15 @@ absl::StatusOr<v1::SetExpiryResponse> DescribePlan(const KeyValueReader& tables,
   return response;
 }
 
+absl::StatusOr<ExpiryPlan> RunWholeScan(ExpiryScan& scan,
+                                        const std::function<bool()>& is_cancelled) {
+  for (bool is_complete = false; !is_complete;) {
+    if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
+    APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
+  }
+  return scan.Finish();
+}
+
 }  // namespace
 
 absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
@@ -83,11 +92,7 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
     effective = DirectoryExpiry{inode, change.op.rule()};
   }
   ExpiryScan scan(tables, effective.value_or(DirectoryExpiry()), std::move(options));
-  for (bool is_complete = false; !is_complete;) {
-    if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
-    APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
-  }
-  APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, scan.Finish());
+  APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, RunWholeScan(scan, is_cancelled));
   APPENDFS_ASSIGN_OR_RETURN(change.response, DescribePlan(*tables, plan));
   if (effective) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables, *effective));
@@ -96,6 +101,22 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
   const bool removes = !change.response.files().empty() || change.response.open_files() != 0;
   change.response.set_applied(!request.dry_run() && (request.confirmed() || !removes));
   return change;
+}
+
+absl::Status CheckQuotaRemovesNothing(const std::shared_ptr<const KeyValueReader>& tables,
+                                      InodeId inode, uint64_t max_bytes,
+                                      ExpiryScan::Options options,
+                                      const std::function<bool()>& is_cancelled) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(auto rule, OwnExpiryRule(*tables, directory));
+  if (!rule) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t before, EffectiveSizeLimit(*tables, {inode, *rule}));
+  const uint64_t limit = SizeLimitUnderQuota(rule->above_bytes(), max_bytes);
+  if (limit >= before) return absl::OkStatus();
+  rule->set_above_bytes(limit);
+  ExpiryScan scan(tables, {inode, *rule}, std::move(options));
+  APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, RunWholeScan(scan, is_cancelled));
+  return CheckFitsLoweredLimit(plan.left.bytes + plan.by_size.bytes, limit);
 }
 
 }  // namespace appendfs

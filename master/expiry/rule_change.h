@@ -24,4 +24,12 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
     const v1::SetExpiryRequest& request, ExpiryScan::Options options,
     const std::function<bool()>& is_cancelled);
 
+// Fails if a quota of `max_bytes` would lower the directory's expiry limit so far that files are
+// removed. Blocks like PlanExpiryRuleChange. The operation checks this too, but only with the
+// quota's usage, which lacks growing chunks and the files that have not been counted yet.
+absl::Status CheckQuotaRemovesNothing(const std::shared_ptr<const KeyValueReader>& tables,
+                                      InodeId inode, uint64_t max_bytes,
+                                      ExpiryScan::Options options,
+                                      const std::function<bool()>& is_cancelled);
+
 }  // namespace appendfs

@@ -7,6 +7,7 @@
 
 #include "common/str_cat.h"
 #include "common/version.h"
+#include "master/activity/activity_monitor.h"
 #include "master/archive/archiver.h"
 #include "master/auth/identities.h"
 #include "master/base/problems.h"
@@ -141,7 +142,11 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
     *status.add_problems() = std::move(problem);
   AddVersions(context, servers, status);
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
-  AddQuotaProblems(*context.log.Snapshot(), context.chunks.QuotasWithRefusals(), status);
+  AddQuotaProblems(*context.log.Snapshot(), QuotaLimit::kBytes, context.chunks.QuotasWithRefusals(),
+                   status);
+  if (context.activity)
+    AddQuotaProblems(*context.log.Snapshot(), QuotaLimit::kFiles,
+                     context.activity->QuotasRefusingFiles(), status);
   *status.mutable_spools() = context.sessions.SummarizeSpools();
   AddSpoolProblems(*context.log.Snapshot(), status);
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));

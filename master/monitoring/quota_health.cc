@@ -41,16 +41,30 @@ std::string DescribeUsedUp(const std::string& path, const v1::QuotaRecord& quota
                 gibibytes, "G', or remove files and run 'appendfs trash purge ", word, "'");
 }
 
+std::string DescribeFileLimit(const std::string& path, const v1::QuotaRecord& quota) {
+  const std::string word = PathAsShellWord(path);
+  return StrCat("the quota of ", word, " is used up (", quota.used_files(), " of ",
+                Counted(quota.max_files(), "file"),
+                "), and new files are refused: raise it with 'appendfs quota set ", word,
+                " --files ", 2 * quota.used_files(),
+                "', or remove files and run 'appendfs trash purge ", word, "'");
+}
+
+bool IsAtLimit(const v1::QuotaRecord& quota, QuotaLimit limit) {
+  return limit == QuotaLimit::kBytes
+             ? quota.max_bytes() != 0 && quota.used_bytes() >= quota.max_bytes()
+             : quota.max_files() != 0 && quota.used_files() >= quota.max_files();
+}
+
 }  // namespace
 
-void AddQuotaProblems(const KeyValueReader& tables, std::span<const uint64_t> refusing,
-                      v1::GetStatusResponse& status) {
+void AddQuotaProblems(const KeyValueReader& tables, QuotaLimit limit,
+                      std::span<const uint64_t> refusing, v1::GetStatusResponse& status) {
   std::map<std::string, v1::QuotaRecord> used_up;
   for (const uint64_t nearest : refusing) {
     // The quota or its directory may have been removed since the refusal.
     for (const auto& [id, quota] : QuotasFrom(tables, nearest).value_or(std::vector<Quota>())) {
-      if (quota.removed() || quota.max_bytes() == 0 || quota.used_bytes() < quota.max_bytes())
-        continue;
+      if (quota.removed() || !IsAtLimit(quota, limit)) continue;
       if (const auto path = PathOfDirectory(tables, InodeId(quota.directory())); path.ok())
         used_up.emplace(path->empty() ? "/" : *path, quota);
     }
@@ -62,7 +76,9 @@ void AddQuotaProblems(const KeyValueReader& tables, std::span<const uint64_t> re
           status, problems::kQuotaUsedUp,
           StrCat(Counted(used_up.size() - kMaxNamedQuotas, "more quota is", "more quotas are"),
                  " used up: see 'appendfs quota ls'"));
-    problems::Add(status, problems::kQuotaUsedUp, DescribeUsedUp(path, quota));
+    problems::Add(
+        status, problems::kQuotaUsedUp,
+        limit == QuotaLimit::kBytes ? DescribeUsedUp(path, quota) : DescribeFileLimit(path, quota));
   }
 }
 

@@ -8,9 +8,11 @@
 
 namespace appendfs {
 
-// Adds a problem for each quota that is still used up, among `refusing` and the quotas that enclose
-// them. A full quota that no program appends to is no problem.
-void AddQuotaProblems(const KeyValueReader& tables, std::span<const uint64_t> refusing,
-                      v1::GetStatusResponse& status);
+enum class QuotaLimit { kBytes, kFiles };
+
+// Adds a problem for each quota that is still at its `limit`, among `refusing` and the quotas that
+// enclose them. A full quota that refuses no program is no problem.
+void AddQuotaProblems(const KeyValueReader& tables, QuotaLimit limit,
+                      std::span<const uint64_t> refusing, v1::GetStatusResponse& status);
 
 }  // namespace appendfs

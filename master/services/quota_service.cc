@@ -2,11 +2,14 @@
 #include <string_view>
 #include <utility>
 
+#include "common/executor.h"
 #include "common/protocol.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "master/calls/lease_check.h"
+#include "master/chunks/tail_lengths.h"
+#include "master/expiry/rule_change.h"
 #include "master/services/change_rule.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
@@ -22,15 +25,18 @@ using Reactor = grpc::ServerUnaryReactor;
 
 class QuotaService final : public v1::Quotas::CallbackService {
  public:
-  explicit QuotaService(const LeaderContext& leader_context) : context_(leader_context) {}
+  explicit QuotaService(const LeaderContext& leader_context)
+      : context_(leader_context), changes_(MakeThreadExecutor("quota-changes")) {}
 
   Reactor* SetQuota(Context* context, const v1::SetQuotaRequest* request,
                     v1::SetQuotaResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
-      ChangeRule(
-          context_, ToOp(*request),
-          {"quota-changed", ClusterEvent::Level::kInfo, Describe(*request, CallerOf(*context))},
-          std::move(reply));
+      changes_->Post([this, context, request, reply = std::move(reply)]() mutable {
+        ChangeRule(
+            context_, ToOp(*context, *request),
+            {"quota-changed", ClusterEvent::Level::kInfo, Describe(*request, CallerOf(*context))},
+            std::move(reply));
+      });
     });
   }
   Reactor* ListQuotas(Context* context, const v1::ListQuotasRequest* request,
@@ -53,8 +59,21 @@ class QuotaService final : public v1::Quotas::CallbackService {
                   request.remove() ? " was removed" : StrCat(": ", limits), ", by ", host);
   }
 
-  absl::StatusOr<v1::MetaOp> ToOp(const v1::SetQuotaRequest& request) const {
+  absl::StatusOr<v1::MetaOp> ToOp(const Context& call, const v1::SetQuotaRequest& request) const {
     APPENDFS_ASSIGN_OR_RETURN(InodeId inode, ResolvePath(*context_.log.Snapshot(), request.path()));
+    if (request.max_bytes() != 0) {
+      // Only the total size matters, and that includes open files.
+      const auto never = [](InodeId) { return false; };
+      ExpiryScan::Options options{.time_ns = context_.clock.WallNanos(),
+                                  .is_open = never,
+                                  .is_kept_open = never,
+                                  .tail_lengths = [this](const auto& tails) {
+                                    return QueryTailLengths(context_.chunks, tails);
+                                  }};
+      APPENDFS_RETURN_IF_ERROR(CheckQuotaRemovesNothing(context_.log.Snapshot(), inode,
+                                                        request.max_bytes(), std::move(options),
+                                                        [&call] { return call.IsCancelled(); }));
+    }
     v1::MetaOp op;
     op.set_now_ns(context_.clock.WallNanos());
     v1::SetQuotaOp& set = *op.mutable_set_quota();
@@ -71,6 +90,8 @@ class QuotaService final : public v1::Quotas::CallbackService {
   }
 
   const LeaderContext context_;
+  // A change may scan its directory. Declared last, because the tasks use the other members.
+  const std::unique_ptr<Executor> changes_;
 };
 
 }  // namespace

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "common/str_cat.h"
+#include "common/util/units.h"
 #include "master/state/append_time.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
@@ -27,6 +29,15 @@ absl::StatusOr<uint64_t> EffectiveSizeLimit(const KeyValueReader& tables,
   const v1::QuotaRecord& nearest = quotas.front().record;
   if (nearest.removed() || InodeId(nearest.directory()) != rule.directory) return above;
   return SizeLimitUnderQuota(above, nearest.max_bytes());
+}
+
+absl::Status CheckFitsLoweredLimit(uint64_t bytes, uint64_t limit) {
+  if (bytes <= limit) return absl::OkStatus();
+  return MakeError(
+      v1::NOT_PERMITTED,
+      StrCat("this quota would make expiry remove the files above ", BytesToString(limit),
+             ", and the directory has ", BytesToString(bytes),
+             ": choose a larger quota, or first run 'appendfs expire' with --above ", limit, "B"));
 }
 
 absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes, uint64_t now_ns,

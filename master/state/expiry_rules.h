@@ -1,11 +1,11 @@
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string_view>
 #include <vector>
 
+#include "common/expiry_limit.h"
 #include "common/ids.h"
 #include "common/status.h"
 #include "master/state/directory_policy.h"
@@ -24,16 +24,11 @@ inline constexpr auto& NearestExpiryRule = NearestRule<v1::ExpiryRule>;
 // Returns false if no directory has a rule, with a single lookup.
 absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables);
 
-// Returns the size down to which a rule with the limit `above_bytes` removes files, if its
-// directory has a quota of `quota_bytes`. Appends stop at the quota, so the files would never
-// exceed a limit of the same size. A limit above the quota stays, or lowering a quota would delete
-// files.
-inline uint64_t SizeLimitUnderQuota(uint64_t above_bytes, uint64_t quota_bytes) {
-  return above_bytes > quota_bytes ? above_bytes
-                                   : std::min(above_bytes, quota_bytes - quota_bytes / 10);
-}
+// Returns SizeLimitUnderQuota for the rule and its own directory's quota.
 absl::StatusOr<uint64_t> EffectiveSizeLimit(const KeyValueReader& tables,
                                             const DirectoryExpiry& rule);
+// Refuses a new quota that lowers the size limit to `limit`, if the directory has more `bytes`.
+absl::Status CheckFitsLoweredLimit(uint64_t bytes, uint64_t limit);
 
 // Records the time if the file's last chunk has grown to `tail_bytes`. Call before storing the new
 // size in `file`.

@@ -12,7 +12,8 @@ namespace appendfs {
 
 // Remembers the requests for chunks under used-up quotas: which were refused, and which were
 // granted because their writes had already returned (docs/design/appending.md#near-a-limit). Owned
-// by TailDriver, so each leader starts empty. Not thread-safe.
+// by TailDriver, and by ActivityMonitor for refused creates, so each leader starts empty. Not
+// thread-safe.
 class QuotaOverruns {
  public:
   // The master cannot verify what a client claims, so it limits each log to four default queues.

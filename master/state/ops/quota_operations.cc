@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "common/str_cat.h"
-#include "common/util/units.h"
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/ops/operation.h"
@@ -51,13 +50,8 @@ absl::Status CheckExpiresNothing(const KeyValueReader& tables, InodeId directory
     return absl::OkStatus();
   const v1::QuotaRecord& own = quotas.front().record;
   const uint64_t above = own.expiry().above_bytes(), limit = SizeLimitUnderQuota(above, max_bytes);
-  if (limit >= SizeLimitUnderQuota(above, own.max_bytes()) || own.used_bytes() <= limit)
-    return absl::OkStatus();
-  return MakeError(
-      v1::NOT_PERMITTED,
-      StrCat("this quota would make expiry remove the files above ", BytesToString(limit),
-             ", and the directory has ", BytesToString(own.used_bytes()),
-             ": choose a larger quota, or first run 'appendfs expire' with --above ", limit, "B"));
+  if (limit >= SizeLimitUnderQuota(above, own.max_bytes())) return absl::OkStatus();
+  return CheckFitsLoweredLimit(own.used_bytes(), limit);
 }
 
 }  // namespace

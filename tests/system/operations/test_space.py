@@ -188,3 +188,32 @@ def test_quota_and_expiry_of_one_size_keep_the_log_going(make_cluster: MakeClust
     add_rotated_file()
     assert len(trashed(cluster)) == 3 and "/other.log" in trashed(cluster)
     assert can_append(cluster, "/web/app.log")
+
+
+def test_new_quota_expires_no_bytes_that_are_not_counted_yet(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster(mounts=1)
+    cluster.cli("mkdir", "/web")
+    cluster.cli("expire", "/web", "--above", "10000B")
+    for name in "ab":
+        cluster.cli("append", f"/web/{name}", input="line\n" * 1000)
+    refused = cluster.cli("quota", "set", "/web", "--bytes", "10000B", check=False)
+    assert refused.returncode != 0 and "would make expiry remove" in refused.stderr
+    assert not cluster.json("quota", "ls")
+
+
+def test_parent_quota_is_named_when_it_gets_in_the_way(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster(mounts=1)
+    cluster.cli("mkdir", "/team")
+    cluster.cli("quota", "set", "/team", "--bytes", "4M", "--files", "2")
+    cluster.cli("mkdir", "/team/a", "/team/b")
+    warning = "can stop appends before files expire"
+    assert warning not in cluster.cli("expire", "/team/a", "--above", "2M").stderr
+    assert warning in cluster.cli("expire", "/team/b", "--above", "2M").stderr
+    assert warning in cluster.cli("quota", "set", "/team", "--bytes", "3M").stderr
+    assert warning not in cluster.cli("quota", "set", "/team", "--bytes", "5M").stderr
+
+    assert "quota-used-up" not in problems(cluster)
+    assert not can_append(cluster, "/team/a/new.log")
+    assert "'appendfs quota set /team --files 4'" in problems(cluster)["quota-used-up"]
+    cluster.cli("quota", "set", "/team", "--files", "4")
+    assert "quota-used-up" not in problems(cluster)
