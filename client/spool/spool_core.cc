@@ -249,10 +249,9 @@ absl::Status SpoolCore::Erase(InodeId inode) {
 }
 
 void SpoolCore::NoteDuplicates(uint64_t records) {
-  std::string text =
-      StrCat("up to ", records,
-             " records may have been appended twice, because the spool lost its session after "
-             "end-spool, a restore or a new identity; check these logs:");
+  std::string text = StrCat("up to ", records,
+                            " records may have been appended twice, because the spool has lost its "
+                            "session; check these logs:");
   for (const auto& [inode, queue] : queues_)
     if (!IsProvisional(inode))
       text += StrCat(" inode ", inode, " (", refused_.paths().NameOf(inode), ")");

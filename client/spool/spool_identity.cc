@@ -72,7 +72,8 @@ absl::Status SpoolIdentity::BeginGeneration(uint64_t minute) {
 
 absl::Status SpoolIdentity::Load() {
   APPENDFS_ASSIGN_OR_RETURN(const bool exists, disk_.Exists(path_));
-  if (!exists) return absl::OkStatus();
+  is_new_ = !exists;
+  if (is_new_) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(std::string text, ReadWholeFile(disk_, path_));
   std::istringstream lines(text);
   std::string product, what, cluster, generation, client;

@@ -55,6 +55,8 @@ class SpoolIdentity {
   // updating the journal's extent (journal_format.h).
   static bool MaintainsExtent(FileSystem& disk, const std::string& directory);
 
+  // Returns true if Take has found no identity file.
+  bool is_new() const { return is_new_; }
   ClientId client() const { return sessions_.client; }
   const Sessions& sessions() const { return sessions_; }
   // Saves the change durably if it returns OK, and changes nothing otherwise.
@@ -85,6 +87,7 @@ class SpoolIdentity {
   const std::string path_;
   std::unique_ptr<FileSystem::Lock> lock_;
   std::string cluster_uuid_;
+  bool is_new_ = false;
   uint64_t generation_ = 0;
   Sessions sessions_;
   std::map<ClientId, uint64_t> reports_;

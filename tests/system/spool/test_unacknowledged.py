@@ -1,4 +1,4 @@
-"""A line is both in its log and in the spool when the host gets a new identity. The line is not
+"""A line is both in its log and in the spool when the host loses its identity. The line is not
 appended again, or the host reports that it may have been."""
 
 import contextlib
@@ -44,7 +44,6 @@ def host(tmp_path: Path) -> Iterator[OfflineHost]:
 
 
 def deliver(host: OfflineHost) -> int:
-    enrol(host.cluster)
     host.mount()
     return int(host.cluster.cli("umount", "--wait", "1m", host.point, check=False).returncode)
 
@@ -63,10 +62,17 @@ def test_restore_keeps_the_session(host: OfflineHost, tmp_path: Path) -> None:
     for server in ("cs1", "cs2", "cs3"):
         (cluster.dir / server / "identity.pem").unlink()
     cluster.start()
+    enrol(cluster)
     assert deliver(host) == 0
     assert cluster.cli("cat", "/log").stdout == TEXT
 
 
 def test_second_join_without_a_revocation_is_reported(host: OfflineHost) -> None:
+    enrol(host.cluster)
     assert deliver(host) == REFUSED
     assert "(log)" in (host.spool / "refused" / "duplicates").read_text()
+
+
+def test_lost_identity_file_of_the_spool_is_reported(host: OfflineHost) -> None:
+    (host.spool / "spool").unlink()
+    assert deliver(host) == REFUSED
