@@ -196,6 +196,9 @@ FollowOptions TailRun::MakeFollowOptions() {
     if (event == FollowEvent::kStarted) SwitchTo(path);
     if (cursor_ && (event == FollowEvent::kSkipped || event == FollowEvent::kRewound))
       first_.Update(MakeError(v1::INPUT_OUTPUT, "the output has a gap or repeats lines"));
+    // Only a follower can wait for the file to become readable.
+    if (event == FollowEvent::kUnreadable && !options_.follow)
+      return Fail(WithPath(path, MakeError(v1::ACCESS_DENIED, "permission denied"))).IgnoreError();
     if (event != FollowEvent::kMissing || options_.follow) return warn(path, event);
     // At the first start, the path is more likely mistyped than between two rotations.
     if (cursor_->saved().empty())

@@ -59,8 +59,8 @@ CASES: dict[str, dict[str, str]] = {
     "stat": {"/private/log": DENIED, "/names/log": DENIED},
     "tail": {
         "/private/log": DENIED, "/names/*": DENIED, "/deep/**": "/deep/names",
-        # A follower only warns, because the file may become readable.
-        "--cursor c /private/log": SUCCEEDS, "--cursor d /deep/**": "/deep/names",
+        "--cursor e /public/own": DENIED,
+        "--cursor c /private/log": DENIED, "--cursor d /deep/**": "/deep/names",
     },
     "trash keep": {"off": NEEDS_ROLE},
     "trash ls": {"": SUCCEEDS, "--json /private": SUCCEEDS, "/unlisted": SUCCEEDS},
