@@ -104,6 +104,7 @@ absl::StatusOr<TimeIndexReader::ChunkTimes> TimeIndexReader::ReadFromAnyReplica(
   absl::Status error =
       MakeError(v1::UNREACHABLE, StrCat("chunk=", chunk.handle(), " has no reachable replica"));
   bool has_old_server = false;
+  std::optional<ChunkTimes> inexact;
   for (const v1::ServerAddress& replica : file_.shared().replicas.order().Order(piece)) {
     const absl::StatusOr<v1::TimeIndexResponse> response = Call(replica, request);
     APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
@@ -114,12 +115,18 @@ absl::StatusOr<TimeIndexReader::ChunkTimes> TimeIndexReader::ReadFromAnyReplica(
       continue;
     }
     times.spans = ToAppendTimes(*response, times.begin, times.end);
+    // Another replica may have the index that this one has lost with its sidecar.
+    if (!times.spans.empty() && !times.spans.front().exact) {
+      if (!inexact || times.spans.front().second < inexact->spans.front().second) inexact = times;
+      continue;
+    }
     // "Nothing is that recent" counts only if it comes from a replica that has all the bytes.
     if (!times.spans.empty() || times.begin + response->committed_length() >= times.end)
       return times;
     error = MakeError(v1::NOT_READY,
                       StrCat("chunk=", chunk.handle(), " is incomplete on ", replica.address()));
   }
+  if (inexact) return *std::move(inexact);
   if (!has_old_server) return error;
   times.spans = {
       {FileOffset(times.begin), FileOffset(times.end), AppendTime::kUnknownSecond, false}};

@@ -14,8 +14,9 @@ import pytest
 
 from cluster import APPENDFS, Cluster, environment
 from healing.replicas import wait_for_three
+from rotation.logs import rotate
 from servers.test_clock import WallClock, wait_for_cluster_time
-from tools import run, wait_until
+from tools import next_second, run, wait_until
 
 HOUR = 3600
 CHUNK = 1 << 20
@@ -225,3 +226,20 @@ def test_servers_without_time_indexes_miss_nothing_and_are_named(
     for command in (["cat"], ["tail"], ["grep", "line"], ["cat", "--merge"]):
         done = cluster.cli(*command, "--since", "1h", "/log")
         assert done.stdout.endswith("a line\n") and "without a time index" in done.stderr
+
+
+def test_one_intact_sidecar_gives_exact_times(make_cluster: Callable[..., Cluster]) -> None:
+    cluster = make_cluster(mounts=1)
+    cluster.cli("compress", "/", "off")
+    for number in range(18):  # a sealed replica keeps up to 16 spans in memory
+        since = next_second()
+        append(cluster.m / "log", f"{number}\n")
+    path = rotate(cluster, "/log")
+    cluster.sync_chunks()
+    (chunk,) = cluster.admin_file(path)["chunks"]
+    sidecars = list(cluster.dir.rglob(f"{chunk['handle']:016x}.meta"))
+    assert len(sidecars) == 3
+    for sidecar in sidecars[1:]:
+        sidecar.write_bytes(b"damaged")
+    for _ in range(6):  # each client picks its own first replica
+        assert cluster.cli("cat", "--since", f"@{since}", path).stdout == "17\n"
