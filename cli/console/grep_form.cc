@@ -4,6 +4,7 @@
 #include "absl/strings/str_split.h"
 #include "common/str_cat.h"
 #include "common/util/time_parser.h"
+#include "common/web/color_codes.h"
 #include "common/web/responses.h"
 
 namespace appendfs::cli {
@@ -22,6 +23,19 @@ absl::StatusOr<uint64_t> ParseBound(std::string_view field, const std::string& t
   const absl::StatusOr<uint64_t> time_ns = ParseTimeNs(text, now_ns);
   if (!time_ns.ok()) return MakeError(v1::INVALID, StrCat(field, ": ", time_ns.status().message()));
   return *time_ns;
+}
+
+// Returns an extended regular expression that finds `text` as the page shows it, without color
+// codes. It allows none inside a word, because the chunkservers' word index needs whole words.
+std::string AcrossColorCodes(std::string_view text) {
+  const auto is_in_word = [](char c) { return absl::ascii_isalnum(c) || !absl::ascii_isascii(c); };
+  std::string pattern;
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (i > 0 && !(is_in_word(text[i - 1]) && is_in_word(text[i]))) pattern += kColorCodesPattern;
+    if (std::string_view("\\^$.|?*+()[{").find(text[i]) != text.npos) pattern += '\\';
+    pattern += text[i];
+  }
+  return pattern;
 }
 
 }  // namespace
@@ -62,9 +76,9 @@ absl::StatusOr<GrepRequest> GrepForm::ToRequest(uint64_t now_ns) const {
   request.files.recursive = true;
   if (!names.empty()) request.files.rules.push_back({names, /*include=*/true});
   LineSearch& search = request.search;
-  search.patterns = {pattern};
-  if (!excluded.empty()) search.excluded = {excluded};
-  search.syntax.dialect = is_regex ? Dialect::kExtended : Dialect::kFixed;
+  search.patterns = {is_regex ? pattern : AcrossColorCodes(pattern)};
+  if (!excluded.empty()) search.excluded = {is_regex ? excluded : AcrossColorCodes(excluded)};
+  search.syntax.dialect = Dialect::kExtended;
   search.syntax.ignore_case = ignore_case;
   search.positions = true;
   APPENDFS_ASSIGN_OR_RETURN(search.since_ns, ParseBound("Since", since, now_ns));

@@ -7,6 +7,9 @@
 
 namespace appendfs {
 
+// An extended regular expression for any number of the codes that ForEachColorRun removes.
+inline constexpr std::string_view kColorCodesPattern = "(\x1b(\\[[0-9;]*m|\\[K|\\(B))*";
+
 // Splits text at its ANSI color codes (SGR in console_codes(4)), and passes each non-empty run
 // between them to `visit`, with its classes from page.css. Other escape sequences stay in the text.
 //

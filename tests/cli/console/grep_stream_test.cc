@@ -52,6 +52,12 @@ TEST_F(GrepStreamTest, Match_LinksToItsFileAndOffset) {
   EXPECT_EQ(match["parts"], Json::array({"", "f(x", ")"}));
 }
 
+TEST_F(GrepStreamTest, PlainText_IsFoundAcrossColorCodes) {
+  client_.Add("/a", "[\x1b[1;31mERROR\x1b[m\x1b[K] a.b{1}\\\n[ERROR] a.b{1}\\\n[ERROR] axb{1}\\\n");
+  EXPECT_EQ(Search({{"q", "[ERROR] a.b{1}\\"}}), "2 matching lines; 1 file searched.");
+  EXPECT_EQ(Search({{"exclude", "ERROR] a."}}), "1 matching line; 1 file searched.");
+}
+
 TEST_F(GrepStreamTest, ManyMatches_AllAreCountedAndThePagesCoverThem) {
   client_.Add("/a", std::string(GrepStream::kPageLines, '\n'));
   EXPECT_EQ(Search({}), "200 matching lines; 1 file searched.");
