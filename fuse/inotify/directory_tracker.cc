@@ -8,6 +8,9 @@
 #include <string>
 #include <utility>
 
+#include "absl/hash/hash.h"
+#include "client/log_queries.h"
+
 namespace appendfs::fuse {
 namespace {
 
@@ -17,6 +20,7 @@ constexpr Duration kLargeDirectoryRetry = std::chrono::seconds(60);
 // outage, during which a listing takes very long, from causing a long pause afterwards.
 constexpr int kListingPauseFactor = 3;
 constexpr Duration kMaxListingPause = std::chrono::seconds(1);
+constexpr size_t kMaxLocalRemovals = 4096;
 
 }  // namespace
 
@@ -93,6 +97,12 @@ std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
 }
 
 void DirectoryTracker::ApplyLocalChange(const LocalChanges::Change& change) {
+  if (!change.status)
+    local_removals_.push_back({state_.clock.WallNanos(), absl::Hash<EntryName>()(change.name)});
+  if (local_removals_.size() > kMaxLocalRemovals) {
+    local_removals_since_ns_ = local_removals_.front().time_ns;
+    local_removals_.pop_front();
+  }
   const auto found = directories_.find(change.name.directory);
   if (found == directories_.end()) return;
   std::optional<Listing>& listing = found->second.listing;
@@ -173,6 +183,10 @@ Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directo
               (known->found_at &&
                state_.kernel_names->UseOf(entry.first, InodeId()) != KernelNames::Use::kInUse));
     });
+  // A removal may also precede the watch, so it is not reported for a name that is in use again.
+  if ((directory.watch.mask & IN_DELETE) != 0)
+    for (const auto& removed : ListRemovedSince(inode, directory.watch.since_ns))
+      if (!now.contains(removed.first)) then.insert(removed);
   for (const auto& [file, watched] : files_) {
     if (watched.name.directory != inode) continue;
     const auto entry = now.find(watched.name);
@@ -184,6 +198,34 @@ Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directo
     then[watched.name] = {.inode = file, .type = watched.type};
   }
   return then;
+}
+
+Listing DirectoryTracker::ListRemovedSince(InodeId inode, uint64_t since_ns) const {
+  Listing removed;
+  since_ns = std::max(since_ns, local_removals_since_ns_);
+  const absl::StatusOr<FileStatus> status = state_.client.Stat(inode);
+  if (status.ok() && status->ctime_ns < since_ns) return removed;
+  std::set<size_t> local;
+  for (const LocalRemoval& removal : local_removals_)
+    if (removal.time_ns >= since_ns) local.insert(removal.name_hash);
+
+  // The client of the option `offline` does not pass this request on.
+  auto* const master =
+      dynamic_cast<LogQueries*>(state_.offline ? &poller_.PollingClient() : &state_.client);
+  v1::ListLostNamesRequest request;
+  request.set_inode(inode.value());
+  request.set_from_sequence(since_ns / 1000);
+  for (bool has_more = master != nullptr; has_more && removed.size() < kMaxNames;) {
+    // A master of release 0.3.0 refuses the request.
+    const auto page = master->ListLostNames(request).value_or(v1::ListLostNamesResponse());
+    for (const v1::LostName& lost : page.names())
+      if (const EntryName name{inode, lost.name()};
+          lost.kind() == v1::LostName::REMOVED && !local.contains(absl::Hash<EntryName>()(name)))
+        removed[name] = {.inode = InodeId(lost.inode()), .type = v1::REGULAR};
+    has_more = page.has_more();
+    request.set_from_sequence(page.next_sequence());
+  }
+  return removed;
 }
 
 bool DirectoryTracker::IsWanted(const Event& event) const {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <vector>
@@ -21,7 +22,8 @@ class DirectoryTracker {
   // A larger directory is not tracked, because every change in it costs a complete listing.
   static constexpr size_t kMaxNames = 10'000;
 
-  explicit DirectoryTracker(MountState& state) : state_(state) {}
+  DirectoryTracker(MountState& state, GrowthPoller& poller)
+      : state_(state), poller_(poller), local_removals_since_ns_(state.clock.WallNanos()) {}
 
   void SetWatches(const Watches& watches);
 
@@ -49,11 +51,22 @@ class DirectoryTracker {
   // Estimates what a directory contained when its watches were added, which was up to one scan
   // before they were found.
   Listing ListingAtWatch(InodeId inode, const Directory& directory, const Listing& now) const;
+  // Returns the files that other clients have removed from a directory, as far as the master has
+  // recorded them (master/state/lost_names.h).
+  Listing ListRemovedSince(InodeId inode, uint64_t since_ns) const;
   bool IsWanted(const Event& event) const;
   void UpdateGate(const std::vector<Event>& events) const;
   PolledFiles FilesToPoll() const;
 
   MountState& state_;
+  GrowthPoller& poller_;
+  // The recent removals through this mount, whose events the kernel has sent. Oldest first.
+  struct LocalRemoval {
+    uint64_t time_ns = 0;
+    size_t name_hash = 0;
+  };
+  std::deque<LocalRemoval> local_removals_;
+  uint64_t local_removals_since_ns_;  // they are complete from this time on
   std::map<InodeId, Directory> directories_;
   struct WatchedFile {
     uint32_t mask = 0;

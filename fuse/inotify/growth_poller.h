@@ -50,6 +50,8 @@ class GrowthPoller {
   void SetFiles(PolledFiles files, std::vector<Event> name_events);
   // Starts a request for each file that may have grown and has none in flight.
   void Poll();
+  // Returns the second client, or the mount's own while the second one cannot connect.
+  Client& PollingClient();
 
  private:
   struct Tracked {
@@ -68,8 +70,6 @@ class GrowthPoller {
   void Execute(const Request& request);
   void OnStatus(const FileStatus& status, std::optional<uint64_t> cache_version);
   bool IsAtRest(InodeId inode, std::optional<uint64_t> cache_version) const;
-  // Returns the second client, or the mount's own while the second one cannot connect.
-  Client& PollingClient();
 
   MountState& state_;
   const Connect connect_;

@@ -65,7 +65,7 @@ InotifyRelay::InotifyRelay(MountState& state, GrowthPoller::Connect connect)
       poller_(
           state, std::move(connect), [this](Event event) { sender_.Post(std::move(event)); },
           stop_),
-      tracker_(state) {}
+      tracker_(state, poller_) {}
 
 absl::StatusOr<std::unique_ptr<InotifyRelay>> InotifyRelay::Create(MountState& state,
                                                                    GrowthPoller::Connect connect) {

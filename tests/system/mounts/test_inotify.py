@@ -89,6 +89,15 @@ def rotated_lines(directory: Path) -> list[str]:
     return "".join(file.read_text() for file in files).splitlines(keepends=True)
 
 
+def test_removal_before_the_watch_is_found_is_reported_once(here: Here) -> None:
+    for name in ("own", "remote"):
+        append(here.m / name)
+    with here.cluster.mounted("inotify") as point, Watcher(point / here.m.name) as watcher:
+        (point / here.m.name / "own").unlink()
+        (here.m / "remote").unlink()
+        assert watcher.until("DELETE remote").count("DELETE own") == 1
+
+
 def test_directory_watch_reports_each_kind_of_change(here: Here, local: Path) -> None:
     (here.m / "sub").mkdir()
     with Watcher(local, local / "sub") as watcher:
