@@ -177,8 +177,7 @@ absl::Status GrepStream::Search() {
            .warn = [warn](const std::string& text) { warn(MakeError(v1::NOT_SUPPORTED, text)); },
            .fail = fail,
            .on_outage = [this](const absl::Status& cause) { SetOutage(cause); }}));
-  SearchLogs(SelectLogsOf(client_, {request_.form.path}, follower->TakeExisting(), select),
-             *search);
+  SearchLogs(follower->SelectExisting({path}, select), *search);
   return Follow(*follower, search->matcher());
 }
 

@@ -51,9 +51,11 @@ CompressedCopies::CompressedCopies(Client& client, const std::vector<SelectedFil
     const std::string_view name = LastComponent(file.entry_path);
     const std::string_view original =
         HasRotationStamp(name) ? name : name.substr(0, name.rfind('.'));
-    if (IsCompressedName(name) && !HasRotationStamp(original))
+    if (IsCompressedName(name) && !HasRotationStamp(original)) {
+      logrotate_copies_.emplace(std::pair(file.directory, std::string(original)), &file);
       for (const std::string& log : LogNamesOf(name))
         logrotate_copies_.emplace(std::pair(file.directory, log), &file);
+    }
     if (!HasRotationStamp(original) || file.status.rotated) continue;
     copies_[file.directory].emplace(original, &file);
   }

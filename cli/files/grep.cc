@@ -138,8 +138,7 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
     follower->ContinueContext(log.path, context);
   };
   APPENDFS_RETURN_IF_ERROR(
-      MergeByTime(client, SelectLogsOf(client, paths, follower->TakeExisting(), select), search,
-                  merge, printer));
+      MergeByTime(client, follower->SelectExisting(paths, select), search, merge, printer));
   const auto print = [&](const LogLine& line) {
     const bool is_early = line.time && line.time->second < options.search.since_ns / 1'000'000'000;
     return is_early ? absl::OkStatus() : printer.Print(line);

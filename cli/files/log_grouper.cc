@@ -63,7 +63,8 @@ class LogGrouper {
   const CompressedCopies copies_;
   std::map<InodeId, Log> logs_;                     // by log id
   std::list<std::pair<SelectedFile, Log>> vacant_;  // each with a file that stands for its name
-  std::set<InodeId> taken_;                         // the files that a log of the result has
+  std::set<std::pair<InodeId, std::string>> vacant_names_;  // several scopes may select one
+  std::set<InodeId> taken_;  // the files that a log of the result has
 };
 
 std::vector<SelectedLog> LogGrouper::Run(const std::vector<NameScope>& scopes) {
@@ -102,8 +103,7 @@ std::vector<SelectedLog> LogGrouper::Run(const std::vector<NameScope>& scopes) {
     else if (log.current == nullptr && taken_.insert(file.status.inode).second)
       result.push_back({file.path, {file}, log.late});
   }
-  for (auto& [name, log] : vacant_)
-    if (!log.files.empty()) result.push_back(Assemble(log));
+  for (auto& [name, log] : vacant_) result.push_back(Assemble(log));
   std::erase_if(result, [](const SelectedLog& log) { return log.files.empty(); });
   return result;
 }
@@ -113,7 +113,8 @@ absl::Status LogGrouper::AddVacantLogs(const NameScope& scope) {
                             ListVacantNames(names_, scope.directory, options_.times));
   std::vector<LogQuery> queries;
   for (const std::string& name : names)
-    if (scope.Selects(name) && options_.files.Includes(scope.path + name))
+    if (scope.Selects(name) && options_.files.Includes(scope.path + name) &&
+        vacant_names_.emplace(scope.directory, name).second)
       queries.push_back({.is_rotated = false, .name = name});
   APPENDFS_ASSIGN_OR_RETURN(auto listed,
                             ListLogFiles(names_, scope.directory, queries, options_.times));
@@ -201,6 +202,10 @@ SelectedLog LogGrouper::Assemble(Log& log) {
   std::stable_partition(
       result.files.begin(), result.files.end(),
       [&current](const SelectedFile& file) { return LogOf(file.status) != LogOf(current.status); });
+  // A log that was moved or has a hard link may have been selected under that name.
+  std::erase_if(log.lost_ends, [this](const LogGap& gap) {
+    return logs_.contains(gap.log) && logs_.at(gap.log).current != nullptr;
+  });
   if (options_.times.is_set()) WarnAboutGaps(result, current, log.lost_ends);
   std::erase_if(result.files, [&](const SelectedFile& file) {
     return file.status.inode != current.status.inode &&

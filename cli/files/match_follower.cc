@@ -80,6 +80,25 @@ absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
   return self;
 }
 
+std::vector<SelectedLog> MatchFollower::SelectExisting(const std::vector<std::string>& paths,
+                                                       const SelectOptions& select) {
+  std::vector<SelectedLog> logs =
+      SelectLogsOf(client_, paths, std::exchange(existing_, {}), select);
+  for (SelectedLog& log : logs)
+    for (SelectedFile& file : log.files) {
+      if (file.status.rotated || file.max_size) continue;
+      // Writers append to a file that logrotate has renamed until they reopen their log.
+      const absl::Status added = follower_->AddRenamed(log.path, file.directory, file.status);
+      if (!added.ok()) options_.fail(WithPath(file.path, added));
+      for (const SelectedFile& started : std::exchange(existing_, {})) {
+        file.status = started.status;
+        file.mtime_known = started.mtime_known;
+        file.max_size = started.max_size;
+      }
+    }
+  return logs;
+}
+
 absl::Status MatchFollower::Poll(std::chrono::milliseconds wait, OnMatch on_match) {
   for (bool may_wait = true;; may_wait = false) {
     if (!pending_) {

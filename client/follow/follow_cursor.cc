@@ -25,7 +25,7 @@ bool ParseCursorWord(absl::string_view word, FollowCursor& cursor) {
     if (!absl::SimpleAtoi(fields[i], &numbers[i - 2])) return false;
   if (fields[0] == "t") {
     if (fields.size() > 2)
-      cursor.lost_names[InodeId(numbers[0])] = numbers[1];
+      (numbers[2] == 0 ? cursor.lost_names : cursor.rotated_ends)[InodeId(numbers[0])] = numbers[1];
     else
       cursor.targets.push_back({bytes, {}});
     return true;
@@ -80,6 +80,7 @@ std::string FollowCursor::ToText() const {
   if (!ended.empty()) add({.logs = {{.files = ended}}});
   for (const auto& [directory, next] : lost_names)
     text += StrCat(" t,,", directory.value(), ",", next);
+  for (const auto& [log, end] : rotated_ends) text += StrCat(" t,,", log.value(), ",", end, ",1");
   return StrCat(text, " ", Crc32c(text));
 }
 

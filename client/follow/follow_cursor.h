@@ -16,7 +16,8 @@ namespace appendfs {
 // Its text form is one line of words: "afc1", the cluster's UUID, one word for each target ("t")
 // followed by one for each of its logs ("l") and their files ("f"), and the CRC32C of all that.
 // A word's fields are separated by commas; paths and other bytes are in base64url. Each entry of
-// `lost_names`, and `ended`, are targets with an empty path, which release 0.3.0 ignores.
+// `lost_names` and `rotated_ends`, and `ended`, are targets with an empty path, which release 0.3.0
+// ignores.
 struct FollowCursor {
   static constexpr size_t kCheckedBytes = 64;
 
@@ -49,6 +50,8 @@ struct FollowCursor {
   std::vector<Position> ended;  // of logs that are gone
   // The sequence of the next lost name, by directory. The unset inode stands for all others.
   std::map<InodeId, uint64_t> lost_names;
+  // For each log of which only rotated files match: the log offset at which the last match ends.
+  std::map<InodeId, uint64_t> rotated_ends;
 };
 
 }  // namespace appendfs

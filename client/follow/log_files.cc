@@ -130,8 +130,7 @@ class LogFileFinder {
 // The lost names of a directory from the start of a time range on.
 struct RecentlyLost {
   std::map<InodeId, v1::LostName> last;  // by log
-  // The logs that have had a name, each with the time at which the previous one lost it. Leaves
-  // out single files that were simply removed.
+  // The logs that have had a name, each with the time at which the previous one lost it.
   std::map<std::string, std::map<InodeId, uint64_t>> logs;
 };
 
@@ -150,7 +149,10 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
     const std::string& first = first_names.try_emplace(lost.log_id(), lost.name()).first->second;
     if (lost.kind() == v1::LostName::CLOSED || IsRotatedName(first, lost.name())) continue;
     const uint64_t after_ns = std::exchange(vacated_ns[lost.name()], lost.sequence() * 1000);
-    if (last.inode() != last.log_id() || lost.kind() == v1::LostName::MOVED ||
+    // The lines of a removed copy are a gap in the log that it was made from.
+    const bool is_removed_log = times.since_ns != 0 && lost.name() == last.name() &&
+                                !IsCompressedName(lost.name()) && !HasRotationStamp(lost.name());
+    if (is_removed_log || last.inode() != last.log_id() || lost.kind() == v1::LostName::MOVED ||
         last.kind() == v1::LostName::RENAMED || IsRotatedName(lost.name(), last.name()))
       recent.logs[lost.name()].emplace(InodeId(lost.log_id()), after_ns);
   }
@@ -234,7 +236,7 @@ absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId dir
       const bool has_no_files = former[next].files.empty() && last != nullptr;
       if (has_no_files && last->kind() != v1::LostName::RENAMED) {
         // A range without a start would name every file that logrotate has ever removed.
-        if (queries[i].log && times.since_ns != 0 && (last->log_end() > 0 || last->may_be_longer()))
+        if (times.since_ns != 0 && (last->log_end() > 0 || last->may_be_longer()))
           logs[i].lost_ends.push_back(
               {.log = log,
                .end = last->log_end(),

@@ -5,10 +5,12 @@
 #include <tuple>
 #include <utility>
 
+#include "common/log_chain.h"
+
 namespace appendfs {
 namespace {
 
-constexpr size_t kMaxRetiredLogs = 100'000, kMaxEndedLogsInCursor = 200;
+constexpr size_t kMaxRetiredLogs = 100'000, kMaxEndedLogsInCursor = 200, kMaxRotatedEnds = 10'000;
 
 bool HasLeftDirectory(const std::optional<v1::LostName>& lost) {
   return lost && lost->kind() != v1::LostName::RENAMED;
@@ -60,10 +62,12 @@ void LogFinder::Save(FollowCursor& cursor) const {
   for (const auto& [key, log] : readers_)
     if (log->is_finished() && !log->whereabouts().is_matched) add(log->position());
   for (auto log = retired_.rbegin(); log != retired_.rend(); ++log) add(log->second);
+  cursor.rotated_ends = rotated_ends_;
 }
 
 void LogFinder::Resume(const FollowCursor& cursor) {
   for (const FollowCursor::Position& end : cursor.ended) retired_[{end.log}] = end;
+  rotated_ends_ = cursor.rotated_ends;
 }
 
 absl::Status LogFinder::Refuse(PathFollower& path, InodeId file) {
@@ -92,6 +96,34 @@ absl::StatusOr<bool> LogFinder::AddFile(FollowedLog& log, FileStatus file, Follo
   else if (start == FollowedLog::Start::kInitial)  // otherwise it becomes a gap
     context_.Notify(path, FollowEvent::kUnreadable);
   return true;
+}
+
+absl::Status LogFinder::CheckPredecessors(const PathMatch& match, const FileStatus& file,
+                                          bool is_initial) {
+  const InodeId log = LogOf(file);
+  const bool is_known = rotated_ends_.contains(log);
+  const uint64_t end = is_known ? rotated_ends_.at(log) : 0;
+  if (!is_initial && file.log_offset > end) {
+    // A file that exists but does not match is no gap.
+    const auto listed =
+        ListLogFiles(context_.names, match.directory, {{.log = log, .from_offset = end}});
+    if (!HasReason(listed.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(listed.status());
+    LogFiles before = listed.ok() ? listed->front() : LogFiles();
+    std::erase_if(before.files, [&file](const DirectoryEntry& entry) {
+      return entry.status->log_offset >= file.log_offset;
+    });
+    before.files.push_back({.status = file});
+    for (LogGap gap : FindGaps(before, {})) {
+      gap.begin = std::max(gap.begin, end);
+      // Before a log's first match, files may have expired long before the follower's start.
+      gap.precedes_reader = !is_known;
+      if (is_known ? gap.begin < gap.end : gap.end == file.log_offset)
+        context_.ReportGap(std::string(WithoutRotationStamp(match.path)), gap);
+    }
+  }
+  rotated_ends_[log] = std::max(end, file.log_offset + file.size);
+  if (rotated_ends_.size() > kMaxRotatedEnds) rotated_ends_.erase(rotated_ends_.begin());
+  return absl::OkStatus();
 }
 
 absl::Status LogFinder::AddHistories(const std::vector<PathFollower*>& paths,
@@ -144,6 +176,9 @@ std::vector<LogGap> LogFinder::FilterHistory(const FileStatus& current, LogFiles
   for (auto& [place, entry] : ordered) history.files.push_back(std::move(entry));
   if (current.inode) history.files.push_back({.inode = current.inode, .status = current});
 
+  // A log that was moved or has a hard link may be followed under that name.
+  std::erase_if(history.lost_ends,
+                [this](const LogGap& gap) { return Find({gap.log}) != nullptr; });
   std::vector<LogGap> gaps = FindGaps(history, times);
   // Without a time, the beginning of a log is its oldest file.
   std::erase_if(gaps, [&times](const LogGap& gap) { return gap.begin == 0 && !times.is_set(); });

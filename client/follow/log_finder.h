@@ -8,6 +8,7 @@
 
 #include "client/follow/lost_name_feed.h"
 #include "client/follow/path_follower.h"
+#include "client/follow/path_pattern.h"
 
 namespace appendfs {
 
@@ -38,6 +39,10 @@ class LogFinder {
   // Reports that a current file may not be read, and watches its mode.
   absl::Status Refuse(PathFollower& path, InodeId file);
 
+  // Takes a rotated file that a pattern matches without its log. Unless it `is_initial`, reports
+  // the files that are gone between it and the log's previous match.
+  absl::Status CheckPredecessors(const PathMatch& match, const FileStatus& file, bool is_initial);
+
   // Adds the earlier files for the paths that need their history, and sets their start. Adds all
   // files that it has considered to `covered`.
   absl::Status AddHistories(const std::vector<PathFollower*>& paths, std::set<InodeId>& covered);
@@ -60,6 +65,7 @@ class LogFinder {
   LostNameFeed& feed_;
   std::map<ReaderKey, std::unique_ptr<FollowedLog>> readers_;
   std::map<ReaderKey, FollowCursor::Position> retired_;  // they continue there under any name
+  std::map<InodeId, uint64_t> rotated_ends_;             // as in FollowCursor
   // During FindMissingFiles: the inodes in a directory, and whether rotated files are among them.
   std::map<std::pair<InodeId, bool>, std::set<InodeId>> listed_;
 };

@@ -38,6 +38,11 @@ class LogFollower {
 
   // Returns the position after the last record that was returned, for FollowOptions::cursor.
   absl::StatusOr<std::string> Cursor() { return logs_.Cursor(); }
+  // Also follows a file that logrotate has renamed from `path` before the start, from
+  // FollowOptions::find_start on. Not for a follower with a cursor.
+  absl::Status AddRenamed(const std::string& path, InodeId directory, const FileStatus& file) {
+    return logs_.AddRenamed(path, directory, file);
+  }
   // Returns the offset of the next record in the file that has the first path, or 0.
   FileOffset position() const;
   // Returns true if all logs have failed, and no more can appear.

@@ -213,7 +213,19 @@ absl::Status LogSet::AddVacantPaths(const Round& round) {
   return absl::OkStatus();
 }
 
-absl::Status LogSet::ReadLostNames(Round& round) {
+absl::Status LogSet::AddRenamed(const std::string& path, InodeId directory,
+                                const FileStatus& file) {
+  const ReaderKey key = finder_.KeyOf(file);
+  if (finder_.Find(key) != nullptr) return absl::OkStatus();
+  PathFollower& owner = AddPath(/*target=*/0, path);
+  FollowedLog& log = finder_.FindOrAdd(key, owner);
+  owner.Adopt(log, owner.current());
+  NoteDirectory(log, directory);
+  context_.names_are_due = true;
+  return finder_.AddFile(log, file, FollowedLog::Start::kInitial).status();
+}
+
+void LogSet::CollectDirectories(Round& round) const {
   for (const auto& [directory, scope] : round.scopes) round.directories.insert(directory);
   for (PathFollower* const path : order_) {
     const RotationTracker::Location& location = path->naming().location;
@@ -221,7 +233,53 @@ absl::Status LogSet::ReadLostNames(Round& round) {
     round.directories.insert(location.directory);
     round.named.try_emplace({location.directory, location.name}, path);
   }
+}
+
+absl::Status LogSet::AddFormerScopes(Round& round) {
+  for (size_t target = 0; target < targets_.size(); ++target) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto scopes, FindFormerScopes(context_.names, feed_,
+                                                                  targets_[target], round.visited));
+    for (const FormerScope& scope : scopes) {
+      const InodeId directory = scope.names.directory;
+      if (round.directories.insert(directory).second && scope.has_departed)
+        round.departed.insert(directory);
+      if (scope.symlink_path.empty())
+        round.scopes.emplace(directory, Scope{scope.names, target});
+      else if (IsIncluded(scope.symlink_path))
+        round.named.try_emplace({directory, scope.names.name},
+                                &AddPath(target, scope.symlink_path));
+      round.former.emplace_back(target, scope);
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status LogSet::AddFormerFile(size_t target, const FormerScope& scope,
+                                   const DirectoryEntry& entry) {
+  const std::string path =
+      scope.symlink_path.empty() ? scope.names.path + entry.name : scope.symlink_path;
+  if (IsCompressedName(entry.name) || !IsIncluded(path) || context_.watched.contains(entry.inode))
+    return absl::OkStatus();
+  const absl::StatusOr<FileStatus> file = context_.client.Stat(entry.inode);
+  if (!file.ok()) return HasReason(file.status(), v1::NO_ENTRY) ? absl::OkStatus() : file.status();
+  if (file->rotated && HasRotationStamp(entry.name)) return absl::OkStatus();
+  const ReaderKey key = finder_.KeyOf(*file);
+  FollowedLog& log = finder_.FindOrAdd(key, AddPath(target, path), /*is_old=*/key.id <= newest_);
+  if (!scope.has_departed) {
+    NoteDirectory(log, scope.names.directory);
+    return absl::OkStatus();
+  }
+  // Unless another path leads to the log, the finder reports its unread bytes as a gap.
+  v1::LostName& lost = log.whereabouts().lost_name.emplace();
+  lost.set_kind(v1::LostName::MOVED);
+  lost.set_inode(file->inode.value());
+  lost.set_log_end(file->log_offset + file->size);
+  return absl::OkStatus();
+}
+
+absl::Status LogSet::ReadLostNames(const Round& round) {
   for (const InodeId directory : round.directories) {
+    const bool has_departed = round.departed.contains(directory);
     APPENDFS_ASSIGN_OR_RETURN(const std::vector<v1::LostName> names, feed_.Poll(directory));
     for (const v1::LostName& lost : names) {
       const ReaderKey key =
@@ -236,11 +294,16 @@ absl::Status LogSet::ReadLostNames(Round& round) {
         if (path == nullptr) continue;
         log = &finder_.FindOrAdd(key, *path, /*is_old=*/key.id <= newest_);
       }
-      log->whereabouts().directories.insert(directory);
+      if (!has_departed) log->whereabouts().directories.insert(directory);
       std::optional<v1::LostName>& latest = log->whereabouts().lost_name;
       if (latest && latest->sequence() > lost.sequence()) continue;
       latest = lost;
-      NoteDirectory(*log, directory);
+      // The finder would read a renamed file, which has left together with its directory.
+      if (has_departed && lost.kind() == v1::LostName::RENAMED) {
+        latest->set_kind(v1::LostName::MOVED);
+        latest->set_may_be_longer(true);
+      }
+      log->whereabouts().last_directory = directory;
       log->OnLostName(lost);
     }
   }
@@ -427,6 +490,8 @@ absl::Status LogSet::ClaimStamped(const Round& round) {
           const bool is_added,
           file->rotated ? AddRotated(one->target, one->match.path, *file) : false);
       if (is_added) continue;
+      if (file->rotated)
+        APPENDFS_RETURN_IF_ERROR(finder_.CheckPredecessors(one->match, *file, is_starting_));
       PathFollower& path = AddPath(one->target, one->match.path);
       path.naming().is_matched = true;
       APPENDFS_RETURN_IF_ERROR(path.Fail(Locate(path)));
@@ -454,7 +519,15 @@ absl::StatusOr<bool> LogSet::Update() {
     if (!path->has_failed()) APPENDFS_RETURN_IF_ERROR(path->Fail(Locate(*path)));
   }
   // The lost names are read after the names, so that a log is in at least one of them.
-  if (follows_names) APPENDFS_RETURN_IF_ERROR(ReadLostNames(round));
+  if (follows_names) {
+    CollectDirectories(round);
+    if (!is_starting_ && feed_.is_supported()) APPENDFS_RETURN_IF_ERROR(AddFormerScopes(round));
+    APPENDFS_RETURN_IF_ERROR(ReadLostNames(round));
+    for (const auto& [target, scope] : round.former)
+      for (const DirectoryEntry& entry : scope.files)
+        APPENDFS_RETURN_IF_ERROR(AddFormerFile(target, scope, entry));
+    round.visited.merge(round.directories);
+  }
   APPENDFS_RETURN_IF_ERROR(ClaimAll(/*has_own_role=*/true));
   APPENDFS_RETURN_IF_ERROR(ClaimAll(/*has_own_role=*/false));
   APPENDFS_RETURN_IF_ERROR(finder_.AddHistories(order_, covered_));
@@ -469,7 +542,7 @@ void LogSet::EndRound(const Round& round) {
   if (is_starting_ && context_.options.follows_names) OrderByAge();
   is_starting_ = has_old_cursor_ = false;
   covered_.clear();
-  feed_.EndRound(round.directories);
+  feed_.EndRound(round.visited);
   absl::erase_if(rotated_, [](const auto& file) { return !file.second.is_matched; });
   std::erase_if(order_, [this](PathFollower* path) {
     newest_ = std::max(newest_, path->naming().tracker.newest());

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
+#include "client/follow/former_scopes.h"
 #include "client/follow/log_finder.h"
 #include "client/follow/lost_name_feed.h"
 #include "client/follow/path_follower.h"
@@ -34,6 +35,8 @@ class LogSet {
   // current. A call that fails misses nothing.
   absl::StatusOr<bool> Update();
   void Retire(FollowedLog& log) { finder_.Retire(log); }
+  // See LogFollower::AddRenamed.
+  absl::Status AddRenamed(const std::string& path, InodeId directory, const FileStatus& file);
 
  private:
   struct Scope {
@@ -52,7 +55,10 @@ class LogSet {
   struct Round {
     std::multimap<InodeId, Scope> scopes;  // by directory
     std::vector<StampedMatch> stamped;     // the matches whose names end in a rotation's time stamp
-    std::set<InodeId> directories;
+    std::set<InodeId> directories;         // those that have selected names
+    std::vector<std::pair<size_t, FormerScope>> former;  // each with its target
+    std::set<InodeId> departed;                          // see FormerScope
+    std::set<InodeId> visited;                           // all that the feed has to remember
     absl::flat_hash_set<const PathFollower*> matched;
     std::map<std::pair<InodeId, std::string>, PathFollower*> named;  // after following symlinks
   };
@@ -71,7 +77,11 @@ class LogSet {
 
   // Adds the matching paths that have no file at the start, but a history.
   absl::Status AddVacantPaths(const Round& round);
-  absl::Status ReadLostNames(Round& round);
+  void CollectDirectories(Round& round) const;
+  // Adds the names and the logs to which a target has led through a lost directory or symlink.
+  absl::Status AddFormerScopes(Round& round);
+  absl::Status AddFormerFile(size_t target, const FormerScope& scope, const DirectoryEntry& entry);
+  absl::Status ReadLostNames(const Round& round);
   // Returns the path for a name in a directory, which is added if a pattern selects it, or null.
   PathFollower* SelectName(const Round& round, InodeId directory, const std::string& name);
 

@@ -1,11 +1,14 @@
 #include "client/follow/lost_name_feed.h"
 
+#include <algorithm>
 #include <limits>
+#include <utility>
 
 namespace appendfs {
 namespace {
 
 constexpr uint64_t kFromNow = std::numeric_limits<uint64_t>::max();
+constexpr uint64_t kRemovedDirectory = 0;  // in place of its version
 
 }  // namespace
 
@@ -18,9 +21,12 @@ void LostNameFeed::Resume(const FollowCursor& cursor) {
 void LostNameFeed::Save(FollowCursor& cursor) const {
   if (previous_round_ == 0) return;
   cursor.lost_names[InodeId()] = previous_round_;
-  for (const auto& [inode, directory] : directories_)
-    if (const uint64_t next = directory.is_complete ? directory.next : 0; next != previous_round_)
-      cursor.lost_names[inode] = next;
+  for (const auto& [inode, directory] : directories_) {
+    uint64_t next = directory.is_complete ? directory.next : 0;
+    for (const auto* const unhandled : {&directory.names, &directory.components})
+      if (!unhandled->empty()) next = std::min(next, unhandled->front().sequence());
+    if (next != previous_round_) cursor.lost_names[inode] = next;
+  }
 }
 
 absl::Status LostNameFeed::BeginRound() {
@@ -34,17 +40,32 @@ absl::Status LostNameFeed::BeginRound() {
 
 void LostNameFeed::EndRound(const std::set<InodeId>& in_use) {
   std::erase_if(directories_, [&in_use](const auto& one) { return !in_use.contains(one.first); });
-  for (auto& [inode, directory] : directories_) directory.is_complete = directory.next != 0;
+  for (auto& [inode, directory] : directories_) {
+    directory.is_complete = directory.next != 0;
+    // The round that finds the removal of a directory in its parent needs its names.
+    if (directory.version != kRemovedDirectory) directory.names.clear();
+    directory.components.clear();
+  }
   last_names_.clear();
   previous_round_ = round_;
   is_first_start_ = false;
 }
 
-absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::Poll(InodeId inode) {
+absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::Poll(InodeId directory) {
+  APPENDFS_ASSIGN_OR_RETURN(Directory* const fetched, Fetch(directory));
+  return std::exchange(fetched->names, {});
+}
+
+absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::LostComponents(InodeId directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const Directory* const fetched, Fetch(directory));
+  return fetched->components;
+}
+
+absl::StatusOr<LostNameFeed::Directory*> LostNameFeed::Fetch(InodeId inode) {
   Directory& directory = directories_.try_emplace(inode, Directory{previous_round_}).first->second;
   const absl::StatusOr<uint64_t> version = names_.VersionOf(inode);
   if (!HasReason(version.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(version.status());
-  if (directory.version == version.value_or(0)) return std::vector<v1::LostName>();
+  if (directory.version == version.value_or(kRemovedDirectory)) return &directory;
   const uint64_t from = directory.next != 0 ? directory.next : kFromNow;
   APPENDFS_ASSIGN_OR_RETURN(const auto added, is_supported() ? names_.ListLostNames(inode, from)
                                                              : v1::ListLostNamesResponse());
@@ -52,8 +73,11 @@ absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::Poll(InodeId inode) {
                                ? added.next_sequence() != 0
                                : added.complete_from() <= from && from <= added.next_sequence();
   directory.next = added.next_sequence();
-  directory.version = version.value_or(0);
-  return std::vector(added.names().begin(), added.names().end());
+  directory.version = version.value_or(kRemovedDirectory);
+  directory.names.insert(directory.names.end(), added.names().begin(), added.names().end());
+  directory.components.insert(directory.components.end(), added.components().begin(),
+                              added.components().end());
+  return &directory;
 }
 
 bool LostNameFeed::IsComplete(InodeId directory) const {

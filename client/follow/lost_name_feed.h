@@ -30,6 +30,8 @@ class LostNameFeed {
   bool is_supported() const { return round_ != 0; }
   // Returns what is new in the directory. Sends a request only if the directory has changed.
   absl::StatusOr<std::vector<v1::LostName>> Poll(InodeId directory);
+  // Likewise for directories and symlinks, but returns them again until the round ends.
+  absl::StatusOr<std::vector<v1::LostName>> LostComponents(InodeId directory);
   // Returns true if Poll has missed nothing since the last complete round.
   bool IsComplete(InodeId directory) const;
   // Returns the last name that the log has lost in the directory, however long ago.
@@ -40,7 +42,10 @@ class LostNameFeed {
     uint64_t next = 0;  // the sequence at which to continue; 0 if it is unknown
     std::optional<uint64_t> version;
     bool is_complete = true;
+    std::vector<v1::LostName> names = {}, components = {};  // fetched, but not handled yet
   };
+
+  absl::StatusOr<Directory*> Fetch(InodeId inode);
 
   NameCache& names_;
   std::map<InodeId, Directory> directories_;

@@ -34,19 +34,14 @@ class NameCache::Walk final : private PathWalker<DirectoryEntry> {
   v1::FileType TypeOf(const DirectoryEntry& node) const override { return node.type; }
   absl::StatusOr<DirectoryEntry> Lookup(const DirectoryEntry& parent, const std::string& name,
                                         size_t left) override {
-    APPENDFS_ASSIGN_OR_RETURN(directory_, cache_.Enter(parent.inode));
-    APPENDFS_RETURN_IF_ERROR(cache_.Check(*directory_, Use::kSearch));
-    APPENDFS_ASSIGN_OR_RETURN(std::optional<DirectoryEntry> entry, cache_.Find(*directory_, name));
+    directory_ = parent.inode;
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<DirectoryEntry> entry, cache_.Lookup(directory_, name));
     if (entry) return *std::move(entry);
     if (left == 0) missing_ = Found{parent.inode, name, std::nullopt};
     return MakeError(v1::NO_ENTRY, "no such file or directory");
   }
   absl::StatusOr<std::string> ReadSymlink(const DirectoryEntry& symlink) override {
-    if (!directory_->symlinks.contains(symlink.inode)) {
-      APPENDFS_ASSIGN_OR_RETURN(std::string target, cache_.client_.ReadLink(symlink.inode));
-      directory_->symlinks[symlink.inode] = std::move(target);
-    }
-    return directory_->symlinks.at(symlink.inode);
+    return cache_.ReadLink(directory_, symlink.inode);
   }
   absl::Status NotDirectoryError(const std::string&) const override {
     return MakeError(v1::NOT_DIRECTORY, "not a directory");
@@ -56,12 +51,28 @@ class NameCache::Walk final : private PathWalker<DirectoryEntry> {
   }
 
   NameCache& cache_;
-  Directory* directory_ = nullptr;  // of the last lookup
+  InodeId directory_;  // of the last lookup
   std::optional<Found> missing_;
 };
 
 absl::StatusOr<NameCache::Found> NameCache::Resolve(std::string_view path, bool follow_last) {
   return Walk(*this).Run(path, follow_last);
+}
+
+absl::StatusOr<std::optional<DirectoryEntry>> NameCache::Lookup(InodeId directory,
+                                                                const std::string& name) {
+  APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
+  APPENDFS_RETURN_IF_ERROR(Check(entered->status, Use::kSearch));
+  return Find(*entered, name);
+}
+
+absl::StatusOr<std::string> NameCache::ReadLink(InodeId directory, InodeId symlink) {
+  APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
+  if (!entered->symlinks.contains(symlink)) {
+    APPENDFS_ASSIGN_OR_RETURN(std::string target, client_.ReadLink(symlink));
+    entered->symlinks[symlink] = std::move(target);
+  }
+  return entered->symlinks.at(symlink);
 }
 
 absl::StatusOr<bool> NameCache::Has(InodeId directory, const std::string& name) {
@@ -79,8 +90,8 @@ absl::StatusOr<NameCache::Directory*> NameCache::Enter(InodeId inode) {
   return &(directories_[inode] = {.status = status, .version = ++last_version_});
 }
 
-absl::Status NameCache::Check(const Directory& directory, Use use) const {
-  return options_.check_access ? options_.check_access(directory.status, use) : absl::OkStatus();
+absl::Status NameCache::Check(const FileStatus& directory, Use use) const {
+  return options_.check_access ? options_.check_access(directory, use) : absl::OkStatus();
 }
 
 absl::StatusOr<uint64_t> NameCache::VersionOf(InodeId directory) {
@@ -159,9 +170,9 @@ absl::StatusOr<std::vector<DirectoryEntry>> NameCache::ReadAll(Directory& direct
 absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::List(InodeId directory,
                                                                    bool skips_rotated) {
   APPENDFS_ASSIGN_OR_RETURN(Directory* const entered, Enter(directory));
-  APPENDFS_RETURN_IF_ERROR(Check(*entered, Use::kRead));
+  APPENDFS_RETURN_IF_ERROR(Check(entered->status, Use::kRead));
   // Callers open and enter the entries by inode, so no later lookup would check this.
-  APPENDFS_RETURN_IF_ERROR(Check(*entered, Use::kSearch));
+  APPENDFS_RETURN_IF_ERROR(Check(entered->status, Use::kSearch));
   return Load(*entered, skips_rotated);
 }
 

@@ -41,6 +41,11 @@ class NameCache {
   };
   // Errors: NO_ENTRY, NOT_DIRECTORY, SYMLINK_LOOP, ACCESS_DENIED and those of the cluster.
   absl::StatusOr<Found> Resolve(std::string_view path, bool follow_last);
+  // The steps of Resolve.
+  absl::StatusOr<std::optional<DirectoryEntry>> Lookup(InodeId directory, const std::string& name);
+  absl::StatusOr<std::string> ReadLink(InodeId directory, InodeId symlink);
+  absl::Status Check(const FileStatus& directory, Use use) const;
+
   absl::StatusOr<bool> Has(InodeId directory, const std::string& name);
   // Returns the entries in name order. They stay valid until the directory is dropped. With
   // `skips_rotated`, the rotated files whose names end in a time stamp may be left out.
@@ -76,7 +81,6 @@ class NameCache {
   };
 
   absl::StatusOr<Directory*> Enter(InodeId inode);
-  absl::Status Check(const Directory& directory, Use use) const;
   absl::StatusOr<std::optional<DirectoryEntry>> Find(Directory& directory, const std::string& name);
   // Lists the directory if that is cheaper than more requests for single names.
   // Returns that listing, or null.

@@ -73,7 +73,10 @@ absl::Status TakeOverReaderTables(KeyValueTransaction& tables, uint64_t incarnat
 absl::Status RecordLostName(KeyValueTransaction& tables, InodeId directory, std::string_view name,
                             const v1::InodeRecord& file, v1::LostName::Kind kind, uint64_t now_ns) {
   const v1::Attributes& attributes = file.attributes();
-  if (attributes.type() != v1::REGULAR || attributes.rotated() || IsPartialUpload(file, name))
+  const bool is_component = attributes.type() == v1::DIRECTORY || attributes.type() == v1::SYMLINK;
+  if (is_component
+          ? kind == v1::LostName::CLOSED
+          : attributes.type() != v1::REGULAR || attributes.rotated() || IsPartialUpload(file, name))
     return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(auto state, FindReaderTables(tables));
   if (!state) return absl::OkStatus();
@@ -82,10 +85,15 @@ absl::Status RecordLostName(KeyValueTransaction& tables, InodeId directory, std:
   lost.set_sequence(std::max(state->next_sequence(), now_ns / 1000));
   lost.set_kind(kind);
   lost.set_name(std::string(name));
-  lost.set_inode(attributes.inode());
-  lost.set_log_id(LogIdOf(attributes).value());
-  lost.set_appended_ns(now_ns);
-  APPENDFS_RETURN_IF_ERROR(SetLogEnd(tables, file, lost));
+  if (is_component) {
+    *lost.mutable_attributes() = attributes;
+    lost.set_symlink_target(file.symlink_target());
+  } else {
+    lost.set_inode(attributes.inode());
+    lost.set_log_id(LogIdOf(attributes).value());
+    lost.set_appended_ns(now_ns);
+    APPENDFS_RETURN_IF_ERROR(SetLogEnd(tables, file, lost));
+  }
   const std::string prefix = LostNamesPrefix(directory);
   const std::string key = prefix + layout::EncodeNumber(lost.sequence());
   PutRecord(tables, Table::kMeta, key, lost);
@@ -114,16 +122,19 @@ absl::StatusOr<v1::ListLostNamesResponse> ListLostNames(const KeyValueReader& ta
   response.set_complete_from(state->complete_from());
   const std::string prefix = LostNamesPrefix(InodeId(request.inode()));
   bool is_parsed = true;
-  APPENDFS_RETURN_IF_ERROR(
-      tables.Scan(Table::kMeta, prefix, prefix + layout::EncodeNumber(request.from_sequence()),
-                  [&](std::string_view, std::string_view value) {
-                    v1::LostName& lost = *response.add_names();
-                    is_parsed = lost.ParseFromArray(value.data(), static_cast<int>(value.size()));
-                    if (static_cast<uint32_t>(response.names_size()) < kMaxPage) return is_parsed;
-                    response.set_next_sequence(lost.sequence() + 1);
-                    response.set_has_more(true);
-                    return false;
-                  }));
+  size_t items = 0;  // a long symlink target counts as several, to bound the size of a response
+  APPENDFS_RETURN_IF_ERROR(tables.Scan(
+      Table::kMeta, prefix, prefix + layout::EncodeNumber(request.from_sequence()),
+      [&](std::string_view, std::string_view value) {
+        v1::LostName lost;
+        is_parsed = lost.ParseFromArray(value.data(), static_cast<int>(value.size()));
+        *(lost.has_attributes() ? response.add_components() : response.add_names()) = lost;
+        items += 1 + lost.symlink_target().size() / 256;
+        if (items < kMaxPage) return is_parsed;
+        response.set_next_sequence(lost.sequence() + 1);
+        response.set_has_more(true);
+        return false;
+      }));
   if (!is_parsed)
     return MakeError(v1::INPUT_OUTPUT,
                      StrCat("a lost name of inode ", request.inode(), " is damaged"));

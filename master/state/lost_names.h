@@ -26,7 +26,8 @@ absl::StatusOr<std::optional<v1::ReaderTablesRecord>> FindReaderTables(
 absl::Status TakeOverReaderTables(KeyValueTransaction& tables, uint64_t incarnation,
                                   uint64_t now_ns);
 
-// Records that `file` has lost a name. Does nothing unless it is the current file of a log.
+// Records that `file` has lost a name. Does nothing unless it is the current file of a log, or a
+// directory or symlink, through which a path may have led to logs.
 absl::Status RecordLostName(KeyValueTransaction& tables, InodeId directory, std::string_view name,
                             const v1::InodeRecord& file, v1::LostName::Kind kind, uint64_t now_ns);
 

@@ -28,7 +28,7 @@ absl::Status ChangeEntry(Operation& operation, InodeId parent, std::string_view 
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord directory, GetDirectory(tables, parent));
   if (before && directory.has_log_index())
     APPENDFS_RETURN_IF_ERROR(RemoveFromLogIndex(tables, directory, name, before->inode));
-  if (before && before->type == v1::REGULAR && !operation.op.has_rotate()) {
+  if (before && !operation.op.has_rotate()) {
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(tables, before->inode));
     APPENDFS_RETURN_IF_ERROR(RecordLostName(
         tables, parent, name, file, KindOfLoss(operation.op, parent, name), operation.now_ns()));

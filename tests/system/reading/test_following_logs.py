@@ -127,6 +127,63 @@ def test_read_log_is_no_gap_when_its_directory_is_removed(logs: Logs) -> None:
     assert logs.resume("*/*.log") == ("", [], False)
 
 
+@pytest.mark.parametrize("pattern", ["jobs/1/*.log", "jobs/*/new.log", "jobs/**"])
+@pytest.mark.parametrize("is_removed", [False, True], ids=["moved", "removed"])
+def test_new_log_that_leaves_with_its_directory_is_a_gap(
+    logs: Logs, pattern: str, is_removed: bool
+) -> None:
+    logs.write("app.log", "1\n")
+    logs.resume("app.log", pattern)
+    (logs.here.m / "jobs" / "1").mkdir(parents=True)
+    logs.write("jobs/1/new.log", "unread\n")
+    if is_removed:
+        logs.remove_at_rest("jobs/1/new.log")
+        logs.cli("rm", "-r", logs.path("jobs"))
+    else:
+        logs.cli("mv", logs.path("jobs"), logs.path("away"))
+    assert logs.resume("app.log", pattern) == ("", [(0, 7)], True)
+    assert logs.resume("app.log", pattern) == ("", [], False)
+
+
+def test_directory_that_still_matches_after_a_rename_is_no_gap(logs: Logs) -> None:
+    logs.cli("mkdir", logs.path("running"))
+    logs.write("running/a.log", "1\n")
+    logs.resume("*/*.log")
+    logs.write("running/b.log", "2\n", "3\n")
+    logs.cli("mv", logs.path("running"), logs.path("done"))
+    assert logs.resume("*/*.log") == ("2\n3\n", [], False)
+
+
+@pytest.mark.parametrize(("target", "pattern"), [("{}/a.log", "current"), ("{}", "current/*.log")])
+def test_cursor_reads_each_target_of_a_symlink(logs: Logs, target: str, pattern: str) -> None:
+    def deploy(release: str, *files: str) -> None:
+        logs.cli("mkdir", logs.path(release))
+        logs.write(f"{release}/a.log", *files)
+        run("ln", "-sfn", target.format(release), logs.here.m / "current")
+
+    deploy("red", "1\n")
+    assert logs.resume(pattern) == ("1\n", [], False)
+    logs.write("red/a.log", "2\n")
+    deploy("green", "3\n", "4\n")
+    deploy("grey", "gone\n")
+    deploy("blue", "5\n")
+    logs.remove_at_rest("grey/a.log")
+    assert logs.resume(pattern) == ("2\n3\n4\n5\n", [(0, 5)], True)
+    assert logs.resume(pattern) == ("", [], False)
+
+
+def test_pattern_of_rotated_files_names_each_gap(logs: Logs) -> None:
+    logs.write("app.log", "1\n", "")
+    assert logs.resume("app.log.*") == ("1\n", [], False)
+    logs.rotated()[0].unlink()
+    assert logs.resume("app.log.*") == ("", [], False)
+    logs.write("app.log", "2\n", "3\n", "4\n")
+    logs.rotated()[0].unlink()
+    assert logs.resume("app.log.*") == ("3\n", [(2, 4)], True)
+    logs.write("app.log", "", "5\n")
+    assert logs.resume("app.log.*") == ("4\n", [], False)
+
+
 @pytest.mark.parametrize("by_cluster", [True, False])
 @pytest.mark.parametrize("pattern", ["worker.log", "*.log"])
 def test_numbered_logs_stay_apart(logs: Logs, pattern: str, by_cluster: bool) -> None:
@@ -210,6 +267,41 @@ def test_time_range_covers_the_former_logs_of_a_name(logs: Logs) -> None:
     assert read_since(logs, "*.log") == ("0\n1\n2\n3\n", [(4, 9)])
     logs.write("app.log", "4\n")
     assert read_since(logs, "app.log") == ("1\n2\n3\n4\n", [(4, 9)])
+
+
+def test_time_range_names_a_removed_log_that_was_never_rotated(logs: Logs) -> None:
+    logs.write("a.log", "1\n")
+    logs.write("app.log", "gone\n")
+    logs.remove_at_rest("app.log")
+    assert read_since(logs, "*.log", "a*") == ("1\n", [(0, 5)])
+    logs.write("app.log", "2\n")
+    assert read_since(logs, "app.log") == ("2\n", [(0, 5)])
+
+
+def test_time_range_has_no_gap_for_a_log_that_it_finds_elsewhere(logs: Logs) -> None:
+    logs.cli("mkdir", logs.path("done"))
+    logs.write("job.log", "1\n")
+    logs.cli("mv", logs.path("job.log"), logs.path("done"))
+    assert read_since(logs, "**") == ("1\n", [])
+    run("gzip", "--keep", logs.here.m / "done" / "job.log")
+    logs.remove_at_rest("done/job.log")
+    done = logs.cli("grep", "-h", "--since", "1h", ".", logs.path("done/*"))
+    assert (done.stdout, gaps_in(done.stderr)) == ("1\n", [])
+
+
+def test_grep_follows_a_file_that_was_renamed_before_its_start(logs: Logs, tmp_path: Path) -> None:
+    logs.write("app.log", "1\n")
+    logs.cli("mv", logs.path("app.log"), logs.path("app.log.1"))
+    logs.write("app.log", "2\n")
+    grep = Tail(tmp_path)
+    with open(grep.output, "wb") as output, daemon(
+        APPENDFS, "grep", "--follow", "-h", "--since", "1h", ".", logs.path("app.log"),
+        stdout=output, env=environment(APPENDFS_MASTER=logs.here.cluster.master),
+    ):
+        grep.await_output("1\n2\n")
+        logs.write("app.log.1", "3\n")
+        logs.write("app.log", "4\n")
+        grep.await_output("1\n2\n3\n4\n")
 
 
 def test_time_range_crosses_logrotate_or_names_its_compressed_file(logs: Logs) -> None:

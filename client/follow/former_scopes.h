@@ -1,0 +1,29 @@
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/follow/follow_options.h"
+#include "client/follow/lost_name_feed.h"
+#include "client/follow/path_pattern.h"
+
+namespace appendfs {
+
+// The names that a target has selected through a directory or symlink that has lost its name since.
+struct FormerScope {
+  NameScope names;
+  std::string symlink_path;  // if set, the path under which the target has selected the one name
+  // The path has led through a directory that was moved or removed. The modes above its new place
+  // are unknown, so its files must not be read.
+  bool has_departed = false;
+  std::vector<DirectoryEntry> files;  // those that have the names now
+};
+
+// Returns the former scopes of `target` since the feed's last complete round, oldest first for each
+// path. Adds the directories that it has asked the feed about to `visited`.
+absl::StatusOr<std::vector<FormerScope>> FindFormerScopes(NameCache& names, LostNameFeed& feed,
+                                                          const FollowTarget& target,
+                                                          std::set<InodeId>& visited);
+
+}  // namespace appendfs
