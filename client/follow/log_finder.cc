@@ -55,9 +55,11 @@ void LogFinder::Retire(FollowedLog& log) {
 }
 
 void LogFinder::Save(FollowCursor& cursor) const {
-  const auto add = [&cursor](const FollowCursor::Position& end) {
-    if (end.log && end.inode != end.log && cursor.ended.size() < kMaxEndedLogsInCursor)
-      cursor.ended.push_back(end);
+  // Each kind has its own limit, so that the files of short jobs do not displace long logs.
+  size_t rotated = 0, single = 0;
+  const auto add = [&](const FollowCursor::Position& end) {
+    size_t& count = end.inode != end.log ? rotated : single;
+    if (end.log && ++count <= kMaxEndedLogsInCursor) cursor.ended.push_back(end);
   };
   for (const auto& [key, log] : readers_)
     if (log->is_finished() && !log->whereabouts().is_matched) add(log->position());

@@ -170,6 +170,9 @@ def test_cursor_reads_each_target_of_a_symlink(logs: Logs, target: str, pattern:
     logs.remove_at_rest("grey/a.log")
     assert logs.resume(pattern) == ("2\n3\n4\n5\n", [(0, 5)], True)
     assert logs.resume(pattern) == ("", [], False)
+    run("ln", "-sfn", target.format("red"), logs.here.m / "current")
+    logs.write("red/a.log", "6\n")
+    assert logs.resume(pattern) == ("6\n", [], False)
 
 
 def test_pattern_of_rotated_files_names_each_gap(logs: Logs) -> None:
