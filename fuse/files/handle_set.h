@@ -43,6 +43,12 @@ class HandleSet {
     return std::any_of(handles_.begin(), handles_.end(),
                        [&](const auto& one) { return matches(*one.second); });
   }
+  // `visit` runs under the set's lock, and must not block.
+  template <class Visitor>
+  void ForEach(Visitor visit) const {
+    absl::MutexLock lock(&mutex_);
+    for (const auto& [id, handle] : handles_) visit(*handle);
+  }
   size_t size() const {
     absl::MutexLock lock(&mutex_);
     return handles_.size();

@@ -1,6 +1,7 @@
 #include "fuse/ops/writers_size.h"
 
 #include <algorithm>
+#include <cerrno>
 
 #include "client/spool/provisional_inode.h"
 #include "fuse/kernel/attributes.h"
@@ -15,21 +16,23 @@ WritersSize::WritersSize(fuse_req_t request, InodeId node, const fuse_file_info*
       seeker_(info == nullptr ? nullptr : FileOf(request, info)) {}
 
 // A writer keeps its descriptor through a rotation, so its handle can be of another node.
-bool WritersSize::IsForWriter() const {
+WritersSize::Usage WritersSize::FindUsage() const {
   const pid_t process = ProcessOf(fuse_req_ctx(request_)->pid);
   const InodeId log = state_.LogOf(node_);
   const auto is_held = [this](const FileLock& lock) { return state_.client.locks().HasAny(lock); };
-  bool is_writer = false;
-  const bool is_excluded = state_.files.AnyOf([&](const FileHandle& handle) {
+  Usage usage;
+  state_.files.ForEach([&](const FileHandle& handle) {
     const InodeId target = handle.target();
     const bool is_of_log =
         (IsProvisional(target) ? state_.offline->LogOf(target) : handle.file().log()) == log;
     const bool is_own = &handle == seeker_.get() || (process != 0 && handle.opener() == process);
-    const bool reads = handle.node() == node_ && !handle.is_append_only();
-    is_writer |= is_own && is_of_log && handle.is_append_only();
-    return reads || (is_of_log && std::ranges::any_of(handle.TrackedLocks(), is_held));
+    usage.has_writer |= is_of_log && handle.is_append_only();
+    usage.is_writer |= is_of_log && handle.is_append_only() && is_own;
+    usage.has_reader |= handle.node() == node_ && !handle.is_append_only();
+    usage.is_cached |= handle.node() == node_ && handle.cached_size();
+    usage.is_locked |= is_of_log && std::ranges::any_of(handle.TrackedLocks(), is_held);
   });
-  return is_writer && !is_excluded;
+  return usage;
 }
 
 std::optional<FileStatus> WritersSize::StatFromLeases() const {
@@ -47,7 +50,7 @@ bool WritersSize::ReplyWithoutWaiting() const {
   if (!offline->FindPendingBytes(log).begin || !state_.inodes.Knows(node_) ||
       state_.inodes.FindLogNode(node_) || offline->RedirectOf(node_))
     return false;
-  if (!IsForWriter()) {
+  if (const Usage usage = FindUsage(); !usage.is_writer || usage.has_reader || usage.is_locked) {
     if (seeker_ != nullptr || !IsInAppendOnlyOpen(fuse_req_ctx(request_)->pid)) return false;
     const std::optional<FileStatus> status = StatFromLeases();
     if (status) ReplyAttributes(request_, *status);  // an open needs only the permissions
@@ -68,7 +71,7 @@ bool WritersSize::ReplyWithoutWaiting() const {
 bool WritersSize::ReplyIfBelowPrediction(const FileStatus& status) const {
   if (state_.offline == nullptr) return false;
   const uint64_t predicted = state_.inodes.PredictedSize(node_);
-  if (status.size >= predicted) return false;
+  if (status.size >= predicted || (status.rotated && !state_.inodes.HasWriter(node_))) return false;
   if (!status.rotated && !status.doubtful_size &&
       state_.offline->FindPendingBytes(state_.LogOf(node_)).bytes == 0) {
     // The records have either arrived since `status` was fetched, or were refused. In that case the
@@ -78,8 +81,18 @@ bool WritersSize::ReplyIfBelowPrediction(const FileStatus& status) const {
       state_.inodes.ForgetPredictedSize(node_, predicted);
       return false;
     }
+    if (newer.ok()) state_.inodes.Observe(*newer);
   }
-  if (!IsForWriter()) return false;
+  const Usage usage = FindUsage();
+  if (!usage.has_writer || usage.is_cached) return false;
+  if (seeker_ != nullptr && seeker_->access() == WriteAccess::kNone) {
+    if (state_.inodes.LargestSize(node_) >= predicted) return false;
+    // A copy of the file's last page fails in the same ways.
+    fuse_reply_err(request_, status.rotated ? ESTALE : EIO);
+    return true;
+  }
+  if (!usage.is_writer || (seeker_ != nullptr && !seeker_->is_append_only())) return false;
+  if (usage.has_reader && UsesReadOnlyDescriptor(fuse_req_ctx(request_)->pid)) return false;
   Reply(status);
   return true;
 }

@@ -16,12 +16,21 @@ class WritersSize {
   bool ReplyWithoutWaiting() const;
   // Replies and returns true if the caller may have been told a larger size than that of `status`.
   // Programs take a size that shrinks for a truncation.
+  // All handles of a node share the kernel's size, so a reader's SEEK_END could return the larger
+  // one. That call fails instead.
   bool ReplyIfBelowPrediction(const FileStatus& status) const;
 
  private:
-  // Returns true if the caller appends to the log, the log is not locked here, and all handles of
-  // the node can only append. They share the kernel's size, which a reader's SEEK_END would return.
-  bool IsForWriter() const;
+  // What the open handles of the log say about this request.
+  struct Usage {
+    bool has_writer = false;  // a handle of the log can only append
+    bool is_writer = false;   // the caller has such a handle
+    bool has_reader = false;  // a handle of the node can do more than append
+    bool is_cached = false;   // a handle of the node uses the page cache
+    bool is_locked = false;
+  };
+
+  Usage FindUsage() const;
   std::optional<FileStatus> StatFromLeases() const;
   void Reply(const FileStatus& status) const;
 

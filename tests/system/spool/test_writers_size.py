@@ -1,11 +1,11 @@
 """With `logger`, a process that only appends gets the size of its log without the cluster."""
 
 import contextlib
+import errno
 import fcntl
 import itertools
 import os
 import signal
-import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -15,7 +15,7 @@ import pytest
 from cluster import PATIENCE, Cluster
 from mounts.keeper_load import kill_daemon
 from rotation.logger_mount import LoggerMount, logger_mount
-from tools import run, wait_until
+from tools import fails_with, run, wait_until
 
 LINE = b"a line\n"
 APPEND = os.O_WRONLY | os.O_APPEND | os.O_CREAT
@@ -76,12 +76,14 @@ def test_only_the_writer_counts_its_queued_line(
                 assert WAYS[way](log, path) == 2 * len(LINE)  # the line is in the spool now
                 kill_daemon(host.keeper)
                 assert WAYS[way](log, path) == 2 * len(LINE)
-                # The size would reach this other process through SEEK_END.
-                with subprocess.Popen(["sh", "-c", 'exec 3<"$0"; echo; cat', path],
-                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE) as reader:
-                    assert reader.stdout and reader.stdout.readline()
-                    assert WAYS[way](log, path) == len(LINE)
+                with path.open("rb", buffering=0) as reader:
+                    assert WAYS[way](log, path) == 2 * len(LINE)
+                    assert os.fstat(reader.fileno()).st_size == len(LINE)
+                    with fails_with(errno.EIO):  # the kernel could return either size
+                        reader.seek(0, os.SEEK_END)
         wait_until(lambda: (host.cluster.m / path.name).read_bytes() == 2 * LINE, PATIENCE)
+        with path.open("rb", buffering=0) as reader:
+            wait_until(lambda: reader.seek(0, os.SEEK_END) == 2 * len(LINE), PATIENCE)
         return
     pytest.fail("the writer and another process have always got the same size")
 
