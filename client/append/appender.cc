@@ -35,6 +35,14 @@ constexpr uint64_t kMaxBacklogOfRemovedFile = 8 << 20;
 // The DeliveryVerifier takes a round trip for each log in turn, so only this many may prefer the
 // spool.
 constexpr size_t kMaxLogsPassingSpool = 16;
+// How long a sync waits for a distant cluster to refuse a file that may have been sealed.
+constexpr Duration kWaitAfterChange = std::chrono::milliseconds(250);
+
+FlushCallback WithOutcome(absl::AnyInvocable<void(absl::Status) &&> done) {
+  auto outcome = std::make_shared<absl::Status>();
+  auto report = [outcome, done = std::move(done)]() mutable { std::move(done)(*outcome); };
+  return {std::move(report), outcome};
+}
 
 bool IsRefusal(const absl::Status& status) {
   return IsOutOfSpace(status) || IsPermanent(ReasonOf(status));
@@ -213,6 +221,7 @@ absl::Status Appender::AwaitRoom(uint64_t bytes) {
   SetUnusedAdmission(0);
   APPENDFS_RETURN_IF_ERROR(AwaitRoom(bytes, QueueSpaceWaiter(shared_, held_bytes_, bytes)));
   SetUnusedAdmission(bytes);
+  has_admitted_ = true;
   return absl::OkStatus();
 }
 
@@ -333,10 +342,10 @@ void Appender::FlushQueue(bool to_spool, FlushCallback done) {
   if (!to_spool) return core_.Flush(std::move(done));
   const Duration now = shared_.clock.Monotonic();
   // A lock may protect other files than its own, and its next holder expects their records. Those
-  // of a removed file would go to refused/.
+  // of a removed or sealed file would go to refused/.
   const bool is_disk_faster = shared_.spool != nullptr && shared_.latencies.IsDiskFaster(now) &&
                               (shared_.guards == nullptr || shared_.guards->empty()) &&
-                              !is_unlinked_ &&
+                              !is_unlinked_ && is_known_live_ &&
                               shared_.spool->HasSpareCapacity(kMaxLogsPassingSpool);
   core_.FlushToSpool(std::move(done), now, is_disk_faster);
 }
@@ -349,10 +358,56 @@ void Appender::FlushSpooled(bool to_spool, FlushCallback done) {
   shared_.spool->Expedite();
 }
 
+// The spooled records of a removed or sealed file go to refused/ after their sync has succeeded.
+Duration Appender::ChooseClusterWait() {
+  if (shared_.spool == nullptr) return Duration::zero();
+  {
+    absl::MutexLock lock(&mutex_);
+    if (!core_.has_queued() || !IsPunctual()) return Duration::zero();
+    if (is_unlinked_) return shared_.options.spool_after;
+  }
+  if (!shared_.is_known_live || !shared_.latencies.IsDiskFaster(shared_.clock.Monotonic()))
+    return Duration::zero();
+  const bool is_live = shared_.is_known_live(inode_);
+  absl::MutexLock lock(&mutex_);
+  is_known_live_ = is_live;
+  was_known_live_ |= is_live;
+  if (is_live || !was_known_live_) return Duration::zero();
+  return std::min(kWaitAfterChange, shared_.options.spool_after);
+}
+
 void Appender::Sync(bool to_spool, absl::AnyInvocable<void(absl::Status) &&> done) {
-  auto outcome = std::make_shared<absl::Status>();
-  auto report = [outcome, done = std::move(done)]() mutable { std::move(done)(*outcome); };
-  FlushTo(to_spool, FlushCallback(std::move(report), outcome));
+  const Duration wait = to_spool ? ChooseClusterWait() : Duration::zero();
+  if (wait == Duration::zero()) return FlushTo(to_spool, WithOutcome(std::move(done)));
+  SyncWithin(wait, [weak = weak_from_this(),
+                    done = std::move(done)](std::optional<absl::Status> stored) mutable {
+    if (stored && !HasReason(*stored, v1::SPOOLED)) return std::move(done)(*stored);
+    const auto self = weak.lock();
+    if (self == nullptr)
+      return std::move(done)(MakeError(v1::SHUTTING_DOWN, "the client was closed"));
+    self->FlushTo(/*spool=*/true, WithOutcome(std::move(done)));
+  });
+}
+
+void Appender::SyncWithin(Duration limit,
+                          absl::AnyInvocable<void(std::optional<absl::Status>) &&> done) {
+  bool is_punctual = false;
+  {
+    absl::MutexLock lock(&mutex_);
+    is_punctual = IsPunctual();
+  }
+  if (!is_punctual) return std::move(done)(std::nullopt);
+  struct FirstResult {
+    void Set(std::optional<absl::Status> result) {
+      if (!is_set.exchange(true)) std::exchange(callback, nullptr)(std::move(result));
+    }
+    std::atomic<bool> is_set = false;
+    absl::AnyInvocable<void(std::optional<absl::Status>) &&> callback;
+  };
+  const auto first = std::make_shared<FirstResult>();
+  first->callback = std::move(done);
+  Flush(WithOutcome([first](const absl::Status& stored) { first->Set(stored); }));
+  shared_.executor.PostAfter(limit, [first] { first->Set(std::nullopt); });
 }
 
 void Appender::AfterDelivery(absl::AnyInvocable<void() &&> done) {
@@ -375,7 +430,8 @@ bool Appender::IsPunctual() {
 PendingBytes Appender::FindPendingBytes() {
   absl::MutexLock lock(&mutex_);
   PendingBytes pending = core_.FindPendingBytes(spooled_bytes_);
-  if (!IsPunctual()) pending.begin.reset();
+  // A quota can keep records out of the file for hours, and its size would stay too large.
+  if (!IsPunctual() || is_near_quota_) pending.begin.reset();
   return pending;
 }
 
@@ -435,7 +491,7 @@ bool Appender::in_doubt() const {
 
 bool Appender::was_used() const {
   absl::MutexLock lock(&mutex_);
-  return core_.last_record() > 0;
+  return has_admitted_ || core_.last_record() > 0;
 }
 
 absl::Status Appender::CheckAppendable() const {

@@ -90,6 +90,9 @@ class Appender final : public AppendSink,
     std::shared_ptr<std::atomic<uint64_t>> admitted_bytes =
         std::make_shared<std::atomic<uint64_t>>();
     SyncLatencies latencies{options.spool_margin};
+    // Returns true if the log had a name and a tail, and the master has announced no change since.
+    // It must not block. Null if the client gets no invalidations.
+    std::function<bool(InodeId log)> is_known_live = nullptr;
   };
 
   // `log` is the log's id. `plan` is the master's chunk list from when a file of it was opened, or
@@ -114,6 +117,9 @@ class Appender final : public AppendSink,
   // Calls `done` once the records queued so far have completed and left the spool, however long
   // that takes. Runs it on the calling thread if there are none.
   void AfterDelivery(absl::AnyInvocable<void() &&> done);
+  // Like a Sync to the cluster, but passes nullopt after `limit`, or at once if the spool has a
+  // backlog of this log.
+  void SyncWithin(Duration limit, absl::AnyInvocable<void(std::optional<absl::Status>) &&> done);
   // See LogAccess::AwaitDelivery. Requires a spool.
   absl::StatusOr<bool> AwaitDelivery();
   PendingBytes FindPendingBytes();
@@ -221,6 +227,8 @@ class Appender final : public AppendSink,
   void OnLost(Sequence sequence, uint64_t bytes, const absl::Status& why) override;
 
  private:
+  // Returns how long a sync waits for the cluster before it considers the spool; usually zero.
+  Duration ChooseClusterWait() ABSL_LOCKS_EXCLUDED(mutex_);
   void FlushTo(bool spool, FlushCallback done);
   void FlushQueue(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void FlushSpooled(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -276,6 +284,7 @@ class Appender final : public AppendSink,
   // A late callback can destroy an appender after its client.
   const std::shared_ptr<std::atomic<uint64_t>> admitted_bytes_ = shared_.admitted_bytes;
   std::atomic<uint64_t> unused_admission_ = 0;
+  std::atomic<bool> has_admitted_ = false;  // a mount may hold the bytes back until their line ends
   QueueBudget::Held held_bytes_{0};  // includes the batches that the spool has only in memory
 
   mutable absl::Mutex mutex_;
@@ -291,6 +300,9 @@ class Appender final : public AppendSink,
   Sequence timed_ ABSL_GUARDED_BY(mutex_);
   Duration timed_since_ ABSL_GUARDED_BY(mutex_){};
   bool is_unlinked_ ABSL_GUARDED_BY(mutex_) = false;
+  // The last result of Shared::is_known_live, and whether that has ever been true.
+  bool is_known_live_ ABSL_GUARDED_BY(mutex_) = !shared_.is_known_live;
+  bool was_known_live_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_handed_over_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<AppendStream> stream_ ABSL_GUARDED_BY(mutex_);  // stream to the tail's primary
   // A stream with batches that FlushStream still has to send.

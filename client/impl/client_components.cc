@@ -12,6 +12,7 @@
 
 #include "client/local_host.h"
 #include "common/escape.h"
+#include "common/interruption.h"
 #include "common/log_chain.h"
 #include "common/os/available_memory.h"
 #include "common/planted.h"
@@ -240,9 +241,9 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
                                     options_.readahead_bytes});
   files_ = std::make_unique<OpenFiles>(MakeHooks(), *background_);
   log_locks_ = std::make_unique<LogLocks>(*locks_, *files_);
-  handles_.reset(new FileImpl::Shared{clock_, *files_, *statuses_, options_.timeout,
-                                      appending.batch_bytes,
-                                      [this](InodeId log) { return GetCurrentEntry(log); }});
+  handles_.reset(
+      new FileImpl::Shared{clock_, *files_, *statuses_, options_.timeout, appending.batch_bytes,
+                           [this](InodeId log) { return GetCurrentEntry(log, Deadline()); }});
   if (journal_ != nullptr) {
     appenders_->journal = &journal_->queue;
     journal_->queue.Recover();
@@ -354,8 +355,32 @@ std::shared_ptr<FileState> ClientComponents::RestoreState(InodeId inode) {
 }
 
 void ClientComponents::AfterDelivery(InodeId log, absl::AnyInvocable<void() &&> done) {
-  const std::shared_ptr<Appender> appender = registry_.Find(log);
-  appender ? appender->AfterDelivery(std::move(done)) : std::move(done)();
+  struct Join {
+    std::atomic<int> left = 1;
+    absl::AnyInvocable<void() &&> then;
+  };
+  const auto join = std::make_shared<Join>();
+  join->then = std::move(done);
+  const auto arrive = [join] {
+    if (--join->left == 0) std::exchange(join->then, nullptr)();
+  };
+  const std::shared_ptr<Appender> own = registry_.Find(log);
+  if (has_spool() && !spool_->spool().empty()) {
+    for (const std::shared_ptr<Appender>& other : registry_.All()) {
+      if (other == own || other->spooled_bytes() == 0) continue;
+      ++join->left;
+      other->SyncWithin(appenders_->options.spool_after,
+                        [arrive](const std::optional<absl::Status>&) { arrive(); });
+    }
+  }
+  own ? own->AfterDelivery(arrive) : arrive();
+}
+
+absl::Status ClientComponents::AwaitPassingRecords() {
+  if (!has_spool() || spool_->spool().empty()) return absl::OkStatus();
+  const auto delivered = std::make_shared<PendingAnswer<bool>>();
+  AfterDelivery(InodeId(), [delivered] { delivered->Set(true); });
+  return delivered->Take().status();
 }
 
 // Starts delivering what an earlier client left in the spool, whether or not those files are
@@ -366,6 +391,7 @@ void ClientComponents::BeginSpool() {
   appenders_->verifier = &spool_->verifier();
   appenders_->spill_all = [this] { registry_.SpillLongQueues(); };
   appenders_->on_spool_expired = [this] { spool_->OnExpired(); };
+  if (meta_cache_) appenders_->is_known_live = [this](InodeId log) { return IsKnownLive(log); };
   spool_->spool().Begin({.make_file =
                              [this](const RecoveredSpoolFile& left) {
                                // A keeper's memory has the guards of its later daemons.
@@ -586,26 +612,42 @@ absl::StatusOr<v1::Entry> ClientComponents::GetEntry(InodeId inode, Duration dea
   return entry;
 }
 
-absl::StatusOr<v1::Entry> ClientComponents::GetCurrentEntry(InodeId log) {
+absl::StatusOr<v1::Entry> ClientComponents::GetCurrentEntry(InodeId log, Duration deadline) {
   v1::GetAttributesRequest request;
   request.set_inode(log.value());
   request.set_of_log(true);
-  return session_->Call(std::move(request), Deadline());
+  return session_->Call(std::move(request), deadline);
+}
+
+InodeId ClientComponents::LikelyFileOf(InodeId log) {
+  absl::MutexLock lock(&current_files_mutex_);
+  const InodeId* const last = current_files_.Find(log);
+  return last == nullptr ? log : *last;
+}
+
+// The master also sends invalidations after the lease has run out. A quiet log would never have a
+// lease, and a late invalidation only sends a record to refused/.
+bool ClientComponents::IsKnownLive(InodeId log) {
+  const std::optional<v1::Entry> entry = meta_cache_->FindEntry(LikelyFileOf(log));
+  if (entry && !entry->attributes().rotated())
+    return entry->attributes().nlink() > 0 && entry->has_tail();
+  if (!is_fetching_log_.exchange(true))
+    background_->Post([this, log] {
+      StatLog(log, clock_.Monotonic() + kSpoolAfter).IgnoreError();  // the next sync tries again
+      is_fetching_log_ = false;
+    });
+  return false;
 }
 
 // The master grants no lease for a request by log id, so the last current file is tried first.
-absl::StatusOr<FileStatus> ClientComponents::StatLog(InodeId log) {
-  InodeId likely = log;
-  {
-    absl::MutexLock lock(&current_files_mutex_);
-    if (const InodeId* const last = current_files_.Find(log)) likely = *last;
-  }
+absl::StatusOr<FileStatus> ClientComponents::StatLog(InodeId log, Duration deadline) {
+  const InodeId likely = LikelyFileOf(log);
   const MetaCache* const cache = CacheIfValid();
   std::optional<v1::Entry> cached = cache == nullptr ? std::nullopt : cache->FindEntry(likely);
-  absl::StatusOr<v1::Entry> entry = cached ? *std::move(cached) : GetEntry(likely, Deadline());
+  absl::StatusOr<v1::Entry> entry = cached ? *std::move(cached) : GetEntry(likely, deadline);
   if (entry.ok() ? entry->attributes().rotated() || LogIdOf(entry->attributes()) != log
                  : HasReason(entry.status(), v1::NO_ENTRY))
-    entry = GetCurrentEntry(log);
+    entry = GetCurrentEntry(log, deadline);
   APPENDFS_RETURN_IF_ERROR(entry.status());
   const FileStatus status = statuses_->AsKnown(*entry);
   absl::MutexLock lock(&current_files_mutex_);

@@ -93,7 +93,10 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   }
   // Fetches the inode's entry from the master and caches it.
   absl::StatusOr<v1::Entry> GetEntry(InodeId inode, Duration deadline);
-  absl::StatusOr<FileStatus> StatLog(InodeId log);  // as in LogAccess
+  absl::StatusOr<FileStatus> StatLog(InodeId log) { return StatLog(log, Deadline()); }  // LogAccess
+  // Waits until other hosts can read the synced records that are only passing through the spool.
+  // Programs publish a file by its name, and release a lock file by removing it.
+  absl::Status AwaitPassingRecords();
   absl::StatusOr<bool> AwaitDelivery(InodeId log) {
     if (!has_spool()) return false;
     const std::shared_ptr<Appender> appender = registry_.Find(log);
@@ -122,7 +125,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   std::shared_ptr<Appender> ProvisionalAppender(InodeId inode, std::string path) override;
 
  private:
-  absl::StatusOr<v1::Entry> GetCurrentEntry(InodeId log);
+  absl::StatusOr<v1::Entry> GetCurrentEntry(InodeId log, Duration deadline);
   // Implementation of Session::Listener.
   std::vector<InodeId> OpenInodes() override { return files_->Registered(); }
   absl::Status OnMasterRestarted(ClientId client) override {
@@ -143,8 +146,13 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
 
   bool has_spool() const { return spool_ != nullptr && spool_->unavailable().ok(); }
   Sequence FirstSequence() const;
-  // Like Appender::AfterDelivery, for a log that may have no appender.
+  // Like Appender::AfterDelivery, for a log that may have no appender. A lock may protect other
+  // files than its own, so this also waits for all records that are passing through the spool.
   void AfterDelivery(InodeId log, absl::AnyInvocable<void() &&> done);
+  absl::StatusOr<FileStatus> StatLog(InodeId log, Duration deadline);
+  // Returns the log's current file according to the last StatLog.
+  InodeId LikelyFileOf(InodeId log);
+  bool IsKnownLive(InodeId log);  // as in Appender::Shared
   // Takes over the open files and queues in the journal.
   void Restore();
   void BeginSpool();
@@ -200,6 +208,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   std::unique_ptr<OpenFiles> files_;
   std::unique_ptr<LogLocks> log_locks_;
   std::atomic<uint64_t> removed_files_written_ = 0;
+  std::atomic<bool> is_fetching_log_ = false;  // IsKnownLive has a request on `background_`
   std::vector<std::shared_ptr<File>> restored_files_;
 
   absl::Mutex invalidations_mutex_;

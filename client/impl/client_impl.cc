@@ -316,6 +316,7 @@ absl::StatusOr<std::string> ClientImpl::ReadLink(InodeId inode) {
 }
 
 absl::StatusOr<FileStatus> ClientImpl::Link(InodeId inode, InodeId parent, std::string_view name) {
+  APPENDFS_RETURN_IF_ERROR(components_->AwaitPassingRecords());
   v1::LinkRequest request;
   request.set_inode(inode.value());
   request.set_parent(parent.value());
@@ -360,6 +361,7 @@ absl::StatusOr<InodeId> ClientImpl::Remove(InodeId parent, std::string_view name
   return inode;
 }
 absl::Status ClientImpl::Unlink(InodeId parent, std::string_view name) {
+  APPENDFS_RETURN_IF_ERROR(components_->AwaitPassingRecords());
   APPENDFS_ASSIGN_OR_RETURN(const v1::Attributes file, ReportBeforeRemoval(parent, name));
   RemovalScope removal(*components_, file);
   APPENDFS_ASSIGN_OR_RETURN(const InodeId removed, Remove(parent, name, false));
@@ -367,6 +369,7 @@ absl::Status ClientImpl::Unlink(InodeId parent, std::string_view name) {
   return absl::OkStatus();
 }
 absl::Status ClientImpl::RemoveDirectory(InodeId parent, std::string_view name) {
+  APPENDFS_RETURN_IF_ERROR(components_->AwaitPassingRecords());
   APPENDFS_ASSIGN_OR_RETURN(const InodeId removed, Remove(parent, name, true));
   components_->ForgetName(removed);
   return absl::OkStatus();
@@ -374,6 +377,7 @@ absl::Status ClientImpl::RemoveDirectory(InodeId parent, std::string_view name) 
 
 absl::Status ClientImpl::Rename(InodeId parent, std::string_view name, InodeId new_parent,
                                 std::string_view new_name, RenameFlags flags) {
+  APPENDFS_RETURN_IF_ERROR(components_->AwaitPassingRecords());
   v1::Attributes replaced;
   if (!flags.no_replace && !flags.exchange) {
     APPENDFS_ASSIGN_OR_RETURN(replaced, ReportBeforeRemoval(new_parent, new_name));

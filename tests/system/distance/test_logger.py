@@ -1,6 +1,7 @@
 """With `logger` and a distant cluster, syncs use the spool, and the host still sees its lines."""
 
 import contextlib
+import fcntl
 import os
 import time
 from collections.abc import Iterator
@@ -14,9 +15,11 @@ from chaos.hosts import Hosts
 from cluster import PATIENCE
 from distance.network import Distance, DistantNetwork
 from distance.place import CHUNK_BYTES, LINE
+from rotation.logs import opened, write_synced
 from tools import wait_until
 
 BACKLOG_AFTER_SECONDS = 1  # older lines count as a backlog, for which no call waits
+DISTANCE = Distance(round_trip_ms=15)
 
 pytestmark = pytest.mark.alone
 
@@ -29,7 +32,7 @@ def hosts() -> Iterator[Hosts]:
         3, 2, CHUNK_BYTES, network=DistantNetwork, spool=True, mount_options=["logger"],
     )) as started:
         # A commit takes less than the 50 ms after which any sync uses the spool.
-        started.network.set_distance(Distance(round_trip_ms=15))
+        started.network.set_distance(DISTANCE)
         yield started
 
 
@@ -81,16 +84,67 @@ def test_call_after_close_follows_the_spooled_lines(hosts: Hosts, call: str) -> 
     pytest.fail("every attempt has left a backlog")
 
 
-def test_synced_lines_of_a_removed_file_are_not_refused(hosts: Hosts) -> None:
-    def has_no_refusal() -> bool:
-        path = hosts.mount_points[0] / "temporary"
-        append_lines(path, 12)
-        refused = spool(hosts)["refused_records"]
-        with path.open("ab", buffering=0) as log:
-            path.unlink()
-            log.write(LINE)
-            os.fsync(log)
-        wait_until(lambda: spool(hosts)["bytes"] == 0, PATIENCE)
-        return bool(spool(hosts)["refused_records"] == refused)
+@contextlib.contextmanager
+def far_away(hosts: Hosts) -> Iterator[None]:
+    """No commit or refusal arrives within the 50 ms after which a sync uses the spool."""
+    hosts.network.set_distance(Distance(round_trip_ms=40))
+    try:
+        yield
+    finally:
+        hosts.network.set_distance(DISTANCE)
 
-    wait_until(has_no_refusal, PATIENCE)  # a commit that takes 50 ms does use the spool
+
+def attempts(hosts: Hosts, name: str) -> Iterator[tuple[Path, Path]]:
+    """Yields a new log on both hosts, until an attempt is not disturbed by a slow machine."""
+    for attempt in range(10):
+        here, there = (point / f"{name}{attempt}" for point in hosts.mount_points)
+        append_lines(here, 12)
+        wait_until(lambda: spool(hosts)["bytes"] == 0, PATIENCE)
+        yield here, there
+    pytest.fail("no attempt has succeeded")
+
+
+@pytest.mark.parametrize("handover", ["unlock", "rename", "rmdir"])
+def test_other_host_sees_the_synced_lines_after_a_handover(hosts: Hosts, handover: str) -> None:
+    for here, there in attempts(hosts, handover):
+        directory = here.with_suffix(".d")
+        directory.mkdir()
+        with opened(here) as log, opened(here.with_suffix(".lock")) as lock, \
+                opened(there, os.O_RDONLY) as reader, far_away(hosts):
+            fcntl.flock(lock, fcntl.LOCK_SH)
+            times = []
+            for _ in range(70):
+                times.append(time.monotonic())
+                write_synced(log, LINE)
+            if handover == "unlock":
+                fcntl.flock(lock, fcntl.LOCK_UN)
+            elif handover == "rename":
+                here.rename(here.with_suffix(".done"))
+            else:
+                directory.rmdir()
+            end = time.monotonic()
+            arrived = os.fstat(reader).st_size // len(LINE) - 12
+        if arrived == len(times):
+            return
+        assert end - times[0] >= BACKLOG_AFTER_SECONDS, f"only {arrived} lines have arrived"
+
+
+@pytest.mark.parametrize("change", ["seal", "own-removal", "removal"])
+def test_sync_after_a_change_leaves_nothing_in_refused(hosts: Hosts, change: str) -> None:
+    for here, there in attempts(hosts, change):
+        refused = spool(hosts)["refused_records"]
+        with contextlib.suppress(PermissionError), opened(here) as log, far_away(hosts):
+            for _ in range(10):
+                write_synced(log, LINE)
+                wait_until(lambda: spool(hosts)["bytes"] == 0, PATIENCE)
+            if change == "seal":
+                hosts.cli("seal", f"/{here.name}")
+            else:
+                (there if change == "removal" else here).unlink()
+            is_synced = False
+            write_synced(log, LINE)
+            is_synced = True
+        wait_until(lambda: spool(hosts)["bytes"] == 0, PATIENCE)
+        if spool(hosts)["refused_records"] == refused:
+            assert is_synced == (change != "seal")
+            return

@@ -89,6 +89,19 @@ def test_logrotate_on_the_same_host_loses_no_line_and_other_files_are_not_kept(
     assert (here.m / "app.log.1").read_bytes() == b"one\ntwo\n"
 
 
+def test_log_that_is_removed_during_its_first_line_is_kept(here: Here, tmp_path: Path) -> None:
+    cluster = here.cluster
+    cluster.cli("trash", "keep", "off")
+    with cluster.mounted(f"logger,spool={tmp_path}/spool,spool_size=64M", here.name) as point:
+        with opened(point / "app.log") as log:
+            os.write(log, b"starting ... ")
+            (point / "app.log").unlink()
+            write_synced(log, b"done\n")
+        wait_until(lambda: cluster.json("trash", "ls", here.name)["files"])
+        cluster.cli("trash", "restore", f"{here.name}/app.log")
+        wait_until(lambda: (here.m / "app.log").read_bytes() == b"starting ... done\n")
+
+
 @contextlib.contextmanager
 def appending(here: Here, *options: str) -> Iterator["subprocess.Popen[bytes]"]:
     """`appendfs append`, once it has stored a first line."""
