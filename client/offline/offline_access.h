@@ -30,6 +30,9 @@ class OfflineAccess {
     std::function<UserCredentials()> credentials;
     // Repeats a permission check for a node, before the call goes to the cluster.
     std::function<absl::Status(InodeId node, uint32_t wanted)> recheck;
+    // Returns true if the user can already append to the node's log through an open descriptor, so
+    // that a new one grants nothing. Called only during an outage. Null means true.
+    std::function<bool(InodeId node)> holds_log = nullptr;
   };
 
   virtual ~OfflineAccess() = default;
@@ -39,7 +42,7 @@ class OfflineAccess {
                                                   const NodeSpec& spec, const Caller& caller) = 0;
   // Like Client::OpenInode. During an outage, the result appends to whichever file has the inode's
   // path when the cluster is back. Its callbacks then do not report true offsets. It can also be
-  // another file of the same log, if that is already open.
+  // another file of the same log, if the user already has that open.
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId inode, const Caller& caller,
                                                                bool already_registered) = 0;
   // Applies a chmod or chown to a file or directory that was made during the current outage, and

@@ -413,6 +413,8 @@ std::shared_ptr<File> OfflineNamespace::FindWriter(InodeId node) const {
 absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::OpenLocally(
     InodeId node, const OfflineAccess::Caller& caller, bool is_offline) {
   std::shared_ptr<File> file;
+  const bool may_share = !caller.holds_log || ((is_offline || has_pending()) &&
+                                               WriterOf(node) != nullptr && caller.holds_log(node));
   {
     absl::MutexLock lock(&mutex_);
     // The path was resolved between the caller's lookup and this open. A record in the rotated file
@@ -424,12 +426,12 @@ absl::StatusOr<std::shared_ptr<File>> OfflineNamespace::OpenLocally(
     std::optional<OfflinePath> path = PathOf(node);
     if (!path || path->steps.empty()) return file;
     // While a path is pending, records that bypassed its entry would overtake those in it.
-    if (pending_.PendingAt(path->ToString()) == nullptr) {
-      if (!is_offline) return file;
-      // A writer may use an old descriptor and a new one in turn, so both need the same queue.
+    if (!is_offline && pending_.PendingAt(path->ToString()) == nullptr) return file;
+    // A writer may use an old descriptor and a new one in turn, so both need the same queue. Other
+    // users get an entry, so that the resolver checks their permissions.
+    if (may_share && !pending_.HasPendingOfUser(path->ToString(), caller.uid))
       file = FindWriter(node);
-      if (file != nullptr) return file;
-    }
+    if (file != nullptr) return file;
     const PendingPath* entry = pending_.OpenAt(path->ToString(), caller.uid);
     if (entry == nullptr) {
       APPENDFS_ASSIGN_OR_RETURN(entry, AddEntry(node, v1::REGULAR, *std::move(path), caller));

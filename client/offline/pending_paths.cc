@@ -91,6 +91,13 @@ const PendingPath* PendingPaths::OpenAt(const std::string& path, uint32_t uid) c
   return nullptr;
 }
 
+bool PendingPaths::HasPendingOfUser(const std::string& path, uint32_t uid) const {
+  for (auto at = by_path_.lower_bound({path, InodeId()}); at != by_path_.end() && at->first == path;
+       ++at)
+    if (Find(at->second)->user.uid == uid) return true;
+  return false;
+}
+
 bool PendingPaths::HasPendingAtOrBelow(const std::string& path) const {
   const std::string prefix = path + "/";
   const auto below = by_path_.lower_bound({prefix, InodeId()});

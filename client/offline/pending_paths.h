@@ -49,6 +49,7 @@ class PendingPaths {
   // Returns the pending entry to which this user's records for the path are added, or null.
   const PendingPath* OpenAt(const std::string& path, uint32_t uid) const;
   bool HasPendingAtOrBelow(const std::string& path) const;
+  bool HasPendingOfUser(const std::string& path, uint32_t uid) const;
   bool has_pending() const { return !by_path_.empty(); }
   // Returns true if an older entry for the same path or for an ancestor must be resolved first.
   bool MustWait(const PendingPath& entry) const;

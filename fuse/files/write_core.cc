@@ -48,7 +48,10 @@ absl::StatusOr<WriteCore::Plan> WriteCore::Write(uint64_t offset, std::string_vi
   using WriteKind = WritePosition::WriteKind;
   const std::string_view held = remainder().bytes;
   const WriteKind kind = mode.append ? WriteKind::kAppend : position_.Classify(offset, ends);
-  if (kind == WriteKind::kRefused)
+  // The size of a rotated file stands still, so it is also the offset of earlier data.
+  const bool overwrites =
+      mode.targets_rotated_size && writes_at_offsets_ && position_.HasWrittenPast(offset);
+  if (kind == WriteKind::kRefused || overwrites)
     return MakeError(v1::NOT_PERMITTED, StrCat("inode=", inode_, ": write at ", offset,
                                                ", which is not the end of the file"));
   // Exact offsets count the remainder.
@@ -119,6 +122,9 @@ absl::Status WriteCore::CheckGap(Gap gap) const {
 }
 
 absl::StatusOr<WriteCore::Gap> WriteCore::SetSize(uint64_t size, const FileEnds& ends) {
+  if (ends.rotated == size && position_.HasWrittenPast(size))
+    return MakeError(v1::NOT_PERMITTED, StrCat("inode=", inode_, ": truncation to ", size,
+                                               " after writes to its successor"));
   const Gap gap{position_.EndOfOwnData(ends.rotated ? *ends.rotated : *ends.queried), size};
   if (size == gap.begin) return gap;
   if (size < gap.begin || ends.is_through_log || !position_.MayFillFrom(gap.begin))

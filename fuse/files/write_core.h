@@ -34,6 +34,8 @@ struct WriteMode {
   uint64_t max_held_bytes = 0;
   uint64_t owner = 0;             // see LineBuffer::Remainder
   std::optional<pid_t> observer;  // see LineBuffer::Remainder
+  // The offset is the size of a rotated file, and is known not to come from RWF_APPEND.
+  bool targets_rotated_size = false;
 };
 
 // The write path of one open file, as a state machine without I/O, threads or a clock. It turns a

@@ -55,6 +55,9 @@ class WritePosition {
   // Records such a seek, which counts until the next write.
   void OnSought() { has_sought_ = true; }
   bool has_sought() const { return has_sought_; }
+  // Returns true if the handle's last write has ended beyond `offset`, and the program has not
+  // asked for the end of the file since.
+  bool HasWrittenPast(uint64_t offset) const { return offset < next_ && !has_sought_; }
   // Records a queued write. If the write fails before it returns, OnRefused reverts this.
   void OnQueued(WriteKind kind, uint64_t offset, uint64_t size);
   // Records a write with O_APPEND. `offset` is the end of the file that the kernel assumed.

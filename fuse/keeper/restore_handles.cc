@@ -22,7 +22,7 @@ absl::Status RestoreFile(MountState& state, const HandleJournal::Opened& opened)
   const auto handle = std::make_shared<FileHandle>(
       file, access, state.inodes.AddHandle(node, file, access == WriteAccess::kNone), journal);
   if (state.offline != nullptr) handle->SetOpenedOffline(opened.file, opened.is_read_unchecked);
-  handle->SetOpener(opened.process, opened.is_append_only);
+  handle->SetOpener(opened.process, opened.is_append_only, opened.uid);
   if (opened.is_sealed) handle->SetSealed();
   if (opened.is_through_log) handle->SetOpenedThroughLog(opened.inode);
   state.inodes.Restore(node, opened.has_set_id, opened.cached_size);

@@ -209,6 +209,13 @@ bool IsInAppendingWrite(pid_t thread) {
   return call.number == SYS_pwritev2 && (call.arguments[5] & RWF_APPEND) != 0;
 }
 
+bool IsInPlainWrite(pid_t thread) {
+  const SystemCall call = AwaitSystemCall(thread);
+  if (call.number == SYS_pwritev2) return (call.arguments[5] & RWF_APPEND) == 0;
+  return call.number == SYS_write || call.number == SYS_writev || call.number == SYS_pwrite64 ||
+         call.number == SYS_pwritev;
+}
+
 UserCredentials CredentialsOf(pid_t thread, uid_t uid, gid_t gid) {
   UserCredentials user{uid, gid, {}};
   const std::string status = thread > 0 ? ReadStatus(thread) : "";

@@ -66,6 +66,8 @@ bool IsInWriteOf(pid_t thread, size_t bytes);
 // Returns true if the thread is in a pwritev2(2) with RWF_APPEND, which the kernel's request does
 // not show. Returns false if the thread is not visible.
 bool IsInAppendingWrite(pid_t thread);
+// Returns true if the thread is in a write call without RWF_APPEND, and false if it is not visible.
+bool IsInPlainWrite(pid_t thread);
 
 // Returns the credentials behind a request with this user and group. Without a visible thread they
 // have no supplementary groups, and capabilities only for root. Capabilities in another user
@@ -76,7 +78,7 @@ UserCredentials CredentialsOf(pid_t thread, uid_t uid, gid_t gid);
 // `device` has the form "0:53". Returns false if the thread's descriptors are not visible.
 //
 // This may need the thread's exec lock, and then blocks until the mount has replied to the thread.
-// The reply must therefore not depend on this call returning.
+// The reply must therefore not depend on this call returning, unless the thread is in open(2).
 bool HasWritableDescriptor(pid_t thread, const std::string& device, uint64_t inode);
 
 // Returns the id of the process that the thread belongs to, or 0 if the thread is not visible.

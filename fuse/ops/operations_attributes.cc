@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "common/str_cat.h"
 #include "fuse/kernel/attributes.h"
@@ -216,6 +217,21 @@ absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId node, pid_t 
   return status;
 }
 
+// A writer that has just got the size of a rotated file means the end of the log by that offset, as
+// after SEEK_END. Another program's stat(2) must not turn an overwrite into an append.
+void ReportRotatedEnd(MountState& state, InodeId node, pid_t caller, uint64_t size) {
+  if (!state.inodes.HasWriter(node)) return;
+  const pid_t process = ProcessOf(caller);
+  std::vector<std::shared_ptr<FileHandle>> own, others;
+  state.files.ForEach([&](FileHandle& handle) {
+    if (handle.node() == node && handle.access() != WriteAccess::kNone)
+      (handle.opener() == process ? own : others).push_back(handle.shared_from_this());
+  });
+  const bool is_inherited = own.empty() && UsesWritableDescriptor(caller);
+  for (const std::shared_ptr<FileHandle>& handle : is_inherited ? others : own)
+    handle->OnEndReported(size);
+}
+
 void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   MountState& state = StateOf(request);
   if (node == InodeMap::kRootNode) return GetRootAttributes(request);
@@ -257,6 +273,8 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   }
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
   if (own_size.ReplyIfBelowPrediction(*status)) return;
+  if (info == nullptr && status->rotated)
+    ReportRotatedEnd(state, inode, fuse_req_ctx(request)->pid, status->size);
   if (info != nullptr) {
     FileStatus end = state.inodes.Observe(*status, seen);
     const uint64_t sought = FileOf(request, info)->SeekToEnd(end, state.spool.active());

@@ -140,6 +140,9 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
   // A reported size can lack records, as in an outage. RWF_APPEND then looks like an overwrite.
   if (!mode.append && state.inodes.IsLaggingEnd(inode, static_cast<uint64_t>(offset)))
     mode.append = IsInAppendingWrite(fuse_req_ctx(request)->pid);
+  if (const auto log_node = mode.append ? std::nullopt : state.inodes.FindLogNode(inode))
+    mode.targets_rotated_size = log_node->rotated.size == static_cast<uint64_t>(offset) &&
+                                IsInPlainWrite(fuse_req_ctx(request)->pid);
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))

@@ -65,7 +65,8 @@ void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, Wri
   const auto handle =
       std::make_shared<FileHandle>(std::move(file), access, std::move(write_state), journal);
   handle->SetOpener(ProcessOf(fuse_req_ctx(request)->pid),
-                    (info->flags & (O_ACCMODE | O_APPEND)) == (O_WRONLY | O_APPEND));
+                    (info->flags & (O_ACCMODE | O_APPEND)) == (O_WRONLY | O_APPEND),
+                    fuse_req_ctx(request)->uid);
   if (IsSealedNode(node)) handle->SetSealed();
   if (state.IsOtherFile(node, handle->inode())) handle->SetOpenedThroughLog(node);
   if (state.offline != nullptr) {
@@ -129,7 +130,8 @@ void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info)
                                  .is_read_unchecked = handle->is_read_unchecked(),
                                  .is_sealed = IsSealedNode(handle->node()),
                                  .is_through_log = handle->is_through_log(),
-                                 .is_append_only = handle->is_append_only()});
+                                 .is_append_only = handle->is_append_only(),
+                                 .uid = handle->opener_uid()});
 }
 
 void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {

@@ -1,6 +1,8 @@
 #include "fuse/ops/outage_guard.h"
 
+#include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "client/spool/provisional_inode.h"
@@ -13,6 +15,25 @@ namespace {
 
 absl::Status NotOwnerError(const KnownNode& real) {
   return MakeError(v1::NOT_PERMITTED, StrCat("inode=", real.inode, " belongs to uid ", real.uid));
+}
+
+// Implements OfflineAccess::Caller::holds_log. If the mount cannot tell, it keeps the writer's
+// order.
+bool HoldsLog(fuse_req_t request, InodeId node) {
+  MountState& state = StateOf(request);
+  const fuse_ctx& caller = *fuse_req_ctx(request);
+  if (caller.uid == 0 || caller.pid == 0 || state.inherited == nullptr) return true;
+  const InodeId log = state.LogOf(node);
+  std::set<InodeId> files;
+  for (const std::shared_ptr<FileHandle>& handle : state.files.All()) {
+    if (handle->access() == WriteAccess::kNone || state.LogOf(handle->target()) != log) continue;
+    if (handle->opener_uid().value_or(caller.uid) == caller.uid) return true;
+    files.insert({handle->inode(), state.offline->RealInodeOr(handle->inode())});
+  }
+  // A service manager opens the log as root. A thread in a writable open holds no exec lock.
+  return std::ranges::any_of(files, [&](InodeId file) {
+    return HasWritableDescriptor(caller.pid, state.inherited->device(), file.value());
+  });
 }
 
 }  // namespace
@@ -29,7 +50,8 @@ const UserCredentials& OutageGuard::user() const {
 
 OfflineAccess::Caller OutageGuard::caller() const {
   return {fuse_req_ctx(request_)->uid, [this] { return user(); },
-          [this](InodeId node, uint32_t wanted) { return CheckAccess(node, wanted); }};
+          [this](InodeId node, uint32_t wanted) { return CheckAccess(node, wanted); },
+          [this](InodeId node) { return HoldsLog(request_, node); }};
 }
 
 void OutageGuard::LimitWait() const {

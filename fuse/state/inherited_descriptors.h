@@ -40,6 +40,7 @@ class InheritedDescriptors {
                        Duration timeout);
   // Sets the mount's device number, such as "0:53". Call it before the first request.
   void SetDevice(std::string device) { device_ = std::move(device); }
+  const std::string& device() const { return device_; }
 
   // Record which process has opened a handle, and the release of the handle.
   void OnOpen(const FileHandle& handle, pid_t process);

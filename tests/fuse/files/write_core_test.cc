@@ -105,6 +105,16 @@ TEST_F(WriteCoreTest, EndsOfARotatedFile_AppendWithoutTheCluster) {
   EXPECT_EQ(Write(20, "d\n"), Records{"d\n"});
 }
 
+TEST_F(WriteCoreTest, RotatedSizeBeforeTheLastWrite_IsTheEndOnlyAfterItWasReported) {
+  Write(0, "a\nb\n");
+  ends_.rotated = 2;
+  const WriteMode mode{.targets_rotated_size = true};
+  EXPECT_FALSE(core_.Write(2, "c\n", mode, WriteCore::Reply::kNow, ends_).ok());
+  core_.OnEndReported(2);
+  EXPECT_TRUE(core_.Write(2, "c\n", mode, WriteCore::Reply::kNow, ends_).ok());
+  EXPECT_FALSE(core_.SetSize(2, ends_).ok());
+}
+
 TEST_F(WriteCoreTest, StatLowersTheSizeAfterASeek_WriteThereIsRefused) {
   Write(0, "a\nb\n");
   core_.OnEndReported(4);

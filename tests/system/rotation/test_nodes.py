@@ -95,7 +95,7 @@ def bound(file: Path, point: Path) -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def outage(host: OfflineHost) -> Iterator[None]:
+def servers_stopped(host: OfflineHost) -> Iterator[None]:
     def is_offline() -> bool:
         os.statvfs(host.point)
         return "offline" in host.spool_stats()["trouble"]
@@ -109,6 +109,12 @@ def outage(host: OfflineHost) -> Iterator[None]:
     finally:
         for server in servers:
             host.cluster.kill(server, "CONT")
+
+
+@contextlib.contextmanager
+def outage(host: OfflineHost) -> Iterator[None]:
+    with servers_stopped(host):
+        yield
     host.await_drained()
 
 
@@ -265,6 +271,46 @@ def test_bind_mount_logs_through_an_outage(
         assert os.pread(held, 4, 0) == (b"old\n" if sees_successor else b"1\n2\n")
         assert point.read_bytes() == b"old\n"
     await_contents(here, b"old\n", b"1\n2\n3\n4\n")
+
+
+def test_open_log_gives_other_users_no_rights_in_an_outage(here: Here, host: OfflineHost) -> None:
+    log = host.point / "app.log"
+    with opened(log) as held, opened(host.point, os.O_PATH) as directory:
+        log.chmod(0o666)
+        write_synced(held, b"old\n")
+        await_contents(here, b"old\n")
+        with contextlib.ExitStack() as stack:
+            with servers_stopped(host):
+                host.kill_daemon()
+                assert service_may(f"echo heir >>/dev/fd/{held}", held)
+                assert service_may(f"echo denied >>/dev/fd/{directory}/app.log", directory)
+                append(log, b"name\n")
+                write_synced(held, b"held\n")
+                stack.enter_context(host.paused())
+            (here.m2 / "app.log").chmod(0o644)
+        host.await_drained()
+    await_contents(here, b"old\nheir\nname\nheld\n")
+    assert [path.read_bytes() for path in host.spool.glob("refused/*")] == [b"denied\n"]
+
+
+@pytest.mark.parametrize("flags", [os.O_WRONLY | os.O_CREAT, APPEND])
+def test_rotated_size_is_no_place_to_overwrite_or_truncate(
+    here: Here, log: Path, flags: int
+) -> None:
+    with opened(log, flags) as writer, opened(log, os.O_RDONLY) as follower:
+        write_synced(writer, b"head\n")
+        cut(here, b"head\n")
+        end = os.fstat(writer).st_size
+        write_synced(writer, b"body\n")
+        subprocess.run(["stat", "-"], stdin=follower, capture_output=True, check=True)
+        if flags != APPEND:
+            with fails_with(errno.EPERM):
+                os.pwrite(writer, b"BODY\n", end)
+        with fails_with(errno.EPERM):
+            os.ftruncate(writer, end)
+        os.ftruncate(writer, os.fstat(writer).st_size)
+        os.pwrite(writer, b"last\n", os.fstat(writer).st_size)
+    await_contents(here, b"head\n", b"body\nlast\n")
 
 
 def test_host_learns_that_its_open_log_was_replaced(here: Here, host: OfflineHost) -> None:
