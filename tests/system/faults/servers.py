@@ -38,7 +38,9 @@ def numbered(first: int, end: int) -> list[bytes]:
 def append_synced(path: Path, records: list[bytes]) -> None:
     with open(path, "ab", buffering=0) as file:
         for record in records:
-            file.write(record)
+            # The kernel splits a large write, and returns a short count if only its end is refused.
+            while record:
+                record = record[file.write(record):]
             os.fsync(file.fileno())
 
 

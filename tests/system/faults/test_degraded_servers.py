@@ -109,4 +109,6 @@ def test_new_server_relieves_a_cluster_that_is_full_of_parked_logs() -> None:
         for log in logs[:8]:
             wait_until(lambda: append_synced(log, [b"more\n"]) or True, 60, "there is room")
             assert log.read_bytes() == block + b"more\n"
-        assert all(log.read_bytes() == block for log in logs[8:])
+        for log in logs[8:]:
+            data = log.read_bytes()
+            assert (len(data), data == block) == (len(block), True), log
