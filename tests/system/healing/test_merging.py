@@ -5,7 +5,7 @@ import os
 import pytest
 
 from lines import check
-from tools import Acks, finish_writer, start_writer, wait_until
+from tools import Acks, finish_writer, run, start_writer, wait_until
 
 RESTARTED = ("cs1", "cs2", "cs3", "cs1", "cs2", "cs3")
 
@@ -29,7 +29,13 @@ class Follower:
 
 @pytest.mark.slow
 def test_restarts_leave_many_chunks_and_merging_few(make_cluster, tmp_path):
-    cluster = make_cluster(settings={"APPENDFS_KEEP_MERGED": "15"})
+    def make_empty_disks(directory):
+        """Merging pauses on disks that are more than 80 percent full, as this machine's may be."""
+        for name in set(RESTARTED):
+            (directory / name).mkdir()
+            run("mount", "-t", "tmpfs", "-o", "size=4g,mode=700", "tmpfs", directory / name)
+
+    cluster = make_cluster(settings={"APPENDFS_KEEP_MERGED": "15"}, prepare=make_empty_disks)
 
     def handles():
         return [chunk["handle"] for chunk in cluster.admin_file("/log")["chunks"]]
