@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <glog/logging.h>
 #include <sched.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
@@ -18,6 +19,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -59,6 +61,8 @@ namespace {
 constexpr uint64_t kCacheBytes = 64ull << 20;
 // The client learns of changed rights every few seconds.
 constexpr Duration kPollInterval = std::chrono::seconds(1);
+// What a daemon needs after its last appends, to close its sessions without an answer.
+constexpr Duration kExitAllowance = std::chrono::seconds(15);
 
 absl::Status UnsuitableError(const std::string& directory, std::string_view why) {
   return MakeError(v1::INVALID, StrCat("spool ", directory, ": ", why));
@@ -117,6 +121,29 @@ absl::Status PrepareSpoolDirectory(const MountOptions& options) {
   absl::Status suitable = CheckSuitable(options);
   if (!suitable.ok() && is_new) rmdir(directory);
   return suitable;
+}
+
+bool IsSpoolOfAMount(const std::string& spool) {
+  std::error_code ignored;
+  for (const MountEntry& mount : ReadMountTable().value_or(std::vector<MountEntry>()))
+    if (std::filesystem::equivalent(SpoolLinkOf(mount.owner, mount.mountpoint), spool, ignored))
+      return true;
+  return false;
+}
+
+// umount(8) returns before the daemon has released its spool, which can take the mount's timeout
+// during an outage. The client library reports a spool that stays locked.
+void AwaitUnmountedDaemon(const MountOptions& options) {
+  const UniqueFd lock(
+      open((options.spool + "/lock").c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  const auto is_locked = [&lock] {
+    return flock(lock.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  };
+  if (lock.get() < 0 || !is_locked() || IsSpoolOfAMount(options.spool)) return;
+  LOG(WARNING) << "waiting for the previous mount to release the spool " << options.spool;
+  const auto end = std::chrono::steady_clock::now() + options.timeout + kExitAllowance;
+  while (is_locked() && std::chrono::steady_clock::now() < end)
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
 }
 
 // Makes the mount of a read-only guest (restricted client) writable when the guest gains more
@@ -349,8 +376,10 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
   StopSignals stop_signals;
   LowerOomScore();
   ExtendSystemdTimeout("", options.connect_timeout);
-  if (!options.spool.empty() && !inherited)
+  if (!options.spool.empty() && !inherited) {
     if (absl::Status fit = PrepareSpoolDirectory(options); !fit.ok()) return Fail(fit);
+    AwaitUnmountedDaemon(options);
+  }
   absl::StatusOr<std::unique_ptr<Client>> client = connect(ToClientOptions(options));
   if (!client.ok()) return Fail(client.status());
   const absl::StatusOr<InodeId> root = inherited ? inherited->root : FindRoot(**client, options);
