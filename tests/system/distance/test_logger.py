@@ -110,23 +110,24 @@ def test_other_host_sees_the_synced_lines_after_a_handover(hosts: Hosts, handove
         directory = here.with_suffix(".d")
         directory.mkdir()
         with opened(here) as log, opened(here.with_suffix(".lock")) as lock, \
+                opened(there.with_suffix(".lock")) as next_holder, \
                 opened(there, os.O_RDONLY) as reader, far_away(hosts):
             fcntl.flock(lock, fcntl.LOCK_SH)
-            times = []
+            start = time.monotonic()
             for _ in range(70):
-                times.append(time.monotonic())
                 write_synced(log, LINE)
             if handover == "unlock":
                 fcntl.flock(lock, fcntl.LOCK_UN)
+                fcntl.flock(next_holder, fcntl.LOCK_EX)
             elif handover == "rename":
                 here.rename(here.with_suffix(".done"))
             else:
                 directory.rmdir()
             end = time.monotonic()
             arrived = os.fstat(reader).st_size // len(LINE) - 12
-        if arrived == len(times):
+        if arrived == 70:
             return
-        assert end - times[0] >= BACKLOG_AFTER_SECONDS, f"only {arrived} lines have arrived"
+        assert end - start >= BACKLOG_AFTER_SECONDS, f"only {arrived} lines have arrived"
 
 
 @pytest.mark.parametrize("change", ["seal", "own-removal", "removal"])

@@ -275,20 +275,22 @@ def test_bind_mount_logs_through_an_outage(
 
 def test_open_log_gives_other_users_no_rights_in_an_outage(here: Here, host: OfflineHost) -> None:
     log = host.point / "app.log"
-    with opened(log) as held, opened(host.point, os.O_PATH) as directory:
+    with contextlib.ExitStack() as files, contextlib.ExitStack() as pause:
+        held = files.enter_context(opened(log))
+        directory = files.enter_context(opened(host.point, os.O_PATH))
         log.chmod(0o666)
         write_synced(held, b"old\n")
         await_contents(here, b"old\n")
-        with contextlib.ExitStack() as stack:
-            with servers_stopped(host):
-                host.kill_daemon()
-                assert service_may(f"echo heir >>/dev/fd/{held}", held)
-                assert service_may(f"echo denied >>/dev/fd/{directory}/app.log", directory)
-                append(log, b"name\n")
-                write_synced(held, b"held\n")
-                stack.enter_context(host.paused())
-            (here.m2 / "app.log").chmod(0o644)
-        host.await_drained()
+        with servers_stopped(host):
+            host.kill_daemon()
+            assert service_may(f"echo heir >>/dev/fd/{held}", held)
+            assert service_may(f"echo denied >>/dev/fd/{directory}/app.log", directory)
+            append(log, b"name\n")
+            write_synced(held, b"held\n")
+            files.close()  # a child process would wait for the paused daemon when it closes them
+            pause.enter_context(host.paused())
+        (here.m2 / "app.log").chmod(0o644)
+    host.await_drained()
     await_contents(here, b"old\nheir\nname\nheld\n")
     assert [path.read_bytes() for path in host.spool.glob("refused/*")] == [b"denied\n"]
 
