@@ -50,9 +50,9 @@ class ReleaseCluster(Questions):
         wait_until(lambda: all(p["state"] == "dead" for p in self.control("status")["processes"]))
         for point in mounts_below(MOUNT):
             run("umount", "-l", point)
-        # This file only reserves disk space. Its random bytes would be most of the archive.
-        reserve = self.dir / "spool" / "room"
-        reserve.write_bytes(bytes(reserve.stat().st_size))
+        # These files only reserve disk space. Their random bytes would be most of the archive.
+        for reserve in self.dir.glob("spool/room*"):
+            reserve.write_bytes(bytes(reserve.stat().st_size))
 
 
 def write_compressed(cluster: ReleaseCluster) -> None:
