@@ -57,8 +57,9 @@ matrix_mount() {
     git archive "$MOUNT_UPGRADE_FROM" | tar -x -C "$released"
     (cd "$released" && ./dev build cluster)
   fi
-  APPENDFS_RELEASED_STAGE=${APPENDFS_RELEASED_STAGE:-$released/build/stage} \
-    matrix_tests mount_upgrade
+  export APPENDFS_RELEASED_STAGE=${APPENDFS_RELEASED_STAGE:-$released/build/stage}
+  matrix_tests mount_upgrade
+  matrix_tests rolling_upgrade
 }
 
 make_guest_image() {

@@ -1,0 +1,177 @@
+"""A fleet's cluster goes from release 0.3.0 to this one and back, as docs/operations/upgrade.md
+describes, while a service logs on two hosts and readers of both releases follow it.
+
+APPENDFS_RELEASED_STAGE names the release's installed tree.
+"""
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cluster import PATIENCE, STAGE, Cluster, environment
+from matrix.test_mount_upgrade import install
+from mounts.keeper_load import daemon_of
+from rotation.logger_mount import LoggerMount, logger_mount
+from tools import daemon, run, wait_until
+
+LOG = "/web/app.log"
+SERVICE_USER = 1001
+# Logs until its input ends, and prints the number of each line once that is acknowledged.
+SERVICE = """
+import itertools, os, select, sys
+path, host = sys.argv[1:]
+for number in itertools.count():
+    if number == 0 or host == "reopening":
+        log = open(path, "ab", buffering=0)
+    log.write(f"{host} {number}\\n".encode())
+    os.fsync(log)
+    print(number, flush=True)
+    if select.select([0], [], [], 0.02)[0]:
+        break
+"""
+
+
+class MixedCluster(Cluster):
+    """Starts each server from the tree that is `installed` at that time."""
+
+    def __init__(self, installed: Path) -> None:
+        self.installed = installed
+        super().__init__(mounts=1, masters=3)
+
+    def _command(self, verb: str, *arguments: str, check: bool = True) -> Any:
+        return json.loads(run(
+            self.installed / "bin" / "appendfs", "cluster", verb, *arguments, "--dir", self.dir,
+            "--json", check=check, timeout=150, env=environment()).stdout)
+
+    def names_of(self, role: str) -> list[str]:
+        return [one["name"] for one in self.status()["processes"] if one["role"] == role]
+
+    def restart_when_healthy(self, name: str) -> None:
+        self.wait_healthy()
+        wait_until(lambda: self.all_masters_vote(3), PATIENCE)
+        self.kill(name, "TERM")
+        wait_until(lambda: self.process(name)["state"] == "dead", PATIENCE)
+        self.restart(name)
+        assert self.installed in Path(f"/proc/{self.process(name)['pid']}/exe").readlink().parents
+        wait_until(lambda: self.all_masters_vote(3), PATIENCE)
+
+    def elect(self, name: str) -> None:
+        address = self.process(name)["address"]
+        wait_until(lambda: self.leader() == address
+                   or not self.cli("admin", "masters", "lead", address, check=False), PATIENCE)
+
+
+class Load:
+    """The writers and the readers of the log."""
+
+    def __init__(self, cluster: MixedCluster, directory: Path, stack: contextlib.ExitStack) -> None:
+        self.cluster, self.directory, self.stack = cluster, directory, stack
+        self.variables = environment(APPENDFS_MASTER=cluster.master, **cluster.identity())
+        self.services: dict[str, subprocess.Popen[bytes]] = {}
+        self.shipped = ""  # by the runs with a cursor
+
+    def start(self, name: str, *command: object, **options: Any) -> Any:
+        with open(self.directory / name, "wb") as output:
+            return self.stack.enter_context(daemon(*command, stdout=output, **options))
+
+    def start_service(self, host: LoggerMount) -> None:
+        name = host.point.name
+        self.services[name] = self.start(
+            name, "setpriv", f"--reuid={SERVICE_USER}", f"--regid={SERVICE_USER}", "--clear-groups",
+            sys.executable, "-Ic", SERVICE, f"{host.point}{LOG}", name, stdin=subprocess.PIPE)
+
+    def start_follower(self, name: str, stage: Path) -> None:
+        self.start(name, stage / "bin" / "appendfs", "tail", "-Fn+1", LOG, env=self.variables)
+        wait_until(lambda: self.output_of(name), PATIENCE)
+
+    def output_of(self, name: str) -> str:
+        return (self.directory / name).read_text()
+
+    def await_lines(self) -> None:
+        for name in self.services:
+            before = self.output_of(name).count("\n")
+            wait_until(lambda: self.output_of(name).count("\n") > before + 5, PATIENCE, name)
+
+    def ship(self, stage: Path) -> None:
+        self.shipped += run(stage / "bin" / "appendfs", "tail", "-qn+1", "--cursor",
+                            self.directory / "cursor", LOG, env=self.variables).stdout
+
+    def rotate_and_ship(self, stage: Path) -> None:
+        self.await_lines()
+        wait_until(lambda: self.cluster.cli("cat", LOG).stdout, PATIENCE)
+        # A new leader refuses this until the clients have reported their open files.
+        wait_until(lambda: self.cluster.cli("rotate", LOG, "--now"), PATIENCE)
+        self.ship(stage)
+
+    def stop_services(self) -> None:
+        for service in self.services.values():
+            service.communicate(timeout=PATIENCE)
+            assert service.returncode == 0
+
+
+def replace_servers(cluster: MixedCluster, stage: Path) -> Iterator[None]:
+    """Yields after each restart, and under a leader of each release while the masters are mixed."""
+    cluster.installed = stage
+    masters = cluster.names_of("master")
+    for name in cluster.names_of("chunkserver") + masters:
+        cluster.restart_when_healthy(name)
+        yield
+        for leader in (name, masters[-1]) if name in masters[:-1] else ():
+            cluster.elect(leader)
+            yield
+
+
+@pytest.mark.seconds(900)
+def test_upgrade_and_downgrade_keep_each_line(tmp_path: Path) -> None:
+    released = Path(os.environ["APPENDFS_RELEASED_STAGE"]).resolve()
+    program = tmp_path / "mount.appendfs"
+    install(released, program)
+    with contextlib.closing(MixedCluster(released)) as cluster, contextlib.ExitStack() as stack:
+        wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
+        run("install", "-d", "-o", str(SERVICE_USER), cluster.m / "web")
+        cluster.cli("rotate", "/web", "--above", "1G")
+        cluster.cli("expire", "/web", "--after", "30d", "--yes")
+        hosts = [stack.enter_context(logger_mount(cluster, name, program=program))
+                 for name in ("holding", "reopening")]
+        load = Load(cluster, tmp_path, stack)
+        for host in hosts:
+            load.start_service(host)
+        followers = {"released follower": released, "new follower": STAGE}
+        for name, stage in followers.items():
+            load.start_follower(name, stage)
+        load.ship(released)
+
+        for _ in replace_servers(cluster, STAGE):
+            load.rotate_and_ship(released)
+        install(STAGE, program)
+        cluster.cli("mount-restart", hosts[0].point)
+        with cluster.servers_paused():  # the second host changes its daemon with a filled spool
+            load.await_lines()
+            cluster.cli("mount-restart", hosts[1].point)
+            load.await_lines()
+        assert all(program.samefile(f"/proc/{daemon_of(host.keeper)}/exe") for host in hosts)
+        load.rotate_and_ship(STAGE)
+        for _ in replace_servers(cluster, released):
+            load.rotate_and_ship(STAGE)
+
+        load.stop_services()
+        for host in hosts:
+            host.await_drained()
+        load.ship(released)
+        whole = cluster.cli("cat", "--since", "1d", LOG).stdout
+        for name in load.services:
+            own = [line.split()[1] for line in whole.splitlines() if line.startswith(name)]
+            assert own == load.output_of(name).split()
+        assert load.shipped == whole
+        for name in followers:
+            wait_until(lambda: len(load.output_of(name)) >= len(whole), PATIENCE, name)
+            assert load.output_of(name) == whole
+        cluster.wait_healthy()
+        assert cluster.json("admin", "fsck", "--read")["well"]
