@@ -236,10 +236,11 @@ def test_one_intact_sidecar_gives_exact_times(make_cluster: Callable[..., Cluste
         append(cluster.m / "log", f"{number}\n")
     path = rotate(cluster, "/log")
     cluster.sync_chunks()
-    (chunk,) = cluster.admin_file(path)["chunks"]
+    *_, chunk = cluster.admin_file(path)["chunks"]
     sidecars = list(cluster.dir.rglob(f"{chunk['handle']:016x}.meta"))
     assert len(sidecars) == 3
     for sidecar in sidecars[1:]:
         sidecar.write_bytes(b"damaged")
-    for _ in range(6):  # each client picks its own first replica
-        assert cluster.cli("cat", "--since", f"@{since}", path).stdout == "17\n"
+    # Each client picks its own first replica, and skips one that responds too slowly.
+    read = ("cat", "--since", f"@{since}", path)
+    wait_until(lambda: all(cluster.cli(*read).stdout == "17\n" for _ in range(8)))

@@ -74,7 +74,15 @@ def select_files(model: Model, query: Query, step: int) -> tuple[set[File], set[
             files = (file for file in model.files if file.log is log)
             gone = itertools.takewhile(lambda file: not file.name_at(step), files)
             required.difference_update(gone)
-    return required, named | own | earlier
+        return required, named | own | earlier
+    # A range with a start must also name the logs that were removed under a matching name.
+    removed = {file for file in model.files
+               if query.since and file.lost_step is not None and file.lost_step <= step
+               and file.rotated_step is None and not file.is_compressed
+               and query.matches(file.name)}
+    logs = {file.log for file in removed}
+    required |= {file for file in removed if len(file.log.names) == 1}
+    return required, named | own | earlier | {file for file in model.files if file.log in logs}
 
 
 def describe(lines: Iterable[Line]) -> str:
