@@ -1,6 +1,6 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
-MATRIX_JOBS=(faults client packages upgrade mount systemd containers kubelet trixie arm64)
+MATRIX_JOBS=(faults runbooks client packages upgrade mount systemd containers kubelet trixie arm64)
 # The oldest build of the previous release from which an upgrade is supported.
 UPGRADE_FROM=d087aa41
 # Release 0.3.0, the first whose mounts can have rotated logs open.
@@ -12,6 +12,12 @@ matrix_tests() {
 
 matrix_faults() {
   APPENDFS_MATRIX=1 pytest_system matrix-faults tests/system/faults '' -n 3 "${PARALLEL_PYTEST[@]}"
+}
+
+matrix_runbooks() {
+  install_packages rclone
+  APPENDFS_MATRIX=1 pytest_system matrix-runbooks tests/system/runbooks '' -n 2 \
+    "${PARALLEL_PYTEST[@]}"
 }
 
 matrix_client() {

@@ -1,0 +1,208 @@
+"""One test for each guarantee of README.md, under its name."""
+
+import errno
+import os
+import re
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from chaos.damage import chunk_file
+from cluster import APPENDFS, PATIENCE, Cluster, environment
+from guarantees.recommended import (
+    WWW_DATA, Host, lines_of, mounted_host, outage, recommended_cluster,
+)
+from rotation.logs import APPEND, rotate
+from software.recipes import DOCS
+from tools import fails_with, run, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.several_masters, pytest.mark.seconds(400)]
+
+SERVERS = ("cs1", "cs2", "cs3")
+LARGEST_RECORD = (1 << 20) - 4096
+
+
+def log_line(host: Host, log: str, line: str) -> None:
+    """Returns when the cluster has it."""
+    descriptor = host.open(log)
+    host.write(descriptor, line)
+    host.service.call("close", descriptor)
+    host.await_drained()
+
+
+def await_three_good_replicas(cluster: Cluster) -> None:
+    wait_until(lambda: cluster.cli("admin", "fsck", "/web", "--read"), PATIENCE)
+
+
+def test_each_guarantee_has_a_test() -> None:
+    section = (DOCS.parent / "README.md").read_text().split("\n## Guarantees\n")[1].split("\n#")[0]
+    names = re.findall(r"^- \*\*(.*?)\.\*\*", section, re.MULTILINE)
+    assert names and not {"test_" + re.sub(r"\W", "_", name.lower()) for name in names} - set(
+        globals())
+
+
+def test_durability(cluster: Cluster) -> None:
+    with mounted_host(cluster, "durable") as host:
+        log_line(host, "durable.log", "before the copy")
+        cluster.kill("cs1")
+        run("cp", "-a", cluster.dir / "cs1", cluster.dir / "copy")
+        cluster.restart("cs1")
+        await_three_good_replicas(cluster)
+        log_line(host, "durable.log", "after the copy")
+        with outage(cluster):
+            host.write_synced(host.open("durable.log"), "only on the host")
+            host.cut_power()
+            shutil.rmtree(cluster.dir / "cs1")
+            (cluster.dir / "copy").rename(cluster.dir / "cs1")
+        host.mount()
+        host.await_drained()
+    for server in SERVERS:
+        await_three_good_replicas(cluster)
+        cluster.kill(server)
+        assert lines_of(cluster, "durable.log") == [
+            "before the copy", "after the copy", "only on the host"]
+        cluster.restart(server)
+
+
+def test_atomic_appends(cluster: Cluster) -> None:
+    def records(host: Host) -> list[str]:
+        sizes = (20, 4096, LARGEST_RECORD) * 4
+        return [f"{host.name} {n} ".ljust(size - 1, host.name) for n, size in enumerate(sizes)]
+
+    def write(host: Host) -> None:
+        descriptor = host.open("atomic.log")
+        for record in records(host):
+            if len(record) < 100:
+                host.service.call("write", descriptor, record[:10].encode())
+                record = record[10:]
+            host.write(descriptor, record)
+        host.await_drained()
+
+    with mounted_host(cluster, "a") as a, mounted_host(cluster, "b") as b:
+        log_line(a, "atomic.log", "first")
+        with ThreadPoolExecutor(2) as pool:
+            writers = pool.map(write, (a, b))
+            rotate(cluster, "/web/atomic.log")
+            list(writers)
+        found = lines_of(cluster, "atomic.log")
+        is_equal = sorted(found, key=lambda line: line[0]) == [*records(a), *records(b), "first"]
+        assert is_equal, [(line[:10], len(line)) for line in found]
+
+
+def test_consistent_reads(cluster: Cluster) -> None:
+    with mounted_host(cluster, "writer") as writer, mounted_host(cluster, "reader") as reader:
+        log, written, seen = writer.open("read.log"), b"", b""
+        wait_until(lambda: reader.service.exists("web/read.log"))
+        following = reader.service.call("open", "web/read.log", os.O_RDONLY)
+        for server in SERVERS:
+            await_three_good_replicas(cluster)
+            for number in range(20):
+                writer.write(log, f"{server} {number}")
+                written += f"{server} {number}\n".encode()
+                if number == 10:
+                    cluster.kill(server)
+                size = reader.service.call("fstat", following).st_size
+                data = reader.service.call("pread", following, 1 << 16, 0)
+                assert len(seen) <= size <= len(data) and written.startswith(data)
+                seen = data
+            cluster.restart(server)
+        writer.await_drained()
+        assert lines_of(cluster, "read.log") == written.decode().splitlines()
+
+
+def test_availability(cluster: Cluster) -> None:
+    with mounted_host(cluster, "available") as host:
+        for count, server in enumerate(SERVERS, 1):
+            await_three_good_replicas(cluster)
+            cluster.kill(server)
+            log_line(host, "available.log", server)
+            assert lines_of(cluster, "available.log") == list(SERVERS[:count])
+            cluster.restart(server)
+        cluster.lose_power("cs1", "cs2")
+        assert cluster.cli("append", "--timeout", "2s", "/web/refused.log", input="line\n",
+                           check=False).returncode
+        cluster.start()
+        with outage(cluster):
+            for log in "available.log", "created.log":
+                host.write_synced(host.open(log), "outage")
+                host.restart_service()
+                wait_until(lambda: run("umount", host.point))
+                host.mount(connect_timeout="1s")  # the old daemon has not exited yet
+        host.await_drained()
+        assert lines_of(cluster, "available.log") == [*SERVERS, "outage"]
+        assert lines_of(cluster, "created.log") == ["outage"]
+
+
+def test_master_failover(cluster: Cluster) -> None:
+    with mounted_host(cluster, "failover") as host:
+        log = host.open("failover.log")
+        for number in range(2):
+            host.write_synced(log, f"{number} before")
+            host.await_drained()
+            leader = cluster.name_of_server(wait_until(cluster.leader))
+            # A new leader refuses until the clients have reported their open files.
+            rotated = wait_until(lambda: rotate(cluster, "/web/failover.log"))
+            cluster.kill(leader)
+            host.write_synced(log, f"{number} after")
+            host.await_drained()
+            assert cluster.admin_file(rotated)["rotated"]
+            cluster.restart(leader)
+            cluster.settle()
+        assert lines_of(cluster, "failover.log") == ["0 before", "0 after", "1 before", "1 after"]
+
+
+def test_integrity(cluster: Cluster) -> None:
+    line = os.urandom(500).hex()
+    cluster.cli("admin", "config", "set", "compress", "off")
+    with mounted_host(cluster, "checked") as host:
+        log_line(host, "checked.log", line)
+    (chunk,) = cluster.admin_file(rotate(cluster, "/web/checked.log"))["chunks"]
+    await_three_good_replicas(cluster)
+    cluster.sync_chunks()
+    damaged = [chunk_file(cluster.dir / server, chunk["handle"]) for server in SERVERS[:2]]
+    for path in damaged:
+        with open(path, "r+b") as replica:
+            replica.write(b"damage")
+    assert lines_of(cluster, "checked.log") == [line]
+    await_three_good_replicas(cluster)
+    assert all(path.read_text().startswith(line) for path in damaged)
+
+
+def test_self_healing() -> None:
+    with recommended_cluster(chunkservers=4) as cluster, mounted_host(cluster, "web1") as host:
+        cluster.cli("admin", "config", "set", "repair-after", "1s")
+        log_line(host, "app.log", "line")
+        (chunk,) = cluster.admin_file(rotate(cluster, "/web/app.log"))["chunks"]
+        first, *others = (cluster.name_of_server(one["address"]) for one in chunk["replicas"])
+        cluster.kill(first)
+        await_three_good_replicas(cluster)
+        cluster.lose_power(*others)
+        assert lines_of(cluster, "app.log") == ["line"]
+
+
+def test_authentication(cluster: Cluster) -> None:
+    nowhere = str(cluster.dir / "nowhere")
+    stranger = run(APPENDFS, "ls", "/web", check=False, env=environment(
+        APPENDFS_MASTER=cluster.master, XDG_CONFIG_HOME=nowhere, APPENDFS_CONFIG_DIR=nowhere))
+    assert stranger.returncode and "appendfs join" in stranger.stderr
+
+    for rights in "append", "read":
+        cluster.join(cluster.cli("admin", "invite", "mount", "--directory", "/web/own", "--rights",
+                                 rights, "--owner", f"{WWW_DATA}:{WWW_DATA}").stdout, rights)
+    with mounted_host(cluster, "appends", identity="append") as host:
+        log = host.service.call("open", "app.log", APPEND, 0o644)
+        host.write_synced(log, "old")
+        host.await_drained()
+        rotated = os.path.basename(rotate(cluster, "/web/own/app.log"))
+        host.write_synced(log, "new")
+        host.await_drained()
+        assert all(name.startswith("app.log") for name in os.listdir(host.point))
+        for name in rotated, "app.log":
+            with pytest.raises(PermissionError):
+                host.service.call("unlink", name)
+    with mounted_host(cluster, "reads", "rw", identity="read") as host:
+        assert host.service.read(rotated)[1] == b"old\n"
+        with fails_with(errno.EROFS):
+            host.service.call("open", "app.log", APPEND)
+    assert lines_of(cluster, "own/app.log") == ["old", "new"]
