@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
+#include <optional>
+#include <set>
 
+#include "common/security/subject.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
 #include "common/version.h"
 #include "master/state/format.h"
+#include "master/state/identity_table.h"
 #include "master/state/log_index.h"
 #include "master/tables/layout.h"
 #include "master/tables/overlay.h"
@@ -90,6 +94,30 @@ absl::Status CheckHead(const v1::BackupHead& head, const std::string& path) {
                           layout::kFormatVersion, ": run the newer appendfs-master"));
 }
 
+// Adds the identities that have a spool to `settings`, revoked and without their keys. A host that
+// joins again under the same name and restrictions may then continue its spool's session.
+absl::Status AddSpoolOwners(const KeyValueReader& tables, KeyValueTransaction& settings) {
+  std::set<uint64_t> owners;
+  APPENDFS_RETURN_IF_ERROR(
+      tables.Scan(Table::kSessions, "", "", [&](std::string_view, std::string_view value) {
+        v1::SessionRecord session;
+        if (session.ParseFromString(std::string(value)) && session.spool())
+          owners.insert(session.identity());
+        return true;
+      }));
+  for (const uint64_t number : owners) {
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::IdentityRecord> owner,
+                              FindIdentity(tables, number));
+    // The certificate of an external CA stays valid.
+    if (!owner || IsExternalIdentity(number)) continue;
+    owner->set_ended(true);
+    owner->clear_public_key();
+    owner->clear_secret_hash();
+    PutIdentity(settings, number, *owner);
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<v1::BackupTotals> WriteBackup(
@@ -97,7 +125,10 @@ absl::StatusOr<v1::BackupTotals> WriteBackup(
     const std::function<absl::Status(std::string_view)>& sink, BackupUse use) {
   Writer writer(sink);
   Overlay settings(&tables);
-  if (use == BackupUse::kRestore) APPENDFS_RETURN_IF_ERROR(RemoveAuthority(settings));
+  if (use == BackupUse::kRestore) {
+    APPENDFS_RETURN_IF_ERROR(RemoveAuthority(settings));
+    APPENDFS_RETURN_IF_ERROR(AddSpoolOwners(tables, settings));
+  }
   if (use != BackupUse::kSnapshot) APPENDFS_RETURN_IF_ERROR(FormatForStandalone(settings));
   // A restored master builds the log indexes again in any case, and they are a third of the bytes.
   const bool omits_log_index = use == BackupUse::kRestore;
