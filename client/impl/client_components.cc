@@ -630,7 +630,7 @@ InodeId ClientComponents::LikelyFileOf(InodeId log) {
 bool ClientComponents::IsKnownLive(InodeId log) {
   const std::optional<v1::Entry> entry = meta_cache_->FindEntry(LikelyFileOf(log));
   if (entry && !entry->attributes().rotated())
-    return entry->attributes().nlink() > 0 && entry->has_tail();
+    return entry->attributes().nlink() > 0 && entry->tail().state() == v1::OPEN;
   if (!is_fetching_log_.exchange(true))
     background_->Post([this, log] {
       StatLog(log, clock_.Monotonic() + kSpoolAfter).IgnoreError();  // the next sync tries again

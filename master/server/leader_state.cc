@@ -229,7 +229,7 @@ absl::Status LeaderState::OpenServices() {
   services_.push_back(MakeSettingsService(*context_, *settings_));
   services_.push_back(MakeRegistryService(*context_, *settings_));
   services_.push_back(MakeQuotaService(*context_));
-  services_.push_back(MakeRetentionService(*context_));
+  services_.push_back(MakeRetentionService(*context_, *inode_leases_));
   services_.push_back(MakeCompressionService(*context_));
   services_.push_back(MakeExpiryService(*context_));
   services_.push_back(MakeRotationService(*context_));

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/executor.h"
+#include "common/lease/leases.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
@@ -29,8 +30,8 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 
 class RetentionService final : public v1::Retention::CallbackService {
  public:
-  explicit RetentionService(const LeaderContext& leader_context)
-      : context_(leader_context), work_(MakeThreadExecutor("seals")) {}
+  RetentionService(const LeaderContext& leader_context, InodeLeases& leases)
+      : context_(leader_context), leases_(leases), work_(MakeThreadExecutor("seals")) {}
 
   Reactor* SetRetention(Context* context, const v1::SetRetentionRequest* request,
                         v1::SetRetentionResponse* response) override {
@@ -122,7 +123,10 @@ class RetentionService final : public v1::Retention::CallbackService {
     if (!entry->has_tail() || entry->tail().state() == v1::PARKED) {
       v1::SealFileResponse answer;
       answer.set_bytes(entry->attributes().sealed_bytes() + entry->tail().length());
-      return std::move(reply)(std::move(answer));
+      // A distant client syncs to its spool for as long as it has cached an open tail.
+      return leases_.Change({file}, 0, [reply = std::move(reply), answer]() mutable {
+        std::move(reply)(std::move(answer));
+      });
     }
     if (context_.clock.Monotonic() >= until)
       return std::move(reply)(
@@ -135,14 +139,16 @@ class RetentionService final : public v1::Retention::CallbackService {
   }
 
   const LeaderContext context_;
+  InodeLeases& leases_;
   // Declared last, because the executor's tasks use the other members.
   const std::unique_ptr<Executor> work_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> MakeRetentionService(const LeaderContext& leader_context) {
-  return std::make_unique<RetentionService>(leader_context);
+std::unique_ptr<grpc::Service> MakeRetentionService(const LeaderContext& leader_context,
+                                                    InodeLeases& leases) {
+  return std::make_unique<RetentionService>(leader_context, leases);
 }
 
 }  // namespace appendfs

@@ -59,7 +59,8 @@ std::unique_ptr<grpc::Service> MakeExpiryService(const LeaderContext& leader_con
 // Manages rotation rules, and rotates single files. Works on a dedicated thread.
 std::unique_ptr<grpc::Service> MakeRotationService(const LeaderContext& leader_context);
 // Manages retention (WORM) policies and seals files.
-std::unique_ptr<grpc::Service> MakeRetentionService(const LeaderContext& leader_context);
+std::unique_ptr<grpc::Service> MakeRetentionService(const LeaderContext& leader_context,
+                                                    InodeLeases& leases);
 // Manages membership. Runs on followers as well as on the leader.
 std::unique_ptr<grpc::Service> MakeMastersService(MembershipAdmin& masters);
 std::unique_ptr<grpc::Service> MakePressureService(const LeaderContext& leader_context);
