@@ -38,7 +38,11 @@ WritersSize::Usage WritersSize::FindUsage() const {
 std::optional<FileStatus> WritersSize::StatFromLeases() const {
   // Without a lease on the length, the request would only add to the wait.
   if (state_.client.AllButSize(node_)) return std::nullopt;
-  const absl::StatusOr<FileStatus> status = state_.offline->StatOr(node_, std::nullopt);
+  // Without a fallback, the call would wait through an outage if the file's name is not remembered.
+  std::optional<FileStatus> fallback = state_.inodes.LastStatus(node_);
+  if (!fallback) return std::nullopt;
+  fallback->growing = false;
+  const absl::StatusOr<FileStatus> status = state_.offline->StatOr(node_, fallback);
   if (!status.ok() || !status->growing || status->rotated) return std::nullopt;
   return *status;
 }

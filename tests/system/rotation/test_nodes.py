@@ -33,7 +33,8 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture
 def host(here: Here, tmp_path: Path) -> Iterator[OfflineHost]:
-    one = OfflineHost(here.cluster, tmp_path / "host", ",logger", here.name)
+    """A call that waits for the cluster during an outage does not return."""
+    one = OfflineHost(here.cluster, tmp_path / "host", ",logger,timeout=1h", here.name)
     one.mount()
     yield one
     one.unmount()
@@ -310,7 +311,8 @@ def test_rotated_size_is_no_place_to_overwrite_or_truncate(
                 os.pwrite(writer, b"BODY\n", end)
         with fails_with(errno.EPERM):
             os.ftruncate(writer, end)
-        os.ftruncate(writer, os.fstat(writer).st_size)
+        if flags == APPEND:  # the offsets of the other writer count the successor
+            os.ftruncate(writer, os.fstat(writer).st_size)
         os.pwrite(writer, b"last\n", os.fstat(writer).st_size)
     await_contents(here, b"head\n", b"body\nlast\n")
 
