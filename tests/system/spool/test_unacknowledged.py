@@ -26,9 +26,11 @@ def host(tmp_path: Path) -> Iterator[OfflineHost]:
     with contextlib.closing(Cluster(mounts=0)) as cluster:
         enrol(cluster)
         host = OfflineHost(cluster, tmp_path / "web", identity="web")
-        cluster.cli("append", "/log", input="first\n")
         host.mount()
-        with open(host.point / "log", "a") as log:
+        with open(host.point / "log", "a", buffering=1) as log:
+            log.write("first\n")
+            wait_until(lambda: cluster.cli("cat", "/log").stdout, PATIENCE)
+            host.await_drained()
             cluster.lose_power("cs1", "cs2", "cs3")
             log.write("in flight\n")
         host.crash()
