@@ -371,7 +371,7 @@ Duration Appender::ChooseClusterWait() {
   const bool is_live = shared_.is_known_live(inode_);
   absl::MutexLock lock(&mutex_);
   is_known_live_ = is_live;
-  was_known_live_ |= is_live;
+  was_known_live_ |= is_live || last_append_ != Duration::min();  // a new file must not wait
   if (is_live || !was_known_live_) return Duration::zero();
   return std::min(kWaitAfterChange, shared_.options.spool_after);
 }
