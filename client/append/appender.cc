@@ -37,6 +37,8 @@ constexpr uint64_t kMaxBacklogOfRemovedFile = 8 << 20;
 constexpr size_t kMaxLogsPassingSpool = 16;
 // How long a sync waits for a distant cluster to refuse a file that may have been sealed.
 constexpr Duration kWaitAfterChange = std::chrono::milliseconds(250);
+// One timeout can be due to one log's chunk. A log with a backlog causes no second one.
+constexpr int kMaxDeliveryTimeouts = 2;
 
 FlushCallback WithOutcome(absl::AnyInvocable<void(absl::Status) &&> done) {
   auto outcome = std::make_shared<absl::Status>();
@@ -159,6 +161,7 @@ std::shared_ptr<KnownSize> Appender::KnownSizeOfTail() const {
 void Appender::OnAppended(FileOffset offset, uint64_t bytes) {
   last_append_ = shared_.clock.Monotonic();
   shared_.is_stalled = false;
+  shared_.delivery_timeouts = 0;
   if (!last_tail_.handle || offset.bytes() < last_tail_.log_offset) return;
   if (const std::shared_ptr<KnownSize> known = KnownSizeOfTail())
     known->Raise(offset.bytes() - last_tail_.log_offset + bytes);
@@ -389,6 +392,17 @@ void Appender::Sync(bool to_spool, absl::AnyInvocable<void(absl::Status) &&> don
   });
 }
 
+bool Appender::IsClusterDown() const {
+  return shared_.delivery_timeouts >= kMaxDeliveryTimeouts && !shared_.spool->empty();
+}
+
+void Appender::CountDeliveryTimeout(int before) {
+  absl::MutexLock lock(&mutex_);
+  if (IsRefusal(core_.tail_failure())) return;  // a quota says nothing about other logs
+  // Concurrent waits may be for the same log, so they count once.
+  shared_.delivery_timeouts.compare_exchange_strong(before, before + 1);
+}
+
 void Appender::SyncWithin(Duration limit,
                           absl::AnyInvocable<void(std::optional<absl::Status>) &&> done) {
   bool is_punctual = false;
@@ -396,7 +410,7 @@ void Appender::SyncWithin(Duration limit,
     absl::MutexLock lock(&mutex_);
     is_punctual = IsPunctual();
   }
-  if (!is_punctual) return std::move(done)(std::nullopt);
+  if (!is_punctual || IsClusterDown()) return std::move(done)(std::nullopt);
   struct FirstResult {
     void Set(std::optional<absl::Status> result) {
       if (!is_set.exchange(true)) std::exchange(callback, nullptr)(std::move(result));
@@ -407,7 +421,13 @@ void Appender::SyncWithin(Duration limit,
   const auto first = std::make_shared<FirstResult>();
   first->callback = std::move(done);
   Flush(WithOutcome([first](const absl::Status& stored) { first->Set(stored); }));
-  shared_.executor.PostAfter(limit, [first] { first->Set(std::nullopt); });
+  shared_.executor.PostAfter(
+      limit, [first, weak = weak_from_this(), is_full_wait = limit >= shared_.options.spool_after,
+              before = shared_.delivery_timeouts.load()] {
+        if (is_full_wait && !first->is_set)
+          if (const auto self = weak.lock()) self->CountDeliveryTimeout(before);
+        first->Set(std::nullopt);
+      });
 }
 
 void Appender::AfterDelivery(absl::AnyInvocable<void() &&> done) {
@@ -441,6 +461,7 @@ absl::StatusOr<bool> Appender::AwaitDelivery() {
     if (!IsPunctual()) return false;
     if (core_.queued_bytes() == 0 && spooled_bytes_ == 0) return true;
   }
+  if (IsClusterDown()) return false;
   struct Wait {
     absl::Mutex mutex;
     bool is_over = false;
@@ -739,6 +760,8 @@ void Appender::Step() {
     for (auto& flush : output.flushes) FlushSpooled(flush.to_spool, std::move(flush.done));
     if (output.spill) {
       if (!IsRefusal(core_.tail_failure())) shared_.is_stalled = true;
+      // An operator may have dropped the backlog that caused the timeouts.
+      if (shared_.spool->empty()) shared_.delivery_timeouts = 0;
       GiveToSpool();
       continue;
     }

@@ -90,6 +90,8 @@ class Appender final : public AppendSink,
     std::shared_ptr<std::atomic<uint64_t>> admitted_bytes =
         std::make_shared<std::atomic<uint64_t>>();
     SyncLatencies latencies{options.spool_margin};
+    // How many waits for a delivery have timed out in a row since the cluster last took a record.
+    std::atomic<int> delivery_timeouts = 0;
     // Returns true if the log had a name and a tail, and the master has announced no change since.
     // It must not block. Null if the client gets no invalidations.
     std::function<bool(InodeId log)> is_known_live = nullptr;
@@ -118,7 +120,7 @@ class Appender final : public AppendSink,
   // that takes. Runs it on the calling thread if there are none.
   void AfterDelivery(absl::AnyInvocable<void() &&> done);
   // Like a Sync to the cluster, but passes nullopt after `limit`, or at once if the spool has a
-  // backlog of this log.
+  // backlog of this log or the cluster is down.
   void SyncWithin(Duration limit, absl::AnyInvocable<void(std::optional<absl::Status>) &&> done);
   // See LogAccess::AwaitDelivery. Requires a spool.
   absl::StatusOr<bool> AwaitDelivery();
@@ -229,6 +231,10 @@ class Appender final : public AppendSink,
  private:
   // Returns how long a sync waits for the cluster before it considers the spool; usually zero.
   Duration ChooseClusterWait() ABSL_LOCKS_EXCLUDED(mutex_);
+  // Returns true if several logs have stalled, so that a wait for another one would only time out.
+  bool IsClusterDown() const;
+  // `before` is the value of Shared::delivery_timeouts when the wait began.
+  void CountDeliveryTimeout(int before) ABSL_LOCKS_EXCLUDED(mutex_);
   void FlushTo(bool spool, FlushCallback done);
   void FlushQueue(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void FlushSpooled(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
