@@ -357,8 +357,23 @@ uint64_t InodeMap::PredictedSize(InodeId inode) const {
   return node == nodes_.end() ? 0 : node->second.predicted_size;
 }
 
-void InodeMap::RaisePredictedSize(InodeId inode, uint64_t size) {
-  Update(inode, [size](Node& node) { node.predicted_size = std::max(node.predicted_size, size); });
+bool InodeMap::RaisePredictedSize(InodeId inode, uint64_t size) {
+  bool is_raised = false;
+  Update(inode, [&](Node& node) {
+    is_raised = node.readers == 0;
+    if (is_raised) node.predicted_size = std::max(node.predicted_size, size);
+  });
+  return is_raised;
+}
+
+void InodeMap::SetPredictionOverdue(InodeId inode) {
+  Update(inode, [](Node& node) { node.overdue_size = node.predicted_size; });
+}
+
+bool InodeMap::IsPredictionOverdue(InodeId inode) const {
+  absl::MutexLock lock(&mutex_);
+  const auto node = nodes_.find(inode);
+  return node != nodes_.end() && node->second.overdue_size == node->second.predicted_size;
 }
 
 void InodeMap::ForgetPredictedSize(InodeId inode, uint64_t size) {

@@ -102,8 +102,11 @@ class InodeMap {
   bool HasSizeByCaller(InodeId inode) const;
   // The largest size with undelivered records that a writer was told (fuse/ops/writers_size.h).
   uint64_t PredictedSize(InodeId inode) const;
-  void RaisePredictedSize(InodeId inode, uint64_t size);
+  bool RaisePredictedSize(InodeId inode, uint64_t size);   // fails if the node has a reader
   void ForgetPredictedSize(InodeId inode, uint64_t size);  // unless it has risen above `size`
+  // Records that a wait for the predicted size has timed out. That counts until the size changes.
+  void SetPredictionOverdue(InodeId inode);
+  bool IsPredictionOverdue(InodeId inode) const;
   // Like Observe, but returns at least the predicted size.
   FileStatus ObserveForWriter(const FileStatus& status);
   // Returns true if the inode's last known mode has a setuid or setgid bit that a write clears.
@@ -150,6 +153,7 @@ class InodeMap {
     uint64_t lookups = 0;
     uint64_t handles = 0, readers = 0;
     uint64_t largest_size = 0, predicted_size = 0;
+    uint64_t overdue_size = 0;  // the predicted size at the last SetPredictionOverdue
     bool set_id = false;
     bool is_log_node = false, has_name = false, has_inherited_size = false;
     std::optional<Permissions> log_permissions;

@@ -264,8 +264,10 @@ void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   // MeantNode cannot see the descriptors of every caller.
   if (state.offline != nullptr && HasReason(status.status(), v1::NO_ENTRY))
     if (const InodeId redirect = state.offline->RedirectOf(inode)) status = state.Stat(redirect);
-  if (last && !status.ok() && HasReason(InterruptionStatus(), v1::SPOOLED))
-    return ReplyAttributes(request, *last);
+  if (last && !status.ok() && HasReason(InterruptionStatus(), v1::SPOOLED)) {
+    if (!own_size.ReplyIfBelowPrediction(*last)) ReplyAttributes(request, *last);
+    return;
+  }
   if (const auto link = FindRemovedSymlink(request, inode, status.status())) {
     const struct stat attributes = ToStat(link->status);
     fuse_reply_attr(request, &attributes, 0);

@@ -15,6 +15,7 @@
 #include "fuse/ops/outage_guard.h"
 #include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
+#include "fuse/ops/writers_size.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -199,9 +200,12 @@ void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   if (!access.ok()) return RefuseOpen(request, access.status());
   if (info->flags & O_TRUNC) Touch(state, inode);
   AddHandle(request, node, *std::move(file), *access, info);
-  if (absl::Status cached = UsePageCacheIfFinal(state, info); !cached.ok()) {
+  absl::Status ready =
+      IsWritable(info->flags) ? absl::OkStatus() : AwaitPredictedSize(request, node);
+  if (ready.ok()) ready = UsePageCacheIfFinal(state, info);
+  if (!ready.ok()) {
     RemoveHandle(state, node, info);
-    return ReplyInodeStatus(request, cached);
+    return ReplyInodeStatus(request, ready);
   }
   state.pins.EndRetry(fuse_req_ctx(request)->pid);
   RecordOpener(request, inode, info);

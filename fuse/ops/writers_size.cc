@@ -2,12 +2,22 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 
 #include "client/spool/provisional_inode.h"
+#include "common/interruption.h"
+#include "common/str_cat.h"
 #include "fuse/kernel/attributes.h"
 #include "fuse/kernel/caller.h"
 
 namespace appendfs::fuse {
+namespace {
+
+// Enough for the failover of a primary. In a longer outage, readers of older data must proceed.
+constexpr Duration kMaxPredictionWait = std::chrono::seconds(10);
+constexpr Duration kPredictionPollInterval = std::chrono::milliseconds(50);
+
+}  // namespace
 
 WritersSize::WritersSize(fuse_req_t request, InodeId node, const fuse_file_info* info)
     : request_(request),
@@ -29,6 +39,8 @@ WritersSize::Usage WritersSize::FindUsage() const {
     usage.has_writer |= is_of_log && handle.is_append_only();
     usage.is_writer |= is_of_log && handle.is_append_only() && is_own;
     usage.has_reader |= handle.node() == node_ && !handle.is_append_only();
+    usage.has_other_writer |=
+        handle.node() == node_ && !handle.is_append_only() && handle.access() != WriteAccess::kNone;
     usage.is_cached |= handle.node() == node_ && handle.cached_size();
     usage.is_locked |= is_of_log && std::ranges::any_of(handle.TrackedLocks(), is_held);
   });
@@ -67,7 +79,7 @@ bool WritersSize::ReplyWithoutWaiting() const {
   if (!pending.begin || pending.file_begin != status->log_offset || status->size > *pending.begin)
     return false;
   offline->OnSizeReported(node_, status->size);
-  state_.inodes.RaisePredictedSize(node_, *pending.begin + pending.bytes);
+  if (!state_.inodes.RaisePredictedSize(node_, *pending.begin + pending.bytes)) return false;
   Reply(*status);
   return true;
 }
@@ -95,8 +107,11 @@ bool WritersSize::ReplyIfBelowPrediction(const FileStatus& status) const {
     fuse_reply_err(request_, status.rotated ? ESTALE : EIO);
     return true;
   }
-  if (!usage.is_writer || (seeker_ != nullptr && !seeker_->is_append_only())) return false;
-  if (usage.has_reader && UsesReadOnlyDescriptor(fuse_req_ctx(request_)->pid)) return false;
+  if (seeker_ != nullptr && !seeker_->is_append_only()) return false;
+  const pid_t caller = fuse_req_ctx(request_)->pid;
+  // A forked worker has not opened its descriptor, but gets the larger size from SEEK_END.
+  if (!usage.is_writer && (usage.has_other_writer || !UsesWritableDescriptor(caller))) return false;
+  if (usage.has_reader && UsesReadOnlyDescriptor(caller)) return false;
   Reply(status);
   return true;
 }
@@ -107,6 +122,28 @@ void WritersSize::Reply(const FileStatus& status) const {
   struct stat attributes = ToStat(reported);
   attributes.st_ino = state_.offline->RealInodeOr(node_).value();
   fuse_reply_attr(request_, &attributes, 0);
+}
+
+absl::Status AwaitPredictedSize(fuse_req_t request, InodeId node) {
+  MountState& state = StateOf(request);
+  if (state.offline == nullptr) return absl::OkStatus();
+  const Duration deadline = state.clock.Monotonic() + kMaxPredictionWait;
+  while (state.inodes.LargestSize(node) < state.inodes.PredictedSize(node)) {
+    const bool has_pending = state.offline->FindPendingBytes(state.LogOf(node)).bytes > 0;
+    const absl::StatusOr<FileStatus> status = state.Stat(node);
+    if (!status.ok() || status->size >= state.inodes.PredictedSize(node)) break;
+    if (status->rotated) {
+      if (!state.inodes.HasWriter(node) || state.pins.IsRetrying(fuse_req_ctx(request)->pid)) break;
+      state.inodes.SetHasName(node, false);
+      return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has a new node"));
+    }
+    const bool is_refused = !has_pending && !status->doubtful_size;
+    if (state.clock.Monotonic() >= deadline) state.inodes.SetPredictionOverdue(node);
+    if (is_refused || state.inodes.IsPredictionOverdue(node) ||
+        !SleepUnlessInterrupted(kPredictionPollInterval))
+      break;
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace appendfs::fuse

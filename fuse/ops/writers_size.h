@@ -23,10 +23,11 @@ class WritersSize {
  private:
   // What the open handles of the log say about this request.
   struct Usage {
-    bool has_writer = false;  // a handle of the log can only append
-    bool is_writer = false;   // the caller has such a handle
-    bool has_reader = false;  // a handle of the node can do more than append
-    bool is_cached = false;   // a handle of the node uses the page cache
+    bool has_writer = false;        // a handle of the log can only append
+    bool is_writer = false;         // the caller has such a handle
+    bool has_reader = false;        // a handle of the node can do more than append
+    bool has_other_writer = false;  // such a handle is writable
+    bool is_cached = false;         // a handle of the node uses the page cache
     bool is_locked = false;
   };
 
@@ -39,5 +40,11 @@ class WritersSize {
   const InodeId node_;
   const std::shared_ptr<FileHandle> seeker_;  // null unless the request comes from lseek(2)
 };
+
+// Waits for a few seconds until the file has the size that a writer was told, so that a new reader
+// can seek to its end. lseek(2) itself cannot wait, because it blocks the writes to the file. Call
+// it after adding the reader's handle, which stops further predictions. Fails with NO_ENTRY if a
+// rotation has left the file smaller, and the kernel can still look up the successor.
+absl::Status AwaitPredictedSize(fuse_req_t request, InodeId node);
 
 }  // namespace appendfs::fuse

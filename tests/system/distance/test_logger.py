@@ -3,8 +3,10 @@
 import contextlib
 import fcntl
 import os
+import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any
 
@@ -149,3 +151,28 @@ def test_sync_after_a_change_leaves_nothing_in_refused(hosts: Hosts, change: str
         if spool(hosts)["refused_records"] == refused:
             assert is_synced == (change != "seal")
             return
+
+
+@pytest.mark.parametrize("pause_ms", range(10, 50, 5))
+def test_reader_that_opens_during_a_rotation_finds_the_end(hosts: Hosts, pause_ms: int) -> None:
+    """Between two readers, the writer's size can include lines that go to the successor."""
+    here, there = (point / f"seek{pause_ms}.log" for point in hosts.mount_points)
+    is_over = threading.Event()
+
+    def write() -> None:
+        with opened(here) as log:
+            while not is_over.wait(0.002):
+                os.write(log, LINE)
+                os.lseek(log, 0, os.SEEK_END)
+
+    append_lines(here, 1)
+    with ThreadPoolExecutor(2) as pool, contextlib.ExitStack() as stack:
+        stack.callback(is_over.set)
+        writer = pool.submit(write)
+        wait_until(lambda: there.stat().st_size > 50 * len(LINE), PATIENCE)
+        rotation = pool.submit(hosts.cli, "rotate", f"/{here.name}", "--now")
+        while not wait([rotation], timeout=pause_ms / 1000).done:
+            with opened(here, os.O_RDONLY) as reader:
+                assert os.lseek(reader, 0, os.SEEK_END) % len(LINE) == 0
+    writer.result()
+    rotation.result()

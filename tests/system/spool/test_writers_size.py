@@ -6,8 +6,9 @@ import fcntl
 import itertools
 import os
 import signal
+import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -44,16 +45,32 @@ def new_log(host: LoggerMount, flags: int = APPEND) -> Iterator[tuple[int, Path]
 
 
 @contextlib.contextmanager
+def paused(pids: list[int]) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for pid in pids:
+            stack.callback(os.kill, pid, signal.SIGCONT)
+            os.kill(pid, signal.SIGSTOP)
+        yield
+
+
+def chunkservers(host: LoggerMount) -> list[int]:
+    processes = host.cluster.status()["processes"]
+    return [one["pid"] for one in processes if one["role"] == "chunkserver"]
+
+
+def seek_as_reader(path: Path) -> int:
+    with path.open("rb", buffering=0) as reader:
+        return reader.seek(0, os.SEEK_END)
+
+
+@contextlib.contextmanager
 def uncommitted_line(host: LoggerMount, log: int, path: Path) -> Iterator[None]:
     """Stores one line, and writes another that no chunkserver takes during the block."""
-    processes = host.cluster.status()["processes"]
+    pids = chunkservers(host)
     os.write(log, LINE)
     host.await_drained()
     wait_until(lambda: path.stat().st_size == len(LINE))  # this takes the lease on the length
-    with contextlib.ExitStack() as stack:
-        for pid in (one["pid"] for one in processes if one["role"] == "chunkserver"):
-            stack.callback(os.kill, pid, signal.SIGCONT)
-            os.kill(pid, signal.SIGSTOP)
+    with paused(pids):
         os.write(log, LINE)
         yield
 
@@ -74,6 +91,7 @@ def test_only_the_writer_counts_its_queued_line(
                 if int(run("stat", "-c%s", path).stdout) != len(LINE):
                     continue  # the line has overtaken the signals
                 assert WAYS[way](log, path) == 2 * len(LINE)  # the line is in the spool now
+                assert int(run("stat", "-c%s", "-", stdin=log).stdout) == 2 * len(LINE)  # a child
                 kill_daemon(host.keeper)
                 assert WAYS[way](log, path) == 2 * len(LINE)
                 with path.open("rb", buffering=0) as reader:
@@ -86,6 +104,20 @@ def test_only_the_writer_counts_its_queued_line(
             wait_until(lambda: reader.seek(0, os.SEEK_END) == 2 * len(LINE), PATIENCE)
         return
     pytest.fail("the writer and another process have always got the same size")
+
+
+def test_reader_waits_through_a_short_outage(host: LoggerMount) -> None:
+    for _ in range(10):
+        with new_log(host) as (log, path), ThreadPoolExecutor(1) as pool:
+            with uncommitted_line(host, log, path):
+                if os.fstat(log).st_size == int(run("stat", "-c%s", path).stdout):
+                    continue  # the lease has run out, or the line has overtaken the signals
+                end = pool.submit(seek_as_reader, path)
+                wait([end], timeout=2)
+            if end.exception() is None:  # a slow machine can outlast the reader's wait
+                assert end.result() == 2 * len(LINE)
+                return
+    pytest.fail("no reader has found the end")
 
 
 @pytest.mark.parametrize("reason", ["readable", "reader", "lock"])
@@ -127,3 +159,16 @@ def test_size_never_shrinks_or_counts_a_line_twice(host: LoggerMount) -> None:
             assert before <= size <= total
             before = size
         wait_until(lambda: path.stat().st_size == total, PATIENCE)
+
+
+def test_outage_does_not_delay_the_rename_of_every_log(host: LoggerMount) -> None:
+    def job_skips_the_wait() -> bool:
+        with new_log(host) as (log, path):
+            os.write(log, LINE)
+        start = time.monotonic()
+        path.rename(path.with_suffix(".done"))
+        return time.monotonic() - start < 1  # a wait for the spool takes at least this long
+
+    with paused(chunkservers(host)):
+        wait_until(job_skips_the_wait, PATIENCE)
+    host.await_drained()
