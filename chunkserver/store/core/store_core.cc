@@ -145,7 +145,7 @@ absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(FileSystem& fs, const
                                                            std::string directory,
                                                            const StoreOptions& options) {
   std::unique_ptr<StoreCore> core(new StoreCore(fs, std::move(directory), options));
-  APPENDFS_ASSIGN_OR_RETURN(const bool found_damage, OpenStore(core->store_, clock));
+  APPENDFS_ASSIGN_OR_RETURN(core->found_damage_, OpenStore(core->store_, clock));
   // Open a full disk anyway: it can serve reads, and deletions free space.
   const auto ignore_full_disk = [&core](const absl::Status& status) {
     if (!HasReason(status, v1::NO_SPACE)) return status;
@@ -157,7 +157,7 @@ absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(FileSystem& fs, const
   APPENDFS_RETURN_IF_ERROR(core->RefreshSpace());
   // Persist any damage now, so that it outlives the journal records that revealed it. This also
   // replaces an unreadable checkpoint file before any change is acknowledged.
-  if (found_damage) APPENDFS_RETURN_IF_ERROR(ignore_full_disk(core->Checkpoint()));
+  if (core->found_damage_) APPENDFS_RETURN_IF_ERROR(ignore_full_disk(core->Checkpoint()));
   return core;
 }
 
@@ -273,6 +273,13 @@ absl::Status StoreCore::MakeSegment() {
   absl::MutexLock lock(&store_.mutex);
   store_.out_of_space = store_.out_of_space || HasReason(status, v1::NO_SPACE);
   return status;
+}
+
+absl::Status StoreCore::EraseFreeSegments() {
+  // Groups that could not be replayed may have this disk's only copy of acknowledged appends.
+  if (found_damage_)
+    return MakeError(v1::NOT_READY, StrCat(directory(), " was damaged; restart after the repair"));
+  return store_.journal->EraseFreeSegments();
 }
 
 absl::Status StoreCore::RefreshSpace() {

@@ -152,7 +152,7 @@ class StoreCore {
   bool WantsSegment() const { return store_.journal->WantsSegment(); }
   absl::Status MakeSegment();
   // See Journal. Must be called before any other thread uses the store.
-  absl::Status EraseFreeSegments() { return store_.journal->EraseFreeSegments(); }
+  absl::Status EraseFreeSegments();
   // Updates the free space, and checks that the directory still exists and belongs to this store.
   absl::Status RefreshSpace();
 
@@ -218,6 +218,7 @@ class StoreCore {
   ImportInstaller import_installer_;
   IdentityFileWriter identity_writer_;
   CompressedFileInstaller compressed_installer_;
+  bool found_damage_ = false;  // while opening
 };
 
 }  // namespace appendfs

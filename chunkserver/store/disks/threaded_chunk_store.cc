@@ -286,6 +286,9 @@ void ThreadedChunkStore::BackgroundLoop() {
     }
     const bool checkpoint = status.ok() && (stop || core_->CheckpointIsDue());
     if (checkpoint) status = core_->Checkpoint();
+    LOG_IF(WARNING, stop && !status.ok())
+        << "the journal may still hold data of deleted files after the next start: "
+        << status.message();
     if (HasReason(status, v1::NO_SPACE) || HasReason(status, v1::NOT_READY)) {
       LOG_EVERY_N(WARNING, 100) << "chunk files cannot be written: " << status.message();
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "absl/functional/function_ref.h"
 #include "chunkserver/store/layout.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
@@ -27,7 +28,8 @@ std::string ReadReadable(const File& file, uint64_t bytes) {
 }
 
 // Zeroes everything in a segment but the group headers. Writes only the parts that change.
-absl::Status EraseGroupBodies(File& file, uint64_t bytes, uint64_t journal_id) {
+absl::Status EraseGroupBodies(File& file, uint64_t bytes, uint64_t journal_id,
+                              absl::FunctionRef<absl::Status()> may_write) {
   constexpr uint64_t kPartBytes = 256 << 10;
   static_assert(kPartBytes % layout::kGroupAlignment == 0);
   std::string buffer(kPartBytes, '\0'), erased;
@@ -43,6 +45,7 @@ absl::Status EraseGroupBodies(File& file, uint64_t bytes, uint64_t journal_id) {
         part.copy(&erased[at], GroupHeader::kBytes, at);
     }
     if (erased == part) continue;
+    APPENDFS_RETURN_IF_ERROR(may_write());
     APPENDFS_RETURN_IF_ERROR(file.Write(offset, erased));
     has_written = true;
   }
@@ -413,6 +416,14 @@ void Journal::Trim(uint64_t first_live) {
 }
 
 absl::Status Journal::EraseFreeSegments() {
+  // An overwrite takes new blocks while a snapshot has the old ones. The store needs the last free
+  // blocks for checkpoints and deletions.
+  APPENDFS_ASSIGN_OR_RETURN(const FileSystem::Space before, fs_.GetSpace(directory_));
+  const auto may_write = [&]() -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const FileSystem::Space now, fs_.GetSpace(directory_));
+    if (now.available_bytes >= before.available_bytes / 2) return absl::OkStatus();
+    return MakeError(v1::NO_SPACE, StrCat(directory_, ": erasing would fill the disk"));
+  };
   std::vector<Segment*> unused;
   {
     absl::MutexLock lock(&mutex_);
@@ -420,7 +431,8 @@ absl::Status Journal::EraseFreeSegments() {
       if (segment->use == Segment::Use::kFree) unused.push_back(segment.get());
   }
   for (Segment* const segment : unused)
-    if (const absl::Status status = EraseGroupBodies(*segment->file, segment->bytes, journal_id_);
+    if (const absl::Status status =
+            EraseGroupBodies(*segment->file, segment->bytes, journal_id_, may_write);
         !status.ok())
       return Reopen(*segment, status);
   return absl::OkStatus();

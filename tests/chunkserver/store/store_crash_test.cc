@@ -67,6 +67,11 @@ class CrashRun {
     for (;;) {
       auto core = StoreCore::Open(fs_, clock_, "/s/dir", options_);
       if (core.ok()) {
+        // The server ignores a failure too.
+        (*core)->EraseFreeSegments().IgnoreError();
+        if (fs_.power_is_off()) core = MakeError(v1::INPUT_OUTPUT, "the power failed");
+      }
+      if (core.ok()) {
         core_ = *std::move(core);
         // No chunk file is open, so these writeback errors go unreported.
         if (Chance(3)) LoseWriteBacks();
