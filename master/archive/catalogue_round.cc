@@ -10,6 +10,7 @@
 #include "master/archive/catalogue_codec.h"
 #include "master/archive/name_list.h"
 #include "master/state/format.h"
+#include "master/state/last_restore.h"
 #include "master/storage/check_tables.h"
 #include "master/tables/records.h"
 
@@ -91,7 +92,10 @@ absl::StatusOr<CatalogueRound::Result> CatalogueRound::Run() const {
       is_in_doubt ? std::vector<Catalogue>()
                   : ObsoleteCatalogues(catalogues, clock.WallNanos(), keep);
   APPENDFS_RETURN_IF_ERROR(owner.Verify().status());
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t held_before_ns, HeldBeforeNs(*tables));
   for (const Catalogue& old : obsolete) {
+    // --extract finds the orphaned objects of a restore only through these.
+    if (held_before_ns != 0 && old.made_ns <= held_before_ns) continue;
     APPENDFS_RETURN_IF_ERROR(bucket.Delete(old.key));
     std::erase_if(catalogues, [&old](const Catalogue& one) { return one.key == old.key; });
   }

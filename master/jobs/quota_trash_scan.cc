@@ -85,7 +85,7 @@ absl::StatusOr<v1::PurgeTrashOp> QuotaTrashScan::NextStep(const KeyValueReader& 
   v1::PurgeTrashOp step;
   if (excess_.empty()) return step;
 
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t held_before_ns, TrashHeldBeforeNs(tables));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t held_before_ns, HeldBeforeNs(tables));
   absl::StatusOr<bool> is_taken = false;
   int examined = 0;
   is_at_end_ = true;

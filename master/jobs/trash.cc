@@ -180,7 +180,7 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStep(uint64_t time) {
   }
   v1::PurgeTrashOp step;
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t held_before_ns, TrashHeldBeforeNs(*tables));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t held_before_ns, HeldBeforeNs(*tables));
   absl::Status status;
   bool early = false, reached_end = true;
   int scanned_entries = 0;
@@ -303,6 +303,8 @@ void Trash::Purge(const v1::PurgeTrashRequest& request, Done<v1::PurgeTrashRespo
   const uint64_t age_ns =
       std::min<uint64_t>(request.older_than_ms(), UINT64_MAX / 1'000'000) * uint64_t{1'000'000};
   const uint64_t time = clock_.WallNanos() - ahead_ns_;
+  const absl::StatusOr<uint64_t> held_before_ns = HeldBeforeNs(*log_.Snapshot());
+  if (!held_before_ns.ok()) return std::move(done)(held_before_ns.status());
   v1::MetaOp op;
   v1::PurgeTrashResponse response;
   int scanned_entries = 0;
@@ -314,6 +316,8 @@ void Trash::Purge(const v1::PurgeTrashRequest& request, Done<v1::PurgeTrashRespo
       return false;
     }
     last = std::move(entry.key);
+    // A purge by age is routine, and such a file may have been live until the restore.
+    if (age_ns != 0 && entry.record.deleted_ns() < *held_before_ns) return true;
     const uint64_t deleted_ns = std::min(entry.record.deleted_ns(), time);
     if (time - deleted_ns >= age_ns && IsAtOrBelow(entry.record.path(), request.path()))
       selected.push_back(ToTrashedFile(entry));

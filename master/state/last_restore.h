@@ -19,8 +19,9 @@ inline absl::StatusOr<uint64_t> LastRestoreNs(const KeyValueReader& tables) {
 
 // Returns the time of the last restore while its orphaned chunks are kept, and otherwise 0. A file
 // that entered the trash before that time is not purged automatically: it may have been taken out
-// again after the backup, and its chunks are then those of a live file.
-inline absl::StatusOr<uint64_t> TrashHeldBeforeNs(const KeyValueReader& tables) {
+// again after the backup, and its chunks are then those of a live file. The archive's
+// catalogues from before that time stay too.
+inline absl::StatusOr<uint64_t> HeldBeforeNs(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(const auto restore,
                             GetRecord<v1::RestoreRecord>(tables, Table::kMeta, kRestoredKey));
   return restore && restore->kept_below() != 0 ? restore->restored_ns() : 0;

@@ -116,6 +116,22 @@ TEST_F(ArchiveTest, Pruning_KeepsTwoHours_ThenOneADay_AndForeignObjects) {
   EXPECT_EQ(RestorableValue(before_the_mistake), "143");
 }
 
+TEST_F(ArchiveTest, Pruning_AfterARestore_WaitsUntilTheOrphansAreForgotten) {
+  ASSERT_TRUE(ChangeAndRound(*original_, "restored").ok());
+  const uint64_t backup_ns = clock_.WallNanos();
+  ASSERT_TRUE(ChangeAndRound(*original_, "orphaned").ok());
+  const uint64_t restored_ns = clock_.WallNanos();
+  const Tables restored = Restore({.at_ns = backup_ns}).value();
+  ASSERT_TRUE(ChangeAndRound(*restored, "new").ok());
+  clock_.Advance(hours(24 * 30));
+  ASSERT_TRUE(ChangeAndRound(*restored, "later").ok());
+  EXPECT_EQ(RestorableValue(restored_ns), "orphaned");
+
+  ASSERT_TRUE(ForgetUnknown(*restored).ok());
+  ASSERT_TRUE(Round(*restored).ok());
+  EXPECT_GT(Catalogues().front().made_ns, restored_ns);
+}
+
 TEST_F(ArchiveTest, ClockGoesBack_TheLastUploadIsStillTheNewest) {
   ASSERT_TRUE(ChangeAndRound(*original_, "first").ok());
   clock_.Advance(-minutes(20));
