@@ -32,18 +32,28 @@ std::string TextBeforeNewline(const std::string& text) { return text.substr(0, t
 
 }  // namespace
 
+bool Rescue::IsBetweenRestores(uint64_t handle) const {
+  // Every restore advances the handles by at least twice as much.
+  constexpr uint64_t kMaxHandlesSinceBackup = 1ull << 31;
+  return handle > unknown_from_ + kMaxHandlesSinceBackup && handle < kept_below_;
+}
+
 // Returns the file's length in the backup. Data appended since the restore is in chunks with newer
 // handles.
-absl::StatusOr<uint64_t> Rescue::LengthInBackup(InodeId inode) const {
+absl::StatusOr<uint64_t> Rescue::LengthInBackup(InodeId inode) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<v1::Chunk> chunks, client_.Chunks(inode));
-  for (const v1::Chunk& chunk : chunks)
+  for (const v1::Chunk& chunk : chunks) {
     if (chunk.handle() >= kept_below_) return chunk.base_offset();
+    if (IsBetweenRestores(chunk.handle())) diverged_.insert(inode.value());
+  }
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, client_.Stat(inode));
   return status.size;
 }
 
 std::optional<SavedFile> Rescue::Save(LostFile file) {
   SavedFile saved{.path = file.path};
+  for (const v1::UnknownChunk& chunk : file.chunks)
+    if (IsBetweenRestores(chunk.handle())) diverged_.insert(file.inode);
   uint64_t backup_length = 0;
   if (!file.path.empty()) {
     const absl::StatusOr<uint64_t> end = LengthInBackup(InodeId(file.inode));
@@ -60,8 +70,8 @@ std::optional<SavedFile> Rescue::Save(LostFile file) {
 }
 
 std::optional<SavedFile> Rescue::SaveIfLeftOut(v1::UnknownChunk chunk) {
-  if (chunk.replicas_size() != 1 || chunk.length() == 0 || used_.contains(chunk.handle()))
-    return std::nullopt;
+  const bool may_be_unique = chunk.replicas_size() == 1 || diverged_.contains(chunk.inode());
+  if (!may_be_unique || chunk.length() == 0 || used_.contains(chunk.handle())) return std::nullopt;
   SavedFile saved{.local = StrCat(directory_, "/inode-", chunk.inode(), ".offset-", chunk.offset(),
                                   ".chunk-", chunk.handle()),
                   .is_left_out = true};

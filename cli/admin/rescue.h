@@ -34,31 +34,34 @@ struct SavedFile {
 // chunkservers.
 class Rescue {
  public:
-  // Chunks with handles lower than `kept_below` were created before the restore.
-  Rescue(Client& client, ChunkRescue& chunks, uint64_t kept_below, std::string directory,
-         bool show_progress)
+  Rescue(Client& client, ChunkRescue& chunks, const v1::RestoreRecord& restore,
+         std::string directory, bool show_progress)
       : client_(client),
         chunks_(chunks),
-        kept_below_(kept_below),
+        unknown_from_(restore.unknown_from()),
+        kept_below_(restore.kept_below()),
         directory_(std::move(directory)),
         show_progress_(show_progress) {}
 
   // Saves one file. Returns nullopt if the restored file is already complete.
   std::optional<SavedFile> Save(LostFile file);
-  // Saves a chunk as a file of its own, if it has one replica and Save has not used it. Such a
-  // chunk normally holds bytes that a recovery has cut off. Call this after Save for all files.
+  // Saves a chunk as a file of its own, if Save has not used it and it may have unique bytes: those
+  // that a recovery has cut off, or those of a file that grew between two restores. Call this after
+  // Save for all files.
   std::optional<SavedFile> SaveIfLeftOut(v1::UnknownChunk chunk);
 
  private:
-  absl::StatusOr<uint64_t> LengthInBackup(InodeId inode) const;
+  bool IsBetweenRestores(uint64_t handle) const;
+  absl::StatusOr<uint64_t> LengthInBackup(InodeId inode);
   absl::Status Write(const LostFile& lost, uint64_t backup_length, SavedFile& saved);
 
   Client& client_;
   ChunkRescue& chunks_;
-  const uint64_t kept_below_;
+  const uint64_t unknown_from_, kept_below_;  // as in RestoreRecord
   const std::string directory_;
   const bool show_progress_;
-  std::set<uint64_t> used_;  // the handles of the chunks that were saved
+  std::set<uint64_t> used_;      // the handles of the chunks that were saved
+  std::set<uint64_t> diverged_;  // the inodes that may have had different bytes at one offset
 };
 
 // Prints one file's outcome as soon as it is saved. Prints nothing with --json, where `PrintSaved`

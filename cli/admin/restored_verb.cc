@@ -40,7 +40,8 @@ void PrintOrphanedObjects(const v1::ListUnknownResponse& unknown, std::ostream& 
   out << ". They may be the only copy of cold data, which --save-to does not save and "
          "--forget-unknown deletes. To save a directory, run this on a master:\n"
       << "  appendfs-master --archive FILE --at " << IsoTime(unknown.restore().restored_ns())
-      << " --extract DIRECTORY --to TARGET\n";
+      << " --extract DIRECTORY --to TARGET\n"
+      << "after several restores, repeat that with the time of each earlier restore\n";
 }
 
 }  // namespace
@@ -124,7 +125,7 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
   APPENDFS_RETURN_IF_ERROR(MakeNewDirectory(directory));
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, context.Connect());
   ChunkRescue chunks(client->cluster_uuid(), master.options());
-  Rescue rescue(*client, chunks, unknown.restore().kept_below(), directory,
+  Rescue rescue(*client, chunks, unknown.restore(), directory,
                 Progress::IsTerminal() && !output.json);
   std::vector<SavedFile> files;
   const std::vector<v1::UnknownChunk> lost(unknown.chunks().begin(), unknown.chunks().end());

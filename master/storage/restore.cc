@@ -24,10 +24,39 @@ constexpr uint64_t kEpochSkip = 1 << 20;
 // An upper bound on the chunk handles that were reserved but not yet used at backup time.
 constexpr uint64_t kMaxReservedHandles = 1 << 20;
 
+// A restore may be repeated after the restored master has served, and the backup knows nothing of
+// that master. So ids and epochs also advance with the clock, faster than a cluster uses them.
+struct ClockSkip {
+  uint64_t ids = 0, epochs = 0;
+};
+
+// The numbers in the backup already include the time up to the `previous` restore, if any.
+ClockSkip ClockSkipSince(const v1::RestoreRecord& previous, uint64_t now_ns) {
+  // Ids stay exact in JSON (53 bits), and the leader keeps an epoch in 32 bits.
+  constexpr uint64_t kMaxClockNs = 3'500'000'000ull * 1'000'000'000;
+  const uint64_t until_ns = std::min(now_ns, kMaxClockNs);
+  const uint64_t elapsed_ns = until_ns - std::min(until_ns, previous.restored_ns());
+  return {.ids = elapsed_ns / 1000, .epochs = elapsed_ns / 1'000'000'000};
+}
+
+// Verifies the whole backup, and returns its record of an earlier restore, or an empty one.
+absl::StatusOr<v1::RestoreRecord> VerifyAndFindPreviousRestore(const BackupSource& read) {
+  v1::RestoreRecord previous;
+  const auto visit = [&previous](const v1::BackupFrame& frame) -> absl::Status {
+    APPENDFS_ASSIGN_OR_RETURN(const Table table, TableNamed(frame.table()));
+    for (int i = 0; table == Table::kMeta && i < frame.keys_size(); ++i)
+      if (frame.keys(i) == kRestoredKey && !previous.ParseFromString(frame.values(i)))
+        return MakeError(v1::INPUT_OUTPUT, "the backup has a restore record that does not parse");
+    return absl::OkStatus();
+  };
+  APPENDFS_RETURN_IF_ERROR(read(visit).status());
+  return previous;
+}
+
 // Marks an unsealed chunk record for recovery, because the chunk may have grown, been reopened or
 // been sealed since the backup. The new epoch is above any that its replicas can have promised, and
 // recovery adopts the replicas' state.
-absl::StatusOr<std::string> ToRecover(const std::string& value) {
+absl::StatusOr<std::string> ToRecover(const std::string& value, ClockSkip skip) {
   v1::ChunkRecord record;
   if (!record.ParseFromString(value))
     return MakeError(v1::INPUT_OUTPUT, "the backup has a chunk that does not parse");
@@ -48,7 +77,7 @@ absl::StatusOr<std::string> ToRecover(const std::string& value) {
   record.set_is_from_backup(!record.objects().empty());
   record.clear_has_final_objects();  // of an earlier restore
   chunk.set_state(v1::RECOVERING);
-  chunk.set_epoch(chunk.epoch() + kEpochSkip);
+  chunk.set_epoch(chunk.epoch() + kEpochSkip + skip.epochs);
   chunk.clear_length();
   chunk.clear_crc32c();
   chunk.clear_primary_id();
@@ -62,10 +91,12 @@ bool IsSpoolSession(const std::string& value) {
   return record.ParseFromString(value) && record.spool();
 }
 
-absl::Status SkipIdsAhead(KeyValueTransaction& tables) {
+absl::Status SkipIdsAhead(KeyValueTransaction& tables, ClockSkip skip) {
   for (std::string_view key :
-       {layout::kAppliedIndexKey, layout::kIncarnationKey, layout::kNextInodeKey,
-        layout::kNextHandleKey, layout::kNextClientKey})
+       {layout::kNextInodeKey, layout::kNextHandleKey, layout::kNextClientKey})
+    APPENDFS_RETURN_IF_ERROR(TakeNumbers(tables, key, kIdSkip + skip.ids).status());
+  // The generation orders these across restores.
+  for (std::string_view key : {layout::kAppliedIndexKey, layout::kIncarnationKey})
     APPENDFS_RETURN_IF_ERROR(TakeNumbers(tables, key, kIdSkip).status());
   APPENDFS_ASSIGN_OR_RETURN(const auto identities,
                             tables.Get(Table::kMeta, layout::kNextIdentityKey));
@@ -141,9 +172,8 @@ absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const Back
                                              DurableTables& tables, uint64_t now_ns,
                                              const RestoreStep& last_step) {
   APPENDFS_RETURN_IF_ERROR(CheckEmptyForRestore(tables));
-  APPENDFS_RETURN_IF_ERROR(read([&](const v1::BackupFrame& frame) {
-                             return TableNamed(frame.table()).status();
-                           }).status());
+  APPENDFS_ASSIGN_OR_RETURN(const v1::RestoreRecord previous, VerifyAndFindPreviousRestore(read));
+  const ClockSkip skip = ClockSkipSince(previous, now_ns);
 
   Overlay begin(&tables);
   begin.Put(Table::kMeta, kRestoringKey, name);
@@ -158,7 +188,7 @@ absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const Back
       std::string value = frame.values(i);
       if (table == Table::kSessions && !IsSpoolSession(value)) continue;
       if (table == Table::kChunks) {
-        APPENDFS_ASSIGN_OR_RETURN(value, ToRecover(value));
+        APPENDFS_ASSIGN_OR_RETURN(value, ToRecover(value, skip));
       }
       (table == Table::kMeta ? settings : changes).Put(table, frame.keys(i), value);
     }
@@ -171,12 +201,15 @@ absl::StatusOr<v1::BackupHead> RestoreBackup(const std::string& name, const Back
   record.set_joined_from(next_server);
   record.set_joined_below(next_server + kShortIdSkip);
   APPENDFS_RETURN_IF_ERROR(RecordLostIdentities(settings, record));
-  APPENDFS_RETURN_IF_ERROR(SkipIdsAhead(settings));
+  APPENDFS_RETURN_IF_ERROR(SkipIdsAhead(settings, skip));
   APPENDFS_RETURN_IF_ERROR(RaiseGeneration(settings, now_ns));
   APPENDFS_RETURN_IF_ERROR(RaiseSecurityState(settings, now_ns));
   record.set_restored_ns(now_ns);
   record.set_backup_made_ns(head.made_ns());
-  record.set_unknown_from(next_handle - std::min(next_handle, kMaxReservedHandles));
+  // The operator may not have saved the orphaned chunks of the previous restore yet.
+  record.set_unknown_from(previous.kept_below() != 0
+                              ? previous.unknown_from()
+                              : next_handle - std::min(next_handle, kMaxReservedHandles));
   APPENDFS_ASSIGN_OR_RETURN(next_handle, GetNumber(settings, layout::kNextHandleKey));
   record.set_kept_below(next_handle);
   PutRecord(settings, Table::kMeta, kRestoredKey, record);

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -201,5 +202,43 @@ def test_restore_purges_no_file_that_has_left_the_trash_since(
     inodes = cluster.admin_status()["inodes"]
     cluster.cli("rm", "/later")
     wait_until(lambda: cluster.admin_status()["inodes"] < inodes and "/later" not in trashed())
+    assert cluster.json("trash", "purge", "--older-than", "1s")["purged"] == 0
     cluster.cli("trash", "restore", "/live")
     wait_until(lambda: cluster.cli("cat", "/live").stdout == "line\n")
+
+
+@pytest.mark.parametrize("second", ["backup", "newer-backup"])
+def test_second_restore_can_save_all_newer_data(
+    make_cluster: Callable[..., Cluster], tmp_path: Path, second: str
+) -> None:
+    def restore(name: str) -> None:
+        data_dir = lose_the_disk(cluster, tmp_path / "lost")
+        shutil.rmtree(tmp_path / "lost")
+        master("--data-dir", data_dir, "--restore", tmp_path / name)
+        cluster.restart("master")
+        cluster.wait_safe_mode_left()
+
+    def append(line: str) -> None:
+        for name in "old", "empty", "new":
+            cluster.cli("append", f"/{name}", input=f"{name} {line}\n")
+
+    cluster = make_cluster(mounts=0, closed=False)
+    cluster.cli("append", "/old", input="old 0\n")
+    cluster.cli("append", "/empty", input="")
+    cluster.cli("admin", "backup", tmp_path / "backup")
+    append("1")
+    restore("backup")
+    append("2")
+    cluster.cli("admin", "backup", tmp_path / "newer-backup")
+    # A restore assumes at most one recovery a second, which only a test exceeds.
+    epoch = cluster.admin_file("/old")["chunks"][0]["epoch"]
+    wait_until(lambda: time.time() > epoch - (1 << 20) + 1)
+    restore(second)
+    append("3")
+
+    wait_until(lambda: not cluster.json("admin", "restored", check=False)["silent"])
+    cluster.cli("admin", "restored", "--save-to", tmp_path / "saved", check=False)
+    found = cluster.cli("cat", "/old", "/empty", "/new").stdout
+    found += "".join(file.read_text() for file in (tmp_path / "saved").glob("*"))
+    written = {f"{name} {line}" for name in ("old", "empty", "new") for line in "123"}
+    assert set(found.splitlines()) == written | {"old 0"}
