@@ -102,6 +102,7 @@ client_follow_sources = files(
   'follow/follow_cursor.cc',
   'follow/followed_file.cc',
   'follow/followed_log.cc',
+  'follow/former_gaps.cc',
   'follow/former_scopes.cc',
   'follow/log_files.cc',
   'follow/log_finder.cc',

@@ -3,8 +3,10 @@
 #include <fnmatch.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
+#include "cli/files/follow_setup.h"
 #include "cli/files/log_grouper.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
@@ -12,6 +14,7 @@
 #include "cli/support/path_walk.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
+#include "client/follow/former_gaps.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -199,6 +202,23 @@ void FileSelector::AddDirectory(const std::string& path, const FileStatus& direc
   ancestors_.pop_back();
 }
 
+void WarnAboutFormerPaths(NameCache& names, const std::vector<std::string>& paths,
+                          const std::vector<SelectedLog>& logs, const SelectOptions& options) {
+  const auto targets = ToFollowTargets(paths, options.files.recursive);
+  if (!targets.ok()) return;  // the selection has reported the malformed path
+  const auto includes = [&](const std::string& path) { return options.files.Includes(path); };
+  const auto gaps = FindFormerGaps(names, *targets, options.times, includes);
+  if (!gaps.ok()) return options.fail(gaps.status());
+  if (gaps->empty()) return;
+  std::set<InodeId> selected;
+  for (const SelectedLog& log : logs)
+    for (const SelectedFile& file : log.files) selected.insert(LogOf(file.status));
+  for (const auto& [path, gap] : *gaps)
+    if (!selected.contains(gap.log))
+      options.warn(
+          MakeError(v1::INPUT_OUTPUT, StrCat(PrintableName(path), ": ", DescribeGap(gap))));
+}
+
 }  // namespace
 
 bool GrepSelection::Includes(const std::string& path) const {
@@ -225,6 +245,9 @@ absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::stri
   for (const PathMatch& match : matches) selector.Add(match);
   std::vector<SelectedLog> logs =
       GroupIntoLogs(names, selector.TakeFiles(), selector.scopes(), options);
+  // The listings of a tree are not in `names`, which would fetch each file's length again.
+  NameCache only_names(client, {.check_access = CheckUserAccess});
+  WarnAboutFormerPaths(selector.has_directory() ? only_names : names, paths, logs, options);
   const bool has_several = matches.size() > 1 || logs.size() > 1 || selector.has_directory();
   return Selection{std::move(logs), has_several};
 }
@@ -261,7 +284,9 @@ std::vector<SelectedLog> SelectLogsOf(Client& client, const std::vector<std::str
     const absl::Status added = options.ReadsLogs() ? add_scopes(path) : absl::OkStatus();
     if (!added.ok()) options.fail(WithPath(path, added));
   }
-  return GroupIntoLogs(names, std::move(files), scopes, options);
+  std::vector<SelectedLog> logs = GroupIntoLogs(names, std::move(files), scopes, options);
+  WarnAboutFormerPaths(names, paths, logs, options);
+  return logs;
 }
 
 }  // namespace appendfs::cli

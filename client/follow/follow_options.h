@@ -41,6 +41,7 @@ enum class FollowEvent {
   kUnreadable,  // `check_access` refused a file or a directory
   kSkipped,     // follows FollowOptions::on_gap, unless the gap precedes the reader
   kRewound,     // a file no longer has the bytes that the cursor was saved after, and is read again
+  kOutdated,    // the master has forgotten renames and removals since the cursor was saved
 };
 
 inline constexpr std::string_view kRewoundMessage =

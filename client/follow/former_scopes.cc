@@ -137,6 +137,9 @@ absl::Status FormerScopeWalk::VisitEntries(const Place& place, Steps steps) {
   absl::StatusOr<std::vector<DirectoryEntry>> entries = Select(scope, step, is_result);
   // The lost names of a removed directory remain.
   if (HasReason(entries.status(), v1::NO_ENTRY)) entries.emplace();
+  if (HasReason(entries.status(), v1::ACCESS_DENIED) && place.is_former && !place.has_departed)
+    found_.push_back(
+        {.symlink_path = place.path.substr(0, place.path.size() - 1), .is_denied = true});
   APPENDFS_RETURN_IF_ERROR(entries.status());
 
   visited_.insert(directory);

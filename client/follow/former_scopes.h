@@ -18,6 +18,12 @@ struct FormerScope {
   // are unknown, so its files must not be read.
   bool has_departed = false;
   std::vector<DirectoryEntry> files;  // those that have the names now
+  // The user may not follow the symlink's former target. Only `symlink_path` is set then.
+  bool is_denied = false;
+
+  std::string PathOf(const std::string& name) const {
+    return symlink_path.empty() ? names.path + name : symlink_path;
+  }
 };
 
 // Returns the former scopes of `target` since the feed's last complete round, oldest first for each

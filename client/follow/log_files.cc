@@ -136,9 +136,8 @@ struct RecentlyLost {
 
 absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId directory,
                                               const TimeRange& times) {
-  const uint64_t second =
-      std::max(SecondOfTime(times.since_ns), kLeaderClockSlack) - kLeaderClockSlack;
-  APPENDFS_ASSIGN_OR_RETURN(const auto all, names.ListLostNames(directory, second * 1'000'000));
+  APPENDFS_ASSIGN_OR_RETURN(const auto all,
+                            names.ListLostNames(directory, FirstLostSequence(times)));
   RecentlyLost recent;
   std::map<std::string, uint64_t> vacated_ns;
   std::map<uint64_t, std::string> first_names;  // by log
@@ -199,12 +198,17 @@ void AddFormerLog(const std::string& name, const LogFileFinder::Found& found,
   if (gap.begin < gap.end || gap.may_be_longer) log.lost_ends.push_back(gap);
 }
 
+}  // namespace
+
+uint64_t FirstLostSequence(const TimeRange& times) {
+  const uint64_t second = SecondOfTime(times.since_ns);
+  return second > kLeaderClockSlack ? (second - kLeaderClockSlack) * 1'000'000 : 1;
+}
+
 bool OverlapsTimes(const LogGap& gap, const TimeRange& times) {
   return SecondOfTime(std::max(gap.after_ns, gap.until_ns)) >= SecondOfTime(times.since_ns) &&
          (times.until_ns == 0 || SecondOfTime(gap.after_ns) <= SecondOfTime(times.until_ns - 1));
 }
-
-}  // namespace
 
 absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId directory,
                                                    const std::vector<LogQuery>& queries,
@@ -297,6 +301,8 @@ std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times) {
 }
 
 std::string DescribeGap(const LogGap& gap) {
+  if (gap.cause == LogGap::Cause::kDeniedTarget)
+    return "lines may be missing: permission denied for a former target of a symlink";
   const auto format = [](uint64_t time_ns) {
     return FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", SecondOfTime(time_ns));
   };
@@ -308,8 +314,11 @@ std::string DescribeGap(const LogGap& gap) {
     return StrCat("lines may be missing: any bytes from ", gap.begin, " of the log on", times,
                   " were in a file that was removed, compressed or moved away, and whose final "
                   "length is unknown");
-  return StrCat("lines may be missing: bytes ", gap.begin, " to ", gap.end, " of the log", times,
-                " were in files that were removed, compressed or moved away, or may not be read");
+  return StrCat(
+      "lines may be missing: bytes ", gap.begin, " to ", gap.end, " of the log", times,
+      gap.cause == LogGap::Cause::kFormerPath
+          ? " are in a former target of a symlink, or in a directory that was moved"
+          : " were in files that were removed, compressed or moved away, or may not be read");
 }
 
 }  // namespace appendfs

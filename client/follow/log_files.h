@@ -38,6 +38,11 @@ struct LogGap {
   bool may_be_longer = false;   // the log's final length is unknown; `end` may equal `begin`
   uint64_t after_ns = 0, until_ns = 0;  // bounds of their append times; 0 if unknown
   bool precedes_reader = false;         // the bytes were gone when the reader first started
+  enum class Cause {
+    kLostFile,
+    kFormerPath,    // the log exists, but a directory or symlink on its path has changed
+    kDeniedTarget,  // a symlink has led into a closed directory, so the log and bytes are unknown
+  } cause = Cause::kLostFile;
 };
 
 struct LogFiles {
@@ -58,6 +63,9 @@ absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId dir
                                                    const std::vector<LogQuery>& queries,
                                                    const TimeRange& times = {});
 
+// Returns the lowest sequence of a lost name that can concern the time range. It is never 0.
+uint64_t FirstLostSequence(const TimeRange& times);
+
 // Returns the names in `directory` that no file has now, but whose former logs may have files.
 absl::StatusOr<std::set<std::string>> ListVacantNames(NameCache& names, InodeId directory,
                                                       const TimeRange& times);
@@ -65,6 +73,7 @@ absl::StatusOr<std::set<std::string>> ListVacantNames(NameCache& names, InodeId 
 // Returns what is missing before `file`. `previous` is the nearest earlier file of its log, or
 // null.
 std::optional<LogGap> GapBefore(const FileStatus& file, const FileStatus* previous);
+bool OverlapsTimes(const LogGap& gap, const TimeRange& times);
 // Returns the gaps that may have had lines of the time range.
 std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times);
 // Returns a message that names the bytes and their times, to follow the log's path.

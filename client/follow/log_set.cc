@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "client/follow/former_gaps.h"
 #include "client/meta/path.h"
 #include "common/log_chain.h"
 #include "common/str_cat.h"
@@ -240,6 +241,10 @@ absl::Status LogSet::AddFormerScopes(Round& round) {
     APPENDFS_ASSIGN_OR_RETURN(const auto scopes, FindFormerScopes(context_.names, feed_,
                                                                   targets_[target], round.visited));
     for (const FormerScope& scope : scopes) {
+      if (scope.is_denied) {
+        context_.ReportGap(scope.symlink_path, {.cause = LogGap::Cause::kDeniedTarget});
+        continue;
+      }
       const InodeId directory = scope.names.directory;
       if (round.directories.insert(directory).second && scope.has_departed)
         round.departed.insert(directory);
@@ -256,8 +261,7 @@ absl::Status LogSet::AddFormerScopes(Round& round) {
 
 absl::Status LogSet::AddFormerFile(size_t target, const FormerScope& scope,
                                    const DirectoryEntry& entry) {
-  const std::string path =
-      scope.symlink_path.empty() ? scope.names.path + entry.name : scope.symlink_path;
+  const std::string path = scope.PathOf(entry.name);
   if (IsCompressedName(entry.name) || !IsIncluded(path) || context_.watched.contains(entry.inode))
     return absl::OkStatus();
   const absl::StatusOr<FileStatus> file = context_.client.Stat(entry.inode);
@@ -274,6 +278,17 @@ absl::Status LogSet::AddFormerFile(size_t target, const FormerScope& scope,
   lost.set_kind(v1::LostName::MOVED);
   lost.set_inode(file->inode.value());
   lost.set_log_end(file->log_offset + file->size);
+  return absl::OkStatus();
+}
+
+absl::Status LogSet::ReportFormerGaps() {
+  const auto includes = [this](const std::string& path) { return IsIncluded(path); };
+  APPENDFS_ASSIGN_OR_RETURN(
+      auto gaps, FindFormerGaps(context_.names, targets_, *context_.options.history, includes));
+  for (auto& [path, gap] : gaps) {
+    gap.precedes_reader = true;
+    if (finder_.Find(finder_.KeyOf({.inode = gap.log})) == nullptr) context_.ReportGap(path, gap);
+  }
   return absl::OkStatus();
 }
 
@@ -534,6 +549,8 @@ absl::StatusOr<bool> LogSet::Update() {
   APPENDFS_RETURN_IF_ERROR(ClaimStamped(round));
   APPENDFS_ASSIGN_OR_RETURN(const bool needs_names,
                             follows_names ? finder_.FindMissingFiles() : false);
+  if (is_starting_ && context_.options.history) APPENDFS_RETURN_IF_ERROR(ReportFormerGaps());
+  if (feed_.is_cursor_outdated()) context_.Notify(targets_.front().path, FollowEvent::kOutdated);
   EndRound(round);
   return needs_names;
 }

@@ -81,6 +81,8 @@ class LogSet {
   // Adds the names and the logs to which a target has led through a lost directory or symlink.
   absl::Status AddFormerScopes(Round& round);
   absl::Status AddFormerFile(size_t target, const FormerScope& scope, const DirectoryEntry& entry);
+  // At the first start: reports those of them that have lines of the time range.
+  absl::Status ReportFormerGaps();
   absl::Status ReadLostNames(const Round& round);
   // Returns the path for a name in a directory, which is added if a pattern selects it, or null.
   PathFollower* SelectName(const Round& round, InodeId directory, const std::string& name);

@@ -16,6 +16,7 @@ void LostNameFeed::Resume(const FollowCursor& cursor) {
   is_first_start_ = false;
   for (const auto& [directory, next] : cursor.lost_names)
     (directory ? directories_[directory].next : previous_round_) = next;
+  resumed_at_ = previous_round_;
 }
 
 void LostNameFeed::Save(FollowCursor& cursor) const {
@@ -35,6 +36,7 @@ absl::Status LostNameFeed::BeginRound() {
   APPENDFS_RETURN_IF_ERROR(names_.VersionOf(names_.client().root()).status());
   APPENDFS_ASSIGN_OR_RETURN(const auto now, names_.ListLostNames(names_.client().root(), kFromNow));
   round_ = now.next_sequence();
+  complete_from_ = now.complete_from();
   return absl::OkStatus();
 }
 
@@ -48,6 +50,7 @@ void LostNameFeed::EndRound(const std::set<InodeId>& in_use) {
   }
   last_names_.clear();
   previous_round_ = round_;
+  resumed_at_ = 0;
   is_first_start_ = false;
 }
 

@@ -28,6 +28,9 @@ class LostNameFeed {
 
   // Returns false with a master of release 0.3.0.
   bool is_supported() const { return round_ != 0; }
+  // Returns true during the first round after Resume, if the master no longer has all the names
+  // since then. Later rounds cannot tell: an idle follower misses nothing, but falls behind too.
+  bool is_cursor_outdated() const { return resumed_at_ != 0 && resumed_at_ < complete_from_; }
   // Returns what is new in the directory. Sends a request only if the directory has changed.
   absl::StatusOr<std::vector<v1::LostName>> Poll(InodeId directory);
   // Likewise for directories and symlinks, but returns them again until the round ends.
@@ -51,6 +54,7 @@ class LostNameFeed {
   std::map<InodeId, Directory> directories_;
   std::map<InodeId, std::map<InodeId, v1::LostName>> last_names_;  // FindLast's, for one round
   uint64_t previous_round_ = 0, round_ = 0;  // the next sequence at the beginning of each
+  uint64_t resumed_at_ = 0, complete_from_ = 0;
   bool is_first_start_ = true;
 };
 

@@ -13,8 +13,9 @@ from typing import Any
 
 import pytest
 
-from cluster import APPENDFS, EMULATING_APPENDFS, Cluster, environment
+from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
 from here import Here
+from operations.test_backup import lose_the_disk, master
 from reading.test_fleet_following import master_requests, next_second
 from reading.test_tail_rotation import Tail
 from tools import daemon, run, wait_until
@@ -290,6 +291,62 @@ def test_time_range_has_no_gap_for_a_log_that_it_finds_elsewhere(logs: Logs) -> 
     logs.remove_at_rest("done/job.log")
     done = logs.cli("grep", "-h", "--since", "1h", ".", logs.path("done/*"))
     assert (done.stdout, gaps_in(done.stderr)) == ("1\n", [])
+
+
+@pytest.mark.parametrize(("target", "pattern"), [("{}/a.log", "current"), ("{}", "current/*.log")])
+def test_time_range_names_the_former_target_of_a_symlink(
+    logs: Logs, target: str, pattern: str
+) -> None:
+    for release in ("red", "blue", "blue"):
+        (logs.here.m / release).mkdir(exist_ok=True)
+        logs.write(f"{release}/a.log", f"{release}\n", "")
+        run("ln", "-sfn", target.format(release), logs.here.m / "current")
+    assert read_since(logs, pattern) == ("blue\nblue\n", [(0, 4)])
+    assert read_since(logs, "red/a.log", pattern) == ("red\nblue\nblue\n", [])
+    assert gaps_in(logs.cli("cat", "--since", f"@{next_second()}", logs.path(pattern)).stderr) == []
+
+
+def test_time_range_names_the_logs_of_a_directory_that_has_left(logs: Logs) -> None:
+    for job in ("job1", "job2"):
+        logs.cli("mkdir", logs.path(job))
+        logs.write(f"{job}/a.log", f"{job}\n")
+    logs.cli("mv", logs.path("job2"), logs.path("old"))
+    assert read_since(logs, "*/a.log") == ("job1\njob2\n", [])
+    assert read_since(logs, "job*/a.log") == ("job1\n", [(0, 5)])
+    logs.remove_at_rest("old/a.log")
+    assert read_since(logs, "**") == ("job1\n", [(0, 5)])
+    logs.cli("rm", "-r", logs.path("old"))
+    assert read_since(logs, "**") == ("job1\n", [(0, 5)])
+    search = ("grep", "-r", "--since", "1h", "job", logs.here.name)
+    assert gaps_in(logs.cli(*search).stderr) == [(0, 5)]
+    assert gaps_in(logs.cli(*search, "--exclude-dir=job2", "--exclude-dir=old").stderr) == []
+
+
+def test_former_target_in_a_closed_directory_is_reported(logs: Logs, tmp_path: Path) -> None:
+    logs.here.m.chmod(0o755)
+    (logs.here.m / "closed").mkdir(0o700)
+    for name in ("closed/a.log", "b.log"):
+        logs.write(name, f"{name}\n")
+        run("ln", "-sfn", name, logs.here.m / "current")
+    arguments = ("-F", "--since", "1h", logs.path("current"))
+    with Tail(tmp_path).running(logs.here, *arguments, user=1234) as tail:
+        tail.await_output("b.log\n")
+        assert "permission denied for a former target" in tail.errors.read_text()
+
+
+def test_cursor_from_before_the_lost_names_gets_one_warning(
+    make_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    """A restore voids them, as do a leader of release 0.3.0 and 100,000 removals."""
+    own = make_cluster(chunkservers=1, mounts=0, closed=False)
+    own.cli("append", "/a.log", input="")
+    resume = ("tail", "--cursor", tmp_path / "cursor", "/*.log")
+    own.cli(*resume)
+    own.cli("admin", "backup", tmp_path / "backup")
+    master("--data-dir", lose_the_disk(own, tmp_path / "lost"), "--restore", tmp_path / "backup")
+    own.restart("master")
+    wait_until(lambda: own.cli("ls", "/"), PATIENCE)
+    assert ["cursor is older" in own.cli(*resume).stderr for _ in range(2)] == [True, False]
 
 
 def test_grep_follows_a_file_that_was_renamed_before_its_start(logs: Logs, tmp_path: Path) -> None:

@@ -1,0 +1,23 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "client/follow/follow_options.h"
+
+namespace appendfs {
+
+struct FormerGap {
+  std::string path;  // under which a target has selected the log
+  LogGap gap;
+};
+
+// Returns the logs that may have lines of a time range, and to which `targets` have led only
+// through a directory or symlink that has lost its name since. The caller leaves out the logs that
+// it reads under another name. `includes` filters the paths.
+absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
+    NameCache& names, const std::vector<FollowTarget>& targets, const TimeRange& times,
+    const std::function<bool(const std::string& path)>& includes);
+
+}  // namespace appendfs
