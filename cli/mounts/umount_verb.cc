@@ -223,6 +223,14 @@ bool IsAnyWritable(const std::vector<MountLocation>& locations) {
   return std::ranges::any_of(locations, &MountLocation::is_writable);
 }
 
+// Returns true if a writable location remains after the daemon's exit, which only a kill explains.
+bool HasOutlivedDaemon(const MountEntry& mount, int daemon_pid) {
+  if (!IsAnyWritable(LocationsOf(mount))) return false;
+  // A new mount may have the same device number by now.
+  const auto stats = MountClient(SocketOf(mount), kDaemonTimeout).GetStats();
+  return !stats.ok() || stats->daemon_pid() == daemon_pid;
+}
+
 // Fails with NOT_PERMITTED, and changes nothing, if the mount is in use. Waits for up to `timeout`
 // until no other location accepts writes.
 absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report, milliseconds timeout = {}) {
@@ -240,6 +248,7 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report, millisecon
   done.left = report.stats ? UndeliveredOf(report) : FindAbandoned(mount.owner, mount.mountpoint);
   if (!report.stats && !done.left->directory.empty())
     done.left->doubt = UndeliveredOf(report).doubt;
+  const bool awaits_others = timeout.count() > 0 && LocationsOf(mount).size() > 1;
   APPENDFS_RETURN_IF_ERROR(Detach(mount.mountpoint, /*lazy=*/false));
   if (!report.stats || daemon.get() < 0) return done;
   const Duration begun = SystemClock().Monotonic();
@@ -248,6 +257,8 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report, millisecon
   } while (IsAnyWritable(done.locations) && MillisecondsSince(begun) < timeout);
   if (done.locations.empty()) {
     done.left = FindAfterExit(mount.owner, *report.stats);
+    if (awaits_others && HasOutlivedDaemon(mount, report.stats->daemon_pid()))
+      done.left->doubt = kDaemonKilled;
     return done;
   }
   done.text = StrCat("unmounted here; still mounted at ", Describe(done.locations),
@@ -334,6 +345,8 @@ absl::Status UnmountAndPrint(const UnmountArguments& arguments, Output output) {
   APPENDFS_ASSIGN_OR_RETURN(Unmounted done, Unmount(arguments));
   if (done.left && CheckDelivered(done.mountpoint, *done.left).ok())
     done.left = FindInDefaultSpool(geteuid(), done.mountpoint, done.left->directory);
+  if (arguments.wait && done.left && CheckDelivered(done.mountpoint, *done.left).ok())
+    done.left = FindInEarlierSpools(geteuid(), done.mountpoint);
   absl::Status delivered =
       done.left ? CheckDelivered(done.mountpoint, *done.left) : absl::OkStatus();
   if (!output.json) {

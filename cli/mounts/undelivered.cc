@@ -81,6 +81,24 @@ Undelivered FindInDefaultSpool(uid_t owner, const std::string& mountpoint,
   return directory == current ? Undelivered() : ReadIfPresent(owner, directory);
 }
 
+Undelivered FindInEarlierSpools(uid_t owner, const std::string& mountpoint) {
+  if (!OpenTrustedDirectory(RunDirectory(owner), owner).ok()) return {};
+  const std::filesystem::path link = SpoolLinkOf(owner, mountpoint);
+  const std::string prefix = link.filename().string() + kEarlierSpoolInfix;
+  std::error_code error, ignored;
+  for (std::filesystem::directory_iterator entry(link.parent_path(), error), end;
+       !error && entry != end; entry.increment(error)) {
+    // An operator who moves a spool may leave its empty directory.
+    if (!entry->path().filename().string().starts_with(prefix) ||
+        std::filesystem::is_empty(entry->path(), ignored))
+      continue;
+    Undelivered left = ReadIfPresent(owner, std::filesystem::read_symlink(entry->path(), ignored));
+    left.cause = "an earlier mount had another spool";
+    if (!CheckDelivered(mountpoint, left).ok()) return left;
+  }
+  return {};
+}
+
 Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint) {
   std::error_code no_link;
   std::string directory;

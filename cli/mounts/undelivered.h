@@ -33,6 +33,8 @@ Undelivered FindAfterExit(uid_t owner, const v1::GetMountStatsResponse& last);
 // options may have left lines there.
 Undelivered FindInDefaultSpool(uid_t owner, const std::string& mountpoint,
                                const std::string& current);
+// Returns what is left in the first spool that the mount point has stopped using since the boot.
+Undelivered FindInEarlierSpools(uid_t owner, const std::string& mountpoint);
 // Finds and reads the spool of a daemon that does not respond.
 Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint);
 

@@ -11,10 +11,12 @@ namespace appendfs {
 // string for a user without a home directory.
 std::string DefaultSpoolDirectory(std::string_view mountpoint);
 
-// Returns the path of the symbolic link to a mount's spool. A daemon that is killed leaves it
-// behind, so that `appendfs umount` can still look for undelivered records.
+// Returns the path of the symbolic link to a mount's spool. A daemon that is killed or has
+// undelivered records leaves it behind, so that `appendfs umount` can still look for them.
 std::string SpoolLinkOf(uid_t owner, std::string_view mountpoint);
 // The target of that link for a mount without a spool.
 inline constexpr char kNoSpoolTarget[] = "/dev/null";
+// A mount with another spool renames a link that was left behind, by appending this and a number.
+inline constexpr char kEarlierSpoolInfix[] = "@";
 
 }  // namespace appendfs

@@ -14,6 +14,7 @@
 #include "common/rpc/server.h"
 #include "common/rpc/status.h"
 #include "common/str_cat.h"
+#include "common/util/crc32c.h"
 #include "fuse/daemon/mount_report.h"
 #include "fuse/keeper/keeper.h"
 #include "proto/mount.grpc.pb.h"
@@ -91,11 +92,17 @@ absl::Status MakeRunDirectory(const std::string& directory) {
 // Maintains the link of SpoolLinkOf. The mount works without it, so errors are ignored.
 class SpoolLink {
  public:
-  explicit SpoolLink(const MountOptions& options)
-      : mountpoint_(options.mountpoint),
+  SpoolLink(const MountOptions& options, const Client& client)
+      : client_(client),
+        mountpoint_(options.mountpoint),
         path_(SpoolLinkOf(geteuid(), mountpoint_)),
         spool_(options.spool.empty() ? kNoSpoolTarget : options.spool) {
     std::error_code ignored;
+    // This mount will not deliver what its predecessor has left in another spool.
+    const std::filesystem::path earlier = std::filesystem::read_symlink(path_, ignored);
+    if (!earlier.empty() && earlier != spool_ && earlier != kNoSpoolTarget)
+      std::filesystem::rename(path_, EarlierLinkTo(earlier), ignored);
+    std::filesystem::remove(EarlierLinkTo(spool_), ignored);
     std::filesystem::remove(path_, ignored);
     std::filesystem::create_symlink(spool_, path_, ignored);
   }
@@ -103,12 +110,19 @@ class SpoolLink {
     // After a lazy unmount, the link may belong to the next mount. After an aborted connection, the
     // dead mount still needs it.
     if (const auto table = ReadMountTable(); table.ok() && FindMount(*table, mountpoint_)) return;
+    if (const SpoolReport left = client_.Spool(); left.bytes != 0 || left.refused_files != 0)
+      return;
     std::error_code ignored;
     if (std::filesystem::read_symlink(path_, ignored) == spool_)
       std::filesystem::remove(path_, ignored);
   }
 
  private:
+  std::string EarlierLinkTo(const std::string& spool) const {
+    return StrCat(path_.string(), kEarlierSpoolInfix, Crc32c(spool));
+  }
+
+  const Client& client_;
   const std::string mountpoint_;
   const std::filesystem::path path_, spool_;
 };
@@ -117,7 +131,7 @@ class GrpcControlServer final : public ControlServer {
  public:
   GrpcControlServer(MountState& state, std::string socket, SuccessorCheck check_successor)
       : socket_(std::move(socket)),
-        spool_link_(state.options),
+        spool_link_(state.options, state.client),
         service_(state, std::move(check_successor)) {}
   ~GrpcControlServer() override {
     if (server_ == nullptr) return;

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import APPENDFS, EMULATING_APPENDFS, Cluster, environment
+from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
 from promises.commands import entries
 from tools import run, wait_until
 
@@ -231,6 +231,43 @@ def test_cursor_gives_no_access_to_a_log_that_became_private(
             (log if change == "move-log" else log.parent).rename(hidden)
         file.write("confidential\n")
     assert "confidential" not in user.cli(resume, check=False).stdout
+
+
+def test_gap_names_no_file_of_a_directory_that_is_private_now(cluster: Cluster, user: User) -> None:
+    cluster.cli("mkdir", "-m", "755", "/departs")
+    log, hidden = cluster.m / "departs" / "app.log", cluster.m / "private" / "departed"
+    log.write_text("line\n")
+    log.chmod(0o644)
+    resume = "tail --cursor departs /departs/*.log"
+    assert "line\n" in user.cli(resume).stdout
+    log.parent.rename(hidden)
+    for name in ("app.log", "secret.log"):
+        cluster.cli("append", f"/private/departed/{name}", input="confidential\n")
+    said = user.cli(resume, check=False).stderr
+    assert "app.log: lines may be missing" in said and "secret" not in said
+
+
+def test_follower_opens_no_file_of_a_directory_that_is_private_now(
+    cluster: Cluster, user: User, tmp_path: Path,
+) -> None:
+    cluster.cli("mkdir", "-m", "755", "/followed")
+    log, output = cluster.m / "followed" / "app.log", tmp_path / "output"
+    log.write_text("first\n")
+    log.chmod(0o644)
+    with open(output, "wb") as file, subprocess.Popen(
+        [APPENDFS, "tail", "-F", "/followed/app.log"], user=UID, group=UID, extra_groups=[],
+        env=user.variables, stdout=file, stderr=file,
+    ) as follower:
+        try:
+            wait_until(lambda: "first" in output.read_text(), PATIENCE)
+            log.parent.rename(cluster.m / "private" / "followed")
+            wait_until(lambda: "no such file" in output.read_text(), PATIENCE)
+            cluster.cli("rotate", "/private/followed/app.log", "--now")
+            cluster.cli("append", "/private/followed/app.log", input="confidential\n")
+            wait_until(lambda: re.search("missing|confidential", output.read_text()), PATIENCE)
+        finally:
+            follower.kill()
+    assert "confidential" not in output.read_text()
 
 
 def test_open_cluster_exempts_only_the_owner_of_the_root(

@@ -146,6 +146,54 @@ def test_wait_covers_an_idle_bind_mount(
         run("umount", "-l", container)
 
 
+def test_wait_ignores_the_copy_of_a_sandboxed_service(make_host: MakeHost, tmp_path: Path) -> None:
+    """systemd gives such a service slave mounts, to which an unmount propagates."""
+    host, sandbox = make_host("web"), tmp_path / "sandbox"
+    host.unmount()
+    root, host.point = host.point, host.point / "logs"
+    with contextlib.ExitStack() as stack:
+        run("mount", "-t", "tmpfs", "--make-shared", "root", root)
+        stack.callback(run, "umount", "-l", root)
+        for directory in host.point, sandbox:
+            directory.mkdir()
+        host.mount()
+        run("mount", "--rbind", "--make-rslave", root, sandbox)
+        stack.callback(run, "umount", "-l", sandbox)
+        append(sandbox / "logs" / "log")
+        assert umount(host, *WAIT)[0] == 0
+
+
+def test_wait_for_a_bind_mount_notices_a_kill(make_host: MakeHost, tmp_path: Path) -> None:
+    host, container = make_host("web"), tmp_path / "container"
+    container.mkdir()
+    run("mount", "--bind", host.point, container)
+    try:
+        with ThreadPoolExecutor() as pool:
+            hook = pool.submit(umount, host, *WAIT)
+            wait_until(lambda: not mounts_below(host.point), PATIENCE)
+            kill_mount({"pid": host.pid, "daemon_pid": daemon_of(host.pid)})
+        assert hook.result()[0] == IN_DOUBT
+    finally:
+        run("umount", "-l", container)
+
+
+@pytest.mark.parametrize("end", [OfflineHost.crash, OfflineHost.unmount])
+def test_wait_covers_the_spool_of_an_earlier_mount(
+    cluster: Cluster, make_host: MakeHost, end: Callable[[OfflineHost], None]
+) -> None:
+    use_up_quota(cluster)
+    host = make_host("web")
+    append(host.point / "web" / "log")
+    end(host)
+    assert host.try_mount(f"spool={host.spool}2,connect_timeout=60s") == ""
+    code, said = umount(host, *WAIT)
+    assert (code, said["spooled_bytes"]) == (UNAVAILABLE, len(LINES))
+    cluster.cli("quota", "set", "/web", "--bytes", "1G")
+    host.mount()
+    assert umount(host, *WAIT)[0] == 0
+    assert cluster.cli("cat", "/web/log").stdout == LINES
+
+
 @pytest.mark.parametrize("damage", ["overwritten", "truncated", "removed"])
 def test_damage_at_the_end_of_the_journal_is_reported(
     cluster: Cluster, make_host: MakeHost, damage: str

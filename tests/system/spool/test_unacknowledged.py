@@ -78,3 +78,13 @@ def test_second_join_without_a_revocation_is_reported(host: OfflineHost) -> None
 def test_lost_identity_file_of_the_spool_is_reported(host: OfflineHost) -> None:
     (host.spool / "spool").unlink()
     assert deliver(host) == REFUSED
+
+
+def test_session_that_is_lost_after_a_boot_in_an_outage_is_reported(host: OfflineHost) -> None:
+    cluster = host.cluster
+    enrol(cluster)
+    cluster.lose_power()
+    host.mount(during_outage=True)
+    cluster.start()
+    assert cluster.cli("umount", "--wait", "1m", host.point, check=False).returncode == REFUSED
+    assert "(log)" in (host.spool / "refused" / "duplicates").read_text()

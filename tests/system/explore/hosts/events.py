@@ -5,11 +5,12 @@ from pathlib import Path
 
 from cluster import PATIENCE
 from explore.habits.fleet import EXPIRY_RULE, TOP
+from explore.hosts.host import Host
 from explore.hosts.oracle import Standing
-from explore.hosts.remedies import bring_back, follow_status, terminate_host
+from explore.hosts.remedies import bring_back, follow_status, run_hook, terminate_host
 from explore.hosts.trial import Trial
 from rotation.logs import rotated_files
-from tools import wait_until
+from tools import run, wait_until
 
 Event = Callable[[Trial], None]
 EVENTS: dict[str, Event] = {}
@@ -37,6 +38,11 @@ def crash(trial: Trial) -> None:
     host = trial.pick(must_run=True)
     host.cut_power()
     host.boot()
+
+
+@event
+def remount(trial: Trial) -> None:
+    trial.pick(must_run=True).remount()
 
 
 @event
@@ -103,6 +109,51 @@ def revoke(trial: Trial) -> None:
 def terminate(trial: Trial) -> None:
     running = [host for host in trial.troubled if host.is_running]
     terminate_host(trial, trial.draw.choice(running) if running else trial.pick_connected())
+
+
+def crash_with_backlog(trial: Trial) -> Host:
+    """Returns a host that is off, and would reach the cluster again."""
+    host = trial.pick_connected()
+    host.unplug()
+    host.await_lines()
+    host.cut_power()
+    host.reconnect()
+    return host
+
+
+@event
+def change_spool(trial: Trial) -> None:
+    """The hook must find the lines in the spool of the mount before."""
+    host = crash_with_backlog(trial)
+    host.mount(host.spool.with_name("other-spool"))
+    run_hook(trial, host, PATIENCE)
+    host.cut_power()
+
+
+@event
+def lose_journal(trial: Trial) -> None:
+    """The disk loses the newest segment, and the hook must not claim that all is delivered."""
+    host = crash_with_backlog(trial)
+    max(host.spool.glob("journal-*")).unlink()
+    host.mount(host.spool)
+    run_hook(trial, host, PATIENCE)
+    host.destroy()
+
+
+@event
+def leave_container(trial: Trial) -> None:
+    """The hook must not succeed while a container can still write through its bind mount."""
+    host = trial.pick_connected()
+    host.stop_service()
+    container = host.point.with_name(f"container-{host.machine}")
+    container.mkdir(exist_ok=True)
+    run("mount", "--bind", host.point, container)
+    try:
+        assert run_hook(trial, host, 2).returncode, f"the hook of {host.name} ignores a container"
+    finally:
+        run("umount", "--lazy", container)
+    host.cut_power()
+    host.boot()
 
 
 @event

@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 from dataclasses import replace
+from pathlib import Path
 
 from cluster import APPENDFS, PATIENCE, STAGE, environment, mounts_below
 from explore.habits.fleet import TOP
@@ -30,7 +31,7 @@ class Host:
         self.service: Service | None = None
         # A reinstalled host has the same paths as before.
         self.point, self._disk = site.dir / "mnt" / name, site.dir / name
-        self._site, self._spool = site, self._disk / "spool"
+        self._site, self.spool = site, self._disk / "spool"
         self._keeper: subprocess.Popen[bytes] | None = None
         self._environment = environment(APPENDFS_CONFIG_DIR=f"{self._disk}/etc",
                                         XDG_CONFIG_HOME=f"{self._disk}/home")
@@ -63,22 +64,36 @@ class Host:
         return any(master in file.read_text() for file in self._disk.glob("etc/identities/*.pem"))
 
     def can_boot_offline(self) -> bool:
-        names = (self._spool / "names").read_text(errors="replace")
+        names = (self.spool / "names").read_text(errors="replace")
         return all(f"{writer}.log" in names for writer in self.ledgers)
 
     def boot(self) -> None:
         # A new lock file has the effect of a new boot id: the mount cannot resume its session.
-        (self._spool / "lock").unlink(missing_ok=True)
+        (self.spool / "lock").unlink(missing_ok=True)
+        self.mount(self.spool)
+        self.start_service()
+        self.await_lines()
+
+    def remount(self) -> None:
+        """umount(8) returns while the old daemon still holds the spool."""
+        assert self._keeper
+        previous = self._keeper
+        self.stop_service()
+        wait_until(lambda: run("umount", self.point), PATIENCE)
+        self.mount(self.spool)
+        previous.wait(PATIENCE)
+        self.start_service()
+
+    def mount(self, spool: Path) -> None:
         patience = "1s" if self.is_cut_off else f"{PATIENCE}s"
         with open(self._site.dir / "log" / f"{self.machine}.log", "ab") as log:
             keeper = self._keeper = subprocess.Popen(
                 [*DIES_WITH_US, *self._enter, STAGE / "sbin" / "mount.appendfs", "-F", self.fstab,
-                 self.point, "-o", f"logger,spool={self._spool},connect_timeout={patience}"],
+                 self.point, "-o", f"logger,spool={spool},connect_timeout={patience}"],
                 env=self._environment, stdin=subprocess.DEVNULL, stderr=log, start_new_session=True)
         wait_until(lambda: mounts_below(self.point) or keeper.poll() is not None, 2 * PATIENCE)
         assert keeper.poll() is None, f"{self.name} cannot mount"
-        self.start_service()
-        self.await_lines()
+        wait_until(lambda: self.cli("mount-stats", self.point).returncode == 0, PATIENCE)
 
     def start_service(self) -> None:
         self.service = Service(self.point / TOP[1:], self.ledgers)
@@ -117,7 +132,7 @@ class Host:
             if service:
                 service.stop()
         if keeper:  # the daemon may outlive its keeper for a moment
-            run("flock", self._spool / "lock", "true", timeout=PATIENCE, check=False)
+            run("flock", self.spool / "lock", "true", timeout=PATIENCE, check=False)
 
     def destroy(self) -> None:
         self.unplug()

@@ -1,5 +1,6 @@
 """What the operator does with a host that is in trouble, or no longer needed."""
 
+import subprocess
 from dataclasses import replace
 
 from cluster import PATIENCE
@@ -24,6 +25,18 @@ def bring_back(trial: Trial, host: Host) -> None:
     host.standing = Standing.CONNECTED
 
 
+def check_delivered(trial: Trial, host: Host) -> None:
+    differences = judge_lines(replace(host.account(), standing=Standing.LEFT), trial.stored())
+    assert not differences, f"the hook of {host.name} exits with 0; {'; '.join(differences)}"
+
+
+def run_hook(trial: Trial, host: Host, seconds: float) -> subprocess.CompletedProcess[str]:
+    hook = host.cli("umount", "--wait", f"{seconds}s", host.point)
+    if hook.returncode == 0:
+        check_delivered(trial, host)
+    return hook
+
+
 def terminate_host(trial: Trial, host: Host) -> None:
     """Runs the shutdown hook, and destroys the host at once, whatever the exit status."""
     can_deliver = host.standing == Standing.CONNECTED
@@ -35,8 +48,7 @@ def terminate_host(trial: Trial, host: Host) -> None:
     if hook.returncode == 0:
         if reaches_leader:
             host.standing = Standing.LEFT
-        differences = judge_lines(replace(host.account(), standing=Standing.LEFT), trial.stored())
-        assert not differences, f"the hook of {host.name} exits with 0; {'; '.join(differences)}"
+        check_delivered(trial, host)
     else:
         assert not can_deliver, f"the hook of {host.name} fails: {hook.stderr}"
 
