@@ -288,6 +288,50 @@ def dated_logs(log: Log) -> None:
         log.write(descriptor, b"".join(lines))
 
 
+@habit()
+def forked_worker(log: Log) -> None:
+    """The worker must not find the log smaller than its parent did."""
+    descriptor = log.open(APPEND)
+    for lines in log.rounds():
+        os.fstat(descriptor)
+        log.write(descriptor, b"".join(lines))
+        size = os.fstat(descriptor).st_size
+        if (worker := os.fork()) == 0:
+            os._exit(os.fstat(descriptor).st_size < size)
+        log.note("has shrunk", os.waitpid(worker, 0)[1] != 0)
+    os.close(descriptor)
+
+
+@habit(needs_cluster=True)
+def seeking_reader(log: Log) -> None:
+    """A reader comes and goes beside a writer that watches the size."""
+    descriptor = log.open(APPEND)
+    for line in log.lines():
+        log.write(descriptor, line)
+        size = os.fstat(descriptor).st_size
+        with open(log.path, "rb", buffering=0) as reader:
+            log.note("has shrunk", os.fstat(descriptor).st_size < size)
+            try:
+                reader.seek(0, os.SEEK_END)
+            except OSError as error:
+                if error.errno != errno.EIO:  # an outage or a quota can outlast the open's wait
+                    raise
+    os.close(descriptor)
+
+
+@habit()
+def rewrite(log: Log) -> None:
+    """Overwrites its lines with the same bytes. That may fail, but must not append them again."""
+    descriptor = log.open(REDIRECT)
+    for lines in log.rounds():
+        os.fstat(descriptor)
+        offset = os.lseek(descriptor, 0, os.SEEK_CUR)
+        log.write(descriptor, b"".join(lines))
+        with contextlib.suppress(PermissionError):
+            os.pwrite(descriptor, lines[0], offset)
+    os.close(descriptor)
+
+
 def run_program(name: str, log: Log, uid: int) -> None:
     os.setgroups([])
     os.setgid(uid)
