@@ -159,7 +159,8 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       {.request = RequestJournal::Current(), .interruption = Interruption::OfThisThread()});
 }
 
-void Fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
+void Fsync(fuse_req_t request, fuse_ino_t node, int, fuse_file_info* info) {
+  QueueRemaindersBeforeSync(request, node);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   handle->Sync([reply = DeferredReply(request)](const absl::Status& status) { reply.Send(status); },
                StateOf(request).SyncDurability());

@@ -65,6 +65,12 @@ absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int 
   return absl::OkStatus();
 }
 
+void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node) {
+  for (const std::shared_ptr<FileHandle>& handle : FindRemainders(request, node))
+    if (handle->opener() != 0 && handle->opener() == ProcessOf(fuse_req_ctx(request)->pid))
+      handle->QueueRemainder();
+}
+
 void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,
                                 uint64_t owner) {
   for (const std::shared_ptr<FileHandle>& other : FindRemainders(request, node))

@@ -18,6 +18,9 @@ void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node);
 // For an open. A writer without O_APPEND needs the true size, whichever process it is. O_TRUNC
 // fails if a line is held, because the file is not empty then.
 absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags);
+// For fsync, which covers the file and not just one descriptor. It ends the lines of all handles
+// that its process has opened, also with O_APPEND. Another program's sync must not tear them.
+void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node);
 // For a write, which must not overtake what its process has written through another descriptor.
 void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,
                                 uint64_t owner);

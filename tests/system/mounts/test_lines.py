@@ -43,7 +43,7 @@ def test_stat_and_exiting_children_do_not_end_a_line(here: Here) -> None:
     assert (here.m2 / "log").read_bytes() == b"one\nother\ntwo ends\n"
 
 
-@pytest.mark.parametrize("event", ["fsync", "close", "unlock"])
+@pytest.mark.parametrize("event", ["fsync", "second-fsync", "close", "unlock"])
 def test_event_stores_an_unfinished_line(here: Here, event: str) -> None:
     with opened(here.m / "log", APPEND) as log:
         if event == "unlock":
@@ -52,6 +52,9 @@ def test_event_stores_an_unfinished_line(here: Here, event: str) -> None:
         assert (here.m2 / "log").read_bytes() == b""
         if event == "fsync":
             os.fsync(log)
+        elif event == "second-fsync":
+            with opened(here.m / "log", os.O_RDONLY) as second:
+                os.fsync(second)
         elif event == "close":
             os.close(os.dup(log))
         else:
