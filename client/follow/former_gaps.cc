@@ -111,8 +111,8 @@ absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
   for (const FollowTarget& target : targets) {
     APPENDFS_ASSIGN_OR_RETURN(auto found, FindFormerScopes(names, feed, target, visited));
     for (FormerScope& scope : found)
-      if (scope.is_denied)
-        gaps.push_back({scope.symlink_path, {.cause = LogGap::Cause::kDeniedTarget}});
+      if (!scope.denied_path.empty())
+        gaps.push_back({scope.denied_path, {.cause = LogGap::Cause::kDeniedTarget}});
       else
         scopes.push_back(std::move(scope));
   }

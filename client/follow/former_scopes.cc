@@ -48,6 +48,9 @@ class FormerScopeWalk {
     return is_unreachable ? absl::OkStatus() : status;
   }
 
+  void AddDenied(const Place& place) {
+    found_.push_back({.denied_path = place.path.substr(0, place.path.size() - 1)});
+  }
   absl::Status Visit(Place place, Steps steps);
   absl::Status VisitEntries(const Place& place, Steps steps);
   absl::Status VisitLost(Place place, Steps steps, const v1::LostName& lost);
@@ -138,8 +141,7 @@ absl::Status FormerScopeWalk::VisitEntries(const Place& place, Steps steps) {
   // The lost names of a removed directory remain.
   if (HasReason(entries.status(), v1::NO_ENTRY)) entries.emplace();
   if (HasReason(entries.status(), v1::ACCESS_DENIED) && place.is_former && !place.has_departed)
-    found_.push_back(
-        {.symlink_path = place.path.substr(0, place.path.size() - 1), .is_denied = true});
+    AddDenied(place);
   APPENDFS_RETURN_IF_ERROR(entries.status());
 
   visited_.insert(directory);
@@ -173,6 +175,12 @@ absl::Status FormerScopeWalk::VisitLost(Place place, Steps steps, const v1::Lost
     APPENDFS_RETURN_IF_ERROR(names_.Check(status, NameCache::Use::kSearch));
     if (steps.front().is_deep || (steps.size() > 1 && steps[1].is_glob))
       APPENDFS_RETURN_IF_ERROR(names_.Check(status, NameCache::Use::kRead));
+    APPENDFS_ASSIGN_OR_RETURN(const bool may_reach, names_.MayReach(status.inode));
+    if (!may_reach) {
+      if (steps.front().is_shown) place.path += lost.name() + "/";
+      if (steps.size() > 1) AddDenied(place);
+      return absl::OkStatus();
+    }
     place.has_departed = true;
   }
   return Descend(std::move(place), steps, {lost.name(), status.inode, status.type},

@@ -18,8 +18,8 @@ struct FormerScope {
   // are unknown, so its files must not be read.
   bool has_departed = false;
   std::vector<DirectoryEntry> files;  // those that have the names now
-  // The user may not follow the symlink's former target. Only `symlink_path` is set then.
-  bool is_denied = false;
+  // If set, the user may not reach what this path has led to, and the other fields are unset.
+  std::string denied_path;
 
   std::string PathOf(const std::string& name) const {
     return symlink_path.empty() ? names.path + name : symlink_path;

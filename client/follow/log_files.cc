@@ -302,7 +302,8 @@ std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times) {
 
 std::string DescribeGap(const LogGap& gap) {
   if (gap.cause == LogGap::Cause::kDeniedTarget)
-    return "lines may be missing: permission denied for a former target of a symlink";
+    return "lines may be missing: permission denied for a former target of a symlink, or for a "
+           "directory that was moved";
   const auto format = [](uint64_t time_ns) {
     return FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", SecondOfTime(time_ns));
   };

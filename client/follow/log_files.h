@@ -41,7 +41,7 @@ struct LogGap {
   enum class Cause {
     kLostFile,
     kFormerPath,    // the log exists, but a directory or symlink on its path has changed
-    kDeniedTarget,  // a symlink has led into a closed directory, so the log and bytes are unknown
+    kDeniedTarget,  // likewise, but the user may not follow it, so the log and bytes are unknown
   } cause = Cause::kLostFile;
 };
 

@@ -293,6 +293,12 @@ absl::StatusOr<bool> LogFinder::FindMissingFiles() {
     FollowedLog::Whereabouts& where = log->whereabouts();
     const PathFollower::Naming& naming = where.path->naming();
     if (!log->NeedsFiles() || where.path->has_failed() || naming.is_denied) continue;
+    // An open file stays readable, but its successors in a directory that is private now are not.
+    for (const InodeId directory : std::set(where.directories)) {
+      if (directory == naming.location.directory) continue;
+      APPENDFS_ASSIGN_OR_RETURN(const bool may_reach, context_.names.MayReach(directory));
+      if (!may_reach) where.directories.erase(directory);
+    }
     if (naming.location.directory) where.directories.insert(naming.location.directory);
     if (!where.last_directory) where.last_directory = naming.location.directory;
     APPENDFS_ASSIGN_OR_RETURN(const bool is_found, FindOnlyFile(*log));

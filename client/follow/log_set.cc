@@ -241,8 +241,8 @@ absl::Status LogSet::AddFormerScopes(Round& round) {
     APPENDFS_ASSIGN_OR_RETURN(const auto scopes, FindFormerScopes(context_.names, feed_,
                                                                   targets_[target], round.visited));
     for (const FormerScope& scope : scopes) {
-      if (scope.is_denied) {
-        context_.ReportGap(scope.symlink_path, {.cause = LogGap::Cause::kDeniedTarget});
+      if (!scope.denied_path.empty()) {
+        context_.ReportGap(scope.denied_path, {.cause = LogGap::Cause::kDeniedTarget});
         continue;
       }
       const InodeId directory = scope.names.directory;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "client/log_queries.h"
@@ -92,6 +93,21 @@ absl::StatusOr<NameCache::Directory*> NameCache::Enter(InodeId inode) {
 
 absl::Status NameCache::Check(const FileStatus& directory, Use use) const {
   return options_.check_access ? options_.check_access(directory, use) : absl::OkStatus();
+}
+
+absl::StatusOr<bool> NameCache::MayReach(InodeId directory) const {
+  std::set<InodeId> passed = {InodeId(), client_.root()};
+  while (options_.check_access && passed.insert(directory).second) {
+    const absl::StatusOr<FileStatus> status = client_.Stat(directory);
+    if (HasReason(status.status(), v1::NO_ENTRY)) break;  // a removed directory has no files
+    APPENDFS_RETURN_IF_ERROR(status.status());
+    if (!Check(*status, Use::kSearch).ok()) return false;
+    const auto page = client_.ReadDirectory(directory, "", /*limit=*/1, /*with_status=*/false);
+    if (HasReason(page.status(), v1::NO_ENTRY)) break;
+    APPENDFS_RETURN_IF_ERROR(page.status());
+    directory = page->parent;
+  }
+  return true;
 }
 
 absl::StatusOr<uint64_t> NameCache::VersionOf(InodeId directory) {

@@ -32,6 +32,9 @@ class NameCache {
   NameCache(Client& client, Options options) : client_(client), options_(std::move(options)) {}
 
   Client& client() const { return client_; }
+  // Returns false if the user may not search this directory or one above it. This is for
+  // directories that are known only by inode, and may have been moved since a path led to them.
+  absl::StatusOr<bool> MayReach(InodeId directory) const;
 
   struct Found {
     InodeId directory;  // of the last component
