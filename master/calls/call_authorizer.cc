@@ -196,6 +196,7 @@ absl::StatusOr<CallAuthorizer::Authorization> CallAuthorizer::Limit(const Caller
 
   APPENDFS_ASSIGN_OR_RETURN(const Guest guest, FindGuest(caller.identity));
   authorization.guest = caller.identity;
+  if (guest.guest_export.has_owner()) authorization.guest_owner = guest.guest_export.owner().uid();
   const std::vector<InodeId> inodes = WithRequest(
       call, [](const auto& request) { return InodesIn(request); }, std::vector<InodeId>());
   if (!inodes.empty()) authorization.inode = inodes.front();

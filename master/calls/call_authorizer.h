@@ -27,6 +27,7 @@ class CallAuthorizer {
     // The request would replace an existing name or attribute, but the guest may not do that.
     bool replace_forbidden = false;
     bool reads_quota = false;  // the request reads kQuotaAttribute
+    int64_t guest_owner = -1;  // the user id of the guest's owner; -1 if there is none
   };
   // Checks the request, and restricts it if the caller is a guest. Returns SESSION_EXPIRED if the
   // session does not exist or belongs to another identity, and the errors of

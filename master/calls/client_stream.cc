@@ -191,6 +191,10 @@ absl::Status ClientStream::OnMessage(const FrameParser::Frame& frame) {
     Answer(call_context, &v1::MasterAnswer::mutable_entry)(std::move(admitted));
     return absl::OkStatus();
   }
+  // The modes that a guest has cached depend on its owner. It drops them when it reconnects.
+  if (!guest_owner_) guest_owner_ = call_context.authorization.guest_owner;
+  if (guest_owner_ != call_context.authorization.guest_owner)
+    return MakeError(v1::NOT_READY, "the owner of this guest has changed");
   call_context.watched = call.watch() && leases_.Renew(watcher_);
   Run(call_context, call);
   return absl::OkStatus();

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -133,7 +134,8 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
   const std::function<void()> on_ended_;
   // This connection's ID in `leases_`; 0 until the client's hello has arrived.
   InodeLeaseTable::Watcher watcher_ = 0;
-  uint32_t protocol_ = 0;  // the newest protocol version that the client supports
+  uint32_t protocol_ = 0;               // the newest protocol version that the client supports
+  std::optional<int64_t> guest_owner_;  // as of the connection's first request
   // True if the client processes all earlier invalidations before it uses a new tail chunk.
   bool invalidates_first_ = false;
   // Names that the client looked up for appending and did not find, so it will probably create them

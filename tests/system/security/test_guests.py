@@ -72,6 +72,17 @@ def test_rights(shared: Cluster, rights: str) -> None:
             may = may and needed != rights
 
 
+def test_change_of_the_owner_reaches_cached_modes(shared: Cluster) -> None:
+    with guest(shared, "reowned", "append", "/reowned") as point:
+        bash("umask 077 && echo first > log", cwd=point)
+        with open(point / "log", "a", encoding="ascii") as log:
+            assert (point / "log").stat().st_mode & 0o777 == 0o666
+            shared.cli("admin", "identities", "change", "reowned", "--owner", "1002:1002")
+            wait_until(lambda: (point / "log").stat().st_mode & 0o777 == 0o600)
+            log.write("second\n")
+        assert (point / "log").read_text() == "first\nsecond\n"
+
+
 def test_nothing_leads_out(shared: Cluster) -> None:
     with guest(shared, "inside", "write") as point:
         web = shared.m / "web"
