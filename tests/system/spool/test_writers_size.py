@@ -91,7 +91,8 @@ def test_only_the_writer_counts_its_queued_line(
                 if int(run("stat", "-c%s", path).stdout) != len(LINE):
                     continue  # the line has overtaken the signals
                 assert WAYS[way](log, path) == 2 * len(LINE)  # the line is in the spool now
-                assert int(run("stat", "-c%s", "-", stdin=log).stdout) == 2 * len(LINE)  # a child
+                in_child = int(run("stat", "-c%s", "-", stdin=log).stdout)
+                assert in_child == (1 if is_rotated else 2) * len(LINE)
                 kill_daemon(host.keeper)
                 assert WAYS[way](log, path) == 2 * len(LINE)
                 with path.open("rb", buffering=0) as reader:
