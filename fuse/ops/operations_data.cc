@@ -160,8 +160,8 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
 }
 
 void Fsync(fuse_req_t request, fuse_ino_t node, int, fuse_file_info* info) {
-  QueueRemaindersBeforeSync(request, node);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  QueueRemaindersBeforeSync(request, node, *handle);
   handle->Sync([reply = DeferredReply(request)](const absl::Status& status) { reply.Send(status); },
                StateOf(request).SyncDurability());
 }

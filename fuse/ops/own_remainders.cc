@@ -65,8 +65,18 @@ absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int 
   return absl::OkStatus();
 }
 
-void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node) {
-  for (const std::shared_ptr<FileHandle>& handle : FindRemainders(request, node))
+void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node, const FileHandle& synced) {
+  MountState& state = StateOf(request);
+  std::vector<std::shared_ptr<FileHandle>> handles = FindRemainders(request, node);
+  // LineHolders does not list the handles that only append.
+  if (state.options.lines && !synced.is_append_only() && !IsSealedNode(synced.node())) {
+    const InodeId log = synced.file().log();
+    state.files.ForEach([&](FileHandle& other) {
+      if (other.is_append_only() && other.file().log() == log)
+        handles.push_back(other.shared_from_this());
+    });
+  }
+  for (const std::shared_ptr<FileHandle>& handle : handles)
     if (handle->opener() != 0 && handle->opener() == ProcessOf(fuse_req_ctx(request)->pid))
       handle->QueueRemainder();
 }
