@@ -180,6 +180,18 @@ def lose_site(world: World) -> None:
     adopt_restored_files(world)
 
 
+def restore_backup(world: World, backup: Path) -> None:
+    world.cluster.stop()
+    with world.offline_bucket(world.objects) as file:
+        archive = ("--archive", file) if "archive" in world.features else ()
+        world.master_tool("--data-dir", world.site / "master", "--restore", backup, *archive)
+    for name in world.cluster.servers:
+        world.cluster.hosts[name].place.rename(world.site / name)
+    world.model.go_back(world.model.due())
+    restart_on_site(world)
+    world.cluster.wait_safe_mode_left()
+
+
 @action(weight=0.7)
 def back_up_or_restore(world: World) -> None:
     """Takes a backup. If there is one, restores it as docs/operations/backup-restore.md says."""
@@ -192,15 +204,11 @@ def back_up_or_restore(world: World) -> None:
     world.end_followers()
     for slot in list(world.writers):
         world.drop_writer(slot)
-    world.cluster.stop()
-    with world.offline_bucket(world.objects) as file:
-        archive = ("--archive", file) if "archive" in world.features else ()
-        world.master_tool("--data-dir", world.site / "master", "--restore", backup, *archive)
-    for name in world.cluster.servers:
-        world.cluster.hosts[name].place.rename(world.site / name)
-    world.model.go_back(world.model.due())
-    restart_on_site(world)
-    world.cluster.wait_safe_mode_left()
+    restore_backup(world, backup)
+    # The master is lost again before the operator has saved the newer data.
+    if "archive" not in world.features and len(world.model.records) % 2 == 0:
+        world.operate("admin", "backup", backup)
+        restore_backup(world, backup)
 
     # A file that was removed after the backup is back without its data, and is removed again.
     for directory in DIRECTORIES:

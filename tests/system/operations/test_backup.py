@@ -222,9 +222,10 @@ def test_second_restore_can_save_all_newer_data(
         for name in "old", "empty", "new":
             cluster.cli("append", f"/{name}", input=f"{name} {line}\n")
 
-    cluster = make_cluster(mounts=0, closed=False)
+    cluster = make_cluster(mounts=1, closed=False)
     cluster.cli("append", "/old", input="old 0\n")
-    cluster.cli("append", "/empty", input="")
+    os.mknod(cluster.m / "empty")  # without a chunk, so that each master adds one at offset 0
+    cluster.kill("mount1")
     cluster.cli("admin", "backup", tmp_path / "backup")
     append("1")
     restore("backup")
