@@ -13,6 +13,7 @@ SEQUENCES = [
     "spool,rotation,importing,rename",
     "rotation,removal,logrotate,compression",
     "recreation,rotation,expiry",
+    "relinking,short_job",
 ]
 
 

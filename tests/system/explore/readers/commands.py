@@ -86,9 +86,11 @@ def draw_reader(name: str, logs: Directory, draw: random.Random) -> Reader:
         until=end if "{end}" in template else math.inf)
     text = template.format(
         since=logs.since, begin=begin, end=end, directory=logs.path, names=patterns[0])
-    lists = {**PROGRAMS, "PATHS": tuple(f"{logs.path}/{pattern}" for pattern in patterns)}
-    words = [part for word in text.split() for part in lists.get(word, (word,))]
     pause = draw.choice(command.pauses or (PIPE, SIGSTOP, RUNNING if query.follows else PIPE))
+    # SIGSTOP can stop a command between the lookup of a symlink and the reading of its target.
+    directory = logs.path if pause == SIGSTOP else draw.choice((logs.path, logs.linked_path))
+    lists = {**PROGRAMS, "PATHS": tuple(f"{directory}/{pattern}" for pattern in patterns)}
+    words = [part for word in text.split() for part in lists.get(word, (word,))]
     scratch = logs.local / f"{name}@{query.step}"
     scratch.mkdir()
     return command.reader(logs, words, query, pause, scratch)

@@ -39,6 +39,7 @@ class Directory:
     def __init__(self, fleet: Fleet, local: Path, draw: random.Random) -> None:
         self.cluster, self.host, self.local, self.draw = fleet.cluster, fleet.host, local, draw
         self.path = f"/{local.name}/logs"
+        self.linked_path = f"/{local.name}/current/logs"  # leads to `path` through two symlinks
         self.mounted: Path = self.cluster.m / self.path[1:]
         self.model = Model()
         self.since = 0
@@ -47,6 +48,7 @@ class Directory:
     def fill(self) -> None:
         """Gives each log a file before `since`, a file across it, and a current file."""
         self.mounted.mkdir(parents=True)
+        self.deploy()
         for number in range(self.draw.choice((0, 0, FILLERS))):
             (self.mounted / self.model.create(f"empty{number}.log").name).touch()
         self.write_all()
@@ -60,6 +62,14 @@ class Directory:
         self.write_all()
         self.incident = (self.since, next_second())
         self.write_all()
+
+    def deploy(self) -> None:
+        top = self.mounted.parent
+        release = top / f"release{self.model.step}"
+        release.mkdir()
+        (release / "logs").symlink_to("../logs")
+        (top / "next").symlink_to(release.name)
+        (top / "next").replace(top / "current")
 
     def new_lines(self, name: str, is_large: bool = False) -> bytes:
         """Adds lines to the model. Their lengths vary, so that a range fits only one log."""

@@ -133,3 +133,18 @@ def spool(logs: Directory) -> None:
     for line in list(logs.model.lines.values())[first:]:
         line.is_late = True
     logs.host.await_drained()
+
+
+@event
+def short_job(logs: Directory) -> None:
+    """A log comes and goes without a rotation, so only its lost name shows that it has existed."""
+    name = f"job{logs.model.step}.log"
+    logs.write(name)
+    logs.remove(logs.model.present()[name])
+
+
+@event
+def relinking(logs: Directory) -> None:
+    """A deployment redirects the symlink on some readers' path. It leads to the same logs."""
+    logs.write_all()
+    logs.deploy()
