@@ -303,7 +303,7 @@ def test_time_range_names_the_former_target_of_a_symlink(
         run("ln", "-sfn", target.format(release), logs.here.m / "current")
     assert read_since(logs, pattern) == ("blue\nblue\n", [(0, 4)])
     assert read_since(logs, "red/a.log", pattern) == ("red\nblue\nblue\n", [])
-    assert gaps_in(logs.cli("cat", "--since", f"@{next_second()}", logs.path(pattern)).stderr) == []
+    assert gaps_in(logs.cli("cat", "--since", next_second(), logs.path(pattern)).stderr) == []
 
 
 def test_time_range_names_the_logs_of_a_directory_that_has_left(logs: Logs) -> None:
