@@ -43,12 +43,13 @@ class GapCollector {
 
   void AddLost(const FormerScope& scope, const std::vector<v1::LostName>& lost_names) {
     for (const v1::LostName& lost : lost_names)
-      if (IsOnlyFormer(scope, lost.name()))
-        gaps_[InodeId(lost.log_id())] = {scope.PathOf(lost.name()),
-                                         {.log = InodeId(lost.log_id()),
-                                          .end = lost.log_end(),
-                                          .may_be_longer = lost.may_be_longer(),
-                                          .until_ns = lost.appended_ns()}};
+      if (IsOnlyFormer(scope, lost.name())) Add(scope, lost);
+  }
+
+  // Readers look for earlier logs only under the name of the symlink's target.
+  void AddReplaced(const FormerScope& symlink, const std::vector<v1::LostName>& lost_names) {
+    for (const v1::LostName& lost : lost_names)
+      if (SelectsLog(symlink, lost.name())) Add(symlink, lost);
   }
 
   absl::Status AddFiles(const FormerScope& scope) {
@@ -79,9 +80,21 @@ class GapCollector {
   }
 
  private:
+  void Add(const FormerScope& scope, const v1::LostName& lost) {
+    gaps_[InodeId(lost.log_id())] = {scope.PathOf(lost.name()),
+                                     {.log = InodeId(lost.log_id()),
+                                      .end = lost.log_end(),
+                                      .may_be_longer = lost.may_be_longer(),
+                                      .until_ns = lost.appended_ns()}};
+  }
+
   bool IsOnlyFormer(const FormerScope& scope, const std::string& name) const {
     for (auto [at, end] = current_.equal_range(scope.names.directory); at != end; ++at)
       if (at->second.Selects(name)) return false;
+    return SelectsLog(scope, name);
+  }
+
+  bool SelectsLog(const FormerScope& scope, const std::string& name) const {
     // Copies and rotated files are covered by the gap of their log.
     return scope.names.Selects(name) && !IsCompressedName(name) && !HasRotationStamp(name) &&
            includes_(scope.PathOf(name));
@@ -106,28 +119,38 @@ absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
   APPENDFS_RETURN_IF_ERROR(feed.BeginRound());
   if (!feed.is_supported()) return gaps;
 
-  std::vector<FormerScope> scopes;
+  std::vector<FormerScope> scopes, symlinks;
   std::set<InodeId> visited;
   for (const FollowTarget& target : targets) {
-    APPENDFS_ASSIGN_OR_RETURN(auto found, FindFormerScopes(names, feed, target, visited));
+    APPENDFS_ASSIGN_OR_RETURN(auto found,
+                              FindFormerScopes(names, feed, target, visited, &symlinks));
     for (FormerScope& scope : found)
       if (!scope.denied_path.empty())
         gaps.push_back({scope.denied_path, {.cause = LogGap::Cause::kDeniedTarget}});
       else
         scopes.push_back(std::move(scope));
   }
-  if (scopes.empty()) return gaps;
 
-  APPENDFS_ASSIGN_OR_RETURN(ScopesByDirectory current, FindCurrentScopes(names, targets));
+  ScopesByDirectory current;
+  if (!scopes.empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(current, FindCurrentScopes(names, targets));
+  }
   GapCollector collector(names, times, std::move(current), includes);
   std::map<InodeId, std::vector<v1::LostName>> lost;  // the feed returns each name only once
-  for (const FormerScope& scope : scopes) {
-    const InodeId directory = scope.names.directory;
+  const auto fetch_lost = [&](InodeId directory) -> absl::Status {
     // A range without a start would name every log that was ever removed.
     if (times.since_ns != 0 && !lost.contains(directory)) {
       APPENDFS_ASSIGN_OR_RETURN(lost[directory], feed.Poll(directory));
     }
-    collector.AddLost(scope, lost[directory]);
+    return absl::OkStatus();
+  };
+  for (const FormerScope& symlink : symlinks) {
+    APPENDFS_RETURN_IF_ERROR(fetch_lost(symlink.names.directory));
+    collector.AddReplaced(symlink, lost[symlink.names.directory]);
+  }
+  for (const FormerScope& scope : scopes) {
+    APPENDFS_RETURN_IF_ERROR(fetch_lost(scope.names.directory));
+    collector.AddLost(scope, lost[scope.names.directory]);
     APPENDFS_RETURN_IF_ERROR(collector.AddFiles(scope));
   }
   for (FormerGap& gap : collector.InRange()) gaps.push_back(std::move(gap));

@@ -14,8 +14,9 @@ struct FormerGap {
 };
 
 // Returns the logs that may have lines of a time range, and to which `targets` have led only
-// through a directory or symlink that has lost its name since. The caller leaves out the logs that
-// it reads under another name. `includes` filters the paths.
+// through a directory or symlink that has lost its name since, or under a name that is a symlink
+// now. The caller leaves out the logs that it reads under another name. `includes` filters the
+// paths.
 absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
     NameCache& names, const std::vector<FollowTarget>& targets, const TimeRange& times,
     const std::function<bool(const std::string& path)>& includes);

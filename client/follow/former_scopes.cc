@@ -17,8 +17,9 @@ namespace {
 // well as the current ones.
 class FormerScopeWalk {
  public:
-  FormerScopeWalk(NameCache& names, LostNameFeed& feed, std::set<InodeId>& visited)
-      : names_(names), feed_(feed), visited_(visited) {}
+  FormerScopeWalk(NameCache& names, LostNameFeed& feed, std::set<InodeId>& visited,
+                  std::vector<FormerScope>* symlinks)
+      : names_(names), feed_(feed), visited_(visited), symlinks_(symlinks) {}
 
   absl::StatusOr<std::vector<FormerScope>> Run(const FollowTarget& target);
 
@@ -64,6 +65,7 @@ class FormerScopeWalk {
   NameCache& names_;
   LostNameFeed& feed_;
   std::set<InodeId>& visited_;
+  std::vector<FormerScope>* const symlinks_;  // may be null
   // Without it, the lost symlinks of a loop would multiply at each level.
   std::set<std::tuple<uint64_t, std::string, size_t>> passed_;
   std::vector<FormerScope> found_;
@@ -154,6 +156,8 @@ absl::Status FormerScopeWalk::VisitEntries(const Place& place, Steps steps) {
   if (!step.is_shown) former.symlink_path = place.path.substr(0, place.path.size() - 1);
   for (const DirectoryEntry& entry : *entries) {
     if (entry.type == v1::REGULAR) former.files.push_back(entry);
+    if (symlinks_ != nullptr && entry.type == v1::SYMLINK && steps.size() == 1 && !place.is_former)
+      symlinks_->push_back({{directory, place.path, entry.name}, former.symlink_path});
     const absl::StatusOr<std::string> target = entry.type == v1::SYMLINK && step.follows_symlinks
                                                    ? names_.ReadLink(directory, entry.inode)
                                                    : std::string();
@@ -209,8 +213,9 @@ absl::Status FormerScopeWalk::Descend(Place place, Steps steps, const DirectoryE
 
 absl::StatusOr<std::vector<FormerScope>> FindFormerScopes(NameCache& names, LostNameFeed& feed,
                                                           const FollowTarget& target,
-                                                          std::set<InodeId>& visited) {
-  return FormerScopeWalk(names, feed, visited).Run(target);
+                                                          std::set<InodeId>& visited,
+                                                          std::vector<FormerScope>* symlinks) {
+  return FormerScopeWalk(names, feed, visited, symlinks).Run(target);
 }
 
 }  // namespace appendfs

@@ -27,9 +27,10 @@ struct FormerScope {
 };
 
 // Returns the former scopes of `target` since the feed's last complete round, oldest first for each
-// path. Adds the directories that it has asked the feed about to `visited`.
-absl::StatusOr<std::vector<FormerScope>> FindFormerScopes(NameCache& names, LostNameFeed& feed,
-                                                          const FollowTarget& target,
-                                                          std::set<InodeId>& visited);
+// path. Adds the directories that it has asked the feed about to `visited`. `symlinks` gets the
+// selected names that are symlinks now, because a log may have had such a name before.
+absl::StatusOr<std::vector<FormerScope>> FindFormerScopes(
+    NameCache& names, LostNameFeed& feed, const FollowTarget& target, std::set<InodeId>& visited,
+    std::vector<FormerScope>* symlinks = nullptr);
 
 }  // namespace appendfs

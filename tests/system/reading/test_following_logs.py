@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -304,6 +305,34 @@ def test_time_range_names_the_former_target_of_a_symlink(
     assert read_since(logs, pattern) == ("blue\nblue\n", [(0, 4)])
     assert read_since(logs, "red/a.log", pattern) == ("red\nblue\nblue\n", [])
     assert gaps_in(logs.cli("cat", "--since", next_second(), logs.path(pattern)).stderr) == []
+
+
+def test_time_range_names_a_log_that_a_symlink_has_replaced(logs: Logs) -> None:
+    logs.write("app.log", "gone\n")
+    logs.remove_at_rest("app.log")
+    logs.write("app.log", "1\n")
+    (logs.here.m / "app.log").rename(logs.here.m / "today")
+    (logs.here.m / "app.log").symlink_to("today")
+    for name in ("app.log", "*.log"):
+        assert read_since(logs, name) == ("1\n", [(0, 5)])
+    assert read_since(logs, "today") == ("1\n", [])
+
+
+def test_pattern_matches_below_a_symlink_that_is_being_replaced(logs: Logs) -> None:
+    for directory in ("app1", "release"):
+        logs.cli("mkdir", logs.path(directory))
+        logs.write(f"{directory}/a.log", f"{directory}\n")
+    link, new = logs.here.m / "app2", logs.here.m / "new"
+    link.symlink_to("release")
+    with ThreadPoolExecutor(1) as pool:
+        for _ in range(10):
+            reading = pool.submit(logs.cli, "cat", logs.path("app*/a.log"))
+            for _ in range(200):
+                if reading.done():
+                    break
+                new.symlink_to("release")
+                new.replace(link)
+            assert reading.result().stdout == "app1\nrelease\n"
 
 
 def test_time_range_names_the_logs_of_a_directory_that_has_left(logs: Logs) -> None:
