@@ -32,11 +32,14 @@ struct ClockSkip {
 
 // The numbers in the backup already include the time up to the `previous` restore, if any.
 ClockSkip ClockSkipSince(const v1::RestoreRecord& previous, uint64_t now_ns) {
-  // Ids stay exact in JSON (53 bits), and the leader keeps an epoch in 32 bits.
+  // Ids stay exact in JSON (53 bits). Epochs must stay below kLastEpoch, which fences orphaned
+  // chunks, and which the seconds since 1970 exceed in 2038.
+  constexpr uint64_t kStartOf2025Ns = 1'735'689'600ull * 1'000'000'000;
   constexpr uint64_t kMaxClockNs = 3'500'000'000ull * 1'000'000'000;
   const uint64_t until_ns = std::min(now_ns, kMaxClockNs);
   const uint64_t elapsed_ns = until_ns - std::min(until_ns, previous.restored_ns());
-  return {.ids = elapsed_ns / 1000, .epochs = elapsed_ns / 1'000'000'000};
+  const uint64_t since_2025_ns = until_ns - std::min(until_ns, kStartOf2025Ns);
+  return {.ids = elapsed_ns / 1000, .epochs = std::min(elapsed_ns, since_2025_ns) / 1'000'000'000};
 }
 
 // Verifies the whole backup, and returns its record of an earlier restore, or an empty one.

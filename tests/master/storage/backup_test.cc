@@ -3,6 +3,7 @@
 
 #include <fstream>
 
+#include "master/chunks/repair/gc_driver.h"
 #include "master/state/format.h"
 #include "master/state/identity_table.h"
 #include "master/state/retention.h"
@@ -95,6 +96,16 @@ class BackupTest : public ::testing::Test {
   const std::unique_ptr<FileSystem> files_ = MakePosixFileSystem();
   TinyNamespace names_;
 };
+
+TEST_F(BackupTest, Restored_WithAClockAfter2038_ChunksCanStillBeFenced) {
+  const std::unique_ptr<DurableTables> tables = MakeMemoryTables();
+  ASSERT_TRUE(RestoreBackup(*files_, path_, *tables, UINT64_MAX).ok());
+  for (const auto& [key, value] : All(*tables, Table::kChunks)) {
+    v1::ChunkRecord record;
+    ASSERT_TRUE(record.ParseFromString(value));
+    EXPECT_LT(record.chunk().epoch(), kLastEpoch);
+  }
+}
 
 TEST_F(BackupTest, Restored_HasEveryRecordAndSkipsIdsAhead) {
   std::unique_ptr<DurableTables> tables = MakeMemoryTables();

@@ -233,7 +233,8 @@ def test_second_restore_can_save_all_newer_data(
     cluster.cli("admin", "backup", tmp_path / "newer-backup")
     # A restore assumes at most one recovery a second, which only a test exceeds.
     epoch = cluster.admin_file("/old")["chunks"][0]["epoch"]
-    wait_until(lambda: time.time() > epoch - (1 << 20) + 1)
+    start_of_2025 = 1_735_689_600
+    wait_until(lambda: time.time() - start_of_2025 > epoch - (1 << 20) + 1)
     restore(second)
     append("3")
 
