@@ -392,7 +392,9 @@ absl::Status FileHandle::QueryEnd(FileEnds& ends) {
   APPENDFS_ASSIGN_OR_RETURN(ends.queried, size);
   {
     absl::MutexLock lock(&state_->mutex);
-    if (!state_->core.position().may_be_stale()) return absl::OkStatus();
+    // If the file lacks the handle's last write, the mount may have missed a rotation in an outage.
+    const WritePosition& position = state_->core.position();
+    if (!position.may_be_stale() && !position.HasWrittenPast(*size)) return absl::OkStatus();
   }
   const absl::StatusOr<FileStatus> status = file_->Stat();
   if (!status.ok() && !HasReason(status.status(), v1::NO_ENTRY)) return status.status();

@@ -7,6 +7,7 @@ import mmap
 import os
 import stat
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -315,6 +316,21 @@ def test_rotated_size_is_no_place_to_overwrite_or_truncate(
             os.ftruncate(writer, os.fstat(writer).st_size)
         os.pwrite(writer, b"last\n", os.fstat(writer).st_size)
     await_contents(here, b"head\n", b"body\nlast\n")
+
+
+def test_truncation_in_an_outage_finds_the_rotation(here: Here, host: OfflineHost) -> None:
+    with opened(host.point / "app.log") as writer, contextlib.ExitStack() as stack:
+        write_synced(writer, b"head\n")
+        cut(here, b"head\n")
+        with outage(host):
+            write_synced(writer, b"body\n")
+            program = "import os; os.write(2, b'!'); os.ftruncate(1, 5)"
+            child = stack.enter_context(subprocess.Popen(
+                [sys.executable, "-c", program], stdout=writer, stderr=subprocess.PIPE))
+            assert child.stderr is not None and child.stderr.read(1) == b"!"
+        child.communicate()
+        assert child.returncode == 1
+    await_contents(here, b"head\n", b"body\n")
 
 
 def test_host_learns_that_its_open_log_was_replaced(here: Here, host: OfflineHost) -> None:
