@@ -127,6 +127,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   pid_t opener() const { return opener_; }
   std::optional<uid_t> opener_uid() const { return opener_uid_; }
   bool is_append_only() const { return is_append_only_; }
+  // The thread of the last write, which after a fork is not of the opener. 0 if it is unknown.
+  void SetLastWriter(pid_t thread) { last_writer_.store(thread, std::memory_order_relaxed); }
+  pid_t last_writer() const { return last_writer_.load(std::memory_order_relaxed); }
 
   // --- Locks ---------------------------------------------------------------
   // The client marks this object when a lock taken through the handle is lost. All reads and writes
@@ -191,6 +194,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   pid_t opener_ = 0;
   std::optional<uid_t> opener_uid_;
   bool is_append_only_ = false;
+  std::atomic<pid_t> last_writer_ = 0;
   std::atomic<bool> is_read_unchecked_ = false;
   const std::shared_ptr<State> state_;
   std::optional<uint64_t> cached_size_;  // constant once the kernel knows the handle

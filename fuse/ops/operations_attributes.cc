@@ -105,6 +105,7 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
       const InodeId inode,
       ChooseFileToChange(request, node, change, !truncates || handle == nullptr));
   if (truncates) {
+    QueueRemaindersBeforeTruncation(request, node);
     APPENDFS_RETURN_IF_ERROR(
         SetSize(state, node, static_cast<uint64_t>(requested.st_size), handle));
     // A truncate updates the mtime even if the size is unchanged.

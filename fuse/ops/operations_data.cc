@@ -149,6 +149,7 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
     state.local_changes->OnWrite(inode, size);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   QueueRemaindersBeforeWrite(request, node, *handle, info->lock_owner);
+  handle->SetLastWriter(fuse_req_ctx(request)->pid);
   if (mode.observer && size > 0 && bytes[size - 1] != '\n')
     state.line_holders.Add(state.LogOf(inode), handle);
   handle->Write(

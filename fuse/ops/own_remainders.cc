@@ -34,6 +34,26 @@ std::vector<std::shared_ptr<FileHandle>> FindOwnRemainders(fuse_req_t request, f
   return handles;
 }
 
+// Returns the other handles that may have a remainder, which LineHolders does not list.
+std::vector<std::shared_ptr<FileHandle>> FindAppendOnlyHandles(MountState& state, InodeId log) {
+  std::vector<std::shared_ptr<FileHandle>> handles;
+  if (!state.options.lines) return handles;
+  state.files.ForEach([&](FileHandle& handle) {
+    if (handle.is_append_only() && handle.file().log() == log)
+      handles.push_back(handle.shared_from_this());
+  });
+  return handles;
+}
+
+void QueueRemaindersOfCaller(fuse_req_t request,
+                             const std::vector<std::shared_ptr<FileHandle>>& handles) {
+  const pid_t process = handles.empty() ? 0 : ProcessOf(fuse_req_ctx(request)->pid);
+  if (process == 0) return;
+  for (const std::shared_ptr<FileHandle>& handle : handles)
+    if (handle->opener() == process || ProcessOf(handle->last_writer()) == process)
+      handle->QueueRemainder();
+}
+
 }  // namespace
 
 void ShowRemainder(FileHandle& handle) {
@@ -66,19 +86,15 @@ absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int 
 }
 
 void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node, const FileHandle& synced) {
+  QueueRemaindersOfCaller(request, FindRemainders(request, node));
+  if (!synced.is_append_only() && !IsSealedNode(synced.node()))
+    QueueRemaindersOfCaller(request, FindAppendOnlyHandles(StateOf(request), synced.file().log()));
+}
+
+void QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node) {
   MountState& state = StateOf(request);
-  std::vector<std::shared_ptr<FileHandle>> handles = FindRemainders(request, node);
-  // LineHolders does not list the handles that only append.
-  if (state.options.lines && !synced.is_append_only() && !IsSealedNode(synced.node())) {
-    const InodeId log = synced.file().log();
-    state.files.ForEach([&](FileHandle& other) {
-      if (other.is_append_only() && other.file().log() == log)
-        handles.push_back(other.shared_from_this());
-    });
-  }
-  for (const std::shared_ptr<FileHandle>& handle : handles)
-    if (handle->opener() != 0 && handle->opener() == ProcessOf(fuse_req_ctx(request)->pid))
-      handle->QueueRemainder();
+  if (!IsSealedNode(node))
+    QueueRemaindersOfCaller(request, FindAppendOnlyHandles(state, state.LogOf(node)));
 }
 
 void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,

@@ -19,9 +19,11 @@ void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node);
 // fails if a line is held, because the file is not empty then.
 absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags);
 // For fsync, which covers the file and not just one descriptor. It ends the lines of all handles
-// that its process has opened, unless both are O_WRONLY | O_APPEND and so independent streams.
-// Another program's sync must not tear them.
+// that its process has opened or written last, unless both are O_WRONLY | O_APPEND and so
+// independent streams. Another program's sync must not tear them.
 void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node, const FileHandle& synced);
+// For a truncation, which must not succeed while its process holds bytes beyond the new size.
+void QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node);
 // For a write, which must not overtake what its process has written through another descriptor.
 void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,
                                 uint64_t owner);

@@ -5,6 +5,7 @@ import errno
 import fcntl
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -60,6 +61,23 @@ def test_event_stores_an_unfinished_line(here: Here, event: str) -> None:
         else:
             fcntl.flock(log, fcntl.LOCK_UN)
         assert (here.m2 / "log").read_bytes() == b"unfinished"
+
+
+def test_worker_syncs_the_line_of_its_inherited_descriptor(here: Here) -> None:
+    worker = ("import os, sys; os.write(1, b'unfinished');"
+              "os.fsync(os.open(sys.argv[1], os.O_RDONLY));"
+              "assert open(sys.argv[2]).read() == 'unfinished'")
+    with opened(here.m / "log", APPEND) as log:
+        subprocess.run([sys.executable, "-c", worker, here.m / "log", here.m2 / "log"],
+                       stdout=log, check=True)
+
+
+def test_truncation_by_name_counts_the_unfinished_line(here: Here) -> None:
+    with opened(here.m / "log", APPEND) as log:
+        os.write(log, b"one\ntwo")
+        with fails_with(errno.EPERM):
+            os.truncate(here.m / "log", 4)
+    assert (here.m2 / "log").read_bytes() == b"one\ntwo"
 
 
 def test_data_without_newlines_keeps_its_bytes(here: Here) -> None:
