@@ -75,8 +75,13 @@ bool DeliveryVerifier::VerifyPending(Duration deadline) {
   }
   bool all = true;
   absl::Status error;
-  for (auto& [inode, deliveries] : files) {
+  // Continue where the last round ran out of time, or busy logs would starve those after them.
+  auto next = files.lower_bound(std::exchange(first_skipped_, {}));
+  for (size_t left = files.size(); left > 0; --left, ++next) {
+    if (next == files.end()) next = files.begin();
+    auto& [inode, deliveries] = *next;
     const bool has_time = clock_.Monotonic() < deadline;
+    if (!has_time && !first_skipped_) first_skipped_ = inode;
     const absl::Status verified = has_time ? Verify(inode, deliveries, deadline) : absl::OkStatus();
     if (!deliveries.empty()) error.Update(verified);
     if (has_time && verified.ok()) {

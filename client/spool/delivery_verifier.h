@@ -82,6 +82,7 @@ class DeliveryVerifier {
   SpoolSession& session_;
   const std::function<void()> check_session_;
   Duration transit_margin_;  // the time that a request may take; used only by VerifyPending
+  InodeId first_skipped_;    // for lack of time, in the last round; used only by VerifyPending
 
   mutable absl::Mutex mutex_;
   absl::Status last_error_ ABSL_GUARDED_BY(mutex_);

@@ -256,6 +256,18 @@ TEST_F(DeliveryVerifierTest, LateBatch_WithASlowRequest_IsReportedUntilItsAgeCov
   EXPECT_TRUE(spool_->empty());
 }
 
+TEST_F(DeliveryVerifierTest, BusyLogsUseUpEachRound_TheOthersGetTheirTurn) {
+  verifier_.Stop();
+  master_.on_attributes = [this](const auto&) { clock_.Advance(std::chrono::seconds(1)); };
+  verifier_.Add(InodeId(5), {old_batch_, 4, absl::OkStatus()});
+  for (int round = 0; round < 2; ++round) {
+    for (uint64_t busy : {2, 3, 4}) verifier_.CheckName(InodeId(busy));
+    verifier_.VerifyPending(clock_.Monotonic() + std::chrono::seconds(2));
+  }
+  Run();
+  EXPECT_TRUE(spool_->empty());
+}
+
 TEST_F(DeliveryVerifierTest, AppendedToAFileWithoutAName_IsRefused) {
   master_.links = 0;
   Answer(absl::OkStatus());
