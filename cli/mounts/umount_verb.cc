@@ -158,6 +158,7 @@ struct Unmounted {
   std::vector<MountLocation> locations;  // where the filesystem is still mounted
   std::string text;                      // message for the user; may be empty
   std::optional<Undelivered> left;       // unset with --lazy and --dead, which promise no delivery
+  std::string origin{};  // the daemon's own mount point, if known; `mountpoint` may be a bind mount
 };
 
 bool IsSameDirectory(const UniqueFd& one, const UniqueFd& other) {
@@ -245,6 +246,7 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report, millisecon
   const int pid = report.stats ? report.stats->pid() : 0;
   const UniqueFd daemon(pid != 0 ? static_cast<int>(syscall(SYS_pidfd_open, pid, 0)) : -1);
   Unmounted done{.mountpoint = mount.mountpoint};
+  if (report.stats) done.origin = report.stats->mountpoint();
   done.left = report.stats ? UndeliveredOf(report) : FindAbandoned(mount.owner, mount.mountpoint);
   if (!report.stats && !done.left->directory.empty())
     done.left->doubt = UndeliveredOf(report).doubt;
@@ -345,8 +347,9 @@ absl::Status UnmountAndPrint(const UnmountArguments& arguments, Output output) {
   APPENDFS_ASSIGN_OR_RETURN(Unmounted done, Unmount(arguments));
   if (done.left && CheckDelivered(done.mountpoint, *done.left).ok())
     done.left = FindInDefaultSpool(geteuid(), done.mountpoint, done.left->directory);
-  if (arguments.wait && done.left && CheckDelivered(done.mountpoint, *done.left).ok())
-    done.left = FindInEarlierSpools(geteuid(), done.mountpoint);
+  for (const std::string& mountpoint : {done.mountpoint, done.origin})
+    if (!mountpoint.empty() && done.left && CheckDelivered(mountpoint, *done.left).ok())
+      done.left = FindInEarlierSpools(geteuid(), mountpoint);
   absl::Status delivered =
       done.left ? CheckDelivered(done.mountpoint, *done.left) : absl::OkStatus();
   if (!output.json) {

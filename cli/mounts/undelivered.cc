@@ -94,6 +94,9 @@ Undelivered FindInEarlierSpools(uid_t owner, const std::string& mountpoint) {
       continue;
     Undelivered left = ReadIfPresent(owner, std::filesystem::read_symlink(entry->path(), ignored));
     left.cause = "an earlier mount had another spool";
+    if (IsSpoolOfUnmountedDaemon(entry->path()))
+      left.doubt = StrCat("the daemon of an earlier mount still uses ", left.directory,
+                          "; stop the programs that have its files open");
     if (!CheckDelivered(mountpoint, left).ok()) return left;
   }
   return {};

@@ -40,6 +40,7 @@ std::string EncodeExtent(const Extent& extent) {
 }
 
 Extent DecodeExtent(std::string_view bytes) {
+  bytes = bytes.substr(0, kExtentBytes);  // the journal overwrites the file, and never shortens it
   if (bytes.size() != kExtentBytes || GetNumber<uint32_t>(bytes, 0) != Crc32c(bytes.substr(4)))
     return {};
   return {GetNumber<uint32_t>(bytes, 4), GetNumber<uint32_t>(bytes, 8),

@@ -11,6 +11,10 @@ namespace appendfs {
 // string for a user without a home directory.
 std::string DefaultSpoolDirectory(std::string_view mountpoint);
 
+// Returns true if a daemon is using the spool, but has no mount in this namespace. It may be
+// exiting, or serving the files that were open at a lazy unmount.
+bool IsSpoolOfUnmountedDaemon(const std::string& directory);
+
 // Returns the path of the symbolic link to a mount's spool. A daemon that is killed or has
 // undelivered records leaves it behind, so that `appendfs umount` can still look for them.
 std::string SpoolLinkOf(uid_t owner, std::string_view mountpoint);

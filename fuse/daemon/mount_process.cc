@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <glog/logging.h>
 #include <sched.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
@@ -123,26 +122,13 @@ absl::Status PrepareSpoolDirectory(const MountOptions& options) {
   return suitable;
 }
 
-bool IsSpoolOfAMount(const std::string& spool) {
-  std::error_code ignored;
-  for (const MountEntry& mount : ReadMountTable().value_or(std::vector<MountEntry>()))
-    if (std::filesystem::equivalent(SpoolLinkOf(mount.owner, mount.mountpoint), spool, ignored))
-      return true;
-  return false;
-}
-
 // umount(8) returns before the daemon has released its spool, which can take the mount's timeout
 // during an outage. The client library reports a spool that stays locked.
 void AwaitUnmountedDaemon(const MountOptions& options) {
-  const UniqueFd lock(
-      open((options.spool + "/lock").c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-  const auto is_locked = [&lock] {
-    return flock(lock.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-  };
-  if (lock.get() < 0 || !is_locked() || IsSpoolOfAMount(options.spool)) return;
+  if (!IsSpoolOfUnmountedDaemon(options.spool)) return;
   LOG(WARNING) << "waiting for the previous mount to release the spool " << options.spool;
   const auto end = std::chrono::steady_clock::now() + options.timeout + kExitAllowance;
-  while (is_locked() && std::chrono::steady_clock::now() < end)
+  while (IsSpoolOfUnmountedDaemon(options.spool) && std::chrono::steady_clock::now() < end)
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
 }
 

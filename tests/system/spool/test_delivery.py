@@ -12,8 +12,10 @@ from typing import Any
 import pytest
 
 from cluster import PATIENCE, Cluster, mounts_below
+from explore.program import Program
 from mounts.keeper_load import daemon_of, kill_mount
 from operations.scrape import get
+from rotation.logs import APPEND
 from spool.offline_host import OfflineHost
 from tools import run, wait_until
 
@@ -194,6 +196,32 @@ def test_wait_covers_the_spool_of_an_earlier_mount(
     assert cluster.cli("cat", "/web/log").stdout == LINES
 
 
+def test_last_bind_mount_covers_the_spool_of_an_earlier_mount(
+    cluster: Cluster, make_host: MakeHost, tmp_path: Path
+) -> None:
+    use_up_quota(cluster)
+    host, bound = make_host("web"), tmp_path / "bound"
+    append(host.point / "web" / "log")
+    host.crash()
+    assert host.try_mount(f"spool={host.spool}2,connect_timeout=60s") == ""
+    bound.mkdir()
+    run("mount", "--bind", host.point, bound)
+    run("umount", host.point)
+    host.point = bound
+    code, said = umount(host)
+    assert (code, said["delivered"], said["spooled_bytes"]) == (UNAVAILABLE, False, len(LINES))
+
+
+def test_wait_covers_a_lazily_unmounted_daemon(make_host: MakeHost) -> None:
+    host = make_host("web")
+    with Program(host.point, 0) as service:
+        service.call("write", service.call("open", "log", APPEND), b"half a line")
+        run("umount", "-l", host.point)
+        assert host.try_mount(f"spool={host.spool}2,connect_timeout=60s") == ""
+        assert umount(host, *WAIT)[0] == IN_DOUBT
+    wait_until(lambda: host.cluster.cli("cat", "/log").stdout == "half a line")
+
+
 @pytest.mark.parametrize("damage", ["overwritten", "truncated", "removed"])
 def test_damage_at_the_end_of_the_journal_is_reported(
     cluster: Cluster, make_host: MakeHost, damage: str
@@ -202,6 +230,8 @@ def test_damage_at_the_end_of_the_journal_is_reported(
     with cluster.servers_paused():
         append(host.point / "log")
         host.crash()
+    with open(host.spool / "extent", "ab") as extent:
+        extent.write(b"garbage" if damage == "truncated" else b"")
     segment = max(host.spool.glob("journal-*"))
     if damage == "removed":
         segment.unlink()
