@@ -38,10 +38,10 @@ void PrintOrphanedObjects(const v1::ListUnknownResponse& unknown, std::ostream& 
   else
     out << "the archive may have orphaned objects (" << EscapeControls(objects.error()) << ")";
   out << ". They may be the only copy of cold data, which --save-to does not save and "
-         "--forget-unknown deletes. To save a directory, run this on a master:\n"
+         "--forget-unknown deletes. To save a directory, run this on a master (after several "
+         "restores, also with the time of each earlier one):\n"
       << "  appendfs-master --archive FILE --at " << IsoTime(unknown.restore().restored_ns())
-      << " --extract DIRECTORY --to TARGET\n"
-      << "after several restores, repeat that with the time of each earlier restore\n";
+      << " --extract DIRECTORY --to TARGET\n";
 }
 
 }  // namespace
