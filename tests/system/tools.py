@@ -130,7 +130,8 @@ class Acks:
 
     def __init__(self, path):
         self.sequences, self.times, self.errors = [], [], []
-        for line in Path(path).read_text(encoding="ascii").splitlines():
+        # A local file can show the first part of a running write that crosses a page.
+        for line in Path(path).read_text(encoding="ascii").split("\n")[:-1]:
             fields = line.split()
             if len(fields) > 2:
                 self.errors.append((int(fields[0]), float(fields[1]), int(fields[3])))
