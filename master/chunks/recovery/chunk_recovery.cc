@@ -365,6 +365,12 @@ void ChunkRecovery::CopyToQuorum(Duration now) {
   actions_.push_back(std::move(pick));
 }
 
+bool ChunkRecovery::lacks_copy_target() const {
+  const auto up = std::count_if(replicas_.begin(), replicas_.end(),
+                                [](const Replica& replica) { return replica.up; });
+  return state_ == State::kCopying && static_cast<size_t>(up) < kWriteQuorum;
+}
+
 void ChunkRecovery::OnTarget(ServerId server, Duration now) {
   if (state_ != State::kCopying || !target_requested_) return;
   target_requested_ = false;

@@ -201,6 +201,8 @@ class ChunkRecovery {
   bool ended() const { return state_ == State::kEnded; }
   // Returns true while waiting for servers that do not respond. An operator may then force a seal.
   bool stuck() const { return state_ == State::kWaiting || state_ == State::kFencing; }
+  // Returns true if the length is agreed, but no second server is up to hold a copy.
+  bool lacks_copy_target() const;
   bool forced() const { return forced_; }
   // Returns true if waiting for the members cannot help, because too many have lost their data.
   bool lacks_data() const;

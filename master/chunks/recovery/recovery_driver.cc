@@ -60,7 +60,8 @@ RecoveryDriver::RecoveryDriver(ClusterState& cluster,
                           CLUSTER_LOCKED { WithRecovery(handle, action); }) {}
 
 bool RecoveryDriver::Running::IsStuck(Duration now) const {
-  return recovery.lacks_data() || (recovery.stuck() && now - since >= kStuckAfter);
+  const bool lacks_servers = recovery.stuck() || recovery.lacks_copy_target();
+  return recovery.lacks_data() || (lacks_servers && now - since >= kStuckAfter);
 }
 
 const ChunkRecovery* RecoveryDriver::Find(ChunkHandle handle) const {

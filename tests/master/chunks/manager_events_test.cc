@@ -54,6 +54,21 @@ TEST_F(ManagerEventsTest, Repair_EmitsEventWhenDone) {
   EXPECT_EQ(events_.Count("recovery-stuck"), 0);
 }
 
+TEST_F(ManagerEventsTest, RecoveryWithoutAServerForItsCopy_IsStuck) {
+  StartCluster(3);
+  fleet_.Kill(0);
+  time_.RunFor(seconds(60));
+  const auto chunk = OpenTail(MakeFile("a"));
+  ASSERT_TRUE(chunk.ok()) << chunk.status();
+  WriteAll(*chunk, "abc");
+  fleet_.Kill(1);
+  time_.RunFor(seconds(60));
+  EXPECT_EQ(Status().stuck_recoveries(), 1u);
+  fleet_.Start(0);
+  time_.RunFor(seconds(60));
+  EXPECT_EQ(Status().stuck_recoveries(), 0u);
+}
+
 TEST_F(ManagerEventsTest, StuckRecovery_IsReportedOnce) {
   StartCluster(3);
   const auto chunk = OpenTail(MakeFile("a"));

@@ -23,7 +23,10 @@ ROTATED = re.compile(r"/web/app\.log\.\d{8}T\d{6}Z")
 def test_stuck_recovery_and_the_quarantine(site: Site) -> None:
     show, dry_run, seal = section("Stuck chunk recovery").script.replace(
         "/the/log", "/web/app.log").splitlines()
+    # Both must fail at once, or the log continues in a new chunk that needs no force-seal.
+    site.on(MASTERS, STOP)
     site.on(["s1", "s2"], STOP_SERVER)
+    site.on(MASTERS, START_SOON)
     wait_until(lambda: site.ask("admin status")["stuck_recoveries"], PATIENCE)
     site.await_output(show, "s3")
     site.await_output(dry_run, "--yes-lose-data")
