@@ -332,6 +332,11 @@ std::optional<pid_t> FileHandle::RemainderObserver() const {
   return held.bytes.empty() ? std::nullopt : held.observer;
 }
 
+bool FileHandle::HasRemainder() const {
+  absl::MutexLock lock(&state_->mutex);
+  return !state_->core.remainder().bytes.empty();
+}
+
 void FileHandle::QueueRemainder(std::optional<uint64_t> owner) {
   if (access_ == WriteAccess::kNone) return;
   absl::MutexLock order(&order_);

@@ -71,6 +71,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void QueueRemainder(std::optional<uint64_t> owner = std::nullopt);
   // Returns the thread whose process must see the bytes that are held back, if there is one.
   std::optional<pid_t> RemainderObserver() const;
+  bool HasRemainder() const;
 
   // Reports the failure of a record that an earlier daemon had accepted through this handle.
   void OnLost(const absl::Status& why);

@@ -67,7 +67,10 @@ absl::Status SetSize(MountState& state, InodeId inode, uint64_t size, FileHandle
                                                       state.inodes.AddHandle(inode, file));
   absl::Status set = temporary->SetSize(size);
   state.inodes.RemoveHandle(inode);
-  return set;
+  if (!set.ok() || state.offline == nullptr) return set;
+  // After a rotation that the host has missed in an outage, the name means the successor.
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, file->Stat());
+  return status.rotated ? MakeError(v1::NOT_PERMITTED, "the file has been rotated") : set;
 }
 
 // Returns the file that a change of the node's attributes applies to, and checks the change if the
@@ -105,9 +108,9 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
       const InodeId inode,
       ChooseFileToChange(request, node, change, !truncates || handle == nullptr));
   if (truncates) {
-    QueueRemaindersBeforeTruncation(request, node);
-    APPENDFS_RETURN_IF_ERROR(
-        SetSize(state, node, static_cast<uint64_t>(requested.st_size), handle));
+    const auto size = static_cast<uint64_t>(requested.st_size);
+    APPENDFS_RETURN_IF_ERROR(QueueRemaindersBeforeTruncation(request, node, size));
+    APPENDFS_RETURN_IF_ERROR(SetSize(state, node, size, handle));
     // A truncate updates the mtime even if the size is unchanged.
     if (!change.mtime_ns) change.mtime_now = true;
   }

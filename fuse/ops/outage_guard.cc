@@ -17,12 +17,12 @@ absl::Status NotOwnerError(const KnownNode& real) {
   return MakeError(v1::NOT_PERMITTED, StrCat("inode=", real.inode, " belongs to uid ", real.uid));
 }
 
-// Implements OfflineAccess::Caller::holds_log. If the mount cannot tell, it keeps the writer's
-// order.
+// Implements OfflineAccess::Caller::holds_log. The descriptors of a caller in another PID namespace
+// are unknown, so only its user counts.
 bool HoldsLog(fuse_req_t request, InodeId node) {
   MountState& state = StateOf(request);
   const fuse_ctx& caller = *fuse_req_ctx(request);
-  if (caller.uid == 0 || caller.pid == 0 || state.inherited == nullptr) return true;
+  if (caller.uid == 0 || state.inherited == nullptr) return true;
   const InodeId log = state.LogOf(node);
   std::set<InodeId> files;
   for (const std::shared_ptr<FileHandle>& handle : state.files.All()) {
@@ -30,6 +30,7 @@ bool HoldsLog(fuse_req_t request, InodeId node) {
     if (handle->opener_uid().value_or(caller.uid) == caller.uid) return true;
     files.insert({handle->inode(), state.offline->RealInodeOr(handle->inode())});
   }
+  if (caller.pid == 0) return false;
   // A service manager opens the log as root. A thread in a writable open holds no exec lock.
   return std::ranges::any_of(files, [&](InodeId file) {
     return HasWritableDescriptor(caller.pid, state.inherited->device(), file.value());

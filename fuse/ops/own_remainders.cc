@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -48,10 +49,24 @@ std::vector<std::shared_ptr<FileHandle>> FindAppendOnlyHandles(MountState& state
 void QueueRemaindersOfCaller(fuse_req_t request,
                              const std::vector<std::shared_ptr<FileHandle>>& handles) {
   const pid_t process = handles.empty() ? 0 : ProcessOf(fuse_req_ctx(request)->pid);
-  if (process == 0) return;
+  // All callers outside the mount's PID namespace count as one process: a line that ends early is
+  // better than one that a successful sync has not stored.
   for (const std::shared_ptr<FileHandle>& handle : handles)
-    if (handle->opener() == process || ProcessOf(handle->last_writer()) == process)
+    if (process == 0 ? handle->last_writer() == 0
+                     : handle->opener() == process || ProcessOf(handle->last_writer()) == process)
       handle->QueueRemainder();
+}
+
+// A file with a held line is not empty, whichever process has written it.
+absl::Status CheckNoLineIsHeld(fuse_req_t request, fuse_ino_t kernel_id) {
+  MountState& state = StateOf(request);
+  const InodeId node = state.inodes.ToId(kernel_id);
+  if (IsSealedNode(node)) return absl::OkStatus();
+  const auto append_only = FindAppendOnlyHandles(state, state.LogOf(node));
+  if (FindRemainders(request, kernel_id).empty() &&
+      std::ranges::none_of(append_only, &FileHandle::HasRemainder))
+    return absl::OkStatus();
+  return MakeError(v1::NOT_PERMITTED, "only appending is allowed");
 }
 
 }  // namespace
@@ -76,8 +91,7 @@ void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node) {
 }
 
 absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags) {
-  if ((flags & O_TRUNC) != 0 && !FindRemainders(request, node).empty())
-    return MakeError(v1::NOT_PERMITTED, "only appending is allowed");
+  if ((flags & O_TRUNC) != 0) APPENDFS_RETURN_IF_ERROR(CheckNoLineIsHeld(request, node));
   // `touch` opens with O_NONBLOCK and writes nothing.
   if ((flags & O_ACCMODE) != O_RDONLY && (flags & (O_APPEND | O_NONBLOCK)) == 0)
     for (const std::shared_ptr<FileHandle>& handle : FindRemainders(request, node))
@@ -91,10 +105,12 @@ void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node, const FileHa
     QueueRemaindersOfCaller(request, FindAppendOnlyHandles(StateOf(request), synced.file().log()));
 }
 
-void QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node) {
+absl::Status QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node, uint64_t size) {
   MountState& state = StateOf(request);
+  if (size == 0) return CheckNoLineIsHeld(request, state.inodes.ToNode(node));
   if (!IsSealedNode(node))
     QueueRemaindersOfCaller(request, FindAppendOnlyHandles(state, state.LogOf(node)));
+  return absl::OkStatus();
 }
 
 void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,

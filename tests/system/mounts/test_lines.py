@@ -14,6 +14,7 @@ import pytest
 from cluster import STAGE, Cluster, environment
 from here import Here
 from mounts.keeper_load import APPEND, kill_daemon, opened
+from mounts.pid_namespace import mounted_in_pid_namespace
 from tools import bash, fails_with, run, wait_until
 
 
@@ -78,6 +79,23 @@ def test_truncation_by_name_counts_the_unfinished_line(here: Here) -> None:
         with fails_with(errno.EPERM):
             os.truncate(here.m / "log", 4)
     assert (here.m2 / "log").read_bytes() == b"one\ntwo"
+
+
+@pytest.mark.parametrize("command", [": > log", "truncate -s 0 log"])
+def test_file_with_an_unfinished_line_cannot_be_emptied(here: Here, command: str) -> None:
+    with opened(here.m / "log", APPEND) as log:
+        os.write(log, b"unfinished")
+        assert "not permitted" in bash(command, cwd=here.m, check=False).stderr
+        assert (here.m2 / "log").read_bytes() == b""
+    assert (here.m2 / "log").read_bytes() == b"unfinished"
+
+
+def test_second_fsync_works_outside_the_pid_namespace(here: Here, tmp_path: Path) -> None:
+    with mounted_in_pid_namespace(here, tmp_path, "lines") as point:
+        with opened(point / "log", APPEND) as log, opened(point / "log", os.O_RDONLY) as second:
+            os.write(log, b"unfinished")
+            os.fsync(second)
+            assert (here.m2 / "log").read_bytes() == b"unfinished"
 
 
 def test_data_without_newlines_keeps_its_bytes(here: Here) -> None:

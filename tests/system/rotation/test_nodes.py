@@ -5,6 +5,7 @@ import errno
 import fcntl
 import mmap
 import os
+import signal
 import stat
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from cluster import Cluster
 from here import Here
 from mounts.inotify_watcher import Watcher
 from mounts.test_keeper import is_locked
+from mounts.pid_namespace import mounted_in_pid_namespace
 from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
 from spool.offline_host import OfflineHost
 from tools import fails_with, run, wait_until
@@ -297,6 +299,33 @@ def test_open_log_gives_other_users_no_rights_in_an_outage(here: Here, host: Off
     assert [path.read_bytes() for path in host.spool.glob("refused/*")] == [b"denied\n"]
 
 
+def test_open_log_gives_no_rights_outside_the_pid_namespace(here: Here, tmp_path: Path) -> None:
+    spool = tmp_path / "spool"
+    with contextlib.ExitStack() as stack:
+        point = stack.enter_context(
+            mounted_in_pid_namespace(here, tmp_path, f"logger,spool={spool},timeout=1h"))
+        directory = stack.enter_context(opened(point, os.O_PATH))
+        held = stack.enter_context(opened(point / "app.log"))
+        os.fchmod(held, 0o666)
+        write_synced(held, b"old\n")
+        await_contents(here, b"old\n")
+
+        def is_offline() -> bool:
+            os.statvfs(point)
+            return "offline" in here.cluster.json("mount-stats", point)["spool"]["trouble"]
+
+        with contextlib.ExitStack() as pauses:
+            with here.cluster.servers_paused():
+                wait_until(is_offline)
+                assert service_may(f"echo denied >>/dev/fd/{directory}/app.log", directory)
+                for pid in run("pgrep", "-f", f"spool={spool},").stdout.split():
+                    os.kill(int(pid), signal.SIGSTOP)
+                    pauses.callback(os.kill, int(pid), signal.SIGCONT)
+            (here.m2 / "app.log").chmod(0o644)
+        wait_until(lambda: [path.read_bytes() for path in spool.glob("refused/*")] == [b"denied\n"])
+    await_contents(here, b"old\n")
+
+
 @pytest.mark.parametrize("flags", [os.O_WRONLY | os.O_CREAT, APPEND])
 def test_rotated_size_is_no_place_to_overwrite_or_truncate(
     here: Here, log: Path, flags: int
@@ -318,19 +347,23 @@ def test_rotated_size_is_no_place_to_overwrite_or_truncate(
     await_contents(here, b"head\n", b"body\nlast\n")
 
 
-def test_truncation_in_an_outage_finds_the_rotation(here: Here, host: OfflineHost) -> None:
+@pytest.mark.parametrize("file", ["1", "'app.log'"], ids=["descriptor", "name"])
+def test_truncation_in_an_outage_finds_the_rotation(
+    here: Here, host: OfflineHost, file: str
+) -> None:
     with opened(host.point / "app.log") as writer, contextlib.ExitStack() as stack:
         write_synced(writer, b"head\n")
         cut(here, b"head\n")
         with outage(host):
-            write_synced(writer, b"body\n")
-            program = "import os; os.write(2, b'!'); os.ftruncate(1, 5)"
+            write_synced(writer, b"body, more\n")
+            program = f"import os; os.write(2, b'!'); os.truncate({file}, 5)"
             child = stack.enter_context(subprocess.Popen(
-                [sys.executable, "-c", program], stdout=writer, stderr=subprocess.PIPE))
+                [sys.executable, "-Ic", program], stdout=writer, stderr=subprocess.PIPE,
+                cwd=host.point))
             assert child.stderr is not None and child.stderr.read(1) == b"!"
         child.communicate()
         assert child.returncode == 1
-    await_contents(here, b"head\n", b"body\n")
+    await_contents(here, b"head\n", b"body, more\n")
 
 
 def test_host_learns_that_its_open_log_was_replaced(here: Here, host: OfflineHost) -> None:
