@@ -184,8 +184,8 @@ Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directo
                state_.kernel_names->UseOf(entry.first, InodeId()) != KernelNames::Use::kInUse));
     });
   // A removal may also precede the watch, so it is not reported for a name that is in use again.
-  if ((directory.watch.mask & IN_DELETE) != 0)
-    for (const auto& removed : ListRemovedSince(inode, directory.watch.since_ns))
+  if (const uint32_t mask = directory.watch.mask; (mask & (IN_DELETE | IN_MOVED_FROM)) != 0)
+    for (const auto& removed : ListRemovedSince(inode, directory.watch.since_ns, mask))
       if (!now.contains(removed.first)) then.insert(removed);
   for (const auto& [file, watched] : files_) {
     if (watched.name.directory != inode) continue;
@@ -200,7 +200,12 @@ Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directo
   return then;
 }
 
-Listing DirectoryTracker::ListRemovedSince(InodeId inode, uint64_t since_ns) const {
+Listing DirectoryTracker::ListRemovedSince(InodeId inode, uint64_t since_ns, uint32_t mask) const {
+  // A rename takes the place of the new name's IN_CREATE, so the watcher must get its IN_MOVED_TO.
+  const bool takes_renames = (mask & IN_CREATE) == 0 || (mask & IN_MOVED_TO) != 0;
+  const auto is_reported = [takes_renames](v1::LostName::Kind kind) {
+    return kind == v1::LostName::REMOVED || (takes_renames && kind != v1::LostName::CLOSED);
+  };
   Listing removed;
   since_ns = std::max(since_ns, local_removals_since_ns_);
   const absl::StatusOr<FileStatus> status = state_.client.Stat(inode);
@@ -220,7 +225,7 @@ Listing DirectoryTracker::ListRemovedSince(InodeId inode, uint64_t since_ns) con
     const auto page = master->ListLostNames(request).value_or(v1::ListLostNamesResponse());
     for (const v1::LostName& lost : page.names())
       if (const EntryName name{inode, lost.name()};
-          lost.kind() == v1::LostName::REMOVED && !local.contains(absl::Hash<EntryName>()(name)))
+          is_reported(lost.kind()) && !local.contains(absl::Hash<EntryName>()(name)))
         removed[name] = {.inode = InodeId(lost.inode()), .type = v1::REGULAR};
     has_more = page.has_more();
     request.set_from_sequence(page.next_sequence());

@@ -98,6 +98,13 @@ def test_removal_before_the_watch_is_found_is_reported_once(here: Here) -> None:
         assert watcher.until("DELETE remote").count("DELETE own") == 1
 
 
+def test_rename_before_the_watch_is_found_is_reported(here: Here) -> None:
+    append(here.m / "old")
+    with here.cluster.mounted("inotify") as point, Watcher(point / here.m.name) as watcher:
+        (here.m / "old").rename(here.m / "new")
+        assert watcher.until("MOVED_TO new")[-2:] == ["MOVED_FROM old", "MOVED_TO new"]
+
+
 def test_directory_watch_reports_each_kind_of_change(here: Here, local: Path) -> None:
     (here.m / "sub").mkdir()
     with Watcher(local, local / "sub") as watcher:
