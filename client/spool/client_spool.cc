@@ -98,8 +98,8 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
   spool.limit_bytes = config.limit_bytes;
   APPENDFS_ASSIGN_OR_RETURN(
       self->spool_, Spool::Open(*self->disk_, clock, *self->thread_, config.directory, spool));
-  // Without its identity file, a journal cannot be sent under the session that deduplicates it.
-  if (self->identity_->is_new()) self->CountPossibleDuplicates(self->spool_->records_in_doubt());
+  if (self->identity_->has_lost_session())
+    self->CountPossibleDuplicates(self->spool_->records_in_doubt());
   self->session_ = std::make_unique<SpoolSession>(
       master, clock, *self->identity_, config.cluster_uuid, config.description,
       SpoolSession::Owner{config.owner.value(), LocationOfSpool(config.directory)});
@@ -281,6 +281,7 @@ void ClientSpool::Check() {
 
 void ClientSpool::CountPossibleDuplicates(uint64_t records) {
   spool_->NoteDuplicates(records);
+  identity_->OnDuplicatesReported();
   perhaps_twice_ += records;
 }
 

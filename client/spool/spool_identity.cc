@@ -72,8 +72,8 @@ absl::Status SpoolIdentity::BeginGeneration(uint64_t minute) {
 
 absl::Status SpoolIdentity::Load() {
   APPENDFS_ASSIGN_OR_RETURN(const bool exists, disk_.Exists(path_));
-  is_new_ = !exists;
-  if (is_new_) return absl::OkStatus();
+  has_lost_session_ = !exists;
+  if (!exists) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(std::string text, ReadWholeFile(disk_, path_));
   std::istringstream lines(text);
   std::string product, what, cluster, generation, client;
@@ -95,6 +95,8 @@ absl::Status SpoolIdentity::Load() {
     } else if (key == "reports") {
       lines >> id;
       lines >> reports_[ClientId(id)];
+    } else if (key == "lost") {
+      lines >> has_lost_session_;
     } else if (key == "earlier") {
       Earlier& earlier = sessions_.earlier.emplace_back();
       lines >> earlier.through_generation >> id >> earlier.disputed;
@@ -125,6 +127,11 @@ void SpoolIdentity::CountReport() {
   if (!Overwrite(ToText()).ok()) --count;
 }
 
+void SpoolIdentity::OnDuplicatesReported() {
+  has_lost_session_ = false;
+  Save().IgnoreError();  // the next mount would only repeat the report
+}
+
 std::string SpoolIdentity::ToText() const {
   std::string text =
       StrCat("appendfs spool ", sessions_.earlier.empty() ? 1 : kIdentityVersion, "\ncluster ",
@@ -139,6 +146,7 @@ std::string SpoolIdentity::ToText() const {
                        std::ranges::count(sessions_.earlier, client, &Earlier::client) != 0))
       text += StrCat("\nreports ", client, " ", count);
   text += kExtentLine;
+  if (has_lost_session_) text += "\nlost 1";
   text.resize(std::max(text.size(), kIdentityBytes - 1), ' ');
   return text + '\n';
 }
@@ -155,7 +163,7 @@ absl::Status SpoolIdentity::Overwrite(std::string text) {
   APPENDFS_ASSIGN_OR_RETURN(const auto file, disk_.Open(path_, FileSystem::OpenMode::kReadWrite));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file->Size());
   // Files written by earlier releases have no padding.
-  if (size < kIdentityBytes) text.erase(text.rfind(kExtentLine), kExtentLine.size());
+  if (size < kIdentityBytes) text.erase(text.rfind(kExtentLine));
   if (text.find_last_not_of(" \n") >= size || size > kIdentityBytes)
     return MakeError(v1::NO_SPACE, StrCat("write ", path_, ": the disk is full"));
   text.resize(size, ' ');

@@ -24,6 +24,7 @@ namespace appendfs {
 //   earlier 4 12 0     batches up to generation 4 belong to client 12; 1 at the end: disputed
 //   reports 17 40      client 17 has reported 40 times; older releases ignore this line
 //   extent 1           the file `extent` is up to date; older releases drop this line
+//   lost 1             see has_lost_session; older releases drop this line
 //
 // The file is padded with spaces so that it can be overwritten in place when the disk is full.
 // Generations follow the wall clock in minutes, so a host that is rolled back to a snapshot does
@@ -55,8 +56,11 @@ class SpoolIdentity {
   // updating the journal's extent (journal_format.h).
   static bool MaintainsExtent(FileSystem& disk, const std::string& directory);
 
-  // Returns true if Take has found no identity file.
-  bool is_new() const { return is_new_; }
+  // Returns true from the loss of a session, or of this file, until the possible duplicates have
+  // been reported. The flag is saved with the next session, so a crash cannot skip the report.
+  bool has_lost_session() const { return has_lost_session_; }
+  void OnSessionLost() { has_lost_session_ = true; }
+  void OnDuplicatesReported();
   ClientId client() const { return sessions_.client; }
   const Sessions& sessions() const { return sessions_; }
   // Saves the change durably if it returns OK, and changes nothing otherwise.
@@ -87,7 +91,7 @@ class SpoolIdentity {
   const std::string path_;
   std::unique_ptr<FileSystem::Lock> lock_;
   std::string cluster_uuid_;
-  bool is_new_ = false;
+  bool has_lost_session_ = false;
   uint64_t generation_ = 0;
   Sessions sessions_;
   std::map<ClientId, uint64_t> reports_;

@@ -93,6 +93,7 @@ absl::StatusOr<bool> SpoolSession::CheckOwn(const v1::SpoolFill& fill, Duration 
   if (!HasReason(ReportFill(fill, deadline), v1::SESSION_EXPIRED)) return false;
   LOG(ERROR) << "the spool's session client=" << id()
              << " was ended by an operator: records that were in flight may be appended twice";
+  identity_.OnSessionLost();
   APPENDFS_RETURN_IF_ERROR(Acquire(/*previous_has_ended=*/true, deadline));
   return true;
 }
@@ -192,6 +193,7 @@ bool SpoolSession::CheckEarlier(SequenceRange held, Duration deadline) {
     if (gone && sessions.client) {
       LOG(ERROR) << "the spool's earlier session client=" << earlier.client
                  << " has ended: its batches are sent again and may be appended twice";
+      identity_.OnSessionLost();
       earlier.client = sessions.client;
       earlier.disputed = false;
       changed = ended = true;

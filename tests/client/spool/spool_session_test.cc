@@ -183,6 +183,16 @@ TEST_F(SpoolSessionTest, CopyOfASpoolThatAnOperatorEnded_SendsAgainAndSaysSo) {
   EXPECT_EQ(session_->SenderOf(old_batch_), session_->id());
 }
 
+TEST_F(SpoolSessionTest, CrashAfterALostSession_TheNextMountStillHasToReportIt) {
+  identity_->OnDuplicatesReported();
+  Mount("here");
+  EXPECT_FALSE(identity_->has_lost_session());
+  master_.owners.clear();
+  EXPECT_TRUE(Mount("here"));
+  EXPECT_FALSE(Mount("here"));
+  EXPECT_TRUE(identity_->has_lost_session());
+}
+
 TEST_F(SpoolSessionTest, MastersOpenNoSession_KeepsTheOldOneUntilTheyDo) {
   master_.opens = false;
   Mount("elsewhere");
