@@ -1,10 +1,8 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
 MATRIX_JOBS=(faults runbooks client packages upgrade mount systemd containers kubelet trixie arm64)
-# The oldest build of the previous release from which an upgrade is supported.
-UPGRADE_FROM=d087aa41
-# Release 0.3.0, the first whose mounts can have rotated logs open.
-MOUNT_UPGRADE_FROM=79dd7968
+# The previous release, 0.3.0.
+UPGRADE_FROM=79dd7968
 
 matrix_tests() {
   APPENDFS_MATRIX=1 pytest_system "matrix-$1" "tests/system/matrix/test_$1.py" ''
@@ -38,15 +36,20 @@ matrix_packages() {
   matrix_tests archive_runbook
 }
 
-package_both_releases() {
+# in_previous_release COMMAND...: runs `./dev COMMAND...` in a tree of that release.
+in_previous_release() {
   local previous=$BUILD-previous
   mkdir -p "$previous"
   git archive "$UPGRADE_FROM" | tar -x -C "$previous"
   (
     cd "$previous" || exit
     configure build -Dtests=false -Doptimization=0
-    ./dev deb --quick
+    ./dev "$@"
   )
+}
+
+package_both_releases() {
+  in_previous_release deb --quick
   verb_deb --quick
 }
 
@@ -57,13 +60,8 @@ matrix_upgrade() {
 }
 
 matrix_mount() {
-  local released=$PWD/$BUILD-released
-  if [ -z "${APPENDFS_RELEASED_STAGE:-}" ]; then
-    mkdir -p "$released"
-    git archive "$MOUNT_UPGRADE_FROM" | tar -x -C "$released"
-    (cd "$released" && ./dev build cluster)
-  fi
-  export APPENDFS_RELEASED_STAGE=${APPENDFS_RELEASED_STAGE:-$released/build/stage}
+  [ -n "${APPENDFS_RELEASED_STAGE:-}" ] || in_previous_release build cluster
+  export APPENDFS_RELEASED_STAGE=${APPENDFS_RELEASED_STAGE:-$PWD/$BUILD-previous/build/stage}
   matrix_tests mount_upgrade
   matrix_tests rolling_upgrade
 }
