@@ -21,9 +21,7 @@ std::string_view DescribeFollowEvent(FollowEvent event) {
              "follow the name across rotations";
     case FollowEvent::kUnreadable: return "permission denied; waiting for a readable file";
     case FollowEvent::kRewound: return kRewoundMessage;
-    case FollowEvent::kOutdated:
-      return "the cursor is older than the masters' record of renames and removals; a log that was "
-             "both created and renamed or removed since then may be skipped";
+    case FollowEvent::kOutdated: return kOutdatedMessage;
   }
   return "";
 }

@@ -47,6 +47,7 @@ absl::StatusOr<appendfs_follower*> StartFollower(appendfs_client* client,
   };
   options.on_event = [&self = *follower](const std::string& log, FollowEvent event) {
     if (event == FollowEvent::kRewound) AddGap(self, log, kRewoundMessage);
+    if (event == FollowEvent::kOutdated) AddGap(self, log, kOutdatedMessage);
   };
   options.on_gap = [&self = *follower](const std::string& log, const LogGap& gap) {
     AddGap(self, log, DescribeGap(gap));

@@ -41,11 +41,15 @@ enum class FollowEvent {
   kUnreadable,  // `check_access` refused a file or a directory
   kSkipped,     // follows FollowOptions::on_gap, unless the gap precedes the reader
   kRewound,     // a file no longer has the bytes that the cursor was saved after, and is read again
-  kOutdated,    // the master has forgotten renames and removals since the cursor was saved
+  kOutdated,    // the master has forgotten renames and removals that the follower has not seen
 };
 
 inline constexpr std::string_view kRewoundMessage =
     "has changed before the cursor's position, as after a restore; reading it again";
+inline constexpr std::string_view kOutdatedMessage =
+    "the last check or cursor is older than the masters' record of renames and removals; a log "
+    "that "
+    "was both created and renamed or removed since then may be skipped";
 
 // The options of a LogFollower. All functions are optional.
 struct FollowOptions {

@@ -118,6 +118,9 @@ absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
   feed.Resume({.lost_names = {{InodeId(), FirstLostSequence(times)}}});
   APPENDFS_RETURN_IF_ERROR(feed.BeginRound());
   if (!feed.is_supported()) return gaps;
+  if (times.since_ns < feed.complete_from_ns() && !targets.empty())
+    gaps.push_back({targets.front().path,
+                    {.until_ns = feed.complete_from_ns(), .cause = LogGap::Cause::kForgotten}});
 
   std::vector<FormerScope> scopes, symlinks;
   std::set<InodeId> visited;
@@ -138,8 +141,7 @@ absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
   GapCollector collector(names, times, std::move(current), includes);
   std::map<InodeId, std::vector<v1::LostName>> lost;  // the feed returns each name only once
   const auto fetch_lost = [&](InodeId directory) -> absl::Status {
-    // A range without a start would name every log that was ever removed.
-    if (times.since_ns != 0 && !lost.contains(directory)) {
+    if (!lost.contains(directory)) {
       APPENDFS_ASSIGN_OR_RETURN(lost[directory], feed.Poll(directory));
     }
     return absl::OkStatus();

@@ -55,6 +55,8 @@ class FormerScopeWalk {
   absl::Status Visit(Place place, Steps steps);
   absl::Status VisitEntries(const Place& place, Steps steps);
   absl::Status VisitLost(Place place, Steps steps, const v1::LostName& lost);
+  // Returns true if a lost directory may have names that the user may not see.
+  absl::StatusOr<bool> IsHidden(const v1::LostName& lost, FileStatus directory);
   // Continues below a directory, or at a symlink's `target`.
   absl::Status Descend(Place place, Steps steps, const DirectoryEntry& entry,
                        const std::string& target);
@@ -179,8 +181,8 @@ absl::Status FormerScopeWalk::VisitLost(Place place, Steps steps, const v1::Lost
     APPENDFS_RETURN_IF_ERROR(names_.Check(status, NameCache::Use::kSearch));
     if (steps.front().is_deep || (steps.size() > 1 && steps[1].is_glob))
       APPENDFS_RETURN_IF_ERROR(names_.Check(status, NameCache::Use::kRead));
-    APPENDFS_ASSIGN_OR_RETURN(const bool may_reach, names_.MayReach(status.inode));
-    if (!may_reach) {
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_hidden, IsHidden(lost, status));
+    if (is_hidden) {
       if (steps.front().is_shown) place.path += lost.name() + "/";
       if (steps.size() > 1) AddDenied(place);
       return absl::OkStatus();
@@ -189,6 +191,24 @@ absl::Status FormerScopeWalk::VisitLost(Place place, Steps steps, const v1::Lost
   }
   return Descend(std::move(place), steps, {lost.name(), status.inode, status.type},
                  lost.symlink_target());
+}
+
+absl::StatusOr<bool> FormerScopeWalk::IsHidden(const v1::LostName& lost, FileStatus directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool may_read, feed_.MayRead(directory.inode));
+  // A directory is empty when it is removed. Its atime is its creation time.
+  if (lost.kind() == v1::LostName::REMOVED)
+    return !may_read && directory.mtime_ns != directory.atime_ns &&
+           directory.mtime_ns >= feed_.previous_round_ns();
+  if (!may_read) return true;
+  const absl::Status exists = names_.VersionOf(directory.inode).status();
+  if (HasReason(exists, v1::NO_ENTRY)) {
+    // It may have become private between its move and its removal.
+    directory.mode &= 0700;
+    return !names_.Check(directory, NameCache::Use::kSearch).ok();
+  }
+  APPENDFS_RETURN_IF_ERROR(exists);
+  APPENDFS_ASSIGN_OR_RETURN(const bool may_reach, names_.MayReach(directory.inode));
+  return !may_reach;
 }
 
 absl::Status FormerScopeWalk::Descend(Place place, Steps steps, const DirectoryEntry& entry,

@@ -149,7 +149,7 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
     if (lost.kind() == v1::LostName::CLOSED || IsRotatedName(first, lost.name())) continue;
     const uint64_t after_ns = std::exchange(vacated_ns[lost.name()], lost.sequence() * 1000);
     // The lines of a removed copy are a gap in the log that it was made from.
-    const bool is_removed_log = times.since_ns != 0 && lost.name() == last.name() &&
+    const bool is_removed_log = times.is_set() && !IsCompressedName(last.name()) &&
                                 !IsCompressedName(lost.name()) && !HasRotationStamp(lost.name());
     if (is_removed_log || last.inode() != last.log_id() || lost.kind() == v1::LostName::MOVED ||
         last.kind() == v1::LostName::RENAMED || IsRotatedName(lost.name(), last.name()))
@@ -176,24 +176,28 @@ absl::StatusOr<std::optional<DirectoryEntry>> FindRenamedFile(NameCache& names, 
 
 // `last` is the former log's last lost name, or null.
 void AddFormerLog(const std::string& name, const LogFileFinder::Found& found,
-                  const v1::LostName* last, LogFiles& log) {
+                  const v1::LostName* last, const TimeRange& times, LogFiles& log) {
   if (found.files.empty()) return;
   const DirectoryEntry& newest = found.files.rbegin()->second;
   const FileStatus& file = *newest.status;
   const bool has_new_name = !file.rotated && !IsRotatedName(name, newest.name);
-  for (const auto& [offset, entry] : found.files)
-    if (!has_new_name || (entry.status->rotated && WithoutRotationStamp(entry.name) == name))
-      log.files.push_back(entry);
+  uint64_t end = 0, end_ns = 0;
+  for (const auto& [offset, entry] : found.files) {
+    if (has_new_name && !(entry.status->rotated && WithoutRotationStamp(entry.name) == name))
+      continue;
+    log.files.push_back(entry);
+    end = offset + entry.status->size;
+    end_ns = entry.status->mtime_ns;
+  }
   log.late.insert(log.late.end(), found.late.begin(), found.late.end());
-  if (!file.rotated) return;
+  if (!file.rotated && !(has_new_name && last != nullptr && times.is_set())) return;
 
-  const uint64_t end = file.log_offset + file.size;
-  const bool is_known = last != nullptr && last->kind() != v1::LostName::RENAMED;
+  const bool is_known = last != nullptr && (has_new_name || last->kind() != v1::LostName::RENAMED);
   const LogGap gap{.log = LogOf(file),
                    .begin = end,
                    .end = is_known ? last->log_end() : end,
                    .may_be_longer = !is_known || last->may_be_longer(),
-                   .after_ns = file.mtime_ns,
+                   .after_ns = end_ns,
                    .until_ns = is_known ? last->appended_ns() : 0};
   if (gap.begin < gap.end || gap.may_be_longer) log.lost_ends.push_back(gap);
 }
@@ -237,22 +241,22 @@ absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId dir
   for (size_t i = 0; i < logs.size(); ++i) {
     for (const InodeId log : own[i].former_logs) {
       const v1::LostName* const last = last_lost(log);
-      const bool has_no_files = former[next].files.empty() && last != nullptr;
-      if (has_no_files && last->kind() != v1::LostName::RENAMED) {
-        // A range without a start would name every file that logrotate has ever removed.
-        if (times.since_ns != 0 && (last->log_end() > 0 || last->may_be_longer()))
-          logs[i].lost_ends.push_back(
-              {.log = log,
-               .end = last->log_end(),
-               .may_be_longer = last->may_be_longer(),
-               .after_ns = std::min(lost.logs[queries[i].name][log], last->appended_ns()),
-               .until_ns = last->appended_ns()});
-      } else if (has_no_files) {
+      auto& files = former[next].files;
+      if (files.empty() && last != nullptr && last->kind() == v1::LostName::RENAMED) {
         APPENDFS_ASSIGN_OR_RETURN(const auto file,
                                   FindRenamedFile(names, directory, queries[i].name, log));
-        if (file) former[next].files[0] = *file;
+        if (file) files[0] = *file;
       }
-      AddFormerLog(queries[i].name, former[next++], last, logs[i]);
+      // Without a time range, a log begins with its oldest file.
+      if (files.empty() && last != nullptr && times.is_set() &&
+          (last->log_end() > 0 || last->may_be_longer()))
+        logs[i].lost_ends.push_back(
+            {.log = log,
+             .end = last->log_end(),
+             .may_be_longer = last->may_be_longer(),
+             .after_ns = std::min(lost.logs[queries[i].name][log], last->appended_ns()),
+             .until_ns = last->appended_ns()});
+      AddFormerLog(queries[i].name, former[next++], last, times, logs[i]);
     }
     for (auto& [offset, file] : own[i].files) logs[i].files.push_back(std::move(file));
     logs[i].late.insert(logs[i].late.end(), own[i].late.begin(), own[i].late.end());
@@ -303,10 +307,15 @@ std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times) {
 std::string DescribeGap(const LogGap& gap) {
   if (gap.cause == LogGap::Cause::kDeniedTarget)
     return "lines may be missing: permission denied for a former target of a symlink, or for a "
-           "directory that was moved";
+           "directory that was moved or removed";
   const auto format = [](uint64_t time_ns) {
     return FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", SecondOfTime(time_ns));
   };
+  if (gap.cause == LogGap::Cause::kForgotten)
+    return StrCat(
+        "the time range begins before the masters' record of renames and removals; a log "
+        "that was renamed or removed before ",
+        format(gap.until_ns), " may be skipped");
   std::string times;
   if (gap.after_ns != 0) times += StrCat(" from ", format(gap.after_ns));
   if (gap.until_ns != 0) times += StrCat(" until ", format(gap.until_ns));

@@ -42,6 +42,7 @@ struct LogGap {
     kLostFile,
     kFormerPath,    // the log exists, but a directory or symlink on its path has changed
     kDeniedTarget,  // likewise, but the user may not follow it, so the log and bytes are unknown
+    kForgotten,     // the master does not know which logs have lost a name before `until_ns`
   } cause = Cause::kLostFile;
 };
 
@@ -59,6 +60,7 @@ struct LogFiles {
 //
 // A former log has had the query's name, until it was removed or logrotate renamed it. One that was
 // renamed otherwise goes by its new name, and adds only the rotated files that have kept the old.
+// In a time range, its other files are a gap.
 absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId directory,
                                                    const std::vector<LogQuery>& queries,
                                                    const TimeRange& times = {});

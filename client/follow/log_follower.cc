@@ -95,10 +95,11 @@ absl::Status LogFollower::UpdateNames() {
   const Duration began = clock_.Monotonic();
   context_.names_are_due = false;
   may_have_changes_ = true;
-  absl::StatusOr<bool> needs_names = logs_.Update();
+  const auto lag = names_current_at_ ? std::optional(began - *names_current_at_) : std::nullopt;
+  absl::StatusOr<bool> needs_names = logs_.Update(lag);
   if (needs_names.value_or(false) && watcher_->CatchUp().ok()) {
     ApplyChanges(watcher_->AwaitChanges(Duration::zero()));
-    needs_names = logs_.Update();
+    needs_names = logs_.Update(lag);
   }
   const Duration now = clock_.Monotonic();
   next_name_update_ = now + std::clamp((now - began) * kNameRestFactor, kMinNameRest, kMaxNameRest);
@@ -150,6 +151,7 @@ absl::Status LogFollower::Update(Duration wait, bool catches_up) {
   TrackOutage(status, clock_.Monotonic());
   APPENDFS_RETURN_IF_ERROR(status);
   failing_since_.reset();
+  if (!context_.names_are_due) names_current_at_ = began;
   if (const Duration now = clock_.Monotonic(); now >= next_idle_check_) CheckIdleLogs(now);
   return absl::OkStatus();
 }

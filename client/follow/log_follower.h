@@ -77,6 +77,7 @@ class LogFollower {
   Duration next_name_update_{}, next_idle_check_{}, next_probe_{}, next_backlog_poll_{};
   std::optional<Duration> failing_since_;  // restarts when the caller gets the error
   std::optional<Duration> outage_since_;
+  std::optional<Duration> names_current_at_;  // when no change of a name was last waiting
   bool is_outage_reported_ = false;
 };
 

@@ -519,7 +519,7 @@ absl::Status LogSet::ClaimStamped(const Round& round) {
 
 // --- one round -----------------------------------------------------------------
 
-absl::StatusOr<bool> LogSet::Update() {
+absl::StatusOr<bool> LogSet::Update(std::optional<Duration> lag) {
   const bool follows_names = context_.options.follows_names;
   if (follows_names) APPENDFS_RETURN_IF_ERROR(feed_.BeginRound());
   context_.closes_idle_files = feed_.is_supported();
@@ -550,7 +550,7 @@ absl::StatusOr<bool> LogSet::Update() {
   APPENDFS_ASSIGN_OR_RETURN(const bool needs_names,
                             follows_names ? finder_.FindMissingFiles() : false);
   if (is_starting_ && context_.options.history) APPENDFS_RETURN_IF_ERROR(ReportFormerGaps());
-  if (feed_.is_cursor_outdated()) context_.Notify(targets_.front().path, FollowEvent::kOutdated);
+  if (feed_.IsOutdated(lag)) context_.Notify(targets_.front().path, FollowEvent::kOutdated);
   EndRound(round);
   return needs_names;
 }

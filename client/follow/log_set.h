@@ -33,7 +33,8 @@ class LogSet {
 
   // Finds the new logs and files. Returns true if it should be called again once the names are
   // current. A call that fails misses nothing.
-  absl::StatusOr<bool> Update();
+  // `lag` is as in LostNameFeed::IsOutdated.
+  absl::StatusOr<bool> Update(std::optional<Duration> lag);
   void Retire(FollowedLog& log) { finder_.Retire(log); }
   // See LogFollower::AddRenamed.
   absl::Status AddRenamed(const std::string& path, InodeId directory, const FileStatus& file);

@@ -16,7 +16,6 @@ void LostNameFeed::Resume(const FollowCursor& cursor) {
   is_first_start_ = false;
   for (const auto& [directory, next] : cursor.lost_names)
     (directory ? directories_[directory].next : previous_round_) = next;
-  resumed_at_ = previous_round_;
 }
 
 void LostNameFeed::Save(FollowCursor& cursor) const {
@@ -50,7 +49,6 @@ void LostNameFeed::EndRound(const std::set<InodeId>& in_use) {
   }
   last_names_.clear();
   previous_round_ = round_;
-  resumed_at_ = 0;
   is_first_start_ = false;
 }
 
@@ -81,6 +79,16 @@ absl::StatusOr<LostNameFeed::Directory*> LostNameFeed::Fetch(InodeId inode) {
   directory.components.insert(directory.components.end(), added.components().begin(),
                               added.components().end());
   return &directory;
+}
+
+bool LostNameFeed::IsOutdated(std::optional<Duration> lag) const {
+  if (previous_round_ == 0 || previous_round_ >= complete_from_) return false;
+  return !lag || *lag >= std::chrono::microseconds(round_ - complete_from_);
+}
+
+absl::StatusOr<bool> LostNameFeed::MayRead(InodeId directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const Directory* const fetched, Fetch(directory));
+  return fetched->next != 0;
 }
 
 bool LostNameFeed::IsComplete(InodeId directory) const {

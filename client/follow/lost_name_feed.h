@@ -8,6 +8,7 @@
 
 #include "client/follow/follow_cursor.h"
 #include "client/follow/name_cache.h"
+#include "common/clock.h"
 #include "proto/master.pb.h"
 
 namespace appendfs {
@@ -28,9 +29,15 @@ class LostNameFeed {
 
   // Returns false with a master of release 0.3.0.
   bool is_supported() const { return round_ != 0; }
-  // Returns true during the first round after Resume, if the master no longer has all the names
-  // since then. Later rounds cannot tell: an idle follower misses nothing, but falls behind too.
-  bool is_cursor_outdated() const { return resumed_at_ != 0 && resumed_at_ < complete_from_; }
+  // Returns true if the master may have forgotten names that the follower has not seen. An idle
+  // follower runs no rounds and misses nothing, so only `lag` counts: the time since the follower
+  // last knew that none of its directories had changed. It is nullopt for a cursor.
+  bool IsOutdated(std::optional<Duration> lag) const;
+  // The times from which the master has all names, and from which this round reads them.
+  uint64_t complete_from_ns() const { return complete_from_ * 1000; }
+  uint64_t previous_round_ns() const { return previous_round_ * 1000; }
+  // Returns false if the master refuses the names, as it does outside a guest's directory.
+  absl::StatusOr<bool> MayRead(InodeId directory);
   // Returns what is new in the directory. Sends a request only if the directory has changed.
   absl::StatusOr<std::vector<v1::LostName>> Poll(InodeId directory);
   // Likewise for directories and symlinks, but returns them again until the round ends.
@@ -54,7 +61,7 @@ class LostNameFeed {
   std::map<InodeId, Directory> directories_;
   std::map<InodeId, std::map<InodeId, v1::LostName>> last_names_;  // FindLast's, for one round
   uint64_t previous_round_ = 0, round_ = 0;  // the next sequence at the beginning of each
-  uint64_t resumed_at_ = 0, complete_from_ = 0;
+  uint64_t complete_from_ = 0;
   bool is_first_start_ = true;
 };
 

@@ -62,7 +62,8 @@ absl::Status TakeOverReaderTables(KeyValueTransaction& tables, uint64_t incarnat
   if (!was_maintained || state.restored_ns() != restored_ns) {
     // Cursors may hold sequences that a restore has undone. No leader uses one per microsecond.
     state.set_next_sequence(std::max(state.next_sequence() + 1, now_ns / 1000));
-    state.set_complete_from(state.next_sequence());
+    // No name was lost before a cluster's first leader.
+    state.set_complete_from(incarnation == 1 ? 0 : state.next_sequence());
   }
   state.set_incarnation(incarnation);
   state.set_restored_ns(restored_ns);

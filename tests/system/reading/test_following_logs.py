@@ -54,12 +54,15 @@ class Logs:
     def rotated(self, name: str = "app.log") -> list[Path]:
         return sorted(self.here.m.glob(f"{name}.*Z"))
 
-    def remove_at_rest(self, name: str) -> None:
+    def await_rest(self, name: str) -> None:
         def is_at_rest() -> bool:
             chunks = self.here.cluster.admin_file(self.path(name))["chunks"]
             return all(chunk["state"] in ("parked", "sealed") for chunk in chunks)
 
         wait_until(is_at_rest)
+
+    def remove_at_rest(self, name: str) -> None:
+        self.await_rest(name)
         self.cli("rm", self.path(name))
 
     def resume(self, *names: str) -> tuple[str, list[tuple[int, int]], bool]:
@@ -281,6 +284,22 @@ def test_time_range_names_a_removed_log_that_was_never_rotated(logs: Logs) -> No
     assert read_since(logs, "*.log", "a*") == ("1\n", [(0, 5)])
     logs.write("app.log", "2\n")
     assert read_since(logs, "app.log") == ("2\n", [(0, 5)])
+    until = logs.cli("cat", "--until", next_second(), logs.path("app.log"))
+    assert (until.stdout, gaps_in(until.stderr)) == ("2\n", [(0, 5)])
+
+
+@pytest.mark.parametrize("rotated", [[], ["1\n"]])
+def test_time_range_names_a_log_that_was_renamed_by_hand(logs: Logs, rotated: list[str]) -> None:
+    logs.write("app.log", *rotated, "kept\n")
+    logs.await_rest("app.log")
+    logs.cli("mv", logs.path("app.log"), logs.path("incident"))
+    logs.write("app.log", "2\n")
+    first = "".join(rotated)
+    expected = (f"{first}2\n", [(len(first), len(first) + 5)])
+    assert read_since(logs, "app.log") == expected
+    assert read_since(logs, "incident", "app.log") == (f"{first}kept\n2\n", [])
+    logs.remove_at_rest("incident")
+    assert read_since(logs, "app.log") == expected
 
 
 def test_time_range_has_no_gap_for_a_log_that_it_finds_elsewhere(logs: Logs) -> None:
@@ -363,7 +382,46 @@ def test_former_target_in_a_closed_directory_is_reported(logs: Logs, tmp_path: P
         assert "permission denied for a former target" in tail.errors.read_text()
 
 
-def test_cursor_from_before_the_lost_names_gets_one_warning(
+def test_gap_names_no_file_of_a_directory_that_became_private(logs: Logs, tmp_path: Path) -> None:
+    logs.here.m.chmod(0o755)
+    logs.write("a.log", "1\n")
+    (logs.here.m / "job").mkdir(0o755)
+    (logs.here.m / "job").rename(logs.here.m / "closed").chmod(0o700)
+    logs.write("closed/secret.log", "2\n")
+    logs.cli("rm", "-r", logs.path("closed"))
+    arguments = ("-qF", "--since", "1h", logs.path("**"))
+    with Tail(tmp_path).running(logs.here, *arguments, user=1234) as tail:
+        tail.await_output("1\n")
+        assert "job: lines may be missing" in tail.errors.read_text()
+        assert "secret" not in tail.errors.read_text()
+
+
+def test_guest_is_told_of_a_directory_that_has_left(
+    make_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    own = make_cluster(mounts=0, closed=True)
+    own.cli("mkdir", "/web")
+    own.cli("append", "/web/a.log", input="1\n")
+    invite = ["admin", "invite", "mount", "--name", "g", "--directory", "/web", "--rights", "read"]
+    own.join(own.cli(*invite).stdout, "g")
+
+    def missing(*command: str | Path) -> list[str]:
+        variables = environment(APPENDFS_MASTER=own.master, **own.identity("g"))
+        errors = run(APPENDFS, *command, "/**/*.log", env=variables, check=False).stderr
+        return sorted(re.findall(r"/(\w+): lines may be missing", errors))
+
+    resume = ("tail", "--cursor", tmp_path / "cursor")
+    assert missing(*resume) == []
+    own.cli("mkdir", "/web/empty", "/web/moved", "/web/removed")
+    for job in ("moved", "removed"):
+        own.cli("append", f"/web/{job}/a.log", input="2\n")
+    own.cli("mv", "/web/moved", "/outside")
+    own.cli("rm", "-r", "/web/empty", "/web/removed")
+    assert missing(*resume) == missing("cat", "--since", "1h") == ["moved", "removed"]
+    assert missing(*resume) == []
+
+
+def test_readers_from_before_the_lost_names_get_one_warning(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
     """A restore voids them, as do a leader of release 0.3.0 and 100,000 removals."""
@@ -372,10 +430,20 @@ def test_cursor_from_before_the_lost_names_gets_one_warning(
     resume = ("tail", "--cursor", tmp_path / "cursor", "/*.log")
     own.cli(*resume)
     own.cli("admin", "backup", tmp_path / "backup")
-    master("--data-dir", lose_the_disk(own, tmp_path / "lost"), "--restore", tmp_path / "backup")
-    own.restart("master")
+    assert own.cli("cat", "--since", "1h", "/a.log").stderr == ""
+    tail = Tail(tmp_path)
+    with open(tail.errors, "wb") as errors, daemon(
+        APPENDFS, "tail", "-F", "/b*.log", "--master", own.master, stderr=errors, env=environment()
+    ):
+        tail.await_warning("waiting for it to appear")
+        data = lose_the_disk(own, tmp_path / "lost")
+        master("--data-dir", data, "--restore", tmp_path / "backup")
+        own.restart("master")
+        tail.await_warning("is older than the masters' record")
     wait_until(lambda: own.cli("ls", "/"), PATIENCE)
     assert ["cursor is older" in own.cli(*resume).stderr for _ in range(2)] == [True, False]
+    assert "before the masters' record" in own.cli("cat", "--since", "1h", "/a.log").stderr
+    assert own.cli("cat", "--since", next_second(), "/a.log").stderr == ""
 
 
 def test_grep_follows_a_file_that_was_renamed_before_its_start(logs: Logs, tmp_path: Path) -> None:

@@ -47,6 +47,12 @@ class Query:
     def matches(self, name: str) -> bool:
         return bool(name) and any(fnmatchcase(name, pattern) for pattern in self.patterns)
 
+    def misses_renamed(self, file: File) -> bool:
+        """Whether the range must report the file, because it has been renamed by hand."""
+        name = file.name_at(self.step)
+        return (self.has_range and bool(name) and not self.matches(name)
+                and not name.startswith(file.log.names[0]))
+
 
 @dataclass
 class Answer:
@@ -75,9 +81,11 @@ def select_files(model: Model, query: Query, step: int) -> tuple[set[File], set[
             gone = itertools.takewhile(lambda file: not file.name_at(step), files)
             required.difference_update(gone)
         return required, named | own | earlier
-    # A range with a start must also name the logs that were removed under a matching name.
+    # A range must also name the logs that were removed or renamed under a matching name.
+    required |= {file for file in earlier
+                 if file.rotated_step is None and query.misses_renamed(file)}
     removed = {file for file in model.files
-               if query.since and file.lost_step is not None and file.lost_step <= step
+               if file.lost_step is not None and file.lost_step <= step
                and file.rotated_step is None and not file.is_compressed
                and query.matches(file.name)}
     logs = {file.log for file in removed}
@@ -186,9 +194,10 @@ class Verdict:
         log, query = files[0].log, self._query
         lines = [line for line in log.lines if line.end > begin and line.begin < (end or math.inf)]
         lost = {line.file for line in lines}
+        renamed = {file for file in files if all(map(query.misses_renamed, (file, files[-1])))}
         if end is None:
             lost.add(files[-1])
-            if not files[-1].was_growing or begin > log.size:
+            if not (files[-1].was_growing or renamed) or begin > log.size:
                 return False
         elif not lines or lines[-1].end != end:
             return False
@@ -198,7 +207,7 @@ class Verdict:
             lines = [line for line in lines if line not in self._copies]
             if not lines and end is not None:
                 return False
-        if any(file.lost_step is None for file in lost) or self._printed.keys() & lines:
+        if any(file.lost_step is None for file in lost - renamed) or self._printed.keys() & lines:
             return False
         # The times of a lost file are known only from its rotation and from the lines before it.
         before = [line.time for line in log.lines if line.end <= begin]
@@ -207,7 +216,7 @@ class Verdict:
                 and not any(file.is_lost_after(query.step) for file in lost)):
             return False
         self._reported.update(lines)
-        self._reported_files.update(lost)
+        self._reported_files.update(lost - renamed)
         return True
 
     def _check_paths(self) -> Iterator[str]:
