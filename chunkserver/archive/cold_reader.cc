@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "chunkserver/engine/chunk_reader.h"
+#include "common/rate_limited_log.h"
 #include "common/s3/signer.h"
 #include "common/str_cat.h"
 
@@ -142,7 +143,7 @@ absl::StatusOr<ColdReader::Reply> ColdReader::Run(const Request& request,
   cache_.Erase(request.handle);
   if (chunk.ok()) ReportFailedRead(request.handle);
   const std::string what = StrCat("chunk=", request.handle, " cannot be read from the archive");
-  LOG_EVERY_T(WARNING, 5) << what << ": " << reply.status().message();
+  APPENDFS_LOG_EVERY(WARNING, 5) << what << ": " << reply.status().message();
   // The bucket's reasons would mislead the client, and its address is not for guests.
   return MakeError(v1::INPUT_OUTPUT, request.guest_file
                                          ? what

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "common/rate_limited_log.h"
 #include "common/security/certificate_authority.h"
 #include "common/str_cat.h"
 
@@ -188,8 +189,8 @@ void IdentityManager::PollIdentityFile() {
   }
   credentials_->SetReloadError(status);
   if (!status.ok()) {
-    LOG_EVERY_T(WARNING, 60) << "cannot reload the identity file, keeping the current identity: "
-                             << status.message();
+    APPENDFS_LOG_EVERY(WARNING, 60)
+        << "cannot reload the identity file, keeping the current identity: " << status.message();
   }
   Background().PostAfter(kFilePollInterval, [this] { PollIdentityFile(); });
 }

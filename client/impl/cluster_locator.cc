@@ -6,6 +6,7 @@
 
 #include "client/rpc/load_credentials.h"
 #include "common/link/address_probe.h"
+#include "common/rate_limited_log.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -64,8 +65,8 @@ void ClusterLocator::SaveMasters() {
                    identity_.credentials()->identity() != nullptr};
   if (now == saved_) return;
   if (const absl::Status written = now.Save(*spool_); !written.ok()) {
-    LOG_EVERY_T(WARNING, 600) << "cannot save the masters for the next mount: "
-                              << written.message();
+    APPENDFS_LOG_EVERY(WARNING, 600)
+        << "cannot save the masters for the next mount: " << written.message();
     return;
   }
   saved_ = std::move(now);

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/rate_limited_log.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
 
@@ -261,9 +262,9 @@ void ReplicaReader::OnReply(const std::shared_ptr<PieceRead>& read, size_t index
     // So is an outdated location, after a chunk was moved, made cold or recalled.
     if (!HasReason(error, v1::GRANT_OUTDATED) && !HasReason(error, v1::UNKNOWN_CHUNK) &&
         !is_closing_ && !WasCancelled(server, attempt.sent, error)) {
-      LOG_EVERY_T(WARNING, 5) << "read failed, trying elsewhere: chunk=" << handle
-                              << " server=" << server << " offset=" << piece.offset << ": "
-                              << error.message();
+      APPENDFS_LOG_EVERY(WARNING, 5)
+          << "read failed, trying elsewhere: chunk=" << handle << " server=" << server
+          << " offset=" << piece.offset << ": " << error.message();
     }
     if (!replaced) TryNextReplica(read);
     return;

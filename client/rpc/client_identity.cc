@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/rpc/load_credentials.h"
+#include "common/rate_limited_log.h"
 #include "common/security/tls_errors.h"
 #include "common/str_cat.h"
 
@@ -180,7 +181,7 @@ void ClientIdentity::OnRefused(const absl::Status& why) {
     absl::MutexLock lock(&mutex_);
     if (!renewed_) return;
   }
-  LOG_EVERY_T(WARNING, 60) << "the cluster refuses this client: " << why.message();
+  APPENDFS_LOG_EVERY(WARNING, 60) << "the cluster refuses this client: " << why.message();
   ScheduleCheck("");
 }
 

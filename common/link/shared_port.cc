@@ -28,6 +28,7 @@
 #include "common/link/io_threads.h"
 #include "common/link/tcp_link.h"
 #include "common/os/listen_sockets.h"
+#include "common/rate_limited_log.h"
 #include "common/security/access.h"
 #include "common/security/credentials.h"
 #include "common/security/tls_client_hello.h"
@@ -320,8 +321,9 @@ class TcpSharedPort final : public SharedPort,
       if (hello.result == ClientHelloCheck::Result::kOffersTls13)
         return PassToOtherProtocol(*connection, /*is_tls=*/true);
       if (hello.result == ClientHelloCheck::Result::kRefused) {
-        LOG_EVERY_T(WARNING, 1) << "refused a connection from " << PeerAddress(connection->socket)
-                                << ": the client does not offer TLS 1.3";
+        APPENDFS_LOG_EVERY(WARNING, 1)
+            << "refused a connection from " << PeerAddress(connection->socket)
+            << ": the client does not offer TLS 1.3";
         return connection->SendAndClose(hello.alert);
       }
     }
@@ -366,8 +368,9 @@ class TcpSharedPort final : public SharedPort,
               status.ok() ? self->Authorize(kind, tls->peer().get()) : status;
           if (denied.ok()) return self->Admit(kind, *connection, tls);
           if (HasReason(denied, v1::ACCESS_DENIED)) {
-            LOG_EVERY_T(WARNING, 1) << "refused a connection from "
-                                    << PeerAddress(connection->socket) << ": " << denied.message();
+            APPENDFS_LOG_EVERY(WARNING, 1)
+                << "refused a connection from " << PeerAddress(connection->socket) << ": "
+                << denied.message();
             self->AuditRefusal(*connection, tls->peer().get(), denied);
           }
           if (status.ok())

@@ -18,6 +18,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/time/time.h"
 #include "common/os/unique_fd.h"
+#include "common/rate_limited_log.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -140,7 +141,7 @@ void CredentialProcess::Refresh(const BucketConfig& config,
   if (keys.ok() && keys->expires_ns <= now_ns)
     keys = CommandError("prints keys that have expired: check it, and this machine's clock");
   if (!keys.ok()) {
-    LOG_EVERY_T(WARNING, 60) << keys.status().message();
+    APPENDFS_LOG_EVERY(WARNING, 60) << keys.status().message();
   }
 
   absl::MutexLock lock(&mutex_);

@@ -5,6 +5,7 @@
 #include <csignal>
 #include <thread>
 
+#include "common/rate_limited_log.h"
 #include "common/str_cat.h"
 #include "csi/node/kernel_mounts.h"
 
@@ -51,7 +52,7 @@ absl::StatusOr<UniqueFd> MountSupervisor::LockRequestDirectory() const {
 void MountSupervisor::StartRequested() {
   const absl::StatusOr<std::vector<std::string>> keys = files_.List(request_directory_);
   if (!keys.ok()) {
-    LOG_EVERY_T(ERROR, 60) << keys.status().message();
+    APPENDFS_LOG_EVERY(ERROR, 60) << keys.status().message();
     return;
   }
   std::erase_if(retry_at_, [&](const auto& retry) { return retry.second <= clock_.Monotonic(); });

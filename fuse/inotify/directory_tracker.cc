@@ -10,6 +10,7 @@
 
 #include "absl/hash/hash.h"
 #include "client/log_queries.h"
+#include "common/rate_limited_log.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -144,7 +145,7 @@ std::optional<Listing> DirectoryTracker::ListIfChanged(InodeId inode, Directory&
     return Listing();
   }
   if (HasReason(listing.status(), v1::TOO_LARGE)) {
-    LOG_EVERY_T(WARNING, 3600) << listing.status().message();
+    APPENDFS_LOG_EVERY(WARNING, 3600) << listing.status().message();
     directory = {.watch = directory.watch, .next_listing = end + kLargeDirectoryRetry};
     directory.watch.since_ns = state_.clock.WallNanos();
     has_update_ = true;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/rate_limited_log.h"
 #include "common/util/backoff.h"
 #include "fuse/kernel/attributes.h"
 
@@ -61,7 +62,8 @@ void LogLostEvent(const Event& event, int error) {
       error == EROFS   ? "the mount was remounted read-only; unmount it and mount it again"
       : error == EXDEV ? "the mount is no longer the topmost one at its mount point"
                        : std::strerror(error);
-  LOG_EVERY_T(WARNING, 60) << "no inotify event for inode=" << event.status.inode << ": " << cause;
+  APPENDFS_LOG_EVERY(WARNING, 60) << "no inotify event for inode=" << event.status.inode << ": "
+                                  << cause;
 }
 
 }  // namespace
@@ -99,8 +101,8 @@ void EventSender::Post(Event event) {
   absl::MutexLock lock(&mutex_);
   if (!queue_.Add(std::move(event))) {
     if (created) state_.creation_gate->OnAnnounced(created);
-    LOG_EVERY_T(WARNING, 60) << "dropping inotify events: " << EventQueue::kMaxEvents
-                             << " are waiting for the kernel";
+    APPENDFS_LOG_EVERY(WARNING, 60)
+        << "dropping inotify events: " << EventQueue::kMaxEvents << " are waiting for the kernel";
   }
   changed_.Signal();
 }

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "absl/container/flat_hash_set.h"
+#include "common/rate_limited_log.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -133,8 +134,9 @@ Client& GrowthPoller::PollingClient() {
   absl::MutexLock lock(&mutex_);
   if (connected.ok()) return *(client_ = *std::move(connected));
   if (!stop_.fired()) {
-    LOG_EVERY_T(WARNING, 60) << "cannot open the session that polls for inotify events, so the "
-                             << "mount's own is used: " << connected.status().message();
+    APPENDFS_LOG_EVERY(WARNING, 60)
+        << "cannot open the session that polls for inotify events, so the "
+        << "mount's own is used: " << connected.status().message();
   }
   next_connect_ = state_.clock.Monotonic() + kReconnectInterval;
   return state_.client;

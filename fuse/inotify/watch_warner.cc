@@ -8,6 +8,7 @@
 #include <fstream>
 #include <thread>
 
+#include "common/rate_limited_log.h"
 #include "common/str_cat.h"
 #include "fuse/inotify/watch_scanner.h"
 
@@ -21,9 +22,10 @@ constexpr int kWarnerPauseFactor = 500;
 void LogUnservedWatcher(pid_t pid, const std::string& mountpoint) {
   std::string command;
   std::getline(std::ifstream(StrCat("/proc/", pid, "/comm")), command);
-  LOG_EVERY_T(WARNING, 3600) << command << " (pid " << pid << ") watches " << mountpoint
-                             << " with inotify, and misses rotations and the changes of other "
-                                "hosts; mount again as root with -o inotify, or let it poll";
+  APPENDFS_LOG_EVERY(WARNING, 3600)
+      << command << " (pid " << pid << ") watches " << mountpoint
+      << " with inotify, and misses rotations and the changes of other "
+         "hosts; mount again as root with -o inotify, or let it poll";
 }
 
 }  // namespace

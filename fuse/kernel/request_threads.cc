@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "absl/time/time.h"
+#include "common/rate_limited_log.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -91,8 +92,8 @@ bool RequestThreads::Start(std::unique_ptr<RequestSlot>& first) {
     worker.thread = std::thread([this, &worker] { Work(worker); });
     return true;
   } catch (const std::system_error& none) {
-    LOG_EVERY_T(WARNING, 5) << "cannot start another thread, so FUSE requests are waiting: "
-                            << none.what();
+    APPENDFS_LOG_EVERY(WARNING, 5)
+        << "cannot start another thread, so FUSE requests are waiting: " << none.what();
     first = std::move(worker.first);
     workers_.pop_back();
     SetActive(active_ - 1);

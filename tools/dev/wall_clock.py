@@ -25,6 +25,10 @@ def main() -> int:
                 if says := READS_IT.search(line.split("//")[0]):
                     found += 1
                     print(f"{path}:{number}: {says[0]} goes by the wall clock")
+                if "LOG_EVERY_T(" in line:
+                    found += 1
+                    print(f"{path}:{number}: LOG_EVERY_T is mute after a boot: "
+                          "use common/rate_limited_log.h")
     return 1 if found else 0
 
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/rate_limited_log.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -48,7 +49,7 @@ void LostWriteDetector::OnTick(Duration now) {
                    [this](const absl::StatusOr<v1::MetaResult>& result) CLUSTER_LOCKED {
                      is_logging_ = false;
                      if (result.ok()) return;
-                     LOG_EVERY_T(WARNING, 60)
+                     APPENDFS_LOG_EVERY(WARNING, 60)
                          << "cannot log the positions of disks: " << result.status().message();
                    });
 }

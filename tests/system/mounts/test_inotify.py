@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -252,8 +253,10 @@ def test_logger_without_the_privileges_mounts_and_warns_of_a_watcher(
     here: Here, tmp_path: Path
 ) -> None:
     cluster, program = here.cluster, tmp_path / "confined"
+    # The warning has a rate limit, which must not mute a host that has just booted.
     program.write_text(
-        f'#!/bin/sh\nexec setpriv --bounding-set -setgid {STAGE}/sbin/mount.appendfs "$@"\n'
+        f"#!/bin/sh\nexec unshare --time --monotonic=-{int(time.monotonic())} "
+        f'setpriv --bounding-set -setgid {STAGE}/sbin/mount.appendfs "$@"\n'
     )
     program.chmod(0o755)
     with logger_mount(cluster, "confined", here.name, program=program) as mount:

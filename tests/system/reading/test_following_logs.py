@@ -415,9 +415,9 @@ def test_guest_is_told_of_a_directory_that_has_left(
     own.cli("mkdir", "/web/empty", "/web/moved", "/web/removed")
     for job in ("moved", "removed"):
         own.cli("append", f"/web/{job}/a.log", input="2\n")
-    own.cli("mv", "/web/moved", "/outside")
-    own.cli("rm", "-r", "/web/empty", "/web/removed")
-    assert missing(*resume) == missing("cat", "--since", "1h") == ["moved", "removed"]
+    own.cli("mv", "/web/moved", "/web/old")
+    own.cli("rm", "-r", "/web/empty", "/web/old", "/web/removed")
+    assert missing(*resume) == missing("cat", "--since", "1h") == ["moved", "old", "removed"]
     assert missing(*resume) == []
 
 
