@@ -109,7 +109,7 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
       ChooseFileToChange(request, node, change, !truncates || handle == nullptr));
   if (truncates) {
     const auto size = static_cast<uint64_t>(requested.st_size);
-    APPENDFS_RETURN_IF_ERROR(QueueRemaindersBeforeTruncation(request, node, size));
+    APPENDFS_RETURN_IF_ERROR(QueueRemaindersBeforeTruncation(request, node, handle));
     APPENDFS_RETURN_IF_ERROR(SetSize(state, node, size, handle));
     // A truncate updates the mtime even if the size is unchanged.
     if (!change.mtime_ns) change.mtime_now = true;

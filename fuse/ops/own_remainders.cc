@@ -2,11 +2,11 @@
 
 #include <fcntl.h>
 
-#include <algorithm>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "client/spool/provisional_inode.h"
 #include "fuse/kernel/caller.h"
 
 namespace appendfs::fuse {
@@ -35,36 +35,38 @@ std::vector<std::shared_ptr<FileHandle>> FindOwnRemainders(fuse_req_t request, f
   return handles;
 }
 
-// Returns the other handles that may have a remainder, which LineHolders does not list.
-std::vector<std::shared_ptr<FileHandle>> FindAppendOnlyHandles(MountState& state, InodeId log) {
+// Like FindRemainders, but visits all handles. LineHolders lists none that is append-only, and does
+// not know the real log of one that has written during an outage.
+std::vector<std::shared_ptr<FileHandle>> FindAllRemainders(MountState& state, InodeId log) {
   std::vector<std::shared_ptr<FileHandle>> handles;
   if (!state.options.lines) return handles;
   state.files.ForEach([&](FileHandle& handle) {
-    if (handle.is_append_only() && handle.file().log() == log)
+    if (handle.access() != WriteAccess::kNone &&
+        (IsProvisional(handle.target()) || handle.file().log() == log))
       handles.push_back(handle.shared_from_this());
+  });
+  std::erase_if(handles, [&](const std::shared_ptr<FileHandle>& handle) {
+    return !handle->HasRemainder() || state.LogOf(*handle) != log;
   });
   return handles;
 }
 
+// A writer is unknown outside the mount's PID namespace, after its thread has exited, and after a
+// restart of the daemon.
 void QueueRemaindersOfCaller(fuse_req_t request,
-                             const std::vector<std::shared_ptr<FileHandle>>& handles) {
+                             const std::vector<std::shared_ptr<FileHandle>>& handles,
+                             bool includes_unknown_writers = false) {
   const pid_t process = handles.empty() ? 0 : ProcessOf(fuse_req_ctx(request)->pid);
-  // All callers outside the mount's PID namespace count as one process: a line that ends early is
-  // better than one that a successful sync has not stored.
-  for (const std::shared_ptr<FileHandle>& handle : handles)
-    if (process == 0 ? handle->last_writer() == 0
-                     : handle->opener() == process || ProcessOf(handle->last_writer()) == process)
-      handle->QueueRemainder();
+  for (const std::shared_ptr<FileHandle>& handle : handles) {
+    const pid_t writer = ProcessOf(handle->last_writer());
+    const bool is_own = process != 0 && (writer == process || handle->opener() == process);
+    if (is_own || (writer == 0 && includes_unknown_writers)) handle->QueueRemainder();
+  }
 }
 
-// A file with a held line is not empty, whichever process has written it.
-absl::Status CheckNoLineIsHeld(fuse_req_t request, fuse_ino_t kernel_id) {
-  MountState& state = StateOf(request);
-  const InodeId node = state.inodes.ToId(kernel_id);
-  if (IsSealedNode(node)) return absl::OkStatus();
-  const auto append_only = FindAppendOnlyHandles(state, state.LogOf(node));
-  if (FindRemainders(request, kernel_id).empty() &&
-      std::ranges::none_of(append_only, &FileHandle::HasRemainder))
+// A truncation cannot remove a held line, whichever process has written it.
+absl::Status CheckNoLineIsHeld(MountState& state, InodeId node) {
+  if (IsSealedNode(node) || FindAllRemainders(state, state.LogOf(node)).empty())
     return absl::OkStatus();
   return MakeError(v1::NOT_PERMITTED, "only appending is allowed");
 }
@@ -91,7 +93,9 @@ void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node) {
 }
 
 absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags) {
-  if ((flags & O_TRUNC) != 0) APPENDFS_RETURN_IF_ERROR(CheckNoLineIsHeld(request, node));
+  MountState& state = StateOf(request);
+  if ((flags & O_TRUNC) != 0)
+    APPENDFS_RETURN_IF_ERROR(CheckNoLineIsHeld(state, state.inodes.ToId(node)));
   // `touch` opens with O_NONBLOCK and writes nothing.
   if ((flags & O_ACCMODE) != O_RDONLY && (flags & (O_APPEND | O_NONBLOCK)) == 0)
     for (const std::shared_ptr<FileHandle>& handle : FindRemainders(request, node))
@@ -100,17 +104,20 @@ absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int 
 }
 
 void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node, const FileHandle& synced) {
-  QueueRemaindersOfCaller(request, FindRemainders(request, node));
-  if (!synced.is_append_only() && !IsSealedNode(synced.node()))
-    QueueRemaindersOfCaller(request, FindAppendOnlyHandles(StateOf(request), synced.file().log()));
+  if (synced.is_append_only() || IsSealedNode(synced.node()))
+    return QueueRemaindersOfCaller(request, FindRemainders(request, node));
+  MountState& state = StateOf(request);
+  // The sync of a read-only descriptor can only be meant for the lines of other descriptors.
+  QueueRemaindersOfCaller(request, FindAllRemainders(state, state.LogOf(synced)),
+                          /*includes_unknown_writers=*/synced.access() == WriteAccess::kNone);
 }
 
-absl::Status QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node, uint64_t size) {
+absl::Status QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node, FileHandle* handle) {
   MountState& state = StateOf(request);
-  if (size == 0) return CheckNoLineIsHeld(request, state.inodes.ToNode(node));
-  if (!IsSealedNode(node))
-    QueueRemaindersOfCaller(request, FindAppendOnlyHandles(state, state.LogOf(node)));
-  return absl::OkStatus();
+  if (IsSealedNode(node)) return absl::OkStatus();
+  if (handle != nullptr) handle->QueueRemainder();
+  QueueRemaindersOfCaller(request, FindAllRemainders(state, state.LogOf(node)));
+  return CheckNoLineIsHeld(state, node);
 }
 
 void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,

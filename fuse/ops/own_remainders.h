@@ -22,9 +22,9 @@ absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int 
 // that its process has opened or written last, unless both are O_WRONLY | O_APPEND and so
 // independent streams. Another program's sync must not tear them.
 void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node, const FileHandle& synced);
-// For a truncation, which must not succeed while its process holds bytes beyond the new size. One
-// to the size 0 fails like O_TRUNC.
-absl::Status QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node, uint64_t size);
+// For a truncation, which must count the caller's lines, and fails while another process holds one.
+// `handle` may be null.
+absl::Status QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node, FileHandle* handle);
 // For a write, which must not overtake what its process has written through another descriptor.
 void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,
                                 uint64_t owner);

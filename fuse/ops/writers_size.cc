@@ -32,9 +32,7 @@ WritersSize::Usage WritersSize::FindUsage() const {
   const auto is_held = [this](const FileLock& lock) { return state_.client.locks().HasAny(lock); };
   Usage usage;
   state_.files.ForEach([&](const FileHandle& handle) {
-    const InodeId target = handle.target();
-    const bool is_of_log =
-        (IsProvisional(target) ? state_.offline->LogOf(target) : handle.file().log()) == log;
+    const bool is_of_log = state_.LogOf(handle) == log;
     const bool is_own = &handle == seeker_.get() || (process != 0 && handle.opener() == process);
     usage.has_writer |= is_of_log && handle.is_append_only();
     usage.is_writer |= is_of_log && handle.is_append_only() && is_own;

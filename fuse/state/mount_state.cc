@@ -195,6 +195,10 @@ InodeId MountState::LogOf(InodeId node) const {
   return offline == nullptr ? node : offline->LogOf(node);
 }
 
+InodeId MountState::LogOf(const FileHandle& handle) const {
+  return IsProvisional(handle.target()) ? offline->LogOf(handle.target()) : handle.file().log();
+}
+
 bool MountState::IsOtherFile(InodeId node, InodeId other) const {
   node = InodeOfNode(node);
   return node != other &&

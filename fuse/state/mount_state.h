@@ -223,6 +223,7 @@ struct MountState {
   // Finds out whether the node has become a log node. Needs only the master. Blocks.
   absl::Status CheckForRotation(InodeId node);
   InodeId LogOf(InodeId node) const;
+  InodeId LogOf(const FileHandle& handle) const;
   // Returns true if the two ids stand for different files.
   bool IsOtherFile(InodeId node, InodeId other) const;
   // Returns the file whose size and bytes a handle of `node` shows. Blocks.

@@ -64,8 +64,10 @@ def test_event_stores_an_unfinished_line(here: Here, event: str) -> None:
         assert (here.m2 / "log").read_bytes() == b"unfinished"
 
 
-def test_worker_syncs_the_line_of_its_inherited_descriptor(here: Here) -> None:
-    worker = ("import os, sys; os.write(1, b'unfinished');"
+@pytest.mark.parametrize("write", ["t.run()", "t.start(); t.join()"], ids=["main", "exited-thread"])
+def test_worker_syncs_the_line_of_its_inherited_descriptor(here: Here, write: str) -> None:
+    worker = ("import os, sys, threading;"
+              f"t = threading.Thread(target=os.write, args=(1, b'unfinished')); {write};"
               "os.fsync(os.open(sys.argv[1], os.O_RDONLY));"
               "assert open(sys.argv[2]).read() == 'unfinished'")
     with opened(here.m / "log", APPEND) as log:
@@ -81,8 +83,8 @@ def test_truncation_by_name_counts_the_unfinished_line(here: Here) -> None:
     assert (here.m2 / "log").read_bytes() == b"one\ntwo"
 
 
-@pytest.mark.parametrize("command", [": > log", "truncate -s 0 log"])
-def test_file_with_an_unfinished_line_cannot_be_emptied(here: Here, command: str) -> None:
+@pytest.mark.parametrize("command", [": > log", "truncate -s 0 log", "truncate -s 2 log"])
+def test_file_with_an_unfinished_line_cannot_be_truncated(here: Here, command: str) -> None:
     with opened(here.m / "log", APPEND) as log:
         os.write(log, b"unfinished")
         assert "not permitted" in bash(command, cwd=here.m, check=False).stderr
@@ -94,6 +96,8 @@ def test_second_fsync_works_outside_the_pid_namespace(here: Here, tmp_path: Path
     with mounted_in_pid_namespace(here, tmp_path, "lines") as point:
         with opened(point / "log", APPEND) as log, opened(point / "log", os.O_RDONLY) as second:
             os.write(log, b"unfinished")
+            assert "not permitted" in bash("truncate -s 1 log", cwd=point, check=False).stderr
+            assert (here.m2 / "log").read_bytes() == b""
             os.fsync(second)
             assert (here.m2 / "log").read_bytes() == b"unfinished"
 

@@ -366,6 +366,21 @@ def test_truncation_in_an_outage_finds_the_rotation(
     await_contents(here, b"head\n", b"body, more\n")
 
 
+@pytest.mark.parametrize("flags", [APPEND, os.O_RDWR | os.O_APPEND | os.O_CREAT])
+def test_unfinished_line_of_a_log_from_an_outage_is_found(
+    here: Here, host: OfflineHost, flags: int
+) -> None:
+    log = host.point / "app.log"
+    with contextlib.ExitStack() as stack:
+        with outage(host):
+            os.write(stack.enter_context(opened(log, flags)), b"one\nheld")
+        await_contents(here, b"one\n")
+        wait_until(lambda: log.stat().st_ino == (here.m2 / "app.log").stat().st_ino)
+        assert "not permitted" in run("truncate", "-s4", log, check=False).stderr
+        os.fsync(stack.enter_context(opened(log, os.O_RDONLY)))
+        await_contents(here, b"one\nheld")
+
+
 def test_host_learns_that_its_open_log_was_replaced(here: Here, host: OfflineHost) -> None:
     with opened(host.point / "app.log") as held:
         write_synced(held, b"old\n")
