@@ -64,7 +64,8 @@ class LogGrouper {
   std::map<InodeId, Log> logs_;                     // by log id
   std::list<std::pair<SelectedFile, Log>> vacant_;  // each with a file that stands for its name
   std::set<std::pair<InodeId, std::string>> vacant_names_;  // several scopes may select one
-  std::set<InodeId> taken_;  // the files that a log of the result has
+  std::set<InodeId> taken_;         // the files that a log of the result has
+  std::set<InodeId> renamed_logs_;  // those of them that are whole logs, as logrotate leaves them
 };
 
 std::vector<SelectedLog> LogGrouper::Run(const std::vector<NameScope>& scopes) {
@@ -180,6 +181,7 @@ void LogGrouper::AddListed(Log& log, const SelectedFile& beside, const Directory
                                       .end = status.log_offset + status.size,
                                       .until_ns = status.ctime_ns});
     if (!taken_.insert(status.inode).second) return;
+    if (!status.log) renamed_logs_.insert(status.inode);
   } else if (status.log_offset > current.status.log_offset) {
     if (current.max_size) return;  // the follower reads it
   } else if (!MayOpen(status, Access::kRead, path).ok()) {
@@ -204,7 +206,8 @@ SelectedLog LogGrouper::Assemble(Log& log) {
       [&current](const SelectedFile& file) { return LogOf(file.status) != LogOf(current.status); });
   // A log that was moved or has a hard link may have been selected under that name.
   std::erase_if(log.lost_ends, [this](const LogGap& gap) {
-    return logs_.contains(gap.log) && logs_.at(gap.log).current != nullptr;
+    return (logs_.contains(gap.log) && logs_.at(gap.log).current != nullptr) ||
+           renamed_logs_.contains(gap.log);
   });
   if (options_.times.is_set()) WarnAboutGaps(result, current, log.lost_ends);
   std::erase_if(result.files, [&](const SelectedFile& file) {

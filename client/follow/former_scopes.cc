@@ -197,8 +197,8 @@ absl::StatusOr<bool> FormerScopeWalk::IsHidden(const v1::LostName& lost, FileSta
   APPENDFS_ASSIGN_OR_RETURN(const bool may_read, feed_.MayRead(directory.inode));
   // A directory is empty when it is removed. Its atime is its creation time.
   if (lost.kind() == v1::LostName::REMOVED)
-    return !may_read && directory.mtime_ns != directory.atime_ns &&
-           directory.mtime_ns >= feed_.previous_round_ns();
+    return !may_read && directory.ctime_ns != directory.atime_ns &&
+           directory.ctime_ns >= feed_.previous_round_ns();
   if (!may_read) return true;
   const absl::Status exists = names_.VersionOf(directory.inode).status();
   if (HasReason(exists, v1::NO_ENTRY)) {

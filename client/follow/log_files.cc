@@ -127,6 +127,13 @@ class LogFileFinder {
   std::map<std::string, std::set<InodeId>> logs_by_name_;
 };
 
+// Returns true for ".NAME.XXXXXX".
+bool IsRsyncTemporary(std::string_view name) {
+  constexpr size_t kSuffixBytes = 7;
+  return name.size() > kSuffixBytes && name.starts_with('.') &&
+         name.rfind('.') == name.size() - kSuffixBytes;
+}
+
 // The lost names of a directory from the start of a time range on.
 struct RecentlyLost {
   std::map<InodeId, v1::LostName> last;  // by log
@@ -147,7 +154,9 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
     // The files that pass through "app.log.1" are former logs of "app.log".
     const std::string& first = first_names.try_emplace(lost.log_id(), lost.name()).first->second;
     if (lost.kind() == v1::LostName::CLOSED || IsRotatedName(first, lost.name())) continue;
-    const uint64_t after_ns = std::exchange(vacated_ns[lost.name()], lost.sequence() * 1000);
+    if (lost.kind() == v1::LostName::RENAMED && IsRsyncTemporary(lost.name())) continue;
+    uint64_t after_ns = std::exchange(vacated_ns[lost.name()], lost.sequence() * 1000);
+    if (first != lost.name()) after_ns = 0;  // the log is older than this name
     // The lines of a removed copy are a gap in the log that it was made from.
     const bool is_removed_log = times.is_set() && !IsCompressedName(last.name()) &&
                                 !IsCompressedName(lost.name()) && !HasRotationStamp(lost.name());

@@ -302,6 +302,28 @@ def test_time_range_names_a_log_that_was_renamed_by_hand(logs: Logs, rotated: li
     assert read_since(logs, "app.log") == expected
 
 
+def test_time_range_names_a_log_that_is_older_than_its_name(logs: Logs) -> None:
+    logs.write("app.log", "1\n")
+    logs.write("new", "gone\n")
+    until = next_second()
+    logs.cli("mv", logs.path("app.log"), logs.path("app.log.1"))
+    logs.cli("mv", logs.path("new"), logs.path("app.log"))
+    logs.write("app.log", "late\n")
+    logs.remove_at_rest("app.log")
+    done = logs.cli("cat", "--until", until, logs.path("app.log"))
+    assert (done.stdout, gaps_in(done.stderr)) == ("1\n", [(0, 10)])
+
+
+def test_time_range_has_no_gap_for_a_temporary_name(logs: Logs) -> None:
+    run("rsync", __file__, logs.here.m / "copy.txt")
+    logs.write("new.log", "1\n")
+    (logs.here.m / "new.log").rename(logs.here.m / "app.log").rename(logs.here.m / "app.log.1")
+    logs.write("app.log", "2\n")
+    for paths in ([logs.path("*.log")], ["-r", "--exclude=*.txt", logs.here.name]):
+        done = logs.cli("grep", "-h", "--since", "1h", ".", *paths)
+        assert (sorted(done.stdout.split()), done.stderr) == (["1", "2"], "")
+
+
 def test_time_range_has_no_gap_for_a_log_that_it_finds_elsewhere(logs: Logs) -> None:
     logs.cli("mkdir", logs.path("done"))
     logs.write("job.log", "1\n")
