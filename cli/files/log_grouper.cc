@@ -66,6 +66,8 @@ class LogGrouper {
   std::set<std::pair<InodeId, std::string>> vacant_names_;  // several scopes may select one
   std::set<InodeId> taken_;         // the files that a log of the result has
   std::set<InodeId> renamed_logs_;  // those of them that are whole logs, as logrotate leaves them
+  // The beginning and end of each gap, because a log may have had several of the selected names.
+  std::set<std::pair<Position, uint64_t>> seen_gaps_;
 };
 
 std::vector<SelectedLog> LogGrouper::Run(const std::vector<NameScope>& scopes) {
@@ -224,7 +226,7 @@ void LogGrouper::WarnAboutGaps(const SelectedLog& log, const SelectedFile& curre
   for (const LogGap& gap : FindGaps(listed, options_.times)) {
     const std::optional<uint64_t> copied =
         options_.decodes ? copies_.CountCopied(gap, log, current, options_.times.since_ns) : 0;
-    if (!copied) continue;
+    if (!seen_gaps_.emplace(Position(gap.log, gap.begin), gap.end).second || !copied) continue;
     options_.warn(MakeError(v1::INPUT_OUTPUT,
                             StrCat(PrintableName(log.path), ": ", DescribeGap(gap),
                                    *copied == 0 ? ""

@@ -127,11 +127,12 @@ class LogFileFinder {
   std::map<std::string, std::set<InodeId>> logs_by_name_;
 };
 
-// Returns true for ".NAME.XXXXXX".
-bool IsRsyncTemporary(std::string_view name) {
+// Returns true for ".NAME.XXXXXX" if the directory has NAME.
+bool IsRsyncTemporary(NameCache& names, InodeId directory, const std::string& name) {
   constexpr size_t kSuffixBytes = 7;
-  return name.size() > kSuffixBytes && name.starts_with('.') &&
-         name.rfind('.') == name.size() - kSuffixBytes;
+  const size_t dot = name.rfind('.');
+  return name.starts_with('.') && dot > 1 && dot + kSuffixBytes == name.size() &&
+         names.Has(directory, name.substr(1, dot - 1)).value_or(false);
 }
 
 // The lost names of a directory from the start of a time range on.
@@ -147,16 +148,15 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
                             names.ListLostNames(directory, FirstLostSequence(times)));
   RecentlyLost recent;
   std::map<std::string, uint64_t> vacated_ns;
-  std::map<uint64_t, std::string> first_names;  // by log
+  std::map<uint64_t, std::string> base_names;  // by log: its latest name that is no rotation
   for (const v1::LostName& lost : all.names()) recent.last[InodeId(lost.log_id())] = lost;
   for (const v1::LostName& lost : all.names()) {
     const v1::LostName& last = recent.last.at(InodeId(lost.log_id()));
     // The files that pass through "app.log.1" are former logs of "app.log".
-    const std::string& first = first_names.try_emplace(lost.log_id(), lost.name()).first->second;
-    if (lost.kind() == v1::LostName::CLOSED || IsRotatedName(first, lost.name())) continue;
-    if (lost.kind() == v1::LostName::RENAMED && IsRsyncTemporary(lost.name())) continue;
+    std::string& base = base_names.try_emplace(lost.log_id(), lost.name()).first->second;
+    if (lost.kind() == v1::LostName::CLOSED || IsRotatedName(base, lost.name())) continue;
     uint64_t after_ns = std::exchange(vacated_ns[lost.name()], lost.sequence() * 1000);
-    if (first != lost.name()) after_ns = 0;  // the log is older than this name
+    if (std::exchange(base, lost.name()) != lost.name()) after_ns = 0;  // it is older than the name
     // The lines of a removed copy are a gap in the log that it was made from.
     const bool is_removed_log = times.is_set() && !IsCompressedName(last.name()) &&
                                 !IsCompressedName(lost.name()) && !HasRotationStamp(lost.name());
@@ -279,7 +279,7 @@ absl::StatusOr<std::set<std::string>> ListVacantNames(NameCache& names, InodeId 
   std::set<std::string> vacant;
   for (const auto& [name, logs] : lost.logs) {
     APPENDFS_ASSIGN_OR_RETURN(const bool exists, names.Has(directory, name));
-    if (!exists) vacant.insert(name);
+    if (!exists && !IsRsyncTemporary(names, directory, name)) vacant.insert(name);
   }
   return vacant;
 }

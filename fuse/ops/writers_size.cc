@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <chrono>
 
-#include "client/spool/provisional_inode.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
 #include "fuse/kernel/attributes.h"

@@ -324,6 +324,23 @@ def test_time_range_has_no_gap_for_a_temporary_name(logs: Logs) -> None:
         assert (sorted(done.stdout.split()), done.stderr) == (["1", "2"], "")
 
 
+def test_time_range_covers_a_log_whose_name_looks_temporary(logs: Logs) -> None:
+    logs.write(".app.stdout", "1\n")
+    logs.cli("mv", logs.path(".app.stdout"), logs.path(".app.stdout.1"))
+    assert read_since(logs, ".app.stdout") == ("1\n", [])
+    logs.write(".app.stdout", "2\n")
+    assert read_since(logs, ".app.stdout") == ("1\n2\n", [])
+
+
+def test_time_range_names_a_log_with_many_names_once(logs: Logs) -> None:
+    logs.write("new", "gone\n")
+    (logs.here.m / "new").rename(logs.here.m / "app.log").rename(logs.here.m / "app.log.1")
+    logs.remove_at_rest("app.log.1")
+    logs.write("app.log", "1\n")
+    errors = logs.cli("grep", "-r", "--since", "1h", ".", logs.here.name).stderr
+    assert gaps_in(errors) == [(0, 5)] and "/app.log: " in errors
+
+
 def test_time_range_has_no_gap_for_a_log_that_it_finds_elsewhere(logs: Logs) -> None:
     logs.cli("mkdir", logs.path("done"))
     logs.write("job.log", "1\n")
