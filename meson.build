@@ -43,6 +43,8 @@ if not get_option('debug')
 endif
 
 root = include_directories('.')
+# Only for the targets with common/version.cc, so that a new version recompiles little.
+version_define = '-DAPPENDFS_VERSION="@0@"'.format(meson.project_version())
 
 protobuf = dependency('protobuf')
 grpc = dependency('grpc++')

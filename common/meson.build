@@ -12,7 +12,7 @@ endif
 # The only target that is compiled with the version number.
 version_lib = static_library('appendfs_version', 'version.cc',
   include_directories: root,
-  cpp_args: '-DAPPENDFS_VERSION="@0@"'.format(meson.project_version()),
+  cpp_args: version_define,
   override_options: ['unity=off'])
 
 # Status, ids, clocks and the protocol version.

@@ -91,7 +91,7 @@ fuzz_dependencies = [absl, cli11, dependency('expat'), glog, isal, openssl, prot
 # The linker drops the functions that no target calls, and with them their undefined references.
 droppable = ['-ffunction-sections', '-fdata-sections']
 supporting_lib = static_library('fuzz_support', supporting_sources, message_headers,
-  include_directories: root, dependencies: fuzz_dependencies, cpp_args: droppable,
+  include_directories: root, dependencies: fuzz_dependencies, cpp_args: [droppable, version_define],
   override_options: ['unity=off', 'optimization=0'])
 
 sanitizers = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']
