@@ -16,9 +16,11 @@ fuzzed_sources = files(
   '../../../chunkserver/store/journal/read_plan.cc',
   '../../../chunkserver/store/journal/record.cc',
   '../../../chunkserver/store/journal/recovery.cc',
+  '../../../chunkserver/store/journal/replica_loader.cc',
   '../../../chunkserver/store/journal/stored_replica.cc',
   '../../../chunkserver/store/journal/unapplied_tail.cc',
   '../../../chunkserver/store/layout.cc',
+  '../../../chunkserver/store/manifest.cc',
   '../../../chunkserver/store/position_file.cc',
   '../../../chunkserver/store/sidecar.cc',
   '../../../client/offline/offline_format.cc',
@@ -70,8 +72,8 @@ if not get_option('fuzz')
   subdir_done()
 endif
 
-# Whatever else they include is compiled without instrumentation. Mixing the two kinds is safe with
-# ASan because libstdc++ annotates no containers unless it is asked to.
+# Whatever else they include is compiled without coverage and UBSan. It needs ASan, because that
+# changes the layout of Abseil's containers.
 needed = run_command(find_program('python3'), files('supporting_sources.py'),
   meson.project_source_root(), fuzz_targets, fuzzed_sources, check: true).stdout().split()
 supporting_sources = []
@@ -91,7 +93,8 @@ fuzz_dependencies = [absl, cli11, dependency('expat'), glog, isal, openssl, prot
 # The linker drops the functions that no target calls, and with them their undefined references.
 droppable = ['-ffunction-sections', '-fdata-sections']
 supporting_lib = static_library('fuzz_support', supporting_sources, message_headers,
-  include_directories: root, dependencies: fuzz_dependencies, cpp_args: [droppable, version_define],
+  include_directories: root, dependencies: fuzz_dependencies,
+  cpp_args: [droppable, version_define, '-fsanitize=address'],
   override_options: ['unity=off', 'optimization=0'])
 
 sanitizers = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']
