@@ -158,7 +158,9 @@ endian = 'little'
 TEXT
   configure "$directory/build" --cross-file "$directory/cross.ini" -Doptimization=0 -Dconsensus=disabled
   compile "$directory/build" tests/chunkserver/store/disk_formats_test
-  qemu-aarch64 -L "$root" "$directory/build/tests/chunkserver/store/disk_formats_test" --gtest_brief=1
+  # The default processor has pointer authentication, which makes the tests ten times slower.
+  qemu-aarch64 -cpu cortex-a72 -L "$root" \
+    "$directory/build/tests/chunkserver/store/disk_formats_test" --gtest_brief=1
 }
 
 verb_matrix() {
