@@ -4,11 +4,45 @@
 
 #include <cstdio>
 
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/common_interface_defs.h>
+#endif
+
 namespace appendfs::sim {
 namespace {
 
 constexpr size_t kStackBytes = 256 << 10;
 struct ProcessDied {};
+
+struct StackBounds {
+  const void* bottom = nullptr;
+  size_t size = 0;
+};
+thread_local StackBounds main_stack;
+
+// ASan must know the current stack, or the frames that ProcessDied unwinds stay poisoned. `saved`
+// is null if the current fiber has ended.
+void BeginSwitch(void** saved, StackBounds to) {
+#ifdef __SANITIZE_ADDRESS__
+  __sanitizer_start_switch_fiber(saved, to.bottom, to.size);
+#endif
+}
+
+// Returns the previous stack.
+StackBounds EndSwitch(void* saved) {
+  StackBounds from;
+#ifdef __SANITIZE_ADDRESS__
+  __sanitizer_finish_switch_fiber(saved, &from.bottom, &from.size);
+#endif
+  return from;
+}
+
+void SwitchContext(ucontext_t& from, const ucontext_t& to, StackBounds stack) {
+  void* saved = nullptr;
+  BeginSwitch(&saved, stack);
+  swapcontext(&from, &to);
+  EndSwitch(saved);
+}
 
 }  // namespace
 
@@ -47,6 +81,7 @@ bool Kernel::RunOne() {
 }
 
 void Kernel::Enter(unsigned low, unsigned high) {
+  main_stack = EndSwitch(nullptr);
   auto* fiber =
       reinterpret_cast<Fiber*>(static_cast<uintptr_t>(low) | (static_cast<uintptr_t>(high) << 32));
   try {
@@ -55,6 +90,7 @@ void Kernel::Enter(unsigned low, unsigned high) {
   }
   fiber->body = nullptr;
   fiber->ended = true;
+  BeginSwitch(nullptr, main_stack);
 }
 
 void Kernel::StartFiber(Host& host, std::function<void()> body) {
@@ -77,7 +113,7 @@ void Kernel::StartFiber(Host& host, std::function<void()> body) {
 void Kernel::Resume(Fiber& fiber) {
   CHECK(running_ == nullptr);
   running_ = &fiber;
-  swapcontext(&main_, &fiber.context);
+  SwitchContext(main_, fiber.context, {fiber.stack.get(), kStackBytes});
   running_ = nullptr;
 }
 
@@ -99,7 +135,7 @@ void Kernel::Wait(const std::function<bool()>& ready, Duration timeout) {
   self.ready = ready;
   self.deadline = timeout == Duration::max() ? timeout : now_ + timeout;
   if (timeout != Duration::max()) After(timeout, self.host, [] {});
-  swapcontext(&self.context, &main_);
+  SwitchContext(self.context, main_, main_stack);
   self.ready = nullptr;
   if (self.dies) throw ProcessDied();
 }

@@ -53,9 +53,13 @@ class Child {
     pid_ = fork();
     if (pid_ == 0) {
       dup2(ends[1], 1);
+#ifdef __SANITIZE_ADDRESS__
+      const char* environment[] = {"UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1", nullptr};
+#else
       dup2(open("/dev/null", O_WRONLY), 2);  // fatal errors are also printed on stdout
-      const char* arguments[] = {"appendfs-sim", "--child", number, name.c_str(), nullptr};
       const char* environment[] = {nullptr};
+#endif
+      const char* arguments[] = {"appendfs-sim", "--child", number, name.c_str(), nullptr};
       execve("/proc/self/exe", const_cast<char**>(arguments), const_cast<char**>(environment));
       _exit(127);
     }
