@@ -10,12 +10,16 @@ build_sanitized() {
   configure "$BUILD-$name" -Db_sanitize="${sanitizers[$name]}" -Db_lundef=false -Doptimization=1 \
     -Dcpp_args=-fno-omit-frame-pointer
   compile "$BUILD-$name" "$@"
+  # A sanitizer intercepts dlopen, which then ignores the program's run path.
+  export LD_LIBRARY_PATH=$PWD/$BUILD-$name/master/raft${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
 }
 
 # export_sanitizer_options [MORE]: MORE are further options for all sanitizers.
 export_sanitizer_options() {
-  export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1:${1:-}
+  # Beside ASan, GCC's UBSan writes only its summary to log_path.
+  export UBSAN_OPTIONS=print_summary=1:print_stacktrace=1:halt_on_error=1:${1:-}
   export TSAN_OPTIONS=suppressions=$PWD/tools/tsan/suppressions.txt:halt_on_error=0:${1:-}
+  export LSAN_OPTIONS=suppressions=$PWD/tools/asan/suppressions.txt:print_suppressions=0
   # The slow disks of the chaos test are a preloaded library.
   export ASAN_OPTIONS=detect_stack_use_after_return=1:verify_asan_link_order=0:${1:-}
 }
