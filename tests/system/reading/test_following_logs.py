@@ -327,7 +327,7 @@ def test_time_range_has_no_gap_for_a_temporary_name(logs: Logs) -> None:
 def test_time_range_covers_a_log_whose_name_looks_temporary(logs: Logs) -> None:
     logs.write(".app.stdout", "1\n")
     logs.cli("mv", logs.path(".app.stdout"), logs.path(".app.stdout.1"))
-    assert read_since(logs, ".*.stdout") == ("1\n", [])
+    assert logs.cli("cat", "--since", "1h", logs.path(".app.stdout")).stdout == "1\n"
     logs.write(".app.stdout", "2\n")
     assert read_since(logs, ".app.stdout") == ("1\n2\n", [])
 
