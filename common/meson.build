@@ -9,7 +9,6 @@ if get_option('b_sanitize') == 'thread'
     link_args: '-Wl,--undefined=appendfs_tsan_mutex,--undefined=appendfs_tsan_notification')
 endif
 
-# The only target that is compiled with the version number.
 version_lib = static_library('appendfs_version', 'version.cc',
   include_directories: root,
   cpp_args: version_define,
