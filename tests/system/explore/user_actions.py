@@ -243,12 +243,14 @@ def read_by_time(world: World, variant: int) -> None:
     since = int(records[len(records) * variant // 12].written_at)
     until = since + (1, 3, 10)[variant % 3]
     found, warnings = search_files(world, "--since", f"@{since}", "--until", f"@{until}", "^")
+    # With a range, grep prints each line once, under one of the paths of its log.
+    printed = {line for path, lines in found.items() if not path.endswith(".gz") for line in lines}
     for path, file in files.items():
         # A compressed copy has the time at which it was made.
         if path.endswith(".gz") or path in warnings or world.model.log(path).may_be_gone:
             continue
         for record in world.model.parse(path, lines_of(path, file.content)):
-            is_printed = record.line in found.get(path, [])
+            is_printed = record.line in printed
             is_inside = since <= record.written_at and record.stored_at < until
             is_outside = (record.stored_at < since - RANGE_SLACK_SECONDS
                           or record.written_at > until + RANGE_SLACK_SECONDS)
