@@ -1,6 +1,7 @@
 """A rotated file has a sealed node and a log node (docs/design/rotation.md#in-a-mount)."""
 
 import contextlib
+import ctypes
 import errno
 import fcntl
 import mmap
@@ -24,6 +25,7 @@ from spool.offline_host import OfflineHost
 from tools import fails_with, run, wait_until
 
 SERVICE = 33
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
 UPDATE = os.O_RDWR | os.O_APPEND | os.O_CREAT
 
 
@@ -54,6 +56,12 @@ def log(here: Here, request: pytest.FixtureRequest) -> Path:
 def append(path: Path, data: bytes) -> None:
     with opened(path) as descriptor:
         write_synced(descriptor, data)
+
+
+def exchange(one: Path, other: Path) -> None:
+    renameat2 = ctypes.CDLL(None, use_errno=True).renameat2
+    result = renameat2(AT_FDCWD, bytes(one), AT_FDCWD, bytes(other), RENAME_EXCHANGE)
+    assert result == 0, os.strerror(ctypes.get_errno())
 
 
 def cut(here: Here, data: bytes) -> str:
@@ -381,14 +389,25 @@ def test_unfinished_line_of_a_log_from_an_outage_is_found(
         await_contents(here, b"one\nheld")
 
 
-def test_host_learns_that_its_open_log_was_replaced(here: Here, host: OfflineHost) -> None:
+@pytest.mark.parametrize("sees_vacant_name", [False, True])
+def test_host_learns_that_its_open_log_was_replaced(
+    here: Here, host: OfflineHost, sees_vacant_name: bool
+) -> None:
+    names = host.spool / "names"
     with opened(host.point / "app.log") as held:
         write_synced(held, b"old\n")
         cut(here, b"old\n")
-        os.rename(here.m2 / "app.log", here.m2 / "moved")
-        append(here.m2 / "app.log", b"1\n")
-        saved = f" =app.log {(here.m2 / 'app.log').stat().st_ino} "
-        wait_until(lambda: saved in (host.spool / "names").read_text())
+        wait_until(lambda: " =app.log " in names.read_text())
+        if sees_vacant_name:
+            os.rename(here.m2 / "app.log", here.m2 / "moved")
+            wait_until(lambda: " =app.log " not in names.read_text())
+            append(here.m2 / "app.log", b"1\n")
+        else:
+            # The host forgets a name that it finds vacant, so the replacement has to be atomic.
+            append(here.m2 / "moved", b"1\n")
+            exchange(here.m2 / "moved", here.m2 / "app.log")
+            saved = f" =app.log {(here.m2 / 'app.log').stat().st_ino} "
+            wait_until(lambda: saved in names.read_text())
         with outage(host):
             append(host.point / "app.log", b"2\n")
     await_contents(here, b"old\n", b"1\n2\n")
