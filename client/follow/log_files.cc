@@ -192,8 +192,12 @@ void AddFormerLog(const std::string& name, const LogFileFinder::Found& found,
   const bool has_new_name = !file.rotated && !IsRotatedName(name, newest.name);
   uint64_t end = 0, end_ns = 0;
   for (const auto& [offset, entry] : found.files) {
-    if (has_new_name && !(entry.status->rotated && WithoutRotationStamp(entry.name) == name))
+    if (has_new_name && !(entry.status->rotated && WithoutRotationStamp(entry.name) == name)) {
+      // The listing omits the files from before the range, which are no gap.
+      const std::optional<LogGap> before = GapBefore(*entry.status, nullptr);
+      if (before && !OverlapsTimes(*before, times)) end = offset;
       continue;
+    }
     log.files.push_back(entry);
     end = offset + entry.status->size;
     end_ns = entry.status->mtime_ns;

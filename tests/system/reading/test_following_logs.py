@@ -302,6 +302,19 @@ def test_time_range_names_a_log_that_was_renamed_by_hand(logs: Logs, rotated: li
     assert read_since(logs, "app.log") == expected
 
 
+def test_gap_of_a_renamed_log_omits_the_files_before_the_range(logs: Logs) -> None:
+    logs.write("app.log", "1\n", "2\n", "3\n")
+    newest = max(logs.cli("ls", logs.path("")).stdout.split())
+    logs.cli("mv", logs.path(newest), logs.path("evidence"))
+    since = next_second()
+    logs.write("app.log", "kept\n")
+    logs.await_rest("app.log")
+    logs.cli("mv", logs.path("app.log"), logs.path("incident"))
+    logs.write("app.log", "4\n")
+    done = logs.cli("cat", "--since", since, logs.path("app.log"))
+    assert (done.stdout, gaps_in(done.stderr)) == ("4\n", [(4, 11)])
+
+
 def test_time_range_names_a_log_that_is_older_than_its_name(logs: Logs) -> None:
     logs.write("app.log", "1\n")
     logs.write("new", "gone\n")
