@@ -143,8 +143,9 @@ void RawRaftNode::RunOnGoThread(const std::function<void()>& body) {
   Raft()->raft_run(
       [](void* argument) {
         Run& run = *static_cast<Run*>(argument);
+        run.is_ready.load();
         prctl(PR_SET_TIMERSLACK, run.timer_slack);
-        if (run.is_ready.load()) run.body();
+        run.body();
         run.has_ended.store(true);
       },
       &run);
