@@ -12,7 +12,7 @@ namespace appendfs {
 namespace {
 
 using Pairs = std::map<std::string, std::string, std::less<>>;
-using Tables = std::array<std::shared_ptr<const Pairs>, kTableCount>;
+using Tables = std::array<std::shared_ptr<Pairs>, kTableCount>;
 
 const Pairs& Of(const Tables& tables, Table table) { return *tables[static_cast<size_t>(table)]; }
 
@@ -47,11 +47,17 @@ class MemorySnapshot final : public KeyValueReader {
   const Tables tables_;
 };
 
-// A commit copies each table that it changes, so that existing readers are not affected.
+// use_count alone is a relaxed load. Releasing the temporary owner synchronizes with the readers
+// that have finished.
+bool HasReaders(const std::shared_ptr<Pairs>& pairs) {
+  return std::shared_ptr<const Pairs>(pairs).use_count() > 2;
+}
+
+// A commit copies a table that has readers, so that they are not affected.
 class MemoryTables final : public DurableTables {
  public:
   MemoryTables() {
-    for (std::shared_ptr<const Pairs>& pairs : tables_) pairs = std::make_shared<Pairs>();
+    for (std::shared_ptr<Pairs>& pairs : tables_) pairs = std::make_shared<Pairs>();
   }
 
   absl::StatusOr<std::optional<std::string>> Get(Table table, std::string_view key) const override {
@@ -68,21 +74,16 @@ class MemoryTables final : public DurableTables {
   }
   absl::Status Commit(const Overlay& changes) override {
     absl::MutexLock lock(&mutex_);
-    std::array<Pairs*, kTableCount> changing = {};
-    changes.ForEach([&](Table table, std::string_view key, const std::optional<std::string>& value)
-                        ABSL_NO_THREAD_SAFETY_ANALYSIS {
-                          std::shared_ptr<const Pairs>& pairs = tables_[static_cast<size_t>(table)];
-                          Pairs*& ours = changing[static_cast<size_t>(table)];
-                          if (!ours) {
-                            auto copy = std::make_shared<Pairs>(*pairs);
-                            ours = copy.get();
-                            pairs = std::move(copy);
-                          }
-                          if (value)
-                            ours->insert_or_assign(std::string(key), *value);
-                          else if (auto found = ours->find(key); found != ours->end())
-                            ours->erase(found);
-                        });
+    Tables& tables = tables_;
+    changes.ForEach(
+        [&](Table table, std::string_view key, const std::optional<std::string>& value) {
+          std::shared_ptr<Pairs>& pairs = tables[static_cast<size_t>(table)];
+          if (HasReaders(pairs)) pairs = std::make_shared<Pairs>(*pairs);
+          if (value)
+            pairs->insert_or_assign(std::string(key), *value);
+          else if (auto found = pairs->find(key); found != pairs->end())
+            pairs->erase(found);
+        });
     return absl::OkStatus();
   }
 
