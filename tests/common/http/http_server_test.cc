@@ -10,6 +10,7 @@
 #include <cstring>
 #include <string>
 
+#include "absl/synchronization/mutex.h"
 #include "common/http/allowed_hosts.h"
 #include "common/http/families.h"
 #include "common/os/unique_fd.h"
@@ -33,7 +34,15 @@ class OneGauge final : public prometheus::Collectable {
 class OperationsPortTest : public testing::Test {
  protected:
   HttpServer::Options MakeOptions() {
-    return {"1.2.3", [this] { return ready_; }, {std::make_shared<OneGauge>()}};
+    return {"1.2.3", [this] { return Readiness(); }, {std::make_shared<OneGauge>()}};
+  }
+  absl::Status Readiness() {
+    absl::MutexLock lock(&mutex_);
+    return ready_;
+  }
+  void SetNotReady(const std::string& why) {
+    absl::MutexLock lock(&mutex_);
+    ready_ = MakeError(v1::NOT_READY, why);
   }
   httplib::Result Get(int port, const std::string& path) {
     return httplib::Client("127.0.0.1", port).Get(path.c_str());
@@ -55,7 +64,8 @@ class OperationsPortTest : public testing::Test {
     return answer.substr(answer.find("\r\n\r\n") + 4);
   }
 
-  absl::Status ready_;
+  absl::Mutex mutex_;
+  absl::Status ready_ ABSL_GUARDED_BY(mutex_);
 };
 
 TEST_F(OperationsPortTest, Metrics_IncludeServerAndProcessMetrics) {
@@ -75,7 +85,7 @@ TEST_F(OperationsPortTest, NotReady_Answers503AndWhy) {
   auto port = HttpServer::Start("127.0.0.1:0", "", MakeOptions());
   ASSERT_TRUE(port.ok()) << port.status();
   EXPECT_EQ(Get((*port)->port(), "/readyz")->status, 200);
-  ready_ = MakeError(v1::NOT_READY, "the tide is out");
+  SetNotReady("the tide is out");
   const httplib::Result answer = Get((*port)->port(), "/readyz");
   EXPECT_EQ(answer->status, 503);
   EXPECT_THAT(answer->body, HasSubstr("the tide is out"));
@@ -140,7 +150,7 @@ TEST_F(OperationsPortTest, ForeignHost_GetsNoPageButAHintAtTheFlag) {
 }
 
 TEST_F(OperationsPortTest, ForeignHost_ServesScrapersAndProbesButNoStateToBrowsers) {
-  ready_ = MakeError(v1::NOT_READY, "the leader is m2");
+  SetNotReady("the leader is m2");
   auto port = HttpServer::Start("127.0.0.1:0", "", MakeOptions());
   ASSERT_TRUE(port.ok()) << port.status();
   httplib::Client client("127.0.0.1", (*port)->port());

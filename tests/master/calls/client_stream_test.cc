@@ -55,6 +55,7 @@ class ClientStreamTest : public MasterFixture {
   }
   ~ClientStreamTest() override {
     link_->Stop();
+    opened_.log->Stop();  // its thread may still hold a connection of the server
     server_.reset();
   }
 
