@@ -52,13 +52,13 @@ def events(hosts: Hosts, kind: str) -> str:
     return str(hosts.cli("admin", "events", "--kind", kind).stdout)
 
 
-def wait_ok(hosts: Hosts) -> None:
+def wait_ok(hosts: Hosts, timeout: float = 60) -> None:
     def is_ok() -> bool:
         status = hosts.admin_status()
         assert status["health"] == "ok", status["reasons"]
         return True
 
-    wait_until(is_ok, 60, "the health is ok")
+    wait_until(is_ok, timeout, "the health is ok")
 
 
 def name_at(hosts: Hosts, address: str) -> str:
@@ -75,6 +75,22 @@ def members_of(hosts: Hosts, path: str) -> list[str]:
     assert tail["primary_id"], tail
     replicas = sorted(tail["replicas"], key=lambda one: one["server_id"] != tail["primary_id"])
     return [name_at(hosts, replica["address"]) for replica in replicas]
+
+
+def append_on_three(hosts: Hosts, path: str, records: list[bytes]) -> list[str]:
+    """Appends through the first mount, and returns the three servers of the open chunk.
+
+    The master leaves a server that answers late out of a chunk, and replaces the chunk a minute
+    later.
+    """
+    log = hosts.mount_points[0] / path.lstrip("/")
+    for count, record in enumerate(records, 1):
+        append_synced(log, [record])
+        if len(members_of(hosts, path)) == 3:
+            append_synced(log, records[count:])
+            return members_of(hosts, path)
+        wait_ok(hosts, timeout=120)
+    raise AssertionError(f"no chunk of {path} gets three replicas")
 
 
 def server_info(hosts: Hosts, name: str) -> dict[str, Any]:

@@ -10,7 +10,7 @@ import pytest
 from chaos.hosts import Hosts
 from faults.cells import DAMAGES, damage, sample
 from faults.servers import (
-    append_synced, copy_directory, members_of, numbered, read_log, running_hosts, start, stop,
+    append_on_three, append_synced, copy_directory, numbered, read_log, running_hosts, start, stop,
     wait_ok, wait_reported,
 )
 from tools import wait_until
@@ -88,8 +88,7 @@ def test_data_is_whole_or_unavailable_with_a_cause(kind: str, how: str, peers: s
     with running_hosts(closed=kind == "credentials") as hosts:
         log = hosts.mount_points[0] / "a.log"
         write_old_data(hosts, kind)
-        append_synced(log, numbered(10, 20))
-        faulty, intact, other = members_of(hosts, "/a.log")
+        faulty, intact, other = append_on_three(hosts, "/a.log", numbered(10, 20))
         if peers == "lagging":
             stop(hosts, other)
         append_synced(log, numbered(20, 100))

@@ -11,8 +11,8 @@ import pytest
 from chaos.hosts import Hosts
 from cluster import STAGE, environment
 from faults.servers import (
-    append_synced, copy_directory, events, members_of, numbered, problems, read_log, running_hosts,
-    start, stop, tail_of, wait_ok, wait_reported,
+    append_on_three, append_synced, copy_directory, events, numbered, problems, read_log,
+    running_hosts, start, stop, tail_of, wait_ok, wait_reported,
 )
 from tools import run, wait_until
 
@@ -38,9 +38,7 @@ def lose_lines(hosts: Hosts, unnoticed: bool = False) -> tuple[str, str, str]:
     while the lines are written, so it has no evidence of them.
     """
     with open(hosts.mount_points[0] / "a.log", "ab", buffering=0) as log:
-        log.write(b"".join(numbered(0, 10)))
-        os.fsync(log.fileno())
-        faulty, intact, lagging = members_of(hosts, "/a.log")
+        faulty, intact, lagging = append_on_three(hosts, "/a.log", numbered(0, 10))
         # A read through the faulty server shows that it has the first lines too.
         assert read_log(hosts, "/a.log", "30s") == b"".join(numbered(0, 10))
         wait_reported(hosts, lagging)
