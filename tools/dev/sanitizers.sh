@@ -18,7 +18,8 @@ build_sanitized() {
 export_sanitizer_options() {
   # Beside ASan, GCC's UBSan writes only its summary to log_path.
   export UBSAN_OPTIONS=print_summary=1:print_stacktrace=1:halt_on_error=1:${1:-}
-  export TSAN_OPTIONS=suppressions=$PWD/tools/tsan/suppressions.txt:halt_on_error=0:${1:-}
+  # A suppression cannot match the stack of an access that has left the history.
+  export TSAN_OPTIONS=suppressions=$PWD/tools/tsan/suppressions.txt:history_size=7:${1:-}
   export LSAN_OPTIONS=suppressions=$PWD/tools/asan/suppressions.txt:print_suppressions=0
   # The slow disks of the chaos test are a preloaded library.
   export ASAN_OPTIONS=detect_stack_use_after_return=1:verify_asan_link_order=0:${1:-}
@@ -27,6 +28,8 @@ export_sanitizer_options() {
 # sanitized_unit_tests NAME FILTER
 sanitized_unit_tests() {
   local directory=$BUILD-$1 runner=''
+  # A sanitizer makes the tests about ten times slower.
+  local TIMEOUT_MULTIPLIER=$((10 * TIMEOUT_MULTIPLIER))
   build_sanitized "$1"
   export_sanitizer_options
   (unit_tests "$directory" "$2") || runner=unit

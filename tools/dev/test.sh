@@ -9,6 +9,7 @@ PARALLEL_PYTEST=(--dist loadfile --max-worker-restart 0)
 PACKAGE_TESTS=tests/system/packages/test_packages.py
 KNOWN_SEEDS=200
 FRESH_SEEDS=30
+TIMEOUT_MULTIPLIER=5
 
 # unit_tests DIR FILTER: runs the unit tests of a build directory. A filter
 # selects the tests whose name contains it, or, if there is none, the cases.
@@ -21,8 +22,8 @@ unit_tests() {
     export GTEST_FILTER=${selected[0]}
   fi
   # The longest tests mostly wait for syncs and election timeouts, so one more than the cores run.
-  meson test -C "$directory" --no-rebuild --suite unit --print-errorlogs --timeout-multiplier 5 \
-    --num-processes $(($(nproc) + 1)) "${selected[@]:1}"
+  meson test -C "$directory" --no-rebuild --suite unit --print-errorlogs \
+    --timeout-multiplier "$TIMEOUT_MULTIPLIER" --num-processes $(($(nproc) + 1)) "${selected[@]:1}"
 }
 
 # Where new seeds begin: at the commit's number, so that every commit is tried with its
