@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "absl/synchronization/notification.h"
 #include "chunkserver/rpc/append_stream_server.h"
 #include "chunkserver/rpc/call_stream.h"
 #include "common/protocol.h"
@@ -76,8 +77,8 @@ class GuestLinksTest : public testing::Test {
   ChunkReader reader_{cluster_.engine(1), cluster_.store(1)};
   FakeSearcher searcher_;
   Membership membership_{"ours", ServerId(1)};
-  DiskReaders readers_{cluster_.store(1), clock_};
   LengthLeases leases_{clock_};
+  DiskReaders readers_{cluster_.store(1), clock_};
   FakeAppendObserver observer_;
   std::shared_ptr<FakeLink<v1::DataAnswer>> answers_ = std::make_shared<FakeLink<v1::DataAnswer>>();
   std::shared_ptr<FakeLink<v1::AppendReply>> outcomes_ =
@@ -137,7 +138,14 @@ TEST_F(GuestLinksTest, ReadsAndSearches_NeedAGrant) {
     v1::DataCall times;
     times.mutable_time_index()->set_handle(kHandle.value());
     times.mutable_time_index()->set_grant(grant);
+    // A disk's thread answers this call.
+    const auto answered = std::make_shared<absl::Notification>();
+    answers_->on_written = [answered] {
+      if (!answered->HasBeenNotified()) answered->Notify();
+    };
     SendCall(times);
+    ASSERT_TRUE(answered->WaitForNotificationWithTimeout(absl::Seconds(30)));
+    EXPECT_EQ(answers_->written.back().has_time_index(), is_granted);
     EXPECT_EQ(answers_->written.back().error().reason(), expected);
   }
 }

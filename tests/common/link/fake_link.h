@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -14,6 +15,7 @@ class FakeLink final : public FrameLink {
   void Begin(std::shared_ptr<Owner>) override {}
   bool Write(const google::protobuf::MessageLite& header, std::span<const Buffer>) override {
     written.push_back(static_cast<const Answer&>(header));
+    if (on_written) on_written();
     return true;
   }
   void Resume() override { ++resumed; }
@@ -22,6 +24,7 @@ class FakeLink final : public FrameLink {
 
   std::shared_ptr<const Subject> subject;
   std::vector<Answer> written;
+  std::function<void()> on_written;
   int resumed = 0;
 };
 
