@@ -81,11 +81,12 @@ class FakeChunks final : public ChunkClient {
     if (request.grant() != server.grant) return MakeError(v1::GRANT_OUTDATED, "an old key");
     if (request.handle() == lost) return MakeError(v1::UNKNOWN_CHUNK, "no such chunk");
     if (request.fresh() && !server.length_error.ok()) return server.length_error;
-    std::string all = content[request.handle()];
-    std::string bytes;
+    std::string_view all = content[request.handle()];
+    std::string bytes, with_uncommitted;
     uint64_t end = all.size() - std::min<uint64_t>(server.behind, all.size());
     if (request.known_length() > end && server.uncommitted.contains(request.handle())) {
-      all += server.uncommitted[request.handle()];
+      with_uncommitted = std::string(all) + server.uncommitted[request.handle()];
+      all = with_uncommitted;
       end = std::min<uint64_t>(request.known_length(), all.size());
     }
     if (request.offset() < end)

@@ -10,7 +10,7 @@ TEST_F(ReaderTest, SealedAndOpenChunks_ReadAsOneFile) {
   AddChunk(v1::SEALED, Pattern(3 << 20, 1));
   AddChunk(v1::SEALED, Pattern(100, 2));
   AddChunk(v1::OPEN, Pattern(5000, 3));
-  EXPECT_EQ(Read(0, 10 << 20), all_);
+  EXPECT_TRUE(Read(0, 10 << 20) == all_) << last_;
   EXPECT_EQ(Read((3 << 20) - 10, 200), all_.substr((3 << 20) - 10, 200));
   EXPECT_EQ(Read(all_.size(), 10), "");
   EXPECT_EQ(Read(all_.size() - 5, 10), all_.substr(all_.size() - 5));
@@ -101,7 +101,7 @@ TEST_F(ReaderTest, CorruptReplica_AnotherOneIsReadAndItIsReported) {
   AddChunk(v1::SEALED, Pattern(20 << 20, 1));
   chunks_.servers["s2"].corrupt = true;
   near_ = "s2";
-  EXPECT_EQ(Read(0, 20 << 20), all_);
+  EXPECT_TRUE(Read(0, 20 << 20) == all_) << last_;
   EXPECT_TRUE(Reported(2, v1::CHECKSUM_MISMATCH));
   EXPECT_EQ(reported_.size(), 1u);
 }
@@ -110,7 +110,7 @@ TEST_F(ReaderTest, LostReplica_AnotherOneIsReadAndItIsReported) {
   AddChunk(v1::SEALED, Pattern(20 << 20, 1));
   chunks_.servers["s1"].error = MakeError(v1::UNKNOWN_CHUNK, "no such chunk");
   chunks_.servers["s3"].error = MakeError(v1::UNREACHABLE, "down");
-  EXPECT_EQ(Read(0, 20 << 20), all_);
+  EXPECT_TRUE(Read(0, 20 << 20) == all_) << last_;
   EXPECT_TRUE(Reported(1, v1::UNKNOWN_CHUNK));
   EXPECT_TRUE(Reported(3, v1::UNREACHABLE));
   int tried = chunks_.servers["s3"].reads;
@@ -177,7 +177,7 @@ TEST_F(ReaderTest, GrantKeyRotated_ServersWithoutItAreSkippedAndNotReported) {
 TEST_F(ReaderTest, ShortReplica_NeverMakesAShortRead) {
   AddChunk(v1::SEALED, Pattern(20 << 20, 1));
   chunks_.servers["s1"].behind = 15 << 20;
-  EXPECT_EQ(Read(0, 20 << 20), all_);
+  EXPECT_TRUE(Read(0, 20 << 20) == all_) << last_;
 }
 
 TEST_F(ReaderTest, AllReplicasBad_FailsByTheDeadline) {
