@@ -53,8 +53,9 @@ class Child {
     pid_ = fork();
     if (pid_ == 0) {
       dup2(ends[1], 1);
-#ifdef __SANITIZE_ADDRESS__
-      const char* environment[] = {"UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1", nullptr};
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+      // It has the sanitizer's options and the Raft library's path (tools/dev/sanitizers.sh).
+      char** const environment = environ;
 #else
       dup2(open("/dev/null", O_WRONLY), 2);  // fatal errors are also printed on stdout
       const char* environment[] = {nullptr};
