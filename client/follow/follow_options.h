@@ -48,8 +48,7 @@ inline constexpr std::string_view kRewoundMessage =
     "has changed before the cursor's position, as after a restore; reading it again";
 inline constexpr std::string_view kOutdatedMessage =
     "the last check or cursor is older than the masters' record of renames and removals; a log "
-    "that "
-    "was both created and renamed or removed since then may be skipped";
+    "that was both created and renamed or removed since then may be skipped";
 
 // The options of a LogFollower. All functions are optional.
 struct FollowOptions {
