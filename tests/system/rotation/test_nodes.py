@@ -6,6 +6,7 @@ import errno
 import fcntl
 import mmap
 import os
+import re
 import signal
 import stat
 import subprocess
@@ -355,22 +356,27 @@ def test_rotated_size_is_no_place_to_overwrite_or_truncate(
     await_contents(here, b"head\n", b"body\nlast\n")
 
 
-@pytest.mark.parametrize("file", ["1", "'app.log'"], ids=["descriptor", "name"])
+@pytest.mark.parametrize("sees_rotation", [False, True])
+@pytest.mark.parametrize("by_name", [False, True], ids=["descriptor", "name"])
 def test_truncation_in_an_outage_finds_the_rotation(
-    here: Here, host: OfflineHost, file: str
+    here: Here, host: OfflineHost, by_name: bool, sees_rotation: bool
 ) -> None:
     with opened(host.point / "app.log") as writer, contextlib.ExitStack() as stack:
         write_synced(writer, b"head\n")
         cut(here, b"head\n")
+        if sees_rotation:
+            assert (host.point / "app.log").stat().st_ino != os.fstat(writer).st_ino
         with outage(host):
             write_synced(writer, b"body, more\n")
-            program = f"import os; os.write(2, b'!'); os.truncate({file}, 5)"
+            file = "app.log" if by_name else writer
+            program = f"import os; os.write(2, b'!'); os.truncate({file!r}, 5)"
+            # Not as stdout, which Python stats: a writer may truncate to the size that it was told.
             child = stack.enter_context(subprocess.Popen(
-                [sys.executable, "-Ic", program], stdout=writer, stderr=subprocess.PIPE,
+                [sys.executable, "-Ic", program], pass_fds=[writer], stderr=subprocess.PIPE,
                 cwd=host.point))
             assert child.stderr is not None and child.stderr.read(1) == b"!"
-        child.communicate()
-        assert child.returncode == 1
+        # The call fails with EIO if it arrives while the record is still in the spool.
+        assert re.search(rb"not permitted|Input/output error", child.stderr.read())
     await_contents(here, b"head\n", b"body, more\n")
 
 
