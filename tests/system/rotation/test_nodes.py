@@ -19,8 +19,9 @@ import pytest
 from cluster import Cluster
 from here import Here
 from mounts.inotify_watcher import Watcher
-from mounts.test_keeper import is_locked
+from mounts.keeper_load import daemon_of
 from mounts.pid_namespace import mounted_in_pid_namespace
+from mounts.test_keeper import is_locked
 from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
 from spool.offline_host import OfflineHost
 from tools import fails_with, run, wait_until
@@ -327,9 +328,10 @@ def test_open_log_gives_no_rights_outside_the_pid_namespace(here: Here, tmp_path
             with here.cluster.servers_paused():
                 wait_until(is_offline)
                 assert service_may(f"echo denied >>/dev/fd/{directory}/app.log", directory)
-                for pid in run("pgrep", "-f", f"spool={spool},").stdout.split():
-                    os.kill(int(pid), signal.SIGSTOP)
-                    pauses.callback(os.kill, int(pid), signal.SIGCONT)
+                # The PID in the mount's statistics belongs to its own namespace.
+                pid = daemon_of(int(run("pgrep", "-f", f"^[^ ]* -F .*spool={spool},").stdout))
+                os.kill(pid, signal.SIGSTOP)
+                pauses.callback(os.kill, pid, signal.SIGCONT)
             (here.m2 / "app.log").chmod(0o644)
         wait_until(lambda: [path.read_bytes() for path in spool.glob("refused/*")] == [b"denied\n"])
     await_contents(here, b"old\n")
