@@ -12,16 +12,10 @@ from packages.machine import Machine
 from packages.test_packages import CHECKOUT, start_servers
 from packages.unit import Unit
 from promises.stored_cluster import private_network
+from runbooks.runbook import Runbook
 from tools import wait_until
 
-PAGE = (CHECKOUT / "docs/operations/archive.md").read_text()
 MOUNT = "mount -t appendfs localhost:9400 /mnt"
-
-
-def commands_of(heading: str) -> list[str]:
-    """Returns the code blocks of a section."""
-    section = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    return [block for block in section.strip("\n").split("\n\n") if block.startswith("    ")]
 
 
 @pytest.mark.seconds(1200)
@@ -41,19 +35,19 @@ def test_set_up_then_drill_then_loss_of_the_site(
                         "/etc/appendfs/")
 
         master, *_ = start_servers(old)
-        _, configure, check = commands_of("Set up")
+        _, configure, check, _ = Runbook("archive", "Set up").blocks
         old.shell(configure.replace("systemctl restart appendfs-master", ""))
         master.stop()
         Unit(old, "appendfs-master").start()
         old.shell(f"{MOUNT}; mkdir /mnt/web; echo archived >>/mnt/web/access.log")
-        old.shell(f"{check}; appendfs archive /web; appendfs archive sync")
+        old.shell(f"{check}\nappendfs archive /web; appendfs archive sync")
 
-        assert "\narchived\n" in spare.shell("\n".join(commands_of("Restore drill")))
+        assert "\narchived\n" in spare.shell(Runbook("archive", "Restore drill").script)
         old.shell("echo after the drill >>/mnt/web/access.log; appendfs archive sync")
         old.close()
         wait_until(lambda: f":{9400:X} " not in new.shell("grep ' 0A ' /proc/net/tcp*"))
 
-        new.shell(*commands_of("Restore after the loss of the site"))
+        new.shell(Runbook("archive", "Restore after the loss of the site").script)
         start_servers(new)
         new.shell(f"{MOUNT}; echo restored >>/mnt/web/access.log; appendfs archive sync")
         assert new.run("cat", "/mnt/web/access.log") == "archived\nafter the drill\nrestored\n"
