@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -103,7 +104,12 @@ TEST_F(GrepStreamTest, UnreadableFiles_MakeTheResultIncomplete) {
   EXPECT_THAT(Search({{"q", "one"}}), HasSubstr("incomplete: 30 paths could not be read"));
   EXPECT_EQ(events_["end"][0]["failed"], true);
   ASSERT_EQ(events_["warning"].size(), GrepStream::kMaxWarnings + 1);
-  EXPECT_EQ(events_["warning"][0]["text"], "/f0: a chunk is lost");
+  // Several files are searched at once, so their warnings come in any order.
+  std::set<std::string> texts;
+  for (size_t i = 0; i < GrepStream::kMaxWarnings; ++i)
+    texts.insert(events_["warning"][i]["text"].get<std::string>());
+  EXPECT_EQ(texts.size(), GrepStream::kMaxWarnings);
+  EXPECT_THAT(texts, testing::Each(testing::MatchesRegex("/f[0-9]+: a chunk is lost")));
 }
 
 TEST_F(GrepStreamTest, BadPatternOrPath_Fails) {
