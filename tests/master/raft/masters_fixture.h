@@ -47,8 +47,9 @@ class Masters : public testing::Test {
     std::unique_ptr<ConsensusLog> log;
     std::unique_ptr<MemberTables> tables;
 
+    absl::Mutex copy_mutex;  // shared by the masters that copy this one's tables
     absl::Mutex mutex;
-    std::unique_ptr<RaftMember> member;  // changed only by the test thread, under the mutex
+    std::unique_ptr<RaftMember> member;  // changed only by the test thread, under both mutexes
     absl::Status failure ABSL_GUARDED_BY(mutex);
   };
 
@@ -131,6 +132,7 @@ class Masters : public testing::Test {
     auto member = RaftMember::Start(*master.log, *master.tables, *master.source, *master.threads,
                                     std::move(options));
     ASSERT_TRUE(member.ok()) << member.status();
+    absl::MutexLock no_copy(&master.copy_mutex);
     absl::MutexLock lock(&master.mutex);
     master.member = *std::move(member);
   }
@@ -138,6 +140,7 @@ class Masters : public testing::Test {
     Master& master = At(id);
     std::unique_ptr<RaftMember> gone;
     {
+      absl::MutexLock no_copy(&master.copy_mutex);
       absl::MutexLock lock(&master.mutex);
       gone.swap(master.member);
     }
@@ -255,8 +258,10 @@ class Masters : public testing::Test {
     absl::Status CopyTo(MemberTables& tables, const std::string& address, uint64_t min_index,
                         std::unique_ptr<ReceivedSnapshot>& copy) override {
       for (auto& [id, master] : masters_.masters_) {
-        if (master->address == address && id == masters_.hangs_in_copy_) return Hang();
-        if (master->address != address || master->tables->position().index < min_index) continue;
+        if (master->address != address) continue;
+        if (id == masters_.hangs_in_copy_) return Hang();
+        absl::ReaderMutexLock running(&master->copy_mutex);
+        if (!master->member || master->tables->position().index < min_index) continue;
         master->member->PinLogFrom(master->tables->position());
         APPENDFS_ASSIGN_OR_RETURN(copy, tables.BeginSnapshot(0));
         APPENDFS_RETURN_IF_ERROR(WriteBackup(
