@@ -21,8 +21,9 @@ struct StackBounds {
 thread_local StackBounds main_stack;
 
 // ASan must know the current stack, or the frames that ProcessDied unwinds stay poisoned. `saved`
-// is null if the current fiber has ended.
-void BeginSwitch(void** saved, StackBounds to) {
+// is null if the current fiber has ended. ASan then frees the fiber's fake stack, so neither this
+// function nor Enter may have a frame there.
+[[gnu::no_sanitize_address]] void BeginSwitch(void** saved, StackBounds to) {
 #ifdef __SANITIZE_ADDRESS__
   __sanitizer_start_switch_fiber(saved, to.bottom, to.size);
 #endif
@@ -80,7 +81,7 @@ bool Kernel::RunOne() {
   return true;
 }
 
-void Kernel::Enter(unsigned low, unsigned high) {
+[[gnu::no_sanitize_address]] void Kernel::Enter(unsigned low, unsigned high) {
   main_stack = EndSwitch(nullptr);
   auto* fiber =
       reinterpret_cast<Fiber*>(static_cast<uintptr_t>(low) | (static_cast<uintptr_t>(high) << 32));
