@@ -7,6 +7,7 @@
 #include <string>
 
 #include "common/str_cat.h"
+#include "tests/common/test_seed.h"
 
 namespace appendfs {
 namespace {
@@ -65,9 +66,7 @@ TEST(LockRangesTest, Has_RequiresTheWholeSpanInThatMode) {
 }
 
 TEST(LockRangesTest, RandomOperations_MatchAPerByteModel) {
-  const unsigned seed = std::random_device()();
-  SCOPED_TRACE(StrCat("seed ", seed));
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   constexpr uint64_t kBytes = 24;
   std::array<char, kBytes> model;
   model.fill('-');

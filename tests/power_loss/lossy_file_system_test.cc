@@ -7,6 +7,7 @@
 
 #include "common/str_cat.h"
 #include "tests/common/temp_dir.h"
+#include "tests/common/test_seed.h"
 
 namespace appendfs {
 namespace {
@@ -135,9 +136,7 @@ TEST_F(LossyFileSystemTest, Remove_DirectoryNotSynced_ComesBack) {
 }
 
 TEST_F(LossyFileSystemTest, RandomOperations_MatchInMemoryModel) {
-  const unsigned seed = std::random_device()();
-  SCOPED_TRACE(StrCat("seed ", seed));
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   Make("f", "");
   SyncNames();
   std::string now, durable;

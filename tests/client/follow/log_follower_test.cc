@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tests/cli/fake_client.h"
+#include "tests/common/test_seed.h"
 
 namespace appendfs {
 namespace {
@@ -368,9 +369,7 @@ TEST_F(LogFollowerTest, Cursor_DamagedOrForOtherPaths_IsRefused) {
 }
 
 TEST_F(LogFollowerTest, RandomRotationsRestartsAndLateWriters_EachWritersLinesComeOnceAndInOrder) {
-  const int seed = testing::UnitTest::GetInstance()->random_seed();
-  SCOPED_TRACE(StrCat("replay with --gtest_random_seed=", seed));
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   Node* current = &Create("app.log", "");
   Start();
   constexpr size_t kWriters = 3;

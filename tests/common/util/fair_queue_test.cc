@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/common/test_seed.h"
+
 namespace appendfs {
 namespace {
 
@@ -50,9 +52,7 @@ TEST(FairQueue, KeyThatRequeuesImmediately_DoesNotStarveTheOthers) {
 }
 
 TEST(FairQueue, RandomCosts_BackloggedKeysGetEqualShares) {
-  const uint32_t seed = std::random_device()();
-  SCOPED_TRACE(seed);
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   FairQueue<int, std::pair<int, int>> queue;
   constexpr int kKeys = 5, kLargest = 1000;
   std::map<int, int> pushed, next, served;

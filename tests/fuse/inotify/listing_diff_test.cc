@@ -5,6 +5,8 @@
 
 #include <random>
 
+#include "tests/common/test_seed.h"
+
 namespace appendfs::fuse {
 namespace {
 
@@ -48,9 +50,7 @@ TEST(DiffListings, Directories_AreOnlyCreated) {
 }
 
 TEST(DiffListings, RandomListings_EventsReplayToTheNewListing) {
-  const unsigned seed = std::random_device()();
-  SCOPED_TRACE(StrCat("seed ", seed));
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   for (int round = 0; round < 500; ++round) {
     std::map<std::string, uint64_t> state, after;
     for (auto* listing : {&state, &after})

@@ -4,6 +4,7 @@
 
 #include <random>
 
+#include "tests/common/test_seed.h"
 #include "tests/master/chunks/manager_fixture.h"
 
 namespace appendfs {
@@ -235,13 +236,11 @@ TEST_F(ManagerMergingTest, ReplicaDamagedBeforeItsChunkIsLogged_IsRebuilt) {
 
 // Kills servers and the master between any two steps. The file must stay intact, and in the end its
 // small chunks must be merged without leftover replicas.
-TEST_F(ManagerMergingTest, AnyFailures_TheFileIsWholeAtEveryStep) {
+TEST_F(ManagerMergingTest, RandomFailures_TheFileIsWholeAtEveryStep) {
   options_.merging.scan_interval = seconds(2);
   options_.merging.keep_parts = seconds(3);
   StartCluster(4);
-  const uint32_t seed = std::random_device()();
-  SCOPED_TRACE(seed);
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   auto chance = [&](int in) { return random() % in == 0; };
   const InodeId inode = MakeFile("log");
   std::string all;

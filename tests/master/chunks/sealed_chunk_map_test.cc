@@ -7,6 +7,7 @@
 #include <random>
 
 #include "master/chunks/registry/missing_replica_scanner.h"
+#include "tests/common/test_seed.h"
 
 namespace appendfs {
 namespace {
@@ -62,9 +63,7 @@ TEST_F(SealedChunkMapTest, CacheDropsTheMap_LeaderKeepsIt_AndRecordsNoDifference
 }
 
 TEST_F(SealedChunkMapTest, RandomChangesAcrossTerms_SummaryEqualsARecount) {
-  const uint32_t seed = std::random_device()();
-  SCOPED_TRACE(testing::Message() << "seed " << seed);
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   for (int step = 0; step < 100'000; ++step) {
     const ChunkHandle handle(random() % 40);
     v1::Chunk record;

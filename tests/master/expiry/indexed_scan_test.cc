@@ -11,6 +11,7 @@
 #include "master/storage/backup_file.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
+#include "tests/common/test_seed.h"
 #include "tests/master/state/tiny_namespace.h"
 
 namespace appendfs {
@@ -126,9 +127,7 @@ TEST_F(IndexedScanTest, TenTimesTheRotatedFiles_ScansReadTheSameRows) {
 }
 
 TEST_F(IndexedScanTest, RandomChanges_PlanEqualsThatOfAFullScan) {
-  const int seed = testing::UnitTest::GetInstance()->random_seed();
-  SCOPED_TRACE(StrCat("replay with --gtest_random_seed=", seed));
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   const std::vector directories = {ns_.Make(kRoot, "a", v1::DIRECTORY),
                                    ns_.Make(kRoot, "b", v1::DIRECTORY),
                                    ns_.Make(kRoot, "never rotated", v1::DIRECTORY)};

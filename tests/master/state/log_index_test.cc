@@ -13,6 +13,7 @@
 #include "master/state/lost_names.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
+#include "tests/common/test_seed.h"
 #include "tests/master/state/tiny_namespace.h"
 
 namespace appendfs {
@@ -124,9 +125,7 @@ TEST_F(LogIndexTest, OlderLeaderCameBetween_IndexIsBuiltAgainInSteps) {
 }
 
 TEST_F(LogIndexTest, RandomChanges_IndexEqualsTheEntries) {
-  const int seed = testing::UnitTest::GetInstance()->random_seed();
-  SCOPED_TRACE(StrCat("replay with --gtest_random_seed=", seed));
-  std::mt19937 random(seed);
+  std::mt19937 random(TestSeed());
   const std::vector directories = {ns_.Make(kRoot, "a", v1::DIRECTORY),
                                    ns_.Make(kRoot, "b", v1::DIRECTORY)};
   v1::MetaOp keep, restore;

@@ -1,7 +1,5 @@
-// Runs random operations against the namespace and against a minimal reference model. Set
-// APPENDFS_TEST_SEED to replay a run.
+// Runs random operations against the namespace and against a minimal reference model.
 
-#include <cstdlib>
 #include <iterator>
 #include <map>
 #include <random>
@@ -9,6 +7,7 @@
 #include <utility>
 
 #include "master/state/ops/trash_table.h"
+#include "tests/common/test_seed.h"
 #include "tests/master/state/quota_check.h"
 #include "tests/master/state/tiny_namespace.h"
 
@@ -332,10 +331,7 @@ class Trial {
 };
 
 TEST(Namespace, RandomOperations_BehaveLikeTheModel) {
-  const char* fixed = std::getenv("APPENDFS_TEST_SEED");
-  const uint64_t seed = fixed ? std::strtoull(fixed, nullptr, 10) : std::random_device()();
-  SCOPED_TRACE("APPENDFS_TEST_SEED=" + std::to_string(seed));
-  Trial trial(seed);
+  Trial trial(TestSeed());
   for (int step = 0; step < 4000; ++step) {
     SCOPED_TRACE("step " + std::to_string(step));
     trial.Step();

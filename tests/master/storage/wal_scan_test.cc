@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/util/crc32c.h"
+#include "tests/common/test_seed.h"
 #include "tests/master/storage/memory_file.h"
 
 namespace appendfs {
@@ -73,24 +74,20 @@ std::string Flipped(std::string log, size_t at) {
   return log;
 }
 
-class LogEndTest : public ::testing::Test {
+class RandomLogEndTest : public ::testing::Test {
  protected:
-  LogEndTest() : seed_(std::random_device()()), random_(seed_) {
-    ::testing::Test::RecordProperty("seed", std::to_string(seed_));
-  }
   size_t Draw(size_t below) { return random_() % below; }
 
-  const uint32_t seed_;
-  std::mt19937 random_;
+  std::mt19937 random_{TestSeed()};
   LogBuilder built_;
 };
 
-TEST_F(LogEndTest, EmptyLog_EndsAtZero) {
+TEST_F(RandomLogEndTest, EmptyLog_EndsAtZero) {
   EXPECT_EQ(EndOf("").value(), 0u);
   EXPECT_EQ(EndOf(std::string(100000, '\0')).value(), 0u);
 }
 
-TEST_F(LogEndTest, ZerosAfterTheRecords_AreIgnored) {
+TEST_F(RandomLogEndTest, ZerosAfterTheRecords_AreIgnored) {
   for (size_t size : {1, 600, 3, 32 << 10, 70000, 32000, 761, 0, 5}) {
     built_.AddRandom(size, random_);
     EXPECT_EQ(EndOf(built_.log()).value(), built_.log().size());
@@ -98,9 +95,9 @@ TEST_F(LogEndTest, ZerosAfterTheRecords_AreIgnored) {
   }
 }
 
-TEST_F(LogEndTest, TornLastWrite_EndsBeforeOrAfterIt) {
+TEST_F(RandomLogEndTest, TornLastWrite_EndsBeforeOrAfterIt) {
   for (int round = 0; round < 400; ++round) {
-    SCOPED_TRACE("seed " + std::to_string(seed_) + ", round " + std::to_string(round));
+    SCOPED_TRACE("round " + std::to_string(round));
     LogBuilder built;
     for (size_t i = Draw(6); i > 0; --i) built.AddRandom(Draw(3000), random_);
     const std::string before = WithZeros(built.log());
@@ -117,14 +114,14 @@ TEST_F(LogEndTest, TornLastWrite_EndsBeforeOrAfterIt) {
   }
 }
 
-TEST_F(LogEndTest, FileThatEndsInTheLastRecord_EndsBeforeIt) {
+TEST_F(RandomLogEndTest, FileThatEndsInTheLastRecord_EndsBeforeIt) {
   built_.AddRandom(700, random_);
   built_.AddRandom(90, random_);
   for (size_t length = built_.ends()[0]; length < built_.ends()[1]; ++length)
     EXPECT_EQ(EndOf(built_.log().substr(0, length)).value(), built_.ends()[0]) << length;
 }
 
-TEST_F(LogEndTest, BitFlippedBeforeTheLastRecord_IsDamage) {
+TEST_F(RandomLogEndTest, BitFlippedBeforeTheLastRecord_IsDamage) {
   for (size_t size : {80, 40000, 300, 2}) built_.AddRandom(size, random_);
   const std::string log = WithZeros(built_.log());
   for (size_t at = 0; at < built_.ends()[2]; at += at < 200 ? 1 : 97)
@@ -134,7 +131,7 @@ TEST_F(LogEndTest, BitFlippedBeforeTheLastRecord_IsDamage) {
   EXPECT_THAT(std::string(status.message()), HasSubstr("/m/000007.log is damaged at byte 0"));
 }
 
-TEST_F(LogEndTest, BitFlippedInTheLastRecord_IsDamage) {
+TEST_F(RandomLogEndTest, BitFlippedInTheLastRecord_IsDamage) {
   built_.AddRandom(500, random_);
   built_.AddRandom(2000, random_);
   const std::string log = WithZeros(built_.log());
@@ -146,14 +143,14 @@ TEST_F(LogEndTest, BitFlippedInTheLastRecord_IsDamage) {
   }
 }
 
-TEST_F(LogEndTest, SectorWipedOutBeforeTheLastRecord_IsDamage) {
+TEST_F(RandomLogEndTest, SectorWipedOutBeforeTheLastRecord_IsDamage) {
   for (int i = 0; i < 200; ++i) built_.AddRandom(Draw(1000), random_);
   const std::string log = WithZeros(built_.log());
   const size_t last_start = built_.ends()[built_.ends().size() - 2];
   for (size_t sector = 0; sector + kSectorBytes <= last_start; sector += kSectorBytes) {
     std::string wiped = log;
     wiped.replace(sector, kSectorBytes, kSectorBytes, '\0');
-    EXPECT_FALSE(EndOf(wiped).ok()) << "seed " << seed_ << ", sector at " << sector;
+    EXPECT_FALSE(EndOf(wiped).ok()) << "sector at " << sector;
   }
 }
 
