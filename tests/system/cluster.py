@@ -12,6 +12,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from harness.disks import make_directory
+from harness.processes import paused
 from ports import first_port, give_back
 from tools import run, wait_until
 
@@ -187,7 +189,7 @@ class Cluster(Questions):
     ):
         self._settings = settings or {}
         self._port = first_port()
-        self.dir = Path(tempfile.mkdtemp(prefix="appendfs-test-")).resolve()
+        self.dir = make_directory("appendfs-test-")
         self.mount_points = [self.dir / "mnt" / f"m{i + 1}" for i in range(mounts)]
         self._start_arguments = ["--chunkservers", str(chunkservers), "--port", str(self._port)]
         for point in self.mount_points:
@@ -318,13 +320,11 @@ class Cluster(Questions):
             wait_until(lambda name=process["name"]: self.process(name)["state"] == "dead")
 
     @contextlib.contextmanager
-    def servers_paused(self):
-        """Stops all servers with SIGSTOP while the block runs."""
-        with contextlib.ExitStack() as stack:
-            for process in self.status()["processes"]:
-                if process["role"] != "mount":
-                    stack.callback(os.kill, process["pid"], signal.SIGCONT)
-                    os.kill(process["pid"], signal.SIGSTOP)
+    def servers_paused(self, role=None):
+        """Stops all servers, or those of one role, with SIGSTOP while the block runs."""
+        roles = [role] if role else ["master", "chunkserver"]
+        self.disturbed = True
+        with paused(*(one["pid"] for one in self.status()["processes"] if one["role"] in roles)):
             yield
 
     def sync_chunks(self):

@@ -4,8 +4,10 @@ They need root, /dev/fuse and an installed tree (`./dev build` makes build/stage
 APPENDFS_STAGE names another one).
 """
 
+import contextlib
 import itertools
 import os
+import random
 import re
 import shutil
 import signal
@@ -15,18 +17,18 @@ import pytest
 
 import own_mounts
 from cluster import APPENDFS, ENGINE, STAGE, Cluster, live_clusters
-from here import Here
+from harness import disks
+from harness.file_times import recorded_seconds
+from harness.here import Here
+from harness.random_pauses import random_pauses
 from tools import unchanged
 
 # No test takes longer, unless it is marked with another bound: @pytest.mark.seconds(N). A mount
 # that hangs is killed then.
 TEST_SECONDS = 240
 
-# Files that take a minute come first: in the end nobody has to wait for one of them.
-LONGEST = {
-    "test_closing", "test_failures", "test_keys", "test_lists", "test_merging", "test_packages",
-    "test_restarts", "test_scrub", "test_stored_data",
-}
+# Tests draw from the module `random`, which is seeded from this and the test's name.
+SEED = os.environ.get("APPENDFS_TEST_SEED", "1")
 
 FAILED = pytest.StashKey[bool]()
 
@@ -49,23 +51,28 @@ def pytest_configure(config):
         signal.signal(signal.SIGHUP, lambda *_: None)
     if reason_to_skip() is None:
         own_mounts.enter()
+    random.seed(SEED)  # for the constants of modules
     config.addinivalue_line("markers", "seconds(n): how long this test may take")
     config.addinivalue_line(
         "markers",
         "alone: fills disks, takes all cores or measures; ./dev test runs no other test beside it",
     )
-    config.addinivalue_line("markers", "slow: takes more than about 15 s")
+    config.addinivalue_line("markers", "slow: takes more than about 15 s; runs in --long")
+    config.addinivalue_line("markers", "seeded: runs again in --long, with a fresh seed")
+    config.addinivalue_line("markers", "real_disk: the clusters of this file are on ext4")
     config.addinivalue_line("markers", "several_masters: needs the consensus engine")
 
 
 def pytest_sessionstart(session):
     if reason_to_skip() is None and not APPENDFS.exists():
         pytest.exit(f"{APPENDFS} is missing: run ./dev build, or set APPENDFS_STAGE", returncode=2)
-    print(f"system tests of {STAGE}")
+    print(f"system tests of {STAGE}, with APPENDFS_TEST_SEED={SEED}")
 
 
 def pytest_collection_modifyitems(items):
-    items.sort(key=lambda item: item.path.stem not in LONGEST)
+    # The slowest files start first, so that no worker waits for one of them at the end.
+    seconds = recorded_seconds()
+    items.sort(key=lambda item: -seconds.get(item.path, 0))
     reason = reason_to_skip()
     if reason:
         for item in items:
@@ -90,6 +97,20 @@ def pytest_terminal_summary(terminalreporter):
         terminalreporter.write_line(
             f"{report.nodeid}: {why.removeprefix('Skipped: ')}", yellow=True
         )
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    """Runs before all fixtures, also those that a file shares."""
+    random.seed(f"{SEED} {item.path.name} {item.name}")
+    disks.kind = disks.Disk.EXT4 if item.get_closest_marker("real_disk") else disks.Disk.TMPFS
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_call(item):
+    is_wanted = os.environ.get("APPENDFS_TEST_PAUSES")
+    with random_pauses(item.path) if is_wanted else contextlib.nullcontext():
+        yield
 
 
 @pytest.hookimpl(hookwrapper=True)

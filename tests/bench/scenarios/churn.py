@@ -16,8 +16,8 @@ from pathlib import Path
 
 import own_mounts
 from cluster import PATIENCE, Cluster
-from rotation.logger_mount import LoggerMount, logger_mount
-from rotation.logs import opened, rotate, write_synced
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.logs import opened, rotate, write_synced
 from scenarios.footprint import descriptors, disk_kib, memory_kib, metadata_rows
 from tools import wait_until
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import own_mounts
 from cluster import APPENDFS, Cluster, environment
+from harness.logs import APPEND, opened, write_synced
 from operations import scrape
-from rotation.logs import APPEND, opened, write_synced
 from tools import daemon
 
 FILES_PER_DIRECTORY = 500

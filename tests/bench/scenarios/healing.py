@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 from cluster import Cluster
-from servers.test_failures import Writing
+from harness.writing import Writing
 from tools import wait_until
 
 BLOCK = bytes(range(256)) * 4096  # 1 MiB

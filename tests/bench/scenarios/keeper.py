@@ -13,8 +13,8 @@ from pathlib import Path
 
 import own_mounts
 from cluster import Cluster
+from harness.logs import APPEND, opened
 from scenarios.inotify import cpu_seconds
-from mounts.keeper_load import APPEND, opened
 
 LINES = 10_000
 

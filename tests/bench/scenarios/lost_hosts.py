@@ -8,8 +8,8 @@ from collections.abc import Callable
 
 import own_mounts
 from cluster import STAGE, Cluster
-from rotation.logger_mount import LoggerMount, logger_mount
-from rotation.logs import opened, rotate, write_synced
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.logs import opened, rotate, write_synced
 from scenarios.inotify import cpu_seconds
 from tools import run, wait_until
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import own_mounts
 from cluster import Cluster
-from rotation.logs import APPEND, opened, rotate, write_synced
+from harness.logs import APPEND, opened, rotate, write_synced
 from scenarios.keeper import stream
 
 LINE = b"x" * 199 + b"\n"

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import own_mounts
 from cluster import Cluster
-from rotation.logger_mount import LoggerMount, logger_mount
-from rotation.logs import opened, write_synced
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.logs import opened, write_synced
 from tools import wait_until
 
 LINE = b"x" * 127 + b"\n"

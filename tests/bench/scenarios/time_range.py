@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from cluster import APPENDFS, Cluster, environment
-from servers.test_clock import WallClock
+from harness.wall_clock import WallClock
 from tools import run
 
 ROUNDS = 9

@@ -63,3 +63,10 @@ def await_no_replicas(cluster: Questions) -> None:
     # A server's count lacks a new replica until its next heartbeat.
     wait_until(lambda: cluster.admin_status()["open_chunks"] == 0
                and not any(server["chunks"] for server in cluster.json("admin", "servers")))
+
+
+def sweep(cluster: Cluster) -> None:
+    log = cluster.dir / "log" / "master.log"
+    before = log.read_text().count("archive swept")
+    cluster.cli("archive", "check")
+    wait_until(lambda: log.read_text().count("archive swept") > before)

@@ -10,9 +10,10 @@ import pytest
 from archive.buckets import GARAGE, FakeBucket, Garage, TlsProxy, write_archive_file
 from archive.sites import archive_of
 from cluster import Cluster
+from harness.admin import events
+from harness.logs import append_synced
+from harness.master_data import master
 from operations.scrape import get
-from operations.test_backup import master, write
-from operations.test_events import events
 from tools import run, wait_until
 
 MakeCluster = Callable[..., Cluster]
@@ -54,12 +55,12 @@ def test_restore_and_a_second_cluster(
     file = tmp_path / "archive.conf"
     write_archive_file(file, bucket.settings())
     cluster = start(make_cluster, file, mounts=1, closed=False)
-    write(cluster.m / "log", b"before\n")
+    append_synced(cluster.m / "log", b"before\n")
     early = await_catalogue(cluster)
     await_catalogue(cluster)  # --at has a resolution of one second
-    write(cluster.m / "later", b"later\n")
+    append_synced(cluster.m / "later", b"later\n")
     await_catalogue(cluster)
-    write(cluster.m / "log", b"after\n")
+    append_synced(cluster.m / "log", b"after\n")
 
     # The drill, and a restore without the product's S3 client, leave the cluster alone.
     restore = ["--archive", file, "--restore-archive"]

@@ -12,10 +12,10 @@ import pytest
 from archive.buckets import MINIO, FakeBucket, Minio, rebuild_files, write_archive_file
 from archive.sites import MakeCluster, archive_of, await_no_replicas, await_tier, start_site
 from cluster import EMULATING_APPENDFS, environment
+from harness.guests import guest
+from harness.logs import append_synced
 from lines import make_line
 from operations.scrape import get
-from operations.test_backup import write
-from security.test_guests import guest
 from tools import fails_with, run, wait_until
 
 OLDER = b"".join(make_line("older", number) for number in range(30_000))
@@ -31,12 +31,12 @@ def test_cold_file_reads_as_before_and_comes_back(
     cluster.cli("admin", "config", "set", "trash-keep", "1h")
     wait_until(cluster.all_masters_vote)
     cluster.cli("archive", "/web")
-    write(log, OLDER[:1_000_004])  # an object ends inside the line "older 5000"
+    append_synced(log, OLDER[:1_000_004])  # an object ends inside the line "older 5000"
     cluster.cli("archive", "sync")
-    write(log, OLDER[1_000_004:])
+    append_synced(log, OLDER[1_000_004:])
     second = int(time.time()) + 1
     wait_until(lambda: time.time() > second)
-    write(log, NEWER)
+    append_synced(log, NEWER)
     since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
     commands = [
         ("cat",), ("tail", "-n", "3"), ("cat", "--since", since), ("grep", "-n", "older 5000 "),
@@ -87,7 +87,7 @@ def test_compressed_replicas_are_archived_and_recalled(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
     cluster = start_site(make_cluster, archive_file, closed=False)
-    write(cluster.m / "web" / "log", NEWER)
+    append_synced(cluster.m / "web" / "log", NEWER)
     cluster.cli("seal", "/web/log")
     wait_until(lambda: len(list(cluster.dir.glob("cs*/chunks/*/*.zst"))) == 3
                and not list(cluster.dir.glob("cs*/chunks/*/*.data")), 180, "compressed replicas")
@@ -111,7 +111,7 @@ def test_bucket_is_slow_or_down(
     bucket.checks_md5 = True
     cluster.cli("archive", "/web", "--cold-after", "1s")
     for name in ("slow", "down"):
-        write(cluster.m / "web" / name, b"cold\n")
+        append_synced(cluster.m / "web" / name, b"cold\n")
     for name in ("slow", "down"):
         await_tier(cluster, f"/web/{name}", "cold")
     await_no_replicas(cluster)
@@ -121,7 +121,7 @@ def test_bucket_is_slow_or_down(
     bucket.latency, bucket.is_failing = 0, True
     with cluster.mounted("timeout=2") as point, fails_with(errno.EIO):
         (point / "web" / "down").read_bytes()
-    write(cluster.m / "web" / "down", b"during the outage\n")
+    append_synced(cluster.m / "web" / "down", b"during the outage\n")
     assert "HTTP 503" in cluster.cli("archive", "sync", "--timeout", "2s", check=False).stderr
     bucket.is_failing = False
     cluster.cli("archive", "sync")
@@ -151,7 +151,7 @@ def test_damaged_object_is_replaced_before_the_replicas_go(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
     cluster = start_site(make_cluster, archive_file, closed=False)
-    write(cluster.m / "web" / "log", NEWER)
+    append_synced(cluster.m / "web" / "log", NEWER)
     cluster.cli("archive", "/web")
     cluster.cli("archive", "sync")
     (key,) = bucket.keys("data")
@@ -170,10 +170,10 @@ def test_all_replicas_are_lost_but_the_master_is_not(
 ) -> None:
     cluster = start_site(make_cluster, archive_file, closed=False, chunk_bytes=1 << 20)
     cluster.cli("archive", "/web")
-    write(cluster.m / "web" / "parked", NEWER)
+    append_synced(cluster.m / "web" / "parked", NEWER)
     wait_until(lambda: cluster.admin_status()["open_chunks"] == 0)
     cluster.cli("admin", "config", "set", "park-after", "1h")
-    write(cluster.m / "web" / "open", b"archived\n")
+    append_synced(cluster.m / "web" / "open", b"archived\n")
     cluster.cli("archive", "sync")
     cluster.lose_power("cs1", "cs2", "cs3")
     for number in (1, 2, 3):
@@ -199,7 +199,7 @@ def test_retained_file_is_cold_only_under_object_lock(
         cluster = start_site(make_cluster, file, closed=False)
         cluster.cli("retain", "/web", "30d")
         for name in ("sealed", "growing"):
-            write(cluster.m / "web" / name, NEWER)
+            append_synced(cluster.m / "web" / name, NEWER)
         cluster.cli("seal", "/web/sealed")
         assert "Object Lock" in cluster.cli("archive", "check").stdout
         cluster.cli("archive", "/web", "--cold-after", "1s")

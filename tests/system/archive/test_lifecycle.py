@@ -1,7 +1,7 @@
 """Lifecycle rules of the bucket that delete the archive's objects, or take them offline."""
 
 import json
-import os
+import random
 from pathlib import Path
 
 import pytest
@@ -10,10 +10,10 @@ from archive.buckets import (
     EXPIRATION, GARAGE, MINIO, FakeBucket, Garage, Minio, S3Objects, lifecycle_of, lifecycle_rule,
     write_archive_file,
 )
+from archive.minio_keys import needs_minio, temporary_keys
 from archive.sites import MakeCluster, archive_of, await_tier, start_site
-from archive.test_services import needs_minio, temporary_keys
 from cluster import Cluster
-from operations.test_backup import write
+from harness.logs import append_synced
 from tools import wait_until
 
 UNHEALTHY = 7
@@ -34,7 +34,7 @@ def assert_keeps_replicas(cluster: Cluster, path: str) -> None:
     each further file that it seals proves another run."""
     await_tier(cluster, path, "archived")
     for number in range(2):
-        write(cluster.m / f"{path[1:]}.{number}", b"a line\n")
+        append_synced(cluster.m / f"{path[1:]}.{number}", b"a line\n")
         await_tier(cluster, f"{path}.{number}", "archived")
     (chunk,) = cluster.admin_file(path)["chunks"]
     assert (chunk["tier"], len(chunk["replicas"])) == ("archived", 3)
@@ -63,12 +63,12 @@ def test_expiration_before_and_after_data_has_become_cold(
 
         objects.set_lifecycle(harmless)
         cluster.cli("archive", "/web", "--cold-after", "1s")
-        write(cluster.m / "web" / "early", b"early\n")
+        append_synced(cluster.m / "web" / "early", b"early\n")
         await_tier(cluster, "/web/early", "cold")
 
         objects.set_lifecycle(harmful)
         wait_until(lambda: "cold-data-at-risk" in problems_of(cluster))
-        write(cluster.m / "web" / "late", b"late\n")
+        append_synced(cluster.m / "web" / "late", b"late\n")
         assert_keeps_replicas(cluster, "/web/late")
         verified = cluster.cli("archive", "verify", check=False)
         assert verified.returncode == UNHEALTHY and cause in verified.stdout
@@ -97,7 +97,7 @@ def test_key_that_may_not_read_the_rules_goes_by_the_header(
         write_archive_file(file, minio.settings())
         cluster = start_site(make_cluster, file, closed=False)
         cluster.cli("archive", "/web", "--cold-after", "1s")
-        write(cluster.m / "web" / "first", b"a line\n")
+        append_synced(cluster.m / "web" / "first", b"a line\n")
         await_tier(cluster, "/web/first", "cold")
         # As after an upgrade from 0.3.0: there is cold data, and the leader has never read a rule.
         cluster.stop()
@@ -115,11 +115,11 @@ def test_key_that_may_not_read_the_rules_goes_by_the_header(
         accepted = cluster.cli("archive", "/web", "--cold-after", "1s")
         assert "allow s3:GetLifecycleConfiguration" in accepted.stderr
         for name, size in (("small", 10), ("large", 100_000)):
-            write(cluster.m / "web" / name, os.urandom(size))
+            append_synced(cluster.m / "web" / name, random.randbytes(size))
         for name in ("small", "large"):
             await_tier(cluster, f"/web/{name}", "cold")
         cluster.wait_healthy()
-        write(cluster.m / "web" / "medium", os.urandom(52_000))
+        append_synced(cluster.m / "web" / "medium", random.randbytes(52_000))
         wait_until(lambda: "rule 'old' deletes" in archive_of(cluster)["lifecycle_problem"])
         assert_keeps_replicas(cluster, "/web/medium")
         assert cluster.cli("archive", "verify", check=False).returncode == UNHEALTHY
@@ -182,7 +182,7 @@ def test_failing_lifecycle_api_keeps_the_replicas_but_a_missing_one_does_not(
     cluster = start_site(make_cluster, archive_file, closed=False)
     cluster.cli("archive", "/web", "--cold-after", "1s")
     bucket.lifecycle = 200, b"<LifecycleConfiguration><Rule>"
-    write(cluster.m / "web" / "log", b"a line\n")
+    append_synced(cluster.m / "web" / "log", b"a line\n")
     wait_until(lambda: "lifecycle rules cannot be checked" in archive_of(cluster)["problem"])
     assert cluster.admin_file("/web/log")["chunks"][0]["tier"] != "cold"
     assert "cannot be checked" in cluster.cli("archive", "verify", check=False).stderr
@@ -216,7 +216,7 @@ def test_rule_that_can_no_longer_be_read_still_counts(
     bucket.lifecycle = 200, lifecycle_of(lifecycle_rule(transition("GLACIER")))
     wait_until(lambda: "archive-lifecycle" in problems_of(cluster))
     bucket.lifecycle = response
-    write(cluster.m / "web" / "log", b"a line\n")
+    append_synced(cluster.m / "web" / "log", b"a line\n")
     assert_keeps_replicas(cluster, "/web/log")
     bucket.lifecycle = 200, lifecycle_of()
     await_tier(cluster, "/web/log", "cold")

@@ -9,22 +9,14 @@ import pytest
 from archive.buckets import GARAGE, FakeBucket, Garage, TlsProxy, rebuild_files, write_archive_file
 from archive.sites import (
     MakeCluster, archive_of, await_no_replicas, await_tier, restorable_time, restore_site,
-    start_site,
+    start_site, sweep,
 )
-from cluster import Cluster
+from harness.logs import append_synced
 from lines import check, make_line
-from operations.test_backup import write
 from tools import Acks, start_writer, wait_until
 
 WRITERS = {"fast": ("--size", "4000", "--pace", "0.005"), "slow": ("--pace", "0.05")}
 TEXT = b"".join(make_line("text", number) for number in range(15_000))
-
-
-def sweep(cluster: Cluster) -> None:
-    log = cluster.dir / "log" / "master.log"
-    before = log.read_text().count("archive swept")
-    cluster.cli("archive", "check")
-    wait_until(lambda: log.read_text().count("archive swept") > before)
 
 
 def test_site_is_lost_under_load_and_comes_back(
@@ -34,7 +26,7 @@ def test_site_is_lost_under_load_and_comes_back(
     old.cli("archive", "/web", "--cold-after", "2s")
     old.cli("quota", "set", "/web", "--bytes", "1G")
     old.cli("expire", "/web", "--after", "30d")
-    write(old.m / "unarchived", b"only here\n")
+    append_synced(old.m / "unarchived", b"only here\n")
     writers = [
         start_writer(old.m / "web" / name, name, 0, tmp_path / name, "--fsync", *options)
         for name, options in WRITERS.items()
@@ -62,7 +54,7 @@ def test_site_is_lost_under_load_and_comes_back(
         due = [number for number, when in zip(acks.sequences, acks.times) if when < shown]
         assert due
         check(data, {name: due}, {name: range(len(acks.attempted()) + 1)})
-        write(new.m / "web" / name, b"after the restore\n")
+        append_synced(new.m / "web" / name, b"after the restore\n")
     assert new.admin_status()["expiry"]["paused_rules"] == 1
     new.cli("archive", "sync")
     objects = set(bucket.keys("data"))
@@ -89,8 +81,8 @@ def test_sweep_deletes_only_unused_objects_and_finds_lost_ones(
 ) -> None:
     cluster = start_site(make_cluster, archive_file, closed=False)
     cluster.cli("archive", "/web")
-    write(cluster.m / "web" / "kept", b"kept\n")
-    write(cluster.m / "web" / "removed", b"removed\n")
+    append_synced(cluster.m / "web" / "kept", b"kept\n")
+    append_synced(cluster.m / "web" / "removed", b"removed\n")
     cluster.cli("archive", "sync")
     kept, removed = bucket.keys("data")
     (cluster.m / "web" / "removed").unlink()
@@ -134,7 +126,7 @@ def test_drill_of_a_closed_cluster_with_garage_over_https(
             "endpoint": f"https://127.0.0.1:{tls.server_port}", "ca-file": str(tls.certificate)
         })
         cluster = start_site(make_cluster, file)
-        write(cluster.m / "web" / "log", TEXT)
+        append_synced(cluster.m / "web" / "log", TEXT)
         cluster.cli("archive", "/web")
         cluster.cli("archive", "sync")
 

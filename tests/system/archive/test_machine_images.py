@@ -1,17 +1,15 @@
 """The archive of a cluster with machines that are rolled back, cloned or outlive the site."""
 
-import os
 import shutil
-import signal
 from pathlib import Path
 
 import pytest
 
 from archive.buckets import FakeBucket, rebuild_files
-from archive.sites import MakeCluster, archive_of, await_tier, restore_site, start_site
-from archive.test_lost_site import sweep
+from archive.sites import MakeCluster, archive_of, await_tier, restore_site, start_site, sweep
 from cluster import APPENDFS, Cluster, environment
-from operations.test_backup import write
+from harness.logs import append_synced
+from harness.processes import paused
 from tools import run, wait_until
 
 CHUNKSERVERS = ("cs1", "cs2", "cs3")
@@ -23,13 +21,8 @@ def take_image(cluster: Cluster, names: tuple[str, ...], image: Path) -> None:
     their files on to new chunks."""
     image.mkdir(exist_ok=True)
     pids = [cluster.process(name)["pid"] for name in dict.fromkeys(("master", *names))]
-    for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
-    try:
+    with paused(*pids):
         run("cp", "-a", *(cluster.dir / name for name in names), image)
-    finally:
-        for pid in reversed(pids):
-            os.kill(pid, signal.SIGCONT)
 
 
 def roll_chunkservers_back(cluster: Cluster, image: Path) -> None:
@@ -91,10 +84,10 @@ def test_clone_of_a_running_master_leaves_the_bucket_alone(
 ) -> None:
     original = start_site(make_cluster, archive_file, closed=False)
     original.cli("archive", "/web", "--cold-after", "1s")
-    write(original.m / "web" / "old", b"old\n")
+    append_synced(original.m / "web" / "old", b"old\n")
     await_tier(original, "/web/old", "cold")
     take_image(original, ("master",), tmp_path / "image")
-    write(original.m / "web" / "new", b"unknown to the clone\n")
+    append_synced(original.m / "web" / "new", b"unknown to the clone\n")
     await_tier(original, "/web/new", "cold")
 
     clone = make_cluster(
@@ -117,7 +110,7 @@ def test_spool_outlives_the_site(
     old.cli("archive", "/web")
     spool = tmp_path / "spool"
     with old.mounted(f"spool={spool},ack=spool,timeout=1s") as mount:
-        write(mount / "web" / "log", b"archived\n")
+        append_synced(mount / "web" / "log", b"archived\n")
         wait_until(lambda: old.cli("cat", "/web/log").stdout)
         old.cli("archive", "sync")
         with open(mount / "web" / "log", "ab", buffering=0) as log:

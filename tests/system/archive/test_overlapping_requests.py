@@ -8,7 +8,7 @@ from pathlib import Path
 
 from archive.buckets import FakeBucket, write_archive_file
 from archive.sites import MakeCluster, archive_of, start_site
-from operations.test_backup import master
+from harness.master_data import master
 from tools import run, wait_until
 
 FILES = 40

@@ -1,41 +1,25 @@
 """What storage services need: temporary keys, proxies, encryption, versions and slow links."""
 
 import json
-import os
-import re
+import random
 from pathlib import Path
 
 import pytest
 
 from archive.buckets import (
-    GARAGE, MINIO, FakeBucket, Garage, HttpProxy, Minio, S3Objects, write_archive_file,
+    GARAGE, FakeBucket, Garage, HttpProxy, Minio, S3Objects, write_archive_file,
 )
+from archive.minio_keys import needs_minio, temporary_keys
 from archive.sites import MakeCluster, archive_of, await_no_replicas, await_tier, start_site
-from operations.test_backup import write
-from tools import run, wait_until
+from harness.logs import append_synced
+from tools import wait_until
 
-needs_minio = pytest.mark.skipif(
-    not MINIO.exists(), reason="./dev setup installs MinIO with micromamba"
-)
 LIFECYCLE = (
     "<LifecycleConfiguration><Rule><ID>appendfs</ID><Status>Enabled</Status><Filter></Filter>"
     "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>"
     "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"
     "</Rule></LifecycleConfiguration>"
 )
-
-
-def temporary_keys(minio: Minio, *actions: str) -> dict[str, object]:
-    """Keys from MinIO's AssumeRole, as a credential process prints them. `actions` limit them."""
-    statement = {"Effect": "Allow", "Action": actions or ["s3:*"], "Resource": ["arn:aws:s3:::*"]}
-    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
-    xml = run(
-        "curl", "-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:sts",
-        "--user", f"tester:{minio.secret}", "-d", "Action=AssumeRole&Version=2011-06-15",
-        "--data-urlencode", f"Policy={policy}", f"http://127.0.0.1:{minio.port}/",
-    ).stdout
-    names = "AccessKeyId|SecretAccessKey|SessionToken|Expiration"
-    return {"Version": 1, **dict(re.findall(f"<({names})>(.*?)</", xml))}
 
 
 @needs_minio
@@ -55,7 +39,7 @@ def test_temporary_keys_proxy_encryption_and_storage_class(
         }
         write_archive_file(file, settings)
         cluster = start_site(make_cluster, file, closed=False)
-        write(cluster.m / "web" / "log", b"a line\n")
+        append_synced(cluster.m / "web" / "log", b"a line\n")
         cluster.cli("archive", "/web", "--cold-after", "1s")
         await_no_replicas(cluster)
         assert cluster.cli("cat", "/web/log").stdout == "a line\n"
@@ -89,7 +73,7 @@ def test_bucket_with_versions_and_locks(make_cluster: MakeCluster, tmp_path: Pat
         assert cluster.json("archive", "check")["warnings"] == []
 
         cluster.cli("retain", "/web", "30d")
-        write(cluster.m / "web" / "log", b"a line\n")
+        append_synced(cluster.m / "web" / "log", b"a line\n")
         cluster.cli("seal", "/web/log")
         cluster.cli("archive", "/web")  # without --cold-after
         cluster.cli("archive", "sync")
@@ -107,11 +91,11 @@ def test_move_to_another_service(make_cluster: MakeCluster, tmp_path: Path) -> N
         write_archive_file(file, minio.settings())
         cluster = start_site(make_cluster, file, closed=False)
         cluster.cli("archive", "/web", "--cold-after", "1s")
-        write(cluster.m / "web" / "early", b"early\n")
+        append_synced(cluster.m / "web" / "early", b"early\n")
         await_tier(cluster, "/web/early", "cold")
         await_no_replicas(cluster)
         new.update({key: old[key] for key in old.below("catalogues") + old.below("data")})
-        write(cluster.m / "web" / "late", b"late\n")
+        append_synced(cluster.m / "web" / "late", b"late\n")
         await_tier(cluster, "/web/late", "cold")
         await_no_replicas(cluster)
 
@@ -129,10 +113,10 @@ def test_move_to_another_service(make_cluster: MakeCluster, tmp_path: Path) -> N
 def test_cold_read_takes_longer_than_the_timeout_on_a_slow_link(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
-    data = os.urandom(24 << 20)
+    data = random.randbytes(24 << 20)
     cluster = start_site(make_cluster, archive_file, closed=False)
     cluster.cli("archive", "/web", "--cold-after", "1s")
-    write(cluster.m / "web" / "log.gz", data)
+    append_synced(cluster.m / "web" / "log.gz", data)
     await_no_replicas(cluster)
     bucket.bytes_per_second = 250_000
     with cluster.mounted("timeout=3") as point, open(point / "web" / "log.gz", "rb") as log:

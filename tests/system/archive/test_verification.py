@@ -13,8 +13,9 @@ import pytest
 from archive.buckets import GARAGE, FakeBucket, Garage, S3Objects, write_archive_file
 from archive.sites import MakeCluster, archive_of, await_no_replicas, await_tier, start_site
 from cluster import Cluster
-from operations.test_backup import master, write
-from operations.test_events import events
+from harness.admin import events
+from harness.logs import append_synced
+from harness.master_data import master
 from tools import fails_with, wait_until
 
 KINDS = ("missing", "empty", "truncated", "flipped", "stale")
@@ -73,7 +74,7 @@ def test_restorable_is_said_only_if_a_restore_matches(
         files = {f"/web/{tier}/{name}": rng.randbytes(50_000)
                  for tier in ("cold", "warm") for name in "abc"}
         for path, data in files.items():
-            write(cluster.m / path[1:], data)
+            append_synced(cluster.m / path[1:], data)
         for name in "abc":
             await_tier(cluster, f"/web/cold/{name}", "cold")
         cluster.cli("admin", "config", "set", "archive-period", "1h")
@@ -118,7 +119,7 @@ def test_failed_read_is_remembered_until_the_loss_is_accepted(
     wait_until(cluster.all_masters_vote)
     cluster.cli("archive", "/web", "--cold-after", "1s")
     for name in ("a", "b"):
-        write(cluster.m / "web" / name, b"cold\n")
+        append_synced(cluster.m / "web" / name, b"cold\n")
     await_no_replicas(cluster)
     cluster.cli("archive", "sync")
     for key in bucket.keys("data"):
@@ -136,7 +137,7 @@ def test_failed_read_is_remembered_until_the_loss_is_accepted(
     assert verify(cluster) == ({"/web/a", "/web/b"}, False)
     cluster.cli("admin", "masters", "lead")
     wait_until(lambda: archive_of(cluster)["lost_chunks"] == 2)
-    write(cluster.m / "web" / "later", b"kept\n")
+    append_synced(cluster.m / "web" / "later", b"kept\n")
     wait_until(lambda: len(bucket.keys("data")) == 3)
     written = time.time()
     wait_until(lambda: datetime.fromisoformat(archive_of(cluster)["metadata_as_of"]).timestamp()
@@ -157,11 +158,11 @@ def test_older_backup_keeps_the_data_that_has_become_cold(
 ) -> None:
     cluster = start_site(make_cluster, archive_file, closed=False)
     cluster.cli("archive", "/web")
-    write(cluster.m / "web" / "older", b"before\n")
+    append_synced(cluster.m / "web" / "older", b"before\n")
     cluster.cli("archive", "sync")
     cluster.cli("admin", "backup", tmp_path / "backup")
-    write(cluster.m / "web" / "older", b"after\n")
-    write(cluster.m / "web" / "newer", b"only copy\n")
+    append_synced(cluster.m / "web" / "older", b"after\n")
+    append_synced(cluster.m / "web" / "newer", b"only copy\n")
     cluster.cli("archive", "/web", "--cold-after", "1s")
     await_no_replicas(cluster)
     cluster.cli("archive", "sync")
@@ -185,10 +186,10 @@ def test_older_backup_keeps_cold_data_although_a_chunkserver_is_lost(
     cluster = start_site(make_cluster, archive_file, closed=False)
     cluster.cli("archive", "/web")
     for name in ("grows", "stays"):
-        write(cluster.m / "web" / name, b"before\n")
+        append_synced(cluster.m / "web" / name, b"before\n")
     cluster.cli("archive", "sync")
     cluster.cli("admin", "backup", tmp_path / "backup")
-    write(cluster.m / "web" / "grows", b"after\n")
+    append_synced(cluster.m / "web" / "grows", b"after\n")
     member = cluster.admin_file("/web/grows")["chunks"][0]["replicas"][0]
     lost = cluster.name_of_server(member["address"])
     cluster.cli("archive", "/web", "--cold-after", "1s")
@@ -230,9 +231,9 @@ def test_extract_gets_files_back_as_of_a_time(
 ) -> None:
     cluster = start_site(make_cluster, archive_file, closed=False)
     cluster.cli("archive", "/web")
-    write(cluster.m / "web" / "log", b"first\n")
+    append_synced(cluster.m / "web" / "log", b"first\n")
     (cluster.m / "web" / "log").chmod(0o640)
-    write(cluster.m / "unarchived", b"only here\n")
+    append_synced(cluster.m / "unarchived", b"only here\n")
     cluster.cli("archive", "sync")
     then = cluster.json("archive", "status")["catalogues"][-1]["made"][:19]
     wait_until(lambda: archive_of(cluster)["metadata_as_of"][:19] > then)
@@ -262,9 +263,9 @@ def test_extract_leaves_out_only_the_damaged_range_and_exempt_files(
     cluster.cli("mkdir", "/web/tmp")
     cluster.cli("archive", "/web")
     cluster.cli("archive", "/web/tmp", "--never")
-    write(cluster.m / "web" / "tmp" / "scratch", b"exempt\n")
+    append_synced(cluster.m / "web" / "tmp" / "scratch", b"exempt\n")
     for line in (b"first\n", b"second\n"):
-        write(cluster.m / "web" / "log", line)
+        append_synced(cluster.m / "web" / "log", line)
         cluster.cli("archive", "sync")
     cluster.stop()
     assert extract(archive_file, tmp_path / "copy") == (True, {"/web/log": b"first\nsecond\n"})

@@ -11,7 +11,8 @@ from pathlib import Path
 
 from chaos.network import Network
 from cluster import APPENDFS, STAGE, Questions, environment, live_clusters, mounts_below
-from mounts.keeper_load import children_of
+from harness.disks import make_directory
+from harness.processes import children_of, is_paused
 from tools import DIES_WITH_US, run, wait_until
 
 MASTER_PORT, CHUNKSERVER_PORT = 9400, 9410
@@ -66,7 +67,7 @@ class Hosts(Questions):
         has_guest=True, mount_options=(), on_network=None,
     ):
         remove_leftovers()
-        self.dir = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY}-{os.getpid()}-")).resolve()
+        self.dir = make_directory(f"{DIRECTORY}-{os.getpid()}-")
         (self.dir / "log").mkdir()
         self._environment = environment(**(variables or {}))
         self.masters = master_names(masters)
@@ -232,8 +233,7 @@ class Hosts(Questions):
     def is_stopped(self, name: str) -> bool:
         """Whether SIGSTOP has reached all threads of the process."""
         (pid,) = self._daemons(name)
-        threads = Path(f"/proc/{pid}/task").glob("*/stat")
-        return all(stat.read_text().rsplit(")", 1)[1].split()[0] == "T" for stat in threads)
+        return is_paused(pid)
 
     def wait_ended(self, name, seconds=STOP_SECONDS):
         wait_until(lambda: not self.hosts[name].alive(), seconds, f"{name} has ended")
@@ -247,11 +247,14 @@ class Hosts(Questions):
             for name in names:
                 self.wait_ended(name)
 
+    def name_of_server(self, address: str) -> str:
+        return next(name for name, host in self.hosts.items() if host.address == address)
+
     def leader_host(self) -> str:
         """The name of the host of the leading master."""
         address = self.leader()
         assert address, "no master leads"
-        return next(name for name in self.masters if self.hosts[name].address == address)
+        return self.name_of_server(address)
 
     def close(self):
         """Whatever its state; nothing of it is left."""

@@ -5,7 +5,7 @@ import signal
 from collections.abc import Callable
 
 from chaos.hosts import Hosts
-from rollback import copy_contents, wait_until_servers_are_ahead
+from harness.rollback import copy_contents, wait_until_servers_are_ahead
 from tools import wait_until
 
 DETECT_SECONDS = 30

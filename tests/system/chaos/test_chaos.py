@@ -14,6 +14,8 @@ from chaos.verdict import stale_looks
 from cluster import ENGINE
 from lines import examine, make_line
 
+pytestmark = pytest.mark.real_disk
+
 SECONDS, POWER_LOSS_SECONDS = 90, 60
 SEED = 13  # rounds of every sort within the time, in both runs
 SERVERS, MOUNTS = ["cs1", "cs2", "cs3", "cs4"], ["mount1", "mount2"]
@@ -106,6 +108,7 @@ def chaos(seconds, **how):
 
 
 @pytest.mark.seconds(SECONDS + 400)
+@pytest.mark.alone
 @pytest.mark.slow
 def test_nothing_acknowledged_is_lost():
     """In a closed cluster, with a guest."""
@@ -113,6 +116,8 @@ def test_nothing_acknowledged_is_lost():
 
 
 @pytest.mark.seconds(POWER_LOSS_SECONDS + 400)
+@pytest.mark.alone
+@pytest.mark.slow
 def test_nothing_acknowledged_is_lost_with_the_power():
     servers = os.environ.get("APPENDFS_POWER_LOSS")
     if not servers:

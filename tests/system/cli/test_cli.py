@@ -2,6 +2,7 @@
 
 import json
 import os
+import random
 import signal
 import subprocess
 
@@ -27,7 +28,7 @@ def error_of(result, code):
 
 def test_put_get_cat(here, cli, tmp_path):
     source = tmp_path / "source"
-    source.write_bytes(os.urandom(5 << 20))
+    source.write_bytes(random.randbytes(5 << 20))
     source.chmod(0o640)
     cli("put", source, f"{here.name}/f")
     assert (here.m / "f").read_bytes() == source.read_bytes()

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from cluster import APPENDFS, environment
-from here import Here
+from harness.here import Here
 from tools import daemon, wait_until
 
 Cli = Callable[..., subprocess.CompletedProcess[str]]

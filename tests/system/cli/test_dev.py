@@ -92,7 +92,7 @@ def test_stop_and_start_keeps_ports_and_data(make_cluster):
     pids = [p["pid"] for p in cluster.status()["processes"]]
     cluster.stop()
     assert set(states(cluster).values()) == {"stopped"}
-    assert mounts_below(cluster.dir) == []
+    assert mounts_below(cluster.dir / "mnt") == []
     assert not any(runs(pid) for pid in pids)
     cluster.start()
     assert [p["address"] for p in cluster.status()["processes"]] == addresses
@@ -106,7 +106,7 @@ def test_stop_with_an_open_file_and_a_dead_daemon(make_cluster):
     cluster.kill("mount2")
     cluster.kill("cs1", "STOP")
     cluster.stop()
-    assert mounts_below(cluster.dir) == []
+    assert mounts_below(cluster.dir / "mnt") == []
     assert set(states(cluster).values()) == {"stopped"}
     try:
         file.close()

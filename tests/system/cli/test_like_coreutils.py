@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
-from here import Here
+from harness.here import Here
 from tools import bash, run
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import random
 import socket
 import stat
 import subprocess
@@ -12,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, environment
-from here import Here
+from harness.here import Here
 from tools import run, wait_until
 
 Cli = Callable[..., subprocess.CompletedProcess[str]]
@@ -29,7 +30,7 @@ def tree(tmp_path: Path) -> Path:
     top = tmp_path / "a tree"
     (top / "empty").mkdir(parents=True)
     (top / "sub" / "deep").mkdir(parents=True)
-    (top / "sub" / "deep" / "big").write_bytes(os.urandom(3 << 20))
+    (top / "sub" / "deep" / "big").write_bytes(random.randbytes(3 << 20))
     (top / "sub" / "'quoted' \"n\u00e4me\"").write_text("text\n")
     os.close(os.open(os.fsencode(top) + b"/\xff\n", os.O_CREAT | os.O_WRONLY))
     (top / ("x" * 255)).write_text("long\n")

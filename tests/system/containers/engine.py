@@ -13,6 +13,7 @@ from pathlib import Path
 from chaos.network import Network
 from cluster import STAGE, Questions, environment, live_clusters, mounts_below
 from containers.networks import bracketed
+from harness.disks import make_directory
 from tools import DIES_WITH_US, run, wait_until
 
 ENTER = Path(__file__).with_name("enter.sh")
@@ -44,7 +45,7 @@ class Engine(Questions):
     def __init__(
         self, containers: dict[str, Container], masters: list[str], network: type[Network] = Network
     ) -> None:
-        self.dir = Path(tempfile.mkdtemp(prefix="appendfs-containers-")).resolve()
+        self.dir = make_directory("appendfs-containers-")
         self.dir.chmod(0o755)
         self._containers = containers
         self._network = network([f"c{number}" for number in range(len(containers))])
@@ -142,7 +143,6 @@ class Engine(Questions):
         self._network.close()
         for point in reversed(mounts_below(self.dir)):
             run("umount", "-l", point, check=False)
-        run("chattr", "-R", "-i", self.dir / "volumes", check=False)  # as mount.yaml sets it
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def abort_mounts(self) -> None:

@@ -14,6 +14,7 @@ import lines
 from cluster import Cluster, mounts_below
 from csi.client import CsiError, refused
 from csi.driver import Driver
+from harness.processes import pause, paused
 from tools import Acks, fails_with, finish_writer, run, start_writer, wait_until
 
 pytestmark = pytest.mark.several_masters
@@ -76,11 +77,8 @@ def test_lost_node_is_fenced_and_can_return(driver: Driver, tmp_path: Path) -> N
     with undisturbed_writer(new_pod / "other", tmp_path):
         log = os.open(old_pod / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         os.write(log, b"before\n")
-        os.kill(daemon, signal.SIGSTOP)
-        try:
+        with paused(daemon):
             driver.detach(volume, lost.name)
-        finally:
-            os.kill(daemon, signal.SIGCONT)
         with pytest.raises(OSError) as error:
             os.write(log, b"fenced\n")
         assert error.value.errno in (errno.EIO, errno.EACCES)
@@ -207,7 +205,7 @@ def test_volumes_are_served_while_the_first_master_hangs(driver: Driver) -> None
         cluster.cli("admin", "masters", "lead", first)
     pid = cluster.process(cluster.name_of_server(first))["pid"]
     cluster.disturbed = True
-    os.kill(pid, signal.SIGSTOP)
+    pause(pid)
 
     def start_pod() -> Path | None:
         try:

@@ -17,7 +17,7 @@ from chaos.hosts import Hosts
 from cluster import PATIENCE
 from distance.network import Distance, DistantNetwork
 from distance.place import CHUNK_BYTES, LINE
-from rotation.logs import opened, write_synced
+from harness.logs import opened, write_synced
 from tools import wait_until
 
 BACKLOG_AFTER_SECONDS = 1  # older lines count as a backlog, for which no call waits

@@ -13,7 +13,7 @@ from explore.model import require
 from explore.oracle import verify
 from explore.plan import DIRECTORIES, action
 from explore.world import NotApplicable, World
-from rollback import copy_contents
+from harness.rollback import copy_contents
 from tools import run, wait_until
 
 # All permanent damage hits one server, because the cluster promises to survive no more.

@@ -10,10 +10,13 @@ import pytest
 from chaos.hosts import Hosts
 from faults.cells import DAMAGES, damage, sample
 from faults.servers import (
-    append_on_three, append_synced, copy_directory, numbered, read_log, running_hosts, start, stop,
-    wait_ok, wait_reported,
+    copy_directory, numbered, read_log, running_hosts, start, stop, wait_reported,
 )
+from harness.admin import wait_ok
+from harness.replicas import append_on_three, append_records
 from tools import wait_until
+
+pytestmark = pytest.mark.real_disk
 
 KINDS = {
     "identity": "identity",
@@ -55,7 +58,7 @@ def write_old_data(hosts: Hosts, kind: str) -> None:
     """Leaves each server with a sealed and an open replica, and with an older copy of its files."""
     hosts.cli("append", "/sealed.log", input=SEALED.decode())
     hosts.cli("seal", "/sealed.log")
-    append_synced(hosts.mount_points[0] / "a.log", numbered(0, 10))
+    append_records(hosts.mount_points[0] / "a.log", numbered(0, 10))
     if kind == "compressed":
         wait_until(
             lambda: all(any(hosts.hosts[name].place.glob(KINDS[kind])) for name in hosts.servers),
@@ -91,7 +94,7 @@ def test_data_is_whole_or_unavailable_with_a_cause(kind: str, how: str, peers: s
         faulty, intact, other = append_on_three(hosts, "/a.log", numbered(10, 20))
         if peers == "lagging":
             stop(hosts, other)
-        append_synced(log, numbered(20, 100))
+        append_records(log, numbered(20, 100))
         lines = b"".join(numbered(0, 100))
         wait_reported(hosts, faulty)
         stop(hosts, intact, other)
@@ -113,7 +116,7 @@ def test_data_is_whole_or_unavailable_with_a_cause(kind: str, how: str, peers: s
         start(hosts, intact)
         assert read_log(hosts, "/a.log", "30s") == lines
         assert read_log(hosts, "/sealed.log", "30s") == SEALED
-        append_synced(log, numbered(100, 101))
+        append_records(log, numbered(100, 101))
         assert log.read_bytes() == b"".join(numbered(0, 101))
         if hosts.hosts[faulty].alive():
             wait_ok(hosts)

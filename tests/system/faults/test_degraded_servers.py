@@ -2,7 +2,7 @@
 
 import errno
 import itertools
-import os
+import random
 import signal
 import time
 from pathlib import Path
@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from chaos import slow_disks
-from faults.servers import (
-    append_synced, events, members_of, numbered, problems, running_hosts, start, stop, wait_ok,
-)
-from servers.test_clock import WallClock
+from faults.servers import events, numbered, problems, running_hosts, start, stop
+from harness.admin import wait_ok
+from harness.replicas import append_records, members_of
+from harness.wall_clock import WallClock
 from tools import run, wait_until
 
 YEAR = 365 * 24 * 3600
@@ -23,13 +23,13 @@ def test_server_with_slow_syncs_is_named_and_loses_its_primaries(tmp_path: Path)
     with running_hosts(variables=slow_disks.prepare(tmp_path)) as hosts:
         log = hosts.mount_points[0] / "a.log"
         lines = itertools.count(1)
-        append_synced(log, numbered(0, 1))
+        append_records(log, numbered(0, 1))
         slow = hosts.hosts[members_of(hosts, "/a.log")[0]]
         (tmp_path / slow_disks.DIRECTORY / str(slow.process.pid)).symlink_to("400")
 
         def is_replaced() -> bool:
             line = next(lines)
-            append_synced(log, numbered(line, line + 1))
+            append_records(log, numbered(line, line + 1))
             return members_of(hosts, "/a.log")[0] != slow.name
 
         wait_until(is_replaced, 60, "another server is the primary")
@@ -57,7 +57,7 @@ def test_wrong_clock_is_reported_and_not_stored(tmp_path: Path, skew: int, word:
         name = wait_until(create_log_on_cs1, 60, "cs1 is a primary")
         began = time.time()
         clock.put(skew)
-        append_synced(hosts.mount_points[0] / name, [b"during\n"])
+        append_records(hosts.mount_points[0] / name, [b"during\n"])
         (problem,) = wait_until(lambda: problems(hosts, "clock-skew"), 30, "the skew is reported")
         assert hosts.hosts["cs1"].address in problem["text"] and word in problem["text"]
         clock.put(0)
@@ -93,11 +93,11 @@ def test_new_server_relieves_a_cluster_that_is_full_of_parked_logs() -> None:
         hosts.cli("admin", "config", "set", "compress", "off")
         hosts.cli("admin", "config", "set", "park-after", "1s")
         stop(hosts, "cs4", how=signal.SIGTERM)
-        block = os.urandom(1 << 20)
+        block = random.randbytes(1 << 20)
         logs = []
         with pytest.raises(OSError) as refusal:
             for number in range(400):
-                append_synced(hosts.mount_points[0] / f"{number}.gz", [block])
+                append_records(hosts.mount_points[0] / f"{number}.gz", [block])
                 logs.append(hosts.mount_points[0] / f"{number}.gz")
         assert refusal.value.errno == errno.ENOSPC
 
@@ -107,7 +107,7 @@ def test_new_server_relieves_a_cluster_that_is_full_of_parked_logs() -> None:
             "the balancer has moved most logs",
         )
         for log in logs[:8]:
-            wait_until(lambda: append_synced(log, [b"more\n"]) or True, 60, "there is room")
+            wait_until(lambda: append_records(log, [b"more\n"]) or True, 60, "there is room")
             assert log.read_bytes() == block + b"more\n"
         for log in logs[8:]:
             data = log.read_bytes()

@@ -15,9 +15,9 @@ import pytest
 
 from chaos.hosts import Hosts
 from faults.cells import sample
-from faults.servers import (
-    append_synced, members_of, name_at, numbered, running_hosts, wait_ok,
-)
+from faults.servers import numbered, running_hosts
+from harness.admin import wait_ok
+from harness.replicas import append_on_three, append_records, members_of
 from tools import wait_until
 
 pytestmark = pytest.mark.several_masters
@@ -55,9 +55,9 @@ def hosts() -> Iterator[Hosts]:
         yield running
 
 
-def roles_of(hosts: Hosts, path: str) -> dict[str, list[str]]:
-    primary, replica, second = members_of(hosts, path)
-    leader = name_at(hosts, hosts.leader())
+def roles_of(hosts: Hosts, members: list[str]) -> dict[str, list[str]]:
+    primary, replica, second = members
+    leader = hosts.name_of_server(hosts.leader())
     followers = [name for name in hosts.masters if name != leader]
     return {
         "primary": [primary], "replica": [replica], "second replica": [second],
@@ -112,16 +112,15 @@ def test_service_continues_and_the_link_is_named(
     wait_ok(hosts)
     name = f"{next(serial)}.log"
     writer, reader = hosts.mount_points
-    append_synced(writer / name, numbered(0, 1))
-    roles = roles_of(hosts, f"/{name}")
+    roles = roles_of(hosts, append_on_three(hosts, f"/{name}", numbered(0, 3)))
     (source,) = roles[one]
 
     def append_to_both_logs() -> None:
-        append_synced(writer / name, numbered(1, 2))
-        append_synced(writer / f"new-{name}", numbered(0, 1))
+        append_records(writer / name, numbered(3, 4))
+        append_records(writer / f"new-{name}", numbered(0, 1))
 
     def read_both_logs() -> None:
-        assert (reader / name).read_bytes() == b"".join(numbered(0, 2))
+        assert (reader / name).read_bytes() == b"".join(numbered(0, 4))
         assert (reader / f"new-{name}").read_bytes() == b"".join(numbered(0, 1))
 
     def wait_named() -> None:
@@ -149,11 +148,10 @@ def test_service_continues_and_the_link_is_named(
 
 def test_log_without_appends_is_readable_when_its_primary_loses_its_peers(hosts: Hosts) -> None:
     wait_ok(hosts)
-    writer, reader = hosts.mount_points
-    append_synced(writer / "quiet.log", numbered(0, 1))
-    roles = roles_of(hosts, "/quiet.log")
+    _, reader = hosts.mount_points
+    roles = roles_of(hosts, append_on_three(hosts, "/quiet.log", numbered(0, 3)))
     with cut(hosts, roles["primary"][0], roles["other chunkservers"], "both"):
-        assert (reader / "quiet.log").read_bytes() == b"".join(numbered(0, 1))
+        assert (reader / "quiet.log").read_bytes() == b"".join(numbered(0, 3))
 
 
 def test_append_that_uses_up_a_quota_succeeds_although_its_reply_is_lost(hosts: Hosts) -> None:

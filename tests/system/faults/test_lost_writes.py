@@ -11,9 +11,10 @@ import pytest
 from chaos.hosts import Hosts
 from cluster import STAGE, environment
 from faults.servers import (
-    append_on_three, append_synced, copy_directory, events, numbered, problems, read_log,
-    running_hosts, start, stop, tail_of, wait_ok, wait_reported,
+    copy_directory, events, numbered, problems, read_log, running_hosts, start, stop, wait_reported,
 )
+from harness.admin import wait_ok
+from harness.replicas import append_on_three, append_records, tail_of
 from tools import run, wait_until
 
 ALL_LINES = b"".join(numbered(0, 100))
@@ -142,13 +143,13 @@ def assert_cut_lines_can_be_saved(hosts: Hosts, directory: Path) -> None:
 
 def test_recorded_length_is_a_lower_bound(hosts: Hosts) -> None:
     log = hosts.mount_points[0] / "a.log"
-    append_synced(log, numbered(0, 10))
+    append_records(log, numbered(0, 10))
     stop(hosts, *hosts.servers, how=signal.SIGTERM)
     for name in hosts.servers:
         copy_directory(hosts, name, "old")
     start(hosts, *hosts.servers)
     wait_ok(hosts)
-    append_synced(log, [b"".join(numbered(10, 100))])
+    append_records(log, [b"".join(numbered(10, 100))])
     hosts.cli("admin", "config", "set", "park-after", "1s")
     wait_until(lambda: tail_of(hosts, "/a.log")["state"] == "parked", 30, "the chunk is parked")
 
@@ -167,7 +168,7 @@ def test_recorded_length_is_a_lower_bound(hosts: Hosts) -> None:
         shutil.rmtree(hosts.hosts[name].place)
         hosts.hosts[name].place.with_name(f"{name}.current").rename(hosts.hosts[name].place)
     start(hosts, *hosts.servers)
-    append_synced(log, numbered(100, 101))
+    append_records(log, numbered(100, 101))
     assert log.read_bytes() == b"".join(numbered(0, 101))
     wait_ok(hosts)
 

@@ -14,7 +14,8 @@ import pytest
 from chaos import network
 from chaos.hosts import Hosts
 from faults.cells import DAMAGES, damage, sample
-from tools import run, wait_until
+from harness.master_data import replace_directory
+from tools import wait_until
 
 ROCKSDB = ("CURRENT", "IDENTITY", "LOCK", "MANIFEST-N", "N.log", "N.sst", "OPTIONS-N", "newest-log")
 COMMON = ("audit.jsonl", "cluster", "events.jsonl", "identity.pem", "master.lock", *ROCKSDB)
@@ -56,11 +57,6 @@ def files_by_kind(directory: Path) -> dict[str, Path]:
         for path in sorted(directory.rglob("*"))
         if path.is_file()
     }
-
-
-def replace_directory(source: Path, target: Path) -> None:
-    shutil.rmtree(target, ignore_errors=True)
-    run("cp", "-a", "--sparse=always", source, target)
 
 
 class CrashedCluster:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
-from faults.test_master_files import replace_directory
+from harness.master_data import replace_directory
 from tools import wait_until
 
 ROUNDS, NAMES_PER_ROUND = 8, 50

@@ -1,22 +1,18 @@
 """The setup that README.md recommends, with hosts that can fail in every way."""
 
 import contextlib
-import fcntl
-import os
-import struct
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
 from explore.program import Program
-from mounts.keeper_load import kill_mount
-from rotation.logs import APPEND
-from spool.offline_host import has_exited
+from harness.disks import break_disk
+from harness.logs import APPEND
+from harness.processes import has_exited, kill_mount
 from tools import run, wait_until
 
 WWW_DATA = 33
-EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, struct.pack("I", 2)
 
 
 @contextlib.contextmanager
@@ -29,17 +25,6 @@ def recommended_cluster(chunkservers: int = 3) -> Iterator[Cluster]:
         cluster.cli("expire", "/web", "--after", "30d")
         wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
         yield cluster
-
-
-@contextlib.contextmanager
-def outage(cluster: Cluster) -> Iterator[None]:
-    """Kills the servers: paused ones would still receive what is sent meanwhile."""
-    cluster.lose_power()
-    try:
-        yield
-    finally:
-        cluster.start()
-    cluster.settle()
 
 
 def lines_of(cluster: Cluster, log: str) -> list[str]:
@@ -89,9 +74,7 @@ class Host:
     def cut_power(self) -> None:
         """The disk loses all that is not synced."""
         stats = self.stats()
-        disk = os.open(self._disk, os.O_RDONLY)
-        fcntl.ioctl(disk, EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH)
-        os.close(disk)
+        break_disk(self._disk)
         self._kill(stats)
         self._unmount_disk()
         run("mount", "-o", "loop", self._image, self._disk)

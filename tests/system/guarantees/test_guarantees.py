@@ -2,6 +2,7 @@
 
 import errno
 import os
+import random
 import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
@@ -10,14 +11,13 @@ import pytest
 
 from chaos.damage import chunk_file
 from cluster import APPENDFS, PATIENCE, Cluster, environment
-from guarantees.recommended import (
-    WWW_DATA, Host, lines_of, mounted_host, outage, recommended_cluster,
-)
-from rotation.logs import APPEND, rotate
+from guarantees.recommended import WWW_DATA, Host, lines_of, mounted_host, recommended_cluster
+from harness.logs import APPEND, rotate
+from harness.outages import outage
 from software.recipes import DOCS
 from tools import fails_with, run, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.several_masters, pytest.mark.seconds(400)]
+pytestmark = [pytest.mark.several_masters, pytest.mark.seconds(400)]
 
 SERVERS = ("cs1", "cs2", "cs3")
 LARGEST_RECORD = (1 << 20) - 4096
@@ -50,7 +50,7 @@ def test_durability(cluster: Cluster) -> None:
         cluster.restart("cs1")
         await_three_good_replicas(cluster)
         log_line(host, "durable.log", "after the copy")
-        with outage(cluster):
+        with outage(cluster, kill=True):
             host.write_synced(host.open("durable.log"), "only on the host")
             host.cut_power()
             shutil.rmtree(cluster.dir / "cs1")
@@ -123,7 +123,7 @@ def test_availability(cluster: Cluster) -> None:
         assert cluster.cli("append", "--timeout", "2s", "/web/refused.log", input="line\n",
                            check=False).returncode
         cluster.start()
-        with outage(cluster):
+        with outage(cluster, kill=True):
             for log in "available.log", "created.log":
                 host.write_synced(host.open(log), "outage")
                 host.restart_service()
@@ -153,7 +153,7 @@ def test_master_failover(cluster: Cluster) -> None:
 
 
 def test_integrity(cluster: Cluster) -> None:
-    line = os.urandom(500).hex()
+    line = random.randbytes(500).hex()
     cluster.cli("admin", "config", "set", "compress", "off")
     with mounted_host(cluster, "checked") as host:
         log_line(host, "checked.log", line)

@@ -11,13 +11,14 @@ from dataclasses import dataclass
 import pytest
 
 from cluster import Cluster
-from guarantees.recommended import Host, lines_of, mounted_host, outage
-from mounts.keeper_load import kill_daemon
-from rotation.logs import rotate
+from guarantees.recommended import Host, lines_of, mounted_host
+from harness.logs import rotate
+from harness.outages import outage
+from harness.processes import kill_daemon
 from software.recipes import DOCS
 from tools import wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.several_masters, pytest.mark.seconds(400)]
+pytestmark = [pytest.mark.several_masters, pytest.mark.seconds(400)]
 
 OPTIONS = {
     "`ack=buffered`": "ack=buffered",
@@ -121,7 +122,7 @@ def test_daemon_crashes_and_is_upgraded(cluster: Cluster) -> None:
         wait_until(cell.host.stats)
 
     with row(cluster, CRASH) as cells:
-        with outage(cluster):
+        with outage(cluster, kill=True):
             for_each(cells, crash)
         for cell in cells:
             cell.write("before the upgrade")
@@ -150,7 +151,7 @@ def test_host_loses(
         fail(cell.host)
 
     with row(cluster, event, f"timeout=5m,{options}") as cells:
-        with outage(cluster):
+        with outage(cluster, kill=True):
             for_each(cells, write_and_fail)
         for cell in cells:
             cell.host.mount()
@@ -189,7 +190,7 @@ def test_outage_outlasts_the_timeout(cluster: Cluster) -> None:
 
     with row(cluster, LONG_OUTAGE, "timeout=10s") as cells:
         spooling = [cell for cell in cells if "go on" in cell.promise]
-        with outage(cluster):
+        with outage(cluster, kill=True):
             for_each(cells, try_calls)
             for cell in spooling:  # the failed calls have shown that the timeout has passed
                 cell.write("late", synced=cell.syncs_locally)
@@ -213,7 +214,7 @@ def test_host_boots_during_an_outage(cluster: Cluster) -> None:
         for cell in cells:
             cell.host.restart_service()
             cell.host.unmount()
-        with outage(cluster):
+        with outage(cluster, kill=True):
             for_each(cells, boot)
         for cell in cells:
             if cell.promise != "no mount":

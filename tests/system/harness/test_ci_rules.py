@@ -1,8 +1,10 @@
 """The rules that keep CI from hiding a failure: the count of tests, and ignored exit codes."""
 
+import re
 import sys
 from pathlib import Path
 
+from harness.file_times import recorded_seconds
 from tools import HERE, run
 
 TOOLS = HERE.parents[1] / "tools" / "dev"
@@ -46,3 +48,23 @@ def test_negated_command_is_found(tmp_path: Path) -> None:
     assert [line.partition(": ")[0] for line in result.stdout.splitlines()] == [
         f"{name}:{line}" for name in ("a.sh", "a.py") for line in (9, 10, 11, 12)
     ]
+
+
+def lines_matching(pattern: str, files: str) -> list[str]:
+    return [
+        f"{path}: {line}" for path in HERE.parent.rglob(files)
+        for line in path.read_text().splitlines() if re.search(pattern, line)
+    ]
+
+
+def test_shared_code_is_not_in_test_files() -> None:
+    assert not lines_matching(r"^\s*(from|import) .*\btest_", "*.py")
+
+
+def test_no_test_draws_a_seed_of_its_own() -> None:
+    assert not lines_matching(r"os\.urandom|System[R]andom|\bRandom\(\)", "test_*.py")
+    assert not lines_matching(r"random_device|random_seed\(", "*_test.cc")
+
+
+def test_slowest_files_exist() -> None:
+    assert recorded_seconds() and all(path.exists() for path in recorded_seconds())

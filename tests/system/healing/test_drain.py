@@ -1,7 +1,7 @@
 """One of four servers is drained under load, removed, and may not come back."""
 
+from harness.writing import Writing
 from healing.replicas import server_id, wait_for_three
-from servers.test_failures import Writing
 from tools import wait_until
 
 

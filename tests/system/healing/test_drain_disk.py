@@ -1,8 +1,8 @@
 """One of a server's two disks is emptied into the other under load, and taken out."""
 
+from harness.admin import disks_of
+from harness.writing import Writing
 from healing.replicas import server_id
-from servers.test_disks import disks_of
-from servers.test_failures import Writing
 from tools import wait_until
 
 

@@ -1,11 +1,11 @@
 """One of four servers is full: the others take over, and what another one loses is healed."""
 
-import os
+import random
 
 import pytest
 
+from harness.writing import Writing
 from healing.replicas import server_id, wait_for_three
-from servers.test_failures import Writing
 from tools import run, wait_until
 
 # A server keeps 256 MiB free for recovery, and its journal takes up to 128 MiB.
@@ -25,7 +25,7 @@ def test_a_full_server_and_a_lost_one(make_cluster, tmp_path):
     cluster.cli("admin", "balance", "--off")  # it would move chunks off the full server
     writing = Writing(cluster, tmp_path, pace=0.01)
     full = server_id(cluster, "cs4")
-    block = os.urandom(1 << 20)  # compression must not free the space again
+    block = random.randbytes(1 << 20)  # compression must not free the space again
     paths = []
 
     def is_full():

@@ -5,8 +5,8 @@ import shutil
 
 import pytest
 
+from harness.writing import Writing
 from healing.replicas import server_id, wait_for_three
-from servers.test_failures import Writing
 
 # 2147483648 for a long look.
 BYTES = int(os.environ.get("APPENDFS_HEALING_BYTES", 24 << 20))

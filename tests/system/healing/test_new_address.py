@@ -4,9 +4,9 @@ import json
 
 import pytest
 
+from harness.writing import Writing
 from healing.replicas import server_id, wait_for_three
 from ports import free_port
-from servers.test_failures import Writing
 
 
 @pytest.mark.slow

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from servers.test_failures import Writing
+from harness.writing import Writing
 
 TIMES = int(os.environ.get("APPENDFS_RESTARTS", "20"))
 

@@ -11,6 +11,8 @@ import pytest
 from operations.scrape import metrics
 from tools import AT_ONCE_SECONDS, Acks, finish_writer, start_writer, wait_until
 
+pytestmark = pytest.mark.real_disk
+
 KIB = 1 << 10
 
 

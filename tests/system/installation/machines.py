@@ -15,7 +15,7 @@ from pathlib import Path
 
 from chaos.network import Network
 from cluster import PATIENCE, STAGE
-from mounts.keeper_load import children_of
+from harness.processes import children_of
 from tools import DIES_WITH_US, HERE, bash, run, wait_until
 
 CHECKOUT = HERE.parents[1]

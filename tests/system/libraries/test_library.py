@@ -8,22 +8,15 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, environment
+from harness.c_library import examples, flags
+from harness.checkout import CHECKOUT
 from promises.libraries import c_functions
 from tools import daemon, run
 
 SOURCES = Path(__file__).resolve().parents[2] / "library"
-CHECKOUT = SOURCES.parents[1]
 STRICT = ("-Wall", "-Wextra", "-Werror")
 
 Compile = Callable[..., Path]
-
-
-def flags(package: str) -> list[str]:
-    """What pkg-config says, wherever the installed tree has been copied to."""
-    search = {**environment(), "PKG_CONFIG_PATH": str(STAGE / "lib" / "pkgconfig")}
-    said = run("pkg-config", "--cflags", "--libs", f"--define-variable=prefix={STAGE}", package,
-               env=search)
-    return said.stdout.split()
 
 
 @pytest.fixture
@@ -41,13 +34,6 @@ def compiled(tmp_path: Path) -> Compile:
 def found(cluster):
     """The environment of a program that finds the library and the cluster."""
     return environment(APPENDFS_MASTER=cluster.master, LD_LIBRARY_PATH=str(STAGE / "lib"))
-
-
-def examples() -> list[str]:
-    page = (STAGE / "share" / "man" / "man3" / "appendfs.3").read_text(encoding="ascii")
-    return [
-        text.replace("\\e", "\\") for text in re.findall(r"^\.EX\n(.*?)^\.EE", page, re.S | re.M)
-    ]
 
 
 def test_examples_of_the_manual(here, compiled, found, tmp_path):

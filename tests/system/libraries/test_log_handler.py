@@ -14,7 +14,8 @@ from typing import Any
 import pytest
 
 from cluster import STAGE, environment
-from here import Here
+from harness.here import Here
+from harness.processes import pause
 from ports import free_port
 from tools import daemon, run, wait_until
 
@@ -223,10 +224,7 @@ def test_killed_writer_is_replaced_and_its_backlog_kept(
     logger.info("written")
     handler.flush()
     (writer,) = writer_pids(f"{here.name}/log")
-    os.kill(writer, signal.SIGSTOP)
-    # A thread that still ran could send the record, and the next writer would repeat it.
-    threads = list(Path(f"/proc/{writer}/task").glob("*/status"))
-    wait_until(lambda: all("\nState:\tT" in t.read_text() for t in threads if t.exists()))
+    pause(writer)
     logger.info("queued")
     os.kill(writer, signal.SIGKILL)
     handler.flush()

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from cluster import STAGE, environment
-from here import Here
+from harness.here import Here
 from tools import bash, wait_until
 
 sys.path.append(str(STAGE / "lib" / "python3" / "dist-packages"))

@@ -7,27 +7,11 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, environment
-from here import Here
+from harness.here import Here
+from harness.python_package import APPEND_AND_FOLLOW
 from tools import run
 
 CHECKOUT = Path(__file__).resolve().parents[3]
-
-APPEND_AND_FOLLOW = """
-import importlib.metadata, logging, sys
-import appendfs
-
-master, path = sys.argv[1:]
-assert appendfs.version() == importlib.metadata.version("appendfs")
-client = appendfs.connect(master)
-with client.open(path, "a") as log:
-    log.write("direct\\n")
-import lzma, ssl  # the bundled libraries must not shadow those of the host
-lines = iter(client.follow(path))
-assert next(lines) == b"direct\\n"
-logging.getLogger().addHandler(appendfs.LogHandler(path, master=master))
-logging.error("logged")
-assert next(lines) == b"logged\\n"
-"""
 
 
 @pytest.fixture(scope="module")

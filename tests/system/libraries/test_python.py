@@ -1,9 +1,9 @@
 """The Python package `appendfs`, as it is installed, with a real cluster."""
 
 import errno
-import importlib
 import logging
 import os
+import random
 import shutil
 import sys
 import threading
@@ -13,12 +13,10 @@ from datetime import datetime
 
 import pytest
 
-from cluster import STAGE, environment
-from here import Here
+from cluster import environment
+from harness.here import Here
+from harness.python_package import appendfs
 from tools import run, wait_until
-
-sys.path.append(str(STAGE / "lib" / "python3" / "dist-packages"))
-appendfs = importlib.import_module("appendfs")
 
 
 @pytest.fixture(autouse=True)
@@ -97,7 +95,7 @@ def test_close_tells_no_failure_that_was_made_good(here, client):
 
 
 def test_records_larger_than_the_limit_are_written_in_several(here, client):
-    data = os.urandom((2 << 20) + 5)
+    data = random.randbytes((2 << 20) + 5)
     with client.open(f"{here.name}/large", "ab") as log:
         assert log.raw.record_limit < len(data)
         log.write(data)

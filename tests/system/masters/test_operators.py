@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
+from harness.logs import append
 from tools import wait_until
 
 pytestmark = pytest.mark.several_masters
@@ -27,12 +28,6 @@ def _three() -> Iterator[Cluster]:
 def leader_of(cluster: Cluster) -> str:
     """Its name in the cluster."""
     return cluster.name_of_server(wait_until(cluster.leader, SECONDS, "somebody leads"))
-
-
-def append(path: Path, line: str) -> None:
-    log = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
-    os.write(log, line.encode())
-    os.close(log)
 
 
 @contextmanager

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from harness.checkout import CHECKOUT
 from packages.machine import Machine
-from packages.test_packages import CHECKOUT
 
 collect_ignore_glob = [] if os.environ.get("APPENDFS_MATRIX") else ["test_*.py"]
 

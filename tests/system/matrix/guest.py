@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 from cluster import APPENDFS, STAGE, environment
-from packages.test_packages import CHECKOUT
+from harness.checkout import CHECKOUT
 from tools import daemon, run, wait_until
 
 IMAGE = CHECKOUT / "build-guest"  # made by tools/dev/guest_image.sh

@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from archive.buckets import GARAGE, Garage, write_archive_file
+from harness.checkout import CHECKOUT
+from harness.packaged_servers import start_servers
 from packages.machine import Machine
-from packages.test_packages import CHECKOUT, start_servers
 from packages.unit import Unit
 from promises.stored_cluster import private_network
 from runbooks.runbook import Runbook

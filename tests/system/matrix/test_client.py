@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster, environment
+from harness.checkout import CHECKOUT
+from harness.go_module import MODULE_PATH, PROGRAM, git_environment
+from harness.python_package import APPEND_AND_FOLLOW
 from packages.machine import Machine
-from packages.test_packages import CHECKOUT
-from libraries.test_go import MODULE_PATH, PROGRAM, git_environment
-from libraries.test_pip import APPEND_AND_FOLLOW
 from tools import daemon, run
 
 DIST = CHECKOUT / "build" / "dist"

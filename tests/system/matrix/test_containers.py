@@ -12,10 +12,10 @@ from chart.api_server import ApiServer, api_server
 from chart.helm import RELEASE
 from containers.manifests import NAMESPACE, Object
 from csi.client import ControllerClient
+from harness.checkout import CHECKOUT
 from matrix.compose import APPEND, AWAIT_MOUNT, BUILD_COMMAND, READ, TASKS, UP, Compose
 from matrix.podman import HOST, Podman, isolated_podman
 from matrix.podman_pods import NETWORK, PodmanPods
-from packages.test_packages import CHECKOUT
 from tools import wait_until
 
 pytestmark = pytest.mark.seconds(1800)

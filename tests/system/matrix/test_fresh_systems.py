@@ -5,8 +5,9 @@ from collections.abc import Callable
 
 import pytest
 
+from harness.checkout import CHECKOUT
+from harness.packaged_servers import start_servers
 from packages.machine import Machine
-from packages.test_packages import CHECKOUT, start_servers
 from packages.unit import Unit
 from tools import wait_until
 

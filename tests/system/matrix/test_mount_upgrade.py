@@ -6,7 +6,6 @@ inherits those nodes. APPENDFS_RELEASED_STAGE names the release's installed tree
 
 import contextlib
 import os
-import shutil
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -18,17 +17,13 @@ from cluster import STAGE, Cluster
 from explore.habits.events import copy_with_sendfile
 from explore.habits.programs import APPEND, REDIRECT
 from explore.habits.writers import bound
-from mounts.keeper_load import daemon_of, kill_daemon
-from rotation.logger_mount import logger_mount
-from rotation.logs import contents, opened, rotate, write_synced
+from harness.logger_mount import logger_mount
+from harness.logs import contents, opened, rotate, write_synced
+from harness.processes import daemon_of, kill_daemon
+from harness.versions import install
 from tools import run, wait_until
 
 MAX_LINES = 100_000
-
-
-def install(stage: Path, program: Path) -> None:
-    program.unlink(missing_ok=True)
-    shutil.copy(stage / "sbin" / "mount.appendfs", program)
 
 
 @pytest.mark.parametrize("is_listed", [False, True], ids=["unlisted", "listed"])

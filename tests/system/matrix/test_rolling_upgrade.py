@@ -16,9 +16,9 @@ from typing import Any
 import pytest
 
 from cluster import PATIENCE, STAGE, Cluster, environment
-from matrix.test_mount_upgrade import install
-from mounts.keeper_load import daemon_of
-from rotation.logger_mount import LoggerMount, logger_mount
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.processes import daemon_of
+from harness.versions import install
 from tools import daemon, run, wait_until
 
 LOG = "/web/app.log"

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.checkout import CHECKOUT
 from matrix.guest import MASTER, SECONDS, Guest
-from packages.test_packages import CHECKOUT
 from tools import wait_until
 
 pytestmark = pytest.mark.seconds(1800)

@@ -1,70 +1,18 @@
 """Programs that use a mount while its daemon is killed again and again. None may see an error."""
 
 import concurrent.futures
-import contextlib
 import fcntl
 import itertools
 import os
 import random
-import select
-import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
+from harness.logs import APPEND, opened
+from harness.processes import kill_daemon
 from lines import check, make_line
-from tools import wait_until
-
-
-def children_of(parent: int) -> list[int]:
-    found = []
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        with contextlib.suppress(OSError, IndexError):
-            state, parent_pid = stat.read_text(errors="replace").rsplit(")", 1)[1].split()[:2]
-            if int(parent_pid) == parent and state != "Z":
-                found.append(int(stat.parent.name))
-    return found
-
-
-def daemon_of(keeper: int) -> int:
-    pid: int = wait_until(lambda: children_of(keeper), what="the keeper has a daemon")[0]
-    return pid
-
-
-def kill_daemon(keeper: int, number: int = signal.SIGKILL) -> float:
-    """Returns the monotonic time of the signal, once the daemon has ended."""
-    process = os.pidfd_open(daemon_of(keeper))
-    try:
-        sent_at = time.monotonic()
-        signal.pidfd_send_signal(process, number)
-        assert select.select([process], [], [], 60)[0], "the daemon does not end"
-        return sent_at
-    finally:
-        os.close(process)
-
-
-def kill_mount(stats: dict[str, Any]) -> None:
-    """Kills the mount with these statistics, and waits until its daemon has freed the spool."""
-    process = os.pidfd_open(stats["daemon_pid"])
-    try:
-        os.kill(stats["pid"], signal.SIGKILL)
-        assert select.select([process], [], [], 60)[0], "the daemon does not end"
-    finally:
-        os.close(process)
-
-
-@contextlib.contextmanager
-def opened(path: Path, flags: int) -> Iterator[int]:
-    fd = os.open(path, flags, 0o644)
-    try:
-        yield fd
-    finally:
-        os.close(fd)
-
-
-APPEND = os.O_WRONLY | os.O_CREAT | os.O_APPEND
 
 
 class KeeperLoad:

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import random
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -9,7 +10,7 @@ import pytest
 
 MIB = 1 << 20
 CHUNK_BYTES = 16 * MIB
-BLOCK = os.urandom(MIB // 2)
+BLOCK = random.randbytes(MIB // 2)
 
 
 def stream_until_refused(path: Path) -> int:

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
-from mounts.keeper_load import APPEND, daemon_of, opened
+from harness.logs import APPEND, opened
+from harness.processes import daemon_of
 from tools import daemon, run, wait_until
 
 MOUNT = STAGE / "sbin" / "mount.appendfs"

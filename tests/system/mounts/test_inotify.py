@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, mounts_below
-from here import Here
+from harness.here import Here
+from harness.logger_mount import logger_mount
+from harness.logs import append, opened, rotate, write_synced
+from harness.processes import kill_daemon, paused
 from mounts.inotify_watcher import Watcher, find_daemon, find_notifiers
-from mounts.keeper_load import kill_daemon
-from rotation.logger_mount import logger_mount
-from rotation.logs import opened, rotate, write_synced
 from tools import fails_with, run, wait_until
 
 
@@ -33,25 +33,11 @@ def local(here: Here, inotify_mount: Path) -> Path:
     return inotify_mount / here.m.name
 
 
-def append(path: Path, text: str = "line\n") -> None:
-    with open(path, "a", encoding="ascii") as file:
-        file.write(text)
-
-
 def has_exited(pid: int) -> bool:
     try:
         return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
     except (FileNotFoundError, ProcessLookupError):
         return True
-
-
-@contextlib.contextmanager
-def paused(pid: int) -> Iterator[None]:
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 @contextlib.contextmanager

@@ -24,10 +24,11 @@ from typing import Any
 import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment, mounts_below
-from mounts.keeper_load import (
-    APPEND, KeeperLoad, children_of, daemon_of, kill_daemon, kill_mount, opened,
-)
+from harness.logs import APPEND, is_locked, opened
+from harness.outages import outage
+from harness.processes import children_of, daemon_of, kill_daemon, kill_mount, pause, paused
 from lines import check, make_line
+from mounts.keeper_load import KeeperLoad
 from tools import DIES_WITH_US, daemon, fails_with, run, wait_until
 
 KILLS = int(os.environ.get("KEEPER_KILLS", "25"))
@@ -71,33 +72,14 @@ def stats_of(cluster: Cluster, point: Path) -> dict[str, Any]:
     return stats
 
 
-def is_locked(path: Path, lock: Any) -> bool:
-    with opened(path, APPEND) as fd:
-        try:
-            lock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return True
-        return False
-
-
 def pids_to_pause(cluster: Cluster, *roles: str) -> list[int]:
     cluster.disturbed = True
     return [one["pid"] for one in cluster.status()["processes"] if one["role"] in roles]
 
 
-@contextlib.contextmanager
-def paused(*pids: int) -> Iterator[None]:
-    for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for pid in pids:
-            os.kill(pid, signal.SIGCONT)
-
-
 @pytest.mark.seconds(240 + KILLS)
 @pytest.mark.parametrize("spool", [False, True])
+@pytest.mark.seeded
 def test_random_kills_lose_and_repeat_nothing(
     cluster: Cluster, point: Path, tmp_path: Path, spool: bool
 ) -> None:
@@ -137,7 +119,7 @@ def test_kills_during_an_outage_lose_nothing_that_a_spool_mount_accepted(
                     os.write(fd, make_line("w", next(lines)))
 
             write_some()
-            with paused(*pids_to_pause(cluster, "master", "chunkserver")):
+            with outage(cluster):
                 for number in range(8):
                     write_some()
                     if number == 2:
@@ -179,7 +161,7 @@ def test_a_wait_for_a_lock_survives_kills_and_can_be_interrupted(
         fcntl.flock(holder, fcntl.LOCK_EX)
         with daemon(*waiter) as patient, daemon(*waiter) as killed:
             wait_until(lambda: waiters() == 2)
-            os.kill(daemon_of(keeper.pid), signal.SIGSTOP)
+            pause(daemon_of(keeper.pid))
             killed.kill()
             for _ in range(3):
                 kill_daemon(keeper.pid)
@@ -449,7 +431,7 @@ def test_two_crashes_in_a_row_fail_the_pending_calls_but_not_the_mount(
     with kept(cluster, point) as keeper, concurrent.futures.ThreadPoolExecutor(1) as pool:
         resource.prlimit(keeper.pid, resource.RLIMIT_CORE, (0, 0))
         kill_daemon(keeper.pid)  # the next daemons inherit the limit
-        with paused(*pids_to_pause(cluster, "master")):
+        with cluster.servers_paused("master"):
             call = pool.submit(os.mkdir, point / "crashed")
             while True:
                 wait_until(lambda: call.done() or stats_of(cluster, point)["waiting"])

@@ -4,6 +4,7 @@ import contextlib
 import errno
 import fcntl
 import os
+import random
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,9 +13,10 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment
-from here import Here
-from mounts.keeper_load import APPEND, kill_daemon, opened
-from mounts.pid_namespace import mounted_in_pid_namespace
+from harness.here import Here
+from harness.logs import APPEND, opened
+from harness.pid_namespace import mounted_in_pid_namespace
+from harness.processes import kill_daemon
 from tools import bash, fails_with, run, wait_until
 
 
@@ -103,7 +105,7 @@ def test_second_fsync_works_outside_the_pid_namespace(here: Here, tmp_path: Path
 
 
 def test_data_without_newlines_keeps_its_bytes(here: Here) -> None:
-    data = os.urandom(3 << 20).replace(b"\n", b" ")
+    data = random.randbytes(3 << 20).replace(b"\n", b" ")
     with opened(here.m / "log", APPEND) as log:
         for start in range(0, 1 << 20, 4096):
             os.write(log, data[start:start + 4096])

@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment
-from mounts.keeper_load import APPEND, opened
+from harness.logs import APPEND, opened
+from harness.processes import pause
 from tools import daemon, run, wait_until
 
 # Forwards connections to the port in its argument, and prints its own port.
@@ -58,7 +59,7 @@ def test_holder_without_a_master_cannot_append_behind_the_next(cluster: Cluster)
         try:
             fcntl.flock(former, fcntl.LOCK_EX)
             os.write(former, b"old\n")
-            relay.send_signal(signal.SIGSTOP)
+            pause(relay.pid)
             with opened(cluster.m / "log", APPEND) as successor:
                 wait_until(lambda: try_lock(successor))
                 os.write(successor, b"new\n")

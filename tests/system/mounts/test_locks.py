@@ -11,6 +11,7 @@ import sys
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
+from harness.processes import paused
 from tools import DIES_WITH_US, run, wait_until
 
 PATIENCE = 60  # seconds until a test gives up
@@ -398,12 +399,9 @@ def test_handles_whose_locks_were_lost_with_the_session_answer_eio(forgetful):
             assert holder.ask("os.write(fd, b'mine')") == "4"
             assert holder.ask("os.fsync(fd)") == DONE
         daemon = stats(point)["daemon_pid"]
-        os.kill(daemon, signal.SIGSTOP)
-        try:
+        with paused(daemon):
             for _, waiter in pairs:  # for the master the silent mount has nothing any more
                 assert waiter.answer() == DONE
-        finally:
-            os.kill(daemon, signal.SIGCONT)
         for holder, _ in pairs:
             # The mount learns of it when it speaks to the master next.
             wait_until(lambda holder=holder: holder.ask("os.pread(fd, 4, 0)") == "EIO", PATIENCE)

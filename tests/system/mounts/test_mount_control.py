@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, Cluster, environment, mounts_below
+from harness.processes import pause
 from tools import DIES_WITH_US, run, wait_until
 
 PATIENCE = 90  # seconds until a test gives up; what is asserted is what happens
@@ -461,7 +462,7 @@ def test_umount_of_a_mount_that_a_container_has_names_it(stubborn):
 def test_daemon_that_exits_late_keeps_the_socket_of_the_next_mount(stubborn: Cluster) -> None:
     with stubborn.mounted("nokeeper") as first:
         pid, device = stats(first)["pid"], first.stat().st_dev
-        os.kill(pid, signal.SIGSTOP)
+        pause(pid)
         with contextlib.ExitStack() as stack:
             try:
                 run("umount", "--lazy", "--no-canonicalize", first)

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment, mounts_below
+from harness.logs import append
 from tools import fails_with, run, wait_until
 
 
@@ -44,11 +45,6 @@ def mount(cluster: Cluster, point: Path, *options: str, master: str = "") -> str
 def crash_and_clean_up(cluster: Cluster, point: Path) -> None:
     os.kill(cluster.json("mount-stats", point)["pid"], signal.SIGKILL)
     wait_until(lambda: cluster.json("umount", "--dead", point)["was_dead"])
-
-
-def append(path: Path) -> None:
-    with open(path, "a", encoding="ascii") as file:
-        file.write("line\n")
 
 
 def test_nothing_is_written_between_a_crash_and_the_next_mount(

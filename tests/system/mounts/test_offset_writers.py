@@ -7,8 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from cluster import Cluster
-from here import Here
-from mounts.keeper_load import APPEND, kill_daemon, opened
+from harness.here import Here
+from harness.logs import APPEND, opened, rotate
+from harness.processes import kill_daemon
 from tools import bash, fails_with, run
 
 REDIRECT = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
@@ -22,11 +23,9 @@ def cluster() -> Iterator[Cluster]:
     one.close()
 
 
-def rotate(here: Here, is_noticed: bool = True) -> None:
+def rotate_log(here: Here, is_noticed: bool = True) -> None:
     run("cat", here.m / "log")
-    here.cluster.cli("rotate", f"{here.name}/log", "--now")
-    if is_noticed:
-        run("ls", "-l", here.m)
+    rotate(here.cluster, f"{here.name}/log", *([here.m] if is_noticed else []))
 
 
 def files_of_log(here: Here) -> list[bytes]:
@@ -38,7 +37,7 @@ def test_rotation_falls_between_lines(here: Here, flags: int) -> None:
     with opened(here.m / "log", flags) as log:
         os.write(log, b"one\ntw")
         run("stat", "-", stdin=log)
-        rotate(here)
+        rotate_log(here)
         os.write(log, b"o\nthree")
     assert files_of_log(here) == [b"one\n", b"two\nthree"]
 
@@ -65,7 +64,7 @@ def test_writer_sees_its_unfinished_line(here: Here, flags: int) -> None:
 def test_holes_survive_a_rotation(here: Here, is_noticed: bool) -> None:
     with opened(here.m / "log", REDIRECT) as log:
         os.write(log, b"a\n")
-        rotate(here, is_noticed)
+        rotate_log(here, is_noticed)
         os.write(log, b"b\nc")
         os.pwrite(log, b"d", 7)
         os.ftruncate(log, 9)
@@ -78,7 +77,7 @@ def test_position_in_a_rotated_log_survives_the_daemon(here: Here) -> None:
         with opened(point / here.m.name / "log", REDIRECT) as log:
             os.write(log, b"1\n")
             os.fsync(log)
-            rotate(here)
+            rotate_log(here)
             os.fstat(log)
             os.write(log, b"2\n3")
             kill_daemon(keeper)
@@ -131,7 +130,7 @@ def test_size_without_the_unfinished_line_allows_no_overwrite(here: Here) -> Non
 def test_writer_keeps_its_order_between_an_old_descriptor_and_the_name(here: Here) -> None:
     with opened(here.m / "log", REDIRECT) as old:
         os.write(old, b"one\n")
-        rotate(here)
+        rotate_log(here)
         with opened(here.m / "log", APPEND) as new:
             os.write(old, b"tw")
             assert bash("echo x > log", cwd=here.m, check=False).returncode != 0

@@ -3,6 +3,7 @@
 import errno
 import fcntl
 import os
+import random
 
 import pytest
 
@@ -68,7 +69,7 @@ def test_no_space(make_cluster):
 
     cluster = make_cluster(prepare=small_disks, chunk_bytes=16 << 20)
     fd = os.open(cluster.m / "big", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-    block = os.urandom(1 << 20)
+    block = random.randbytes(1 << 20)
     acknowledged = 0
     with pytest.raises(OSError) as full:
         while acknowledged < 512:

@@ -2,6 +2,7 @@
 
 import filecmp
 import os
+import random
 
 import pytest
 
@@ -13,7 +14,7 @@ def make_tree(base):
     (base / "sub/empty").mkdir(parents=True)
     (base / "sub/script.sh").write_text("#!/bin/sh\necho hi\n")
     (base / "sub/script.sh").chmod(0o750)
-    (base / "big.bin").write_bytes(os.urandom(3 << 20))
+    (base / "big.bin").write_bytes(random.randbytes(3 << 20))
     (base / "nothing").write_bytes(b"")
     (base / "name with spaces").write_text("x\n")
     (base / "link").symlink_to("sub/script.sh")
@@ -53,7 +54,7 @@ def test_tee_append(here):
 
 def test_dd_append(here, tmp_path):
     part = tmp_path / "part"
-    part.write_bytes(os.urandom(1_000_000))
+    part.write_bytes(random.randbytes(1_000_000))
     for _ in range(2):
         bash(f"dd if={part} of=d.bin oflag=append conv=notrunc bs=64k status=none", cwd=here.m)
     assert (here.m2 / "d.bin").read_bytes() == part.read_bytes() * 2
@@ -61,7 +62,7 @@ def test_dd_append(here, tmp_path):
 
 def test_dd_fsync_and_dsync(here, tmp_path):
     part = tmp_path / "part"
-    part.write_bytes(os.urandom(200_000))
+    part.write_bytes(random.randbytes(200_000))
     bash(
         f"dd if={part} of=s.bin oflag=append,dsync conv=notrunc,fsync bs=4k status=none", cwd=here.m
     )
@@ -70,7 +71,7 @@ def test_dd_fsync_and_dsync(here, tmp_path):
 
 def test_cp_to_a_new_file(here, tmp_path):
     source = tmp_path / "source"
-    source.write_bytes(os.urandom(20 << 20))
+    source.write_bytes(random.randbytes(20 << 20))
     run("cp", "-p", source, here.m / "copy")
     assert filecmp.cmp(source, here.m2 / "copy", shallow=False)
     assert os.stat(here.m2 / "copy").st_mtime_ns == source.stat().st_mtime_ns
@@ -132,7 +133,7 @@ def test_rsync_default_options(here, tmp_path):
     tree = make_tree(tmp_path / "tree")
     run("rsync", "-r", "-l", f"{tree}/", here.m / "copy")
     assert_same_tree(tree, here.m2 / "copy")
-    (tree / "big.bin").write_bytes(os.urandom(1 << 20))
+    (tree / "big.bin").write_bytes(random.randbytes(1 << 20))
     run("rsync", "-a", f"{tree}/", here.m / "copy")
     assert_same_tree(tree, here.m2 / "copy")
 

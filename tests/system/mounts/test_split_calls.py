@@ -5,28 +5,16 @@ import errno
 import fcntl
 import os
 import threading
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from cluster import PATIENCE, Cluster
-from here import Here
-from mounts.keeper_load import APPEND, opened
+from harness.here import Here
+from harness.logs import APPEND, opened
 from tools import fails_with, run, wait_until
 
 MIB = 1 << 20
-
-
-@contextlib.contextmanager
-def chunkservers_paused(cluster: Cluster) -> Iterator[None]:
-    for name in "cs1", "cs2", "cs3":
-        cluster.kill(name, "STOP")
-    try:
-        yield
-    finally:
-        for name in "cs1", "cs2", "cs3":
-            cluster.kill(name, "CONT")
 
 
 @pytest.mark.parametrize("next_call", ["write", "fsync", "write after a restart"])
@@ -53,7 +41,7 @@ def test_error_behind_a_short_count_is_reported_by_the_next_call(
                 size = (here.m / "log").stat().st_size
                 writer.start()
                 wait_until(lambda size=size: (here.m / "log").stat().st_size > size)
-                with chunkservers_paused(cluster):
+                with cluster.servers_paused("chunkserver"):
                     writer.join(PATIENCE)
                 if short.is_set():
                     break
@@ -88,7 +76,9 @@ def test_sendfile_during_an_outage_copies_all_or_fails(
                     done += count
 
             copy_until(2 * MIB)
-            with chunkservers_paused(cluster), pytest.raises(OSError, match="Input/output"):
+            with cluster.servers_paused("chunkserver"), pytest.raises(
+                OSError, match="Input/output"
+            ):
                 copy_until(len(data))
     assert (tmp_path / "copy").read_bytes() == data[start:done]
 
@@ -111,7 +101,7 @@ def test_late_release_keeps_the_next_flock(cluster: Cluster, here: Here) -> None
                 threading.Thread(target=os.pread, args=(sealed, 1, 4 * MIB + number * MIB // 4))
                 for number in range(140)
             ]
-            with chunkservers_paused(cluster):
+            with cluster.servers_paused("chunkserver"):
                 with opened(here.m / "lock", os.O_RDONLY) as first:
                     fcntl.flock(first, fcntl.LOCK_EX)
                     for reader in readers:

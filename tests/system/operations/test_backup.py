@@ -9,29 +9,12 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment
-from operations.test_events import events
+from harness.admin import events
+from harness.logs import append_synced
+from harness.master_data import lose_the_disk, master
 from tools import Acks, finish_writer, run, start_writer, wait_until
 
-MASTER = STAGE / "sbin" / "appendfs-master"
 CHUNK = 64 << 10
-
-
-def master(*arguments, check=True):
-    return run(MASTER, *arguments, check=check, timeout=60, env=environment())
-
-
-def lose_the_disk(cluster, keep):
-    """Kills the master and moves its data away; where it was."""
-    cluster.kill("master")
-    directory = Path(cluster.process("master")["data_dir"])
-    shutil.move(directory, keep)
-    return directory
-
-
-def write(path, data):
-    with open(path, "ab", buffering=0) as file:
-        file.write(data)
-        os.fsync(file.fileno())
 
 
 def raw_chunks(cluster, handle):
@@ -43,8 +26,8 @@ def test_restored_master_goes_on_and_gives_nothing_up(make_cluster, tmp_path):
     cluster = make_cluster(mounts=1, chunk_bytes=CHUNK, closed=False)
     m = cluster.m
     (m / "dir").mkdir()
-    write(m / "dir" / "at-rest", b"old\n" * 1000)
-    write(m / "short", b"a" * 50_000)
+    append_synced(m / "dir" / "at-rest", b"old\n" * 1000)
+    append_synced(m / "short", b"a" * 50_000)
 
     # Under load: a writer goes on while the backup is made, and long after.
     writer = start_writer(m / "load", "w", 250, tmp_path / "acks", "--fsync", "--pace", "0.01")
@@ -56,10 +39,10 @@ def test_restored_master_goes_on_and_gives_nothing_up(make_cluster, tmp_path):
     finish_writer(writer)
 
     # What the backup does not know: more in a chunk, a chunk more, and a new file.
-    write(m / "dir" / "at-rest", b"new\n")
+    append_synced(m / "dir" / "at-rest", b"new\n")
     for _ in range(3):
-        write(m / "short", b"b" * 30_000)
-    write(m / "unknown", b"made after the backup\n")
+        append_synced(m / "short", b"b" * 30_000)
+    append_synced(m / "unknown", b"made after the backup\n")
     unknown = cluster.admin_file("/unknown")["chunks"][0]["handle"]
     load = (m / "load").read_bytes()
 
@@ -98,14 +81,14 @@ def test_restored_master_goes_on_and_gives_nothing_up(make_cluster, tmp_path):
     assert copies[0].read_bytes() == b"made after the backup\n"
 
     # Appends go on, in old files and new ones, under numbers nobody has seen.
-    write(m / "dir" / "at-rest", b"and on\n")
+    append_synced(m / "dir" / "at-rest", b"and on\n")
     assert (m / "dir" / "at-rest").read_bytes().endswith(b"new\nand on\n")
-    write(m / "next", b"next\n")
+    append_synced(m / "next", b"next\n")
     assert cluster.admin_file("/next")["chunks"][0]["handle"] > unknown + (1 << 31)
     assert len(raw_chunks(cluster, unknown)) == 3
 
     # What is lost is put together as it was, whatever the files have become since.
-    write(m / "short", b"after the restore\n")
+    append_synced(m / "short", b"after the restore\n")
     saved = cluster.json("admin", "restored", "--save-to", tmp_path / "saved")
     assert (tmp_path / "saved" / "short").read_bytes() == b"a" * 50_000 + b"b" * 90_000
     [nameless] = [one for one in saved["files"] if one["beginning"] == "made after the backup"]

@@ -4,63 +4,18 @@ import bz2
 import contextlib
 import gzip
 import json
-import signal
-import subprocess
 import time
-import urllib.error
-import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode, urljoin, urlsplit
+from urllib.parse import urljoin, urlsplit
 
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
+from harness.console import MARKUP, Console, check_page, console_of, resize, shown
 from operations import scrape
-from tools import daemon, run, wait_until
-
-MARKUP = "<img src=x onerror=document.title='taken'>"
-
-
-class Console:
-    """The pages of a running `appendfs console`."""
-
-    def __init__(self, url: str) -> None:
-        self.url = url
-
-    def open(self, page: str, /, **query: str) -> Any:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        try:
-            return opener.open(
-                urljoin(self.url, f"{page}?{urlencode(query)}" if query else page), timeout=90
-            )
-        except urllib.error.HTTPError as refusal:
-            return refusal
-
-    def get(self, page: str, /, **query: str) -> tuple[int, str]:
-        with self.open(page, **query) as response:
-            return response.status, response.read().decode()
-
-    def matches(self, **query: str) -> list[dict[str, Any]]:
-        status, body = self.get("matches", **query)
-        assert status == 200, body
-        events = [json.loads(line) for line in body.splitlines()]
-        assert events[-1]["type"] == "end" and not events[-1]["failed"], body
-        return [event for event in events if event["type"] == "match"]
-
-    def lines(self, **query: str) -> list[str]:
-        return ["".join(match["parts"]) for match in self.matches(**query)]
-
-
-@contextlib.contextmanager
-def console_of(master: str, settings: dict[str, str], **options: Any) -> Iterator[Console]:
-    with daemon(
-        APPENDFS, "console", "--json", stdout=subprocess.PIPE, stop_signal=signal.SIGINT,
-        env=environment(**{**settings, "APPENDFS_MASTER": master}), **options,
-    ) as process:
-        yield Console(json.loads(process.stdout.readline())["url"])
-    assert process.returncode == 0
+from tools import run, wait_until
 
 
 def append(cluster: Cluster, path: str, data: bytes) -> None:
@@ -219,25 +174,6 @@ def test_console_follows_the_leader(make_cluster: Any) -> None:
         wait_until(lambda: following.lines(q="needle") == ["needle"])
     # A clean stop would wait for the master that is down.
     cluster.lose_power(*(one["name"] for one in cluster.status()["processes"] if one["pid"]))
-
-
-def shown(browser: Any, selector: str) -> str:
-    script = "return document.querySelector(arguments[0])?.innerText ?? ''"
-    return str(browser.execute_script(script, selector))
-
-
-def check_page(browser: Any, width: int) -> None:
-    assert browser.execute_script("return innerWidth") == width
-    assert browser.execute_script("return document.documentElement.scrollWidth") <= width
-    assert not browser.find_elements("css selector", "main img, main script")
-    assert browser.title != "taken"
-
-
-def resize(browser: Any, width: int) -> None:
-    browser.execute_cdp_cmd(
-        "Emulation.setDeviceMetricsOverride",
-        {"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": False},
-    )
 
 
 def search_and_read(browser: Any, console: Console, width: int) -> None:

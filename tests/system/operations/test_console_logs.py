@@ -9,9 +9,9 @@ from urllib.parse import urljoin
 
 import pytest
 
-from here import Here
-from operations.test_console import MARKUP, Console, check_page, console_of, resize, shown
-from reading.test_whole_logs import app_log, rotated
+from harness.console import MARKUP, Console, check_page, console_of, resize, shown
+from harness.here import Here
+from harness.whole_logs import app_log, rotated
 from tools import wait_until
 
 

@@ -1,15 +1,10 @@
 """`appendfs admin events`: what happened, kept also when the master is killed."""
 
-import json
 import subprocess
 
 from cluster import APPENDFS, environment
+from harness.admin import events
 from tools import wait_until
-
-
-def events(cluster, *arguments):
-    said = cluster.cli("admin", "events", *arguments, "--json").stdout
-    return [json.loads(line) for line in said.splitlines()]
 
 
 def test_events_tell_of_servers_and_outlive_the_master(make_cluster):

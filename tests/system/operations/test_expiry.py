@@ -9,9 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from cluster import APPENDFS, Cluster, environment
+from harness.admin import events
+from harness.logs import append_synced
+from harness.master_data import master
 from operations.scrape import get
-from operations.test_backup import master, write
-from operations.test_events import events
 from tools import wait_until
 
 REFUSED = 4
@@ -39,7 +40,7 @@ def test_size_limit_needs_confirmation_and_spares_open_files(
     cluster, web = start(make_cluster)
     cluster.cli("trash", "keep", "1d")
     for name in "dcba":
-        write(web / name, b"x" * 10 * KIB)
+        append_synced(web / name, b"x" * 10 * KIB)
         wait_until(lambda: cluster.admin_status()["open_chunks"] == 0)
     for bad in (["--after", "30"], ["--above", "500"], ["--above", "0G"], ["--after", "off"]):
         assert cluster.cli("expire", "/web", *bad, "--yes", check=False).returncode != 0, bad
@@ -74,7 +75,7 @@ def test_size_limit_needs_confirmation_and_spares_open_files(
 def test_readers_do_not_change_which_files_go(make_cluster: Callable[..., Cluster]) -> None:
     cluster, web = start(make_cluster, closed=False)
     for name in ("mounted", "followed", "newest"):
-        write(web / name, b"x" * (10 * KIB - 1) + b"\n")
+        append_synced(web / name, b"x" * (10 * KIB - 1) + b"\n")
     wait_until(lambda: cluster.admin_status()["open_chunks"] == 0)
     command = [APPENDFS, "--master", cluster.master, "tail", "-F", "-n", "1", "/web/followed"]
     with open(web / "mounted", "rb") as reader, subprocess.Popen(
@@ -96,13 +97,13 @@ def test_age_limit_across_a_restart_and_a_restore(
     cluster.cli("trash", "keep", "1d")
     (web / "keep").mkdir()
     for name in ("open", "closed", "keep/log"):
-        write(web / name, b"a line\n")
+        append_synced(web / name, b"a line\n")
     cluster.cli("expire", "/web/keep", "--never")
     with open(web / "open", "rb"):
         cluster.cli("expire", "/web", "--after", "1s", "--yes")
         cluster.kill("master")
         cluster.restart("master")
-        write(web / "younger", b"a line\n")
+        append_synced(web / "younger", b"a line\n")
         await_names(web, "keep", "open")
         assert "/web/closed" in cluster.cli("trash", "ls").stdout
         cluster.cli("admin", "backup", tmp_path / "backup")
@@ -129,14 +130,14 @@ def test_many_size_limits_act_beside_a_large_tree(make_cluster: Callable[..., Cl
     cluster, web = start(make_cluster)
     for number in range(2200):  # its scan outgrows the scheduler's first lane
         (web / str(number)).mkdir()
-    write(web / "0" / "old", b"x")
+    append_synced(web / "0" / "old", b"x")
     limited = [cluster.m / f"limited{number}" for number in range(5)]
     for directory in limited:
         directory.mkdir()
         cluster.cli("expire", f"/{directory.name}", "--above", "1K")
     cluster.cli("expire", "/web", "--after", "30d")
     for directory in limited:
-        write(directory / "file", b"x" * 2 * KIB)
+        append_synced(directory / "file", b"x" * 2 * KIB)
     for directory in limited:
         await_names(directory)
     wait_until(lambda: state_of(cluster, "/web") == "active")

@@ -5,6 +5,8 @@ import os
 import random
 import time
 
+import pytest
+
 from tools import AT_ONCE_SECONDS
 
 FILES = 60
@@ -29,6 +31,7 @@ def sizes(directory):
     return {name: os.stat(directory / name).st_size for name in sorted(names)}
 
 
+@pytest.mark.seeded
 def test_appends_between_and_within_listings_are_seen(here):
     seed = random.randrange(1 << 32)
     print(f"seed {seed}")

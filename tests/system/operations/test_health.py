@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment
+from harness.admin import events
 from operations.scrape import metrics
-from operations.test_events import events
 from ports import free_port
 from tools import daemon, run, wait_until
 

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cluster import APPENDFS, STAGE, Cluster, environment
-from operations.test_backup import lose_the_disk, write
+from harness.logs import append_synced
+from harness.master_data import lose_the_disk
 from tools import run
 
 MASTER = STAGE / "sbin" / "appendfs-master"
@@ -15,7 +16,7 @@ def test_restored_cluster_is_closed_and_all_join_anew(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
     cluster = make_cluster(mounts=1)
-    write(cluster.m / "a", b"before\n")
+    append_synced(cluster.m / "a", b"before\n")
     cluster.cli("admin", "backup", tmp_path / "backup")
     data_dir = lose_the_disk(cluster, tmp_path / "lost")
     cluster.kill("mount1")
@@ -47,5 +48,5 @@ def test_restored_cluster_is_closed_and_all_join_anew(
     cluster.join(cluster.json("admin", "invite", "mount")["line"], "mount1")
     cluster.restart("mount1")
     assert (cluster.m / "a").read_bytes() == b"before\n"
-    write(cluster.m / "a", b"after\n")
+    append_synced(cluster.m / "a", b"after\n")
     assert (cluster.m / "a").read_bytes() == b"before\nafter\n"

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, environment
-from operations.test_backup import write
-from operations.test_events import events
-from rollback import copy_contents, wait_until_servers_are_ahead
+from harness.admin import events
+from harness.logs import append_synced
+from harness.rollback import copy_contents, wait_until_servers_are_ahead
 from tools import run, wait_until
 
 OLD_COPY = "the master's data directory is older than the cluster"
@@ -51,9 +51,9 @@ def wait_until_halted(cluster):
 @pytest.mark.parametrize("masters", [1, pytest.param(3, marks=pytest.mark.several_masters)])
 def test_old_copy_halts_and_the_newest_directory_goes_on(make_cluster, tmp_path, masters):
     cluster = make_cluster(mounts=1, masters=masters)
-    write(cluster.m / "before", b"before\n")
+    append_synced(cluster.m / "before", b"before\n")
     take_snapshot(cluster, tmp_path / "old")
-    write(cluster.m / "after", b"after\n")
+    append_synced(cluster.m / "after", b"after\n")
     wait_until_servers_are_ahead(cluster, directories(cluster, "chunkserver"), tmp_path)
 
     # The chunkservers restart too, so only their disks can tell.
@@ -68,7 +68,7 @@ def test_old_copy_halts_and_the_newest_directory_goes_on(make_cluster, tmp_path,
     assert "can reach only" not in cluster.logs(lines=10_000)
 
     switch(cluster, tmp_path / "old", tmp_path / "new")
-    write(cluster.m / "after", b"again\n")
+    append_synced(cluster.m / "after", b"again\n")
     assert (cluster.m / "before").read_bytes() == b"before\n"
     assert (cluster.m / "after").read_bytes() == b"after\nagain\n"
 

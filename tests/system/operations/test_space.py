@@ -2,6 +2,7 @@
 
 import errno
 import os
+import random
 import re
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -50,7 +51,7 @@ def can_append(cluster: Cluster, path: str) -> bool:
 def flood(paths: list[Path], error_number: int) -> int:
     """Writes to all paths at once until each is refused. Returns the bytes that write(2) took."""
     def write(path: Path) -> int:
-        written, block = 0, os.urandom(1 << 16)
+        written, block = 0, random.randbytes(1 << 16)
         with open(path, "ab", buffering=0) as log, fails_with(error_number):
             while written < 256 * MIB:
                 written += log.write(block)

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
+from harness.guests import guest
 from operations.scrape import get
-from security.test_guests import guest
 from tools import run, wait_until
 
 LINE = "x" * 99 + "\n"

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from here import Here
-from operations.test_events import events
+from harness.admin import events
+from harness.here import Here
 from tools import bash, run, wait_until
 
 

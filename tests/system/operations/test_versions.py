@@ -6,20 +6,12 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, EMULATING_APPENDFS, STAGE, environment
+from harness.versions import restart_as
 from ports import free_port
 from tools import run, wait_until
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 RELEASE = (CHECKOUT / "VERSION").read_text().strip()
-
-
-def restart_as(cluster, name, versions):
-    """As a process of a release that speaks these versions."""
-    cluster.kill(name)
-    run(
-        EMULATING_APPENDFS, "cluster", "restart", name, "--dir", cluster.dir, timeout=150,
-        env=environment(APPENDFS_PROTOCOL=versions),
-    )
 
 
 # Who speaks 5 can take part in a closed cluster.

@@ -8,12 +8,10 @@ from pathlib import Path
 import pytest
 
 from cluster import environment
-from packages.machine import Daemon, Machine
-from packages.unit import Unit
-from tools import run, wait_until
-
-CHECKOUT = Path(__file__).resolve().parents[3]
-SERVERS = ("appendfs-master", "appendfs-chunkserver")
+from harness.checkout import CHECKOUT
+from harness.packaged_servers import SERVERS, start_servers
+from packages.machine import Machine
+from tools import run
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("dh"), reason="debhelper is missing: run ./dev setup"
@@ -41,44 +39,6 @@ def machine(packages: Path, tmp_path: Path) -> Iterator[Machine]:
         made.run("tee", f"/packages/{package.name}", input=package.read_bytes(), text=False)
     yield made
     made.close()
-
-
-def join(machine: Machine) -> None:
-    """What an operator does on the machine of a new, closed cluster: chunkservers, this host's
-    mounts and he himself get identities."""
-    machine.shell("""
-        umask 077
-        appendfs admin --local invite server --uses 3 >/etc/appendfs/chunkserver.join
-        appendfs admin --local invite mount | appendfs join
-        appendfs admin --local invite operator | appendfs join
-    """)
-
-
-def start_chunkserver(machine: Machine, port: int) -> Daemon:
-    server = Unit(machine, SERVERS[1])
-    if port == 9410:
-        return server.start(APPENDFS_ADVERTISE="127.0.0.1:9410")
-    machine.run("install", "-d", "-o", "appendfs", f"/srv/{port}")
-    return server.start(APPENDFS_DATA_DIR=f"/srv/{port}/data", APPENDFS_LISTEN=f"127.0.0.1:{port}")
-
-
-def start_servers(machine: Machine) -> list[Daemon]:
-    """A master and three chunkservers; those that a machine has once are the units' own."""
-    master = Unit(machine, SERVERS[0])
-    running = [master.start()]
-    # It listens before it serves, and systemd waits for the latter.
-    status = ("appendfs", "admin", "--local", "status")
-    wait_until(lambda: "alive" in machine.run(*status, check=False))
-    master.started(running[0])
-    if not machine.has("/etc/appendfs/chunkserver.join"):
-        join(machine)
-    running += [start_chunkserver(machine, port) for port in (9410, 9420, 9430)]
-
-    def all_alive() -> bool:
-        return "3 of 3 alive" in machine.run("appendfs", "admin", "status", check=False)
-
-    wait_until(all_alive)
-    return running
 
 
 def raise_version(machine: Machine) -> str:

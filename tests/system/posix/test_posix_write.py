@@ -3,6 +3,7 @@
 import ctypes
 import errno
 import os
+import random
 import socket
 
 from calls import call, check, fallocate, libc, opened
@@ -120,7 +121,7 @@ def test_vectors_are_one_record(here):
 
 @call("write of more than 1 MiB - 4 KiB")
 def test_long_writes_are_whole(here):
-    data = os.urandom(5_000_000)
+    data = random.randbytes(5_000_000)
     with opened(here.m / "f", APPEND) as fd:
         assert os.write(fd, data) == len(data)
     assert (here.m2 / "f").read_bytes() == data
@@ -213,7 +214,7 @@ def test_syncs_of_the_page_cache(here):
 
 @call("copy_file_range")
 def test_copy_file_range(here):
-    data = os.urandom(300_000)
+    data = random.randbytes(300_000)
     (here.m / "from").write_bytes(data)
     with opened(here.m / "from", os.O_RDONLY) as source:
         with opened(here.m / "to", NEW) as target:

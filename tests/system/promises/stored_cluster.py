@@ -3,11 +3,11 @@
 import contextlib
 import ctypes
 import os
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 from cluster import Cluster, live_clusters
+from harness.disks import make_directory
 from ports import first_port
 from tools import run
 
@@ -50,7 +50,7 @@ class StoredCluster(Cluster):
     def __init__(self, archive: Path, port: int | None = None, **settings: str) -> None:
         self._settings = settings
         self._port = port or first_port()
-        self.dir = Path(tempfile.mkdtemp(prefix="appendfs-test-")).resolve()
+        self.dir = make_directory("appendfs-test-")
         self.mount_points = [self.dir / "mnt" / "m1"]
         live_clusters.append(self)
         try:

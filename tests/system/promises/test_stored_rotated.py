@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
+from harness.logs import contents
 from promises.make_stored_rotated import (
     CURSORS, NEW_LINES, READ, ROTATED_AT, SERVICE_USER, WRITTEN, lines, log_as_service,
 )
 from promises.stored_cluster import MADE_AT, RELEASES, StoredCluster, private_network
-from rotation.logs import contents
 from tools import wait_until
 
 pytestmark = pytest.mark.several_masters

@@ -4,7 +4,6 @@ import gzip
 import json
 import os
 import subprocess
-import time
 import zipfile
 from pathlib import Path
 from typing import Any
@@ -12,26 +11,12 @@ from typing import Any
 import pytest
 
 from cluster import APPENDFS, environment
-from here import Here
-from operations import scrape
-from reading.test_tail_rotation import Tail, rotate
+from harness.here import Here
+from harness.logs import append, rotate_by_rename
+from harness.request_counts import master_requests
+from harness.tail import Tail
+from harness.whole_logs import next_time_argument
 from tools import daemon, run, wait_until
-
-
-def append(path: Path, text: str) -> None:
-    with path.open("a") as file:
-        file.write(text)
-
-
-def master_requests(here: Here) -> float:
-    samples = scrape.metrics(here.cluster.master).items()
-    return float(sum(n for (name, _), n in samples if name == "appendfs_master_call_seconds_count"))
-
-
-def next_second() -> str:
-    second = int(time.time()) + 1
-    wait_until(lambda: time.time() >= second + 0.1)
-    return f"@{second}"
 
 
 def test_pattern_picks_up_new_hosts_and_directories(here: Here, tmp_path: Path) -> None:
@@ -57,7 +42,7 @@ def test_cursor_resumes_across_rotations_and_reports_a_gap(here: Here, tmp_path:
     append(log, "1\n2")
     assert resume().stdout == "1\n"
     append(log, "\n")
-    rotate(log, "3\n")
+    rotate_by_rename(log, "3\n")
     here.cluster.cli("rotate", f"{here.name}/app.log", "--now")
     append(log, "4\n")
     append(here.m / "new.log", "5\n")
@@ -114,7 +99,7 @@ def test_grep_follows_matches_after_the_existing_ones(here: Here, tmp_path: Path
 
     output = tmp_path / "output"
     append(here.m / "z.log", "error 1\nfine\n")
-    next_second()
+    next_time_argument()
     append(here.m / "a.log", "error 2\nerror")
     expected = [("z.log", "error 1"), ("a.log", "error 2")]
     with output.open("wb") as lines, daemon(
@@ -130,17 +115,17 @@ def test_grep_follows_matches_after_the_existing_ones(here: Here, tmp_path: Path
 
 def test_merge_keeps_the_order_of_a_rotated_log(here: Here) -> None:
     append(here.m / "app.log", "1\n")
-    rotate(here.m / "app.log", "2\n")
-    rotate(here.m / "app.log", "3\n")
+    rotate_by_rename(here.m / "app.log", "2\n")
+    rotate_by_rename(here.m / "app.log", "3\n")
     assert here.cluster.cli("grep", "-h", "--merge", ".", f"{here.name}/*").stdout == "1\n2\n3\n"
     merged = here.cluster.cli("cat", "--merge", f"{here.name}/*").stdout
     assert [line[-1] for line in merged.splitlines()] == ["1", "2", "3"]
 
 
 def test_time_range_includes_a_file_that_was_compressed_later(here: Here) -> None:
-    since = next_second()
+    since = next_time_argument()
     append(here.m / "app.log", "needle\n")
-    until = next_second()
+    until = next_time_argument()
     run("gzip", here.m / "app.log")
     for command in (["grep", "needle"], ["cat", "--merge"]):
         result = here.cluster.cli(*command, "--since", since, "--until", until, f"{here.name}/*")
@@ -168,7 +153,7 @@ def test_grep_takes_a_number_as_context(here: Here) -> None:
 @pytest.mark.parametrize("zone", ["JST-9", "Asia/Tokyo", "EST5EDT,M3.2.0,M11.1.0"])
 def test_local_times_follow_tz(here: Here, zone: str) -> None:
     append(here.m / "log", "early\n")
-    between = next_second()
+    between = next_time_argument()
     append(here.m / "log", "late\n")
     variables = environment(APPENDFS_MASTER=here.cluster.master, TZ=zone, LC_ALL="C")
     for form in ("+%F %T", "+%b %e %T"):

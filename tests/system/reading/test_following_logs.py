@@ -4,7 +4,6 @@ import base64
 import json
 import os
 import re
-import signal
 import socket
 import subprocess
 from collections.abc import Callable, Iterator
@@ -15,10 +14,12 @@ from typing import Any
 import pytest
 
 from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
-from here import Here
-from operations.test_backup import lose_the_disk, master
-from reading.test_fleet_following import master_requests, next_second
-from reading.test_tail_rotation import Tail
+from harness.here import Here
+from harness.master_data import lose_the_disk, master
+from harness.processes import paused
+from harness.request_counts import master_requests
+from harness.tail import Tail
+from harness.whole_logs import next_time_argument
 from tools import daemon, run, wait_until
 
 
@@ -219,10 +220,9 @@ def test_stopped_follower_names_the_files_that_were_compressed(logs: Logs, tmp_p
     logs.write("app.log", "1\n")
     with Tail(tmp_path).running(logs.here, "-F", logs.path("app.log")) as tail:
         tail.await_output("1\n")
-        tail.process.send_signal(signal.SIGSTOP)
-        logs.write("app.log", "", "2\n", "3\n", "4\n")
-        run("gzip", *logs.rotated())
-        tail.process.send_signal(signal.SIGCONT)
+        with paused(tail.process.pid):
+            logs.write("app.log", "", "2\n", "3\n", "4\n")
+            run("gzip", *logs.rotated())
         tail.await_output("1\n4\n")
         assert gaps_in(tail.errors.read_text()) == [(2, 6)]
 
@@ -243,7 +243,7 @@ def test_followed_logs_expire_and_leave_no_gap(logs: Logs, tmp_path: Path) -> No
 @pytest.mark.parametrize("follow", ["-f", "-F"])
 def test_time_range_and_count_run_across_files(logs: Logs, tmp_path: Path, follow: str) -> None:
     logs.write("app.log", "old\n", "old\n")
-    since = ("--since", next_second(), logs.path("app.log"))
+    since = ("--since", next_time_argument(), logs.path("app.log"))
     logs.write("app.log", "1\n2\n", "3\n", "4\n", "")
     counts = {"-n+1": "1234", "-n3": "234", "-n+4": "4", "-c4": "34", "-n9": "1234"}
     for count, lines in counts.items():
@@ -284,7 +284,7 @@ def test_time_range_names_a_removed_log_that_was_never_rotated(logs: Logs) -> No
     assert read_since(logs, "*.log", "a*") == ("1\n", [(0, 5)])
     logs.write("app.log", "2\n")
     assert read_since(logs, "app.log") == ("2\n", [(0, 5)])
-    until = logs.cli("cat", "--until", next_second(), logs.path("app.log"))
+    until = logs.cli("cat", "--until", next_time_argument(), logs.path("app.log"))
     assert (until.stdout, gaps_in(until.stderr)) == ("2\n", [(0, 5)])
 
 
@@ -306,7 +306,7 @@ def test_gap_of_a_renamed_log_omits_the_files_before_the_range(logs: Logs) -> No
     logs.write("app.log", "1\n", "2\n", "3\n")
     newest = max(logs.cli("ls", logs.path("")).stdout.split())
     logs.cli("mv", logs.path(newest), logs.path("evidence"))
-    since = next_second()
+    since = next_time_argument()
     logs.write("app.log", "kept\n")
     logs.await_rest("app.log")
     logs.cli("mv", logs.path("app.log"), logs.path("incident"))
@@ -318,7 +318,7 @@ def test_gap_of_a_renamed_log_omits_the_files_before_the_range(logs: Logs) -> No
 def test_time_range_names_a_log_that_is_older_than_its_name(logs: Logs) -> None:
     logs.write("app.log", "1\n")
     logs.write("new", "gone\n")
-    until = next_second()
+    until = next_time_argument()
     logs.cli("mv", logs.path("app.log"), logs.path("app.log.1"))
     logs.cli("mv", logs.path("new"), logs.path("app.log"))
     logs.write("app.log", "late\n")
@@ -375,7 +375,8 @@ def test_time_range_names_the_former_target_of_a_symlink(
         run("ln", "-sfn", target.format(release), logs.here.m / "current")
     assert read_since(logs, pattern) == ("blue\nblue\n", [(0, 4)])
     assert read_since(logs, "red/a.log", pattern) == ("red\nblue\nblue\n", [])
-    assert gaps_in(logs.cli("cat", "--since", next_second(), logs.path(pattern)).stderr) == []
+    later = logs.cli("cat", "--since", next_time_argument(), logs.path(pattern))
+    assert gaps_in(later.stderr) == []
 
 
 def test_time_range_names_a_log_that_a_symlink_has_replaced(logs: Logs) -> None:
@@ -495,7 +496,7 @@ def test_readers_from_before_the_lost_names_get_one_warning(
     wait_until(lambda: own.cli("ls", "/"), PATIENCE)
     assert ["cursor is older" in own.cli(*resume).stderr for _ in range(2)] == [True, False]
     assert "before the masters' record" in own.cli("cat", "--since", "1h", "/a.log").stderr
-    assert own.cli("cat", "--since", next_second(), "/a.log").stderr == ""
+    assert own.cli("cat", "--since", next_time_argument(), "/a.log").stderr == ""
 
 
 def test_grep_follows_a_file_that_was_renamed_before_its_start(logs: Logs, tmp_path: Path) -> None:

@@ -4,10 +4,10 @@ import os
 from pathlib import Path
 from typing import Any
 
-from reading.test_fleet_following import next_second
-from reading.test_read_by_time import SERVERS
-from reading.test_whole_logs import READERS
-from spool.offline_host import OfflineHost
+from harness.offline_host import OfflineHost
+from harness.whole_logs import READERS, next_time_argument
+
+SERVERS = ("cs1", "cs2", "cs3")
 
 
 def test_late_lines_come_once_and_with_a_warning(make_cluster: Any, tmp_path: Path) -> None:
@@ -22,7 +22,7 @@ def test_late_lines_come_once_and_with_a_warning(make_cluster: Any, tmp_path: Pa
         log.write(b"late\n")
         os.fsync(log.fileno())
     host.crash()
-    until = ("--until", next_second())
+    until = ("--until", next_time_argument())
     for name in SERVERS:
         cluster.restart(name)
     cluster.cli("append", "/app.log", input="other 1\n")

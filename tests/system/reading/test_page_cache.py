@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
-from here import Here
-from operations.test_versions import restart_as
-from security.test_guests import guest
+from harness.guests import guest
+from harness.here import Here
+from harness.versions import restart_as
 from tools import fails_with, wait_until
 
 CONTENT = b"".join(b"line %d\n" % number for number in range(300_000))  # four chunks

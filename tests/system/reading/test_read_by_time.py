@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
+from harness.logs import append_synced, rotate
+from harness.wall_clock import WallClock, wait_for_cluster_time
 from healing.replicas import wait_for_three
-from rotation.logs import rotate
-from servers.test_clock import WallClock, wait_for_cluster_time
 from tools import next_second, run, wait_until
 
 HOUR = 3600
@@ -47,12 +47,6 @@ class Hours:
         return ["--since", f"@{self.start(first)}", "--until", f"@{self.start(end)}"]
 
 
-def append(path: Path, data: bytes | str) -> None:
-    with path.open("ab", buffering=0) as file:
-        file.write(data.encode() if isinstance(data, str) else data)
-        os.fsync(file.fileno())
-
-
 def lines_of(hour: int, count: int) -> str:
     return "".join(f"hour {hour} GET /orders/{number} 200\n" for number in range(count))
 
@@ -71,11 +65,11 @@ def make_past(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Cluste
         archive = gzip.compress(b"first\nlast\n")
         for hour in range(1, 6):
             hours.set_in(cluster, hour)
-            append(cluster.m / "big", BIG[hour])
-            append(cluster.m / "web" / ("a.log" if hour % 2 else "b.log"), lines_of(hour, 2))
-            append(cluster.m / "cut", f"ends in {hour}\nbegins in {hour}, ")
+            append_synced(cluster.m / "big", BIG[hour])
+            append_synced(cluster.m / "web" / ("a.log" if hour % 2 else "b.log"), lines_of(hour, 2))
+            append_synced(cluster.m / "cut", f"ends in {hour}\nbegins in {hour}, ")
             if hour <= 2:
-                append(cluster.m / "old.gz", archive[:10] if hour == 1 else archive[10:])
+                append_synced(cluster.m / "old.gz", archive[:10] if hour == 1 else archive[10:])
         yield cluster, hours
     finally:
         cluster.close()
@@ -195,14 +189,14 @@ def test_every_replica_has_the_times_after_repair(
     os.utime(log, (2e9, 2e9))  # a future mtime must not become the time of later appends
     for hour, lost in enumerate(SERVERS, start=1):
         hours.set_in(cluster, hour)
-        append(log, lines_of(hour, 1))
+        append_synced(log, lines_of(hour, 1))
         cluster.kill(lost)
-        append(log, lines_of(hour, 1))
+        append_synced(log, lines_of(hour, 1))
         cluster.restart(lost)
         cluster.wait_healthy()
     hours.set_in(cluster, 1)  # the clocks go back, but the file's times do not
     os.utime(log, (0, 0))
-    append(log, "late\n")
+    append_synced(log, "late\n")
     cluster.cli("seal", "/log")
     wait_for_three(cluster, ["/log"])
     for alive in SERVERS:
@@ -222,7 +216,7 @@ def test_servers_without_time_indexes_miss_nothing_and_are_named(
     make_cluster: Callable[..., Cluster]
 ) -> None:
     cluster = make_cluster(mounts=1, settings={"APPENDFS_PROTOCOL": "1-8"})
-    append(cluster.m / "log", "a line\n")
+    append_synced(cluster.m / "log", "a line\n")
     for command in (["cat"], ["tail"], ["grep", "line"], ["cat", "--merge"]):
         done = cluster.cli(*command, "--since", "1h", "/log")
         assert done.stdout.endswith("a line\n") and "without a time index" in done.stderr
@@ -233,7 +227,7 @@ def test_one_intact_sidecar_gives_exact_times(make_cluster: Callable[..., Cluste
     cluster.cli("compress", "/", "off")
     for number in range(18):  # a sealed replica keeps up to 16 spans in memory
         since = next_second()
-        append(cluster.m / "log", f"{number}\n")
+        append_synced(cluster.m / "log", f"{number}\n")
     path = rotate(cluster, "/log")
     cluster.sync_chunks()
     *_, chunk = cluster.admin_file(path)["chunks"]

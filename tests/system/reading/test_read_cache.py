@@ -1,11 +1,12 @@
 """What a mount read it keeps, and yet it shows what others append."""
 
 import os
+import random
 
 
 def test_read_again_from_memory_and_never_old(make_cluster):
     cluster = make_cluster(chunk_bytes="1M")
-    written = os.urandom(5_000_000)
+    written = random.randbytes(5_000_000)
     with open(cluster.m2 / "log", "ab", buffering=0) as file:
         file.write(written)
         os.fsync(file.fileno())
@@ -13,7 +14,7 @@ def test_read_again_from_memory_and_never_old(make_cluster):
         kept = cluster.json("mount-stats", cluster.m)
         assert 3_000_000 < kept["cached_bytes"] <= 5_000_000, "all but the chunk that grows"
         for _ in range(20):
-            more = os.urandom(100_000)
+            more = random.randbytes(100_000)
             file.write(more)
             os.fsync(file.fileno())
             written += more
@@ -33,7 +34,7 @@ def test_cache_of_nothing_keeps_nothing(make_cluster):
 
 def test_cache_takes_memory_that_nobody_needs_unless_it_is_told_how_much(make_cluster):
     cluster = make_cluster()
-    written = os.urandom(1_000_000) * 210  # three whole chunks, and some of a fourth
+    written = random.randbytes(1_000_000) * 210  # three whole chunks, and some of a fourth
     (cluster.m2 / "log").write_bytes(written)
     with cluster.mounted("cache=20M") as point:
         for mount in (cluster.m, point):

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
-from here import Here
-from request_counts import average, count_requests
+from harness.here import Here
+from harness.request_counts import average, count_requests
 
 LINE = b"x" * 199 + b"\n"
 

@@ -1,47 +1,13 @@
 """`appendfs tail -F` and `-f` while a log is rotated on a mount."""
 
-import contextlib
 import json
-import signal
-from collections.abc import Iterator
 from pathlib import Path
 
-from cluster import APPENDFS, environment
-from here import Here
-from tools import daemon, wait_until
-
-
-class Tail:
-    """A running `appendfs tail`."""
-
-    def __init__(self, directory: Path) -> None:
-        self.output, self.errors = directory / "output", directory / "errors"
-
-    @contextlib.contextmanager
-    def running(self, here: Here, *arguments: str, user: int = 0) -> Iterator["Tail"]:
-        variables = environment(APPENDFS_MASTER=here.cluster.master)
-        if user:
-            variables = here.cluster.environment_of(user)
-        with open(self.output, "wb") as output, open(self.errors, "wb") as errors, daemon(
-            "setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", APPENDFS, "tail",
-            *arguments, stdout=output, stderr=errors, env=variables,
-        ) as self.process:
-            yield self
-
-    def await_output(self, expected: str) -> None:
-        wait_until(lambda: len(self.output.read_text()) >= len(expected), what=expected)
-        assert self.output.read_text() == expected
-
-    def await_warning(self, text: str) -> None:
-        wait_until(lambda: text in self.errors.read_text(), what=text)
-
-
-def rotate(log: Path, text: str) -> None:
-    """As logrotate does."""
-    for number in range(len(list(log.parent.glob(f"{log.name}.*"))), 0, -1):
-        Path(f"{log}.{number}").rename(f"{log}.{number + 1}")
-    log.rename(f"{log}.1")
-    log.write_text(text)
+from harness.here import Here
+from harness.logs import rotate_by_rename
+from harness.processes import paused
+from harness.tail import Tail
+from tools import wait_until
 
 
 def test_by_name_crosses_rotations_with_a_late_writer(here: Here, tmp_path: Path) -> None:
@@ -52,14 +18,13 @@ def test_by_name_crosses_rotations_with_a_late_writer(here: Here, tmp_path: Path
     ) as tail:
         tail.await_output("first\n")
         late.write(b"half")
-        rotate(log, "new\n")
+        rotate_by_rename(log, "new\n")
         tail.await_output("first\nnew\n")
         late.write(b" a line\n")
         tail.await_output("first\nnew\nhalf a line\n")
-        tail.process.send_signal(signal.SIGSTOP)
-        for number in range(3):
-            rotate(log, f"{number}\n")
-        tail.process.send_signal(signal.SIGCONT)
+        with paused(tail.process.pid):
+            for number in range(3):
+                rotate_by_rename(log, f"{number}\n")
         tail.await_output("first\nnew\nhalf a line\n0\n1\n2\n")
         tail.await_warning("has been replaced")
 
@@ -98,7 +63,7 @@ def test_by_name_prints_only_what_the_user_may_read(here: Here, tmp_path: Path) 
     log.write_text("private\n")
     with Tail(tmp_path).running(here, "-F", f"{here.name}/app.log", user=65534) as tail:
         tail.await_warning("permission denied")
-        rotate(log, "public\n")
+        rotate_by_rename(log, "public\n")
         log.chmod(0o644)
         tail.await_output("public\n")
 
@@ -108,7 +73,7 @@ def test_by_name_follows_each_match_of_a_pattern(here: Here, tmp_path: Path) -> 
         (here.m / f"{name}.log").write_text(f"{name}\n")
     with Tail(tmp_path).running(here, "-F", "--json", f"{here.name}/*.log") as tail:
         wait_until(lambda: tail.output.read_text().count("\n") == 2)
-        rotate(here.m / "a.log", "rotated\n")
+        rotate_by_rename(here.m / "a.log", "rotated\n")
         wait_until(lambda: tail.output.read_text().count("\n") == 3)
     lines = [json.loads(line) for line in tail.output.read_text().splitlines()]
     assert [(Path(line["path"]).name, line["text"]) for line in lines] == [
@@ -122,7 +87,7 @@ def test_by_descriptor_warns_and_keeps_the_old_file(here: Here, tmp_path: Path) 
     log.write_text("one\n")
     with Tail(tmp_path).running(here, "-f", f"{here.name}/app.log") as tail:
         tail.await_output("one\n")
-        rotate(log, "new\n")
+        rotate_by_rename(log, "new\n")
         tail.await_warning("use -F")
         with open(f"{log}.1", "a", encoding="ascii") as old:
             old.write("two\n")

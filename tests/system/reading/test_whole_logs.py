@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import signal
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -12,31 +11,13 @@ from typing import Any
 
 import pytest
 
-from cluster import APPENDFS, Cluster, environment
-from here import Here
-from reading.test_fleet_following import next_second
+from cluster import APPENDFS, environment
+from harness.here import Here
+from harness.processes import paused
+from harness.whole_logs import READERS, app_log, next_time_argument, rotated, write_log
 from tools import daemon, run, wait_until
 
 RECENT = ("--since", "1h")
-READERS = (("cat",), ("grep", "-h", ""), ("grep", "-h", "--merge", ""))
-
-
-def write_log(cluster: Cluster, path: str, *files: str) -> str:
-    """Appends the texts with a rotation between each two, and returns the path."""
-    for number, text in enumerate(files):
-        if number > 0:
-            cluster.cli("rotate", path, "--now")
-        if text:
-            cluster.cli("append", path, input=text)
-    return path
-
-
-def app_log(here: Here, *files: str) -> str:
-    return write_log(here.cluster, f"{here.name}/app.log", *files)
-
-
-def rotated(here: Here) -> list[Path]:
-    return sorted(here.m.glob("app.log.*Z"))
 
 
 def output(here: Here, *arguments: str) -> str:
@@ -101,7 +82,7 @@ def test_cut_line_counts_when_it_ends(here: Here, filler_lines: int) -> None:
     filler = "filler\n" * filler_lines
     (here.m / "app.log").write_text(f"{filler}cut in")
     log = app_log(here, "", "")
-    between = next_second()
+    between = next_time_argument()
     app_log(here, f" two\n{filler}")
     expected = f"{here.name}/{rotated(here)[0].name}:{len(filler)}:cut in two\n"
     for grep in (("grep", "-b"), ("grep", "-b", "--merge")):
@@ -112,7 +93,7 @@ def test_cut_line_counts_when_it_ends(here: Here, filler_lines: int) -> None:
 
 def test_until_and_since_together_cover_every_line(here: Here) -> None:
     log = app_log(here, "1\n", "2\n")
-    between = next_second()
+    between = next_time_argument()
     app_log(here, "3\n", "4\n")
     (here.m / "imported.log").write_text("5\n")
     for name in ("app.log", "imported.log"):
@@ -138,12 +119,12 @@ def test_gap_is_named_unless_copies_fill_it(here: Here) -> None:
     assert sorted(done.stdout.split()) == list("1234") and "missing" not in done.stderr
     assert gap in here.cluster.cli("grep", *RECENT, "", log, f"{log}*.zst").stderr
     assert gap in here.cluster.cli("cat", *RECENT, f"{log}*", errors="replace").stderr
-    assert output(here, "cat", "--since", next_second(), log) == ""
+    assert output(here, "cat", "--since", next_time_argument(), log) == ""
 
 
 def test_copies_do_not_hide_a_gap_between_them(here: Here) -> None:
     log = app_log(here, "1\n", "")
-    since = next_second()
+    since = next_time_argument()
     app_log(here, "2\n", "3\n", "")
     rotated(here)[1].unlink()
     run("gzip", *rotated(here))
@@ -195,7 +176,7 @@ def test_get_copies_the_files_that_it_has_listed(here: Here, tmp_path: Path) -> 
 
 
 def test_merge_takes_a_numbered_log_for_its_own(here: Here) -> None:
-    next_second()
+    next_time_argument()
     names = ("worker.log", "worker.1.log", "other.log")
     for name in names:
         (here.m / name).write_text("line\n")
@@ -223,9 +204,8 @@ def test_follow_names_the_rotated_file_of_an_offset(here: Here) -> None:
     log = app_log(here, "hit 1\n")
     with blocked(here, "grep", "--follow", "--json", *RECENT, "hit", log) as process:
         process.stdout.readline()
-        process.send_signal(signal.SIGSTOP)
-        app_log(here, "", "fine\nhit 2\n", "")
-        process.send_signal(signal.SIGCONT)
+        with paused(process.pid):
+            app_log(here, "", "fine\nhit 2\n", "")
         line = json.loads(process.stdout.readline())
     file = f"{here.name}/{rotated(here)[1].name}"
     assert (line["path"], line["offset"], line["log"]) == (file, 5, log)
@@ -237,9 +217,8 @@ def test_follow_reports_an_outage_in_the_middle_of_a_search(make_cluster: Any) -
     with ThreadPoolExecutor() as pool, blocked(
         here, "--timeout", "5s", "grep", "--follow", "", log
     ) as process:
-        process.send_signal(signal.SIGSTOP)
-        here.cluster.cli("append", log, input=backlog, text=False)
-        process.send_signal(signal.SIGCONT)
+        with paused(process.pid):
+            here.cluster.cli("append", log, input=backlog, text=False)
         process.stdout.peek()  # the backlog has more chunks than the search fetches ahead
         here.cluster.stop()
         printed = pool.submit(process.stdout.read, len(backlog))

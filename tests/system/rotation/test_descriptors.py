@@ -12,9 +12,8 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
-from here import Here
-from mounts.test_keeper import is_locked
-from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
+from harness.here import Here
+from harness.logs import APPEND, contents, is_locked, opened, rotate, rotated_files, write_synced
 from tools import bash, daemon, fails_with, wait_until
 
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, PATIENCE, Cluster, environment
-from rotation.logs import contents, opened, rotated_files
-from spool.offline_host import OfflineHost
+from harness.logs import contents, opened, rotated_files
+from harness.offline_host import OfflineHost
 from spool.outage_loggers import compile_java_logger, numbers_of, running_loggers
 from tools import daemon, wait_until
 

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from here import Here
-from rotation.logger_mount import logger_mount
-from rotation.logs import opened, rotate, write_synced
+from harness.here import Here
+from harness.logger_mount import logger_mount
+from harness.logs import opened, rotate, write_synced
 from tools import wait_until
 
 REFUSED = 4

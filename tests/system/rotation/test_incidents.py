@@ -2,6 +2,7 @@
 
 import errno
 import os
+import random
 import re
 import shlex
 from collections.abc import Callable, Iterator
@@ -10,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
-from rotation.logger_mount import LoggerMount, logger_mount
-from rotation.logs import opened, write_synced
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.logs import opened, write_synced
 from tools import wait_until
 
 PAGE = Path(__file__).parents[3] / "docs" / "operations" / "incidents.md"
@@ -78,7 +79,7 @@ def test_a_secret_was_logged(mount: LoggerMount) -> None:
                 for path in files if secret in path.read_bytes()}
 
     cluster, runbook = mount.cluster, Runbook("A secret was logged", mount)
-    secret = b"password=" + os.urandom(8).hex().encode()
+    secret = b"password=" + random.randbytes(8).hex().encode()
     with opened(mount.point / "web" / "app.log") as log:
         with cluster.servers_paused():
             write_synced(log, secret + b"\n")

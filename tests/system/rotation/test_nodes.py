@@ -7,7 +7,6 @@ import fcntl
 import mmap
 import os
 import re
-import signal
 import stat
 import subprocess
 import sys
@@ -17,13 +16,15 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
-from here import Here
+from harness.here import Here
+from harness.logs import (
+    APPEND, append_synced, contents, is_locked, opened, rotate, rotated_files, write_synced,
+)
+from harness.offline_host import OfflineHost
+from harness.outages import outage
+from harness.pid_namespace import mounted_in_pid_namespace
+from harness.processes import daemon_of, paused
 from mounts.inotify_watcher import Watcher
-from mounts.keeper_load import daemon_of
-from mounts.pid_namespace import mounted_in_pid_namespace
-from mounts.test_keeper import is_locked
-from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
-from spool.offline_host import OfflineHost
 from tools import fails_with, run, wait_until
 
 SERVICE = 33
@@ -53,11 +54,6 @@ def log(here: Here, request: pytest.FixtureRequest) -> Path:
     if request.param == "plain":
         return here.m / "app.log"
     return Path(request.getfixturevalue("host").point) / "app.log"
-
-
-def append(path: Path, data: bytes) -> None:
-    with opened(path) as descriptor:
-        write_synced(descriptor, data)
 
 
 def exchange(one: Path, other: Path) -> None:
@@ -109,25 +105,8 @@ def bound(file: Path, point: Path) -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def servers_stopped(host: OfflineHost) -> Iterator[None]:
-    def is_offline() -> bool:
-        os.statvfs(host.point)
-        return "offline" in host.spool_stats()["trouble"]
-
-    servers = ("master", "cs1", "cs2", "cs3")
-    for server in servers:
-        host.cluster.kill(server, "STOP")
-    try:
-        wait_until(is_offline)
-        yield
-    finally:
-        for server in servers:
-            host.cluster.kill(server, "CONT")
-
-
-@contextlib.contextmanager
-def outage(host: OfflineHost) -> Iterator[None]:
-    with servers_stopped(host):
+def survived_outage(host: OfflineHost) -> Iterator[None]:
+    with outage(host.cluster, host.point):
         yield
     host.await_drained()
 
@@ -191,7 +170,7 @@ def test_descriptor_has_the_permissions_of_the_current_file(here: Here, log: Pat
 
 
 def test_reader_of_a_rotated_file_leaves_the_log_alone(here: Here, log: Path) -> None:
-    append(log, b"old\n")
+    append_synced(log, b"old\n")
     with opened(log, os.O_RDONLY) as reader:
         rotated = log.with_name(cut(here, b"old\n"))
         os.fchmod(reader, 0o400)
@@ -209,14 +188,14 @@ def test_idle_bind_mount_outlives_its_file_and_the_daemon(
     here: Here, log: Path, tmp_path: Path, earlier_files: int
 ) -> None:
     for _ in range(earlier_files):
-        append(log, b"earlier\n")
+        append_synced(log, b"earlier\n")
         cut(here, b"earlier\n")
-    append(log, b"one\n")
+    append_synced(log, b"one\n")
     with bound(log, tmp_path / "bound") as point:
         restart_daemon(here, log)
         cut(here, b"one\n")
         expire(here)
-        append(point, b"two\n")
+        append_synced(point, b"two\n")
         cut(here, b"two\n")
         with opened(point, UPDATE) as held:
             restart_daemon(here, log)
@@ -225,7 +204,7 @@ def test_idle_bind_mount_outlives_its_file_and_the_daemon(
 
 
 def test_bind_mount_reads_only_the_rotated_file(here: Here, log: Path, tmp_path: Path) -> None:
-    append(log, b"old\n")
+    append_synced(log, b"old\n")
     with bound(log, tmp_path / "bound") as point:
         cut(here, b"old\n")
         with opened(point, UPDATE) as both:
@@ -251,15 +230,15 @@ def test_descriptor_and_name_keep_their_order_in_an_outage(
         saved = f" =app.log {log.stat().st_ino} "
         wait_until(lambda: saved in (host.spool / "names").read_text())
         assert rotated not in (host.spool / "names").read_text()
-        with outage(host):
+        with survived_outage(host):
             if restarts:
                 host.kill_daemon()
             for _ in range(2):
-                append(log, b"name\n")
+                append_synced(log, b"name\n")
                 assert os.fstat(held).st_ino == before.st_ino
                 os.lseek(held, 0, os.SEEK_END)
                 write_synced(held, b"held\n")
-                append(Path(f"/dev/fd/{held}"), b"again\n")
+                append_synced(Path(f"/dev/fd/{held}"), b"again\n")
             by_name = stack.enter_context(opened(log, UPDATE))
         await_contents(here, b"old\n", b"name\nheld\nagain\n" * 2)
         assert os.pread(by_name, 5, 0) == b"name\n"
@@ -270,17 +249,17 @@ def test_bind_mount_logs_through_an_outage(
     here: Here, host: OfflineHost, tmp_path: Path, sees_successor: bool
 ) -> None:
     log = host.point / "app.log"
-    append(log, b"old\n")
+    append_synced(log, b"old\n")
     with bound(log, tmp_path / "bound") as point, contextlib.ExitStack() as stack:
         cut(here, b"old\n")
         if sees_successor:
             log.stat()
-        with outage(host):
-            append(point, b"1\n")
-            append(log, b"2\n")
+        with survived_outage(host):
+            append_synced(point, b"1\n")
+            append_synced(log, b"2\n")
             held = stack.enter_context(opened(point, UPDATE))
             write_synced(held, b"3\n")
-        append(point, b"4\n")
+        append_synced(point, b"4\n")
         # Without the successor, the host cannot tell that open from one by the log's name.
         assert os.pread(held, 4, 0) == (b"old\n" if sees_successor else b"1\n2\n")
         assert point.read_bytes() == b"old\n"
@@ -295,11 +274,11 @@ def test_open_log_gives_other_users_no_rights_in_an_outage(here: Here, host: Off
         log.chmod(0o666)
         write_synced(held, b"old\n")
         await_contents(here, b"old\n")
-        with servers_stopped(host):
+        with outage(host.cluster, host.point):
             host.kill_daemon()
             assert service_may(f"echo heir >>/dev/fd/{held}", held)
             assert service_may(f"echo denied >>/dev/fd/{directory}/app.log", directory)
-            append(log, b"name\n")
+            append_synced(log, b"name\n")
             write_synced(held, b"held\n")
             files.close()  # a child process would wait for the paused daemon when it closes them
             pause.enter_context(host.paused())
@@ -330,8 +309,7 @@ def test_open_log_gives_no_rights_outside_the_pid_namespace(here: Here, tmp_path
                 assert service_may(f"echo denied >>/dev/fd/{directory}/app.log", directory)
                 # The PID in the mount's statistics belongs to its own namespace.
                 pid = daemon_of(int(run("pgrep", "-f", f"^[^ ]* -F .*spool={spool},").stdout))
-                os.kill(pid, signal.SIGSTOP)
-                pauses.callback(os.kill, pid, signal.SIGCONT)
+                pauses.enter_context(paused(pid))
             (here.m2 / "app.log").chmod(0o644)
         wait_until(lambda: [path.read_bytes() for path in spool.glob("refused/*")] == [b"denied\n"])
     await_contents(here, b"old\n")
@@ -368,7 +346,7 @@ def test_truncation_in_an_outage_finds_the_rotation(
         cut(here, b"head\n")
         if sees_rotation:
             assert (host.point / "app.log").stat().st_ino != os.fstat(writer).st_ino
-        with outage(host):
+        with survived_outage(host):
             write_synced(writer, b"body, more\n")
             file = "app.log" if by_name else writer
             program = f"import os; os.write(2, b'!'); os.truncate({file!r}, 5)"
@@ -388,7 +366,7 @@ def test_unfinished_line_of_a_log_from_an_outage_is_found(
 ) -> None:
     log = host.point / "app.log"
     with contextlib.ExitStack() as stack:
-        with outage(host):
+        with survived_outage(host):
             os.write(stack.enter_context(opened(log, flags)), b"one\nheld")
         await_contents(here, b"one\n")
         wait_until(lambda: log.stat().st_ino == (here.m2 / "app.log").stat().st_ino)
@@ -409,15 +387,15 @@ def test_host_learns_that_its_open_log_was_replaced(
         if sees_vacant_name:
             os.rename(here.m2 / "app.log", here.m2 / "moved")
             wait_until(lambda: " =app.log " not in names.read_text())
-            append(here.m2 / "app.log", b"1\n")
+            append_synced(here.m2 / "app.log", b"1\n")
         else:
             # The host forgets a name that it finds vacant, so the replacement has to be atomic.
-            append(here.m2 / "moved", b"1\n")
+            append_synced(here.m2 / "moved", b"1\n")
             exchange(here.m2 / "moved", here.m2 / "app.log")
             saved = f" =app.log {(here.m2 / 'app.log').stat().st_ino} "
             wait_until(lambda: saved in names.read_text())
-        with outage(host):
-            append(host.point / "app.log", b"2\n")
+        with survived_outage(host):
+            append_synced(host.point / "app.log", b"2\n")
     await_contents(here, b"old\n", b"1\n2\n")
 
 
@@ -427,9 +405,9 @@ def test_new_daemon_knows_the_names_of_the_last_second(here: Here, host: Offline
         log.parent.mkdir()
         os.close(os.open(log, APPEND))
         host.kill_daemon()
-    with outage(host):
+    with survived_outage(host):
         for log in logs:
-            append(log, b"line\n")
+            append_synced(log, b"line\n")
     assert [log.read_bytes() for log in logs] == [b"line\n"] * 3
 
 
@@ -452,7 +430,7 @@ def test_size_from_before_an_outage_allows_appends_but_no_overwrite(
     here: Here, host: OfflineHost
 ) -> None:
     log = host.point / "app.log"
-    with opened(log, os.O_WRONLY | os.O_CREAT) as writer, outage(host):
+    with opened(log, os.O_WRONLY | os.O_CREAT) as writer, survived_outage(host):
         for end in (5, 10):
             os.write(writer, b"line\n")
             assert log.stat().st_size == 0
@@ -468,7 +446,7 @@ def test_size_from_before_an_outage_allows_appends_but_no_overwrite(
 def test_shipper_finds_the_rotated_name_and_gets_its_events(here: Here) -> None:
     with here.cluster.mounted("inotify", here.name) as point:
         log = point / "app.log"
-        append(here.m2 / "app.log", b"old\n")
+        append_synced(here.m2 / "app.log", b"old\n")
         with Watcher(log) as earlier, contextlib.ExitStack() as stack:
             with opened(log) as writer, opened(log, os.O_RDONLY) as shipper:
                 earlier.until("MODIFY")
@@ -480,7 +458,7 @@ def test_shipper_finds_the_rotated_name_and_gets_its_events(here: Here) -> None:
                 assert rotated.stat().st_ino == os.fstat(shipper).st_ino
                 with fails_with(errno.EPERM):
                     os.open(rotated, APPEND)
-                append(Path(f"/dev/fd/{writer}"), b"again\n")
+                append_synced(Path(f"/dev/fd/{writer}"), b"again\n")
                 later = stack.enter_context(Watcher(rotated))
             assert contents(log) == [b"old\n", b"new\nagain\n"]
             os.unlink(here.m2 / rotated.name)
@@ -489,7 +467,7 @@ def test_shipper_finds_the_rotated_name_and_gets_its_events(here: Here) -> None:
 
 
 def test_chmod_of_a_bind_mount_reaches_the_log_beside_a_shipper(here: Here, tmp_path: Path) -> None:
-    append(here.m2 / "app.log", b"old\n")
+    append_synced(here.m2 / "app.log", b"old\n")
     with here.cluster.mounted("inotify", here.name) as point:
         log = point / "app.log"
         with bound(log, tmp_path / "bound") as file, Watcher(log) as watcher, open(log, "rb"):

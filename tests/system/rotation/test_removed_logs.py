@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, environment
-from here import Here
-from rotation.logs import opened, rotate, write_synced
+from harness.here import Here
+from harness.logs import opened, rotate, write_synced
 from tools import daemon, run, wait_until
 
 MIB = 1 << 20

@@ -1,21 +1,21 @@
 """Rotation rules: the command, and their meeting with other features."""
 
-import errno
 import contextlib
+import errno
 import os
 import shutil
 from collections.abc import Callable
 from pathlib import Path
 
 from cluster import Cluster
-from here import Here
+from harness.admin import events
+from harness.guests import guest
+from harness.here import Here
+from harness.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
+from harness.master_data import master
+from harness.offline_host import OfflineHost
+from harness.versions import restart_as
 from operations.scrape import get
-from operations.test_backup import master
-from operations.test_events import events
-from operations.test_versions import restart_as
-from rotation.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
-from security.test_guests import guest
-from spool.offline_host import OfflineHost
 from tools import fails_with, run, wait_until
 
 REFUSED = 4

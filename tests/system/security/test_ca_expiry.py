@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, PATIENCE, STAGE, environment
+from harness.wall_clock import WallClock
 from ports import free_port
-from servers.test_clock import WallClock
 from tools import daemon, run, wait_until
 
 KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")

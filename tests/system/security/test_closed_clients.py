@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from libraries import test_go
-from libraries import test_library
 from cluster import APPENDFS, STAGE, Cluster, environment
-from here import Here
-from libraries.test_python import appendfs
+from harness.c_library import examples, flags
+from harness.go_module import Module
+from harness.here import Here
+from harness.python_package import appendfs
 from tools import daemon, run, wait_until
 
 MOUNT = STAGE / "sbin" / "mount.appendfs"
@@ -176,8 +176,8 @@ def test_python_in_a_closed_cluster(closed: Here) -> None:
 
 def test_c_in_a_closed_cluster(closed: Here, tmp_path: Path) -> None:
     source, program = tmp_path / "appending.c", tmp_path / "appending"
-    source.write_text(test_library.examples()[0])
-    run("cc", source, "-o", program, *test_library.flags("appendfs"))
+    source.write_text(examples()[0])
+    run("cc", source, "-o", program, *flags("appendfs"))
     env = environment(
         APPENDFS_MASTER=closed.cluster.master, LD_LIBRARY_PATH=str(STAGE / "lib"),
         **closed.cluster.identity("mount1"),
@@ -189,6 +189,6 @@ def test_c_in_a_closed_cluster(closed: Here, tmp_path: Path) -> None:
 def test_go_in_a_closed_cluster(closed: Here, tmp_path: Path) -> None:
     if not shutil.which("go"):
         pytest.skip("no Go here: run ./dev setup")
-    module = test_go.Module(closed.cluster, tmp_path)
+    module = Module(closed.cluster, tmp_path)
     module.environment.update(closed.cluster.identity("mount1"))
     module.go("test", "-vet=off", "appendfs")

@@ -1,79 +1,15 @@
 """An open cluster is closed while programs write and read, and none of them notices."""
 
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
-from lines import make_line
+from harness.writing import in_use
 from promises.stored_cluster import RELEASES, StoredCluster
-from tools import Acks, finish_writer, run, start_writer, wait_until
+from tools import run, wait_until
 
 REFUSED = 4
-SIZE = 200
-GO_ON = 300  # lines, before and after the cluster is closed
-
-
-class Reader:
-    """Reads a file again and again from where it was, and keeps what went wrong."""
-
-    def __init__(self, path: Path, interval: float) -> None:
-        self._path, self._interval, self._over = path, interval, threading.Event()
-        self.bytes, self.errors = b"", list[str]()
-        self._thread = threading.Thread(target=self._read)
-        self._thread.start()
-
-    def _read(self) -> None:
-        with open(self._path, "rb", buffering=0) as file:
-            while not self._over.wait(self._interval):
-                try:
-                    self.bytes += file.read(1 << 20)
-                except OSError as error:
-                    self.errors.append(str(error))
-
-    def stop(self) -> None:
-        self._over.set()
-        self._thread.join()
-
-
-@contextmanager
-def in_use(
-    cluster: Cluster, scratch: Path, name: str = "busy.log", pace: float = 0.005
-) -> Iterator[None]:
-    """Somebody appends lines and syncs each, somebody else reads them, before the block, in it and
-    after it; no call fails and no line is lost."""
-    log, acks, stop = cluster.m / name, scratch / "acks", scratch / "stop"
-    log.touch()
-    writer = start_writer(
-        log, "w", 0, acks, "--fsync", "--size", str(SIZE), "--pace", str(pace), "--stop", str(stop)
-    )
-    reader = Reader(log, 2 * pace)
-
-    def wait_for_more() -> None:
-        done = len(Acks(acks).sequences) if acks.exists() else 0
-        wait_until(lambda: len(Acks(acks).sequences) > done + GO_ON, what="more lines")
-
-    try:
-        wait_until(acks.exists)
-        wait_for_more()
-        yield
-        wait_for_more()
-        stop.touch()
-        finish_writer(writer)
-        told = Acks(acks)
-        assert told.errors == []
-        expected = b"".join(make_line("w", number, SIZE) for number in told.sequences)
-        wait_until(lambda: len(reader.bytes) >= len(expected), what="the reader has all")
-        assert reader.bytes == expected
-        assert reader.errors == []
-    finally:
-        stop.touch()
-        reader.stop()
-        writer.kill()
-        writer.wait()
 
 
 def check_closed(cluster: Cluster) -> None:

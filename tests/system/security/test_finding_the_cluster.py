@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, PATIENCE, STAGE, Cluster, environment, mounts_below
-from operations.test_backup import lose_the_disk, write
-from spool.offline_host import has_exited
+from harness.logs import append_synced
+from harness.master_data import lose_the_disk
+from harness.processes import has_exited
 from tools import daemon, run, wait_until
 
 MASTER = STAGE / "sbin" / "appendfs-master"
@@ -52,7 +53,7 @@ class Host:
             wait_until(lambda: has_exited(pid), PATIENCE)
 
     def log(self, line: str) -> None:
-        write(self.point / "app.log", f"{line}\n".encode())
+        append_synced(self.point / "app.log", f"{line}\n".encode())
 
 
 @pytest.fixture

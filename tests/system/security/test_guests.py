@@ -1,6 +1,5 @@
 """Hosts that see one directory of a closed cluster, and may not do everything there."""
 
-import contextlib
 import errno
 import os
 from collections.abc import Callable, Iterator
@@ -9,10 +8,9 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
+from harness.guests import OWNER, guest, invite
 from lines import sequences
 from tools import bash, fails_with, finish_writer, run, start_writer, wait_until
-
-OWNER = 1001
 
 
 @pytest.fixture(name="shared", scope="module")
@@ -22,23 +20,6 @@ def _shared() -> Iterator[Cluster]:
     (cluster.m / "outside").write_text("secret\n")
     yield cluster
     cluster.close()
-
-
-def invite(cluster: Cluster, name: str, *options: str) -> None:
-    """From then on there is an identity of this name."""
-    line = cluster.cli("admin", "invite", "mount", "--name", name, *options).stdout
-    cluster.join(line, name)
-
-
-@contextlib.contextmanager
-def guest(cluster: Cluster, name: str, rights: str, directory: str = "/web") -> Iterator[Path]:
-    """A mount of a host that has these rights there."""
-    invite(
-        cluster, name, "--directory", directory, "--rights", rights, "--owner", f"{OWNER}:{OWNER}"
-    )
-    identity = cluster.identity(name)["APPENDFS_IDENTITY"]
-    with cluster.mounted(f"identity={identity}") as point:
-        yield point
 
 
 def fill(directory: Path) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
-from operations.test_events import events
+from harness.admin import events
 from tools import wait_until
 
 LINES = b"".join(b"line %d of the books\n" % i for i in range(1000))

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment
+from harness.wall_clock import WallClock
+from harness.writing import in_use
 from ports import free_port
-from security.test_closing import in_use
-from servers.test_clock import WallClock
 from tools import daemon, run, wait_until
 
 REFUSED = 4

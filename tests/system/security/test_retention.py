@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment
-from operations.test_events import events
-from servers.test_clock import TEN_YEARS, WallClock
+from harness.admin import events
+from harness.wall_clock import TEN_YEARS, WallClock
 from tools import bash, fails_with, run, wait_until
 
 REFUSED = 4

@@ -3,7 +3,6 @@
 import contextlib
 import json
 import select
-import signal
 import socket
 import threading
 import time
@@ -13,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, STAGE, environment
+from harness.processes import paused
 from ports import free_port
 from tools import daemon, run, wait_until
 
@@ -127,11 +127,8 @@ def test_three_masters_form_a_quorum(tmp_path: Path, slow_master: str) -> None:
         wait_until(lambda: count_voters() == 3, 90, "all masters vote")
 
         # After a silence the leader replaces its connection, and must give the new one time.
-        joined[0].send_signal(signal.SIGSTOP)
-        try:
+        with paused(joined[0].pid):
             wait_until(lambda: count_reachable() < 3, 30, "the silence is noticed")
-        finally:
-            joined[0].send_signal(signal.SIGCONT)
         last_silence = time.monotonic()
 
         def stays_in_contact() -> bool:

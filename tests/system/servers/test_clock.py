@@ -1,43 +1,16 @@
 """The machine's wall clock is set while the cluster runs, as NTP does with a wrong clock."""
 
 import os
-import struct
 import threading
 import time
-from pathlib import Path
 
 import pytest
 
 from cluster import Cluster
-from tools import AT_ONCE_SECONDS, run, wait_until
+from harness.wall_clock import TEN_YEARS, WallClock
+from tools import AT_ONCE_SECONDS, wait_until
 
 WATCHED_SECONDS = 6  # a server is dead after 2 without a heartbeat
-TEN_YEARS = 3653 * 24 * 3600
-
-
-class WallClock:
-    """A wall clock of some processes' own (stepped_clock.c)."""
-
-    def __init__(self, directory):
-        library = directory / "stepped_clock.so"
-        source = Path(__file__).with_name("stepped_clock.c")
-        run("cc", "-O1", "-Wall", "-shared", "-fPIC", "-o", library, source, "-ldl")
-        self._step = directory / "step"
-        self._step.write_bytes(bytes(16))
-        self.settings = {"LD_PRELOAD": str(library), "STEPPED_CLOCK": str(self._step)}
-
-    def put(self, seconds):
-        """So many seconds before or behind the machine's own, from now on."""
-        self._write(0, seconds)
-
-    def sleep(self, seconds):
-        """The machine has slept for so long, in all."""
-        self._write(8, seconds)
-
-    def _write(self, place, seconds):
-        with open(self._step, "r+b") as file:
-            file.seek(place)
-            file.write(struct.pack("=q", seconds * 10**9))
 
 
 @pytest.fixture(name="wall_clock")
@@ -52,26 +25,6 @@ def fixture_cluster(wall_clock):
     cluster.wait_healthy()
     yield cluster
     cluster.close()
-
-
-def wait_for_cluster_time(cluster):
-    """Waits until the chunkservers have adopted a step of all clocks.
-
-    Each reports the step in its second heartbeat after it, and learns the new agreed time from the
-    response to its third. The fourth shows that this response has arrived.
-    """
-    def wait_for_heartbeats():
-        began = time.monotonic()
-
-        def all_have_reported():
-            waited_ms = 1000 * (time.monotonic() - began)
-            servers = cluster.json("admin", "servers")
-            return all(one["heartbeat_age_ms"] < waited_ms for one in servers if one["alive"])
-
-        wait_until(all_have_reported, what="each chunkserver has sent a heartbeat")
-
-    for _ in range(4):
-        wait_for_heartbeats()
 
 
 def alive(cluster):

@@ -1,11 +1,14 @@
 """A flipped bit on one replica: readers get right data, and someone is told."""
 
 import os
+import random
 from pathlib import Path
 
 import pytest
 
 from tools import wait_until
+
+pytestmark = pytest.mark.real_disk
 
 CHUNK_BYTES = 1 << 20
 
@@ -44,7 +47,7 @@ def write_marked(path, blocks):
     content = b""
     with open(path, "ab", buffering=0) as file:
         for i in range(blocks):
-            block = (f"<block {i:08d} of {path.name}>".encode() + os.urandom(65536))[:65536]
+            block = (f"<block {i:08d} of {path.name}>".encode() + random.randbytes(65536))[:65536]
             file.write(block)
             content += block
         os.fsync(file.fileno())

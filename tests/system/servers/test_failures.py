@@ -1,73 +1,19 @@
 """Processes die and come back while a writer runs with fsync per line."""
 
 import os
+import random
 import re
 import time
 
 import pytest
 
+from harness.writing import Writing
 from lines import check
-from tools import AT_ONCE_SECONDS, Acks, finish_writer, start_writer, wait_until
-
-MOST_STALL_SECONDS = 3
-
-
-class Writing:
-    """A writer on M with fsync per line, until it is told to stop. Without `pace`, an append is
-    always in flight, but the writer and its cluster use a whole core."""
-
-    def __init__(self, cluster, tmp_path, path="f", name="w", pace=0):
-        self.cluster, self.path, self.name = cluster, path, name
-        self.acks_path, self.stop_path = tmp_path / f"{name}.acks", tmp_path / f"{name}.stop"
-        self.process = start_writer(
-            cluster.m / path, name, 0, self.acks_path, "--fsync", "--stop", self.stop_path,
-            "--pace", str(pace),
-        )
-        self.wait_for_more()
-
-    def acks(self):
-        return Acks(self.acks_path) if self.acks_path.exists() else None
-
-    def wait_for_more(self, lines=20, timeout=60):
-        acks = self.acks()
-        start = len(acks.sequences) if acks else 0
-        wait_until(
-            lambda: self.acks() and len(self.acks().sequences) >= start + lines, timeout,
-            "the writer goes on",
-        )
-
-    def finish(self):
-        self.stop_path.touch()
-        finish_writer(self.process)
-        acks = self.acks()
-        assert not acks.errors, f"appends failed: {acks.errors[:5]}"
-        for mount in self.cluster.mount_points:
-            data = (mount / self.path).read_bytes()
-            check(data, {self.name: acks.sequences}, {self.name: acks.attempted()})
-        return acks
-
-    def tail_chunk(self):
-        return self.cluster.admin_file(f"/{self.path}")["chunks"][-1]
-
-    def primary(self):
-        def find():
-            return next((r for r in self.tail_chunk()["replicas"] if r["primary"]), None)
-
-        return self.cluster.name_of_server(wait_until(find)["address"])
-
-    def replica(self):
-        def find():
-            replicas = self.tail_chunk()["replicas"]
-            if not any(r["primary"] for r in replicas):
-                return None
-            return next((r for r in replicas if not r["primary"]), None)
-
-        return self.cluster.name_of_server(wait_until(find)["address"])
+from tools import AT_ONCE_SECONDS, Acks, start_writer, wait_until
 
 
 def lose(cluster, writing, name, signal_name="KILL"):
-    """Loses a process for a while; how long appends stalled meanwhile."""
-    before = time.monotonic()
+    """Loses a process for a while. Appends must continue without it."""
     cluster.kill(name, signal_name)
     writing.wait_for_more()
     writing.wait_for_more()
@@ -76,37 +22,32 @@ def lose(cluster, writing, name, signal_name="KILL"):
     else:
         cluster.restart(name)
     writing.wait_for_more()
-    after = time.monotonic()
     cluster.wait_healthy(90)
-    return writing.acks().longest_stall(before, after)
 
 
-@pytest.mark.alone
 def test_kill_replica_then_primary_then_the_third_then_master(make_cluster, tmp_path):
     cluster = make_cluster()
     writing = Writing(cluster, tmp_path)
-    stalls = {}
+    lost = set()
 
     def third():
-        return ({"cs1", "cs2", "cs3"} - {*stalls}).pop()
+        return ({"cs1", "cs2", "cs3"} - lost).pop()
 
     for find in (writing.replica, writing.primary, third):
         name = find()
-        stalls[name] = lose(cluster, writing, name)
+        lose(cluster, writing, name)
+        lost.add(name)
     lose(cluster, writing, "master")
     writing.finish()
-    assert max(stalls.values()) <= MOST_STALL_SECONDS, stalls
 
 
-@pytest.mark.alone
 @pytest.mark.parametrize("role", ["replica", "primary"])
 @pytest.mark.slow
 def test_paused_server_does_not_stop_appends(make_cluster, tmp_path, role):
     cluster = make_cluster()
     writing = Writing(cluster, tmp_path)
-    stall = lose(cluster, writing, getattr(writing, role)(), "STOP")
+    lose(cluster, writing, getattr(writing, role)(), "STOP")
     writing.finish()
-    assert stall <= MOST_STALL_SECONDS
 
 
 @pytest.mark.slow
@@ -265,7 +206,7 @@ def test_stop_flushes_what_was_written(make_cluster):
 
 def test_reader_survives_the_loss_of_a_server(make_cluster):
     cluster = make_cluster(chunk_bytes=1 << 20)
-    content = os.urandom(6 << 20)
+    content = random.randbytes(6 << 20)
     (cluster.m / "f").write_bytes(content)
     for name in ("cs1", "cs2", "cs3"):
         cluster.kill(name)

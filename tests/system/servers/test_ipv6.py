@@ -11,7 +11,7 @@ import pytest
 from archive.buckets import FakeBucket, write_archive_file
 from archive.sites import await_no_replicas, await_tier, start_site
 from cluster import APPENDFS, STAGE, Cluster, environment
-from operations.test_console import Console, console_of
+from harness.console import Console, console_of
 from promises.stored_cluster import private_network
 from tools import daemon, run, wait_until
 

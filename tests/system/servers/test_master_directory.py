@@ -14,6 +14,8 @@ from cluster import APPENDFS, STAGE, environment
 from ports import free_port
 from tools import daemon, run, wait_until
 
+pytestmark = pytest.mark.real_disk
+
 MASTER = STAGE / "sbin" / "appendfs-master"
 UNIT = STAGE / "lib" / "systemd" / "system" / "appendfs-master.service"
 

@@ -9,6 +9,8 @@ import pytest
 from cluster import STAGE, environment
 from tools import run, wait_until
 
+pytestmark = pytest.mark.real_disk
+
 MASTER = STAGE / "sbin" / "appendfs-master"
 NAMES = [f"name-{i:03}" for i in range(60)]
 

@@ -1,6 +1,7 @@
 """Appends continue while a chunkserver hangs or is slow, and operators learn which one it is."""
 
 import os
+import random
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -8,8 +9,9 @@ from contextlib import contextmanager
 from typing import Any
 
 from cluster import PATIENCE, Cluster
+from harness.admin import events
+from harness.processes import paused
 from operations.scrape import metrics
-from operations.test_events import events
 from tools import wait_until
 
 MakeCluster = Callable[..., Cluster]
@@ -54,7 +56,7 @@ def test_large_batches_are_forwarded_and_survive_a_hung_middle(make_cluster: Mak
     with open(cluster.m / "stream", "ab", buffering=0) as file:
 
         def append() -> None:
-            block = os.urandom(512 << 10)
+            block = random.randbytes(512 << 10)
             file.write(block)
             os.fsync(file.fileno())
             written.extend(block)
@@ -65,12 +67,9 @@ def test_large_batches_are_forwarded_and_survive_a_hung_middle(make_cluster: Mak
             return next((address for address in servers if metrics(address)[forwarded]), None)
 
         middle = wait_until(append_and_find_middle, PATIENCE, "a server forwards batches")
-        os.kill(servers[middle], signal.SIGSTOP)
-        try:
+        with paused(servers[middle]):
             for _ in range(4):
                 append()
-        finally:
-            os.kill(servers[middle], signal.SIGCONT)
     assert (cluster.m2 / "stream").read_bytes() == written
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from cluster import Cluster
-from servers.test_disks import disks_of
+from harness.admin import disks_of
 from tools import run, wait_until
 
 BLOCK = bytes(range(256)) * 400  # below what goes past the journal

@@ -10,7 +10,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from mounts.keeper_load import children_of
+from harness.processes import children_of
 
 # A run shorter than this shows how the caches fill and nothing else.
 JUDGED_SECONDS = 180

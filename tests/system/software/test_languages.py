@@ -6,21 +6,10 @@ import sys
 
 import pytest
 
+from harness.log_software import JAVA_SAYS, python_logger
 from software.numbered import complete, lines, numbers
-from software.recipes import recipe, write_recipe
+from software.recipes import write_recipe
 from tools import run, wait_until
-
-SAYS = """
-import sys
-for number in range(int(sys.argv[1]), int(sys.argv[2])):
-    logging.getLogger().info("line number %d", number)
-"""
-
-
-def python_logger(tmp_path, mount):
-    script = tmp_path / f"{mount.parent.name}.py"
-    script.write_text(recipe("logging_setup.py", {"/mnt/logs": mount, "20_000": 4_000}) + SAYS)
-    return script
 
 
 def test_python_logging_rotates_and_goes_on(here, tmp_path):
@@ -61,19 +50,6 @@ def test_python_loggers_of_two_hosts_share_a_file(here, tmp_path):
         for i in range(4):  # each writer's order
             mine = [number for number in numbers(text) if number // 300 == i]
             assert mine == sorted(mine)
-
-
-JAVA_SAYS = """
-import java.util.logging.Logger;
-
-class Says {
-  public static void main(String[] arguments) {
-    for (int i = Integer.parseInt(arguments[0]); i < Integer.parseInt(arguments[1]); i++) {
-      Logger.getLogger("says").info("line number " + i);
-    }
-  }
-}
-"""
 
 
 @pytest.mark.seconds(400)

@@ -6,15 +6,11 @@ import subprocess
 
 import pytest
 
+from harness.logs import append
 from software.numbered import complete, line, lines
 from software.recipes import recipe
 from software.terminal import on_terminal
 from tools import bash, daemon, run, wait_until
-
-
-def append(path, start, end):
-    with open(path, "a", encoding="ascii") as file:
-        file.write(lines(start, end))
 
 
 def follower(program, path):
@@ -27,18 +23,18 @@ def follower(program, path):
 
 def test_tail_follows_through_a_rotation(here, tmp_path):
     log, seen = here.m / "app.log", tmp_path / "seen"
-    append(log, 0, 1)
+    append(log, lines(0, 1))
     command, path = follower("tail", here.m2 / "app.log")[:-1], here.m2 / "app.log"
     with open(seen, "wb") as output, daemon(
         *command, "-s", "0.1", "-n", "+1", path, stdout=output, stderr=subprocess.DEVNULL
     ):
         wait_until(lambda: complete(seen.read_text(), 1))
         for i in range(1, 100):
-            append(log, i, i + 1)
+            append(log, lines(i, i + 1))
         wait_until(lambda: complete(seen.read_text(), 100))
         os.rename(log, here.m / "app.log.1")
         for i in range(100, 200):
-            append(log, i, i + 1)
+            append(log, lines(i, i + 1))
         wait_until(lambda: complete(seen.read_text(), 200))
     assert seen.read_text() == lines(0, 200)
 
@@ -58,22 +54,22 @@ def test_tail_follows_line_by_line(here, tmp_path):
 @pytest.mark.parametrize("program", ["less", "multitail", "lnav"])
 def test_screen_shows_what_is_appended(here, tmp_path, program):
     log = here.m / "app.log"
-    append(log, 0, 10)
+    append(log, lines(0, 10))
     with on_terminal(*follower(program, here.m2 / "app.log"), home=tmp_path) as screen:
         wait_until(lambda: screen.shows("number 9"), what=f"{program} shows what is there")
         for i in range(100, 105):
-            append(log, i, i + 1)
+            append(log, lines(i, i + 1))
             wait_until(lambda: screen.shows(f"number {i}"), what=f"{program} shows line {i}")
 
 
 @pytest.mark.parametrize("program", ["less", "multitail"])
 def test_screen_follows_the_name(here, tmp_path, program):
     log = here.m / "app.log"
-    append(log, 0, 10)
+    append(log, lines(0, 10))
     with on_terminal(*follower(program, here.m2 / "app.log"), home=tmp_path) as screen:
         wait_until(lambda: screen.shows("number 9"), what=f"{program} shows what is there")
         os.rename(log, here.m / "app.log.1")
-        append(log, 200, 201)
+        append(log, lines(200, 201))
         wait_until(lambda: screen.shows("number 200"), what=f"{program} shows the new file")
 
 

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from cluster import APPENDFS, environment
-from here import Here
+from harness.here import Here
 from software.numbered import complete, lines
 from software.recipes import write_recipe
 from tools import fails_with, run, wait_until

@@ -7,36 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from here import Here
-from rotation.logger_mount import logger_mount
-from rotation.logs import opened, rotate, write_synced
+from harness.here import Here
+from harness.log_software import JOURNALD, OWN_JOURNAL, SYSLOG_NG, rsyslogd, send, syslog_ng
+from harness.logger_mount import logger_mount
+from harness.logs import append, opened, rotate, write_synced
 from software.numbered import complete, line, lines, numbers
 from software.recipes import write_recipe
 from tools import daemon, run, wait_until
-
-# Unpacked by ./dev setup: it cannot be installed beside rsyslog.
-SYSLOG_NG = Path("/usr/local/lib/appendfs-dev/syslog-ng-core/usr")
-
-
-def send(socket, tmp_path, start, end):
-    messages = tmp_path / "messages"
-    messages.write_text(lines(start, end))
-    run("logger", "-u", socket, "-f", messages)
-
-
-def append(path, start, end):
-    with open(path, "a", encoding="ascii") as file:
-        file.write(lines(start, end))
 
 
 def wait_complete(path, count):
     """Until the file holds exactly these lines."""
     wait_until(lambda: complete(path.read_text(), count), what=f"{count} lines in {path.name}")
-
-
-def rsyslogd(conf, tmp_path):
-    run("rsyslogd", "-N1", "-f", conf)
-    return daemon("rsyslogd", "-n", "-f", conf, "-i", tmp_path / "pid")
 
 
 def test_rsyslog_writes(here, tmp_path):
@@ -68,15 +50,15 @@ def test_rsyslog_reads(here, tmp_path):
         tmp_path, "rsyslog-read.conf",
         {"/var/spool/rsyslog": tmp_path, "/mnt/logs": here.m2, "/var/log/collected.log": collected},
     )
-    append(log, 0, 500)
+    append(log, lines(0, 500))
     with rsyslogd(conf, tmp_path):
         wait_complete(collected, 500)
-        append(log, 500, 1000)
+        append(log, lines(500, 1000))
         wait_complete(collected, 1000)
         os.rename(log, here.m / "application.log.1")
-        append(log, 1000, 1500)
+        append(log, lines(1000, 1500))
         wait_complete(collected, 1500)
-    append(log, 1500, 2000)
+    append(log, lines(1500, 2000))
     with rsyslogd(conf, tmp_path):  # it knows where it was
         wait_complete(collected, 2000)
 
@@ -84,7 +66,7 @@ def test_rsyslog_reads(here, tmp_path):
 def test_rsyslog_reads_with_inotify(here: Here, tmp_path: Path) -> None:
     """imfile in its default mode never polls, so each step needs an event."""
     log, collected = here.m / "application.log", tmp_path / "collected.log"
-    append(log, 0, 100)
+    append(log, lines(0, 100))
     with here.cluster.mounted("inotify") as point:
         places = {"/mnt/logs": point / here.m.name, "/var/log/collected.log": collected}
         conf = write_recipe(
@@ -92,14 +74,14 @@ def test_rsyslog_reads_with_inotify(here: Here, tmp_path: Path) -> None:
         )
         with rsyslogd(conf, tmp_path):
             wait_complete(collected, 100)
-            append(log, 100, 200)
+            append(log, lines(100, 200))
             wait_complete(collected, 200)
             for start in (200, 500):
-                append(log, start, start + 100)  # still unread when the file is renamed
+                append(log, lines(start, start + 100))  # still unread when the file is renamed
                 os.rename(log, here.m / f"application.log.{start}")
-                append(log, start + 100, start + 200)
+                append(log, lines(start + 100, start + 200))
                 wait_until(lambda count=start + 200: len(numbers(collected.read_text())) >= count)
-                append(log, start + 200, start + 300)
+                append(log, lines(start + 200, start + 300))
                 wait_until(lambda count=start + 300: len(numbers(collected.read_text())) >= count)
     assert sorted(numbers(collected.read_text())) == list(range(800))
 
@@ -120,16 +102,6 @@ def test_default_imfile_follows_rotations_on_a_logger_mount(here: Here, tmp_path
                 rotate(here.cluster, f"{here.name}/{log.name}")
 
 
-def syslog_ng(conf, tmp_path):
-    (module,) = SYSLOG_NG.glob("lib/syslog-ng/*/libafsocket.so")
-    return daemon(
-        SYSLOG_NG / "sbin/syslog-ng", "--foreground", "--no-caps", "--stderr", "--cfgfile", conf,
-        "--module-path", module.parent, "--pidfile", tmp_path / "pid",
-        "--persist-file", tmp_path / "persist", "--control", tmp_path / "control",
-        env={**os.environ, "LD_LIBRARY_PATH": str(SYSLOG_NG / "lib/syslog-ng")},
-    )
-
-
 @pytest.mark.skipif(not SYSLOG_NG.exists(), reason="syslog-ng is not unpacked: run ./dev setup")
 def test_syslog_ng_writes_and_reads(here, tmp_path):
     socket, collected = tmp_path / "log.sock", tmp_path / "collected.log"
@@ -144,17 +116,17 @@ def test_syslog_ng_writes_and_reads(here, tmp_path):
         },
     )
     log = here.m / "application.log"
-    append(log, 0, 500)
+    append(log, lines(0, 500))
     with syslog_ng(conf, tmp_path):
         wait_until(socket.exists)
         send(socket, tmp_path, 0, 2000)
         wait_complete(here.m2 / "messages", 2000)
-        append(log, 500, 1000)
+        append(log, lines(500, 1000))
         wait_until(lambda: line(999) in collected.read_text())
         os.rename(log, here.m / "application.log.1")
-        append(log, 1000, 1500)
+        append(log, lines(1000, 1500))
         wait_until(lambda: line(1499) in collected.read_text())
-    append(log, 1500, 2000)
+    append(log, lines(1500, 2000))
     with syslog_ng(conf, tmp_path):
         wait_until(lambda: line(1999) in collected.read_text())
     assert complete(collected.read_text(), 2000)
@@ -178,22 +150,6 @@ def test_shell_redirections_of_two_hosts(here, tmp_path):
     assert [process.wait(60) for process in started] == [0] * 20
     written = (here.m2 / "jobs.log").read_text().splitlines()
     assert sorted(written) == ["backup done"] * 20 + ["line of a job"] * 200
-
-
-JOURNALD = Path("/lib/systemd/systemd-journald")
-# A journal of its own in a name space of its own: the machine's, if it has one, is left alone.
-OWN_JOURNAL = """
-set -e
-mount --make-rprivate /
-mount -t tmpfs tmpfs /run
-mkdir -p /run/systemd /run/log/journal
-setpriv --pdeathsig KILL {journald} &
-for i in $(seq 300); do [ -S /run/systemd/journal/stdout ] && break; sleep 0.1; done
-systemd-cat sh -c 'for i in $(seq 0 99); do echo line number $i; done'
-timeout 5 bash {script} || true
-systemd-cat echo line number 100
-exec setpriv --pdeathsig KILL bash {script}
-"""
 
 
 @pytest.mark.skipif(

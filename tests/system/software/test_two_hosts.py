@@ -13,14 +13,14 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, STAGE, environment
-from here import Here
-from rotation.logs import contents, rotate
+from harness.here import Here
+from harness.log_software import (
+    JAVA_SAYS, JOURNALD, OWN_JOURNAL, SYSLOG_NG, apache, python_logger, rsyslogd, send, syslog_ng,
+)
+from harness.logs import contents, rotate
 from software.nginx import load, nginx
 from software.numbered import complete, numbers
 from software.recipes import recipe, write_recipe
-from software.test_languages import JAVA_SAYS, python_logger
-from software.test_syslog import JOURNALD, OWN_JOURNAL, SYSLOG_NG, rsyslogd, send, syslog_ng
-from software.test_web import apache
 from tools import bash, daemon, run, wait_until
 
 BURST = 3000

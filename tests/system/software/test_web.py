@@ -1,14 +1,12 @@
 """Web servers that log to one mount, read on the other."""
 
-import contextlib
 import os
 import signal
-import subprocess
 
-from ports import free_port
-from software.nginx import load, nginx, wait_listening
+from harness.log_software import apache
+from software.nginx import load, nginx
 from software.recipes import write_recipe
-from tools import daemon, run, wait_until
+from tools import run, wait_until
 
 
 def requests(files, path):
@@ -90,28 +88,6 @@ class Logged:
 
     def read_text(self):
         return run("zcat", "-f", self.path).stdout
-
-
-@contextlib.contextmanager
-def apache(here, tmp_path):
-    port = free_port()
-    (tmp_path / "run").mkdir()
-    conf = write_recipe(
-        tmp_path, "httpd.conf",
-        {
-            "127.0.0.1:8080": f"127.0.0.1:{port}",
-            "/run/httpd.pid": tmp_path / "httpd.pid",
-            "DefaultRuntimeDir /run/httpd": f"DefaultRuntimeDir {tmp_path}/run",
-            "/mnt/logs": here.m,
-        },
-    )
-    with open(conf, "a", encoding="ascii") as file:
-        file.write("User nobody\nGroup nogroup\n")
-    with daemon(
-        "apache2", "-d", tmp_path, "-f", conf, "-DFOREGROUND", stderr=subprocess.DEVNULL
-    ) as process:
-        wait_listening(port)
-        yield process, port
 
 
 def test_apache_logs_and_reopens(here, tmp_path):

@@ -14,7 +14,7 @@ from typing import BinaryIO
 import pytest
 
 from cluster import PATIENCE, Cluster
-from spool.offline_host import OfflineHost
+from harness.offline_host import OfflineHost
 from tools import run, wait_until
 
 MIB = 1 << 20

@@ -13,10 +13,10 @@ import pytest
 
 from cluster import PATIENCE, Cluster, mounts_below
 from explore.program import Program
-from mounts.keeper_load import daemon_of, kill_mount
+from harness.logs import APPEND
+from harness.offline_host import OfflineHost
+from harness.processes import daemon_of, kill_mount
 from operations.scrape import get
-from rotation.logs import APPEND
-from spool.offline_host import OfflineHost
 from tools import run, wait_until
 
 HOST = socket.gethostname()

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
-from rotation.logs import contents, opened, rotate, write_synced
-from spool.offline_host import OfflineHost
+from harness.logs import contents, opened, rotate, write_synced
+from harness.offline_host import OfflineHost
 from tools import wait_until
 
 

@@ -18,8 +18,9 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
+from harness.logs import append
+from harness.offline_host import OfflineHost
 from software.numbered import complete, lines
-from spool.offline_host import OfflineHost
 from spool.outage_loggers import Loggers, compile_java_logger, numbers_of, running_loggers
 from tools import HERE, bash, daemon, run, wait_until
 
@@ -69,11 +70,6 @@ def make_host(cluster: Cluster, tmp_path: Path) -> Iterator[MakeHost]:
     cluster.start()
     for host in hosts:
         host.unmount()
-
-
-def append(path: Path, start: int, end: int) -> None:
-    with open(path, "a", encoding="ascii") as file:
-        file.write(lines(start, end))
 
 
 def disturb_daemons(hosts: list[OfflineHost]) -> None:
@@ -161,6 +157,7 @@ def test_loggers_go_on_through_an_outage_and_a_reboot(
 
 
 @pytest.mark.seconds(240 + 20 * ROUNDS)
+@pytest.mark.seeded
 def test_daemons_are_killed_while_paths_are_pending_and_resolved(
     cluster: Cluster, make_host: MakeHost
 ) -> None:
@@ -217,8 +214,8 @@ def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host
     wait_until(lambda: (here / "current").readlink())
     known = ("current", "rotated.log", "removed.log", "sealed.log", "gone/a.log", "limited/a.log")
     for name in known:
-        append(here / name, 0, 1)
-    append(here / "shared" / "own.log", 0, 1)
+        append(here / name, lines(0, 1))
+    append(here / "shared" / "own.log", lines(0, 1))
     host.await_remembered("own.log")
     host.await_drained()
     inode = (there / "same.log").stat().st_ino
@@ -229,10 +226,10 @@ def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host
     assert os.statvfs(here).f_blocks == 0
     assert (here / "current").stat().st_ino == inode
     for name in known:
-        append(here / name, 1, 2)
+        append(here / name, lines(1, 2))
     run("mkdir", "-p", here / "new" / "empty")  # opens "new", unlike Path.mkdir
     for name in ("new/a.log", "both.log", "limited/b.log", "limited/c.log"):
-        append(here / name, 1, 2)
+        append(here / name, lines(1, 2))
     assert (here / "new" / "a.log").stat().st_size == len(lines(1, 2))
     # The mount point's parents are private, so the other user starts inside it.
     as_nobody = [*NOBODY, "sh", "-c", 'echo intruder >> "$0"']
@@ -256,7 +253,7 @@ def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host
             (there / "removed.log").unlink()
             shutil.rmtree(there / "gone")
             cluster.cli("seal", "/web/sealed.log")
-            append(there / "both.log", 0, 1)
+            append(there / "both.log", lines(0, 1))
             (there / "shared" / "private.log").touch(mode=0o600)
         holder.stdin.write("\n")
         assert holder.stdout.readline()
@@ -264,7 +261,7 @@ def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host
         holder.stdin.write("\n" + lines(1, 2))
         holder.communicate(timeout=PATIENCE)
     wait_until(lambda: "quota" in host.spool_stats()["trouble"], PATIENCE)
-    append(here / "limited" / "c.log", 2, 3)
+    append(here / "limited" / "c.log", lines(2, 3))
     cluster.cli("quota", "set", "/web/limited", "--files", "100")
     host.await_drained()
 

@@ -14,9 +14,11 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
-from mounts.keeper_load import APPEND, daemon_of, opened
-from security.test_guests import invite
-from spool.offline_host import OfflineHost
+from harness.guests import invite
+from harness.logs import APPEND, append, opened
+from harness.offline_host import OfflineHost
+from harness.outages import outage
+from harness.processes import daemon_of
 from tools import daemon, run, wait_until
 
 SEEDS = int(os.environ.get("OFFLINE_SEEDS", "3"))
@@ -66,22 +68,6 @@ def host(cluster: Cluster, tmp_path: Path) -> Iterator[OfflineHost]:
     one.unmount()
 
 
-@contextlib.contextmanager
-def outage(cluster: Cluster, host: OfflineHost) -> Iterator[None]:
-    cluster.lose_power()
-    try:
-        # The first open finds out that the cluster is away.
-        append(host.point / "outage.log", "begun\n")
-        yield
-    finally:
-        cluster.start()
-
-
-def append(path: Path, text: str) -> None:
-    with open(path, "a", encoding="ascii") as file:
-        file.write(text)
-
-
 def start_as(user: int, directory: Path, script: str) -> "subprocess.Popen[str]":
     return subprocess.Popen(
         ["sh", "-c", script], cwd=directory, user=user, group=user, extra_groups=[], text=True,
@@ -111,7 +97,7 @@ def test_no_operation_rests_on_a_guessed_owner(cluster: Cluster, host: OfflineHo
         log.chmod(0o600)
         os.setxattr(log, "user.secret", b"private")
     before = {name: (cluster.m / name / "log").stat() for name in FORBIDDEN}
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         programs = {
             name: start_as(USER, host.point / name, f"echo x >>log && echo appended && {script}")
             for name, script in FORBIDDEN.items()
@@ -131,7 +117,7 @@ def test_refused_creation_does_not_decide_the_owner(cluster: Cluster, host: Offl
     real = make_directory(cluster, host, "claimed") / "roots"
     real.mkdir(0o755)
     directory = host.point / "claimed"
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         maker = start_as(USER, directory, "umask 0; mkdir roots && : >>roots/log")
         assert maker.wait(PATIENCE) == 0
         append(directory / "roots/log", "secret\n")
@@ -158,7 +144,7 @@ def test_lock_holder_gets_no_remembered_size(cluster: Cluster, tmp_path: Path) -
 def test_new_symlink_can_be_followed(cluster: Cluster, host: OfflineHost) -> None:
     real = make_directory(cluster, host, "release")
     (host.point / "current").symlink_to("release")
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         append(host.point / "current/log", "line\n")
     host.await_drained()
     assert (real / "log").read_text() == "line\n"
@@ -197,7 +183,7 @@ def test_results_are_those_without_an_outage(
 
     appends, others = random_calls(seed)
     directory = host.point / real.name
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         results = [result_of(start_as(user, directory, script)) for user, script in appends]
         waiting = start_as(others[0][0], directory, others[0][1])
     results.append(result_of(waiting))
@@ -224,7 +210,7 @@ def test_rotation_does_not_replace_a_name_that_seemed_missing(
     real = make_directory(cluster, host, "rotated")
     (real / "known.1").write_text("older\n")
     directory = host.point / "rotated"
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         assert not (directory / "known.1").exists()
     wait_until(lambda: (directory / "known").read_text() == "")
     with pytest.raises(FileExistsError):
@@ -237,7 +223,7 @@ def test_loggers_and_the_root_do_not_wait_for_the_end_of_an_outage(
 ) -> None:
     real = make_directory(cluster, host, "waiting")
     directory = host.point / "waiting"
-    with opened(directory / "known", APPEND) as log, outage(cluster, host):
+    with opened(directory / "known", APPEND) as log, outage(cluster, host.point, kill=True):
         mover = start_as(0, directory, "exec python3 -c 'import os; os.rename(\"known\", \"old\")'")
         assert "Input/output error" in mover.communicate(timeout=PATIENCE)[1]
         os.write(log, b"held\n")
@@ -252,7 +238,7 @@ def test_lines_below_a_directory_that_the_user_cannot_search_arrive(
 ) -> None:
     make_directory(cluster, host, "private", 0o700)
     real = make_directory(cluster, host, "private/app", 0o777)
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         assert start_as(USER, host.point / "private/app", "echo during >>log").wait(PATIENCE) == 0
     host.await_drained()
     assert (real / "log").read_text() == "during\n"
@@ -262,7 +248,7 @@ def test_descriptor_follows_its_path_after_a_rotation(cluster: Cluster, host: Of
     real = make_directory(cluster, host, "redirected")
     # A descriptor in this process would block each fork while the host is paused.
     with contextlib.ExitStack() as stack:
-        with outage(cluster, host):
+        with outage(cluster, host.point, kill=True):
             logger = stack.enter_context(daemon(
                 sys.executable, "-c", REDIRECTED_LOGGER, host.point / "redirected/known",
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
@@ -285,7 +271,7 @@ def test_size_survives_a_restart_during_an_outage(cluster: Cluster, host: Offlin
     host.await_remembered("sized", "known")
     with open(log, "rb", buffering=0) as follower:
         assert follower.read() == b"before\n" and log.stat().st_size == 7
-        with outage(cluster, host):
+        with outage(cluster, host.point, kill=True):
             host.upgrade()
             assert log.stat().st_size == 7
 
@@ -296,7 +282,7 @@ def test_opens_write_a_bounded_amount_each(cluster: Cluster, host: OfflineHost) 
         return int(counters[counters.index("wchar:") + 1])
 
     make_directory(cluster, host, "many")
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         before = written()
         for number in range(600):
             append(host.point / "many" / f"log{number}", "line\n")
@@ -312,7 +298,7 @@ def test_spool_drains_from_a_full_disk(cluster: Cluster, tmp_path: Path) -> None
     try:
         host.mount()
         synced = 0
-        with outage(cluster, host), contextlib.suppress(OSError):
+        with outage(cluster, host.point, kill=True), contextlib.suppress(OSError):
             with opened(host.point / "full.log", APPEND) as log:
                 while synced < 2000:
                     os.write(log, b"x" * 7999 + b"\n")
@@ -339,7 +325,7 @@ def test_users_of_a_guest_share_what_they_create(cluster: Cluster, tmp_path: Pat
     append(host.point / "removed", "")
     host.await_remembered("removed")
     (real / "removed").unlink()
-    with outage(cluster, host):
+    with outage(cluster, host.point, kill=True):
         append(host.point / "removed", "x\n")
         log_as_both_users("running")
         host.kill_daemon()

@@ -1,7 +1,6 @@
 """Scripts, followers and programs with a spool while the cluster is unavailable."""
 
 import contextlib
-import os
 import signal
 import subprocess
 import sys
@@ -12,7 +11,8 @@ from typing import Any
 import pytest
 
 from cluster import STAGE, Cluster, environment
-from mounts.keeper_load import kill_daemon
+from harness.outages import outage
+from harness.processes import kill_daemon
 from tools import DIES_WITH_US, daemon, run, wait_until
 
 
@@ -21,20 +21,6 @@ def cluster() -> Iterator[Cluster]:
     one = Cluster(mounts=1)
     yield one
     one.close()
-
-
-@contextlib.contextmanager
-def outage(cluster: Cluster) -> Iterator[None]:
-    """No server responds while the block runs."""
-    servers = [one["pid"] for one in cluster.status()["processes"] if one["role"] != "mount"]
-    cluster.disturbed = True
-    for pid in servers:
-        os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for pid in servers:
-            os.kill(pid, signal.SIGCONT)
 
 
 def reports(script: "subprocess.Popen[str]") -> str:

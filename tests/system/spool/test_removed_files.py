@@ -2,14 +2,13 @@
 
 import contextlib
 import os
-import signal
 from collections.abc import Iterator
 
 import pytest
 
 from cluster import PATIENCE, Cluster, mounts_below
-from rotation.logger_mount import logger_mount
-from rotation.logs import opened, write_synced
+from harness.logger_mount import logger_mount
+from harness.logs import opened, write_synced
 from tools import run, wait_until
 
 
@@ -19,16 +18,6 @@ def cluster() -> Iterator[Cluster]:
         yield one
 
 
-@contextlib.contextmanager
-def chunkservers_paused(cluster: Cluster) -> Iterator[None]:
-    with contextlib.ExitStack() as stack:
-        for process in cluster.status()["processes"]:
-            if process["role"] == "chunkserver":
-                stack.callback(os.kill, process["pid"], signal.SIGCONT)
-                os.kill(process["pid"], signal.SIGSTOP)
-        yield
-
-
 def test_own_removal_saves_undelivered_records(cluster: Cluster) -> None:
     """The sizes lack them, so a program that archives and removes the files has missed them."""
     names = ("unlinked", "replaced", "linked", "foreign", "continued")
@@ -36,7 +25,7 @@ def test_own_removal_saves_undelivered_records(cluster: Cluster) -> None:
         os.mknod(cluster.m / name)
     os.link(cluster.m / "linked", cluster.m / "link")
     with logger_mount(cluster, "host") as host:
-        with opened(host.point / "continued") as continued, chunkservers_paused(cluster):
+        with opened(host.point / "continued") as continued, cluster.servers_paused("chunkserver"):
             for name in names:
                 with opened(host.point / name) as log:
                     write_synced(log, b"before\n")
@@ -56,7 +45,7 @@ def test_own_removal_deletes_delivered_records(cluster: Cluster) -> None:
         for number in range(10):
             path = host.point / f"job-{number}"
             with opened(path) as log, path.open("rb", buffering=0) as reader:
-                with chunkservers_paused(cluster):
+                with cluster.servers_paused("chunkserver"):
                     write_synced(log, b"line\n")
                 assert reader.read() == b"line\n"  # the end of file waits for the spool
                 path.unlink()

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from cluster import STAGE, Cluster, environment, mounts_below
-from mounts.keeper_load import kill_mount
+from harness.processes import kill_mount
 from lines import check, make_line
 from tools import Acks, finish_writer, run, start_writer, wait_until
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from cluster import Cluster, mounts_below
-from mounts.keeper_load import kill_mount
+from harness.processes import kill_mount
 from lines import check, make_line
 from tools import run, wait_until
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, STAGE, Cluster, environment
-from spool.offline_host import OfflineHost
+from harness.offline_host import OfflineHost
 from tools import run, wait_until
 
 TEXT = "first\nin flight\n"

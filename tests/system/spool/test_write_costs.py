@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 from cluster import Cluster
-from request_counts import average, count_requests
-from rotation.logger_mount import LoggerMount, logger_mount
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.request_counts import average, count_requests
 
 LINES = 300
 APPEND = os.O_WRONLY | os.O_APPEND | os.O_CREAT

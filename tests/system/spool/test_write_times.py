@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
-from spool.offline_host import OfflineHost
+from harness.offline_host import OfflineHost
 from tools import wait_until
 
 

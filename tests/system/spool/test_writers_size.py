@@ -5,7 +5,6 @@ import errno
 import fcntl
 import itertools
 import os
-import signal
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -14,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
-from mounts.keeper_load import kill_daemon
-from rotation.logger_mount import LoggerMount, logger_mount
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.processes import kill_daemon, paused
 from tools import fails_with, run, wait_until
 
 LINE = b"a line\n"
@@ -44,15 +43,6 @@ def new_log(host: LoggerMount, flags: int = APPEND) -> Iterator[tuple[int, Path]
         os.close(log)
 
 
-@contextlib.contextmanager
-def paused(pids: list[int]) -> Iterator[None]:
-    with contextlib.ExitStack() as stack:
-        for pid in pids:
-            stack.callback(os.kill, pid, signal.SIGCONT)
-            os.kill(pid, signal.SIGSTOP)
-        yield
-
-
 def chunkservers(host: LoggerMount) -> list[int]:
     processes = host.cluster.status()["processes"]
     return [one["pid"] for one in processes if one["role"] == "chunkserver"]
@@ -70,7 +60,7 @@ def uncommitted_line(host: LoggerMount, log: int, path: Path) -> Iterator[None]:
     os.write(log, LINE)
     host.await_drained()
     wait_until(lambda: path.stat().st_size == len(LINE))  # this takes the lease on the length
-    with paused(pids):
+    with paused(*pids):
         os.write(log, LINE)
         yield
 
@@ -170,6 +160,6 @@ def test_outage_does_not_delay_the_rename_of_every_log(host: LoggerMount) -> Non
         path.rename(path.with_suffix(".done"))
         return time.monotonic() - start < 1  # a wait for the spool takes at least this long
 
-    with paused(chunkservers(host)):
+    with host.cluster.servers_paused("chunkserver"):
         wait_until(job_skips_the_wait, PATIENCE)
     host.await_drained()

@@ -9,8 +9,8 @@ from explore.habits.fleet import EXPIRY_RULE, ROTATION_RULE, TOP
 from explore.habits.programs import HABITS
 from explore.habits.trial import Trial
 from explore.habits.writers import LOG_GROUP, LOG_MODE, Writer
-from mounts.keeper_load import kill_daemon
-from rotation.logs import opened
+from harness.logs import opened
+from harness.processes import kill_daemon
 from tools import run, wait_until
 
 COPIES = 5

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cluster import Cluster
-from rotation.logger_mount import LoggerMount, logger_mount
+from harness.logger_mount import LoggerMount, logger_mount
 
 TOP = "/web"
 SERVICE = 33

@@ -9,7 +9,7 @@ from explore.hosts.host import Host
 from explore.hosts.oracle import Standing
 from explore.hosts.remedies import bring_back, follow_status, run_hook, terminate_host
 from explore.hosts.trial import Trial
-from rotation.logs import rotated_files
+from harness.logs import rotated_files
 from tools import run, wait_until
 
 Event = Callable[[Trial], None]

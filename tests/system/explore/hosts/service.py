@@ -6,7 +6,7 @@ from pathlib import Path
 
 from explore.program import HANG_SECONDS, Program
 from explore.storms.oracle import Ledger
-from rotation.logs import APPEND
+from harness.logs import APPEND
 from tools import wait_until
 
 # A daemon keeps its log open, and a job opens it for each line. Each kind has one shared log.

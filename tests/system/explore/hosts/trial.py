@@ -10,7 +10,7 @@ from explore.habits.fleet import TOP
 from explore.hosts.fleet import Site
 from explore.hosts.host import Host
 from explore.hosts.oracle import Standing, Stored, judge_lines, judge_report, sort_lines
-from rotation.logs import rotated_files
+from harness.logs import rotated_files
 from tools import wait_until
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from cluster import Cluster
 from explore.readers.model import File, Model
-from rotation.logger_mount import LoggerMount, logger_mount
-from rotation.logs import opened, rotate, write_synced
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.logs import opened, rotate, write_synced
 from tools import next_second
 
 # Readers reach the first log first, and it is large enough to block them on their output.

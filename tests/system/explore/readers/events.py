@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from cluster import PATIENCE
 from explore.readers.directory import LOGS, Directory
-from rotation.logs import opened, write_synced
+from harness.logs import opened, write_synced
 from tools import next_second, wait_until
 
 YEAR_2020 = 1_577_836_800

@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterator
 
 from cluster import PATIENCE
 from explore.storms.fleet import (
-    CHUNK_BYTES, MIB, SERVER_RESERVE, SERVERS, SPOOL_BYTES, Disk, bytes_below,
+    CHUNK_BYTES, MIB, SERVERS, SERVER_RESERVE, SPOOL_BYTES, Disk, bytes_below,
 )
 from explore.storms.oracle import LINE_BYTES
 from explore.storms.remedies import recover
 from explore.storms.services import STORMS, Service
 from explore.storms.trial import LARGE_STORM, SMALL_STORM, Trial
-from mounts.keeper_load import kill_daemon
-from rotation.logs import rotated_files
+from harness.logs import rotated_files
+from harness.processes import kill_daemon
 from tools import wait_until
 
 EXPIRY_BYTES = 8 * CHUNK_BYTES

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cluster import Cluster
-from rotation.logger_mount import logger_mount
+from harness.logger_mount import logger_mount
 from tools import run
 
 MIB = 1 << 20

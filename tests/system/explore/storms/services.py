@@ -10,7 +10,7 @@ from pathlib import Path
 from explore.program import Program
 from explore.storms.fleet import Fleet
 from explore.storms.oracle import LINE_BYTES, Ledger
-from rotation.logs import APPEND, rotated_files
+from harness.logs import APPEND, rotated_files
 
 STORMS, QUIET = "/storm", "/quiet"
 

@@ -1,24 +1,12 @@
 """A host with an `offline` mount that can be rebooted while the cluster is away."""
 
 import contextlib
-import os
-import signal
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
-from mounts.keeper_load import daemon_of, kill_daemon, kill_mount
+from harness.processes import daemon_of, has_exited, kill_daemon, kill_mount, paused
 from tools import run, wait_until
-
-
-def has_exited(pid: int) -> bool:
-    """True once all threads are gone, and with them the lock on the spool."""
-    try:
-        is_zombie = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
-        return is_zombie and len(os.listdir(f"/proc/{pid}/task")) == 1
-    except OSError:
-        return True
 
 
 class OfflineHost:
@@ -78,15 +66,9 @@ class OfflineHost:
             run("umount", self.point)
             wait_until(lambda: has_exited(self.pid), PATIENCE)
 
-    @contextlib.contextmanager
-    def paused(self) -> Iterator[None]:
+    def paused(self) -> contextlib.AbstractContextManager[None]:
         """Extends the outage for this host alone, while others use the cluster."""
-        daemon = daemon_of(self.pid)
-        os.kill(daemon, signal.SIGSTOP)
-        try:
-            yield
-        finally:
-            os.kill(daemon, signal.SIGCONT)
+        return paused(daemon_of(self.pid))
 
     def spool_stats(self) -> dict[str, Any]:
         stats: dict[str, Any] = self.cluster.json("mount-stats", self.point)["spool"]

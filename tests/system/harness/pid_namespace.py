@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from cluster import STAGE, environment, mounts_below
-from here import Here
+from harness.here import Here
 from tools import daemon, run, wait_until
 
 

@@ -4,6 +4,8 @@ from collections import Counter
 from pathlib import Path
 
 from cluster import Cluster
+from harness.here import Here
+from operations import scrape
 from operations.scrape import metrics
 
 
@@ -19,3 +21,8 @@ def count_requests(cluster: Cluster, point: Path) -> Counter[str]:
 def average(counts: Counter[str], steps: int) -> Counter[str]:
     """Rounding drops the requests that depend on time, such as lease renewals."""
     return Counter({name: round(count / steps) for name, count in counts.items()})
+
+
+def master_requests(here: Here) -> float:
+    samples = scrape.metrics(here.cluster.master).items()
+    return float(sum(n for (name, _), n in samples if name == "appendfs_master_call_seconds_count"))

@@ -1,0 +1,99 @@
+"""Starts the programs of the manual's recipes."""
+
+import contextlib
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from harness.here import Here
+from ports import free_port
+from software.nginx import wait_listening
+from software.numbered import lines
+from software.recipes import recipe, write_recipe
+from tools import daemon, run
+
+Running = contextlib.AbstractContextManager["subprocess.Popen[bytes]"]
+
+SAYS = """
+import sys
+for number in range(int(sys.argv[1]), int(sys.argv[2])):
+    logging.getLogger().info("line number %d", number)
+"""
+JAVA_SAYS = """
+import java.util.logging.Logger;
+
+class Says {
+  public static void main(String[] arguments) {
+    for (int i = Integer.parseInt(arguments[0]); i < Integer.parseInt(arguments[1]); i++) {
+      Logger.getLogger("says").info("line number " + i);
+    }
+  }
+}
+"""
+
+# Unpacked by ./dev setup: it cannot be installed beside rsyslog.
+SYSLOG_NG = Path("/usr/local/lib/appendfs-dev/syslog-ng-core/usr")
+JOURNALD = Path("/lib/systemd/systemd-journald")
+# Runs journald in a mount namespace, so that the machine's journal is left alone.
+OWN_JOURNAL = """
+set -e
+mount --make-rprivate /
+mount -t tmpfs tmpfs /run
+mkdir -p /run/systemd /run/log/journal
+setpriv --pdeathsig KILL {journald} &
+for i in $(seq 300); do [ -S /run/systemd/journal/stdout ] && break; sleep 0.1; done
+systemd-cat sh -c 'for i in $(seq 0 99); do echo line number $i; done'
+timeout 5 bash {script} || true
+systemd-cat echo line number 100
+exec setpriv --pdeathsig KILL bash {script}
+"""
+
+
+def python_logger(tmp_path: Path, mount: Path) -> Path:
+    script = tmp_path / f"{mount.parent.name}.py"
+    script.write_text(recipe("logging_setup.py", {"/mnt/logs": mount, "20_000": 4_000}) + SAYS)
+    return script
+
+
+def send(socket: Path, tmp_path: Path, start: int, end: int) -> None:
+    messages = tmp_path / "messages"
+    messages.write_text(lines(start, end))
+    run("logger", "-u", socket, "-f", messages)
+
+
+def rsyslogd(conf: Path, tmp_path: Path) -> Running:
+    run("rsyslogd", "-N1", "-f", conf)
+    return daemon("rsyslogd", "-n", "-f", conf, "-i", tmp_path / "pid")
+
+
+def syslog_ng(conf: Path, tmp_path: Path) -> Running:
+    (module,) = SYSLOG_NG.glob("lib/syslog-ng/*/libafsocket.so")
+    return daemon(
+        SYSLOG_NG / "sbin/syslog-ng", "--foreground", "--no-caps", "--stderr", "--cfgfile", conf,
+        "--module-path", module.parent, "--pidfile", tmp_path / "pid",
+        "--persist-file", tmp_path / "persist", "--control", tmp_path / "control",
+        env={**os.environ, "LD_LIBRARY_PATH": str(SYSLOG_NG / "lib/syslog-ng")},
+    )
+
+
+@contextlib.contextmanager
+def apache(here: Here, tmp_path: Path) -> Iterator[tuple["subprocess.Popen[bytes]", int]]:
+    port = free_port()
+    (tmp_path / "run").mkdir()
+    conf = write_recipe(
+        tmp_path, "httpd.conf",
+        {
+            "127.0.0.1:8080": f"127.0.0.1:{port}",
+            "/run/httpd.pid": tmp_path / "httpd.pid",
+            "DefaultRuntimeDir /run/httpd": f"DefaultRuntimeDir {tmp_path}/run",
+            "/mnt/logs": here.m,
+        },
+    )
+    with open(conf, "a", encoding="ascii") as file:
+        file.write("User nobody\nGroup nogroup\n")
+    with daemon(
+        "apache2", "-d", tmp_path, "-f", conf, "-DFOREGROUND", stderr=subprocess.DEVNULL
+    ) as process:
+        wait_listening(port)
+        yield process, port
