@@ -1,4 +1,4 @@
-"""The setup of README.md: its first block as typed, the job that it is for, and its limits."""
+"""The setup of README.md: its fleet setup as typed, the job that it is for, and its limits."""
 
 import contextlib
 import http.client
@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment
-from rotation.logger_mount import LoggerMount, logger_mount
-from rotation.logs import contents, opened, rotate
+from harness.logger_mount import LoggerMount, logger_mount
+from harness.logs import contents, opened, rotate
 from software.nginx import nginx
 from software.recipes import DOCS, write_recipe
 from tools import bash, daemon, run, wait_until
@@ -35,20 +35,21 @@ trap '! grep -q " /mnt/logs " /proc/mounts || appendfs umount /mnt/logs' EXIT
 Sender = Callable[[list[str]], None]
 
 
-def run_first_block(cluster: Cluster, afterwards: str = "") -> None:
+def run_fleet_setup(cluster: Cluster, afterwards: str = "") -> None:
     """Changes nothing in it but the master's address."""
-    block = re.search(r"(^    .*\n)+", (DOCS.parent / "README.md").read_text(), re.MULTILINE)
+    section = (DOCS.parent / "README.md").read_text().split("\n## Set up a fleet\n")[1]
+    block = re.search(r"(^    .*\n)+", section, re.MULTILINE)
     assert block and "m1:9400" in block[0]
     script = textwrap.dedent(block[0]).replace("m1:9400", cluster.master)
     run("unshare", "--mount", "sh", "-ec", NEW_HOST + script + afterwards,
         env=environment(PATH=f"{APPENDFS.parent}:{os.environ['PATH']}"))
 
 
-def test_first_block_lets_a_service_log_only_to_the_cluster(
+def test_fleet_setup_lets_a_service_log_only_to_the_cluster(
     make_cluster: Callable[..., Cluster]
 ) -> None:
     cluster = make_cluster(mounts=1, closed=False)
-    run_first_block(cluster, """
+    run_fleet_setup(cluster, """
         setpriv --reuid www-data --regid www-data --clear-groups \
             sh -c 'echo line >> /mnt/logs/web/app.log'
         appendfs umount /mnt/logs
@@ -107,7 +108,7 @@ def test_tail_prints_each_line_of_two_hosts_once(cluster: Cluster, tmp_path: Pat
 
     services = {"access.log": web_server, "syslog.log": syslog_daemon}
     sent: dict[str, list[str]] = {log: [] for log in services}
-    run_first_block(cluster, f"install -o {SYSLOG} -m 644 /dev/null /mnt/logs/web/syslog.log")
+    run_fleet_setup(cluster, f"install -o {SYSLOG} -m 644 /dev/null /mnt/logs/web/syslog.log")
     with contextlib.ExitStack() as stack:
         hosts = [stack.enter_context(logger_mount(cluster, name)) for name in ("alpha", "beta")]
         senders = {(log, host.point.name): stack.enter_context(service(host))
