@@ -96,6 +96,7 @@ void WriteJunit(const std::string& path, std::initializer_list<Case> cases) {
   std::ofstream out(path);
   out << "<testsuites><testsuite name=\"simulation\">\n";
   for (const Case& one : cases) {
+    if (one.summary.seeds == 0) continue;
     out << "<testcase classname=\"simulation\" name=\"" << escape(one.name) << "\" time=\""
         << one.seconds << "\">";
     for (const auto* failed : {&one.summary.violated, &one.summary.crashed})
@@ -141,8 +142,9 @@ int RunMany(const Options& options) {
   PrintCounts(summary.counts);
   PrintFailures(summary, options.plant);
   if (!options.junit.empty())
-    WriteJunit(options.junit, {{StrCat(fixed.seeds, " fixed seeds"), fixed_seconds, fixed},
-                               {StrCat(fresh.seeds, " fresh seeds"), SecondsSince(begun), fresh}});
+    WriteJunit(options.junit,
+               {{StrCat(fixed.seeds, " seeds from ", options.from), fixed_seconds, fixed},
+                {StrCat(fresh.seeds, " fresh seeds"), SecondsSince(begun), fresh}});
   return summary.passed() ? 0 : 1;
 }
 

@@ -2,8 +2,6 @@
 
 PARTS=(common master chunkserver client fuse cli csi)
 CHECKS=(format include-rule usings clocks names pages words negations lint tidy)
-# A command prefix for the clang checks, which use all cores for minutes.
-CLANG_LAUNCHER=()
 
 check_format() {
   git ls-files '*.h' '*.cc' | xargs clang-format --dry-run -Werror
@@ -61,7 +59,7 @@ check_lint() {
 # Every product file that is compiled, with clang's thread-safety analysis as
 # errors; clang-tidy's own findings too unless `syntax`.
 check_clang() {
-  "${CLANG_LAUNCHER[@]}" python3 tools/dev/clang_check.py "$1" "$BUILD" "${PARTS[@]}"
+  python3 tools/dev/clang_check.py "$1" "$BUILD" "${PARTS[@]}"
 }
 
 run_check() {

@@ -66,9 +66,15 @@ TEXT
     suite) echo "usage: ./dev suite SUITE COMMAND...    runs it in a debootstrap tree, such as trixie" ;;
     test)
       cat <<'TEXT'
-usage: ./dev test [FILTER]  all tests; FILTER is a directory of tests/system, or part of a name
-       ./dev test --quick   the unit tests, the simulator's known seeds and the POSIX suite
-       ./dev test --checks  `test` and `check` side by side, as CI does
+usage: ./dev test --smoke   the POSIX suite and four faults; needs only the build of `up`
+       ./dev test --quick   that, the unit tests and the simulator's known seeds
+       ./dev test           that, the guarantees and all other system tests that are not slow
+       ./dev test --checks  `check` and `test`, as CI does
+       ./dev test --long    the rest: slow tests, chaos, fresh seeds and a short explorer run
+       ./dev test FILTER    a directory of tests/system, or all tests with FILTER in their name
+
+APPENDFS_TEST_SEED=N sets the seed of the random tests; only --long draws one.
+APPENDFS_TEST_PAUSES=1 pauses at random between the lines of each system test, to find races.
 TEXT
       ;;
     check)
@@ -209,6 +215,7 @@ open one, or N chunkservers with three.
   reads        first and repeated reads of sealed and unsealed files
   rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
   spool        logging to a mount with a spool while the cluster is down
+  stalls       the pause of a writer when a chunkserver or its disk fails
   storm        a quiet writer's fsync beside a log storm, on the same mount and on another
   stream       a large stream over links of limited speed
   tails        appends to a very large file, to slow logs, and after all servers were killed

@@ -9,13 +9,12 @@ matrix_tests() {
 }
 
 matrix_faults() {
-  APPENDFS_MATRIX=1 pytest_system matrix-faults tests/system/faults '' -n 3 "${PARALLEL_PYTEST[@]}"
+  APPENDFS_MATRIX=1 pytest_system matrix-faults tests/system/faults '' "${PARALLEL_PYTEST[@]}"
 }
 
 matrix_runbooks() {
   install_packages rclone
-  APPENDFS_MATRIX=1 pytest_system matrix-runbooks tests/system/runbooks '' -n 2 \
-    "${PARALLEL_PYTEST[@]}"
+  APPENDFS_MATRIX=1 pytest_system matrix-runbooks tests/system/runbooks '' "${PARALLEL_PYTEST[@]}"
 }
 
 matrix_client() {

@@ -14,13 +14,16 @@ BUILD_PACKAGES=(
 # What `deb` adds; and lintian, which the tests go without.
 DEB_PACKAGES=(build-essential debhelper dh-python)
 
-# What `setup` and `test` add to both.
+# What `test --quick` adds to the build's packages.
+QUICK_PACKAGES=(libgtest-dev libgmock-dev libbenchmark-dev tzdata git python3-pytest)
+
+# What `setup` and `test` add to the packages of `up` and `deb`.
 TEST_PACKAGES=(
-  libgtest-dev libgmock-dev libbenchmark-dev tzdata
-  procps iproute2 btrfs-progs e2fsprogs python3-pytest python3-pytest-xdist
+  "${QUICK_PACKAGES[@]}"
+  procps iproute2 btrfs-progs e2fsprogs python3-pytest-xdist
   # the log software of docs/log-software.md, and what reads logs
   rsyslog bsdutils nginx-light logrotate rsync apache2-utils bsdextrautils tar gzip xz-utils zstd sed vim-tiny
-  bzip2 lz4 apache2-bin runit daemontools less lnav multitail git default-jdk-headless
+  bzip2 lz4 apache2-bin runit daemontools less lnav multitail default-jdk-headless
   nfs-ganesha nfs-ganesha-vfs libnfs-utils
   libnet1 libwrap0 libjson-c5
   # programs in Go, and the manifests of containers

@@ -1,14 +1,18 @@
-# Sourced by ./dev: running tests and counting them.
+# Sourced by ./dev: the tiers of `./dev test`.
+#
+# A tier is a list of stages. They run one after the other, each with at most one worker per core,
+# because the product's timers fire on an overloaded machine.
 
 # /usr/bin/python3 is Debian's, where python3-pytest is; another one may come
 # first in PATH.
 PYTHON=/usr/bin/python3
 # After it has replaced a crashed worker, xdist can wait forever. A crash fails the run anyway.
-PARALLEL_PYTEST=(--dist loadfile --max-worker-restart 0)
+PARALLEL_PYTEST=(-n "$(nproc)" --dist loadfile --max-worker-restart 0)
 # These build the Debian packages. They run in `./dev matrix`, or if a filter selects them.
 PACKAGE_TESTS=tests/system/packages/test_packages.py
 KNOWN_SEEDS=200
 FRESH_SEEDS=30
+EXPLORE_MINUTES=2
 TIMEOUT_MULTIPLIER=5
 
 # unit_tests DIR FILTER: runs the unit tests of a build directory. A filter
@@ -21,9 +25,8 @@ unit_tests() {
     [ -n "${selected[1]:-}" ] || return 0
     export GTEST_FILTER=${selected[0]}
   fi
-  # The longest tests mostly wait for syncs and election timeouts, so one more than the cores run.
   meson test -C "$directory" --no-rebuild --suite unit --print-errorlogs \
-    --timeout-multiplier "$TIMEOUT_MULTIPLIER" --num-processes $(($(nproc) + 1)) "${selected[@]:1}"
+    --timeout-multiplier "$TIMEOUT_MULTIPLIER" --num-processes "$(nproc)" "${selected[@]:1}"
 }
 
 # Where new seeds begin: at the commit's number, so that every commit is tried with its
@@ -38,16 +41,6 @@ first_fresh_seed() {
   fi
 }
 
-# simulation_tests FILTER COUNT: the known seeds, then COUNT new ones. The other tests mostly wait,
-# and the simulator uses the CPU time that they leave.
-simulation_tests() {
-  local filter=$1 count=$2
-  rm -f "$BUILD/simulation-tests.xml"
-  [[ simulation == *"$filter"* ]] || return 0
-  tools/dev/run_idle.sh "$BUILD/tests/sim/appendfs-sim" --seeds "$KNOWN_SEEDS" \
-    --fresh-seeds "$count" --fresh-from "$(first_fresh_seed)" --junit "$BUILD/simulation-tests.xml"
-} >"$BUILD/simulation-tests.out" 2>&1
-
 # pytest_system NAME WHERE FILTER OPTION...: what it found goes to NAME.xml.
 pytest_system() {
   local name=$1 where=$2 filter=$3 code=0
@@ -60,60 +53,129 @@ pytest_system() {
   return $code
 }
 
-# The tests marked `alone` run first, while the simulator and the checks can still use the CPU time
-# that they leave. The others run three files at a time, with the chaos tests beside them.
-system_tests() {
-  local filter=$1 code=0 chaos omitted=()
-  rm -f "$BUILD"/system-tests{,-chaos,-alone}.xml
-  [ -d tests/system ] || return 0
-  [ -n "$filter" ] || omitted=(--ignore "$PACKAGE_TESTS")
-  pytest_system system-tests-alone tests/system "$filter" -m alone || code=1
-  pytest_system system-tests-chaos tests/system/chaos/test_chaos.py "$filter" \
-    >"$BUILD/system-tests-chaos.out" 2>&1 &
-  chaos=$!
-  trap 'kill "$chaos"' EXIT
-  pytest_system system-tests tests/system "$filter" --ignore tests/system/chaos/test_chaos.py \
-    "${omitted[@]}" -m "not alone" -n 3 "${PARALLEL_PYTEST[@]}" || code=1
-  wait "$chaos" || code=1
-  trap - EXIT
-  cat "$BUILD/system-tests-chaos.out"
-  return $code
+# stage TITLE RESULT COMMAND...: runs a command that writes the JUnit file RESULT. A failed stage
+# does not stop the following ones.
+stage() {
+  local title=$1 result=$2 began=$SECONDS
+  shift 2
+  note "running the $title"
+  rm -f "$result"
+  if ! ("$@"); then
+    FAILED_STAGES+=("${title// /-}")
+    title+=': FAILED'
+  fi
+  STAGE_RESULTS+=("$result")
+  STAGE_TIMES+=("$(printf '%5d s  %s' $((SECONDS - began)) "$title")")
 }
 
-# suite_tests NAME: the system tests of one directory, and nothing else.
-suite_tests() {
-  pytest_system system-tests "tests/system/$1" "" -n 2 "${PARALLEL_PYTEST[@]}"
+# Prints the times, and as the last line the sum of all stages.
+report_stages() {
+  echo "The slowest files:"
+  $PYTHON tests/system/harness/file_times.py "${SYSTEM_RESULTS[@]}"
+  printf '%s\n' "The stages:" "${STAGE_TIMES[@]}"
+  $PYTHON tools/dev/sum_tests.py "${FAILED_STAGES[*]}" "${STAGE_RESULTS[@]}"
 }
 
-run_tests() {
-  local filter=$1 failed=()
-  if [ -n "$filter" ] && compgen -G "tests/system/$filter/test_*.py" >/dev/null; then
-    rm -f "$BUILD/system-tests.xml"
-    suite_tests "$filter" || failed+=(system)
-    $PYTHON tools/dev/sum_tests.py "${failed[*]}" "$BUILD/system-tests.xml"
+unit_stage() {
+  stage 'unit tests' "$BUILD/meson-logs/testlog.junit.xml" unit_tests "$BUILD" "$1"
+}
+
+# simulation_stage OPTION...
+simulation_stage() {
+  local result=$BUILD/simulation-tests.xml
+  stage simulator "$result" "$BUILD/tests/sim/appendfs-sim" "$@" --junit "$result"
+}
+
+# system_stage TITLE WHERE FILTER OPTION...
+system_stage() {
+  local name=${1// /-}
+  SYSTEM_RESULTS+=("$BUILD/$name.xml")
+  stage "$1" "$BUILD/$name.xml" pytest_system "$name" "${@:2}"
+}
+
+# system_stages MARKS WHERE FILTER OPTION...: the system tests with these marks.
+system_stages() {
+  local marks=${1:+ and ($1)}
+  system_stage 'system tests' "${@:2}" -m "not alone$marks" "${PARALLEL_PYTEST[@]}"
+  system_stage 'solitary system tests' "${@:2}" -m "alone$marks"
+}
+
+# Needs only the programs of `./dev up`, and pytest.
+smoke_tier() {
+  system_stage 'smoke tests' tests/system/smoke '' tests/system/posix -m 'not slow'
+}
+
+quick_tier() {
+  unit_stage ''
+  simulation_stage --seeds "$KNOWN_SEEDS"
+  smoke_tier
+}
+
+default_tier() {
+  unit_stage ''
+  simulation_stage --seeds "$KNOWN_SEEDS"
+  system_stages 'not slow' tests/system '' --ignore "$PACKAGE_TESTS"
+}
+
+long_tier() {
+  local seed=${APPENDFS_TEST_SEED:-$(($(first_fresh_seed) % 1000000000))}
+  local -x APPENDFS_TEST_SEED=$seed
+  note "APPENDFS_TEST_SEED=$seed repeats the seeds of this run"
+  unit_stage random
+  simulation_stage --seeds "$FRESH_SEEDS" --from "$seed"
+  system_stages 'slow or seeded' tests/system '' --ignore "$PACKAGE_TESTS"
+  stage explorer "$BUILD/explorer.xml" \
+    verb_explore --stage "$PWD/$STAGE" --seed "$seed" --minutes "$EXPLORE_MINUTES" --jobs "$(nproc)"
+}
+
+# filtered_tier FILTER: a directory of tests/system, or the tests of all tiers with that in a name.
+filtered_tier() {
+  if compgen -G "tests/system/$1/test_*.py" >/dev/null; then
+    system_stages '' "tests/system/$1" ''
     return
   fi
-  simulation_tests "$filter" "$FRESH_SEEDS" &
-  local simulation=$!
-  (unit_tests "$BUILD" "$filter") || failed+=(unit)
-  system_tests "$filter" || failed+=(system)
-  wait "$simulation" || failed+=(simulation)
-  cat "$BUILD/simulation-tests.out"
-  $PYTHON tools/dev/sum_tests.py "${failed[*]}" \
-    "$BUILD/meson-logs/testlog.junit.xml" "$BUILD/simulation-tests.xml" \
-    "$BUILD"/system-tests{,-chaos,-alone}.xml
+  unit_stage "$1"
+  [[ simulation != *"$1"* ]] || simulation_stage --seeds "$KNOWN_SEEDS"
+  system_stages '' tests/system "$1"
 }
 
-# The tier to run before each commit. It is the same on every run: no new seeds, no chaos.
-run_quick_tests() {
-  local failed=() simulation
-  rm -f "$BUILD/system-tests.xml"
-  simulation_tests '' 0 &
-  simulation=$!
-  (unit_tests "$BUILD" '') || failed+=(unit)
-  suite_tests posix || failed+=(system)
-  wait "$simulation" || failed+=(simulation)
-  cat "$BUILD/simulation-tests.out"
-  $PYTHON tools/dev/sum_tests.py "${failed[*]}" "$BUILD/meson-logs/testlog.junit.xml" \
-    "$BUILD/simulation-tests.xml" "$BUILD/system-tests.xml"
+verb_test() {
+  local FAILED_STAGES=() STAGE_RESULTS=() STAGE_TIMES=() SYSTEM_RESULTS=()
+  [ $# -le 1 ] || die "test: too many arguments: $*; give one option or one filter"
+  case ${1:-} in
+    --smoke)
+      # pytest would skip every test, and succeed.
+      [[ $(id -u) -eq 0 && -e /dev/fuse ]] ||
+        die "test: --smoke mounts filesystems; run it as root, on a machine with /dev/fuse"
+      install_packages "${BUILD_PACKAGES[@]}" python3-pytest
+      verb_build cluster
+      smoke_tier
+      ;;
+    --quick)
+      install_packages "${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}"
+      install_engine
+      verb_build all
+      quick_tier
+      ;;
+    '')
+      prepare
+      default_tier
+      ;;
+    --checks | --ci)
+      prepare "${CHECK_PACKAGES[@]}"
+      install_fast_clang_tidy
+      stage 'static checks' "$BUILD/checks.xml" run_checks all
+      default_tier
+      ;;
+    --long)
+      prepare
+      long_tier
+      ;;
+    -*) die "test: unknown option $1 (--smoke, --quick, --checks, --long)" ;;
+    *)
+      prepare
+      filtered_tier "$1"
+      ;;
+  esac
+  report_stages
 }
