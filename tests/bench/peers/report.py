@@ -29,7 +29,7 @@ ROWS = (
     Row("open, flock, write, close", "reopen and lock"),
     Row("new logs of 10 KB", "new logs"),
     Row("grep -r of those logs again", "grep again"),
-    Row("awk over an unsealed log again, MB/s", "awk again"),
+    Row("awk over a current log again, MB/s", "awk again"),
     Row("nginx requests with an access log", "nginx"),
     Row("write to one file from two mounts", "shared log"),
     Row("write + fsync, 1 writer", "append+fsync, 1 writer"),

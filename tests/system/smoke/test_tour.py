@@ -27,8 +27,7 @@ def test_tour_prints_what_the_readme_shows(tmp_path: Path) -> None:
         (tmp_path / "build" / "cluster").symlink_to(cluster.dir)
         points = list(zip(up.groups(), map(str, cluster.mount_points)))
         script = re.sub("|".join(up.groups()), lambda point: dict(points)[point[0]], script)
-        shown = run("bash", "-c", script, cwd=tmp_path,
-                    env=environment(APPENDFS_MASTER=cluster.master, LC_ALL="C")).stdout
+        shown = run("bash", "-c", script, cwd=tmp_path, env=environment(LC_ALL="C")).stdout
     for documented, actual in points:
         shown = shown.replace(actual, documented)
     shown = re.sub(r"(?m)^bash: line \d+:", "bash:", shown)
