@@ -3,10 +3,12 @@
     ./dev bench stalls
 
 Each fault gets a new cluster. The ratio is to the longest wait in as long a time before the fault.
+It fails if a wait exceeds three seconds, so run it on an idle machine.
 """
 
 import contextlib
 import shutil
+import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -20,6 +22,7 @@ from harness.disks import break_disk
 from harness.writing import Writing
 
 SECONDS = 5
+MAX_STALL_SECONDS = 3
 SERVERS = ("cs1", "cs2", "cs3")
 
 
@@ -36,7 +39,7 @@ FAULTS: dict[str, Callable[[Cluster, str], object]] = {
 }
 
 
-def measure(role: str, fault: str) -> None:
+def measure(role: str, fault: str) -> float:
     with contextlib.closing(
         Cluster(mounts=1, prepare=disks.prepare(SERVERS))
     ) as cluster, tempfile.TemporaryDirectory() as scratch:
@@ -51,13 +54,14 @@ def measure(role: str, fault: str) -> None:
         acks = writing.finish()
     usual, stall = acks.longest_stall(began - SECONDS, began), acks.longest_stall(began, ended)
     print(f"the {role} {fault}: {1000 * stall:.0f} ms, {stall / usual:.1f} x the usual", flush=True)
+    return stall
 
 
 def main() -> None:
     own_mounts.enter()
-    for fault in FAULTS:
-        for role in "replica", "primary":
-            measure(role, fault)
+    longest = max(measure(role, fault) for fault in FAULTS for role in ("replica", "primary"))
+    if longest > MAX_STALL_SECONDS:
+        sys.exit(f"stalls: a writer waited {longest:.1f} s; the limit is {MAX_STALL_SECONDS} s")
 
 
 if __name__ == "__main__":
