@@ -118,7 +118,7 @@ default_tier() {
 }
 
 long_tier() {
-  local seed=${APPENDFS_TEST_SEED:-$(($(first_fresh_seed) % 1000000000))}
+  local seed=${APPENDFS_TEST_SEED:-$(($(first_fresh_seed) % 999999999 + 1))}
   local -x APPENDFS_TEST_SEED=$seed
   note "APPENDFS_TEST_SEED=$seed repeats the seeds of this run"
   unit_stage random
@@ -142,6 +142,10 @@ filtered_tier() {
 verb_test() {
   local FAILED_STAGES=() STAGE_RESULTS=() STAGE_TIMES=() SYSTEM_RESULTS=()
   [ $# -le 1 ] || die "test: too many arguments: $*; give one option or one filter"
+  [[ ${APPENDFS_TEST_SEED:-1} =~ ^[1-9][0-9]{0,8}$ ]] ||
+    die "test: APPENDFS_TEST_SEED is '$APPENDFS_TEST_SEED'; give a number from 1 to 999999999"
+  # After Ctrl-C, pytest exits like after a failure, and the next stage would start.
+  trap 'exit 130' INT
   case ${1:-} in
     --smoke)
       # pytest would skip every test, and succeed.
