@@ -108,7 +108,7 @@ def pytest_runtest_setup(item):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item):
-    is_wanted = os.environ.get("APPENDFS_TEST_PAUSES")
+    is_wanted = os.environ.get("APPENDFS_TEST_PAUSES") == "1"
     with random_pauses(item.path) if is_wanted else contextlib.nullcontext():
         yield
 

@@ -34,7 +34,6 @@ def _copy_spool(cluster: Hosts, original: str, name: str) -> None:
     """The daemon is stopped meanwhile, so the copy is as consistent as a disk snapshot."""
     cluster.signal(original, signal.SIGSTOP)
     try:
-        wait_until(lambda: cluster.is_stopped(original), what=f"{original} is stopped")
         shutil.copytree(cluster.dir / f"spool-{original}", cluster.dir / f"spool-{name}")
     finally:
         cluster.signal(original, signal.SIGCONT)

@@ -12,7 +12,7 @@ from pathlib import Path
 from chaos.network import Network
 from cluster import APPENDFS, STAGE, Questions, environment, live_clusters, mounts_below
 from harness.disks import make_directory
-from harness.processes import children_of, is_paused
+from harness.processes import children_of, pause
 from tools import DIES_WITH_US, run, wait_until
 
 MASTER_PORT, CHUNKSERVER_PORT = 9400, 9410
@@ -222,18 +222,16 @@ class Hosts(Questions):
             # The daemon or its keeper may be ending at this moment.
             with contextlib.suppress(ProcessLookupError):
                 for pid in self._daemons(name):
-                    os.kill(pid, number)
+                    if number == signal.SIGSTOP:
+                        pause(pid)
+                    else:
+                        os.kill(pid, number)
 
     def _daemons(self, name: str) -> list[int]:
         """The process that does the host's work. A keeper has none between two daemons."""
         host = self.hosts[name]
         has_keeper = self.keeper and host.role == "mount"
         return children_of(host.process.pid) if has_keeper else [host.process.pid]
-
-    def is_stopped(self, name: str) -> bool:
-        """Whether SIGSTOP has reached all threads of the process."""
-        (pid,) = self._daemons(name)
-        return is_paused(pid)
 
     def wait_ended(self, name, seconds=STOP_SECONDS):
         wait_until(lambda: not self.hosts[name].alive(), seconds, f"{name} has ended")

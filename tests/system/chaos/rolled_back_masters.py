@@ -36,7 +36,6 @@ def roll_back(cluster: Hosts) -> Callable[[], None]:
 
     send(signal.SIGSTOP)
     for name, place in places.items():
-        wait_until(lambda: cluster.is_stopped(name), what=f"{name} stands still")
         copy_contents(place, scratch / "old" / name)
     send(signal.SIGCONT)
     wait_until(lambda: cluster.admin_status(), what="a master leads")

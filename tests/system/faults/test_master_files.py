@@ -82,7 +82,6 @@ class CrashedCluster:
         self.start(*hosts.hosts)
         wait_until(lambda: self.names() == OLD_NAMES and self.all_are_current())
         hosts.signal(self.victim, signal.SIGSTOP)
-        wait_until(lambda: hosts.is_stopped(self.victim))
         replace_directory(self.directory, self.older)
         hosts.signal(self.victim, signal.SIGCONT)
         if self.setup == "lagging":

@@ -25,8 +25,9 @@ def main() -> None:
     milliseconds: Counter[str] = Counter()
     for result in filter(Path.exists, map(Path, sys.argv[1:])):
         for case in ElementTree.parse(result).iter("testcase"):
-            name = case.get("classname", "").replace(".", "/") + ".py"
-            milliseconds[name] += int(1000 * float(case.get("time", 0)))
+            if module := case.get("classname"):  # an error during collection has none
+                name = module.replace(".", "/") + ".py"
+                milliseconds[name] += int(1000 * float(case.get("time", 0)))
     for name, total in milliseconds.most_common(MAX_PRINTED):
         print(f"{total / 1000:5.0f} s  {name}")
 

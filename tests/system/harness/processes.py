@@ -59,13 +59,13 @@ def has_exited(pid: int) -> bool:
 
 
 def is_paused(pid: int) -> bool:
-    """Returns whether SIGSTOP has reached all threads of the process.
+    """Returns whether SIGSTOP has reached all threads of the process, or it has exited.
 
     A thread in an uninterruptible wait (D) runs no more code once another thread has stopped.
     """
     threads = Path(f"/proc/{pid}/task").glob("*/stat")
     states = {stat.read_text(errors="replace").rsplit(")", 1)[1].split()[0] for stat in threads}
-    return "T" in states and states <= {"T", "D", "Z"}
+    return states <= ({"T", "D", "Z"} if "T" in states else {"Z"})
 
 
 def pause(*pids: int) -> None:

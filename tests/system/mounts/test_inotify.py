@@ -16,7 +16,7 @@ from cluster import STAGE, Cluster, mounts_below
 from harness.here import Here
 from harness.logger_mount import logger_mount
 from harness.logs import append, opened, rotate, write_synced
-from harness.processes import kill_daemon, paused
+from harness.processes import has_exited, kill_daemon, paused
 from mounts.inotify_watcher import Watcher, find_daemon, find_notifiers
 from tools import fails_with, run, wait_until
 
@@ -31,13 +31,6 @@ def inotify_mount(cluster: Cluster) -> Iterator[Path]:
 def local(here: Here, inotify_mount: Path) -> Path:
     """The test's directory on the mount with the option. `here.m` plays the other host."""
     return inotify_mount / here.m.name
-
-
-def has_exited(pid: int) -> bool:
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] == "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return True
 
 
 @contextlib.contextmanager

@@ -13,7 +13,7 @@ import pytest
 
 from cluster import PATIENCE, Cluster, mounts_below
 from explore.program import Program
-from harness.logs import APPEND
+from harness.logs import APPEND, append
 from harness.offline_host import OfflineHost
 from harness.processes import daemon_of, kill_mount
 from operations.scrape import get
@@ -44,11 +44,6 @@ def make_host(cluster: Cluster, tmp_path: Path) -> Iterator[MakeHost]:
     yield make
     for host in hosts:
         host.unmount()
-
-
-def append(path: Path) -> None:
-    with open(path, "a") as file:
-        file.write(LINES)
 
 
 def umount(host: OfflineHost, *flags: str) -> tuple[int, dict[str, Any]]:
@@ -88,7 +83,7 @@ def test_reboot_in_an_outage_reports_its_lines_and_delivers_them_later(
 ) -> None:
     host, idle = make_host("web"), make_host("idle")
     cluster.lose_power()
-    append(host.point / "created.log")
+    append(host.point / "created.log", LINES)
     code, said = umount(host, "--wait", "0s")
     assert (code, said["unmounted"]) == (UNAVAILABLE, False) and mounts_below(host.point)
     code, said = umount(host)
@@ -161,7 +156,7 @@ def test_wait_ignores_the_copy_of_a_sandboxed_service(make_host: MakeHost, tmp_p
         host.mount()
         run("mount", "--rbind", "--make-rslave", root, sandbox)
         stack.callback(run, "umount", "-l", sandbox)
-        append(sandbox / "logs" / "log")
+        append(sandbox / "logs" / "log", LINES)
         assert umount(host, *WAIT)[0] == 0
 
 
@@ -185,7 +180,7 @@ def test_wait_covers_the_spool_of_an_earlier_mount(
 ) -> None:
     use_up_quota(cluster)
     host = make_host("web")
-    append(host.point / "web" / "log")
+    append(host.point / "web" / "log", LINES)
     end(host)
     assert host.try_mount(f"spool={host.spool}2,connect_timeout=60s") == ""
     code, said = umount(host, *WAIT)
@@ -201,7 +196,7 @@ def test_last_bind_mount_covers_the_spool_of_an_earlier_mount(
 ) -> None:
     use_up_quota(cluster)
     host, bound = make_host("web"), tmp_path / "bound"
-    append(host.point / "web" / "log")
+    append(host.point / "web" / "log", LINES)
     host.crash()
     assert host.try_mount(f"spool={host.spool}2,connect_timeout=60s") == ""
     bound.mkdir()
@@ -228,7 +223,7 @@ def test_damage_at_the_end_of_the_journal_is_reported(
 ) -> None:
     host = make_host("web")
     with cluster.servers_paused():
-        append(host.point / "log")
+        append(host.point / "log", LINES)
         host.crash()
     with open(host.spool / "extent", "ab") as extent:
         extent.write(b"garbage" if damage == "truncated" else b"")
@@ -261,10 +256,10 @@ def test_snapshot_with_a_part_of_the_backlog_dismisses_nothing(
 ) -> None:
     use_up_quota(cluster)
     host = make_host("web")
-    append(host.point / "web" / "log")
+    append(host.point / "web" / "log", LINES)
     with host.paused():
         shutil.copytree(host.spool, tmp_path / "snapshot", ignore=shutil.ignore_patterns("*.tmp"))
-    append(host.point / "web" / "log")
+    append(host.point / "web" / "log", LINES)
     wait_until(lambda: cluster.admin_status()["spools"]["bytes"] == 2 * len(LINES))
     await_states(cluster, "stuck")
     host.crash()
@@ -280,7 +275,7 @@ def test_snapshot_with_a_part_of_the_backlog_dismisses_nothing(
 def test_killed_daemon_fails_the_unmount(cluster: Cluster, make_host: MakeHost) -> None:
     use_up_quota(cluster)
     host, idle = make_host("web"), make_host("idle")
-    append(host.point / "web" / "log")
+    append(host.point / "web" / "log", LINES)
     for one in (host, idle):
         kill_mount({"pid": one.pid, "daemon_pid": daemon_of(one.pid)})
         wait_until(lambda: mount_state(one) == "dead")
@@ -294,7 +289,7 @@ def test_refused_records_count_until_they_are_removed(
 ) -> None:
     use_up_quota(cluster)
     host = make_host("web")
-    append(host.point / "web" / "log")
+    append(host.point / "web" / "log", LINES)
     wait_until(lambda: cluster.cli("seal", "/web/log", check=False).returncode == 0)
     code, said = umount(host, *WAIT)
     assert (code, said["refused_bytes"]) == (REFUSED, len(LINES))
@@ -312,7 +307,7 @@ def test_lost_hosts_are_named_until_dismissed_and_still_deliver(
 ) -> None:
     use_up_quota(cluster)
     host, idle = make_host("web"), make_host("idle")
-    append(host.point / "web" / "log")
+    append(host.point / "web" / "log", LINES)
     idle.crash()
     await_states(cluster, "stuck", "silent")
     wait_until(lambda: HOST in spool_problems(cluster).get("spools-stuck", ""))
