@@ -1,6 +1,5 @@
 """Every master and chunkserver is lost, and the cluster is rebuilt from the bucket."""
 
-import shutil
 import time
 from pathlib import Path
 
@@ -11,6 +10,7 @@ from archive.sites import (
     MakeCluster, archive_of, await_no_replicas, await_tier, restorable_time, restore_site,
     start_site, sweep,
 )
+from harness.disks import move
 from harness.logs import append_synced
 from lines import check, make_line
 from tools import Acks, start_writer, wait_until
@@ -43,7 +43,7 @@ def test_site_is_lost_under_load_and_comes_back(
             writer.communicate()
     servers = [one for one in old.status()["processes"] if one["role"] != "mount"]
     for server in servers:
-        shutil.move(server["data_dir"], tmp_path / server["name"])
+        move(server["data_dir"], tmp_path / server["name"])
 
     new, output = restore_site(make_cluster, archive_file)
     assert "all is well" in output and "/unarchived: 0 of " in output
@@ -60,7 +60,7 @@ def test_site_is_lost_under_load_and_comes_back(
     objects = set(bucket.keys("data"))
 
     for server in servers:
-        shutil.move(tmp_path / server["name"], server["data_dir"])
+        move(tmp_path / server["name"], server["data_dir"])
     old.start()
     wait_until(lambda: archive_of(old)["state"] == "contested")
     assert "take-over" in old.cli("archive", "sync", check=False).stderr

@@ -8,6 +8,7 @@ import pytest
 from archive.buckets import FakeBucket, rebuild_files
 from archive.sites import MakeCluster, archive_of, await_tier, restore_site, start_site, sweep
 from cluster import APPENDFS, Cluster, environment
+from harness.disks import move
 from harness.logs import append_synced
 from harness.processes import paused
 from tools import run, wait_until
@@ -29,7 +30,7 @@ def roll_chunkservers_back(cluster: Cluster, image: Path) -> None:
     cluster.lose_power(*CHUNKSERVERS)
     for name in CHUNKSERVERS:
         shutil.rmtree(cluster.dir / name)
-        shutil.move(image / name, cluster.dir)
+        move(image / name, cluster.dir)
     cluster.start()
 
 
@@ -92,7 +93,7 @@ def test_clone_of_a_running_master_leaves_the_bucket_alone(
 
     clone = make_cluster(
         settings={"APPENDFS_ARCHIVE": str(archive_file)}, mounts=0, closed=False,
-        prepare=lambda directory: shutil.move(tmp_path / "image" / "master", directory),
+        prepare=lambda directory: move(tmp_path / "image" / "master", directory),
     )
     wait_until(lambda: archive_of(clone)["state"] == "contested")
     clone.cli("rm", "/web/old")

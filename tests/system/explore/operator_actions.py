@@ -14,6 +14,7 @@ from explore.oracle import (
 )
 from explore.plan import DIRECTORIES, action
 from explore.world import NotApplicable, World
+from harness.disks import move
 
 
 def change_rule(world: World, kind: str, directory: str, options: str) -> None:
@@ -143,7 +144,7 @@ def restart_on_site(world: World) -> None:
     """Starts a cluster on the directories in `world.site`. A restore gives one master."""
     def move_in(top: Path) -> None:
         for directory in list(world.site.iterdir()):
-            directory.rename(top / directory.name)
+            move(directory, top)
 
     world.stop()
     (world.scratch / "backup").unlink(missing_ok=True)
@@ -186,7 +187,7 @@ def restore_backup(world: World, backup: Path) -> None:
         archive = ("--archive", file) if "archive" in world.features else ()
         world.master_tool("--data-dir", world.site / "master", "--restore", backup, *archive)
     for name in world.cluster.servers:
-        world.cluster.hosts[name].place.rename(world.site / name)
+        move(world.cluster.hosts[name].place, world.site / name)
     world.model.go_back(world.model.due())
     restart_on_site(world)
     world.cluster.wait_safe_mode_left()

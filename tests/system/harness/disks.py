@@ -49,3 +49,8 @@ def break_disk(directory: Path) -> None:
         fcntl.ioctl(descriptor, EXT4_IOC_SHUTDOWN, struct.pack("I", 2))  # nothing is flushed
     finally:
         os.close(descriptor)
+
+
+def move(source: Path | str, target: Path | str) -> None:
+    """Moves a data directory to or from a cluster's disk. `shutil.move` fails on its sockets."""
+    run("mv", source, target)

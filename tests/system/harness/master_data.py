@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import STAGE, Cluster, environment
+from harness.disks import move
 from tools import run
 
 MASTER = STAGE / "sbin" / "appendfs-master"
@@ -18,7 +19,7 @@ def lose_the_disk(cluster: Cluster, keep: Path) -> Path:
     """Kills the master and moves its data directory to `keep`. Returns where the directory was."""
     cluster.kill("master")
     directory = Path(cluster.process("master")["data_dir"])
-    shutil.move(directory, keep)
+    move(directory, keep)
     return directory
 
 

@@ -1,6 +1,7 @@
 """One of a server's two disks is emptied into the other under load, and taken out."""
 
 from harness.admin import disks_of
+from harness.disks import move
 from harness.writing import Writing
 from healing.replicas import server_id
 from tools import wait_until
@@ -30,7 +31,7 @@ def test_disk_drained_under_load_and_taken_out(make_cluster, tmp_path):
     wait_until(lambda: not list(leaving.rglob("*.data")), what="its files are deleted")
 
     cluster.kill(name, "TERM")
-    leaving.rename(tmp_path / "taken-out")
+    move(leaving, tmp_path / "taken-out")
     cluster.restart(name)
     cluster.wait_healthy(90)
     # Nothing had to be copied from the other servers for it but what was written while it was away.

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
+from harness.disks import move
 from harness.logs import append
 from tools import wait_until
 
@@ -124,8 +125,8 @@ def test_a_follower_on_an_old_copy_is_refused_until_it_has_its_newest_directory(
         SECONDS, "the follower has acknowledged the new file",
     )
     three.kill(name)
-    shutil.move(directory, tmp_path / "newest")
-    shutil.move(tmp_path / "old", directory)
+    move(directory, tmp_path / "newest")
+    move(tmp_path / "old", directory)
     assert "is an old copy" in three.cli("cluster", "restart", name, "--dir", three.dir).stderr
 
     def is_refused() -> bool:
@@ -145,7 +146,7 @@ def test_a_follower_on_an_old_copy_is_refused_until_it_has_its_newest_directory(
 
     three.kill(name)
     shutil.rmtree(directory)
-    shutil.move(tmp_path / "newest", directory)
+    move(tmp_path / "newest", directory)
     three.restart(name)
     wait_until(lambda: three.all_masters_vote(3), SECONDS, "the follower votes again")
     assert not three.master_states()[address]["rolled_back"]

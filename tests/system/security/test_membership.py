@@ -3,7 +3,6 @@
 import json
 import os
 import pty
-import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -11,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment
+from harness.disks import move
 from tools import daemon, run, wait_until
 
 
@@ -27,7 +27,7 @@ def test_status_after_a_restore_advises_inviting_the_chunkservers(
     cluster.cli("admin", "backup", tmp_path / "backup")
     data_dir = cluster.process("master")["data_dir"]
     cluster.kill("master")
-    shutil.move(data_dir, tmp_path / "lost")
+    move(data_dir, tmp_path / "lost")
     master = STAGE / "sbin" / "appendfs-master"
     run(master, "--data-dir", data_dir, "--restore", tmp_path / "backup", env=environment())
     listen = ("--listen", cluster.master, "--http", "none")

@@ -2,7 +2,6 @@
 
 import errno
 import os
-import shutil
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,6 +11,7 @@ import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment
 from harness.admin import events
+from harness.disks import move
 from harness.wall_clock import TEN_YEARS, WallClock
 from tools import bash, fails_with, run, wait_until
 
@@ -256,7 +256,7 @@ def test_a_restored_backup_keeps_what_it_knows(tmp_path: Path) -> None:
         cluster.cli("admin", "backup", str(tmp_path / "backup"))
         cluster.kill("master")
         data_dir = Path(cluster.process("master")["data_dir"])
-        shutil.move(data_dir, tmp_path / "lost")
+        move(data_dir, tmp_path / "lost")
         cluster.kill("mount1")
         said = run(
             master, "--data-dir", data_dir, "--restore", tmp_path / "backup", env=environment()
