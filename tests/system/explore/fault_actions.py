@@ -13,6 +13,7 @@ from explore.model import require
 from explore.oracle import verify
 from explore.plan import DIRECTORIES, action
 from explore.world import NotApplicable, World
+from harness.disks import move
 from harness.rollback import copy_contents
 from tools import run, wait_until
 
@@ -172,13 +173,13 @@ def master_file_lost(world: World, variant: int) -> None:
     def put_back() -> None:
         world.kill(name)
         if not file.exists():
-            aside.rename(file)
+            move(aside, file)
         world.cluster.start(name)
 
     world.say(f"    {name} loses {file.name}")
     world.disturb(put_back, is_tolerated=True)
     world.kill(name)
-    file.rename(aside)
+    move(file, aside)
     world.cluster.start(name)
 
 

@@ -52,5 +52,5 @@ def break_disk(directory: Path) -> None:
 
 
 def move(source: Path | str, target: Path | str) -> None:
-    """Moves a data directory to or from a cluster's disk. `shutil.move` fails on its sockets."""
+    """Moves a file or directory to or from a cluster's disk. `shutil.move` fails on sockets."""
     run("mv", source, target)
