@@ -1,7 +1,8 @@
 # Sourced by ./dev: the tiers of `./dev test`.
 #
 # A tier is a list of stages. They run one after the other, each with at most one worker per core,
-# because the product's timers fire on an overloaded machine.
+# because the product's timers fire on an overloaded machine. The simulator and the static checks
+# have no timers, and get only the CPU time that the other stages leave.
 
 # /usr/bin/python3 is Debian's, where python3-pytest is; another one may come
 # first in PATH.
@@ -56,16 +57,44 @@ pytest_system() {
 # stage TITLE RESULT COMMAND...: runs a command that writes the JUnit file RESULT. A failed stage
 # does not stop the following ones.
 stage() {
-  local title=$1 result=$2 began=$SECONDS
+  local title=$1 result=$2 began=$SECONDS code=0
   shift 2
   note "running the $title"
   rm -f "$result"
-  if ! ("$@"); then
+  ("$@") || code=$?
+  record_stage "$title" "$result" "$began" $code
+}
+
+# record_stage TITLE RESULT BEGAN EXIT_CODE
+record_stage() {
+  local title=$1
+  if [ "$4" -ne 0 ]; then
     FAILED_STAGES+=("${title// /-}")
     title+=': FAILED'
   fi
-  STAGE_RESULTS+=("$result")
-  STAGE_TIMES+=("$(printf '%5d s  %s' $((SECONDS - began)) "$title")")
+  STAGE_RESULTS+=("$2")
+  STAGE_TIMES+=("$(printf '%5d s  %s' $((SECONDS - $3)) "$title")")
+}
+
+# idle_stage TITLE RESULT PROGRAM...: like `stage`, but in the background and at idle priority.
+idle_stage() {
+  local title=$1 result=$2
+  shift 2
+  rm -f "$result"
+  tools/dev/run_idle.sh "$@" >"$result.out" 2>&1 </dev/null &
+  IDLE_STAGES+=("$! $result $title")
+}
+
+await_idle_stages() {
+  local line job result title began code
+  for line in "${IDLE_STAGES[@]}"; do
+    read -r job result title <<<"$line"
+    note "waiting for the $title"
+    began=$SECONDS code=0
+    wait "$job" || code=$?
+    cat "$result.out"
+    record_stage "wait for the $title" "$result" "$began" $code
+  done
 }
 
 # Prints the times, and as the last line the sum of all stages.
@@ -83,7 +112,7 @@ unit_stage() {
 # simulation_stage OPTION...
 simulation_stage() {
   local result=$BUILD/simulation-tests.xml
-  stage simulator "$result" "$BUILD/tests/sim/appendfs-sim" "$@" --junit "$result"
+  idle_stage simulator "$result" "$BUILD/tests/sim/appendfs-sim" "$@" --junit "$result"
 }
 
 # system_stage TITLE WHERE FILTER OPTION...
@@ -106,14 +135,14 @@ smoke_tier() {
 }
 
 quick_tier() {
-  unit_stage ''
   simulation_stage --seeds "$KNOWN_SEEDS"
+  unit_stage ''
   smoke_tier
 }
 
 default_tier() {
-  unit_stage ''
   simulation_stage --seeds "$KNOWN_SEEDS"
+  unit_stage ''
   system_stages 'not slow' tests/system '' --ignore "$PACKAGE_TESTS"
 }
 
@@ -140,12 +169,13 @@ filtered_tier() {
 }
 
 verb_test() {
-  local FAILED_STAGES=() STAGE_RESULTS=() STAGE_TIMES=() SYSTEM_RESULTS=()
+  local FAILED_STAGES=() STAGE_RESULTS=() STAGE_TIMES=() SYSTEM_RESULTS=() IDLE_STAGES=()
   [ $# -le 1 ] || die "test: too many arguments: $*; give one option or one filter"
   [[ ${APPENDFS_TEST_SEED:-1} =~ ^[1-9][0-9]{0,8}$ ]] ||
     die "test: APPENDFS_TEST_SEED is '$APPENDFS_TEST_SEED'; give a number from 1 to 999999999"
   # After Ctrl-C, pytest exits like after a failure, and the next stage would start.
   trap 'exit 130' INT
+  trap 'jobs -pr | xargs -r kill' EXIT
   case ${1:-} in
     --smoke)
       # pytest would skip every test, and succeed.
@@ -168,7 +198,8 @@ verb_test() {
     --checks | --ci)
       prepare "${CHECK_PACKAGES[@]}"
       install_fast_clang_tidy
-      stage 'static checks' "$BUILD/checks.xml" run_checks all
+      idle_stage 'static checks' "$BUILD/checks.xml" bash -euo pipefail -c \
+        "$(declare -p BUILD PYTHON; declare -f die); source tools/dev/check.sh; run_checks all"
       default_tier
       ;;
     --long)
@@ -181,5 +212,6 @@ verb_test() {
       filtered_tier "$1"
       ;;
   esac
+  await_idle_stages
   report_stages
 }
