@@ -49,6 +49,7 @@ def lose_master(cluster: Cluster) -> Path:
     return data_dir
 
 
+@pytest.mark.slow
 def test_restore_and_a_second_cluster(
     make_cluster: MakeCluster, bucket: FakeBucket, tmp_path: Path
 ) -> None:

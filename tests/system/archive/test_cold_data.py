@@ -22,6 +22,7 @@ OLDER = b"".join(make_line("older", number) for number in range(30_000))
 NEWER = b"".join(make_line("newer", number) for number in range(10_000))
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_cold_file_reads_as_before_and_comes_back(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
@@ -147,6 +148,7 @@ def test_spool_delivers_to_a_cold_file(
     assert rebuild_files(bucket.objects) == {"/web/log": b"cold\nspooled\n"}
 
 
+@pytest.mark.slow
 def test_damaged_object_is_replaced_before_the_replicas_go(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
@@ -165,6 +167,7 @@ def test_damaged_object_is_replaced_before_the_replicas_go(
     await_tier(cluster, "/web/log", "archived")
 
 
+@pytest.mark.slow
 def test_all_replicas_are_lost_but_the_master_is_not(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
@@ -189,6 +192,7 @@ def test_all_replicas_are_lost_but_the_master_is_not(
     assert cluster.cli("cat", "/web/parked", "/web/open").stdout == NEWER.decode() + "archived\n"
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not MINIO.exists(), reason="./dev setup installs MinIO with micromamba")
 def test_retained_file_is_cold_only_under_object_lock(
     make_cluster: MakeCluster, tmp_path: Path

@@ -40,6 +40,7 @@ def assert_keeps_replicas(cluster: Cluster, path: str) -> None:
     assert (chunk["tier"], len(chunk["replicas"])) == ("archived", 3)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not (MINIO.exists() and GARAGE.exists()), reason="./dev setup installs them")
 @pytest.mark.parametrize("kind", [Minio, Garage])
 def test_expiration_before_and_after_data_has_become_cold(
@@ -84,6 +85,7 @@ def test_expiration_before_and_after_data_has_become_cold(
         cluster.wait_healthy()
 
 
+@pytest.mark.slow
 @needs_minio
 def test_key_that_may_not_read_the_rules_goes_by_the_header(
     make_cluster: MakeCluster, tmp_path: Path
@@ -191,6 +193,7 @@ def test_failing_lifecycle_api_keeps_the_replicas_but_a_missing_one_does_not(
     cluster.wait_healthy()
 
 
+@pytest.mark.slow
 def test_denied_rules_keep_the_replicas(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:
@@ -207,6 +210,7 @@ def test_denied_rules_keep_the_replicas(
         cluster.wait_healthy()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("response", [DENIED, (404, b"")], ids=["denied", "bare-404"])
 def test_rule_that_can_no_longer_be_read_still_counts(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, response: tuple[int, bytes]

@@ -76,6 +76,7 @@ def test_site_is_lost_under_load_and_comes_back(
     }
 
 
+@pytest.mark.slow
 def test_sweep_deletes_only_unused_objects_and_finds_lost_ones(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:

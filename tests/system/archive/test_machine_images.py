@@ -104,6 +104,7 @@ def test_clone_of_a_running_master_leaves_the_bucket_alone(
     }
 
 
+@pytest.mark.slow
 def test_spool_outlives_the_site(
     make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
 ) -> None:

@@ -6,6 +6,8 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 from archive.buckets import FakeBucket, write_archive_file
 from archive.sites import MakeCluster, archive_of, start_site
 from harness.master_data import master
@@ -49,6 +51,7 @@ class GatedBucket(FakeBucket):
         assert len(self.waiting) == FILES and not self.has_timed_out
 
 
+@pytest.mark.slow
 def test_locked_objects(make_cluster: MakeCluster, tmp_path: Path) -> None:
     bucket, file = GatedBucket(), tmp_path / "archive.conf"
     contents = {f"{number}.log": f"line {number}\n" for number in range(FILES)}

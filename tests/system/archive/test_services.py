@@ -61,6 +61,7 @@ def test_temporary_keys_proxy_encryption_and_storage_class(
             assert cause in cluster.cli("archive", "check", check=False).stderr
 
 
+@pytest.mark.slow
 @needs_minio
 def test_bucket_with_versions_and_locks(make_cluster: MakeCluster, tmp_path: Path) -> None:
     minio, file = Minio(tmp_path), tmp_path / "archive.conf"

@@ -111,6 +111,7 @@ def test_restorable_is_said_only_if_a_restore_matches(
         cluster.wait_healthy()
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_failed_read_is_remembered_until_the_loss_is_accepted(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
@@ -153,6 +154,7 @@ def test_failed_read_is_remembered_until_the_loss_is_accepted(
     assert "archive-loss-accepted" in cluster.cli("admin", "events").stdout
 
 
+@pytest.mark.slow
 def test_older_backup_keeps_the_data_that_has_become_cold(
     make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
 ) -> None:
@@ -180,6 +182,7 @@ def test_older_backup_keeps_the_data_that_has_become_cold(
     assert (tmp_path / "web" / "newer").read_bytes() == b"only copy\n"
 
 
+@pytest.mark.slow
 def test_older_backup_keeps_cold_data_although_a_chunkserver_is_lost(
     make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
 ) -> None:

@@ -43,6 +43,7 @@ def engine(services: dict[str, Any]) -> Iterator[Engine]:
     running.close()
 
 
+@pytest.mark.slow
 def test_services_are_a_cluster_with_a_mount(engine: Engine, services: dict[str, Any]) -> None:
     kind, *check = services["client"]["healthcheck"]["test"]
     assert kind == "CMD"

@@ -86,6 +86,7 @@ def rejoin_without_identity(hosts: Hosts, name: str) -> None:
     stop(hosts, name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "how", "peers"), sample(CELLS, IN_CI))
 def test_data_is_whole_or_unavailable_with_a_cause(kind: str, how: str, peers: str) -> None:
     with running_hosts(closed=kind == "credentials") as hosts:

@@ -19,6 +19,7 @@ from tools import run, wait_until
 YEAR = 365 * 24 * 3600
 
 
+@pytest.mark.slow
 def test_server_with_slow_syncs_is_named_and_loses_its_primaries(tmp_path: Path) -> None:
     with running_hosts(variables=slow_disks.prepare(tmp_path)) as hosts:
         log = hosts.mount_points[0] / "a.log"

@@ -58,6 +58,7 @@ def lose_lines(hosts: Hosts, unnoticed: bool = False) -> tuple[str, str, str]:
     return faulty, intact, lagging
 
 
+@pytest.mark.slow
 def test_old_copy_of_a_directory_does_not_vote_even_after_restarts(hosts: Hosts) -> None:
     faulty, intact, lagging = lose_lines(hosts)
     start(hosts, faulty)
@@ -75,6 +76,7 @@ def test_old_copy_of_a_directory_does_not_vote_even_after_restarts(hosts: Hosts)
     wait_ok(hosts)
 
 
+@pytest.mark.slow
 def test_intact_and_lagging_server_recover_without_the_third(hosts: Hosts) -> None:
     _, intact, lagging = lose_lines(hosts)
     start(hosts, intact, lagging)
@@ -95,6 +97,7 @@ def test_force_seal_keeps_what_is_left_and_quarantines_the_rest(
     assert_cut_lines_can_be_saved(hosts, tmp_path / "saved")
 
 
+@pytest.mark.slow
 def test_lines_lost_unnoticed_are_quarantined(hosts: Hosts, tmp_path: Path) -> None:
     faulty, intact, lagging = lose_lines(hosts, unnoticed=True)
     start(hosts, faulty, lagging)
@@ -141,6 +144,7 @@ def assert_cut_lines_can_be_saved(hosts: Hosts, directory: Path) -> None:
     assert kept + Path(saved["saved_as"]).read_bytes() == ALL_LINES
 
 
+@pytest.mark.slow
 def test_recorded_length_is_a_lower_bound(hosts: Hosts) -> None:
     log = hosts.mount_points[0] / "a.log"
     append_records(log, numbered(0, 10))
@@ -173,6 +177,7 @@ def test_recorded_length_is_a_lower_bound(hosts: Hosts) -> None:
     wait_ok(hosts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["sealed", "parked", "compressed"])
 def test_replicas_damaged_in_different_blocks_are_repaired(hosts: Hosts, state: str) -> None:
     text = b"".join(numbered(0, 400_000))

@@ -44,6 +44,7 @@ def problems(cluster: Cluster) -> set[str]:
     return {one["kind"] for one in cluster.admin_status()["problems"]}
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(1800)
 def test_standalone_master_fails_loudly(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = make_cluster(chunkservers=1, mounts=0, closed=False)
@@ -81,6 +82,7 @@ def test_standalone_master_fails_loudly(make_cluster: MakeCluster, tmp_path: Pat
             stop(cluster, "master")
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_replicated_master_repairs_itself(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(chunkservers=1, mounts=0, closed=False, masters=3)

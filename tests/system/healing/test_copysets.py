@@ -2,6 +2,8 @@
 
 from collections.abc import Callable
 
+import pytest
+
 from cluster import PATIENCE, Cluster
 from operations.scrape import metrics
 from tools import wait_until
@@ -9,6 +11,7 @@ from tools import wait_until
 FILES = 12
 
 
+@pytest.mark.slow
 def test_chunks_follow_the_copysets_through_a_change_a_restart_and_a_loss(
     make_cluster: Callable[..., Cluster],
 ) -> None:

@@ -1,10 +1,13 @@
 """One of four servers is drained under load, removed, and may not come back."""
 
+import pytest
+
 from harness.writing import Writing
 from healing.replicas import server_id, wait_for_three
 from tools import wait_until
 
 
+@pytest.mark.slow
 def test_drained_under_load_and_removed(make_cluster, tmp_path):
     cluster = make_cluster(chunkservers=4, chunk_bytes="1M")
     for i in range(6):
@@ -44,6 +47,7 @@ def test_drained_under_load_and_removed(make_cluster, tmp_path):
     assert len(cluster.json("admin", "servers")) == 3
 
 
+@pytest.mark.slow
 def test_orders_that_make_no_sense(make_cluster):
     cluster = make_cluster(mounts=0)
     cluster.wait_safe_mode_left()

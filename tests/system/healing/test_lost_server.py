@@ -17,6 +17,7 @@ def block(i, number):
     return bytes([(i * 31 + number) % 251]) * 1_000_003
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(240 + BYTES // 5_000_000)
 def test_killed_for_good_healed_and_whole(make_cluster, tmp_path):
     cluster = make_cluster(

@@ -1,5 +1,7 @@
 """Two racks: one is lost, and everything stands in both again when it is back."""
 
+import pytest
+
 from tools import wait_until
 
 
@@ -7,6 +9,7 @@ def racks_of(cluster):
     return {s["server_id"]: s["domain"].split(",")[0] for s in cluster.json("admin", "servers")}
 
 
+@pytest.mark.slow
 def test_a_rack_is_lost_and_returns(make_cluster):
     cluster = make_cluster(
         chunkservers=4, racks=2, chunk_bytes="1M",

@@ -9,6 +9,7 @@ from harness.writing import Writing
 TIMES = int(os.environ.get("APPENDFS_RESTARTS", "20"))
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(120 + 15 * TIMES)
 def test_everything_restarts_at_once_again_and_again(make_cluster, tmp_path):
     cluster = make_cluster()

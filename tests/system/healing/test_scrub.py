@@ -110,6 +110,7 @@ def test_damage_is_found_and_healed_while_a_writer_goes_on(make_cluster, tmp_pat
     assert sum(damaged) == found[cluster.process("cs1")["address"]]
 
 
+@pytest.mark.slow
 def test_fsck_names_what_is_lost_and_what_is_at_risk(make_cluster):
     cluster = make_cluster(mounts=1, chunk_bytes=256 * KIB)
     (cluster.m / "logs" / "old").mkdir(parents=True)

@@ -22,6 +22,7 @@ def module(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Module
     return made
 
 
+@pytest.mark.slow
 def test_program_appends_follows_and_gives_up(here: Here, module: Module) -> None:
     with module.program("well", here.name) as program:
         assert program.stdout is not None
@@ -101,6 +102,7 @@ def test_module_is_fetched_from_git_under_both_import_paths(module: Module, tmp_
         assert MODULE_PATH in module.go("version", "-m", str(directory / "program"))
 
 
+@pytest.mark.slow
 def test_types_of_the_package_fit_another_processor(module: Module, tmp_path: Path) -> None:
     """Without a C compiler for it: cgo writes the package in Go alone, as for this one."""
     sources = [path for path in PACKAGE.glob("*.go") if not path.name.endswith("_test.go")]

@@ -56,6 +56,7 @@ def test_examples_of_the_manual(here, compiled, found, tmp_path):
     assert said.returncode == 1 and "no such file or directory" in said.stderr
 
 
+@pytest.mark.slow
 def test_example_of_the_cpp_interface(here, compiled, found, tmp_path):
     header = (STAGE / "include/appendfs/cpp/client/appendfs.h").read_text()
     example = "\n".join(re.findall(r"^//   (.*)", header.split("#pragma once")[0], re.M))

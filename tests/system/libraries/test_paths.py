@@ -117,6 +117,7 @@ def outcome(call: str, tree: Tree, path: str) -> object:
         return errno.errorcode[error.errno]
 
 
+@pytest.mark.slow
 def test_library_resolves_paths_as_the_kernel_does(trees: tuple[Tree, Tree]) -> None:
     differences = []
     for call in CALLS:
@@ -142,6 +143,7 @@ COMMAND_PATHS = [
 ]
 
 
+@pytest.mark.slow
 def test_commands_treat_paths_as_coreutils_do(here: Here, trees: tuple[Tree, Tree]) -> None:
     local, ours = trees
     differences = []

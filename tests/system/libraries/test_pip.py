@@ -44,6 +44,7 @@ def test_wheel_carries_the_library(here: Here, venv: Path, tmp_path: Path) -> No
     assert "appendfs/lib/appendfs/libprotobuf" in maps and "libgrpc" not in maps
 
 
+@pytest.mark.slow
 def test_wheel_without_a_library_uses_the_installed_one(here: Here, venv: Path) -> None:
     install(venv, "system")
     assert not list(venv.rglob("libappendfs*"))

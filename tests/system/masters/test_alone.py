@@ -36,6 +36,7 @@ def test_in_a_closed_cluster_all_others_come_back_by_themselves():
         assert "master2" in names and "master1" not in names and "master3" not in names
 
 
+@pytest.mark.slow
 def test_two_of_three_lost_the_last_goes_on_alone():
     with contextlib.closing(Cluster(mounts=1, masters=3)) as cluster:
         log = cluster.m / "a.log"

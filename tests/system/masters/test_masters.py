@@ -91,6 +91,7 @@ def three(tmp_path):
         yield masters
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM])
 def test_leader_is_lost_another_leads_and_it_returns(three, how):
     lost = leader_of(three)
@@ -114,6 +115,7 @@ def test_raft_library_loads_although_go_stops_some_of_its_threads() -> None:
             env=environment(GOMEMLIMIT="1"), timeout=60)
 
 
+@pytest.mark.slow
 def test_leader_whose_disk_is_full_hands_over_and_nobody_hears_of_it(three, tmp_path):
     small = Path(three[1].directory)
     three[1].end()
@@ -140,6 +142,7 @@ def test_leader_whose_disk_is_full_hands_over_and_nobody_hears_of_it(three, tmp_
         run("umount", small)
 
 
+@pytest.mark.slow
 def test_all_end_and_start_again(three):
     for master in three:
         master.end(signal.SIGKILL)
@@ -148,6 +151,7 @@ def test_all_end_and_start_again(three):
     wait_until(lambda: all_vote(three))
 
 
+@pytest.mark.slow
 def test_master_is_replaced(three, tmp_path):
     """Another one joins, and the old one ends when it hears that it was removed."""
     new = Master(tmp_path / "m4", three)

@@ -86,6 +86,7 @@ def test_the_leader_is_killed_and_nobody_is_told_of_an_error(three: Cluster) -> 
     assert set(os.listdir(three.m2 / "d")) == set(os.listdir(three.m / "d"))
 
 
+@pytest.mark.slow
 def test_a_leader_that_stands_still_does_no_harm_when_it_wakes(three: Cluster) -> None:
     lost = leader_of(three)
     with names_change(three.m / "d") as rounds:
@@ -97,6 +98,7 @@ def test_a_leader_that_stands_still_does_no_harm_when_it_wakes(three: Cluster) -
     wait_until(lambda: three.all_masters_vote(3), SECONDS, "it follows again")
 
 
+@pytest.mark.slow
 def test_a_master_is_replaced_while_names_change(three: Cluster) -> None:
     with names_change(three.m / "d") as rounds:
         three.cli("admin", "masters", "lead")
@@ -111,6 +113,7 @@ def test_a_master_is_replaced_while_names_change(three: Cluster) -> None:
     assert len(three.master_states()) == 2
 
 
+@pytest.mark.slow
 def test_a_follower_on_an_old_copy_is_refused_until_it_has_its_newest_directory(
     three: Cluster, tmp_path: Path
 ) -> None:
@@ -152,6 +155,7 @@ def test_a_follower_on_an_old_copy_is_refused_until_it_has_its_newest_directory(
     assert not three.master_states()[address]["rolled_back"]
 
 
+@pytest.mark.slow
 def test_one_master_becomes_three_while_names_change() -> None:
     cluster = Cluster()
     try:

@@ -77,6 +77,7 @@ def pids_to_pause(cluster: Cluster, *roles: str) -> list[int]:
     return [one["pid"] for one in cluster.status()["processes"] if one["role"] in roles]
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(240 + KILLS)
 @pytest.mark.parametrize("spool", [False, True])
 @pytest.mark.seeded

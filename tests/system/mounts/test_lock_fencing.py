@@ -47,6 +47,7 @@ def try_lock(descriptor: int) -> bool:
     return True
 
 
+@pytest.mark.slow
 def test_holder_without_a_master_cannot_append_behind_the_next(cluster: Cluster) -> None:
     point = cluster.dir / "mnt" / "cut-off"
     point.mkdir()

@@ -381,6 +381,7 @@ def holders_and_waiters(start, point, other_point, test):
     return pairs
 
 
+@pytest.mark.slow
 def test_locks_of_a_killed_daemon_are_free_when_its_session_has_ended(forgetful):
     with forgetful.mounted() as point, programs() as start:
         pairs = holders_and_waiters(start, point, forgetful.m, "killed")
@@ -391,6 +392,7 @@ def test_locks_of_a_killed_daemon_are_free_when_its_session_has_ended(forgetful)
         run("umount", "-l", point)
 
 
+@pytest.mark.slow
 def test_handles_whose_locks_were_lost_with_the_session_answer_eio(forgetful):
     with forgetful.mounted() as point, programs() as start:
         pairs = holders_and_waiters(start, point, forgetful.m, "expired")

@@ -546,6 +546,7 @@ def queued(cluster, path, and_no_master=False):
     process.communicate("\n", timeout=PATIENCE)
 
 
+@pytest.mark.slow
 def test_sigterm_leaves_within_its_bound_though_nothing_answers(stubborn):
     with stubborn.mounted("timeout=3s") as point:
         pid = stats(point)["pid"]

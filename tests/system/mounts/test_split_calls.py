@@ -57,6 +57,7 @@ def test_error_behind_a_short_count_is_reported_by_the_next_call(
     assert data.endswith(b"last\n") and b"again" not in data
 
 
+@pytest.mark.slow
 def test_sendfile_during_an_outage_copies_all_or_fails(
     cluster: Cluster, here: Here, tmp_path: Path
 ) -> None:

@@ -206,6 +206,7 @@ def test_drop_refuses_the_old_path_of_a_renamed_file(cluster: Cluster, host: Off
     assert refused.returncode == 2 and "under another path" in refused.stderr
 
 
+@pytest.mark.slow
 def test_drop_in_an_outage_is_audited_afterwards(cluster: Cluster, host: OfflineHost) -> None:
     with contextlib.ExitStack() as stack:
         logs = {path: stack.enter_context(open_log(host, path)) for path in ("/old", "/kept")}

@@ -78,6 +78,7 @@ def use_up_quota(cluster: Cluster) -> None:
     wait_until(lambda: cluster.json("quota", "ls", check=False)[0]["used_bytes"] > 1024)
 
 
+@pytest.mark.slow
 def test_reboot_in_an_outage_reports_its_lines_and_delivers_them_later(
     cluster: Cluster, make_host: MakeHost
 ) -> None:
@@ -251,6 +252,7 @@ def test_killed_daemon_with_an_unknown_spool_fails_the_unmount(make_host: MakeHo
     assert umount(host)[0] == IN_DOUBT
 
 
+@pytest.mark.slow
 def test_snapshot_with_a_part_of_the_backlog_dismisses_nothing(
     cluster: Cluster, make_host: MakeHost, tmp_path: Path
 ) -> None:
@@ -302,6 +304,7 @@ def test_refused_records_count_until_they_are_removed(
     await_states(cluster)
 
 
+@pytest.mark.slow
 def test_lost_hosts_are_named_until_dismissed_and_still_deliver(
     cluster: Cluster, make_host: MakeHost
 ) -> None:

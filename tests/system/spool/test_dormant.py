@@ -27,6 +27,7 @@ def was_woken(cluster: Cluster) -> bool:
     return "a silent host has returned" in (cluster.dir / "log" / "master.log").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_sealed", [False, True])
 def test_batches_whose_delivery_the_spool_has_forgotten(
     cluster: Cluster, tmp_path: Path, is_sealed: bool
@@ -56,6 +57,7 @@ def test_batches_whose_delivery_the_spool_has_forgotten(
     host.unmount()
 
 
+@pytest.mark.slow
 def test_open_does_not_offer_a_tail_that_lacks_the_entry(cluster: Cluster, tmp_path: Path) -> None:
     host = OfflineHost(cluster, tmp_path / "host")
     host.mount()

@@ -79,6 +79,7 @@ def disturb_daemons(hosts: list[OfflineHost]) -> None:
         host.upgrade()
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(400 + OUTAGE_SECONDS)
 def test_loggers_go_on_through_an_outage_and_a_reboot(
     cluster: Cluster, make_host: MakeHost, tmp_path: Path

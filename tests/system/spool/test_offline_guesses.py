@@ -90,6 +90,7 @@ def describe(directory: Path) -> dict[str, tuple[int, int, bytes]]:
     }
 
 
+@pytest.mark.slow
 def test_no_operation_rests_on_a_guessed_owner(cluster: Cluster, host: OfflineHost) -> None:
     for name in FORBIDDEN:
         log = make_directory(cluster, host, name) / "log"
@@ -218,6 +219,7 @@ def test_rotation_does_not_replace_a_name_that_seemed_missing(
     assert (real / "known.1").read_text() == "older\n"
 
 
+@pytest.mark.slow
 def test_loggers_and_the_root_do_not_wait_for_the_end_of_an_outage(
     cluster: Cluster, host: OfflineHost
 ) -> None:
@@ -276,6 +278,7 @@ def test_size_survives_a_restart_during_an_outage(cluster: Cluster, host: Offlin
             assert log.stat().st_size == 7
 
 
+@pytest.mark.slow
 def test_opens_write_a_bounded_amount_each(cluster: Cluster, host: OfflineHost) -> None:
     def written() -> int:
         counters = Path(f"/proc/{daemon_of(host.pid)}/io").read_text().split()
@@ -290,6 +293,7 @@ def test_opens_write_a_bounded_amount_each(cluster: Cluster, host: OfflineHost) 
     host.await_drained()
 
 
+@pytest.mark.slow
 def test_spool_drains_from_a_full_disk(cluster: Cluster, tmp_path: Path) -> None:
     (tmp_path / "disk").mkdir()
     run("mount", "-t", "tmpfs", "-o", "size=16m,mode=755", "spool", tmp_path / "disk")
@@ -312,6 +316,7 @@ def test_spool_drains_from_a_full_disk(cluster: Cluster, tmp_path: Path) -> None
         run("umount", "-l", tmp_path / "disk")
 
 
+@pytest.mark.slow
 def test_users_of_a_guest_share_what_they_create(cluster: Cluster, tmp_path: Path) -> None:
     def log_as_both_users(name: str) -> None:
         for user in (USER, OTHER_USER):

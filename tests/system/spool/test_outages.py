@@ -81,6 +81,7 @@ eval(sys.argv[2])
 """
 
 
+@pytest.mark.slow
 def test_followers_outlast_the_timeout(cluster: Cluster, tmp_path: Path) -> None:
     (cluster.m / "app.log").write_text("old\n")
     with cluster.mounted("timeout=2s") as point, contextlib.ExitStack() as stack:

@@ -85,6 +85,7 @@ def write_lines(path, writer, count, sync=False):
     return 0
 
 
+@pytest.mark.slow
 def test_writers_go_on_while_the_cluster_is_away(cluster, spool, log, tmp_path):
     with cluster.mounted(f"spool={spool},spool_size=256M") as point:
         stop = tmp_path / "stop"

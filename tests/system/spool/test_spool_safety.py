@@ -110,6 +110,7 @@ def test_records_that_copies_inherited_arrive_once(cluster: Cluster, tmp_path: P
     check((cluster.m / "inherited").read_bytes(), {"w": range(BATCHES), **written})
 
 
+@pytest.mark.slow
 def test_records_of_a_removed_file_go_to_refused(cluster: Cluster, tmp_path: Path) -> None:
     """One inode is kept alive by a reader on another host, the other by the trash."""
     options = f"spool={tmp_path}/spool,ack=spool,timeout=1s"

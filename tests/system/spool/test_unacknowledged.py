@@ -50,6 +50,7 @@ def deliver(host: OfflineHost) -> int:
     return int(host.cluster.cli("umount", "--wait", "1m", host.point, check=False).returncode)
 
 
+@pytest.mark.slow
 def test_restore_keeps_the_session(host: OfflineHost, tmp_path: Path) -> None:
     cluster, data = host.cluster, host.cluster.dir / "master"
     cluster.cli("admin", "backup", tmp_path / "backup")

@@ -65,6 +65,7 @@ def uncommitted_line(host: LoggerMount, log: int, path: Path) -> Iterator[None]:
         yield
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way, is_rotated", [*((way, False) for way in WAYS), ("stat", True)])
 def test_only_the_writer_counts_its_queued_line(
     host: LoggerMount, way: str, is_rotated: bool,
