@@ -166,12 +166,13 @@ def test_grep_tells_of_operators_that_it_does_not_have(
     assert told in said if told else said == ""
 
 
+@pytest.mark.alone
 def test_grep_quiet_ends_with_the_first_line(logs: Cluster) -> None:
     """Not after all others that are searched at the same time."""
     large = logs.m / "large"
     large.mkdir()
     (large / "a.log").write_bytes(b"wanted\n")
-    packed = run("gzip", "-c", input=b"a line that nobody wants\n" * (16 << 20), text=False).stdout
+    packed = gzip.compress(b"a line that nobody wants\n" * (16 << 20), compresslevel=6)
     (large / "b.log.gz").write_bytes(packed)
     begun = time.monotonic()
     assert logs.cli("grep", "-rc", "wanted", "/large").stdout.endswith(":0\n")
