@@ -22,6 +22,7 @@ def raw_chunks(cluster, handle):
     return sorted(cluster.dir.glob(f"cs*/chunks/*/{handle:016x}.data"))
 
 
+@pytest.mark.slow
 def test_restored_master_goes_on_and_gives_nothing_up(make_cluster, tmp_path):
     cluster = make_cluster(mounts=1, chunk_bytes=CHUNK, closed=False)
     m = cluster.m
@@ -190,6 +191,7 @@ def test_restore_purges_no_file_that_has_left_the_trash_since(
     wait_until(lambda: cluster.cli("cat", "/live").stdout == "line\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("second", ["backup", "newer-backup"])
 def test_second_restore_can_save_all_newer_data(
     make_cluster: Callable[..., Cluster], tmp_path: Path, second: str

@@ -29,6 +29,7 @@ def some_lines(length: int) -> bytes:
     return b"".join(lines)[:length]
 
 
+@pytest.mark.slow
 def test_full_chunks_shrink_and_are_read_as_before(cluster):
     cluster.cli("compress", "/", "on")
     (cluster.m / "raw").mkdir()

@@ -201,6 +201,7 @@ def search_and_read(browser: Any, console: Console, width: int) -> None:
     check_page(browser, width)
 
 
+@pytest.mark.slow
 def test_search_in_a_browser(closed: Cluster, console: Console, browser: Any) -> None:
     path, filler = f"/shown/{MARKUP}", "filler\n" * 200
     append(closed, path, f"{filler}</code>{MARKUP}\x1b[0m{'w' * 300}\n{filler}".encode())

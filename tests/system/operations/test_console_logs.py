@@ -78,6 +78,7 @@ def is_red(browser: Any, selector: str) -> bool:
     return red > max(green, blue) + 100
 
 
+@pytest.mark.slow
 def test_live_view_in_a_browser(here: Here, console: Console, browser: Any, tmp_path: Path) -> None:
     log = app_log(here, f"\x1b[1;31merror {MARKUP}\x1b[0m \x1b[2J\n", "error noise\n")
     resize(browser, 400)

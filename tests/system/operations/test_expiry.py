@@ -8,6 +8,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from cluster import APPENDFS, Cluster, environment
 from harness.admin import events
 from harness.logs import append_synced
@@ -34,6 +36,7 @@ def state_of(cluster: Cluster, path: str) -> str:
     return str(cluster.json("expire", path)["directories"][0]["state"])
 
 
+@pytest.mark.slow
 def test_size_limit_needs_confirmation_and_spares_open_files(
     make_cluster: Callable[..., Cluster],
 ) -> None:

@@ -3,6 +3,8 @@
 import json
 import os
 
+import pytest
+
 from tools import wait_until
 
 
@@ -33,6 +35,7 @@ def test_work_shows_in_all_three(make_cluster):
     assert sum(" dead " in line for line in table) == 1
 
 
+@pytest.mark.slow
 def test_a_chunk_without_its_servers_is_told_of(make_cluster):
     cluster = make_cluster(mounts=1)
     with open(cluster.m / "log", "ab", buffering=0) as log:

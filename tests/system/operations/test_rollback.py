@@ -48,6 +48,7 @@ def wait_until_halted(cluster):
     assert OLD_COPY in status["reasons"][0] and "--restore" in status["reasons"][0], status
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("masters", [1, pytest.param(3, marks=pytest.mark.several_masters)])
 def test_old_copy_halts_and_the_newest_directory_goes_on(make_cluster, tmp_path, masters):
     cluster = make_cluster(mounts=1, masters=masters)
@@ -98,6 +99,7 @@ def test_backup_of_a_halted_master_is_the_way_out(make_cluster, tmp_path):
     assert b"after\n" in saved
 
 
+@pytest.mark.slow
 def test_undetected_rollback_ends_in_quarantine(make_cluster, tmp_path):
     # Processes that speak wire version 7 exchange no positions.
     cluster = make_cluster(mounts=0, closed=False, settings={"APPENDFS_PROTOCOL": "1-7"})

@@ -8,6 +8,8 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pytest
+
 from cluster import Cluster
 from tools import bash, fails_with, run, wait_until
 
@@ -157,6 +159,7 @@ def test_quota_loses_no_returned_write_and_status_names_it(make_cluster: MakeClu
     assert can_append(cluster, f"/{names[0]}")
 
 
+@pytest.mark.slow
 def test_quota_and_expiry_of_one_size_keep_the_log_going(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(mounts=1)
     web = cluster.m / "web"

@@ -87,6 +87,7 @@ def test_names_stay_text(make_cluster: Callable[..., Cluster]) -> None:
     assert "<s>" not in page and "<u>" not in page
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_new_leader_finds_the_removed_log_of_a_guest(make_cluster: Callable[..., Cluster]) -> None:
     cluster = make_cluster(mounts=1, masters=3)

@@ -140,6 +140,7 @@ def test_trash_outlives_the_master_and_expires_on_its_own(make_cluster):
     assert (cluster.m / "long").read_bytes() == b"long"
 
 
+@pytest.mark.slow
 def test_a_full_disk_purges_early_and_operators_hear_of_it(make_cluster):
     kept_free = 256 << 20  # by each server, for recovery
 

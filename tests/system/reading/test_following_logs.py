@@ -160,6 +160,7 @@ def test_directory_that_still_matches_after_a_rename_is_no_gap(logs: Logs) -> No
     assert logs.resume("*/*.log") == ("2\n3\n", [], False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("target", "pattern"), [("{}/a.log", "current"), ("{}", "current/*.log")])
 def test_cursor_reads_each_target_of_a_symlink(logs: Logs, target: str, pattern: str) -> None:
     def deploy(release: str, *files: str) -> None:
@@ -181,6 +182,7 @@ def test_cursor_reads_each_target_of_a_symlink(logs: Logs, target: str, pattern:
     assert logs.resume(pattern) == ("6\n", [], False)
 
 
+@pytest.mark.slow
 def test_pattern_of_rotated_files_names_each_gap(logs: Logs) -> None:
     logs.write("app.log", "1\n", "")
     assert logs.resume("app.log.*") == ("1\n", [], False)
@@ -365,6 +367,7 @@ def test_time_range_has_no_gap_for_a_log_that_it_finds_elsewhere(logs: Logs) -> 
     assert (done.stdout, gaps_in(done.stderr)) == ("1\n", [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("target", "pattern"), [("{}/a.log", "current"), ("{}", "current/*.log")])
 def test_time_range_names_the_former_target_of_a_symlink(
     logs: Logs, target: str, pattern: str
@@ -379,6 +382,7 @@ def test_time_range_names_the_former_target_of_a_symlink(
     assert gaps_in(later.stderr) == []
 
 
+@pytest.mark.slow
 def test_time_range_names_a_log_that_a_symlink_has_replaced(logs: Logs) -> None:
     logs.write("app.log", "gone\n")
     logs.remove_at_rest("app.log")
@@ -407,6 +411,7 @@ def test_pattern_matches_below_a_symlink_that_is_being_replaced(logs: Logs) -> N
             assert reading.result().stdout == "app1\nrelease\n"
 
 
+@pytest.mark.slow
 def test_time_range_names_the_logs_of_a_directory_that_has_left(logs: Logs) -> None:
     for job in ("job1", "job2"):
         logs.cli("mkdir", logs.path(job))
@@ -575,6 +580,7 @@ def test_unreadable_rotated_file_is_a_gap(logs: Logs, tmp_path: Path) -> None:
         assert gaps_in(tail.errors.read_text()) == [(2, 9)]
 
 
+@pytest.mark.slow
 def test_start_at_the_end_opens_no_rotated_file(logs: Logs) -> None:
     logs.write("app.log", *["line\n"] * 60)
     before = master_requests(logs.here)
@@ -640,6 +646,7 @@ def test_cursor_stays_before_lines_that_were_not_taken(
     assert logs.resume("app.log") == ("1\n2\n", [], False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("signal_name", ["KILL", "STOP"])
 def test_follower_reports_an_outage_and_its_end(
     make_cluster: Callable[..., Cluster], tmp_path: Path, signal_name: str

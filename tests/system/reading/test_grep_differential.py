@@ -62,6 +62,7 @@ def run_both(logs: Cluster, arguments: list[str], locale: str = "C.UTF-8") -> tu
     return run("grep", "-a", *arguments, **options), run(APPENDFS, "grep", *arguments, **options)
 
 
+@pytest.mark.slow
 def test_grep_random_commands_print_what_gnu_grep_prints(logs: Cluster) -> None:
     differences = []
     for seed in range(FIRST_SEED, LAST_SEED + 1):

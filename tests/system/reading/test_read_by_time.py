@@ -82,6 +82,7 @@ def printed(cluster: Cluster, *arguments: str) -> str:
     return str(done.stdout)
 
 
+@pytest.mark.slow
 def test_cat_grep_and_tail_agree_on_every_range(past: tuple[Cluster, Hours]) -> None:
     cluster, hours = past
     wait_until(lambda: len(list(cluster.dir.glob("cs?/chunks/*/*.zst"))) >= 6, what="compression")
@@ -222,6 +223,7 @@ def test_servers_without_time_indexes_miss_nothing_and_are_named(
         assert done.stdout.endswith("a line\n") and "without a time index" in done.stderr
 
 
+@pytest.mark.slow
 def test_one_intact_sidecar_gives_exact_times(make_cluster: Callable[..., Cluster]) -> None:
     cluster = make_cluster(mounts=1)
     cluster.cli("compress", "/", "off")

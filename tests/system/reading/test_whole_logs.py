@@ -45,6 +45,7 @@ def add_earlier_logs(here: Here) -> None:
         (here.m / f"{number}.log").touch()
 
 
+@pytest.mark.slow
 def test_time_range_has_each_line_of_the_log_once(here: Here) -> None:
     log = app_log(here, "1\n", "2\n", "")
     (here.m / "links").mkdir()

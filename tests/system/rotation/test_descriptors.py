@@ -102,6 +102,7 @@ def test_reads_of_a_rotated_file_ignore_the_writes_through_it(here: Here) -> Non
     assert log.stat().st_size == 200_000
 
 
+@pytest.mark.slow
 def test_open_for_each_line_never_fails_during_rotations(here: Here) -> None:
     def append_lines(host: Path, name: bytes) -> int:
         count = 0

@@ -20,6 +20,7 @@ def held(here: Here) -> dict[str, Any]:
     return {file["path"]: file for file in listing["open_files"]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restarts", [False, True])
 def test_removed_rotated_file_stays_for_a_reader_and_not_for_a_writer(
     here: Here, restarts: bool,

@@ -7,6 +7,8 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
+
 from cluster import Cluster
 from harness.admin import events
 from harness.guests import guest
@@ -203,6 +205,7 @@ def test_older_client_blocks_its_logs_and_reads_the_others(
         os.open(cluster.m2 / "new.log", APPEND)
 
 
+@pytest.mark.slow
 def test_rule_pauses_after_a_restore(make_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
     cluster = make_cluster(mounts=1, closed=False)
     log = cluster.m / "app.log"

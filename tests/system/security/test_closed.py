@@ -162,6 +162,7 @@ def test_wrong_arguments_are_explained(closed: Cluster) -> None:
         assert said.stdout == ""
 
 
+@pytest.mark.slow
 def test_processes_restart_and_more_join() -> None:
     """Also one that has lost its identity."""
     cluster = Cluster(chunkservers=2, mounts=1, disks=2)
@@ -185,6 +186,7 @@ def test_processes_restart_and_more_join() -> None:
         cluster.close()
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_three_masters_are_closed_from_the_first_on() -> None:
     cluster = Cluster(mounts=1, masters=3)
@@ -208,6 +210,7 @@ def test_three_masters_are_closed_from_the_first_on() -> None:
         cluster.close()
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_a_master_alone_gets_others() -> None:
     cluster = Cluster(mounts=1)

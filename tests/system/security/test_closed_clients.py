@@ -186,6 +186,7 @@ def test_c_in_a_closed_cluster(closed: Here, tmp_path: Path) -> None:
     assert (closed.m / "c").read_text() == "from C\n"
 
 
+@pytest.mark.slow
 def test_go_in_a_closed_cluster(closed: Here, tmp_path: Path) -> None:
     if not shutil.which("go"):
         pytest.skip("no Go here: run ./dev setup")

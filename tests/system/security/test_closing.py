@@ -26,6 +26,7 @@ def check_strangers_are_refused(cluster: Cluster) -> None:
         assert refused.returncode == REFUSED and "appendfs join" in refused.stderr, refused.stderr
 
 
+@pytest.mark.slow
 def test_closing_an_open_cluster_disturbs_nobody(tmp_path: Path) -> None:
     cluster = Cluster(mounts=2, closed=False)
     try:

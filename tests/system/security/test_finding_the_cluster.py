@@ -85,6 +85,7 @@ def foreign_master(address: str, directory: Path) -> Iterator[Callable[..., str]
         yield cli
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 @pytest.mark.parametrize("closed", [True, False])
 def test_host_outlives_the_only_master_that_it_names(
@@ -135,6 +136,7 @@ def test_host_outlives_the_only_master_that_it_names(
         await_lines(cluster, "one", "two", "three")
 
 
+@pytest.mark.slow
 def test_running_mount_ignores_another_cluster_at_its_address(
     make_cluster: MakeCluster, host: Host, tmp_path: Path
 ) -> None:
@@ -154,6 +156,7 @@ def test_running_mount_ignores_another_cluster_at_its_address(
     await_lines(cluster, "one", "two")
 
 
+@pytest.mark.slow
 def test_host_spools_through_a_restore_but_not_through_its_revocation(
     make_cluster: MakeCluster, host: Host, tmp_path: Path
 ) -> None:

@@ -189,6 +189,7 @@ def test_ended_guest_is_refused_until_it_joins_anew(shared: Cluster) -> None:
         assert (shared.m / "web" / "late").read_text() == "welcome back\n"
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(600)
 def test_keys_change_while_masters_do(tmp_path: Path) -> None:
     """What a guest appends is there once, whatever its grants are signed with by now."""

@@ -46,6 +46,7 @@ def forge(replica: Path) -> None:
         file.write(bytes(a ^ b for a, b in zip(before, FORGERY)))
 
 
+@pytest.mark.slow
 def test_a_changed_replica_is_made_anew(books: Cluster) -> None:
     name, replicas = keep(books)
     books.kill("master")  # who begins to lead compares all

@@ -126,6 +126,7 @@ class Pki:
         return made
 
 
+@pytest.mark.slow
 def test_certificates_of_ones_own(tmp_path: Path) -> None:
     """Of all programs; one that ends soon is told, and a renewed one is taken up."""
     address, data = f"127.0.0.1:{free_port()}", tmp_path / "master"

@@ -227,6 +227,7 @@ def test_idle_files_are_sealed(audited: Cluster) -> None:
     assert (audited.m2 / "idle" / "a").read_bytes() == b"a\nb\n"
 
 
+@pytest.mark.slow
 def test_a_clock_ten_years_ahead_frees_nothing(tmp_path: Path) -> None:
     clock = WallClock(tmp_path)
     cluster = Cluster(mounts=1, settings=clock.settings)
@@ -272,6 +273,7 @@ def test_a_restored_backup_keeps_what_it_knows(tmp_path: Path) -> None:
         cluster.close()
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_another_master_keeps_them_too() -> None:
     cluster = Cluster(mounts=1, masters=3)

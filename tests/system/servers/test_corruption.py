@@ -58,6 +58,7 @@ def block_marker(content, index):
     return content[index * 65536 : index * 65536 + 4096]
 
 
+@pytest.mark.slow
 def test_sealed_chunks(small_chunks):
     cluster = small_chunks
     content = write_marked(cluster.m / "f", 12 * 16)
@@ -98,6 +99,7 @@ def test_sealed_chunks(small_chunks):
     wait_until(repaired, 90, "the bad replicas are replaced")
 
 
+@pytest.mark.slow
 def test_lost_chunk(small_chunks, tmp_path):
     """All replicas of a file's second chunk are of no use."""
     cluster = small_chunks
@@ -144,6 +146,7 @@ def test_open_chunk(make_cluster):
     assert (cluster.m2 / "f").read_bytes() == content + b"and on it goes\n"
 
 
+@pytest.mark.slow
 def test_flipped_while_the_server_is_down(make_cluster):
     cluster = make_cluster()
     content = write_marked(cluster.m / "f", 8)

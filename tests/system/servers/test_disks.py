@@ -85,6 +85,7 @@ def make_loop_disk(directory, image):
     run("mount", "-o", "loop", image, directory)
 
 
+@pytest.mark.slow
 def test_disk_answers_with_errors(make_cluster, tmp_path):
     def prepare(directory):
         for name in ("cs1", "cs1.disk2"):

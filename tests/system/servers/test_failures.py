@@ -25,6 +25,7 @@ def lose(cluster, writing, name, signal_name="KILL"):
     cluster.wait_healthy(90)
 
 
+@pytest.mark.slow
 def test_kill_replica_then_primary_then_the_third_then_master(make_cluster, tmp_path):
     cluster = make_cluster()
     writing = Writing(cluster, tmp_path)
@@ -120,6 +121,7 @@ def test_two_servers_lost_names_and_what_is_certain_can_be_read(make_cluster):
             cluster.restart(name)
 
 
+@pytest.mark.slow
 def test_two_servers_lost_appends_wait_and_then_go_on(make_cluster, tmp_path):
     cluster = make_cluster()
     writing = Writing(cluster, tmp_path)

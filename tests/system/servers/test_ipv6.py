@@ -47,6 +47,7 @@ def site(tmp_path: Path) -> Iterator[Cluster]:
         yield cluster
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_closed_cluster_works_on_ipv6_alone(site: Cluster, tmp_path: Path) -> None:
     with open(site.m / "web" / "log", "a", encoding="ascii") as log:

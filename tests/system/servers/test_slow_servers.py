@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+import pytest
+
 from cluster import PATIENCE, Cluster
 from harness.admin import events
 from harness.processes import paused
@@ -73,6 +75,7 @@ def test_large_batches_are_forwarded_and_survive_a_hung_middle(make_cluster: Mak
     assert (cluster.m2 / "stream").read_bytes() == written
 
 
+@pytest.mark.slow
 def test_a_slow_primary_is_replaced_and_reported(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(mounts=1)
     lines: list[bytes] = []

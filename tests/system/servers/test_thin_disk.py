@@ -94,6 +94,7 @@ def test_thin_disk_fills_and_is_extended(
         assert path.read_bytes() == BLOCK * 60
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("mkfs.btrfs"), reason="needs mkfs.btrfs (btrfs-progs)")
 def test_full_btrfs_is_used_again_when_there_is_room(
     make_cluster: Callable[..., Cluster]
