@@ -57,7 +57,7 @@ def pytest_configure(config):
         "markers",
         "alone: fills disks, takes all cores or measures; ./dev test runs no other test beside it",
     )
-    config.addinivalue_line("markers", "slow: takes more than about 10 s; runs in --long")
+    config.addinivalue_line("markers", "slow: takes more than about 5 s; runs in --long")
     config.addinivalue_line("markers", "seeded: runs again in --long, with a fresh seed")
     config.addinivalue_line("markers", "real_disk: the clusters of this file are on ext4")
     config.addinivalue_line("markers", "several_masters: needs the consensus engine")

@@ -126,6 +126,7 @@ def test_check_failover_and_a_bucket_that_hangs(
     assert not events(cluster, "--kind", "archive-contested")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not GARAGE.exists(), reason="./dev setup installs Garage with micromamba")
 def test_garage_over_https(make_cluster: MakeCluster, tmp_path: Path) -> None:
     garage, file = Garage(tmp_path), tmp_path / "archive.conf"

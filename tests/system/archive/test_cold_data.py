@@ -129,6 +129,7 @@ def test_bucket_is_slow_or_down(
     assert rebuild_files(bucket.objects)["/web/down"] == b"cold\nduring the outage\n"
 
 
+@pytest.mark.slow
 def test_spool_delivers_to_a_cold_file(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:

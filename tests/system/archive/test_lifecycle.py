@@ -178,6 +178,7 @@ def test_check_judges_filters_actions_and_servers(
         assert not error and warning in warnings
 
 
+@pytest.mark.slow
 def test_failing_lifecycle_api_keeps_the_replicas_but_a_missing_one_does_not(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
 ) -> None:

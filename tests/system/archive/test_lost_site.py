@@ -19,6 +19,7 @@ WRITERS = {"fast": ("--size", "4000", "--pace", "0.005"), "slow": ("--pace", "0.
 TEXT = b"".join(make_line("text", number) for number in range(15_000))
 
 
+@pytest.mark.slow
 def test_site_is_lost_under_load_and_comes_back(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
 ) -> None:

@@ -34,6 +34,7 @@ def roll_chunkservers_back(cluster: Cluster, image: Path) -> None:
     cluster.start()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_parked", [False, True], ids=["open", "parked"])
 def test_rolled_back_chunkservers_get_their_lines_from_the_archive(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path,
@@ -62,6 +63,7 @@ def test_rolled_back_chunkservers_get_their_lines_from_the_archive(
             "admin", "events", "--kind", "recovered-from-archive").stdout)
 
 
+@pytest.mark.slow
 def test_chunk_that_is_newer_than_the_image_comes_back_after_a_force_seal(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
 ) -> None:

@@ -29,6 +29,7 @@ def await_disagreements(cluster: Cluster, *expected: str) -> None:
     wait_until(are_reported)
 
 
+@pytest.mark.slow
 def test_status_names_each_difference_until_it_is_corrected(
     make_cluster: Callable[..., Cluster], bucket: FakeBucket, archive_file: Path, tmp_path: Path,
 ) -> None:

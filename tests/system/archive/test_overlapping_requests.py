@@ -112,6 +112,7 @@ class NarrowBucket(FakeBucket):
         return super().answer(method, path, headers, body)
 
 
+@pytest.mark.slow
 def test_bucket_that_limits_concurrency(make_cluster: MakeCluster, tmp_path: Path) -> None:
     bucket, file = NarrowBucket(), tmp_path / "archive.conf"
     (tmp_path / "logs").mkdir()

@@ -4,6 +4,8 @@ import contextlib
 import random
 from pathlib import Path
 
+import pytest
+
 from archive.sites import MakeCluster, await_no_replicas, start_site
 from cluster import APPENDFS, environment
 from tools import daemon, wait_until
@@ -18,6 +20,7 @@ def search_ticks(pid: int) -> int:
     return sum(int(fields[13]) for fields in threads if fields[1] == "(search)")
 
 
+@pytest.mark.slow
 def test_cheap_search_overtakes_six_expensive_ones(
     make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
 ) -> None:

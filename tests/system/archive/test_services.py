@@ -22,6 +22,7 @@ LIFECYCLE = (
 )
 
 
+@pytest.mark.slow
 @needs_minio
 def test_temporary_keys_proxy_encryption_and_storage_class(
     make_cluster: MakeCluster, tmp_path: Path

@@ -229,6 +229,7 @@ def test_extract_reports_a_file_that_has_grown_outside_its_rule(
     assert result.returncode == 1 and "archive rule" in result.stdout
 
 
+@pytest.mark.slow
 def test_extract_gets_files_back_as_of_a_time(
     make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path, tmp_path: Path
 ) -> None:

@@ -102,6 +102,7 @@ def start_mount(engine: Engine) -> None:
     wait_until(lambda: " /mnt/logs " in engine.inside(USER, "cat", "/proc/self/mountinfo"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", [NetworkWithoutIpv6, Ipv6Network])
 def test_pods_are_a_cluster_whose_mount_comes_back(engine: Engine, objects: list[Object]) -> None:
     wait_until(lambda: engine.admin_status()["servers_alive"] == 3, what="three chunkservers")
@@ -207,6 +208,7 @@ def test_waiting_master_obeys_sigterm_as_process_1(tmp_path: Path) -> None:
         assert outer.wait(60) == 128 + signal.SIGTERM
 
 
+@pytest.mark.slow
 def test_master_is_ready_only_with_a_leader(engine: Engine, objects: list[Object]) -> None:
     probed = of_kind(objects, "StatefulSet")[MASTER]["spec"]["template"]["spec"]["containers"][0]
     pods = [f"{MASTER}-{number}" for number in range(3)]

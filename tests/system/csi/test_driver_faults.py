@@ -54,6 +54,7 @@ def child_of(pid: int) -> int:
     return int(run("pgrep", "--parent", pid, "--exact", "mount.appendfs").stdout)
 
 
+@pytest.mark.slow
 def test_killed_plugins_and_daemon_do_not_disturb_a_writer(driver: Driver, tmp_path: Path) -> None:
     node, volume = driver.add_node(), driver.create("restarts")
     pod = driver.start_pod(volume, node)
@@ -89,6 +90,7 @@ def test_lost_node_is_fenced_and_can_return(driver: Driver, tmp_path: Path) -> N
     assert (driver.start_pod(volume, lost) / "log").read_text() == "before\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stages_again", [False, True])
 def test_new_pod_appends_after_a_forced_detach(driver: Driver, stages_again: bool) -> None:
     """Kubelet still counts the volume as staged, unless it has restarted."""
@@ -115,6 +117,7 @@ def test_new_pod_appends_after_a_forced_detach(driver: Driver, stages_again: boo
     assert not mounts_below(node.dir)
 
 
+@pytest.mark.slow
 def test_staging_reports_a_revoked_identity(driver: Driver) -> None:
     node, volume = driver.add_node(), driver.create("revoked")
     context = driver.attach(volume, node.name)
@@ -197,6 +200,7 @@ def test_unstage_flushes_queued_appends(driver: Driver) -> None:
     assert driver.cluster.cli("cat", f"{volume}/log").stdout == "line\n" * 1000
 
 
+@pytest.mark.slow
 def test_volumes_are_served_while_the_first_master_hangs(driver: Driver) -> None:
     cluster, node = driver.cluster, driver.add_node()
     driver.attach(driver.create("earlier"), node.name)  # the first attachment needs all masters
@@ -231,6 +235,7 @@ def test_revoked_controller_joins_with_a_new_token(driver: Driver) -> None:
     assert driver.expand(volume, 1 << 30) == 1 << 30
 
 
+@pytest.mark.slow
 def test_controller_keeps_its_identity_when_the_token_is_renewed(driver: Driver) -> None:
     before = driver.cluster.cli("admin", "identities").stdout.count("operator")
     driver.controller.stop()

@@ -182,6 +182,7 @@ def test_expiry_limit_grows_with_the_volume_unless_changed(driver: Driver) -> No
     assert limits() == (30 * 86400, 1024 * MIB)
 
 
+@pytest.mark.slow
 def test_storage_class_rotates_the_logs_of_a_pod(driver: Driver, node: Node) -> None:
     volume = driver.create("rotated", rotateEvery="1d", rotateAbove="1Mi", rotateMatch="*.out,a*")
     (rule,) = driver.cluster.json("rotate", volume)["directories"]

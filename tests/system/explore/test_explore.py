@@ -30,6 +30,7 @@ def test_episode(seed: int, tmp_path: Path) -> None:
     run_plan(draw_plan(seed), tmp_path / "evidence")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", REGRESSIONS, ids=lambda file: file.stem)
 def test_earlier_finding(file: Path, tmp_path: Path) -> None:
     run_plan(parse_plan(file.read_text()), tmp_path / "evidence")

@@ -39,6 +39,7 @@ def test_server_with_slow_syncs_is_named_and_loses_its_primaries(tmp_path: Path)
         assert log.read_bytes() == b"".join(numbered(0, next(lines)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("skew", "word"), [(YEAR, "ahead of"), (-YEAR, "behind")])
 def test_wrong_clock_is_reported_and_not_stored(tmp_path: Path, skew: int, word: str) -> None:
     clock = WallClock(tmp_path)
@@ -69,6 +70,7 @@ def test_wrong_clock_is_reported_and_not_stored(tmp_path: Path, skew: int, word:
         assert found == "before\nduring\n"
 
 
+@pytest.mark.slow
 def test_wrong_clock_of_the_master_does_not_misdate_new_logs(tmp_path: Path) -> None:
     clock = WallClock(tmp_path)
     clock.put(YEAR)

@@ -105,6 +105,7 @@ def is_named(hosts: Hosts, one: str, other: str, leader: str) -> bool:
     return True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("one", "other", "way"), sample(CELLS, IN_CI))
 def test_service_continues_and_the_link_is_named(
     hosts: Hosts, one: str, other: str, way: str
@@ -154,6 +155,7 @@ def test_log_without_appends_is_readable_when_its_primary_loses_its_peers(hosts:
         assert (reader / "quiet.log").read_bytes() == b"".join(numbered(0, 3))
 
 
+@pytest.mark.slow
 def test_append_that_uses_up_a_quota_succeeds_although_its_reply_is_lost(hosts: Hosts) -> None:
     wait_ok(hosts)
     directory = hosts.mount_points[0] / "quota"

@@ -83,6 +83,7 @@ def test_intact_and_lagging_server_recover_without_the_third(hosts: Hosts) -> No
     assert read_log(hosts, "/a.log", "30s") == ALL_LINES
 
 
+@pytest.mark.slow
 def test_force_seal_keeps_what_is_left_and_quarantines_the_rest(
     hosts: Hosts, tmp_path: Path
 ) -> None:
@@ -110,6 +111,7 @@ def test_lines_lost_unnoticed_are_quarantined(hosts: Hosts, tmp_path: Path) -> N
     assert "bytes that a recovery has left out" in told
 
 
+@pytest.mark.slow
 def test_quarantined_lines_are_saved_separately_after_a_restore(
     hosts: Hosts, tmp_path: Path
 ) -> None:

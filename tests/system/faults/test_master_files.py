@@ -244,12 +244,14 @@ def check_replicated(cluster: CrashedCluster, kind: str) -> None:
     assert [name for name in cluster.intact if not hosts.hosts[name].alive()] == []
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 @pytest.mark.parametrize("setup", ["current", "standalone"])
 def test_the_matrix_has_every_kind_of_file(crashed: dict[str, CrashedCluster], setup: str) -> None:
     assert sorted(files_by_kind(cluster_for(crashed, setup).directory)) == sorted(KINDS[setup])
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_status_without_a_leader_names_the_refused_master(
     crashed: dict[str, CrashedCluster]

@@ -1,5 +1,7 @@
 """One of a server's two disks is emptied into the other under load, and taken out."""
 
+import pytest
+
 from harness.admin import disks_of
 from harness.disks import move
 from harness.writing import Writing
@@ -7,6 +9,7 @@ from healing.replicas import server_id
 from tools import wait_until
 
 
+@pytest.mark.slow
 def test_disk_drained_under_load_and_taken_out(make_cluster, tmp_path):
     cluster = make_cluster(disks=2, chunk_bytes="1M")
     for i in range(8):

@@ -54,6 +54,7 @@ def test_calls_end_with_their_context_while_the_servers_hang(here: Here, module:
     assert in_doubt in ([], ["in doubt"], ["in doubt, too"], ["in doubt", "in doubt, too"])
 
 
+@pytest.mark.slow
 def test_spool_keeps_records_while_the_servers_hang(
     here: Here, module: Module, tmp_path: Path
 ) -> None:

@@ -197,6 +197,7 @@ def test_names_are_as_those_of_os(here, client):
     assert not client.exists(f"{here.name}/a/link")
 
 
+@pytest.mark.slow
 def test_log_is_not_told_as_empty_and_old_while_its_servers_hang(here):
     servers = ("cs1", "cs2", "cs3")
     with open(here.m / "log", "a", encoding="ascii") as log:

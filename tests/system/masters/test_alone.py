@@ -17,6 +17,7 @@ def offline(data_dir, *arguments, check=True):
     )
 
 
+@pytest.mark.slow
 def test_in_a_closed_cluster_all_others_come_back_by_themselves():
     with contextlib.closing(Cluster(mounts=1, masters=3)) as cluster:
         (cluster.m / "a.log").write_text("before\n", encoding="ascii")

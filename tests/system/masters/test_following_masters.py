@@ -92,6 +92,7 @@ def go_on(work):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["KILL", "STOP"])
 def test_leader_lost_programs_go_on(cluster, how):
     directory = cluster.m / how
@@ -135,6 +136,7 @@ def test_lock_outlives_its_master(cluster):
     cluster.restart(name)
 
 
+@pytest.mark.slow
 def test_change_is_seen_on_the_other_mount_at_once(cluster):
     """Names are kept with several masters, too, and dropped when one says so."""
     here, there = cluster.m / "seen", cluster.m2 / "seen"
@@ -147,6 +149,7 @@ def test_change_is_seen_on_the_other_mount_at_once(cluster):
         assert (there / f"{i}").exists() is False
 
 
+@pytest.mark.slow
 def test_any_master_named_the_leader_is_asked(cluster):
     cluster.wait_healthy()
     for address in cluster.master_states():

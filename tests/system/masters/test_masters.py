@@ -167,6 +167,7 @@ def test_master_is_replaced(three, tmp_path):
         new.end()
 
 
+@pytest.mark.slow
 def test_two_are_lost_for_good_and_the_third_goes_on_alone(three):
     kept, *lost = three
     for master in three:

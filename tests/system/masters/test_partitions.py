@@ -23,6 +23,7 @@ def fixture_hosts() -> Iterator[Hosts]:
     hosts.close()
 
 
+@pytest.mark.slow
 def test_a_leader_that_only_the_other_masters_reach_hands_over(hosts: Hosts) -> None:
     log = Path(hosts.mount_points[0]) / "new.log"
     leader = hosts.leader_host()
@@ -38,6 +39,7 @@ def test_a_leader_that_only_the_other_masters_reach_hands_over(hosts: Hosts) -> 
     assert "0 chunkservers can reach this master" in leader_log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_leader_that_fails_and_returns_is_no_broken_link(
     hosts: Hosts, fault: signal.Signals

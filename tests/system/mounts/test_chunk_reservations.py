@@ -27,6 +27,7 @@ def stream_until_refused(path: Path) -> int:
     return written
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("streams", [1, 3])
 def test_streams_into_a_quota_lose_no_acknowledged_write(make_cluster, streams):
     cluster = make_cluster(chunk_bytes=CHUNK_BYTES)

@@ -30,6 +30,7 @@ def in_foreground(
         yield process
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keeper", ["keeper", "nokeeper"])
 def test_hangup_after_sigterm_keeps_the_queue(
     cluster: Cluster, tmp_path: Path, keeper: str

@@ -228,6 +228,7 @@ def test_logger_includes_inotify(here: Here, options: str) -> None:
             watcher.await_discovery(here.m)
 
 
+@pytest.mark.slow
 def test_logger_without_the_privileges_mounts_and_warns_of_a_watcher(
     here: Here, tmp_path: Path
 ) -> None:
@@ -283,6 +284,7 @@ def test_stuck_local_write_delays_only_its_file(
             os.close(fd)
 
 
+@pytest.mark.slow
 def test_events_continue_and_change_nothing_when_daemons_are_killed(
     cluster: Cluster, here: Here
 ) -> None:

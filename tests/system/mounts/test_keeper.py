@@ -109,6 +109,7 @@ def test_random_kills_lose_and_repeat_nothing(
         wait_until(lambda: stats_of(cluster, point)["file_handles"] == 1, what="no handle leaked")
 
 
+@pytest.mark.slow
 def test_kills_during_an_outage_lose_nothing_that_a_spool_mount_accepted(
     cluster: Cluster, point: Path, tmp_path: Path
 ) -> None:
@@ -361,6 +362,7 @@ exec setpriv --reuid=65534 --regid=65534 --clear-groups bash -ec '
 """
 
 
+@pytest.mark.slow
 def test_an_unprivileged_mount_survives_a_kill_and_unmounts(cluster: Cluster) -> None:
     """A private mount namespace gives /dev/fuse the mode that it has on most hosts."""
     (cluster.m / "unprivileged").mkdir()
@@ -426,6 +428,7 @@ def test_the_keeper_gives_up_if_no_daemon_can_start(
             os.statvfs(point)
 
 
+@pytest.mark.slow
 def test_two_crashes_in_a_row_fail_the_pending_calls_but_not_the_mount(
     cluster: Cluster, point: Path
 ) -> None:

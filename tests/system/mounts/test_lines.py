@@ -126,6 +126,7 @@ def test_unfinished_line_of_a_sealed_file_fails_the_sync(here: Here) -> None:
     assert (here.m2 / "log").read_bytes() == b"line\n"
 
 
+@pytest.mark.slow
 def test_killed_daemons_keep_unfinished_lines(here: Here) -> None:
     text = b"".join(b"line %d\n" % number for number in range(20000))
     script = f"head -c -3 | dd obs=5 status=none >> $0/{here.m.name}/log"

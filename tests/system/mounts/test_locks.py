@@ -328,6 +328,7 @@ def test_mount_that_is_gone_has_no_locks(cluster, here, start):
         assert waiter.answer() == DONE
 
 
+@pytest.mark.slow
 def test_master_restart_keeps_locks_and_waiters(make_cluster):
     cluster = make_cluster()
     with programs() as start:

@@ -29,6 +29,7 @@ def test_names_stay_current_after_missing_ones_have_made_a_mount_list_them(here,
     assert all((here.m2 / f"old{number}").exists() for number in range(existing))
 
 
+@pytest.mark.slow
 @pytest.mark.seeded
 def test_change_on_one_mount_is_seen_on_the_other_at_once(here):
     """A program looks on both mounts after every change, so that both keep what they see."""

@@ -10,6 +10,7 @@ from tools import Acks, finish_writer, start_writer
 WRITERS = 16
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options,count", [((), 2000), (("--fsync",), 150)], ids=["stream", "fsync"]
 )

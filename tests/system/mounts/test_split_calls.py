@@ -17,6 +17,7 @@ from tools import fails_with, run, wait_until
 MIB = 1 << 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("next_call", ["write", "fsync", "write after a restart"])
 def test_error_behind_a_short_count_is_reported_by_the_next_call(
     cluster: Cluster, here: Here, next_call: str

@@ -139,6 +139,7 @@ def test_damaged_backup_is_refused_and_leaves_nothing(make_cluster, tmp_path, da
     wait_until(lambda: [p.name for p in cluster.m.iterdir()] == ["name"])
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_root_makes_a_backup_by_the_socket_of_any_master(make_cluster, tmp_path):
     """Without an identity, for which the other masters of a closed cluster would ask."""
@@ -153,6 +154,7 @@ def test_root_makes_a_backup_by_the_socket_of_any_master(make_cluster, tmp_path)
         assert (tmp_path / name).stat().st_size > 0
 
 
+@pytest.mark.slow
 def test_restore_purges_no_file_that_has_left_the_trash_since(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:

@@ -222,6 +222,7 @@ def test_search_in_a_browser(closed: Cluster, console: Console, browser: Any) ->
     wait_until(lambda: shown(browser, "#progress") == "Stopped. The result is incomplete.")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [1300, 400])
 def test_incident_in_a_browser(closed: Cluster, console: Console, browser: Any, width: int) -> None:
     def lines() -> list[str]:

@@ -47,6 +47,7 @@ def test_download_has_all_matches_and_shows_a_failure(here: Here, console: Conso
     assert text.endswith("appendfs: the result is incomplete\n")
 
 
+@pytest.mark.slow
 def test_live_status_shows_an_outage_after_many_warnings(make_cluster: Any) -> None:
     cluster = make_cluster(mounts=1, closed=False)
     for number in range(25):

@@ -2,11 +2,14 @@
 
 import subprocess
 
+import pytest
+
 from cluster import APPENDFS, environment
 from harness.admin import events
 from tools import wait_until
 
 
+@pytest.mark.slow
 def test_events_tell_of_servers_and_outlive_the_master(make_cluster):
     cluster = make_cluster(mounts=0)
     cluster.wait_healthy()

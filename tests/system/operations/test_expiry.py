@@ -75,6 +75,7 @@ def test_size_limit_needs_confirmation_and_spares_open_files(
     assert cluster.json("expire")["directories"] == []
 
 
+@pytest.mark.slow
 def test_readers_do_not_change_which_files_go(make_cluster: Callable[..., Cluster]) -> None:
     cluster, web = start(make_cluster, closed=False)
     for name in ("mounted", "followed", "newest"):
@@ -93,6 +94,7 @@ def test_readers_do_not_change_which_files_go(make_cluster: Callable[..., Cluste
             follower.kill()
 
 
+@pytest.mark.slow
 def test_age_limit_across_a_restart_and_a_restore(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
@@ -129,6 +131,7 @@ def test_age_limit_across_a_restart_and_a_restore(
     assert (web / "keep" / "log").read_bytes() == b"a line\n"
 
 
+@pytest.mark.slow
 def test_many_size_limits_act_beside_a_large_tree(make_cluster: Callable[..., Cluster]) -> None:
     cluster, web = start(make_cluster)
     for number in range(2200):  # its scan outgrows the scheduler's first lane

@@ -37,6 +37,7 @@ def test_full_disks_are_critical_and_one_leaves_busy_logs_short(make_cluster, tm
     assert said.returncode == 7 and "health: critical" in said.stdout
 
 
+@pytest.mark.slow
 def test_a_copied_data_directory_is_refused_and_named_once(make_cluster, tmp_path):
     cluster = make_cluster(mounts=1)
     (cluster.m / "log").write_bytes(b"a line\n")
@@ -61,6 +62,7 @@ def test_a_copied_data_directory_is_refused_and_named_once(make_cluster, tmp_pat
     assert cluster.admin_status()["servers_alive"] == 3
 
 
+@pytest.mark.slow
 def test_a_server_that_the_master_cannot_reach_is_named(make_cluster, tmp_path):
     cluster = make_cluster(mounts=0)
     cluster.wait_healthy()

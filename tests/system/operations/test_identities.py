@@ -4,6 +4,8 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
+
 from cluster import APPENDFS, STAGE, Cluster, environment
 from harness.logs import append_synced
 from harness.master_data import lose_the_disk
@@ -12,6 +14,7 @@ from tools import run
 MASTER = STAGE / "sbin" / "appendfs-master"
 
 
+@pytest.mark.slow
 def test_restored_cluster_is_closed_and_all_join_anew(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:

@@ -92,6 +92,7 @@ def test_full_disks_lose_no_returned_write(make_cluster: MakeCluster) -> None:
     assert sum((cluster.m / name).stat().st_size for name in names) == written
 
 
+@pytest.mark.slow
 def test_chunkservers_without_inodes_checkpoint_and_recover(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(mounts=1, prepare=own_disks(*SERVERS))
     for name in SERVERS:
@@ -138,6 +139,7 @@ def test_master_warns_before_its_inodes_run_out(make_cluster: MakeCluster) -> No
     wait_until(lambda: not problems(cluster))
 
 
+@pytest.mark.slow
 def test_quota_loses_no_returned_write_and_status_names_it(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(chunk_bytes="4M")
     directory = "team's logs"

@@ -2,10 +2,13 @@
 
 import os
 
+import pytest
+
 from healing.replicas import server_id
 from tools import wait_until
 
 
+@pytest.mark.slow
 def test_steps_of_an_append_and_a_missing_vote(make_cluster):
     cluster = make_cluster(mounts=1)
     with open(cluster.m / "log", "ab", buffering=0) as log:

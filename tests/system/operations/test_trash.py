@@ -115,6 +115,7 @@ def test_purge_deletes_for_good_and_only_what_is_named(here):
     assert entry["path"] == f"{here.name}/b"
 
 
+@pytest.mark.slow
 def test_trash_outlives_the_master_and_expires_on_its_own(make_cluster):
     cluster = make_cluster(mounts=1)
     assert "not kept" in cluster.cli("trash", "ls").stdout

@@ -15,6 +15,7 @@ RELEASE = (CHECKOUT / "VERSION").read_text().strip()
 
 
 # Who speaks 5 can take part in a closed cluster.
+@pytest.mark.slow
 @pytest.mark.parametrize("versions, closed", [("1-1", False), ("1-5", True)])
 def test_a_cluster_in_the_middle_of_an_upgrade(make_cluster, versions, closed):
     cluster = make_cluster(mounts=2, closed=closed)
@@ -75,6 +76,7 @@ def test_release_is_the_same_everywhere() -> None:
     assert f'"{RELEASE}"' in (CHECKOUT / "packaging/kubernetes/kustomization.yaml").read_text()
 
 
+@pytest.mark.slow
 def test_admin_commands_show_mixed_releases_also_after_a_master_restart(make_cluster) -> None:
     cluster = make_cluster(mounts=1)
     assert f" version: {RELEASE}\n" in cluster.cli("admin", "status", check=False).stdout

@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from cluster import STAGE
 from tools import run
 
@@ -21,6 +23,7 @@ done
 """
 
 
+@pytest.mark.slow
 def test_every_verb_and_option_is_offered() -> None:
     lines = [
         line for line in PROMISED.read_text(encoding="ascii").splitlines()

@@ -84,6 +84,7 @@ def logs(here: Here, tmp_path: Path) -> Logs:
     return Logs(here, tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", [["app.log"], ["*.log"], ["*"], ["*Z", "app.log", "**"]])
 def test_cursor_reads_each_line_once_and_names_each_gap(logs: Logs, names: list[str]) -> None:
     logs.write("app.log", "0\n", "1\n", "2\ncut ")
@@ -195,6 +196,7 @@ def test_pattern_of_rotated_files_names_each_gap(logs: Logs) -> None:
     assert logs.resume("app.log.*") == ("4\n", [], False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_cluster", [True, False])
 @pytest.mark.parametrize("pattern", ["worker.log", "*.log"])
 def test_numbered_logs_stay_apart(logs: Logs, pattern: str, by_cluster: bool) -> None:
@@ -229,6 +231,7 @@ def test_stopped_follower_names_the_files_that_were_compressed(logs: Logs, tmp_p
         assert gaps_in(tail.errors.read_text()) == [(2, 6)]
 
 
+@pytest.mark.slow
 def test_followed_logs_expire_and_leave_no_gap(logs: Logs, tmp_path: Path) -> None:
     logs.write("job.log", "1\nno newline")
     with Tail(tmp_path).running(logs.here, "-qF", logs.path("*.log")) as tail:
@@ -242,6 +245,7 @@ def test_followed_logs_expire_and_leave_no_gap(logs: Logs, tmp_path: Path) -> No
         assert not gaps_in(tail.errors.read_text())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("follow", ["-f", "-F"])
 def test_time_range_and_count_run_across_files(logs: Logs, tmp_path: Path, follow: str) -> None:
     logs.write("app.log", "old\n", "old\n")
@@ -265,6 +269,7 @@ def read_since(logs: Logs, *names: str) -> tuple[str, list[tuple[int, int]]]:
     return results[0]
 
 
+@pytest.mark.slow
 def test_time_range_covers_the_former_logs_of_a_name(logs: Logs) -> None:
     logs.write("a.log", "0\n")
     logs.write("app.log", "1\n", "2\n", "gone\n")
@@ -279,6 +284,7 @@ def test_time_range_covers_the_former_logs_of_a_name(logs: Logs) -> None:
     assert read_since(logs, "app.log") == ("1\n2\n3\n4\n", [(4, 9)])
 
 
+@pytest.mark.slow
 def test_time_range_names_a_removed_log_that_was_never_rotated(logs: Logs) -> None:
     logs.write("a.log", "1\n")
     logs.write("app.log", "gone\n")
@@ -290,6 +296,7 @@ def test_time_range_names_a_removed_log_that_was_never_rotated(logs: Logs) -> No
     assert (until.stdout, gaps_in(until.stderr)) == ("2\n", [(0, 5)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rotated", [[], ["1\n"]])
 def test_time_range_names_a_log_that_was_renamed_by_hand(logs: Logs, rotated: list[str]) -> None:
     logs.write("app.log", *rotated, "kept\n")
@@ -356,6 +363,7 @@ def test_time_range_names_a_log_with_many_names_once(logs: Logs) -> None:
     assert gaps_in(errors) == [(0, 5)] and "/app.log: " in errors
 
 
+@pytest.mark.slow
 def test_time_range_has_no_gap_for_a_log_that_it_finds_elsewhere(logs: Logs) -> None:
     logs.cli("mkdir", logs.path("done"))
     logs.write("job.log", "1\n")
@@ -394,6 +402,7 @@ def test_time_range_names_a_log_that_a_symlink_has_replaced(logs: Logs) -> None:
     assert read_since(logs, "today") == ("1\n", [])
 
 
+@pytest.mark.slow
 def test_pattern_matches_below_a_symlink_that_is_being_replaced(logs: Logs) -> None:
     for directory in ("app1", "release"):
         logs.cli("mkdir", logs.path(directory))
@@ -454,6 +463,7 @@ def test_gap_names_no_file_of_a_directory_that_became_private(logs: Logs, tmp_pa
         assert "secret" not in tail.errors.read_text()
 
 
+@pytest.mark.slow
 def test_guest_is_told_of_a_directory_that_has_left(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
@@ -479,6 +489,7 @@ def test_guest_is_told_of_a_directory_that_has_left(
     assert missing(*resume) == []
 
 
+@pytest.mark.slow
 def test_readers_from_before_the_lost_names_get_one_warning(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
@@ -588,6 +599,7 @@ def test_start_at_the_end_opens_no_rotated_file(logs: Logs) -> None:
     assert master_requests(logs.here) - before < 60
 
 
+@pytest.mark.slow
 def test_client_finds_the_same_without_the_masters_help(logs: Logs) -> None:
     def as_previous_release(*arguments: Any, **options: Any) -> Any:
         variables = environment(APPENDFS_MASTER=logs.here.cluster.master, APPENDFS_PROTOCOL="1-12")
@@ -611,6 +623,7 @@ def crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
+@pytest.mark.slow
 def test_cursor_of_release_0_3_continues(logs: Logs) -> None:
     """It has a word for each open file of a log, and only the inode of one that is not open yet."""
     def encoded(name: str) -> str:

@@ -88,6 +88,7 @@ def test_grep_one_id_finds_its_line(logs: Cluster) -> None:
     assert (none.returncode, none.stdout, none.stderr) == (1, "", "")
 
 
+@pytest.mark.slow
 def test_grep_of_a_growing_file_sees_what_another_mount_appended(logs: Cluster) -> None:
     with (logs.m2 / "growing.log").open("ab", buffering=0) as file:
         for number in range(50):
@@ -182,6 +183,7 @@ def test_grep_quiet_ends_with_the_first_line(logs: Cluster) -> None:
     assert time.monotonic() - begun < whole / 2
 
 
+@pytest.mark.slow
 def test_grep_refuses_what_no_line_can_be_searched_for(logs: Cluster) -> None:
     refused = logs.cli("grep", "a(b", "/web/access.log", check=False)
     assert refused.returncode == 2

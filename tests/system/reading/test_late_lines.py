@@ -4,12 +4,15 @@ import os
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from harness.offline_host import OfflineHost
 from harness.whole_logs import READERS, next_time_argument
 
 SERVERS = ("cs1", "cs2", "cs3")
 
 
+@pytest.mark.slow
 def test_late_lines_come_once_and_with_a_warning(make_cluster: Any, tmp_path: Path) -> None:
     cluster = make_cluster(mounts=1)
     cluster.cli("append", "/app.log", input="early\n")

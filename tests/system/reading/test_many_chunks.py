@@ -3,6 +3,8 @@
 import os
 from collections.abc import Callable
 
+import pytest
+
 from cluster import EMULATING_APPENDFS, Cluster, environment
 from tools import run, wait_until
 
@@ -12,6 +14,7 @@ CHUNK_BYTES = 64 << 10
 CHUNKS = int(os.environ.get("MANY_CHUNKS", "300"))
 
 
+@pytest.mark.slow
 def test_a_file_of_many_pages_is_complete_for_every_reader(
     make_cluster: Callable[..., Cluster]
 ) -> None:

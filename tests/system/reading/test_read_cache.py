@@ -3,6 +3,8 @@
 import os
 import random
 
+import pytest
+
 
 def test_read_again_from_memory_and_never_old(make_cluster):
     cluster = make_cluster(chunk_bytes="1M")
@@ -32,6 +34,7 @@ def test_cache_of_nothing_keeps_nothing(make_cluster):
     assert said["cached_bytes"] == said["cache_hits"] == 0
 
 
+@pytest.mark.slow
 def test_cache_takes_memory_that_nobody_needs_unless_it_is_told_how_much(make_cluster):
     cluster = make_cluster()
     written = random.randbytes(1_000_000) * 210  # three whole chunks, and some of a fourth

@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from harness.here import Here
 from harness.logs import rotate_by_rename
 from harness.processes import paused
@@ -10,6 +12,7 @@ from harness.tail import Tail
 from tools import wait_until
 
 
+@pytest.mark.slow
 def test_by_name_crosses_rotations_with_a_late_writer(here: Here, tmp_path: Path) -> None:
     log = here.m / "app.log"
     log.write_text("skipped\nfirst\n")
@@ -43,6 +46,7 @@ def test_by_name_waits_for_a_file_and_survives_its_removal(here: Here, tmp_path:
         tail.await_output("one\nremoved\ntwo\n")
 
 
+@pytest.mark.slow
 def test_by_name_repeats_nothing_of_a_file_renamed_back(here: Here, tmp_path: Path) -> None:
     path = f"{here.name}/app.log"
     here.cluster.cli("append", path, input="one\n")

@@ -62,6 +62,7 @@ def test_time_range_has_each_line_of_the_log_once(here: Here) -> None:
     assert output(here, "cat", *RECENT, app_log(here, "3\n")) == "1\n2\n3\n"
 
 
+@pytest.mark.slow
 def test_grep_answers_once_for_a_log(here: Here) -> None:
     log = app_log(here, "hit 1\na\nb\n", "hit 2\n", "c\nd\nhit 3\n")
     for flag, expected in (
@@ -78,6 +79,7 @@ def test_grep_answers_once_for_a_log(here: Here) -> None:
     assert found == {"path": first, "log": log, "offset": 8, "text": "b"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("filler_lines", [1, 60_000], ids=["client", "chunkservers"])
 def test_cut_line_counts_when_it_ends(here: Here, filler_lines: int) -> None:
     filler = "filler\n" * filler_lines
@@ -92,6 +94,7 @@ def test_cut_line_counts_when_it_ends(here: Here, filler_lines: int) -> None:
         assert output(here, *grep, "--until", between, "cut", log) == ""
 
 
+@pytest.mark.slow
 def test_until_and_since_together_cover_every_line(here: Here) -> None:
     log = app_log(here, "1\n", "2\n")
     between = next_time_argument()
@@ -107,6 +110,7 @@ def test_until_and_since_together_cover_every_line(here: Here) -> None:
             (list("1245"), ["3"]) if goes_by_mtime else (list("12"), list("345")))
 
 
+@pytest.mark.slow
 def test_gap_is_named_unless_copies_fill_it(here: Here) -> None:
     log = app_log(here, "1\n", "2\n", "3\n", "4\n")
     _, second, third = rotated(here)
@@ -123,6 +127,7 @@ def test_gap_is_named_unless_copies_fill_it(here: Here) -> None:
     assert output(here, "cat", "--since", next_time_argument(), log) == ""
 
 
+@pytest.mark.slow
 def test_copies_do_not_hide_a_gap_between_them(here: Here) -> None:
     log = app_log(here, "1\n", "")
     since = next_time_argument()
@@ -212,6 +217,7 @@ def test_follow_names_the_rotated_file_of_an_offset(here: Here) -> None:
     assert (line["path"], line["offset"], line["log"]) == (file, 5, log)
 
 
+@pytest.mark.slow
 def test_follow_reports_an_outage_in_the_middle_of_a_search(make_cluster: Any) -> None:
     here = Here(make_cluster(closed=False, chunk_bytes=1 << 20), "web")
     log, backlog = app_log(here, "\n"), f"{'x' * 9999}\n".encode() * 2500

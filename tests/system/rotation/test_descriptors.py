@@ -34,6 +34,7 @@ def expire_rotated_files(here: Here) -> None:
     wait_until(lambda: not rotated_files(here.m2 / "app.log"), what="the rotated files expire")
 
 
+@pytest.mark.slow
 def test_writers_of_two_hosts_continue_in_a_successor_with_the_same_attributes(here: Here) -> None:
     log = here.m / "app.log"
     with opened(log) as first, opened(here.m2 / "app.log") as second:

@@ -50,6 +50,7 @@ def test_removed_rotated_file_stays_for_a_reader_and_not_for_a_writer(
     assert [(here.m2 / name).read_bytes() for name in names] == [b"two\n"] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keep", ["off", "7d"])
 def test_purge_takes_an_open_rotated_file_and_reports_a_current_one(here: Here, keep: str) -> None:
     cluster, path = here.cluster, f"{here.name}/app.log"

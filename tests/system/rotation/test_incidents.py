@@ -46,6 +46,7 @@ def mount(make_cluster: Callable[..., Cluster]) -> Iterator[LoggerMount]:
         yield mounted
 
 
+@pytest.mark.slow
 def test_a_service_floods_its_log(mount: LoggerMount) -> None:
     cluster, runbook = mount.cluster, Runbook("A service floods its log", mount)
     find, contain, *remove = runbook.commands
@@ -70,6 +71,7 @@ def test_a_service_floods_its_log(mount: LoggerMount) -> None:
         cluster.wait_healthy()
 
 
+@pytest.mark.slow
 def test_a_secret_was_logged(mount: LoggerMount) -> None:
     def places() -> set[str]:
         """The directories with a copy, below those of the cluster's processes."""

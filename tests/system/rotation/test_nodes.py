@@ -216,6 +216,7 @@ def test_bind_mount_reads_only_the_rotated_file(here: Here, log: Path, tmp_path:
     await_contents(here, b"old\n", b"new and longer\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restarts", [False, True])
 def test_descriptor_and_name_keep_their_order_in_an_outage(
     here: Here, host: OfflineHost, restarts: bool
@@ -266,6 +267,7 @@ def test_bind_mount_logs_through_an_outage(
     await_contents(here, b"old\n", b"1\n2\n3\n4\n")
 
 
+@pytest.mark.slow
 def test_open_log_gives_other_users_no_rights_in_an_outage(here: Here, host: OfflineHost) -> None:
     log = host.point / "app.log"
     with contextlib.ExitStack() as files, contextlib.ExitStack() as pause:
@@ -375,6 +377,7 @@ def test_unfinished_line_of_a_log_from_an_outage_is_found(
         await_contents(here, b"one\nheld")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sees_vacant_name", [False, True])
 def test_host_learns_that_its_open_log_was_replaced(
     here: Here, host: OfflineHost, sees_vacant_name: bool
@@ -399,6 +402,7 @@ def test_host_learns_that_its_open_log_was_replaced(
     await_contents(here, b"old\n", b"1\n2\n")
 
 
+@pytest.mark.slow
 def test_new_daemon_knows_the_names_of_the_last_second(here: Here, host: OfflineHost) -> None:
     logs = [host.point / f"service{number}" / "app.log" for number in range(3)]
     for log in logs:

@@ -23,6 +23,7 @@ def count_removed(here: Here, point: Path) -> int:
     return int(here.cluster.json("mount-stats", point)["removed_files_written"])
 
 
+@pytest.mark.slow
 def test_mount_warns_and_counts_only_for_a_log_that_is_still_written(here: Here) -> None:
     cluster = here.cluster
     with tempfile.TemporaryFile(dir=here.m) as own, opened(here.m / "idle") as idle, \

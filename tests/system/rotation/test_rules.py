@@ -32,6 +32,7 @@ def rule_at(cluster: Cluster, path: str) -> dict[str, object]:
     return dict(rule)
 
 
+@pytest.mark.slow
 def test_size_rule_takes_matching_files_below_the_nearest_rule(here: Here) -> None:
     cluster, large = here.cluster, b"x" * 2047 + b"\n"
     for directory in ("deep", "exempt"):
@@ -93,6 +94,7 @@ def test_size_rule_spares_copies_and_rotates_a_log_that_is_opened_for_each_line(
         assert contents(here.m2 / name) == [source.read_bytes()]
 
 
+@pytest.mark.slow
 def test_expiry_takes_only_the_lines_of_a_quiet_log(make_cluster: Callable[..., Cluster]) -> None:
     cluster = make_cluster(mounts=1, closed=False)
     cluster.cli("admin", "config", "set", "park-after", "1s")
@@ -181,6 +183,7 @@ def test_spool_of_a_crashed_host_reaches_the_current_file(here: Here, tmp_path: 
     assert contents(here.m / "app.log") == [b"spooled\n"]
 
 
+@pytest.mark.slow
 def test_older_client_blocks_its_logs_and_reads_the_others(
     make_cluster: Callable[..., Cluster],
 ) -> None:

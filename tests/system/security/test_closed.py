@@ -89,6 +89,7 @@ def test_an_invitation_stands_alone_on_standard_output(closed: Cluster) -> None:
     assert re.fullmatch(rf"APPENDFS_JOIN={masters}/[\w-]{{43}}/[\w-]+\n", line), "another form"
 
 
+@pytest.mark.slow
 def test_who_joins_can_do_what_his_role_may(closed: Cluster, tmp_path: Path) -> None:
     """Joined by a line, as by a pipe over ssh; ended, and refused then."""
     viewer = tmp_path / "viewer.pem"

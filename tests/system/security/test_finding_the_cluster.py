@@ -253,6 +253,7 @@ fails --master admin.example:9500 admin identities
 """
 
 
+@pytest.mark.slow
 def test_commands_accept_any_name_of_the_master_or_none(host: Host, tmp_path: Path) -> None:
     run(
         "unshare", "--net", "--pid", "--kill-child", "--mount-proc", "bash", "-exc",

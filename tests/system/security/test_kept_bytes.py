@@ -58,6 +58,7 @@ def test_a_changed_replica_is_made_anew(books: Cluster) -> None:
     assert (books.m / "books" / name).read_bytes() == LINES
 
 
+@pytest.mark.slow
 def test_if_none_is_right_nothing_is_deleted(books: Cluster) -> None:
     _, replicas = keep(books)
     books.kill("master")

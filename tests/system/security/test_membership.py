@@ -44,6 +44,7 @@ def test_status_after_a_restore_advises_inviting_the_chunkservers(
     assert not any("admin forget" in reason for reason in reasons), reasons
 
 
+@pytest.mark.slow
 @pytest.mark.several_masters
 def test_removing_the_third_master_asks_and_revokes_its_identity(
     make_cluster: Callable[..., Cluster]

@@ -144,6 +144,7 @@ def test_what_was_there_comes_under_it(audited: Cluster) -> None:
         (tree / "a").unlink()
 
 
+@pytest.mark.slow
 def test_a_file_goes_when_its_time_is_over(audited: Cluster) -> None:
     """Through the trash, if there is one, and not sooner than it should."""
     (audited.m / "short").mkdir()

@@ -92,6 +92,7 @@ def test_an_invitation_from_before_retention_adds_no_server(
     assert said.returncode != 0 and "--local invite server" in said.stderr, said.stderr
 
 
+@pytest.mark.slow
 def test_root_changes_masters_and_chunkservers(cluster: Cluster) -> None:
     assert "APPENDFS_JOIN" in as_root(cluster, "admin", "invite", "master").stdout
     successor = follower(cluster)

@@ -225,6 +225,7 @@ def assert_escaped(shown: bytes, what: object) -> None:
     assert not CONTROL.search(text), (what, text)
 
 
+@pytest.mark.slow
 def test_names_reach_a_terminal_only_escaped(
     cluster: Cluster, directory: tuple[str, Path], tmp_path: Path
 ) -> None:

@@ -4,9 +4,12 @@ import errno
 import os
 import threading
 
+import pytest
+
 from cluster import Cluster
 
 
+@pytest.mark.slow
 def test_each_line_is_in_the_file_or_refused() -> None:
     """The primary is fenced, and cannot answer any more what it has taken: the master does."""
     cluster = Cluster()

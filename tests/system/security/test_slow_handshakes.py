@@ -72,6 +72,7 @@ def fixture_slow_master(tmp_path: Path) -> Iterator[str]:
         yield address
 
 
+@pytest.mark.slow
 def test_a_chunkserver_joins_and_registers(tmp_path: Path, slow_master: str) -> None:
     token = local_admin(tmp_path, "invite", "server").partition("=")[2]
     address = f"127.0.0.1:{free_port()}"
@@ -85,6 +86,7 @@ def test_a_chunkserver_joins_and_registers(tmp_path: Path, slow_master: str) -> 
     assert "does not accept this identity" not in log.read_text()
 
 
+@pytest.mark.slow
 def test_a_command_waits_up_to_its_timeout(tmp_path: Path, slow_master: str) -> None:
     operator = environment(APPENDFS_IDENTITY=str(tmp_path / "operator.pem"))
     run(APPENDFS, "join", input=local_admin(tmp_path, "invite", "operator"), env=operator)

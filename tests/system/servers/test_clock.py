@@ -55,6 +55,7 @@ def test_clock_is_put_and_nobody_notices(cluster, wall_clock, seconds):
     assert appends(cluster.m / "new", 0.1) < AT_ONCE_SECONDS
 
 
+@pytest.mark.slow
 def test_clock_is_put_back_and_a_dead_server_is_noticed(cluster, wall_clock):
     (cluster.m / "log").write_bytes(b"line\n")
     wall_clock.put(-30)
@@ -86,6 +87,7 @@ def test_host_that_has_slept_asks_what_names_mean(cluster, wall_clock):
     looker.join()
 
 
+@pytest.mark.slow
 def test_closed_cluster_of_1970_lets_in_who_is_decades_later(wall_clock):
     """Who proves who he is does so whatever the clocks say."""
     wall_clock.put(60 - int(time.time()))

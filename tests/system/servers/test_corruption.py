@@ -130,6 +130,7 @@ def test_lost_chunk(small_chunks, tmp_path):
     assert ask("getrange", "/f", behind, len(content) - behind).stdout == content[behind:]
 
 
+@pytest.mark.slow
 def test_open_chunk(make_cluster):
     cluster = make_cluster()
     content = write_marked(cluster.m / "f", 8)

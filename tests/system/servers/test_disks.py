@@ -162,6 +162,7 @@ def test_bad_spots_cost_replicas_and_the_third_the_disk(make_cluster):
         assert (cluster.m / f"f{i}").read_bytes() == bytes([i]) * 1_500_000
 
 
+@pytest.mark.slow
 def test_last_disk_fails(make_cluster, tmp_path):
     cluster = make_cluster(disks=2)
     writing = Writing(cluster, tmp_path, pace=0.01)
@@ -177,6 +178,7 @@ def test_last_disk_fails(make_cluster, tmp_path):
     writing.finish()
 
 
+@pytest.mark.slow
 def test_check_of_several_directories(make_cluster):
     cluster = make_cluster(disks=2, mounts=1)
     (cluster.m / "f").write_bytes(b"x" * 100_000)
@@ -203,6 +205,7 @@ def test_check_of_several_directories(make_cluster):
     assert "start each server on its own" in started.stderr
 
 
+@pytest.mark.slow
 def test_directory_whose_name_is_not_utf8(make_cluster):
     cluster = make_cluster(mounts=1)
     directory = os.fsencode(cluster.dir) + b"/\xff"

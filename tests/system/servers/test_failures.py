@@ -136,6 +136,7 @@ def test_two_servers_lost_appends_wait_and_then_go_on(make_cluster, tmp_path):
     writing.finish()
 
 
+@pytest.mark.slow
 def test_names_work_while_a_file_has_no_quorum(make_cluster):
     cluster = make_cluster()
     log, rotated, spare = (cluster.m / name for name in ("a.log", "a.log.1", "b.log"))
@@ -155,6 +156,7 @@ def test_names_work_while_a_file_has_no_quorum(make_cluster):
     wait_until(lambda: (cluster.m2 / "a.log.1").read_bytes() == b"line\n")
 
 
+@pytest.mark.slow
 def test_everything_killed_at_once(make_cluster, tmp_path):
     cluster = make_cluster()
     writing = Writing(cluster, tmp_path)
@@ -165,6 +167,7 @@ def test_everything_killed_at_once(make_cluster, tmp_path):
     writing.finish()
 
 
+@pytest.mark.slow
 def test_whole_cluster_stopped_and_started(make_cluster):
     cluster = make_cluster()
     (cluster.m / "f").write_text("before\n")
@@ -196,6 +199,7 @@ def test_killed_mount_loses_nothing_acknowledged(make_cluster, tmp_path):
     assert (cluster.m2 / "f").read_bytes() == data + b"x" * 10 + b"\n"
 
 
+@pytest.mark.slow
 def test_stop_flushes_what_was_written(make_cluster):
     cluster = make_cluster()
     with open(cluster.m / "f", "ab", buffering=0) as file:
@@ -206,6 +210,7 @@ def test_stop_flushes_what_was_written(make_cluster):
     assert (cluster.m / "f").read_text() == "".join(f"line {i}\n" for i in range(1000))
 
 
+@pytest.mark.slow
 def test_reader_survives_the_loss_of_a_server(make_cluster):
     cluster = make_cluster(chunk_bytes=1 << 20)
     content = random.randbytes(6 << 20)

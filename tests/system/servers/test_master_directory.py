@@ -46,6 +46,7 @@ def stopped(tmp_path_factory):
     return data_dir, uuid
 
 
+@pytest.mark.slow
 def test_master_without_its_disk_is_noticed(make_cluster, tmp_path):
     cluster = make_cluster(mounts=1, closed=False)  # or the new master would know nobody
     (cluster.m / "log").write_text("line\n")
@@ -174,6 +175,7 @@ def test_check_only_reads(stopped, tmp_path):
     assert str(data_dir) in last and "Permission denied" in last
 
 
+@pytest.mark.slow
 def test_check_of_a_running_master_names_it(cluster):
     result = check(cluster.process("master")["data_dir"])
     assert result.returncode == 1
@@ -210,6 +212,7 @@ def fill(directory):
 
 
 # One that copies on write needs room for what is written over, too.
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [
     "tmpfs",
     pytest.param("btrfs", marks=pytest.mark.skipif(

@@ -33,6 +33,7 @@ def test_killed_master_has_what_it_answered(killed):
     wait_until(lambda: sorted(p.name for p in cluster.m.iterdir()) == NAMES, timeout=60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["is missing", "is cut short"])
 def test_lost_log_is_refused(killed, tmp_path, damage):
     """As after `find /var/lib -name '*.log' -delete`: not a new, empty cluster."""
@@ -54,6 +55,7 @@ def test_lost_log_is_refused(killed, tmp_path, damage):
     cluster.restart("master")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["flipped bit", "wiped sector"])
 def test_damage_in_the_log_is_refused(killed, tmp_path, damage):
     cluster, log = killed

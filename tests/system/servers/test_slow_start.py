@@ -36,6 +36,7 @@ def end_at_once(process: subprocess.Popen[bytes]) -> None:
     assert process.wait(60) == -signal.SIGTERM
 
 
+@pytest.mark.slow
 def test_server_that_starts_says_how_far_it_is_and_can_be_stopped(
     make_cluster: Callable[..., Cluster], slow_disk: SlowDisk
 ) -> None:

@@ -118,6 +118,7 @@ def git(*arguments, cwd):
     return run("git", *who, *arguments, cwd=cwd, env={**os.environ, "GIT_CONFIG_NOSYSTEM": "1"})
 
 
+@pytest.mark.slow
 def test_git_clone_from_and_to_the_mount(here, tmp_path):
     made = tmp_path / "made"
     made.mkdir()

@@ -12,6 +12,7 @@ from software.recipes import write_recipe
 from tools import run, wait_until
 
 
+@pytest.mark.slow
 def test_python_logging_rotates_and_goes_on(here, tmp_path):
     script = python_logger(tmp_path, here.m)
     for start in range(0, 900, 300):
@@ -52,6 +53,7 @@ def test_python_loggers_of_two_hosts_share_a_file(here, tmp_path):
             assert mine == sorted(mine)
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(400)
 def test_java_util_logging_rotates(here, tmp_path):
     conf = write_recipe(tmp_path, "logging.properties", {"/mnt/logs": here.m})

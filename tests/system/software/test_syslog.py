@@ -152,6 +152,7 @@ def test_shell_redirections_of_two_hosts(here, tmp_path):
     assert sorted(written) == ["backup done"] * 20 + ["line of a job"] * 200
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(
     not JOURNALD.exists(), reason="systemd-cat needs journald, which is not installed"
 )

@@ -110,6 +110,7 @@ def test_rsyslog(here: Here, hosts: list[Host]) -> None:
         share_numbered_log(here, hosts, "syslog", send_burst)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not SYSLOG_NG.exists(), reason="syslog-ng is not unpacked: run ./dev setup")
 def test_syslog_ng(here: Here, hosts: list[Host]) -> None:
     with contextlib.ExitStack() as stack:
@@ -131,6 +132,7 @@ def test_shell(here: Here, hosts: list[Host]) -> None:
     share_numbered_log(here, hosts, "jobs.log", run_job)
 
 
+@pytest.mark.slow
 def test_python(here: Here, hosts: list[Host]) -> None:
     def run_logger(host: Host, start: int) -> None:
         script = python_logger(host.work, host.m)
@@ -140,6 +142,7 @@ def test_python(here: Here, hosts: list[Host]) -> None:
     share_numbered_log(here, hosts, "plain.log", run_logger)
 
 
+@pytest.mark.slow
 def test_nginx(here: Here, hosts: list[Host]) -> None:
     with contextlib.ExitStack() as stack:
         ports = [stack.enter_context(nginx(host.m, host.work))[1] for host in hosts]
@@ -148,6 +151,7 @@ def test_nginx(here: Here, hosts: list[Host]) -> None:
                   lambda host, _: load(ports[host.number], BURST, "a"))
 
 
+@pytest.mark.slow
 def test_apache(here: Here, hosts: list[Host]) -> None:
     with contextlib.ExitStack() as stack:
         ports = [stack.enter_context(apache(host, host.work))[1] for host in hosts]
@@ -155,6 +159,7 @@ def test_apache(here: Here, hosts: list[Host]) -> None:
                   lambda host, _: load(ports[host.number], BURST, "a"))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not JOURNALD.exists(), reason="journald is not installed")
 def test_journal(here: Here, hosts: list[Host]) -> None:
     with contextlib.ExitStack() as stack:

@@ -235,6 +235,7 @@ def test_drop_in_an_outage_is_audited_afterwards(cluster: Cluster, host: Offline
         wait_until(lambda: f"path={path}" in audit_log(cluster), PATIENCE)
 
 
+@pytest.mark.slow
 def test_storm_of_many_threads_in_an_outage_spares_a_quiet_log(
     cluster: Cluster, host: OfflineHost
 ) -> None:

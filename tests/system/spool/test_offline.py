@@ -157,6 +157,7 @@ def test_loggers_go_on_through_an_outage_and_a_reboot(
     assert (days[1].stat().st_uid, days[1].stat().st_gid) == (1, 4)
 
 
+@pytest.mark.slow
 @pytest.mark.seconds(240 + 20 * ROUNDS)
 @pytest.mark.seeded
 def test_daemons_are_killed_while_paths_are_pending_and_resolved(
@@ -199,6 +200,7 @@ def test_daemons_are_killed_while_paths_are_pending_and_resolved(
         assert host.spool_stats()["refused_files"] == 0
 
 
+@pytest.mark.slow
 def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host: MakeHost) -> None:
     there = cluster.m / "web"
     for directory in (there, there / "limited", there / "gone", there / "shared"):
@@ -281,6 +283,7 @@ def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host
     wait_until(lambda: "spool-refused" in cluster.cli("admin", "events").stdout, PATIENCE)
 
 
+@pytest.mark.slow
 def test_clones_that_boot_during_an_outage_keep_their_own_lines(
     cluster: Cluster, make_host: MakeHost
 ) -> None:

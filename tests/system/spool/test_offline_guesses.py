@@ -114,6 +114,7 @@ def test_no_operation_rests_on_a_guessed_owner(cluster: Cluster, host: OfflineHo
         assert log.stat()[:7] == before[name][:7] and log.stat().st_mtime == before[name].st_mtime
 
 
+@pytest.mark.slow
 def test_refused_creation_does_not_decide_the_owner(cluster: Cluster, host: OfflineHost) -> None:
     real = make_directory(cluster, host, "claimed") / "roots"
     real.mkdir(0o755)
@@ -126,6 +127,7 @@ def test_refused_creation_does_not_decide_the_owner(cluster: Cluster, host: Offl
     assert describe(real) == {"log": (0, 0o100600, b"secret\n")}
 
 
+@pytest.mark.slow
 def test_lock_holder_gets_no_remembered_size(cluster: Cluster, tmp_path: Path) -> None:
     host = OfflineHost(cluster, tmp_path / "host", options=",timeout=5s")
     host.mount()
@@ -142,6 +144,7 @@ def test_lock_holder_gets_no_remembered_size(cluster: Cluster, tmp_path: Path) -
         host.unmount()
 
 
+@pytest.mark.slow
 def test_new_symlink_can_be_followed(cluster: Cluster, host: OfflineHost) -> None:
     real = make_directory(cluster, host, "release")
     (host.point / "current").symlink_to("release")
@@ -167,6 +170,7 @@ def random_calls(seed: int) -> tuple[list[tuple[int, str]], list[tuple[int, str]
     return [call(appends) for _ in range(6)], [call(kinds), *later]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_results_are_those_without_an_outage(
     cluster: Cluster, host: OfflineHost, seed: int
@@ -205,6 +209,7 @@ def test_results_are_those_without_an_outage(
     assert describe(real) == describe(twin)
 
 
+@pytest.mark.slow
 def test_rotation_does_not_replace_a_name_that_seemed_missing(
     cluster: Cluster, host: OfflineHost
 ) -> None:
@@ -235,6 +240,7 @@ def test_loggers_and_the_root_do_not_wait_for_the_end_of_an_outage(
     assert sorted(path.read_text() for path in real.iterdir()) == ["held\n", "made\n"]
 
 
+@pytest.mark.slow
 def test_lines_below_a_directory_that_the_user_cannot_search_arrive(
     cluster: Cluster, host: OfflineHost
 ) -> None:
@@ -246,6 +252,7 @@ def test_lines_below_a_directory_that_the_user_cannot_search_arrive(
     assert (real / "log").read_text() == "during\n"
 
 
+@pytest.mark.slow
 def test_descriptor_follows_its_path_after_a_rotation(cluster: Cluster, host: OfflineHost) -> None:
     real = make_directory(cluster, host, "redirected")
     # A descriptor in this process would block each fork while the host is paused.
@@ -266,6 +273,7 @@ def test_descriptor_follows_its_path_after_a_rotation(cluster: Cluster, host: Of
     wait_until(lambda: (real / "known").read_text() == "during\nafter\n")
 
 
+@pytest.mark.slow
 def test_size_survives_a_restart_during_an_outage(cluster: Cluster, host: OfflineHost) -> None:
     make_directory(cluster, host, "sized")
     log = host.point / "sized/known"

@@ -42,6 +42,7 @@ read -r; exit 0
 """
 
 
+@pytest.mark.slow
 def test_commands_that_inherit_a_log_do_not_wait(cluster: Cluster, tmp_path: Path) -> None:
     # With this timeout, a command that waited for the cluster would outlast the test.
     with cluster.mounted(f"spool={tmp_path}/spool,spool_size=64M,timeout=1h") as point, daemon(

@@ -149,6 +149,7 @@ def test_next_daemon_sends_what_a_killed_one_left(cluster, spool, log, tmp_path)
     )
 
 
+@pytest.mark.slow
 def test_full_spool_holds_writers_up_and_lets_them_go_on(cluster, spool, log, tmp_path):
     with cluster.mounted(f"spool={spool},spool_size=8M,queue=1M,timeout=60s") as point:
         acks, count = tmp_path / "acks", 8000
@@ -171,6 +172,7 @@ def test_full_spool_holds_writers_up_and_lets_them_go_on(cluster, spool, log, tm
     check((cluster.m / log).read_bytes(), {"w": range(count)})
 
 
+@pytest.mark.slow
 def test_fsync_without_the_cluster_fails_and_nothing_is_lost(cluster, spool, log):
     with cluster.mounted(f"spool={spool},timeout=3s") as point:
         fd = os.open(point / log, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
@@ -212,6 +214,7 @@ def test_records_that_no_file_takes_are_kept_beside_the_spool(cluster, spool, lo
     assert lines in kept
 
 
+@pytest.mark.slow
 def test_one_directory_is_for_one_mount_of_one_cluster(cluster, spool, log, make_cluster):
     options = f"spool={spool},ack=spool"
     with cluster.mounted(options) as point:

@@ -23,6 +23,7 @@ def snapshot(directory: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in directory.iterdir() if path.is_file()}
 
 
+@pytest.mark.slow
 def test_spool_behind_a_quota_is_explained_and_readable(cluster: Cluster, tmp_path: Path) -> None:
     spool, point, daemon_log = tmp_path / "spool", tmp_path / "mnt", tmp_path / "daemon.log"
     point.mkdir()

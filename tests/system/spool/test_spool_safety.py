@@ -66,6 +66,7 @@ def test_copies_of_a_running_spool_get_identities_of_their_own(
     check((cluster.m / "running").read_bytes(), written)
 
 
+@pytest.mark.slow
 def test_records_that_copies_inherited_arrive_once(cluster: Cluster, tmp_path: Path) -> None:
     """One copy starts before the original, one beside it, and one after it has been unmounted."""
 

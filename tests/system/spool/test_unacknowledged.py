@@ -81,6 +81,7 @@ def test_lost_identity_file_of_the_spool_is_reported(host: OfflineHost) -> None:
     assert deliver(host) == REFUSED
 
 
+@pytest.mark.slow
 def test_session_that_is_lost_after_a_boot_in_an_outage_is_reported(host: OfflineHost) -> None:
     cluster = host.cluster
     enrol(cluster)

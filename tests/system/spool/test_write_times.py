@@ -24,6 +24,7 @@ def host(tmp_path: Path) -> Iterator[OfflineHost]:
         cluster.close()
 
 
+@pytest.mark.slow
 def test_write_times_survive_a_daemon_kill_and_a_reboot(host: OfflineHost) -> None:
     cluster = host.cluster
     written: list[tuple[str, str, int, int]] = []

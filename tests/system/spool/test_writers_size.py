@@ -98,6 +98,7 @@ def test_only_the_writer_counts_its_queued_line(
     pytest.fail("the writer and another process have always got the same size")
 
 
+@pytest.mark.slow
 def test_reader_waits_through_a_short_outage(host: LoggerMount) -> None:
     for _ in range(10):
         with new_log(host) as (log, path), ThreadPoolExecutor(1) as pool:
