@@ -169,3 +169,4 @@ def test_append_that_uses_up_a_quota_succeeds_although_its_reply_is_lost(hosts: 
             log.write(b"last\n")
             os.fsync(log.fileno())
     assert (hosts.mount_points[1] / "quota" / "a.log").read_bytes().endswith(b".last\n")
+    hosts.cli("quota", "rm", "/quota")  # the other tests need a healthy cluster
