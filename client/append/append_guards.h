@@ -54,6 +54,16 @@ class AppendGuards {
     if (records_ != nullptr)
       records_->Put({RecordKind::kAppendGuard, inode.value()}, {session.value()});
   }
+  // Gives the file's guard, if it has one, to the session that has taken its lock again.
+  void Renew(InodeId inode, ClientId session) {
+    absl::MutexLock lock(&mutex_);
+    const auto found = guards_.find(inode);
+    if (found == guards_.end()) return;
+    found->second = {session, ++last_number_, found->second.in_doubt};
+    if (records_ != nullptr)
+      records_->Put({RecordKind::kAppendGuard, inode.value()}, {session.value()});
+  }
+
   void Remove(InodeId inode) {
     absl::MutexLock lock(&mutex_);
     if (guards_.erase(inode) == 0) return;

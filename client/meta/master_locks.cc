@@ -40,8 +40,8 @@ void MasterLocks::Restore() {
     for (const auto& saved : journal_ ? journal_->LoadHeld() : std::vector<LockJournal::Held>()) {
       Held held{.pid = saved.owner.pid, .users = saved.users};
       for (const LockRanges::Range& range : saved.ranges) held.ranges.Set(range.span, range.mode);
-      const auto at = held_.insert_or_assign(KeyOf(saved.owner), std::move(held)).first;
-      if (saved.client != origin_.client) Lose(at);
+      held_.insert_or_assign(KeyOf(saved.owner), std::move(held));
+      if (saved.client != origin_.client) former_ = saved.client;
     }
     held_count_ = held_.size();
     for (const InodeId inode : appends_.guards.Files()) {
@@ -52,6 +52,7 @@ void MasterLocks::Restore() {
   }
   DrainLost();
   if (journal_ == nullptr) return;
+  if (IsRetaking()) OnNewSession(CurrentOrigin().client);
   for (const auto& [number, lock] : journal_->LoadUnlocks()) {
     const CallPtr call = NewCall(lock, v1::SetLockRequest::UNLOCK, nullptr);
     call->number = number;
@@ -63,7 +64,7 @@ void MasterLocks::Restore() {
 void MasterLocks::Save(const Key& key) const {
   if (journal_ == nullptr) return;
   LockJournal::Held saved{.owner = {key.inode, key.whole_file, key.owner},
-                          .client = origin_.client};
+                          .client = former_ ? former_ : origin_.client};
   if (const auto held = held_.find(key); held != held_.end()) {
     saved.owner.pid = held->second.pid;
     saved.ranges = held->second.ranges.All();
@@ -152,10 +153,14 @@ void MasterLocks::SendUnlock(const CallPtr& call) {
   Attempt(call);
 }
 
-bool MasterLocks::MustAwaitDelivery(Call& call) const {
-  absl::MutexLock locked(&mutex_);
+bool MasterLocks::IsOver(Call& call) {
   absl::MutexLock call_lock(&call.mutex);
-  if (call.done == nullptr || call.interrupted) return false;
+  return call.done == nullptr || call.interrupted;
+}
+
+bool MasterLocks::MustAwaitDelivery(Call& call) const {
+  if (IsOver(call)) return false;
+  absl::MutexLock locked(&mutex_);
   const auto unlocks = unlocks_.find(KeyOf(call.lock));
   return call.awaits_delivery || lost_.contains(call.lock.inode) ||
          (unlocks != unlocks_.end() && unlocks->second.unsent > 0);
@@ -234,6 +239,10 @@ bool MasterLocks::MaySend(const CallPtr& call) {
 }
 
 void MasterLocks::Attempt(const CallPtr& call) {
+  if (IsRetaking() && (call->action == v1::SetLockRequest::UNLOCK || !IsOver(*call)))
+    return OnAnswer(
+        call, CurrentOrigin(),
+        MakeError(v1::NOT_READY, "the locks of the last session are being taken again"));
   if (call->action != v1::SetLockRequest::UNLOCK) {
     if (MustAwaitDelivery(*call))
       return OnAnswer(call, CurrentOrigin(),
@@ -447,16 +456,34 @@ absl::StatusOr<std::optional<MasterLocks::Holder>> MasterLocks::Test(const FileL
   }
 }
 
-absl::Status MasterLocks::Reclaim(ClientId client) {
+v1::ReclaimLocksRequest MasterLocks::ListHeld(ClientId client) const {
   v1::ReclaimLocksRequest request;
   request.set_client_id(client.value());
+  for (const auto& [key, held] : held_)
+    for (const LockRanges::Range& range : held.ranges.All())
+      *request.add_locks() =
+          ToProto(FileLock{key.inode, key.whole_file, key.owner, range.span, range.mode, held.pid});
+  return request;
+}
+
+void MasterLocks::LoseRefused(const v1::ReclaimLocksRequest& request,
+                              const v1::ReclaimLocksResponse& response) {
+  for (uint32_t index : response.lost()) {
+    if (index >= static_cast<uint32_t>(request.locks_size())) continue;
+    const v1::FileLockSpec& spec = request.locks(static_cast<int>(index));
+    const auto held = held_.find({InodeId(spec.inode()), spec.whole_file(), spec.owner()});
+    if (held != held_.end()) Lose(held);
+  }
+}
+
+absl::Status MasterLocks::Reclaim(ClientId client) {
+  v1::ReclaimLocksRequest request;
   {
     absl::MutexLock locked(&mutex_);
     ++origin_.reclaims;
-    for (const auto& [key, held] : held_)
-      for (const LockRanges::Range& range : held.ranges.All())
-        *request.add_locks() = ToProto(
-            FileLock{key.inode, key.whole_file, key.owner, range.span, range.mode, held.pid});
+    request = ListHeld(client);
+    // A new leader believes a reclaim, but this session may never have had these locks.
+    if (former_) request.clear_locks();
   }
   // The master expects no reclaim from a client that never requested a lock
   // (SessionRecord.has_no_locks). Such a client has no lock connection either, and after a restart
@@ -470,23 +497,65 @@ absl::Status MasterLocks::Reclaim(ClientId client) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::ReclaimLocksResponse answer, pending->Take());
   {
     absl::MutexLock locked(&mutex_);
-    for (uint32_t index : answer.lost()) {
-      if (index >= static_cast<uint32_t>(request.locks_size())) continue;
-      const v1::FileLockSpec& spec = request.locks(static_cast<int>(index));
-      const auto held = held_.find({InodeId(spec.inode()), spec.whole_file(), spec.owner()});
-      if (held != held_.end()) Lose(held);
-    }
+    LoseRefused(request, answer);
   }
   DrainLost();
   return absl::OkStatus();
 }
 
 void MasterLocks::OnNewSession(ClientId client) {
+  v1::ReclaimLocksRequest request;
   {
     absl::MutexLock locked(&mutex_);
-    origin_.client = client;
-    while (!held_.empty()) Lose(held_.begin());
+    const ClientId ended = std::exchange(origin_.client, client);
+    former_ = held_.empty() ? ClientId() : former_ ? former_ : ended;
+    if (!former_) return;
+    request = ListHeld(client);
+    request.set_former_client_id(former_.value());
   }
+  Retake(request);
+}
+
+bool MasterLocks::IsRetaking() const {
+  absl::MutexLock locked(&mutex_);
+  return static_cast<bool>(former_);
+}
+
+void MasterLocks::Retake(const v1::ReclaimLocksRequest& request) {
+  master_->Send(request, clock_.Monotonic() + MasterClient::kAttempt,
+                [this, request, origin = CurrentOrigin()](const auto& response) {
+                  OnRetaken(request, origin, response);
+                });
+}
+
+void MasterLocks::OnRetaken(const v1::ReclaimLocksRequest& request, RequestOrigin origin,
+                            const absl::StatusOr<v1::ReclaimLocksResponse>& response) {
+  const ClientId client(request.client_id());
+  if (HasReason(response.status(), v1::SESSION_EXPIRED)) return session_.OnExpired(client);
+  std::vector<CallPtr> unlocks;
+  {
+    absl::MutexLock locked(&mutex_);
+    if (client != origin_.client) return;  // the next session has its own request
+    if (IsTransient(response.status()) || origin.reclaims != origin_.reclaims)
+      return timers_.PostAfter(kRetryDelay, [this, request] { Retake(request); });
+    former_ = ClientId();
+    if (response.ok()) LoseRefused(request, *response);
+    while (!response.ok() && !held_.empty()) Lose(held_.begin());
+    for (const v1::FileLockSpec& spec : request.locks()) {
+      const FileLock lock = *FromProto(spec);
+      if (held_.contains(KeyOf(lock))) {
+        Save(KeyOf(lock));
+        if (!lost_.contains(lock.inode)) appends_.guards.Renew(lock.inode, client);
+        continue;
+      }
+      // The master may have granted a lock that was lost meanwhile. New requests wait for this.
+      unlocks.push_back(NewCall(lock, v1::SetLockRequest::UNLOCK, nullptr));
+      AssignNumber(*unlocks.back());
+      unlocks.back()->has_in_doubt = true;
+      ++unlocks_[KeyOf(lock)].unanswered;
+    }
+  }
+  for (const CallPtr& call : unlocks) Attempt(call);
   DrainLost();
 }
 

@@ -21,8 +21,8 @@
 namespace appendfs {
 
 // Implements FileLocks with requests to the master. Held locks are also recorded here, so that they
-// can be reclaimed after a master restart or failover. When the session expires, its locks are lost
-// and their users are notified.
+// can be reclaimed after a master restart or failover. When the session expires, the next one takes
+// them again. The users of a lock that has passed on are notified.
 //
 // A lock covers the appends that were queued under it: it is released only after they have
 // completed, and until then they carry its guard (AppendGuards). Owned by the client. Thread-safe.
@@ -51,7 +51,7 @@ class MasterLocks final : public FileLocks {
   // Reclaims all held locks from a restarted master, which knows the session but none of its locks.
   // An error means that the reclaim must be retried. Blocks.
   absl::Status Reclaim(ClientId client);
-  // A new session has replaced the old one: all locks are lost.
+  // A new session has replaced the old one. Asks for its locks in the background.
   void OnNewSession(ClientId client);
   // The master has refused the file's guard: its locks are lost.
   void OnGuardRefused(InodeId inode);
@@ -109,6 +109,8 @@ class MasterLocks final : public FileLocks {
   void AssignNumber(Call& call);
   void BeginUnlock(const CallPtr& call);
   void SendUnlock(const CallPtr& call);
+  // Returns true if the call has completed or was interrupted.
+  static bool IsOver(Call& call);
   // Returns true if the lock request must wait for appends under an earlier lock.
   bool MustAwaitDelivery(Call& call) const;
   // Notifies the users of a lost lock and forgets it. Call DrainLost after unlocking.
@@ -117,6 +119,14 @@ class MasterLocks final : public FileLocks {
   void DrainLost();
   void Drain(InodeId inode);
   void RemoveGuardIfUnlocked(InodeId inode) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  v1::ReclaimLocksRequest ListHeld(ClientId client) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void LoseRefused(const v1::ReclaimLocksRequest& request, const v1::ReclaimLocksResponse& response)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Asks for the locks of `former_`. Every retry sends the same request.
+  void Retake(const v1::ReclaimLocksRequest& request);
+  void OnRetaken(const v1::ReclaimLocksRequest& request, RequestOrigin origin,
+                 const absl::StatusOr<v1::ReclaimLocksResponse>& response);
+  bool IsRetaking() const;
   void Attempt(const CallPtr& call);
   // Returns false if the lock request was completed or interrupted, or must wait for an unlock.
   bool MaySend(const CallPtr& call);
@@ -156,6 +166,8 @@ class MasterLocks final : public FileLocks {
 
   mutable absl::Mutex mutex_;
   RequestOrigin origin_ ABSL_GUARDED_BY(mutex_);
+  // The ended session to which `held_` belongs, until the master has answered Retake.
+  ClientId former_ ABSL_GUARDED_BY(mutex_);
   std::map<Key, Held> held_ ABSL_GUARDED_BY(mutex_);
   std::map<Key, Unlocks> unlocks_ ABSL_GUARDED_BY(mutex_);
   // The files whose guard belongs to a lost lock, with the users of that lock.

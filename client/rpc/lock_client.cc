@@ -36,7 +36,8 @@ class GrpcLockClient final : public LockClient {
 
   void Follow(const std::string& address) override {
     absl::MutexLock lock(&mutex_);
-    if (leader_->address != address) leader_ = MakePeer(address);
+    // The name may have a new IP address, and a channel looks it up at most every 30 seconds.
+    leader_ = MakePeer(address);
     for (const auto& [context, target] : running_)
       if (target != address) context->TryCancel();
   }

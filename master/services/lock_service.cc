@@ -54,7 +54,12 @@ class LockService final : public v1::FileLocks::CallbackService {
     absl::flat_hash_set<int> refused;
     for (int i = 0; i < request->locks_size(); ++i)
       if (!gate_.CheckLock(caller, request->locks(i), /*is_taken=*/true).ok()) refused.insert(i);
-    return Answer(context, response, CheckLeaderLease(context_, locks_.Reclaim(*request, refused)));
+    auto* reactor = new CancellableReactor<v1::ReclaimLocksResponse>(response);
+    locks_.Reclaim(*request, std::move(refused),
+                   [this, reply = reactor->reply()](auto lost) mutable {
+                     std::move(reply)(CheckLeaderLease(context_, std::move(lost)));
+                   });
+    return reactor;
   }
 
  private:

@@ -1,8 +1,15 @@
 #include "master/sessions/lock_table.h"
+#include "common/planted.h"
 
 #include <set>
 
 namespace appendfs {
+namespace {
+
+// Hosts that never return leave their locks behind. Forgetting a lapsed lock only makes it lost.
+constexpr size_t kMaxLapsedLocks = 100'000;
+
+}  // namespace
 
 bool LockTable::Conflicts(const FileLockState& file, const Owner& owner, const FileLock& lock) {
   for (const auto& [other, held] : file.holders)
@@ -14,6 +21,11 @@ void LockTable::Hold(FileLockState& file, const Owner& owner, const FileLock& lo
   Held& held = file.holders[owner];
   held.ranges.Set(lock.span, lock.mode);
   held.pid = lock.pid;
+  for (auto at = lapsed_.lower_bound({KeyOf(lock), {}});
+       at != lapsed_.end() && at->first.first == KeyOf(lock);) {
+    const bool has_passed_on = at->second.Collision(lock.span, lock.mode).has_value();
+    at = has_passed_on && !PLANTED(kRetakePassedLock) ? lapsed_.erase(at) : std::next(at);
+  }
 }
 
 void LockTable::Release(FileLockState& file, const Owner& owner, LockSpan span) {
@@ -63,14 +75,26 @@ bool LockTable::Withdraw(const LockCall& call) {
 
 void LockTable::EndClient(ClientId client) {
   std::erase_if(waiting_, [client](const auto& entry) { return entry.first.client == client; });
+  if (lapsed_.size() > kMaxLapsedLocks) lapsed_.clear();
   for (auto at = files_.begin(); at != files_.end();) {
     auto file = at++;  // advance first, because GrantWaiters may erase the file's entry
+    for (const auto& [owner, held] : file->second.holders)
+      if (owner.client == client) lapsed_[{file->first, owner}] = held.ranges;
     std::erase_if(file->second.holders,
                   [client](const auto& holder) { return holder.first.client == client; });
     file->second.waiters.remove_if(
         [client](const Waiter& waiter) { return waiter.call.client == client; });
     GrantWaiters(file);
   }
+}
+
+bool LockTable::HasLapsed(ClientId client, const FileLock& lock) const {
+  const auto found = lapsed_.find({KeyOf(lock), {client, lock.owner}});
+  return found != lapsed_.end() && found->second.Has(lock.span, lock.mode);
+}
+
+void LockTable::ForgetLapsed(ClientId client) {
+  std::erase_if(lapsed_, [client](const auto& one) { return one.first.second.client == client; });
 }
 
 std::optional<LockTable::Holder> LockTable::FindConflict(ClientId client,

@@ -39,8 +39,11 @@ class LockTable {
   void Unlock(ClientId client, const FileLock& lock);
   // Cancels a waiting request. Returns false if it was not waiting.
   bool Withdraw(const LockCall& call);
-  // Releases all locks of the client, and cancels its waiting requests.
+  // Releases all locks of the client, and cancels its waiting requests. The locks count as lapsed
+  // until a conflicting one is granted.
   void EndClient(ClientId client);
+  bool HasLapsed(ClientId client, const FileLock& lock) const;
+  void ForgetLapsed(ClientId client);
 
   // Returns the waiting requests that were granted since the last call, in the order of granting.
   std::vector<LockCall> TakeGranted() { return std::exchange(granted_, {}); }
@@ -87,7 +90,7 @@ class LockTable {
 
   static FileKey KeyOf(const FileLock& lock) { return {lock.inode, lock.whole_file}; }
   static bool Conflicts(const FileLockState& file, const Owner& owner, const FileLock& lock);
-  static void Hold(FileLockState& file, const Owner& owner, const FileLock& lock);
+  void Hold(FileLockState& file, const Owner& owner, const FileLock& lock);
   static void Release(FileLockState& file, const Owner& owner, LockSpan span);
   // Returns the other owners that hold a lock that conflicts with `lock`.
   std::vector<Owner> Blockers(const Owner& owner, const FileLock& lock) const;
@@ -97,6 +100,7 @@ class LockTable {
   void GrantWaiters(Files::iterator file);
 
   Files files_;
+  std::map<std::pair<FileKey, Owner>, LockRanges> lapsed_;
   std::map<LockCall, FileLock> waiting_;
   std::vector<LockCall> granted_;
 };

@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include "common/file_lock_proto.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
@@ -39,6 +40,18 @@ bool FormerHolders::MayAppend(ClientId client, InodeId inode) const {
     return lost->second.may_append.contains(client);
   return unreclaimed_.contains(client) && inode < options_.first_new_inode &&
          !is_fenced_.contains(inode);
+}
+
+void FormerHolders::OnRequested(const FileLock& lock) {
+  if (unreclaimed_.empty() || lock.inode >= options_.first_new_inode) return;
+  LockMode& strongest = requested_[{lock.inode, lock.whole_file}];
+  strongest = std::max(strongest, lock.mode);
+}
+
+bool FormerHolders::IsUncontested(ClientId client, const FileLock& lock) const {
+  if (!unreclaimed_.contains(client) || lock.inode >= options_.first_new_inode) return false;
+  const auto other = requested_.find({lock.inode, lock.whole_file});
+  return other == requested_.end() || std::max(other->second, lock.mode) == LockMode::kShared;
 }
 
 Locks::Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const Clock& clock,
@@ -125,6 +138,11 @@ void Locks::SetLocked(const v1::SetLockRequest& request, const FileLock& lock, S
     waiting_[call] = std::move(done);  // the retry replaces the abandoned original
     return;
   }
+  if (!unlock) former_holders_.OnRequested(lock);
+  // An unlock can overtake a late reclaim that still names the lock, which no one would release.
+  if (unlock && to_reclaim_.contains(call.client))
+    former_holders_.OnRequested(
+        {.inode = lock.inode, .whole_file = lock.whole_file, .mode = LockMode::kExclusive});
   Outcome outcome = v1::SetLockResponse::GRANTED;
   if (unlock) {
     if (request.has_in_doubt() && table_.HasAny(call.client, lock.inode))
@@ -160,7 +178,10 @@ void Locks::RequireFence(InodeId inode, ClientId former, Answers& answers) {
 
 absl::Status Locks::CheckMayAppend(ClientId client, InodeId inode) {
   absl::MutexLock locked(&mutex_);
-  if (table_.HasAny(client, inode) || PLANTED(kTailAfterLockLost)) return absl::OkStatus();
+  const auto successor = successors_.find({client, inode});
+  if (table_.HasAny(client, inode) || PLANTED(kTailAfterLockLost) ||
+      (successor != successors_.end() && table_.HasAny(successor->second, inode)))
+    return absl::OkStatus();
   // Any client may still reclaim the lock.
   APPENDFS_RETURN_IF_ERROR(CheckGrace(client, /*unlock=*/false));
   if (former_holders_.MayAppend(client, inode)) return absl::OkStatus();
@@ -216,30 +237,53 @@ absl::StatusOr<v1::TestLockResponse> Locks::Test(const v1::TestLockRequest& requ
   return response;
 }
 
-absl::StatusOr<v1::ReclaimLocksResponse> Locks::Reclaim(const v1::ReclaimLocksRequest& request,
-                                                        const absl::flat_hash_set<int>& refused) {
+void Locks::Reclaim(const v1::ReclaimLocksRequest& request, absl::flat_hash_set<int> refused,
+                    ReclaimDone done) {
   const ClientId client(request.client_id());
-  APPENDFS_RETURN_IF_ERROR(CheckSession(client));
+  if (absl::Status live = CheckSession(client); !live.ok()) return std::move(done)(live);
+  if (request.former_client_id() == 0) return std::move(done)(ApplyReclaim(request, refused));
+  if (sessions_.IsLive(ClientId(request.former_client_id())))
+    return std::move(done)(MakeError(
+        v1::INVALID, StrCat("client=", request.former_client_id(), " still has its session")));
+  sessions_.RecordLockUse(client, [this, request, refused = std::move(refused),
+                                   done = std::move(done)](const absl::Status& recorded) mutable {
+    if (!recorded.ok()) return std::move(done)(recorded);
+    std::move(done)(ApplyReclaim(request, refused));
+  });
+}
+
+v1::ReclaimLocksResponse Locks::ApplyReclaim(const v1::ReclaimLocksRequest& request,
+                                             const absl::flat_hash_set<int>& refused) {
+  const ClientId client(request.client_id());
+  const ClientId holder =
+      request.former_client_id() ? ClientId(request.former_client_id()) : client;
   v1::ReclaimLocksResponse response;
   {
     absl::MutexLock locked(&mutex_);
-    const bool in_time = InGrace();
-    const bool is_retry = to_reclaim_.erase(client) == 0;  // a retry after a lost response
-    // A late reclaim fails even if the lock is free, because another client may have held it in the
-    // meantime.
-    const auto has = [&](const FileLock& lock) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-      return is_retry ? table_.Has(client, lock)
-                      : in_time && table_.Lock({client, 0}, lock, /*wait=*/false) ==
-                                       LockTable::Answer::kGranted;
-    };
-    if (in_time) former_holders_.OnReclaimed(client);
+    const bool in_time = InGrace() && holder == client && to_reclaim_.contains(client);
+    // That a lock is free is not enough, because another client may have held it in the meantime.
+    // All locks are judged first, because granting one ends the lapse of its owner's other ranges.
+    std::vector<std::optional<FileLock>> wanted(request.locks_size());
     for (int i = 0; i < request.locks_size(); ++i) {
       const absl::StatusOr<FileLock> lock = FromProto(request.locks(i));
-      if (refused.contains(i) || !lock.ok() || !has(*lock))
-        response.add_lost(static_cast<uint32_t>(i));
-      else
-        former_holders_.OnReclaimed(lock->inode);
+      if (!lock.ok() || refused.contains(i)) continue;
+      if (in_time || table_.Has(client, *lock) || table_.HasLapsed(holder, *lock) ||
+          former_holders_.IsUncontested(holder, *lock))
+        wanted[i] = *lock;
     }
+    for (uint32_t i = 0; i < wanted.size(); ++i) {
+      if (!wanted[i] ||
+          table_.Lock({client, 0}, *wanted[i], /*wait=*/false) != LockTable::Answer::kGranted) {
+        response.add_lost(i);
+        continue;
+      }
+      former_holders_.OnReclaimed(wanted[i]->inode);
+      if (holder != client) successors_[{holder, wanted[i]->inode}] = client;
+    }
+    // A delayed copy of this request must not bring back a lock that the client has released.
+    to_reclaim_.erase(holder);
+    former_holders_.OnReclaimed(holder);
+    if (holder != client) table_.ForgetLapsed(holder);
     if (response.lost_size() > 0)
       LOG(WARNING) << "client=" << client << " has lost " << response.lost_size() << " of "
                    << request.locks_size() << " locks";
@@ -258,6 +302,7 @@ void Locks::EndClient(ClientId client) {
       RequireFence(inode, client, answers);
     table_.EndClient(client);
     done_.erase(client);
+    std::erase_if(successors_, [client](const auto& one) { return one.second == client; });
     for (auto at = waiting_.lower_bound({client, 0});
          at != waiting_.end() && at->first.client == client; at = waiting_.erase(at))
       dropped.push_back(std::move(at->second));

@@ -64,7 +64,7 @@ class FormerHolders {
   FormerHolders(Options options, const std::vector<ClientId>& holders)
       : options_(std::move(options)), unreclaimed_(holders.begin(), holders.end()) {}
 
-  // Records that the client has reported its locks in time, and that one of them is on `inode`.
+  // Records that the client has reported its locks, and that one of them is on `inode`.
   void OnReclaimed(ClientId client) { unreclaimed_.erase(client); }
   void OnReclaimed(InodeId inode) { is_fenced_.try_emplace(inode, false); }
   // Records that appends under a lock may still arrive. Only `client`, if set, may send more.
@@ -73,6 +73,11 @@ class FormerHolders {
   bool Fence(InodeId inode);
   // Returns true if no other client has asked for the file's lock since `client` has lost it.
   bool MayAppend(ClientId client, InodeId inode) const;
+  // Records a request that conflicts with the locks which clients have not reclaimed.
+  void OnRequested(const FileLock& lock);
+  // Returns true if `client` may have held `lock` under the previous leader, and this leader has
+  // had no request that conflicts with it.
+  bool IsUncontested(ClientId client, const FileLock& lock) const;
 
  private:
   struct Lost {
@@ -85,12 +90,14 @@ class FormerHolders {
   // The old inodes that were locked under this leader, and whether the earlier holders are fenced.
   absl::flat_hash_map<InodeId, bool> is_fenced_;
   absl::flat_hash_map<InodeId, Lost> lost_;
+  // The strongest request for each old inode and kind of lock, while a client has not reclaimed.
+  absl::flat_hash_map<std::pair<InodeId, bool>, LockMode> requested_;
 };
 
 // Implements the RPCs of the `FileLocks` service, independently of the transport. Locks are kept in
 // memory only. After a restart or failover, no lock is granted until every earlier client that may
-// hold locks has reclaimed them, or the grace period has ended. A client that reclaims later has
-// lost its locks.
+// hold locks has reclaimed them, or the grace period has ended. A client that reclaims later, or
+// under a new session, gets back the locks that no other client has taken.
 //
 // The owner of this object must call EndClient when a session ends. Thread-safe and never blocks: a
 // waiting request is answered on the thread that releases the conflicting lock.
@@ -108,11 +115,11 @@ class Locks {
   void Set(const v1::SetLockRequest& request, SetDone done);
   absl::StatusOr<v1::WithdrawLockResponse> Withdraw(const v1::WithdrawLockRequest& request);
   absl::StatusOr<v1::TestLockResponse> Test(const v1::TestLockRequest& request);
-  // Restores a client's locks after a restart or failover. `refused` has the indices of those that
-  // the client is no longer allowed to hold.
-  absl::StatusOr<v1::ReclaimLocksResponse> Reclaim(const v1::ReclaimLocksRequest& request,
-                                                   const absl::flat_hash_set<int>& refused = {});
-
+  // Restores a client's locks after a restart, a failover or the end of its session. `refused` has
+  // the indices of those that the client is no longer allowed to hold.
+  using ReclaimDone = absl::AnyInvocable<void(absl::StatusOr<v1::ReclaimLocksResponse>) &&>;
+  void Reclaim(const v1::ReclaimLocksRequest& request, absl::flat_hash_set<int> refused,
+               ReclaimDone done);
   // Returns OK if appends that `client` has made under a lock on the file may get a tail, and
   // otherwise LOCK_LOST, or NOT_READY. Call it after the tail has been chosen.
   absl::Status CheckMayAppend(ClientId client, InodeId inode);
@@ -129,6 +136,8 @@ class Locks {
   absl::Status CheckSession(ClientId client) const;
   absl::Status CheckGrace(ClientId client, bool unlock) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool InGrace() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  v1::ReclaimLocksResponse ApplyReclaim(const v1::ReclaimLocksRequest& request,
+                                        const absl::flat_hash_set<int>& refused);
   void ApplySet(const v1::SetLockRequest& request, const FileLock& lock, SetDone done);
   void SetLocked(const v1::SetLockRequest& request, const FileLock& lock, SetDone done,
                  Answers& answers) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -148,6 +157,9 @@ class Locks {
   // The sequence numbers of each client's lock requests that have been answered.
   std::map<ClientId, IntervalSet> done_ ABSL_GUARDED_BY(mutex_);
   std::set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);
+  // The session that has taken an ended session's lock on a file again. Appends that are on their
+  // way still name the ended one.
+  std::map<std::pair<ClientId, InodeId>, ClientId> successors_ ABSL_GUARDED_BY(mutex_);
   FormerHolders former_holders_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -83,6 +83,7 @@ constexpr BestScenario kBestScenarios[] = {
     {"kIgnoreRollback", "rolled-back master"},
     {"kGrantUnfenced", "locks"},
     {"kTailAfterLockLost", "locks"},
+    {"kRetakePassedLock", "locks"},
     {"kUnlockUndelivered", kLocksAndSpools},
     {"kRotateForgetsBatches", "lost replies", true},
     {"kRotateCopiesOffsets", "lost replies", true},

@@ -42,7 +42,9 @@ class SimLockClient final : public LockClient {
   void Send(const v1::ReclaimLocksRequest& request, Duration deadline,
             Done<v1::ReclaimLocksResponse> done) override {
     Call(deadline, std::move(done), [request](SimLeader& leader, auto reply) {
-      reply(leader.CheckLeaderLease(leader.locks().Reclaim(request)));
+      leader.locks().Reclaim(request, {}, [reply, &leader](auto response) {
+        reply(leader.CheckLeaderLease(std::move(response)));
+      });
     });
   }
 

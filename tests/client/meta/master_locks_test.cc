@@ -316,7 +316,30 @@ TEST_F(MasterLocksTest, GrantThatCameAfterTheReclaim_IsAskedForAgain) {
   EXPECT_EQ(***result, LockOutcome::kGranted);
 }
 
-TEST_F(MasterLocksTest, NewSession_AllUsersOfAnOwnersLocksAreNotified) {
+TEST_F(MasterLocksTest, NewSession_KeepsItsLocksAndGuardsThemUnderItsOwnId) {
+  TakeAndHave(Lock());
+  master_->on_reclaim = MakeError(v1::UNREACHABLE, "gone");
+  locks_.OnNewSession(ClientId(8));
+  EXPECT_EQ(guards_.Find(InodeId(5)).session, session_->id());
+  master_->on_reclaim = v1::ReclaimLocksResponse();
+  timers_.RunAll();
+  EXPECT_EQ(master_->reclaimed->former_client_id(), session_->id().value());
+  EXPECT_FALSE(user_->lost);
+  EXPECT_EQ(guards_.Find(InodeId(5)).session, ClientId(8));
+}
+
+TEST_F(MasterLocksTest, FailoverBeforeLocksAreTakenAgain_ReclaimsNone) {
+  TakeAndHave(Lock());
+  master_->on_reclaim = MakeError(v1::UNREACHABLE, "gone");
+  locks_.OnNewSession(ClientId(8));
+  locks_.Reclaim(ClientId(8)).IgnoreError();
+  EXPECT_EQ(master_->reclaimed->locks_size(), 0);
+  locks_.Unlock(Lock(), [](const auto&) {});
+  EXPECT_TRUE(master_->sets.empty()) << "the unlock must not overtake the request";
+}
+
+TEST_F(MasterLocksTest, LockHasPassedOn_AllUsersOfItsOwnerAreNotified) {
+  master_->on_reclaim->add_lost(0);
   TakeAndHave(Lock(0, 9));
   const std::shared_ptr<LockUser> first = std::exchange(user_, std::make_shared<LockUser>());
   TakeAndHave(Lock(20, 29));  // the same process, through another handle

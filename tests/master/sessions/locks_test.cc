@@ -17,7 +17,7 @@ using testing::IsEmpty;
 using v1::SetLockRequest;
 using v1::SetLockResponse;
 
-constexpr ClientId kOneClient{1}, kOtherClient{2};
+constexpr ClientId kOneClient{1}, kOtherClient{2}, kNextSession{3};
 
 class FakeSessions final : public SessionTable {
  public:
@@ -50,7 +50,7 @@ class LocksTest : public testing::Test {
     request.set_client_id(client.value());
     request.set_number(number);
     request.set_action(action);
-    *request.mutable_lock() = Spec();
+    *request.mutable_lock() = Spec(is_exclusive_);
     auto answer = std::make_shared<Answer>();
     locks_->Set(request,
                 [answer](absl::StatusOr<SetLockResponse> now) { *answer = std::move(now); });
@@ -74,13 +74,31 @@ class LocksTest : public testing::Test {
     v1::ReclaimLocksRequest request;
     request.set_client_id(client.value());
     if (with_lock) *request.add_locks() = Spec();
-    return *locks_->Reclaim(request);
+    return Reclaim(request, {});
+  }
+  v1::ReclaimLocksResponse Reclaim(const v1::ReclaimLocksRequest& request,
+                                   absl::flat_hash_set<int> refused) {
+    absl::StatusOr<v1::ReclaimLocksResponse> response;
+    locks_->Reclaim(request, std::move(refused), [&](auto now) { response = std::move(now); });
+    return response.value();
+  }
+  void EndSession() {
+    sessions_.live = {kOtherClient, kNextSession};
+    locks_->EndClient(kOneClient);
+  }
+  bool Retakes() {
+    v1::ReclaimLocksRequest request;
+    request.set_client_id(kNextSession.value());
+    request.set_former_client_id(kOneClient.value());
+    *request.add_locks() = Spec(is_exclusive_);
+    return Reclaim(request, {}).lost().empty();
   }
   void Restart() {
     locks_ =
         std::make_unique<Locks>(sessions_, std::vector<ClientId>{kOneClient, kOtherClient}, clock_);
   }
 
+  bool is_exclusive_ = true;
   FakeSessions sessions_;
   FakeClock clock_;
   std::unique_ptr<Locks> locks_ =
@@ -141,6 +159,68 @@ TEST_F(LockFencingTest, AnotherClientReclaimsTheFile_FormerHolderIsRefused) {
   Reclaim(kOtherClient, /*with_lock=*/true);
   clock_.Advance(Locks::kGrace);
   EXPECT_EQ(Refusal(kOneClient), v1::LOCK_LOST);
+}
+
+TEST_F(LockFencingTest, SessionEnds_NextSessionTakesTheLockAgain) {
+  StartLeader({}, InodeId(1));
+  is_fenced_ = true;
+  Set(kOneClient, 1, SetLockRequest::LOCK);
+  EndSession();
+  EXPECT_TRUE(Retakes());
+  EXPECT_TRUE(Retakes()) << "a retry after a lost response";
+  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::COLLIDES);
+  EXPECT_TRUE(locks_->CheckMayAppend(kNextSession, InodeId(7)).ok());
+  EXPECT_TRUE(locks_->CheckMayAppend(kOneClient, InodeId(7)).ok()) << "a request on its way";
+  Set(kNextSession, 2, SetLockRequest::UNLOCK);
+  EXPECT_FALSE(Retakes()) << "a delayed copy";
+}
+
+TEST_F(LocksTest, LockHasPassedOnAndIsFreeAgain_StaysLost) {
+  Set(kOneClient, 1, SetLockRequest::LOCK);
+  EndSession();
+  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::GRANTED);
+  Set(kOtherClient, 2, SetLockRequest::UNLOCK);
+  EXPECT_FALSE(Retakes());
+}
+
+TEST_F(LocksTest, AnotherSharedLock_DoesNotEndALapsedOne) {
+  is_exclusive_ = false;
+  Set(kOneClient, 1, SetLockRequest::LOCK);
+  EndSession();
+  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::GRANTED);
+  EXPECT_TRUE(Retakes());
+}
+
+TEST_F(LockFencingTest, LeaderChangesAfterTheSessionHasEnded_LockStaysLost) {
+  StartLeader({}, InodeId(8));
+  EndSession();
+  EXPECT_FALSE(Retakes());
+}
+
+TEST_F(LockFencingTest, SessionEndsUnderANewLeader_LockIsTakenAgain) {
+  StartLeader({kOneClient}, InodeId(8));
+  EndSession();
+  EXPECT_TRUE(Retakes());
+}
+
+TEST_F(LockFencingTest, LateReclaim_SucceedsOnlyWithoutARequestInBetween) {
+  is_fenced_ = true;
+  for (const std::optional<ClientId> requester : {std::optional<ClientId>(), {kOtherClient}}) {
+    StartLeader({kOneClient}, InodeId(8));
+    clock_.Advance(Locks::kGrace);
+    if (requester) Set(*requester, 1, SetLockRequest::LOCK);
+    if (requester) Set(*requester, 2, SetLockRequest::UNLOCK);
+    EXPECT_EQ(Reclaim(kOneClient, true).lost().empty(), !requester);
+  }
+}
+
+TEST_F(LockFencingTest, UnlockOvertakesALateReclaim_LockStaysFree) {
+  is_fenced_ = true;
+  StartLeader({kOneClient}, InodeId(8));
+  clock_.Advance(Locks::kGrace);
+  Set(kOneClient, 2, SetLockRequest::UNLOCK);
+  Reclaim(kOneClient, true);
+  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::GRANTED);
 }
 
 TEST_F(LocksTest, RetriedWaiter_KeepsItsPositionAndGetsOneLock) {
@@ -235,8 +315,8 @@ TEST_F(LocksTest, RefusedLock_IsLostAndTheOthersAreNot) {
   *request.add_locks() = Spec();
   *request.add_locks() = Spec(/*exclusive=*/false);
   request.mutable_locks(1)->set_inode(8);
-  EXPECT_THAT(locks_->Reclaim(request, {0})->lost(), ElementsAre(0));
-  EXPECT_THAT(locks_->Reclaim(request, {0})->lost(), ElementsAre(0)) << "a copy";
+  EXPECT_THAT(Reclaim(request, {0}).lost(), ElementsAre(0));
+  EXPECT_THAT(Reclaim(request, {0}).lost(), ElementsAre(0)) << "a copy";
   Reclaim(kOtherClient, false);
   EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::GRANTED);
 }
