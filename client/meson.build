@@ -39,7 +39,8 @@ client_spool_sources = files(
   'spool/spool_reader.cc',
   'spool/spool_session.cc',
   'spool/spool_side_files.cc',
-  'spool/spooled_paths.cc')
+  'spool/spooled_paths.cc',
+  'spool/unfinished_lines.cc')
 
 # The write path: batches, retries and coalescing.
 client_append_sources = files(

@@ -96,8 +96,12 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
   self->thread_ = MakeThreadExecutor("afs-spool");
   SpoolOptions spool;
   spool.limit_bytes = config.limit_bytes;
+  spool.recovers_lines = !config.adopts;
   APPENDFS_ASSIGN_OR_RETURN(
       self->spool_, Spool::Open(*self->disk_, clock, *self->thread_, config.directory, spool));
+  self->lines_ = std::make_unique<UnfinishedLines>(
+      *self->disk_, config.directory,
+      UnfinishedLines::Read(*self->disk_, config.directory).value_or(UnfinishedLines::ByLog()));
   if (self->identity_->has_lost_session())
     self->CountPossibleDuplicates(self->spool_->records_in_doubt());
   self->session_ = std::make_unique<SpoolSession>(
@@ -291,6 +295,8 @@ void ClientSpool::Close() {
   verifier_->VerifyPending(clock_.Monotonic() + kLastVerification);
   spool_->Recount();  // an operator may have just emptied refused/
   if (spool_->AwaitDurable(kLastWrite)) {
+    // Once the session is closed, no primary would recognise an outdated line.
+    lines_->Clear().IgnoreError();
     // The spool counts as empty only after its thread has written the last marks.
     const auto idle = std::make_shared<std::promise<void>>();
     const std::future<void> reached = idle->get_future();

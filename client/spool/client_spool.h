@@ -12,6 +12,7 @@
 #include "client/spool/drop_reports.h"
 #include "client/spool/spool.h"
 #include "client/spool/spool_session.h"
+#include "client/spool/unfinished_lines.h"
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/status.h"
@@ -46,6 +47,7 @@ class ClientSpool {
   uint64_t limit_bytes() const { return options_.limit_bytes; }
   Spool& spool() { return *spool_; }
   SpoolSession& session() { return *session_; }
+  UnfinishedLines& unfinished_lines() { return *lines_; }
   DeliveryVerifier& verifier() { return *verifier_; }
   // Returns the first sequence number for new batches. Call it only before KeepAlive, or from its
   // callback.
@@ -88,6 +90,7 @@ class ClientSpool {
   std::unique_ptr<SpoolSession> session_;
   std::unique_ptr<Executor> thread_;
   std::unique_ptr<Spool> spool_;
+  std::unique_ptr<UnfinishedLines> lines_;
   std::unique_ptr<Executor> verifier_thread_;
   std::unique_ptr<DeliveryVerifier> verifier_;
   InodeId first_provisional_inode_;  // constant after Open

@@ -9,6 +9,7 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "client/spool/provisional_inode.h"
+#include "client/spool/unfinished_lines.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
@@ -90,11 +91,41 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
         damaged,
         " bytes of the journal are damaged or missing: undelivered records in them are lost"));
   core->journal_->ResetExtent().IgnoreError();  // a read-only disk must still deliver
+  if (options.recovers_lines) APPENDFS_RETURN_IF_ERROR(core->RecoverLines(found));
   core->Recover(std::move(found));
   APPENDFS_RETURN_IF_ERROR(
       core->locks_.Load([&core](InodeId inode) { return core->queues_.contains(inode); }));
   core->Recount();
   return core;
+}
+
+absl::Status SpoolCore::RecoverLines(std::vector<SpoolJournal::Found>& found) {
+  absl::StatusOr<UnfinishedLines::ByLog> lines = UnfinishedLines::Read(disk_, directory_);
+  if (HasReason(lines.status(), v1::CHECKSUM_MISMATCH)) {
+    refused_.NoteLoss(StrCat(FromAbsl(lines.status().message()), ": its synced lines are lost"));
+    UnfinishedLines::Write(disk_, directory_, {}).IgnoreError();
+    return absl::OkStatus();
+  }
+  if (!lines.ok() || lines->empty()) return lines.status();
+  // A batch or a mark that is at least as new covers the line.
+  for (const SpoolJournal::Found& one : found) {
+    const auto line = lines->find(one.record.inode);
+    if (line != lines->end() && one.record.sequence >= line->second.sequence) lines->erase(line);
+  }
+  for (auto& [log, line] : *lines) {
+    const SpooledBatch batch{.sequence = line.sequence,
+                             .bytes = Buffer::From(std::string(line.bytes)),
+                             .crc32c = Crc32c(line.bytes),
+                             .records = 1,
+                             .written = {.wall_ns = line.written_ns}};
+    const SpoolJournal::Entry entry{ToRecord(log, batch), batch.bytes};
+    if (const auto locations = journal_->Append({&entry, 1}); locations.ok())
+      found.push_back({entry.record, locations->front()});
+    else if (!refused_.Save(log, line.bytes).ok())  // a full disk has a reserve for that
+      return absl::OkStatus();  // a read-only disk must still deliver, and keeps the file
+  }
+  UnfinishedLines::Write(disk_, directory_, {}).IgnoreError();  // outdated lines do no harm
+  return absl::OkStatus();
 }
 
 void SpoolCore::Recover(std::vector<SpoolJournal::Found> found) {

@@ -24,6 +24,8 @@ struct SpoolOptions {
   // Minimum interval between writes that no caller waits for. Each costs a sync of the local disk.
   Duration write_interval = std::chrono::milliseconds(100);
   uint64_t write_bytes = 4ull << 20;  // write immediately when this much is pending
+  // False if the previous process has passed on its unfinished lines in a keeper's memory.
+  bool recovers_lines = true;
 };
 
 // A file with batches that an earlier client left in the spool.

@@ -7,6 +7,7 @@
 
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_side_files.h"
+#include "client/spool/unfinished_lines.h"
 #include "tests/client/spool/spool_rig.h"
 
 namespace appendfs {
@@ -60,6 +61,32 @@ TEST_F(SpoolCoreTest, KilledBeforeASync_ASideFileThatWasReadIsDurable) {
   Restart(/*power=*/false);
   ASSERT_EQ(files.Read("pending").value(), "onetwo");
   EXPECT_EQ(ReadWholeFile(*disk_.DurableCopy(), "/spool/pending").value(), "onetwo");
+}
+
+TEST_F(SpoolCoreTest, PowerFails_UnfinishedLineFollowsTheEarlierBatchesOnce) {
+  Put(5, 1, "one");
+  Work();
+  ASSERT_TRUE(UnfinishedLines(disk_, "/spool", {}).Save(InodeId(5), {Sequence(2), "tw"}).ok());
+  Restart(/*power=*/true);
+  EXPECT_THAT(loaded_[5], ElementsAre("1:one", "2:tw"));
+  Restart(/*power=*/true);
+  EXPECT_THAT(loaded_[5], ElementsAre("1:one", "2:tw"));
+  EXPECT_THAT(UnfinishedLines::Read(disk_, "/spool").value(), IsEmpty());
+}
+
+TEST_F(SpoolCoreTest, PowerFails_UnfinishedLineGivesWayToItsCompleteLine) {
+  ASSERT_TRUE(UnfinishedLines(disk_, "/spool", {}).Save(InodeId(5), {Sequence(2), "tw"}).ok());
+  Put(5, 3, "two");
+  Work();
+  Restart(/*power=*/true);
+  EXPECT_THAT(loaded_[5], ElementsAre("3:two"));
+}
+
+TEST_F(SpoolCoreTest, UnfinishedLinesAreDamaged_LossIsNoted) {
+  ASSERT_TRUE(ReplaceFile(disk_, "/spool/unfinished", "rubbish").ok());
+  Restart(/*power=*/true);
+  EXPECT_THAT(ReadWholeFile(disk_, "/spool/refused/lost").value(),
+              testing::HasSubstr("unfinished"));
 }
 
 TEST_F(SpoolCoreTest, ShippedAndMarked_IsNotSentAgain) {
