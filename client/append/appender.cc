@@ -16,6 +16,7 @@
 #include "common/interruption.h"
 #include "common/status.h"
 #include "common/str_cat.h"
+#include "common/util/first_result.h"
 
 namespace appendfs {
 namespace {
@@ -35,10 +36,6 @@ constexpr uint64_t kMaxBacklogOfRemovedFile = 8 << 20;
 // The DeliveryVerifier takes a round trip for each log in turn, so only this many may prefer the
 // spool.
 constexpr size_t kMaxLogsPassingSpool = 16;
-// How long a sync waits for a distant cluster to refuse a file that may have been sealed.
-constexpr Duration kWaitAfterChange = std::chrono::milliseconds(250);
-// One timeout can be due to one log's chunk. A log with a backlog causes no second one.
-constexpr int kMaxDeliveryTimeouts = 2;
 
 FlushCallback WithOutcome(absl::AnyInvocable<void(absl::Status) &&> done) {
   auto outcome = std::make_shared<absl::Status>();
@@ -160,8 +157,7 @@ std::shared_ptr<KnownSize> Appender::KnownSizeOfTail() const {
 // The size of an earlier file is final, and its readers get it from the master.
 void Appender::OnAppended(FileOffset offset, uint64_t bytes) {
   last_append_ = shared_.clock.Monotonic();
-  shared_.is_stalled = false;
-  shared_.delivery_timeouts = 0;
+  shared_.health.OnAppended();
   if (!last_tail_.handle || offset.bytes() < last_tail_.log_offset) return;
   if (const std::shared_ptr<KnownSize> known = KnownSizeOfTail())
     known->Raise(offset.bytes() - last_tail_.log_offset + bytes);
@@ -259,7 +255,7 @@ absl::Status Appender::AwaitSpool(uint64_t bytes, Duration deadline) {
     return absl::OkStatus();
   }
   auto is_direct = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-    return !core_.spill_policy().spooling() && core_.tail() && !shared_.is_stalled;
+    return !core_.spill_policy().spooling() && core_.tail() && !shared_.health.is_stalled();
   };
   for (Duration pause = kFirstSpoolPoll;; pause = std::min(2 * pause, kSpoolPollInterval)) {
     const uint64_t held = held_bytes_;
@@ -273,7 +269,7 @@ absl::Status Appender::AwaitSpool(uint64_t bytes, Duration deadline) {
       continue;
     }
     if (admission == Admission::kReject) return SpoolShareError();
-    if (shared_.spool->empty()) shared_.is_stalled = false;  // no response is outstanding
+    if (shared_.spool->empty()) shared_.health.SetStalled(false);  // no response is outstanding
     absl::MutexLock lock(&mutex_);
     const bool was_direct = is_direct();
     if (admission == Admission::kOnlyDirect && was_direct) {
@@ -346,10 +342,10 @@ void Appender::FlushQueue(bool to_spool, FlushCallback done) {
   const Duration now = shared_.clock.Monotonic();
   // A lock may protect other files than its own, and its next holder expects their records. Those
   // of a removed or sealed file would go to refused/.
-  const bool is_disk_faster = shared_.spool != nullptr && shared_.latencies.IsDiskFaster(now) &&
-                              (shared_.guards == nullptr || shared_.guards->empty()) &&
-                              !is_unlinked_ && is_known_live_ &&
-                              shared_.spool->HasSpareCapacity(kMaxLogsPassingSpool);
+  const bool is_disk_faster =
+      shared_.spool != nullptr && shared_.health.latencies().IsDiskFaster(now) &&
+      (shared_.guards == nullptr || shared_.guards->empty()) && !is_unlinked_ && is_known_live_ &&
+      shared_.spool->HasSpareCapacity(kMaxLogsPassingSpool);
   core_.FlushToSpool(std::move(done), now, is_disk_faster);
 }
 
@@ -361,22 +357,19 @@ void Appender::FlushSpooled(bool to_spool, FlushCallback done) {
   shared_.spool->Expedite();
 }
 
-// The spooled records of a removed or sealed file go to refused/ after their sync has succeeded.
 Duration Appender::ChooseClusterWait() {
   if (shared_.spool == nullptr) return Duration::zero();
-  {
-    absl::MutexLock lock(&mutex_);
-    if (!core_.has_queued() || !IsPunctual()) return Duration::zero();
-    if (is_unlinked_) return shared_.options.spool_after;
-  }
-  if (!shared_.is_known_live || !shared_.latencies.IsDiskFaster(shared_.clock.Monotonic()))
-    return Duration::zero();
-  const bool is_live = shared_.is_known_live(inode_);
+  const ClusterHealth::State cluster = Health();
+  const bool checks_name = shared_.is_known_live && cluster != ClusterHealth::State::kPrompt;
+  const bool is_live = checks_name && shared_.is_known_live(inode_);
   absl::MutexLock lock(&mutex_);
-  is_known_live_ = is_live;
-  was_known_live_ |= is_live || last_append_ != Duration::min();  // a new file must not wait
-  if (is_live || !was_known_live_) return Duration::zero();
-  return std::min(kWaitAfterChange, shared_.options.spool_after);
+  SyncedLog log{core_.has_queued() && IsPunctual(), is_unlinked_};
+  if (checks_name && log.has_fresh_records) {
+    is_known_live_ = is_live;
+    was_known_live_ |= is_live || last_append_ != Duration::min();  // a new file must not wait
+    log.has_changed = was_known_live_ && !is_live;
+  }
+  return ChooseSyncWait(cluster, log, shared_.options.spool_after);
 }
 
 void Appender::Sync(bool to_spool, absl::AnyInvocable<void(absl::Status) &&> done) {
@@ -392,15 +385,15 @@ void Appender::Sync(bool to_spool, absl::AnyInvocable<void(absl::Status) &&> don
   });
 }
 
-bool Appender::IsClusterDown() const {
-  return shared_.delivery_timeouts >= kMaxDeliveryTimeouts && !shared_.spool->empty();
+ClusterHealth::State Appender::Health() const {
+  return shared_.health.Get(shared_.clock.Monotonic(),
+                            shared_.spool != nullptr && !shared_.spool->empty());
 }
 
 void Appender::CountDeliveryTimeout(int before) {
   absl::MutexLock lock(&mutex_);
   if (IsRefusal(core_.tail_failure())) return;  // a quota says nothing about other logs
-  // Concurrent waits may be for the same log, so they count once.
-  shared_.delivery_timeouts.compare_exchange_strong(before, before + 1);
+  shared_.health.OnTimeout(before);
 }
 
 void Appender::SyncWithin(Duration limit,
@@ -410,21 +403,14 @@ void Appender::SyncWithin(Duration limit,
     absl::MutexLock lock(&mutex_);
     is_punctual = IsPunctual();
   }
-  if (!is_punctual || IsClusterDown()) return std::move(done)(std::nullopt);
-  struct FirstResult {
-    void Set(std::optional<absl::Status> result) {
-      if (!is_set.exchange(true)) std::exchange(callback, nullptr)(std::move(result));
-    }
-    std::atomic<bool> is_set = false;
-    absl::AnyInvocable<void(std::optional<absl::Status>) &&> callback;
-  };
-  const auto first = std::make_shared<FirstResult>();
-  first->callback = std::move(done);
+  if (!is_punctual || Health() == ClusterHealth::State::kSilent)
+    return std::move(done)(std::nullopt);
+  const auto first = std::make_shared<FirstResult<std::optional<absl::Status>>>(std::move(done));
   Flush(WithOutcome([first](const absl::Status& stored) { first->Set(stored); }));
   shared_.executor.PostAfter(
       limit, [first, weak = weak_from_this(), is_full_wait = limit >= shared_.options.spool_after,
-              before = shared_.delivery_timeouts.load()] {
-        if (is_full_wait && !first->is_set)
+              before = shared_.health.timeouts()] {
+        if (is_full_wait && !first->is_set())
           if (const auto self = weak.lock()) self->CountDeliveryTimeout(before);
         first->Set(std::nullopt);
       });
@@ -461,7 +447,7 @@ absl::StatusOr<bool> Appender::AwaitDelivery() {
     if (!IsPunctual()) return false;
     if (core_.queued_bytes() == 0 && spooled_bytes_ == 0) return true;
   }
-  if (IsClusterDown()) return false;
+  if (Health() == ClusterHealth::State::kSilent) return false;
   struct Wait {
     absl::Mutex mutex;
     bool is_over = false;
@@ -592,7 +578,7 @@ void Appender::EndTiming(Sequence stored) {
   if (!timed_ || stored < timed_) return;
   timed_ = Sequence();
   const Duration now = shared_.clock.Monotonic();
-  shared_.latencies.OnDiskSync(now - timed_since_, now);
+  shared_.health.latencies().OnDiskSync(now - timed_since_, now);
 }
 
 absl::Status Appender::SpoolBlockage() const {
@@ -753,15 +739,14 @@ void Appender::Step() {
   while (true) {
     AppenderCore::Output output = core_.Poll(shared_.clock.Monotonic());
     if (output.commit_time)
-      shared_.latencies.OnCommit(*output.commit_time, shared_.clock.Monotonic());
+      shared_.health.latencies().OnCommit(*output.commit_time, shared_.clock.Monotonic());
     if (attached_as_ != core_.client()) DropStream();
     for (AppenderCore::Completion& answer : output.answers) due_.push_back(std::move(answer));
     for (const AppenderCore::Shipped& shipped : output.shipped) OnShipped(shipped);
     for (auto& flush : output.flushes) FlushSpooled(flush.to_spool, std::move(flush.done));
     if (output.spill) {
-      if (!IsRefusal(core_.tail_failure())) shared_.is_stalled = true;
-      // An operator may have dropped the backlog that caused the timeouts.
-      if (shared_.spool->empty()) shared_.delivery_timeouts = 0;
+      if (!IsRefusal(core_.tail_failure())) shared_.health.SetStalled(true);
+      if (shared_.spool->empty()) shared_.health.OnSpoolEmpty();
       GiveToSpool();
       continue;
     }
@@ -868,7 +853,7 @@ void Appender::OnTailResponse(ClientId requested_as, const AppendGuards::Guard& 
       core_.OnTail(requested_as, *tail, now);
     else
       core_.OnTailError(tail.status(), now);
-    if (IsRefusal(tail.status())) shared_.is_stalled = false;
+    if (IsRefusal(tail.status())) shared_.health.SetStalled(false);
     if (spooled_bytes_ > 0 && IsOutOfSpace(tail.status()) && shared_.verifier != nullptr)
       shared_.verifier->CheckName(inode_);
     if (was_cut_off && core_.tail()) shared_.last_recovery = now;

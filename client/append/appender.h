@@ -12,10 +12,10 @@
 #include "client/append/append_guards.h"
 #include "client/append/append_stream.h"
 #include "client/append/appender_core.h"
+#include "client/append/cluster_health.h"
 #include "client/append/limit_warnings.h"
 #include "client/append/queue_budget.h"
 #include "client/append/spool_waiters.h"
-#include "client/append/sync_latencies.h"
 #include "client/known_size.h"
 #include "client/rpc/master_client.h"
 #include "client/rpc/session.h"
@@ -82,16 +82,11 @@ class Appender final : public AppendSink,
     AppendGuards* guards = nullptr;   // null if the client takes no locks
     // Called when the master has refused a file's guard. It must not block.
     std::function<void(InodeId)> on_lock_lost;
-    // Records have gone to the spool for lack of a response, and the cluster has not accepted or
-    // refused any since. A file's tail is then no sign that its next record would bypass the spool.
-    std::atomic<bool> is_stalled = false;
     // Bytes that the spool has admitted, but that are not queued yet. Without this count, hundreds
     // of writing threads could all be admitted to the same free space.
     std::shared_ptr<std::atomic<uint64_t>> admitted_bytes =
         std::make_shared<std::atomic<uint64_t>>();
-    SyncLatencies latencies{options.spool_margin};
-    // How many waits for a delivery have timed out in a row since the cluster last took a record.
-    std::atomic<int> delivery_timeouts = 0;
+    ClusterHealth health{options.spool_margin};
     // Returns true if the log had a name and a tail, and the master has announced no change since.
     // It must not block. Null if the client gets no invalidations.
     std::function<bool(InodeId log)> is_known_live = nullptr;
@@ -231,9 +226,8 @@ class Appender final : public AppendSink,
  private:
   // Returns how long a sync waits for the cluster before it considers the spool; usually zero.
   Duration ChooseClusterWait() ABSL_LOCKS_EXCLUDED(mutex_);
-  // Returns true if several logs have stalled, so that a wait for another one would only time out.
-  bool IsClusterDown() const;
-  // `before` is the value of Shared::delivery_timeouts when the wait began.
+  ClusterHealth::State Health() const;
+  // `before` is ClusterHealth::timeouts from when the wait began.
   void CountDeliveryTimeout(int before) ABSL_LOCKS_EXCLUDED(mutex_);
   void FlushTo(bool spool, FlushCallback done);
   void FlushQueue(bool to_spool, FlushCallback done) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

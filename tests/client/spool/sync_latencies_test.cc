@@ -1,4 +1,5 @@
 #include "client/append/sync_latencies.h"
+#include "client/append/cluster_health.h"
 
 #include <gtest/gtest.h>
 
@@ -35,6 +36,28 @@ TEST_F(SyncLatenciesTest, SlowDisk_LosesAndIsTriedAgainLater) {
   EXPECT_FALSE(After(100, 40));
   now_ += SyncLatencies::kMemory;
   EXPECT_TRUE(After(8, 40));
+}
+
+TEST(ChooseSyncWaitTest, Table) {
+  using enum ClusterHealth::State;
+  const struct {
+    ClusterHealth::State cluster;
+    SyncedLog log;
+    int wait_ms;
+  } rows[] = {
+      {kPrompt, {.has_fresh_records = true}, 0},
+      {kPrompt, {.has_fresh_records = true, .has_changed = true}, 0},
+      {kPrompt, {.has_fresh_records = true, .is_unlinked = true}, 1000},
+      {kDistant, {.has_fresh_records = true}, 0},
+      {kDistant, {.has_fresh_records = true, .has_changed = true}, 250},
+      {kDistant, {.has_fresh_records = true, .is_unlinked = true}, 1000},
+      {kDistant, {.is_unlinked = true, .has_changed = true}, 0},
+      {kSilent, {.has_fresh_records = true, .is_unlinked = true, .has_changed = true}, 0},
+  };
+  for (const auto& row : rows)
+    EXPECT_EQ(ChooseSyncWait(row.cluster, row.log, std::chrono::seconds(1)),
+              std::chrono::milliseconds(row.wait_ms))
+        << "row " << &row - rows;
 }
 
 }  // namespace
