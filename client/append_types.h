@@ -111,13 +111,19 @@ class SequenceSource {
 // are no reason for a warning.
 inline constexpr std::chrono::milliseconds kBacklogAge{1000};
 
+// A size that one file of a log is known to have.
+struct StoredEnd {
+  uint64_t file_begin = 0;  // the offset of that file in the log
+  uint64_t size = 0;
+  auto operator<=>(const StoredEnd&) const = default;
+};
+
 // The records of one log that this client has queued or spooled.
 struct PendingBytes {
   uint64_t bytes = 0;
-  // The file offset at which they follow, unless another client appends first or the file is
-  // rotated. Unset if there are none, if they are late, or if the offset is unknown.
-  std::optional<uint64_t> begin;
-  uint64_t file_begin = 0;  // the offset of that file in the log
+  uint64_t in_doubt = 0;   // those among them that may be in the file already
+  StoredEnd follows;       // an end that includes none of them
+  bool is_timely = false;  // none is late, and no quota is about to stop them
 };
 
 }  // namespace appendfs

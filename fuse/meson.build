@@ -22,6 +22,7 @@ fuse_files_sources = files(
   'files/kernel_names.cc',
   'files/local_changes.cc',
   'files/lookup_pins.cc',
+  'files/open_logs.cc',
   'files/page_cache_read.cc',
   'files/virtual_xattrs.cc')
 
@@ -41,7 +42,8 @@ fuse_state_sources = files(
   'state/inherited_descriptors.cc',
   'state/logger_option.cc',
   'state/mount_state.cc',
-  'state/spool_logger.cc')
+  'state/spool_logger.cc',
+  'state/synced_lines.cc')
 
 # The CSI driver checks options with this too, and does not link the rest.
 fuse_options_lib = static_library('appendfs_fuse_options', 'state/options.cc',
@@ -76,8 +78,8 @@ fuse_ops_sources = files(
   'ops/operations_xattrs.cc',
   'ops/outage_guard.cc',
   'ops/own_remainders.cc',
-  'ops/reply.cc',
-  'ops/writers_size.cc')
+  'ops/page_fills.cc',
+  'ops/reply.cc')
 
 # The keeper process, and the daemon's side of a restart.
 fuse_keeper_sources = files(
@@ -92,7 +94,8 @@ fuse_core_lib = static_library('appendfs_fuse_core',
   fuse_kernel_sources, fuse_files_sources, fuse_state_sources, fuse_inotify_sources,
   fuse_ops_sources, fuse_keeper_sources,
   dependencies: [client_restart, fuse3])
-fuse_core = declare_dependency(link_with: [fuse_core_lib, fuse_write_lib, fuse_options_lib],
+fuse_core = declare_dependency(
+  link_with: [fuse_core_lib, fuse_write_lib, fuse_options_lib] + client_libs,
   dependencies: client_restart)
 
 subdir('daemon')

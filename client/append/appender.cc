@@ -200,6 +200,10 @@ void Appender::Append(std::string_view record, std::optional<FileOffset> expecte
     absl::MutexLock lock(&mutex_);
     Duration now = shared_.clock.Monotonic();
     UseTail();  // the constructor may have taken a tail from the chunk list
+    // While nothing is pending, a size that readers have found includes no pending byte either.
+    if (core_.queued_bytes() == 0 && spooled_bytes_ == 0 && !known_.empty())
+      if (const std::shared_ptr<KnownSize> known = known_.rbegin()->second.lock())
+        stored_ = std::max(stored_, {known_.rbegin()->first, known->get()});
     if (is_rotated_ || !space.ok()) {
       core_.Refuse(is_rotated_ ? refusal_ : space, std::move(done), now);
       Step();
@@ -436,9 +440,16 @@ bool Appender::IsPunctual() {
 PendingBytes Appender::FindPendingBytes() {
   absl::MutexLock lock(&mutex_);
   PendingBytes pending = core_.FindPendingBytes(spooled_bytes_);
-  // A quota can keep records out of the file for hours, and its size would stay too large.
-  if (!IsPunctual() || is_near_quota_) pending.begin.reset();
+  pending.follows = stored_;
+  pending.is_timely = IsPunctual() && !is_near_quota_;
   return pending;
+}
+
+void Appender::OnStored(const absl::StatusOr<FileOffset>& offset, uint64_t bytes) {
+  const uint64_t file_begin = last_tail_.log_offset;
+  if (!offset.ok() || bytes == 0 || offset->bytes() < file_begin) return;
+  stored_ = std::max(stored_, {file_begin, offset->bytes() - file_begin + bytes});
+  shared_.stored_ends.Set(inode_, stored_);
 }
 
 absl::StatusOr<bool> Appender::AwaitDelivery() {
@@ -625,6 +636,7 @@ void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
   if (shipped.sequence <= abandoned_) return;
   spooled_bytes_ -= shipped.bytes;
   EndTiming(shipped.sequence);
+  OnStored(shipped.outcome, shipped.bytes);
   if (shipped.outcome.ok()) OnAppended(*shipped.outcome, shipped.bytes);
   if (shipped.outcome.ok()) appended_ = shipped.sequence;
   waiters_->OnShipped(shipped, due_);
@@ -741,7 +753,10 @@ void Appender::Step() {
     if (output.commit_time)
       shared_.health.latencies().OnCommit(*output.commit_time, shared_.clock.Monotonic());
     if (attached_as_ != core_.client()) DropStream();
-    for (AppenderCore::Completion& answer : output.answers) due_.push_back(std::move(answer));
+    for (AppenderCore::Completion& answer : output.answers) {
+      OnStored(answer.outcome, answer.bytes);
+      due_.push_back(std::move(answer));
+    }
     for (const AppenderCore::Shipped& shipped : output.shipped) OnShipped(shipped);
     for (auto& flush : output.flushes) FlushSpooled(flush.to_spool, std::move(flush.done));
     if (output.spill) {

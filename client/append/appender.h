@@ -16,6 +16,7 @@
 #include "client/append/limit_warnings.h"
 #include "client/append/queue_budget.h"
 #include "client/append/spool_waiters.h"
+#include "client/append/stored_ends.h"
 #include "client/known_size.h"
 #include "client/rpc/master_client.h"
 #include "client/rpc/session.h"
@@ -87,6 +88,7 @@ class Appender final : public AppendSink,
     std::shared_ptr<std::atomic<uint64_t>> admitted_bytes =
         std::make_shared<std::atomic<uint64_t>>();
     ClusterHealth health{options.spool_margin};
+    StoredEnds stored_ends{};
     // Returns true if the log had a name and a tail, and the master has announced no change since.
     // It must not block. Null if the client gets no invalidations.
     std::function<bool(InodeId log)> is_known_live = nullptr;
@@ -162,6 +164,10 @@ class Appender final : public AppendSink,
   uint64_t spooled_bytes() const {
     absl::MutexLock lock(&mutex_);
     return spooled_bytes_;
+  }
+  bool is_handed_over() const {
+    absl::MutexLock lock(&mutex_);
+    return is_handed_over_;
   }
   Sequence NewestSpooled() {
     absl::MutexLock lock(&mutex_);
@@ -267,6 +273,9 @@ class Appender final : public AppendSink,
   // Returns the known size of the last tail's file, or null if that file is not open.
   std::shared_ptr<KnownSize> KnownSizeOfTail() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnAppended(FileOffset offset, uint64_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Raises `stored_`. It must be called in the step in which the bytes stop being pending.
+  void OnStored(const absl::StatusOr<FileOffset>& offset, uint64_t bytes)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UseTail() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void DropStream() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Arm() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -293,6 +302,7 @@ class Appender final : public AppendSink,
   const std::unique_ptr<SpoolWaiters> waiters_ ABSL_PT_GUARDED_BY(mutex_);
   LateBatchDetector late_batches_ ABSL_GUARDED_BY(mutex_){shared_.options.spool_after};
   uint64_t spooled_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  StoredEnd stored_ ABSL_GUARDED_BY(mutex_);    // see PendingBytes::follows
   Sequence abandoned_ ABSL_GUARDED_BY(mutex_);  // batches up to this one are not sent any more
   Sequence appended_ ABSL_GUARDED_BY(mutex_);   // the newest spooled batch that was acknowledged
   OwnRemoval own_removal_ ABSL_GUARDED_BY(mutex_);

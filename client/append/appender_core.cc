@@ -165,16 +165,11 @@ bool AppenderCore::in_doubt() const {
 
 PendingBytes AppenderCore::FindPendingBytes(uint64_t spooled_bytes) const {
   PendingBytes pending{.bytes = spooled_bytes};
-  bool is_in_order = true;  // or acknowledged_end_ includes a batch that still counts as pending
   for (const Batch& batch : queue_) {
     if (!batch.spooled) pending.bytes += batch.size();
-    if (batch.outcome || (batch.sent() && queue_.HasAcceptedAfter(batch.sequence)))
-      is_in_order = false;
+    if (batch.sent() && !batch.refused) pending.in_doubt += batch.size();
   }
-  if (pending.bytes == 0 || !is_in_order || !tail_ || acknowledged_end_ <= tail_->log_offset)
-    return pending;
-  pending.begin = acknowledged_end_ - tail_->log_offset;
-  pending.file_begin = tail_->log_offset;
+  pending.in_doubt = std::min(pending.in_doubt, pending.bytes);
   return pending;
 }
 
@@ -342,7 +337,6 @@ void AppenderCore::OnTail(ClientId requested_as, const AppendTail& tail, Duratio
   if (tail_) LoseTail(v1::STALE_EPOCH, absl::OkStatus(), now);
   if (tail.handle != space_.chunk()) reservation_ = {};
   space_.OnTail(tail);
-  acknowledged_end_ = 0;
   tail_ = tail;
   primary_silent_since_ = Duration::max();
   ending_ = false;
@@ -412,7 +406,6 @@ void AppenderCore::OnOutcome(ChunkHandle handle, Epoch epoch, Sequence sequence,
     // A success is valid even from an older tail, because committed data stays.
     queue_.OnAccepted(sequence);
     space_.OnAppended(outcome->bytes() + batch.size());
-    acknowledged_end_ = std::max(acknowledged_end_, outcome->bytes() + batch.size());
     failures_ = 0;
     last_progress_ = now;
     primary_silent_since_ = Duration::max();

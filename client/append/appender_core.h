@@ -254,6 +254,7 @@ class AppenderCore {
   ClientId client() const { return client_; }
   bool idle() const { return queue_.idle(); }
   uint64_t queued_bytes() const { return queue_.bytes(); }
+  // Sets only the two counts.
   PendingBytes FindPendingBytes(uint64_t spooled_bytes) const;
   // Returns the value for OpenTailRequest.returned_bytes. With a spool, no record is at risk.
   uint64_t ReturnedBytes() const;
@@ -339,8 +340,7 @@ class AppenderCore {
   absl::Status last_failure_;
   Duration last_progress_{};  // time of the last outcome, or of a send with nothing in flight
   Duration primary_silent_since_ = Duration::max();
-  uint64_t acknowledged_end_ = 0;  // log offset; 0 until this tail has acknowledged a batch
-  Sequence timed_;                 // the batch whose commit time is being measured, if any
+  Sequence timed_;  // the batch whose commit time is being measured, if any
   Duration timed_since_{};
   std::optional<Duration> commit_time_;
 

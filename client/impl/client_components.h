@@ -76,6 +76,9 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   ClientSpool* spool() const { return spool_.get(); }
   const AppenderRegistry& appender_registry() const override { return registry_; }
 
+  StoredEnds& stored_ends() { return appenders_->stored_ends; }
+  SequenceSource& sequences() { return sequences_; }
+
   uint64_t removed_files_written() const { return removed_files_written_; }
   uint64_t max_record_bytes() const override { return handles_->max_record_bytes; }
 

@@ -12,8 +12,18 @@ constexpr size_t kMaxKnownDepth = 128;
 // Copies `from` into `to`, and returns true if the permissions have changed.
 bool UpdateAttributes(KnownNode& to, const KnownNode& from) {
   const bool changed = to.mode != from.mode || to.uid != from.uid || to.gid != from.gid;
-  to = {from.inode, from.type,     from.mode,         from.uid, from.gid,
-        from.size,  from.mtime_ns, to.symlink_target, to.log,   to.rotated};
+  // The master's size of a growing file lags behind what this host has seen.
+  to = {from.inode,
+        from.type,
+        from.mode,
+        from.uid,
+        from.gid,
+        std::max(from.size, to.size),
+        from.mtime_ns,
+        to.symlink_target,
+        to.log,
+        to.rotated,
+        from.log_offset ? from.log_offset : to.log_offset};
   return changed;
 }
 
@@ -150,8 +160,11 @@ void KnownNames::OnSymlinkRead(InodeId inode, const std::string& target) {
 }
 
 void KnownNames::RaiseSize(InodeId inode, uint64_t size) {
-  for (KnownName* const entry : {seen_.Find(inode), used_.Find(inode)})
-    if (entry != nullptr) entry->node.size = std::max(entry->node.size, size);
+  if (KnownName* const seen = seen_.Find(inode)) seen->node.size = std::max(seen->node.size, size);
+  KnownName* const used = used_.Find(inode);
+  if (used == nullptr || used->node.size >= size) return;
+  // Sizes are saved only along with other changes, but programs remove a log that looks empty.
+  if (std::exchange(used->node.size, size) == 0) ++version_;
 }
 
 // Ancestors are inserted last, so that a directory is never evicted before its entries.

@@ -34,12 +34,17 @@ class MissingNames {
     return unverified_.contains(name) || existing_.contains(name);
   }
   void Erase(const Name& name) {
+    wrong_.erase(name);
     if (unverified_.erase(name) + existing_.erase(name) > 0) journal_.EraseMissing(name);
   }
   // Records that the guess was wrong.
   void OnExists(const Name& name) {
-    if (unverified_.erase(name) > 0) existing_.insert(name);
+    if (unverified_.erase(name) == 0) return;
+    existing_.insert(name);
+    wrong_.insert(name);
   }
+  // Returns the names that have turned out to exist since the last call.
+  std::set<Name> TakeWrong() { return std::exchange(wrong_, {}); }
   // Moves the names in a provisional directory to the real one, or drops them if `inode` is unset.
   void OnResolved(InodeId provisional, InodeId inode) {
     for (auto at = unverified_.lower_bound({provisional, ""});
@@ -60,7 +65,7 @@ class MissingNames {
 
  private:
   const PathJournal journal_;
-  std::set<Name> unverified_, existing_;
+  std::set<Name> unverified_, existing_, wrong_;
 };
 
 }  // namespace appendfs

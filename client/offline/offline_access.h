@@ -4,18 +4,22 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
 #include <string_view>
+#include <utility>
 
 #include "client/append_types.h"
 #include "client/appendfs.h"
 #include "client/offline/offline_types.h"
+#include "client/spool/unfinished_lines.h"
 #include "common/clock.h"
 
 namespace appendfs {
 
 inline KnownNode ToKnownNode(const FileStatus& status) {
-  return {status.inode, status.type,     status.mode, status.uid, status.gid,
-          status.size,  status.mtime_ns, "",          status.log, status.rotated};
+  return {status.inode,    status.type, status.mode, status.uid,     status.gid,       status.size,
+          status.mtime_ns, "",          status.log,  status.rotated, status.log_offset};
 }
 
 // The calls that succeed while the cluster is unreachable, on a client from ConnectOffline. They
@@ -45,6 +49,9 @@ class OfflineAccess {
   // another file of the same log, if the user already has that open.
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId inode, const Caller& caller,
                                                                bool already_registered) = 0;
+  // Like Client::OpenToRead. During an outage, the result is a DeferredFile.
+  virtual absl::StatusOr<std::shared_ptr<File>> OpenToReadAs(InodeId inode,
+                                                             const Caller& caller) = 0;
   // Applies a chmod or chown to a file or directory that was made during the current outage, and
   // thereby only to how it will be created. Returns nullopt for all other changes.
   virtual std::optional<absl::StatusOr<FileStatus>> ChangePending(
@@ -57,7 +64,19 @@ class OfflineAccess {
                                             const std::optional<FileStatus>& last) = 0;
   // Returns the node's log id as far as the host knows it, and otherwise RealInodeOr.
   virtual InodeId LogOf(InodeId node) = 0;
-  virtual PendingBytes FindPendingBytes(InodeId log) = 0;
+  // Returns how many paths have been resolved. Each may change a result of LogOf.
+  virtual uint64_t resolved_paths() const = 0;
+  // Returns this host's undelivered records for the node's file. `log` is its log id.
+  virtual PendingBytes FindPendingBytes(InodeId node, InodeId log) = 0;
+  // Returns the directory and the name of each entry that was reported as missing, and has turned
+  // out to exist since the last call.
+  virtual std::set<std::pair<InodeId, std::string>> TakeWronglyMissing() = 0;
+  // Returns the lines that were synced before they were complete.
+  virtual UnfinishedLines& unfinished_lines() = 0;
+  // Returns a sequence number between those of the batches so far and all later ones.
+  virtual Sequence ReserveSequence() = 0;
+  // Waits until the log's records so far are durable, in the cluster or in the spool.
+  virtual absl::Status AwaitDurable(InodeId log) = 0;
 
   // Returns for how long the master has not responded, or zero.
   virtual Duration OutageAge() const = 0;

@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "client/meta/space_usage.h"
+#include "client/offline/deferred_file.h"
+#include "client/signal_error.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
 
@@ -28,6 +30,7 @@ OfflineClient::OfflineClient(StartedClient started, std::unique_ptr<OfflineNames
       locks_(cluster_->locks(), *local_),
       reconciler_(std::make_unique<Reconciler>(*cluster_, *started.components, *local_, outage_)) {
   if (local_->journal().is_successor()) outage_.OnGuess();
+  components_.stored_ends().Enable();
 }
 
 OfflineClient::~OfflineClient() {
@@ -139,6 +142,7 @@ absl::StatusOr<FileStatus> OfflineClient::Stat(InodeId node) {
 absl::StatusOr<FileStatus> OfflineClient::StatOr(InodeId node,
                                                  const std::optional<FileStatus>& last) {
   std::optional<FileStatus> known;
+  local_->OnStored(components_.stored_ends().Take());
   if (!last || !last->rotated) {
     if (const std::optional<FileStatus> pending = local_->StatPending(node)) return *pending;
     known = local_->StatKnown(node);
@@ -150,6 +154,9 @@ absl::StatusOr<FileStatus> OfflineClient::StatOr(InodeId node,
       }))
     return *std::move(status);
   outage_.OnGuess();
+  // The chunkservers may have acknowledged records while the master was silent.
+  local_->OnStored(components_.stored_ends().Take());
+  known->size = std::max(known->size, local_->FindKnown(node).value_or(KnownNode()).size);
   known->doubtful_size = true;
   return *known;
 }
@@ -165,9 +172,34 @@ absl::StatusOr<FileStatus> OfflineClient::StatLog(InodeId log) {
                                            log, " is not known on this host"));
 }
 
-PendingBytes OfflineClient::FindPendingBytes(InodeId log) {
+PendingBytes OfflineClient::FindPendingBytes(InodeId node, InodeId log) {
+  // A move between the two counts may leave its records out, but must never count them twice.
+  if (IsProvisional(node))
+    if (const std::optional<uint64_t> unmoved = local_->UnmovedBytes(node)) return {*unmoved};
+  const std::shared_ptr<Appender> appender =
+      components_.appender_registry().Find(IsProvisional(log) ? LogOf(log) : log);
+  PendingBytes pending = appender == nullptr ? PendingBytes() : appender->FindPendingBytes();
+  if (const std::optional<uint64_t> unmoved = local_->UnmovedBytes(node)) {
+    pending.bytes += *unmoved;
+    pending.is_timely = false;
+  }
+  return pending;
+}
+
+absl::StatusOr<bool> OfflineClient::AwaitDelivery(InodeId log) {
+  if (outage_.is_offline()) return false;
+  const absl::StatusOr<bool> is_delivered = components_.AwaitDelivery(log);
+  return is_delivered.status() == SignalError() ? false : is_delivered;
+}
+
+absl::Status OfflineClient::AwaitDurable(InodeId log) {
   const std::shared_ptr<Appender> appender = components_.appender_registry().Find(log);
-  return appender == nullptr ? PendingBytes() : appender->FindPendingBytes();
+  if (appender == nullptr) return absl::OkStatus();
+  const auto stored = std::make_shared<PendingAnswer<bool>>();
+  appender->Sync(/*to_spool=*/true, [stored](const absl::Status& status) {
+    stored->Set(status.ok() ? absl::StatusOr<bool>(true) : status);
+  });
+  return stored->Take().status();
 }
 
 absl::StatusOr<std::string> OfflineClient::ReadLinkInCluster(InodeId node) {
@@ -247,6 +279,17 @@ absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToAppendAs(InodeId node
   return file != nullptr ? file : open();
 }
 
+absl::StatusOr<std::shared_ptr<File>> OfflineClient::OpenToReadAs(InodeId node,
+                                                                  const Caller& caller) {
+  const auto open = [&]() -> absl::StatusOr<std::shared_ptr<File>> {
+    APPENDFS_RETURN_IF_ERROR(caller.recheck(node, kMayRead));
+    return OpenToRead(node);
+  };
+  if (!local_->StatPending(node))
+    if (auto opened = outage_.TryMaster(open)) return *std::move(opened);
+  return std::make_shared<DeferredFile>(node, LogOf(node));
+}
+
 InodeId OfflineClient::NumberOf(const File& file) const {
   const auto* const offline = dynamic_cast<const OfflineFile*>(&file);
   return offline == nullptr ? file.inode() : offline->appender().inode();
@@ -254,6 +297,8 @@ InodeId OfflineClient::NumberOf(const File& file) const {
 
 absl::StatusOr<std::shared_ptr<File>> OfflineClient::Reopen(InodeId number, InodeId node,
                                                             bool is_writable) {
+  if (!is_writable && components_.files().Find(number) == nullptr)
+    return std::make_shared<DeferredFile>(number, LogOf(number));
   if (IsProvisional(number))
     return local_->Reopen(number, node,
                           [this](InodeId inode) { return cluster_->OpenInode(inode); });

@@ -70,6 +70,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
                                   const Caller& caller) override;
   absl::StatusOr<std::shared_ptr<File>> OpenToAppendAs(InodeId node, const Caller& caller,
                                                        bool already_registered) override;
+  absl::StatusOr<std::shared_ptr<File>> OpenToReadAs(InodeId node, const Caller& caller) override;
   std::optional<absl::StatusOr<FileStatus>> ChangePending(InodeId node,
                                                           const AttributeChange& change) override {
     return outage_.is_offline() ? local_->ChangePending(node, change) : std::nullopt;
@@ -104,10 +105,15 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   absl::StatusOr<FileStatus> Stat(InodeId node) override;
   absl::StatusOr<FileStatus> StatOr(InodeId node, const std::optional<FileStatus>& last) override;
   absl::StatusOr<FileStatus> StatLog(InodeId log) override;
-  PendingBytes FindPendingBytes(InodeId log) override;
-  absl::StatusOr<bool> AwaitDelivery(InodeId log) override {
-    return outage_.is_offline() ? false : components_.AwaitDelivery(log);
+  uint64_t resolved_paths() const override { return local_->resolved_paths(); }
+  PendingBytes FindPendingBytes(InodeId node, InodeId log) override;
+  std::set<MissingNames::Name> TakeWronglyMissing() override {
+    return local_->TakeWronglyMissing();
   }
+  UnfinishedLines& unfinished_lines() override { return components_.spool()->unfinished_lines(); }
+  Sequence ReserveSequence() override { return components_.sequences().Next(); }
+  absl::Status AwaitDurable(InodeId log) override;
+  absl::StatusOr<bool> AwaitDelivery(InodeId log) override;
   std::optional<FileStatus> AllButSize(InodeId node) const override {
     return cluster_->AllButSize(node);
   }

@@ -27,7 +27,8 @@ FileStatus ToDoubtfulStatus(const KnownNode& node) {
           .ctime_ns = node.mtime_ns,
           .doubtful_size = true,
           .rotated = node.rotated,
-          .log = node.log};
+          .log = node.log,
+          .log_offset = node.file_begin()};
 }
 
 absl::Status UnknownPath(InodeId node) {
@@ -202,9 +203,34 @@ std::shared_ptr<File> OfflineNamespace::WriterOf(InodeId node) {
 
 void OfflineNamespace::OnSizeReported(InodeId node, uint64_t size) {
   absl::MutexLock lock(&mutex_);
-  const InodeId inode = pending_.RealInode(node).value_or(node);
+  RaiseSize(pending_.RealInode(node).value_or(node), size);
+}
+
+void OfflineNamespace::RaiseSize(InodeId inode, uint64_t size) {
   names_.RaiseSize(inode, size);
   if (names_.IsUsed(inode)) journal_.SaveSize(inode, names_.Find(inode)->size);
+}
+
+void OfflineNamespace::OnStored(const StoredEnds::ByLog& ends) {
+  if (ends.empty()) return;
+  absl::MutexLock lock(&mutex_);
+  for (const auto& [log, end] : ends) {
+    const KnownName* const known = names_.FindLog(log);
+    if (known != nullptr && known->node.file_begin() == end.file_begin)
+      RaiseSize(known->node.inode, end.size);
+  }
+}
+
+std::optional<uint64_t> OfflineNamespace::UnmovedBytes(InodeId node) {
+  std::optional<uint64_t> bytes;
+  absl::MutexLock lock(&mutex_);
+  if (pending_.PendingFor(node) == nullptr) return bytes;
+  for (const auto& [number, file] : files_) {
+    // During the move, the log of a remembered file counts these bytes too.
+    if (file->inode() == node && (IsProvisional(node) || !file->appender().is_handed_over()))
+      bytes = bytes.value_or(0) + file->appender().FindPendingBytes().bytes;
+  }
+  return bytes;
 }
 
 void OfflineNamespace::OnForgotten(InodeId node) {
@@ -248,6 +274,11 @@ std::optional<MissingNames::Name> OfflineNamespace::NextUnverifiedName() {
   return missing_.NextUnverified();
 }
 
+std::set<MissingNames::Name> OfflineNamespace::TakeWronglyMissing() {
+  absl::MutexLock lock(&mutex_);
+  return missing_.TakeWrong();
+}
+
 bool OfflineNamespace::has_pending() {
   absl::MutexLock lock(&mutex_);
   return pending_.has_pending();
@@ -274,9 +305,6 @@ FileStatus OfflineNamespace::StatusOf(const PendingPath& entry) const {
   KnownNode node{entry.node, entry.type, last.mode, last.uid, last.gid, 0, entry.created_ns, ""};
   if (const auto owner = components_.session().guest_owner(); owner && IsProvisional(entry.node))
     ShowAsGuest(*owner, node);
-  // Only a new file counts its spooled bytes. A size that is too large would have to shrink later.
-  if (const auto file = files_.find(entry.node); file != files_.end())
-    node.size = file->second->appender().spooled_bytes();
   return ToDoubtfulStatus(node);
 }
 
@@ -318,10 +346,11 @@ std::optional<KnownNode> OfflineNamespace::FindKnown(InodeId node) {
 }
 
 std::optional<FileStatus> OfflineNamespace::StatKnown(InodeId node) {
-  std::optional<KnownNode> known = FindKnown(node);
+  const std::optional<KnownNode> known = FindKnown(node);
   if (!known) return std::nullopt;
-  known->inode = node;
-  return ToDoubtfulStatus(*known);
+  FileStatus status = ToDoubtfulStatus(*known);
+  status.inode = node;
+  return status;
 }
 
 std::optional<FileStatus> OfflineNamespace::StatKnownLog(InodeId log) {
@@ -567,6 +596,7 @@ void OfflineNamespace::MarkResolved(InodeId number, InodeId inode) {
     missing_.OnResolved(number, inode);
   }
   pending_.OnResolved(number, inode);
+  ++resolved_paths_;
 }
 
 void OfflineNamespace::OnResolved(InodeId number, InodeId inode) {

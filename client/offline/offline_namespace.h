@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
@@ -12,6 +13,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/synchronization/mutex.h"
+#include "client/append/stored_ends.h"
 #include "client/appendfs.h"
 #include "client/impl/client_components.h"
 #include "client/offline/directory_aliases.h"
@@ -64,6 +66,12 @@ class OfflineNamespace {
   void OnForgotten(InodeId node);
   InodeId RedirectOf(InodeId node);
   InodeId LogOf(InodeId node);
+  uint64_t resolved_paths() const { return resolved_paths_; }
+  std::set<MissingNames::Name> TakeWronglyMissing();
+  // Raises the remembered sizes to the ends of this host's acknowledged records.
+  void OnStored(const StoredEnds::ByLog& ends);
+  // Returns the size of the records that wait under the node's pending paths, if it has any.
+  std::optional<uint64_t> UnmovedBytes(InodeId node);
   DirectoryAliases& aliases() { return aliases_; }
 
   // See MissingNames. `directory` is a real inode.
@@ -129,6 +137,7 @@ class OfflineNamespace {
  private:
   void ApplyOutcomes() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RestoreQueues();
+  void RaiseSize(InodeId inode, uint64_t size) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status GuessMissing(InodeId parent, std::string_view name)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Like StatusOf, for a status that gives the kernel the entry's node.
@@ -163,6 +172,7 @@ class OfflineNamespace {
   uint64_t saved_names_ ABSL_GUARDED_BY(saving_names_) = 0;  // the version on disk
 
   DirectoryAliases aliases_;
+  std::atomic<uint64_t> resolved_paths_ = 0;
 
   absl::Mutex mutex_;
   KnownNames names_ ABSL_GUARDED_BY(mutex_);

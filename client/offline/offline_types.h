@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,8 +20,11 @@ struct KnownNode {
   std::string symlink_target;  // empty if it is unknown
   InodeId log;                 // this and the next field are as in FileStatus
   bool rotated = false;
+  std::optional<uint64_t> log_offset{};  // it is not saved
 
   InodeId log_id() const { return log ? log : inode; }
+  // Returns the file's offset in its log, or a value that matches no file if that is unknown.
+  uint64_t file_begin() const { return log_id() == inode ? 0 : log_offset.value_or(UINT64_MAX); }
 };
 
 struct KnownName {

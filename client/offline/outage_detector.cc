@@ -1,4 +1,5 @@
 #include "client/offline/outage_detector.h"
+#include "client/signal_error.h"
 
 #include <glog/logging.h>
 
@@ -40,7 +41,9 @@ absl::Status OutageDetector::AwaitOnline(Duration timeout) {
 bool OutageDetector::IsAnswered(absl::FunctionRef<absl::Status()> request) {
   const auto limited = std::make_shared<Interruption>();
   Interruption* const caller = Interruption::OfThisThread();
-  const OnInterruption forward([limited, caller] { limited->Fire(caller->status()); });
+  const OnInterruption forward([limited, caller] {
+    if (caller->status() != SignalError()) limited->Fire(caller->status());
+  });
   std::list<RunningRequest>::iterator running;
   {
     absl::MutexLock lock(&mutex_);
@@ -56,7 +59,8 @@ bool OutageDetector::IsAnswered(absl::FunctionRef<absl::Status()> request) {
     absl::MutexLock lock(&mutex_);
     running_.erase(running);
   }
-  if (!InterruptionStatus().ok()) return true;  // the caller has given up, and gets that error
+  // A caller that has given up gets that error.
+  if (const absl::Status why = InterruptionStatus(); !why.ok() && why != SignalError()) return true;
   return !IsTransient(status) && !HasReason(status, v1::INTERRUPTED) &&
          !HasReason(status, v1::IN_DOUBT) && !HasReason(status, v1::SESSION_EXPIRED);
 }

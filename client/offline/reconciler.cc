@@ -38,6 +38,7 @@ Reconciler::~Reconciler() {
   saving_.reset();
   // A failure here loses no record: the next client resolves the same paths again.
   local_.ForgetResolved();
+  local_.OnStored(components_.stored_ends().Take());
   local_.SavePending().IgnoreError();
   local_.SaveNames(/*with_sizes=*/true).IgnoreError();
 }
@@ -70,6 +71,7 @@ void Reconciler::ResolveLater(Executor& thread) {
 void Reconciler::SaveLater(Executor& thread) {
   thread.PostAfter(kSaveInterval, [this, &thread] {
     local_.Trim();
+    local_.OnStored(components_.stored_ends().Take());
     absl::Status saved = local_.SavePending();
     saved.Update(local_.SaveNames(/*with_sizes=*/false));
     if (!saved.ok()) {

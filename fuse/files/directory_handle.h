@@ -43,6 +43,10 @@ class DirectoryHandle {
 
   // Fetches the first page. Returns NO_ENTRY if the directory has been removed.
   absl::Status Open();
+  bool has_fetched() {
+    absl::MutexLock lock(&mutex_);
+    return static_cast<bool>(parent_);
+  }
   // Calls `emit` for each entry from `offset` on, with the offset that follows the entry, until the
   // directory ends or `emit` returns false, which leaves that entry unconsumed. Returns INVALID for
   // an offset that this handle has not issued.

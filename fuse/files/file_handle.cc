@@ -63,7 +63,8 @@ absl::Status WaitForQueue(File& file, DurabilityLevel durability) {
   return answered->Take().status();
 }
 
-absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t length) {
+absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t length,
+                                      std::optional<uint64_t>* awaited_end) {
   // Stored data never changes, so only a read at the end of the file has to wait.
   if (offset.bytes() + length <= file.known_size()) return file.Read(offset, length);
   // Draining the spool can take long, so first check whether the read reaches the end at all.
@@ -75,6 +76,7 @@ absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t le
   if (!waited.ok() && !HasReason(waited, v1::SPOOLED)) return waited;
   absl::StatusOr<Buffer> bytes = file.Read(offset, length);
   if (!waited.ok() && bytes.ok() && bytes->empty()) return waited;
+  if (waited.ok() && awaited_end != nullptr) *awaited_end = file.known_size();
   return bytes;
 }
 
@@ -270,6 +272,7 @@ void FileHandle::QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingW
     held_request_ = write.request;
     return;
   }
+  synced_line_ = 0;
   FillGap(plan.gap);
   std::string joined;
   std::string_view record = plan.bytes;
@@ -337,6 +340,24 @@ bool FileHandle::HasRemainder() const {
   return !state_->core.remainder().bytes.empty();
 }
 
+uint64_t FileHandle::MarkRemainderSynced() {
+  absl::MutexLock order(&order_);
+  if (synced_line_ == 0 && HasRemainder()) synced_line_ = ++synced_lines_;
+  return synced_line_;
+}
+
+std::string FileHandle::Remainder() const {
+  absl::MutexLock lock(&state_->mutex);
+  return state_->core.remainder().bytes;
+}
+
+void FileHandle::QueueSyncedLine(uint64_t line) {
+  absl::MutexLock order(&order_);
+  if (line != 0 && line == synced_line_) QueueHeld(&WriteCore::TakeRemainder);
+}
+
+InodeWriteState& FileHandle::write_state() const { return *state_->write_state; }
+
 void FileHandle::QueueRemainder(std::optional<uint64_t> owner) {
   if (access_ == WriteAccess::kNone) return;
   absl::MutexLock order(&order_);
@@ -355,6 +376,7 @@ void FileHandle::QueueHeld(std::string (WriteCore::*take)()) {
     record = (state_->core.*take)();
   }
   if (record.empty()) return;
+  synced_line_ = 0;
   // The write that brought these bytes may be unanswered still, and must not start over any more.
   if (journal_) journal_->shared().requests.Note(held_request_, RecordKind::kWriteOutcome, {0});
   ++lock_user_->writes;
@@ -442,6 +464,10 @@ absl::Status FileHandle::SetSize(uint64_t size) {
 
 void FileHandle::Sync(Done done, DurabilityLevel durability) {
   if (!PLANTED(kSyncSkipsRemainder)) QueueRemainder();
+  SyncQueued(std::move(done), durability);
+}
+
+void FileHandle::SyncQueued(Done done, DurabilityLevel durability) {
   if (journal())
     done = [state = state_, done = std::move(done)](absl::Status result) mutable {
       const bool has_failed = !result.ok();

@@ -72,6 +72,15 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // Returns the thread whose process must see the bytes that are held back, if there is one.
   std::optional<pid_t> RemainderObserver() const;
   bool HasRemainder() const;
+  std::string Remainder() const;
+  // Returns false if no request on another handle can need these bytes. It takes no lock.
+  bool MayHaveWatchedRemainder() const { return keeps_size_uncached_ || synced_line_ != 0; }
+  // Marks the bytes that are held back as synced, until they are queued. Returns a number for their
+  // line, or 0 if there are none.
+  uint64_t MarkRemainderSynced();
+  uint64_t synced_line() const { return synced_line_; }
+  // Like QueueRemainder, if the bytes still belong to that line.
+  void QueueSyncedLine(uint64_t line);
 
   // Reports the failure of a record that an earlier daemon had accepted through this handle.
   void OnLost(const absl::Status& why);
@@ -88,6 +97,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // this thread is interrupted first, the result is IN_DOUBT if any of the data was sent. SPOOLED
   // means that some data is not yet on two servers, but will be delivered from the spool.
   void Sync(Done done, DurabilityLevel durability = DurabilityLevel::kOnServers);
+  // Like Sync, for a handle whose remainder is durable by other means.
+  void SyncQueued(Done done, DurabilityLevel durability);
   void Close(Done done, DurabilityLevel durability = DurabilityLevel::kOnServers);
   File& file() const { return *file_; }
   // Returns the inode that programs see.
@@ -131,6 +142,15 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // The thread of the last write, which after a fork is not of the opener. 0 if it is unknown.
   void SetLastWriter(pid_t thread) { last_writer_.store(thread, std::memory_order_relaxed); }
   pid_t last_writer() const { return last_writer_.load(std::memory_order_relaxed); }
+
+  // A descriptor was closed since the last write, so the kernel may be about to release the handle.
+  void SetClosing(bool is_closing) { is_closing_.store(is_closing, std::memory_order_relaxed); }
+  bool is_closing() const { return is_closing_.load(std::memory_order_relaxed); }
+  // What has become of the handle's requests to fill the page cache (fuse/ops/page_fills.h).
+  enum class Copying { kNotYet, kAllowed, kRefused };
+  void SetCopying(Copying copying) { copying_ = copying; }
+  Copying copying() const { return copying_; }
+  InodeWriteState& write_state() const;
 
   // --- Locks ---------------------------------------------------------------
   // The client marks this object when a lock taken through the handle is lost. All reads and writes
@@ -203,10 +223,14 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::atomic<bool> is_duplicated_ = false;
   std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write
   std::atomic<bool> keeps_size_uncached_ = false;
+  std::atomic<bool> is_closing_ = false;
+  std::atomic<Copying> copying_ = Copying::kNotYet;
+  std::atomic<uint64_t> synced_line_ = 0;  // changes only under `order_`
   const std::shared_ptr<LockUser> lock_user_;
   mutable absl::Mutex locks_mutex_;
   HandleJournal::LockOwners lock_owners_ ABSL_GUARDED_BY(locks_mutex_);
   absl::Mutex order_;  // held while the records of one write are queued
+  uint64_t synced_lines_ ABSL_GUARDED_BY(order_) = 0;
   uint64_t held_request_ ABSL_GUARDED_BY(order_) = 0;  // the last write that has queued no record
 };
 
@@ -214,7 +238,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
 // Returns SPOOLED if records are still in the spool after the mount's timeout.
 absl::Status WaitForQueue(File& file, DurabilityLevel durability = DurabilityLevel::kOnServers);
 // Reads with read-your-writes consistency: the result includes everything written through this
-// mount. Returns SPOOLED if the requested data is still in the spool.
-absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t length);
+// mount. Returns SPOOLED if the requested data is still in the spool. If it has waited for all
+// earlier records, it sets `awaited_end` to a size that includes them.
+absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t length,
+                                      std::optional<uint64_t>* awaited_end = nullptr);
 
 }  // namespace appendfs::fuse

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -36,18 +35,6 @@ class HandleSet {
     std::vector<std::shared_ptr<Handle>> all;
     for (const auto& [id, handle] : handles_) all.push_back(handle);
     return all;
-  }
-  template <class Predicate>
-  bool AnyOf(Predicate matches) const {
-    absl::MutexLock lock(&mutex_);
-    return std::any_of(handles_.begin(), handles_.end(),
-                       [&](const auto& one) { return matches(*one.second); });
-  }
-  // `visit` runs under the set's lock, and must not block.
-  template <class Visitor>
-  void ForEach(Visitor visit) const {
-    absl::MutexLock lock(&mutex_);
-    for (const auto& [id, handle] : handles_) visit(*handle);
   }
   size_t size() const {
     absl::MutexLock lock(&mutex_);

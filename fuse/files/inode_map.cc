@@ -23,7 +23,7 @@ void InodeMap::Save(InodeId inode, const Node& node) const {
       {node.log.value(), node.largest_size, uint64_t{node.is_log_node}, uint64_t{node.has_name},
        uint64_t{node.last_status != nullptr}, last.mode, last.nlink, last.uid, last.gid,
        last.mtime_ns, uint64_t{node.log_permissions.has_value()}, log.mode, log.uid, log.gid,
-       node.predicted_size});
+       node.promised_size});
 }
 
 void InodeMap::Load(const SharedRecords::Record& saved) {
@@ -33,7 +33,7 @@ void InodeMap::Load(const SharedRecords::Record& saved) {
   node.lookups = 1;  // the kernel returns all of the earlier lookups at once
   node.log = InodeId(saved.number(0));
   node.largest_size = saved.number(1);
-  node.predicted_size = saved.number(14);
+  node.promised_size = saved.number(14);
   node.is_log_node = saved.number(2) != 0;
   node.has_name = saved.number(3) != 0;
   if (saved.number(4) != 0)
@@ -59,7 +59,8 @@ void InodeMap::Load(const SharedRecords::Record& saved) {
 
 void InodeMap::AddWriteState(InodeId inode, Node& node, const FileEnds& ends) const {
   node.write_state = std::make_shared<InodeWriteState>(last_response_);
-  if (node.is_log_node) node.write_state->rotated_size = node.largest_size;
+  if (node.is_log_node)
+    node.write_state->rotated_size = std::max(node.largest_size, node.promised_size);
   Save(inode, node);
   if (records_ != nullptr)
     node.write_state->save_ends = [records = records_, inode](const FileEnds& now) {
@@ -118,6 +119,7 @@ std::shared_ptr<InodeWriteState> InodeMap::AddHandle(InodeId inode,
   if (node.write_state == nullptr)
     AddWriteState(inode, node, {node.largest_size, node.largest_size});
   // A writer's reference would keep the file open for appending until its last reader has gone.
+  if (file == nullptr) return node.write_state;
   if (is_read_only || node.file == nullptr || (node.file != file && !node.is_log_node))
     node.file = file;
   if (!is_read_only && node.file == file) node.writers_file = file;
@@ -142,7 +144,9 @@ void InodeMap::RemoveHandle(InodeId inode, bool is_read_only) {
   if (node == nodes_.end() || node->second.handles == 0) return;
   if (is_read_only && --node->second.readers == 0 && std::exchange(node->second.has_name, false))
     Save(inode, node->second);
-  if (--node->second.handles > 0) {
+  if (--node->second.handles == node->second.readers && node->second.is_log_node)
+    node->second.promised_size = 0;
+  if (node->second.handles > 0) {
     // A reader's reference would keep a removed rotated file until its last writer has gone.
     if (is_read_only && node->second.readers == 0) last = node->second.writers_file.lock();
     if (last != nullptr) last.swap(node->second.file);
@@ -243,13 +247,14 @@ FileStatus InodeMap::Observe(FileStatus status, uint64_t seen) {
     node.largest_size = status.size;
   status.doubtful_size |= node.largest_size > status.size;
   status.size = node.largest_size;
+  if (keeps_status_ || node.is_log_node) node.last_status = std::make_unique<FileStatus>(status);
+  if (node.cached != nullptr) node.cached->last_status = status;
+  Save(status.inode, node);
+  status.size = node.ReportedSize();
   if (node.write_state != nullptr) {
     node.write_state->RaiseKernelSize(status.size);
     if (status.rotated) node.write_state->rotated_size = status.size;
   }
-  if (keeps_status_ || node.is_log_node) node.last_status = std::make_unique<FileStatus>(status);
-  if (node.cached != nullptr) node.cached->last_status = status;
-  Save(status.inode, node);
   if (node.is_log_node && node.log_permissions) {
     status.mode = node.log_permissions->mode;
     status.uid = node.log_permissions->uid;
@@ -322,14 +327,6 @@ uint64_t InodeMap::KernelSize(InodeId inode) const {
   return opened ? node->second.write_state->kernel_size() : 0;
 }
 
-bool InodeMap::IsLaggingEnd(InodeId inode, uint64_t offset) const {
-  absl::MutexLock lock(&mutex_);
-  const auto node = nodes_.find(inode);
-  if (node == nodes_.end() || node->second.write_state == nullptr) return false;
-  const FileEnds ends = node->second.write_state->ends();
-  return !ends.rotated && offset == ends.current && offset < ends.largest;
-}
-
 bool InodeMap::HasInheritedSize(InodeId inode) const {
   absl::MutexLock lock(&mutex_);
   const auto node = nodes_.find(inode);
@@ -342,55 +339,29 @@ void InodeMap::OnSizeFetched(InodeId inode) {
     node->second.has_inherited_size = false;
 }
 
-bool InodeMap::HasSizeByCaller(InodeId inode) const {
+bool InodeMap::HasUncachedSize(InodeId inode) const {
   absl::MutexLock lock(&mutex_);
   const auto found = nodes_.find(inode);
   if (found == nodes_.end()) return false;
   const Node& node = found->second;
-  return node.predicted_size > node.largest_size ||
+  return node.promised_size > node.largest_size ||
          (node.write_state != nullptr && node.write_state->offset_writers > 0);
 }
 
-uint64_t InodeMap::PredictedSize(InodeId inode) const {
+uint64_t InodeMap::PromisedSize(InodeId inode) const {
   absl::MutexLock lock(&mutex_);
   const auto node = nodes_.find(inode);
-  return node == nodes_.end() ? 0 : node->second.predicted_size;
+  return node == nodes_.end() ? 0 : node->second.promised_size;
 }
 
-bool InodeMap::RaisePredictedSize(InodeId inode, uint64_t size) {
-  bool is_raised = false;
-  Update(inode, [&](Node& node) {
-    is_raised = node.readers == 0;
-    if (is_raised) node.predicted_size = std::max(node.predicted_size, size);
-  });
-  return is_raised;
+void InodeMap::RaisePromisedSize(InodeId inode, uint64_t size) {
+  Update(inode, [size](Node& node) { node.promised_size = std::max(node.promised_size, size); });
 }
 
-void InodeMap::SetPredictionOverdue(InodeId inode) {
-  Update(inode, [](Node& node) { node.overdue_size = node.predicted_size; });
-}
-
-bool InodeMap::IsPredictionOverdue(InodeId inode) const {
-  absl::MutexLock lock(&mutex_);
-  const auto node = nodes_.find(inode);
-  return node != nodes_.end() && node->second.overdue_size == node->second.predicted_size;
-}
-
-void InodeMap::ForgetPredictedSize(InodeId inode, uint64_t size) {
+void InodeMap::ForgetPromisedSize(InodeId inode, uint64_t size) {
   Update(inode, [size](Node& node) {
-    if (node.predicted_size <= size) node.predicted_size = 0;
+    if (node.promised_size <= size) node.promised_size = 0;
   });
-}
-
-FileStatus InodeMap::ObserveForWriter(const FileStatus& status) {
-  FileStatus reported = Observe(status);
-  absl::MutexLock lock(&mutex_);
-  const auto node = nodes_.find(status.inode);
-  if (node == nodes_.end()) return reported;
-  reported.size = std::max(reported.size, node->second.predicted_size);
-  if (const auto& write_state = node->second.write_state)
-    write_state->RaiseKernelSize(reported.size);
-  return reported;
 }
 
 bool InodeMap::HasSetId(InodeId inode) const {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -91,24 +92,19 @@ class InodeMap {
   // Returns the size that the kernel assumes for a file that was opened on this mount, and 0 for
   // other inodes.
   uint64_t KernelSize(InodeId inode) const;
-  // Returns true if the kernel's size has fallen back to `offset` although the file is not rotated.
-  bool IsLaggingEnd(InodeId inode, uint64_t offset) const;
   // Returns true from a takeover until OnSizeFetched. The client has forgotten the file's size
   // then.
   bool HasInheritedSize(InodeId inode) const;
   void OnSizeFetched(InodeId inode);
-  // Returns true if the size depends on the caller, so that the kernel must not cache it: see
-  // InodeWriteState::offset_writers and PredictedSize.
-  bool HasSizeByCaller(InodeId inode) const;
-  // The largest size with undelivered records that a writer was told (fuse/ops/writers_size.h).
-  uint64_t PredictedSize(InodeId inode) const;
-  bool RaisePredictedSize(InodeId inode, uint64_t size);   // fails if the node has a reader
-  void ForgetPredictedSize(InodeId inode, uint64_t size);  // unless it has risen above `size`
-  // Records that a wait for the predicted size has timed out. That counts until the size changes.
-  void SetPredictionOverdue(InodeId inode);
-  bool IsPredictionOverdue(InodeId inode) const;
-  // Like Observe, but returns at least the predicted size.
-  FileStatus ObserveForWriter(const FileStatus& status);
+  // Returns true if the kernel must ask for the size each time: see InodeWriteState::offset_writers
+  // and PromisedSize.
+  bool HasUncachedSize(InodeId inode) const;
+  // The largest size that has counted undelivered records. Observe reports no smaller one, because
+  // programs take that for a truncation. A rotated file keeps it only while it has a writer.
+  uint64_t PromisedSize(InodeId inode) const;
+  void RaisePromisedSize(InodeId inode, uint64_t size);
+  void ForgetPromisedSize(InodeId inode, uint64_t size);  // unless it has risen above `size`
+
   // Returns true if the inode's last known mode has a setuid or setgid bit that a write clears.
   bool HasSetId(InodeId inode) const;
 
@@ -152,8 +148,7 @@ class InodeMap {
   struct Node {
     uint64_t lookups = 0;
     uint64_t handles = 0, readers = 0;
-    uint64_t largest_size = 0, predicted_size = 0;
-    uint64_t overdue_size = 0;  // the predicted size at the last SetPredictionOverdue
+    uint64_t largest_size = 0, promised_size = 0;
     bool set_id = false;
     bool is_log_node = false, has_name = false, has_inherited_size = false;
     std::optional<Permissions> log_permissions;
@@ -167,6 +162,10 @@ class InodeMap {
 
     // The next daemon can find out all about the other nodes by itself.
     bool MustBeSaved() const { return log || is_log_node || write_state != nullptr; }
+    uint64_t ReportedSize() const {
+      return is_log_node && handles == readers ? largest_size
+                                               : std::max(largest_size, promised_size);
+    }
   };
   using Nodes = absl::flat_hash_map<InodeId, Node>;
 

@@ -26,6 +26,8 @@ struct InodeWriteState {
   // must see. While there is one, the kernel must not cache the size, so that the handle learns of
   // each lseek(2) with SEEK_END.
   std::atomic<int> offset_writers = 0;
+  // When a handle with O_APPEND was last released.
+  std::atomic<Duration> last_append_release = Duration::min();
   // The final size, once the file is known to have been rotated. The kernel's size then falls back
   // to it after each stat(2), while the writes go to a successor.
   std::atomic<uint64_t> rotated_size = UINT64_MAX;

@@ -21,6 +21,8 @@ constexpr Duration kLargeDirectoryRetry = std::chrono::seconds(60);
 // outage, during which a listing takes very long, from causing a long pause afterwards.
 constexpr int kListingPauseFactor = 3;
 constexpr Duration kMaxListingPause = std::chrono::seconds(1);
+// The scans find a new watch within this time.
+constexpr Duration kMaxWatchDelay = std::chrono::seconds(15);
 constexpr size_t kMaxLocalRemovals = 4096;
 
 }  // namespace
@@ -58,6 +60,7 @@ void DirectoryTracker::SetWatches(const Watches& watches) {
 
 std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
   for (const LocalChanges::Change& change : state_.local_changes->Take()) ApplyLocalChange(change);
+  NoteWronglyMissing();
   std::map<InodeId, Listing> fresh;
   for (auto& [inode, directory] : directories_)
     if (std::optional<Listing> listing = ListIfChanged(inode, directory))
@@ -73,6 +76,11 @@ std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
         directory.newest_file = std::max(directory.newest_file, status.inode);
     Listing old = directory.listing ? *std::move(directory.listing)
                                     : ListingAtWatch(inode, directory, listing);
+    for (auto name = wrongly_missing_.lower_bound({inode, ""});
+         directory.watch.mask != 0 && name != wrongly_missing_.end() &&
+         name->first.directory == inode;
+         name = wrongly_missing_.erase(name))
+      old.erase(name->first);
     for (auto name = unsettled.lower_bound({inode, ""});
          name != unsettled.end() && name->directory == inode; ++name) {
       listing.erase(*name);
@@ -95,6 +103,20 @@ std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
   if (!std::exchange(has_update_, false)) return std::nullopt;
   UpdateGate(events);
   return Update{std::move(events), FilesToPoll()};
+}
+
+void DirectoryTracker::NoteWronglyMissing() {
+  if (state_.offline == nullptr) return;
+  const Duration now = state_.clock.Monotonic();
+  for (const auto& [directory, name] : state_.offline->TakeWronglyMissing()) {
+    wrongly_missing_[{directory, name}] = now + kMaxWatchDelay;
+    if (const auto found = directories_.find(directory); found != directories_.end())
+      found->second.cache_version.reset();
+  }
+  std::erase_if(wrongly_missing_, [&](const auto& name) {
+    const auto found = directories_.find(name.first.directory);
+    return name.second <= now && (found == directories_.end() || found->second.watch.mask == 0);
+  });
 }
 
 void DirectoryTracker::ApplyLocalChange(const LocalChanges::Change& change) {

@@ -44,6 +44,7 @@ class DirectoryTracker {
     InodeId newest_file;  // the highest inode number of a regular file in any listing so far
   };
 
+  void NoteWronglyMissing();
   void ApplyLocalChange(const LocalChanges::Change& change);
   // Returns a new listing if the directory has changed and could be listed.
   std::optional<Listing> ListIfChanged(InodeId inode, Directory& directory);
@@ -78,6 +79,9 @@ class DirectoryTracker {
   // Files that were just created in a watched directory, and until when they are polled for a
   // watch that has not been found yet.
   std::map<InodeId, Duration> new_files_;
+  // Names that an outage has made the mount report as missing. A program waits for their IN_CREATE.
+  // Each is kept until the given time, in case its directory's watch has not been found yet.
+  std::map<EntryName, Duration> wrongly_missing_;
   bool has_update_ = false;
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/offline/deferred_file.h"
 #include "fuse/files/handle_journal.h"
 
 namespace appendfs::fuse {
@@ -19,20 +20,21 @@ absl::Status RestoreFile(MountState& state, const HandleJournal::Opened& opened)
                                      : state.client.OpenInode(opened.file));
   const HandleJournal journal(*state.journal, opened.id);
   const InodeId node = opened.is_sealed ? SealedNodeOf(opened.inode) : opened.inode;
-  const auto handle = std::make_shared<FileHandle>(
-      file, access, state.inodes.AddHandle(node, file, access == WriteAccess::kNone), journal);
+  const auto handle =
+      std::make_shared<FileHandle>(file, access,
+                                   state.inodes.AddHandle(node, AsDeferred(*file) ? nullptr : file,
+                                                          access == WriteAccess::kNone),
+                                   journal);
   if (state.offline != nullptr) handle->SetOpenedOffline(opened.file, opened.is_read_unchecked);
   handle->SetOpener(opened.process, opened.is_append_only, opened.uid);
   if (opened.is_sealed) handle->SetSealed();
   if (opened.is_through_log) handle->SetOpenedThroughLog(opened.inode);
   state.inodes.Restore(node, opened.has_set_id, opened.cached_size);
   if (opened.cached_size) handle->UsePageCache(*opened.cached_size);
-  if (state.inherited != nullptr) state.inherited->OnOpen(*handle, opened.process);
   if (access == WriteAccess::kNone)
     state.followers.OnOpen(opened.inode, opened.id, opened.process, journal.LoadFollower());
   if (state.kernel_names != nullptr) state.kernel_names->OnOpen(node);
-  if (handle->RemainderObserver()) state.line_holders.Add(state.LogOf(node), handle);
-  state.files.Add(opened.id, handle);
+  state.AddHandle(opened.id, handle);
   return absl::OkStatus();
 }
 
@@ -43,6 +45,8 @@ absl::Status RestoreHandles(MountState& state) {
   const std::vector<HandleJournal::Opened> files = HandleJournal::LoadAll(journal);
   for (const HandleJournal::Opened& opened : files)
     APPENDFS_RETURN_IF_ERROR(RestoreFile(state, opened));
+
+  if (state.synced_lines != nullptr) state.synced_lines->Restore(state.files.All());
 
   // Errors come last, because all handles of a file must see them. A record that fails from now on
   // reaches the listener, and one that has failed already is in the journal.

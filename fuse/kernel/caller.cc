@@ -47,37 +47,6 @@ bool MayReadSystemCalls() {
   return major > 5 || (major == 5 && minor >= 7);
 }
 
-struct SystemCall {
-  long number = -1;  // -1 if the call is unknown
-  unsigned long arguments[6] = {};
-  bool is_running = false;  // the thread has not gone to sleep yet
-};
-
-SystemCall CurrentSystemCall(pid_t thread) {
-  static const bool may = MayReadSystemCalls();
-  if (!may || thread <= 0) return {};
-  // The format is "NUMBER ARGUMENT ...", or "running". Programs of another architecture use
-  // different numbers, but none of their calls that cause a lookup or getattr has the number of an
-  // open.
-  SystemCall call;
-  const std::string text = ReadProc(thread, "syscall");
-  unsigned long* const to = call.arguments;
-  const int fields = std::sscanf(text.c_str(), "%ld %lx %lx %lx %lx %lx %lx", &call.number, to,
-                                 to + 1, to + 2, to + 3, to + 4, to + 5);
-  return fields == 7 ? call : SystemCall{.is_running = text.starts_with("running")};
-}
-
-// Like CurrentSystemCall, for a decision that must not depend on scheduling. The daemon's thread
-// can preempt the caller before that has gone to sleep.
-SystemCall AwaitSystemCall(pid_t thread) {
-  SystemCall call = CurrentSystemCall(thread);
-  for (useconds_t pause = 20; call.is_running && pause < 500'000; pause *= 2) {
-    usleep(pause);
-    call = CurrentSystemCall(thread);
-  }
-  return call;
-}
-
 uint64_t MaskOf(const std::string& status, const char* name) {
   const size_t at = status.find(StrCat("\n", name, ":\t"));
   if (at == std::string::npos) return 0;
@@ -95,35 +64,8 @@ std::vector<uint32_t> NumbersOf(const std::string& status, const char* name) {
   return numbers;
 }
 
-bool IsOpenWith(const SystemCall& call, unsigned long wanted) {
-  unsigned long flags = O_RDONLY;
-  if (call.number == SYS_openat) flags = call.arguments[2];
-#ifdef SYS_open
-  if (call.number == SYS_open) flags = call.arguments[1];
-#endif
-  return (flags & (wanted | O_ACCMODE | O_EXCL | O_PATH)) == wanted;
-}
-
-bool IsFstat(const SystemCall& call) {
-  if (call.number == SYS_statx) return (call.arguments[2] & AT_EMPTY_PATH) != 0;
-#ifdef SYS_newfstatat
-  if (call.number == SYS_newfstatat) return (call.arguments[3] & AT_EMPTY_PATH) != 0;
-#endif
-  return call.number == SYS_fstat;
-}
-
-// Returns S_IRUSR and S_IWUSR for the descriptor whose attributes the thread's call uses, or 0.
-mode_t DescriptorAccess(pid_t thread) {
-  const SystemCall call = AwaitSystemCall(thread);
-  const long number = call.number;
-  if (!IsFstat(call) && number != SYS_fchmod && number != SYS_fchown && number != SYS_fgetxattr &&
-      number != SYS_flistxattr && number != SYS_fsetxattr && number != SYS_fremovexattr &&
-      (number != SYS_utimensat || call.arguments[1] != 0))
-    return 0;
-  const std::string path = StrCat("/proc/", thread, "/fd/", static_cast<int>(call.arguments[0]));
-  struct stat link = {};
-  return lstat(path.c_str(), &link) == 0 ? link.st_mode & (S_IRUSR | S_IWUSR) : 0;
-}
+// Linux 6.9 has added this flag, and Debian 12's headers lack it.
+constexpr unsigned long kRwfNoAppend = 0x20;
 
 constexpr uint64_t Bit(int signal) { return 1ull << (signal - 1); }
 
@@ -163,57 +105,101 @@ bool DiesOfSignal(pid_t thread) {
   return (pending & ~survived & ~kRoutineSignals) != 0;
 }
 
-bool OpensToAppend(pid_t thread) {
-  return IsOpenWith(CurrentSystemCall(thread), O_WRONLY | O_APPEND | O_CREAT);
-}
-
-bool IsInAppendOnlyOpen(pid_t thread) {
-  return IsOpenWith(AwaitSystemCall(thread), O_WRONLY | O_APPEND);
-}
-
-bool IsInOpenByPath(pid_t thread, int flags) {
-  // The kernel's __FMODE_EXEC. Reading the thread's call could wait for its exec lock.
-  constexpr int kOpenForExec = 0x20;
-  if ((flags & kOpenForExec) != 0) return false;
-  const long number = AwaitSystemCall(thread).number;
+SystemCall SystemCall::Parse(const std::string& text) {
+  // The format is "NUMBER ARGUMENT ...", "-1 SP PC" or "running". Programs of another architecture
+  // use different numbers, but none of their calls that cause a lookup or getattr has the number of
+  // an open.
+  if (text.starts_with("running")) return {Kind::kRunning};
+  if (text.starts_with("-1 ")) return {Kind::kPageFault};
+  long number = 0;
+  unsigned long at[6] = {};
+  if (std::sscanf(text.c_str(), "%ld %lx %lx %lx %lx %lx %lx", &number, at, at + 1, at + 2, at + 3,
+                  at + 4, at + 5) != 7)
+    return {};
+  const auto on_descriptor = [&at](Kind kind) {
+    return SystemCall{.kind = kind, .descriptor = static_cast<int>(at[0])};
+  };
+  const auto stat_at = [&](unsigned long flags) {
+    return (flags & AT_EMPTY_PATH) != 0 ? on_descriptor(Kind::kFstat) : SystemCall{Kind::kStat};
+  };
+  switch (number) {
 #ifdef SYS_open
-  if (number == SYS_open) return true;
+    case SYS_open: return {Kind::kOpen, at[1]};
+    case SYS_stat:
+    case SYS_lstat: return {Kind::kStat};
 #endif
-  return number == SYS_openat || number == SYS_openat2;
-}
-
-bool IsInFstat(pid_t thread) { return IsFstat(CurrentSystemCall(thread)); }
-
-bool MayBeInStat(pid_t thread) {
-  const long number = CurrentSystemCall(thread).number;
 #ifdef SYS_newfstatat
-  if (number == SYS_newfstatat) return true;
+    case SYS_newfstatat: return stat_at(at[3]);
 #endif
-#ifdef SYS_stat
-  if (number == SYS_stat || number == SYS_lstat) return true;
-#endif
-  return number == -1 || number == SYS_statx || number == SYS_fstat;
+    case SYS_openat: return {Kind::kOpen, at[2]};
+    case SYS_openat2: return {Kind::kOpen};  // its flags are in the caller's memory
+    case SYS_statx: return stat_at(at[2]);
+    case SYS_fstat: return on_descriptor(Kind::kFstat);
+    case SYS_utimensat:
+      return at[1] == 0 ? on_descriptor(Kind::kAttributes) : SystemCall{Kind::kOther};
+    case SYS_fchmod:
+    case SYS_fchown:
+    case SYS_fgetxattr:
+    case SYS_flistxattr:
+    case SYS_fsetxattr:
+    case SYS_fremovexattr: return on_descriptor(Kind::kAttributes);
+    case SYS_write:
+    case SYS_pwrite64: return {Kind::kWrite, 0, at[2]};
+    case SYS_writev:
+    case SYS_pwritev: return {Kind::kWrite};
+    case SYS_pwritev2: return {Kind::kWrite, at[5]};
+    default: return {Kind::kOther};
+  }
 }
 
-bool UsesWritableDescriptor(pid_t thread) { return (DescriptorAccess(thread) & S_IWUSR) != 0; }
-
-bool UsesReadOnlyDescriptor(pid_t thread) { return DescriptorAccess(thread) == S_IRUSR; }
-
-bool IsInWriteOf(pid_t thread, size_t bytes) {
-  const SystemCall call = CurrentSystemCall(thread);
-  return (call.number == SYS_write || call.number == SYS_pwrite64) && call.arguments[2] == bytes;
+pid_t Caller::process() {
+  if (!process_) process_ = ProcessOf(thread_);
+  return *process_;
 }
 
-bool IsInAppendingWrite(pid_t thread) {
-  const SystemCall call = AwaitSystemCall(thread);
-  return call.number == SYS_pwritev2 && (call.arguments[5] & RWF_APPEND) != 0;
+const SystemCall& Caller::Peek() {
+  static const bool may_read = MayReadSystemCalls();
+  if (call_.kind == SystemCall::Kind::kRunning)
+    call_ =
+        may_read && thread_ > 0 ? SystemCall::Parse(ReadProc(thread_, "syscall")) : SystemCall();
+  return call_;
 }
 
-bool IsInPlainWrite(pid_t thread) {
-  const SystemCall call = AwaitSystemCall(thread);
-  if (call.number == SYS_pwritev2) return (call.arguments[5] & RWF_APPEND) == 0;
-  return call.number == SYS_write || call.number == SYS_writev || call.number == SYS_pwrite64 ||
-         call.number == SYS_pwritev;
+const SystemCall& Caller::Await() {
+  for (useconds_t pause = 20; Peek().kind == SystemCall::Kind::kRunning; pause *= 2) {
+    if (pause >= 500'000) return call_ = {};
+    usleep(pause);
+  }
+  return call_;
+}
+
+bool Caller::IsOpenWith(const SystemCall& call, unsigned long flags) {
+  return call.kind == SystemCall::Kind::kOpen &&
+         (call.flags & (flags | O_ACCMODE | O_EXCL | O_PATH)) == flags;
+}
+
+bool Caller::MayBeInStat() {
+  using enum SystemCall::Kind;
+  const SystemCall::Kind kind = Peek().kind;
+  return kind == kUnknown || kind == kRunning || kind == kStat || kind == kFstat;
+}
+
+std::optional<bool> Caller::Appends(bool has_append_flag) {
+  const SystemCall& call = Await();
+  if (call.kind != SystemCall::Kind::kWrite) return std::nullopt;
+  return (call.flags & RWF_APPEND) != 0 || (has_append_flag && (call.flags & kRwfNoAppend) == 0);
+}
+
+Caller::Descriptor Caller::descriptor() {
+  if (descriptor_) return *descriptor_;
+  // The link's own mode shows how the descriptor was opened.
+  struct stat link = {};
+  if (const int number = Await().descriptor; number >= 0)
+    lstat(StrCat("/proc/", thread_, "/fd/", number).c_str(), &link);
+  descriptor_ = (link.st_mode & S_IWUSR) != 0   ? Descriptor::kWritable
+                : (link.st_mode & S_IRUSR) != 0 ? Descriptor::kReadOnly
+                                                : Descriptor::kNone;
+  return *descriptor_;
 }
 
 UserCredentials CredentialsOf(pid_t thread, uid_t uid, gid_t gid) {

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <fcntl.h>
 #include <sys/types.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "common/permissions.h"
@@ -32,42 +34,76 @@ CallerSignalState GetCallerSignalState(pid_t thread);
 // SIGABRT, SIGQUIT ...), and while the thread is traced.
 bool DiesOfSignal(pid_t thread);
 
-// Returns true if the thread is in an open(2) with O_WRONLY, O_APPEND and O_CREAT. The kernel's
-// lookup and getattr requests do not reveal their purpose. Returns false if the thread is not
-// visible.
+// The system call that a thread is blocked in. FUSE requests do not reveal it.
+struct SystemCall {
+  enum class Kind {
+    kUnknown,     // the thread is not visible, or the kernel is older than Linux 5.7
+    kRunning,     // the thread has not gone to sleep yet
+    kPageFault,   // the thread is in no call
+    kOpen,        // of a path
+    kStat,        // of a path
+    kFstat,       // of `descriptor`
+    kAttributes,  // reads or changes other attributes of `descriptor`, as fchmod(2) does
+    kWrite,
+    kOther,
+  };
+  // Parses the text of /proc/THREAD/syscall.
+  static SystemCall Parse(const std::string& text);
+
+  Kind kind = Kind::kUnknown;
+  unsigned long flags = 0;        // O_* of an open, or RWF_* of a write
+  std::optional<size_t> bytes{};  // of a write from one buffer
+  int descriptor = -1;
+};
+
+// The thread behind one request. It reads /proc at most once for each fact, and only when asked.
+// Every question about an unknown call is answered with false, unless its name says "may". Not
+// thread-safe.
 //
-// Call this only for a thread that is waiting for a lookup or getattr. execve sends those before it
-// takes its exec lock, and takes that lock only when the program has no other threads left.
-bool OpensToAppend(pid_t thread);
-// Like OpensToAppend, but also without O_CREAT, and waits until the thread's call is visible.
-bool IsInAppendOnlyOpen(pid_t thread);
+// Ask about the call only for a lookup, a write, a request for attributes, or a request on a file
+// that was not opened for execution. execve sends no others while it holds its exec lock.
+class Caller {
+ public:
+  explicit Caller(pid_t thread) : thread_(thread) {}
+  Caller(pid_t process, SystemCall call) : thread_(0), process_(process), call_(call) {}
 
-// Returns true if the thread opens a path, so that the kernel retries after ESTALE. `flags` are
-// those of the open request that the thread is waiting for.
-bool IsInOpenByPath(pid_t thread, int flags);
+  // Returns the id of the thread's process, or 0 if the thread is not visible.
+  pid_t process();
 
-// Returns true if the thread is in fstat(2), as opposed to a stat(2) by path. The kernel sends the
-// same request for both. The conditions of OpensToAppend apply.
-bool IsInFstat(pid_t thread);
+  // Returns true for an open(2) with O_WRONLY and O_APPEND.
+  bool OpensToAppend() { return IsOpenWith(Await(), O_WRONLY | O_APPEND); }
+  // The same with O_CREAT. It only saves requests, and so does not wait for the thread to sleep.
+  bool CreatesOrAppends() { return IsOpenWith(Peek(), O_WRONLY | O_APPEND | O_CREAT); }
+  // The kernel retries such a call after ESTALE.
+  bool OpensPath() { return Await().kind == SystemCall::Kind::kOpen; }
+  bool IsInFstat() { return Peek().kind == SystemCall::Kind::kFstat; }
+  bool MayBeInStat();
+  bool IsInPageFault() { return Await().kind == SystemCall::Kind::kPageFault; }
+  // Returns true if the call is one write of exactly `bytes`, so that the kernel has not split it.
+  bool WritesExactly(size_t bytes) { return Peek().bytes == bytes; }
+  // Returns whether the write appends: pwritev2(2) can override the descriptor's O_APPEND. Returns
+  // nullopt if the call is unknown.
+  std::optional<bool> Appends(bool has_append_flag);
 
-// Returns true if the thread is in any call of the stat family, or if its call is not visible. The
-// conditions of OpensToAppend apply.
-bool MayBeInStat(pid_t thread);
+  // How the descriptor was opened whose attributes the call uses; kNone for a call by path.
+  enum class Descriptor { kNone, kReadOnly, kWritable };
+  Descriptor descriptor();
 
-// Returns true if the thread's call reads or changes the attributes of a descriptor that is open
-// for writing, as fstat(2) and fchmod(2) do. execve sends no such request under its exec lock.
-bool UsesWritableDescriptor(pid_t thread);
-// The same for a descriptor that is open only for reading. Both return false for a call by path.
-bool UsesReadOnlyDescriptor(pid_t thread);
+ private:
+  static bool IsOpenWith(const SystemCall& call, unsigned long flags);
+  const SystemCall& Peek();
+  // For a decision that must not depend on scheduling. The daemon's thread can preempt the caller
+  // before that has gone to sleep.
+  const SystemCall& Await();
 
-// Returns true if the thread is in a write(2) or pwrite(2) of exactly `bytes`, so that the kernel
-// has not split it. Returns false if the thread is not visible.
-bool IsInWriteOf(pid_t thread, size_t bytes);
-// Returns true if the thread is in a pwritev2(2) with RWF_APPEND, which the kernel's request does
-// not show. Returns false if the thread is not visible.
-bool IsInAppendingWrite(pid_t thread);
-// Returns true if the thread is in a write call without RWF_APPEND, and false if it is not visible.
-bool IsInPlainWrite(pid_t thread);
+  const pid_t thread_;
+  std::optional<pid_t> process_;
+  SystemCall call_{.kind = SystemCall::Kind::kRunning};
+  std::optional<Descriptor> descriptor_;
+};
+
+// Returns true if open(2) flags are those of execve, whose thread a Caller must not inspect.
+inline bool IsOpenForExec(int flags) { return (flags & 0x20) != 0; }  // the kernel's __FMODE_EXEC
 
 // Returns the credentials behind a request with this user and group. Without a visible thread they
 // have no supplementary groups, and capabilities only for root. Capabilities in another user

@@ -14,6 +14,7 @@
 #include "common/clock.h"
 #include "common/interruption.h"
 #include "fuse/kernel/call_stats.h"
+#include "fuse/kernel/caller.h"
 
 namespace appendfs::fuse {
 
@@ -36,6 +37,7 @@ struct Call {
   const Duration begun;
   const uint64_t request = RequestJournal::Current();  // the kernel's id
   Interruption interruption;
+  Caller inspected{caller};  // only for the thread that serves the request
   // True while a request thread is serving the call. Afterwards, another thread sends a deferred
   // reply.
   std::atomic<bool> on_thread = true;
@@ -83,5 +85,8 @@ class CallScope {
   const std::shared_ptr<Call> call_;
   InterruptionScope interruption_;
 };
+
+// Returns the caller of the request that this thread is serving.
+inline Caller& CurrentCaller() { return CallScope::Current()->inspected; }
 
 }  // namespace appendfs::fuse

@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "absl/time/time.h"
+#include "client/signal_error.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -38,7 +39,7 @@ bool InterruptMonitor::Poll(Watched& watched) const {
   const Duration now = clock_.Monotonic();
   if (watched.since == Duration::zero()) watched.since = now;
   if (signal_state != CallerSignalState::kKilled && now - watched.since < kGrace) return true;
-  call->interruption.Fire(MakeError(v1::INTERRUPTED, "interrupted by a signal"));
+  call->interruption.Fire(SignalError());
   return false;
 }
 

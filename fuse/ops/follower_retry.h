@@ -44,7 +44,7 @@ auto RetryForFollower(MountState& state, Attempt attempt, IsFollowing is_followi
 // rotated. A request does not reveal which path it is a part of.
 inline bool IsFollowerLookup(const MountState& state) {
   const std::shared_ptr<Call> call = CallScope::Current();
-  return state.followers.PolledShortlyBefore(ProcessOf(call->caller), call->begun);
+  return state.followers.PolledShortlyBefore(call->inspected.process(), call->begun);
 }
 
 }  // namespace appendfs::fuse

@@ -20,6 +20,8 @@ absl::Status RotatedFileError(InodeId node) {
 OpenedFile OpenInodeAs(MountState& state, const OutageGuard& guard, InodeId inode, int flags) {
   if (MayOpenOffline(state, flags))
     return state.offline->OpenToAppendAs(inode, guard.caller(), /*already_registered=*/false);
+  if (state.offline != nullptr && AccessFor(flags) == kMayRead)
+    return state.offline->OpenToReadAs(inode, guard.caller());
   APPENDFS_RETURN_IF_ERROR(guard.CheckAccess(inode, AccessFor(flags)));
   if ((flags & O_ACCMODE) == O_WRONLY) return state.client.OpenToAppend(inode);
   return IsWritable(flags) ? state.client.OpenInode(inode) : state.client.OpenToRead(inode);
@@ -34,9 +36,13 @@ bool MayHaveSuccessor(const OpenedFile& file) {
 // Returns true if a handle of the log node uses the page cache, which only a daemon of release
 // 0.3.0 allows. Writes through the node would add zeros to its reads.
 bool HasCachedHandle(MountState& state, InodeId node) {
-  return state.inodes.WasCached(node) && state.files.AnyOf([node](const FileHandle& handle) {
-    return handle.node() == node && handle.cached_size();
-  });
+  return state.inodes.WasCached(node) && !state
+                                              .HandlesOf(node,
+                                                         [node](const FileHandle& handle) {
+                                                           return handle.node() == node &&
+                                                                  handle.cached_size();
+                                                         })
+                                              .empty();
 }
 
 // The kernel has checked the permissions of only one of the two files behind a log node. Reads come
@@ -70,6 +76,12 @@ uint32_t AccessFor(int flags) {
 bool MayOpenOffline(const MountState& state, int flags) {
   return state.offline != nullptr && IsWritable(flags) &&
          (flags & (O_APPEND | O_EXCL | O_TRUNC)) == O_APPEND;
+}
+
+bool MayCreateOffline(const MountState& state, int flags) {
+  // `job > run.log` only appends. If the name turns out to exist, nothing is truncated.
+  return MayOpenOffline(state,
+                        (flags & O_ACCMODE) == O_WRONLY ? (flags & ~O_TRUNC) | O_APPEND : flags);
 }
 
 OpenedFile OpenNode(fuse_req_t request, InodeId node, int flags) {

@@ -13,6 +13,8 @@ bool IsWritable(int flags);
 uint32_t AccessFor(int flags);
 // Returns true if an open with these flags may succeed while the cluster is unreachable.
 bool MayOpenOffline(const MountState& state, int flags);
+// The same for an open that creates a name which the host does not know.
+bool MayCreateOffline(const MountState& state, int flags);
 
 // Opens the file for a new handle of `node`. For a writer, that may be another file of the same
 // log. NO_ENTRY means that the kernel must look the path up again. Blocks.

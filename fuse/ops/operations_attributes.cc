@@ -14,7 +14,6 @@
 #include "fuse/ops/outage_guard.h"
 #include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
-#include "fuse/ops/writers_size.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -109,7 +108,9 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
       ChooseFileToChange(request, node, change, !truncates || handle == nullptr));
   if (truncates) {
     const auto size = static_cast<uint64_t>(requested.st_size);
-    APPENDFS_RETURN_IF_ERROR(QueueRemaindersBeforeTruncation(request, node, handle));
+    if (handle != nullptr) handle->QueueRemainder();
+    QueueRemainders(state, node, LineOccasion::kFileSync);
+    APPENDFS_RETURN_IF_ERROR(CheckNoLineIsHeld(state, node));
     APPENDFS_RETURN_IF_ERROR(SetSize(state, node, size, handle));
     // A truncate updates the mtime even if the size is unchanged.
     if (!change.mtime_ns) change.mtime_now = true;
@@ -140,10 +141,11 @@ std::optional<LookupPins::Pin> FindRemovedSymlink(fuse_req_t request, InodeId in
 
 // Limits how long an fstat(2) of an inherited descriptor waits for the cluster. Returns the status
 // to reply with if the limit is reached, or nullopt if the request has no such limit.
-std::optional<FileStatus> LimitIfInherited(MountState& state, InodeId inode, pid_t caller) {
+std::optional<FileStatus> LimitIfInherited(MountState& state, InodeId inode) {
   if (state.inherited == nullptr) return std::nullopt;
   const std::shared_ptr<File> file = state.inodes.OpenFile(inode);
-  if (file == nullptr || !state.inherited->IsOpenOnlyByOthers(inode, ProcessOf(caller)))
+  if (file == nullptr ||
+      !state.inherited->IsOpenOnlyByOthers(state.HandlesOfFile(inode), CurrentCaller().process()))
     return std::nullopt;
   std::optional<FileStatus> last = state.inodes.LastStatus(inode);
   if (!last) return std::nullopt;
@@ -158,7 +160,7 @@ void GetRootAttributes(fuse_req_t request) {
   MountState& state = StateOf(request);
   const fuse_ctx& caller = *fuse_req_ctx(request);
   const auto may_fall_back = [pid = caller.pid, is_root = caller.uid == 0] {
-    return (pid != 0 || is_root) && MayBeInStat(pid);
+    return (pid != 0 || is_root) && Caller(pid).MayBeInStat();
   };
   const uint64_t cache_version = state.client.DrawTicket();
   // With the option `offline`, the client has such a limit itself.
@@ -186,30 +188,21 @@ void GetRootAttributes(fuse_req_t request) {
   ReplyInodeStatus(request, status.status());
 }
 
-bool IsLockedHere(MountState& state, InodeId inode) {
-  return state.files.AnyOf([&](const FileHandle& handle) {
-    return (handle.inode() == inode || handle.target() == inode) &&
-           std::ranges::any_of(handle.TrackedLocks(), [&](const FileLock& lock) {
-             return state.client.locks().HasAny(lock);
-           });
-  });
-}
-
 // Fetches the status for a getattr request, which is how most followers poll their file.
-absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId node, pid_t caller,
-                                         bool has_handle) {
+absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId node, bool has_handle) {
+  Caller& caller = CurrentCaller();
   const InodeId inode = InodeOfNode(node);
   // A request with a handle comes from lseek(2), which holds the inode's lock. If it waited for the
   // whole outage, so would the writes to the file that a spool could take.
   const auto is_following = [&] {
     return !has_handle &&
-           (state.followers.Follows(inode, ProcessOf(caller)) || IsFollowerLookup(state));
+           (state.followers.Follows(inode, caller.process()) || IsFollowerLookup(state));
   };
   absl::StatusOr<FileStatus> status = RetryForFollower(
       state, [&] { return state.Stat(node); }, is_following);
   // The holder of a lock must see the previous holder's data, so a remembered size will not do.
   if (state.offline != nullptr && status.ok() && status->doubtful_size && !status->rotated &&
-      (has_handle || MayBeInStat(caller)) && IsLockedHere(state, inode)) {
+      state.UsageOf(node).is_locked && (has_handle || caller.MayBeInStat())) {
     const absl::StatusOr<std::shared_ptr<File>> file = state.client.OpenToRead(inode);
     const absl::StatusOr<uint64_t> size = file.ok() ? (*file)->Size() : file.status();
     // The host may learn only now that the file was rotated and has expired.
@@ -217,86 +210,96 @@ absl::StatusOr<FileStatus> StatForCaller(MountState& state, InodeId node, pid_t 
     status->size = std::max(status->size, size.value_or(0));
   }
   if (status.ok() && state.followers.HasReaders(inode))
-    state.followers.OnStat(inode, ProcessOf(caller), status->size);
+    state.followers.OnStat(inode, caller.process(), status->size);
   return status;
 }
 
 // A writer that has just got the size of a rotated file means the end of the log by that offset, as
 // after SEEK_END. Another program's stat(2) must not turn an overwrite into an append.
-void ReportRotatedEnd(MountState& state, InodeId node, pid_t caller, uint64_t size) {
-  if (!state.inodes.HasWriter(node)) return;
-  const pid_t process = ProcessOf(caller);
-  std::vector<std::shared_ptr<FileHandle>> own, others;
-  state.files.ForEach([&](FileHandle& handle) {
-    if (handle.node() == node && handle.access() != WriteAccess::kNone)
-      (handle.opener() == process ? own : others).push_back(handle.shared_from_this());
+void ReportRotatedEnd(MountState& state, InodeId node, uint64_t size) {
+  OpenLogs::Handles writers = state.HandlesOf(node, [node](const FileHandle& handle) {
+    return handle.node() == node && handle.access() != WriteAccess::kNone;
   });
-  const bool is_inherited = own.empty() && UsesWritableDescriptor(caller);
-  for (const std::shared_ptr<FileHandle>& handle : is_inherited ? others : own)
-    handle->OnEndReported(size);
+  if (writers.empty()) return;
+  const auto is_other = [process = CurrentCaller().process()](const auto& handle) {
+    return handle->opener() != process;
+  };
+  const bool is_inherited = std::ranges::all_of(writers, is_other) &&
+                            CurrentCaller().descriptor() == Caller::Descriptor::kWritable;
+  if (!is_inherited) std::erase_if(writers, is_other);
+  for (const std::shared_ptr<FileHandle>& handle : writers) handle->OnEndReported(size);
 }
 
-void GetAttributes(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
+// Returns the attributes for a request that does not depend on the current size, if they are known.
+std::optional<FileStatus> FindWithoutSize(fuse_req_t request, InodeId node, FileHandle* seeker) {
   MountState& state = StateOf(request);
-  if (node == InodeMap::kRootNode) return GetRootAttributes(request);
-  const InodeId inode = MeantNode(request, node, info);
-  ShowRemaindersToStat(request, node, info);
-  // The kernel names a handle only when a read or a seek needs the size. A final size needs no
-  // request, so these calls work while the master is down. The other attributes may be stale, which
-  // the timeout of zero hides from stat(2).
-  if (info != nullptr && FileOf(request, info)->cached_size()) {
-    if (const std::optional<FileStatus> last = state.inodes.CachedFileStatus(inode)) {
-      const struct stat attributes = ToStat(*last);
-      fuse_reply_attr(request, &attributes, 0);
-      return;
-    }
-  }
-  // An open for appending needs only the permissions, so skip fetching the current size.
-  if (const std::optional<FileStatus> known = state.client.AllButSize(inode);
-      known && OpensToAppend(fuse_req_ctx(request)->pid)) {
-    const struct stat attributes = ToStat(state.ObserveKnown(*known));
-    fuse_reply_attr(request, &attributes, 0);
-    return;
-  }
-  const WritersSize own_size(request, inode, info);
-  if (own_size.ReplyWithoutWaiting()) return;
-  const uint64_t cache_version = state.client.DrawTicket();
-  const uint64_t seen = state.inodes.LargestSize(inode);
-  const std::optional<FileStatus> last = LimitIfInherited(state, inode, fuse_req_ctx(request)->pid);
-  absl::StatusOr<FileStatus> status =
-      StatForCaller(state, inode, fuse_req_ctx(request)->pid, /*has_handle=*/info != nullptr);
+  // A final size needs no request, so reads and seeks work while the master is down.
+  if (seeker != nullptr)
+    return seeker->cached_size() ? state.inodes.CachedFileStatus(node) : std::nullopt;
+  // An open for appending needs only the permissions. The size would cost a request to the primary,
+  // or a wait for the pending records.
+  std::optional<FileStatus> known = state.client.AllButSize(node);
+  if (known)
+    return CurrentCaller().CreatesOrAppends() ? std::optional(state.ObserveKnown(*known))
+                                              : std::nullopt;
+  if (state.offline == nullptr || IsSealedNode(node)) return std::nullopt;
+  const PendingBytes pending = state.offline->FindPendingBytes(node, state.LogOf(node));
+  if (pending.bytes == 0 || !pending.is_timely || MayCountPending(state.UsageOf(node), pending) ||
+      !CurrentCaller().OpensToAppend())
+    return std::nullopt;
+  known = state.StatFromLeases(node);
+  return known ? std::optional(state.ObserveKnown(*known)) : std::nullopt;
+}
+
+// Returns the status that a stat or a seek reports, before InodeMap::Observe.
+absl::StatusOr<FileStatus> FetchStatus(fuse_req_t request, InodeId node, bool is_seek) {
+  MountState& state = StateOf(request);
+  if (const std::optional<FileStatus> status = state.StatAtOnce(node)) return *status;
+  const std::optional<FileStatus> last = LimitIfInherited(state, node);
+  absl::StatusOr<FileStatus> status = StatForCaller(state, node, is_seek);
   // MeantNode cannot see the descriptors of every caller.
   if (state.offline != nullptr && HasReason(status.status(), v1::NO_ENTRY))
-    if (const InodeId redirect = state.offline->RedirectOf(inode)) status = state.Stat(redirect);
+    if (const InodeId redirect = state.offline->RedirectOf(node)) status = state.Stat(redirect);
   if (last && !status.ok() && HasReason(InterruptionStatus(), v1::SPOOLED)) {
-    if (!own_size.ReplyIfBelowPrediction(*last)) ReplyAttributes(request, *last);
-    return;
+    state.PromisePending(*last);
+    return *last;
   }
-  if (const auto link = FindRemovedSymlink(request, inode, status.status())) {
-    const struct stat attributes = ToStat(link->status);
-    fuse_reply_attr(request, &attributes, 0);
-    return;
+  if (auto link = FindRemovedSymlink(request, node, status.status())) {
+    link->status.doubtful_size = true;  // keeps the kernel from caching it
+    return link->status;
   }
+  return status;
+}
+
+// The kernel names a handle only when a read or a seek needs the size.
+void GetAttributes(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
+  MountState& state = StateOf(request);
+  if (kernel_id == InodeMap::kRootNode) return GetRootAttributes(request);
+  const InodeId node = MeantNode(request, kernel_id, info);
+  const std::shared_ptr<FileHandle> seeker = info == nullptr ? nullptr : FileOf(request, info);
+  QueueRemaindersBeforeStat(state, node, seeker.get());
+  if (const std::optional<FileStatus> known = FindWithoutSize(request, node, seeker.get()))
+    return ReplyUncached(request, *known);
+  if (state.inodes.IsOpen(node))
+    state.open_logs.OnStat(state.LogOf(node), CurrentCaller().process());
+  const uint64_t cache_version = state.client.DrawTicket();
+  const uint64_t seen = state.inodes.LargestSize(node);
+  const absl::StatusOr<FileStatus> status = FetchStatus(request, node, seeker != nullptr);
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
-  if (own_size.ReplyIfBelowPrediction(*status)) return;
-  if (info == nullptr && status->rotated)
-    ReportRotatedEnd(state, inode, fuse_req_ctx(request)->pid, status->size);
-  if (info != nullptr) {
+  if (seeker != nullptr) {
     FileStatus end = state.inodes.Observe(*status, seen);
-    const uint64_t sought = FileOf(request, info)->SeekToEnd(end, state.spool.active());
-    if (std::exchange(end.size, sought) != sought) {
-      const struct stat attributes = ToStat(end);
-      fuse_reply_attr(request, &attributes, 0);
-      return;
-    }
+    end.size = seeker->SeekToEnd(end, state.spool.active());
+    return ReplyUncached(request, end);
   }
+  if (status->rotated) ReportRotatedEnd(state, node, state.inodes.Observe(*status, seen).size);
   ReplyAttributes(request, *status, cache_version, seen);
 }
 
 void SetAttributes(fuse_req_t request, fuse_ino_t node, struct stat* requested, int fields,
                    fuse_file_info* info) {
   MountState& state = StateOf(request);
-  QueueRemaindersBeforeChange(request, node);
+  // A later append would overwrite the mtime that `cp -p` sets before it closes a file.
+  QueueRemainders(state, state.inodes.ToId(node), LineOccasion::kOwnLook);
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   const std::shared_ptr<FileHandle> handle = info == nullptr ? nullptr : FileOf(request, info);
   absl::StatusOr<FileStatus> status =

@@ -16,6 +16,7 @@
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
 #include "fuse/ops/own_remainders.h"
+#include "fuse/ops/page_fills.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -37,24 +38,31 @@ void FillPages(fuse_req_t request, const FileHandle& handle, uint64_t final_size
   fuse_reply_buf(request, bytes->data(), bytes->size());
 }
 
-// Serves a read of a handle with direct I/O. Even that fills the page cache for sendfile(2),
-// splice(2) and private mappings.
-absl::StatusOr<Buffer> ReadDirectly(MountState& state, InodeId node, File& file, uint64_t begin,
-                                    size_t size, bool fills_pages) {
-  if (!fills_pages) {
-    // No queued record can reach a rotated file.
-    if (IsSealedNode(node) ||
-        state.inodes.FindLogNode(state.offline == nullptr ? node : state.offline->NumberOf(file)))
-      return file.Read(FileOffset(begin), size);
-    return ReadAfterQueue(file, FileOffset(begin), size);
-  }
-  APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, ReadToEndForPageCache(file, begin, size));
-  if (bytes.size() == size || !state.inodes.HasWriter(node)) return bytes;
-  // The kernel fills the rest with zeros, which writes through a log node would put inside the
-  // file.
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(node));
-  if (!status.rotated) return bytes;
-  return MakeError(v1::NO_ENTRY, "the file has been rotated: open it by its new name");
+// Serves read(2) for a handle with direct I/O.
+absl::StatusOr<Buffer> ReadDirectly(MountState& state, InodeId node, File& file,
+                                    OpenLogs::Read read, size_t size) {
+  const FileOffset offset(read.offset);
+  // No queued record can reach a rotated file.
+  if (IsSealedNode(node) ||
+      state.inodes.FindLogNode(state.offline == nullptr ? node : state.offline->NumberOf(file)))
+    return file.Read(offset, size);
+  const InodeId log = state.LogOf(node);
+  state.open_logs.BeginRead(log, read, state.clock.Monotonic());
+  if (read.end == read.offset) return Buffer();
+  std::optional<uint64_t> awaited_end;
+  APPENDFS_ASSIGN_OR_RETURN(
+      Buffer bytes, read.end ? file.Read(offset, std::min<uint64_t>(size, *read.end - read.offset))
+                             : ReadAfterQueue(file, offset, size, &awaited_end));
+  state.open_logs.EndRead(log, read, bytes.size(), awaited_end, state.clock.Monotonic());
+  return bytes;
+}
+
+// Returns the file that a handle reads. If it was opened on a guess, this waits for the cluster and
+// checks the permission again.
+absl::StatusOr<std::shared_ptr<File>> CheckedFileToRead(fuse_req_t request, InodeId node,
+                                                        const std::shared_ptr<FileHandle>& handle) {
+  APPENDFS_RETURN_IF_ERROR(OutageGuard(request).CheckLateRead(*handle));
+  return StateOf(request).FileToRead(node, handle);
 }
 
 // Prefetching the next bytes into the CPU cache between requests is not worth it: 1 MiB reads from
@@ -63,30 +71,32 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   if (absl::Status locks_status = handle->CheckLocks(); !locks_status.ok())
     return ReplyStatus(request, locks_status);
-  if (handle->is_read_unchecked()) {
-    if (absl::Status may = OutageGuard(request).CheckLateRead(handle->target()); !may.ok())
-      return ReplyStatus(request, may);
-    handle->OnReadChecked();
-  }
   if (const auto final_size = handle->cached_size())
     return FillPages(request, *handle, *final_size, size, offset);
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node);
   const auto begin = static_cast<uint64_t>(offset);
   const InodeId id = state.inodes.ToId(node);
-  const absl::StatusOr<std::shared_ptr<File>> file = state.FileToRead(id, handle);
-  if (!file.ok()) return ReplyReadError(request, file.status());
-  if (begin + size > (*file)->known_size()) ShowRemainder(*handle);
+  const auto read = [&]() -> absl::StatusOr<Buffer> {
+    APPENDFS_ASSIGN_OR_RETURN(const auto file, CheckedFileToRead(request, id, handle));
+    if (begin + size > file->known_size()) {
+      ShowRemainder(*handle);
+      QueueRemainders(state, id, LineOccasion::kLook);
+    }
+    // Only the kernel's own requests for pages have no lock owner.
+    APPENDFS_ASSIGN_OR_RETURN(
+        Buffer bytes,
+        info->lock_owner == 0
+            ? FillGrowingPages(state, *handle, *file, begin, size, info->flags)
+            : ReadDirectly(state, id, *file, {handle.get(), info->lock_owner, begin}, size));
+    if (state.offline != nullptr && !bytes.empty())
+      state.offline->OnSizeReported(state.offline->NumberOf(*file), begin + bytes.size());
+    return bytes;
+  };
   const absl::StatusOr<Buffer> bytes = RetryForFollower(
-      state,
-      [&] {
-        return ReadDirectly(state, id, **file, begin, size, /*fills_pages=*/info->lock_owner == 0);
-      },
-      [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
+      state, read, [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
   if (!bytes.ok()) return ReplyReadError(request, bytes.status());
   if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
-  if (state.offline != nullptr && !bytes->empty())
-    state.offline->OnSizeReported(state.offline->NumberOf(**file), begin + bytes->size());
   fuse_reply_buf(request, bytes->data(), bytes->size());
 }
 
@@ -103,6 +113,21 @@ absl::Status DropSetId(MountState& state, InodeId node) {
   if (mode == status.mode) return absl::OkStatus();
   APPENDFS_RETURN_IF_ERROR(state.client.SetAttributes(status.inode, {.mode = mode}).status());
   return stat().status();
+}
+
+// The kernel's request shows neither RWF_APPEND nor RWF_NOAPPEND. They matter only for an offset
+// that the descriptor's own flags cannot explain.
+void ApplyCallFlags(FileHandle::WriteMode& mode, const FileEnds& ends, uint64_t offset) {
+  const bool is_unusual =
+      mode.append ? offset != ends.current && offset != ends.last_write
+      // A reported size can lack records, and RWF_APPEND then looks like an overwrite.
+      : ends.rotated ? offset == *ends.rotated
+                     : offset == ends.current && offset < ends.largest;
+  const std::optional<bool> appends =
+      is_unusual ? CurrentCaller().Appends(mode.append) : std::nullopt;
+  if (!appends) return;
+  mode.targets_rotated_size = !*appends && ends.rotated == offset;
+  if (mode.append || !ends.rotated) mode.append = *appends;
 }
 
 void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, off_t offset,
@@ -127,7 +152,7 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       .spooled = state.spool.active(),
       .durability = state.SyncDurability(),
       .is_whole_call = [caller = fuse_req_ctx(request)->pid, size] {
-        return IsInWriteOf(caller, size);
+        return Caller(caller).WritesExactly(size);
       }};
   // O_RDWR without O_APPEND is the mode of temporary files and databases, not of logs.
   if (state.options.lines && !mode.durable &&
@@ -137,21 +162,16 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
     if (!mode.append || (info->flags & O_ACCMODE) != O_WRONLY)
       mode.observer = fuse_req_ctx(request)->pid;
   }
-  // A reported size can lack records, as in an outage. RWF_APPEND then looks like an overwrite.
-  if (!mode.append && state.inodes.IsLaggingEnd(inode, static_cast<uint64_t>(offset)))
-    mode.append = IsInAppendingWrite(fuse_req_ctx(request)->pid);
-  if (const auto log_node = mode.append ? std::nullopt : state.inodes.FindLogNode(inode))
-    mode.targets_rotated_size = log_node->rotated.size == static_cast<uint64_t>(offset) &&
-                                IsInPlainWrite(fuse_req_ctx(request)->pid);
+  const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  ApplyCallFlags(mode, handle->write_state().ends(), static_cast<uint64_t>(offset));
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))
     state.local_changes->OnWrite(inode, size);
-  const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  QueueRemaindersBeforeWrite(request, node, *handle, info->lock_owner);
+  QueueRemaindersBeforeWrite(state, inode, *handle, info->lock_owner);
   handle->SetLastWriter(fuse_req_ctx(request)->pid);
-  if (mode.observer && size > 0 && bytes[size - 1] != '\n')
-    state.line_holders.Add(state.LogOf(inode), handle);
+  handle->SetClosing(false);
+  state.open_logs.OnWrite(state.LogOf(*handle), info->lock_owner);
   handle->Write(
       static_cast<uint64_t>(offset), std::string_view(bytes, size), std::move(mode),
       [reply = DeferredReply(request)](const absl::StatusOr<size_t>& written) {
@@ -160,11 +180,24 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       {.request = RequestJournal::Current(), .interruption = Interruption::OfThisThread()});
 }
 
-void Fsync(fuse_req_t request, fuse_ino_t node, int, fuse_file_info* info) {
+void Fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
+  MountState& state = StateOf(request);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  QueueRemaindersBeforeSync(request, node, *handle);
-  handle->Sync([reply = DeferredReply(request)](const absl::Status& status) { reply.Send(status); },
-               StateOf(request).SyncDurability());
+  const InodeId node = handle->node();
+  QueueRemainders(state, node,
+                  handle->is_append_only()                 ? LineOccasion::kStreamSync
+                  : handle->access() == WriteAccess::kNone ? LineOccasion::kReaderSync
+                                                           : LineOccasion::kFileSync);
+  const auto is_only_writer = [&] {
+    const auto is_writer = [](const FileHandle& one) { return one.access() != WriteAccess::kNone; };
+    // The next mount would append the line without knowing of its lock.
+    return state.HandlesOf(node, is_writer).size() == 1 && !state.UsageOf(node).is_locked;
+  };
+  auto send = [reply = DeferredReply(request)](const absl::Status& status) { reply.Send(status); };
+  if (state.synced_lines != nullptr && state.spool.active() &&
+      state.synced_lines->Save(handle, is_only_writer))
+    return handle->SyncQueued(std::move(send), state.SyncDurability());
+  handle->Sync(std::move(send), state.SyncDurability());
 }
 
 void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
@@ -174,13 +207,15 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   MountState& state = StateOf(request);
   FileLocks& locks = state.client.locks();
   // Locks belong to the log, but reading another of its files must not release a writer's.
-  const auto has_locked_here = [&](const FileHandle& other) {
-    return other.TracksLock({.inode = other.target(), .owner = locked.owner}) &&
-           !state.IsOtherFile(other.inode(), handle->inode()) &&
-           IsSealedNode(other.node()) == IsSealedNode(handle->node());
+  const auto has_locked_here = [&](const std::shared_ptr<FileHandle>& other) {
+    return other->TracksLock({.inode = other->target(), .owner = locked.owner}) &&
+           !state.IsOtherFile(other->inode(), handle->inode()) &&
+           IsSealedNode(other->node()) == IsSealedNode(handle->node());
   };
-  const bool had_locks = locks.HasAny(locked) && (handle->access() != WriteAccess::kNone ||
-                                                  state.files.AnyOf(has_locked_here));
+  const bool had_locks = locks.HasAny(locked) &&
+                         (handle->access() != WriteAccess::kNone ||
+                          std::ranges::any_of(state.HandlesOf(handle->node()), has_locked_here));
+  handle->SetClosing(true);
   handle->ForgetRecordLocks(info->lock_owner);
   // Every child that exits closes an inherited descriptor, which must not end its parent's line.
   handle->QueueRemainder(had_locks ? std::nullopt : std::optional(info->lock_owner));
@@ -196,7 +231,7 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
       state.SyncDurability() == DurabilityLevel::kOnServers) {
     const pid_t caller = fuse_req_ctx(request)->pid;
     return state.inherited->Close(
-        handle, caller, ProcessOf(caller),
+        handle, state.HandlesOfFile(handle->inode()), caller, CurrentCaller().process(),
         [reply = DeferredReply(request)](const absl::Status& status) { reply.Send(status); });
   }
   auto close = [handle, killed, durability = state.SyncDurability(),

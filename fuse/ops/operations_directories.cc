@@ -17,7 +17,7 @@ absl::Status ReadEntries(fuse_req_t request, const fuse_file_info* info, off_t o
   const std::shared_ptr<DirectoryHandle> handle = state.directories.Find(info->fh);
   const OutageGuard guard(request);
   guard.LimitWait();
-  if (IsProvisional(handle->inode()))
+  if (IsProvisional(handle->inode()) || !handle->has_fetched())
     APPENDFS_RETURN_IF_ERROR(guard.CheckLateRead(handle->inode()));
   absl::Status status = handle->Read(static_cast<uint64_t>(offset), emit);
   if (state.journal != nullptr) handle->Save(state.journal->records, info->fh);
@@ -39,7 +39,10 @@ void OpenDirectory(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
   if (state.offline == nullptr || !IsProvisional(handle->inode())) {
     absl::Status opened = OutageGuard(request).CheckAccess(handle->inode(), kMayRead);
     if (opened.ok()) opened = handle->Open();
-    if (!opened.ok()) return ReplyInodeStatus(request, opened);
+    // The wait comes first, because a listing would hold a kernel lock that loggers need. But a
+    // stat has just succeeded, and imfile never watches a directory that it has failed to open.
+    const bool is_deferred = state.offline != nullptr && IsTransient(opened);
+    if (!opened.ok() && !is_deferred) return ReplyInodeStatus(request, opened);
   }
   info->fh = state.next_handle++;
   if (state.journal != nullptr)

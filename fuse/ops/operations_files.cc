@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/offline/deferred_file.h"
 #include "client/spool/provisional_inode.h"
 #include "common/log_chain.h"
 #include "common/str_cat.h"
@@ -15,7 +16,6 @@
 #include "fuse/ops/outage_guard.h"
 #include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
-#include "fuse/ops/writers_size.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -58,14 +58,14 @@ absl::StatusOr<WriteAccess> DecideAccess(File& file, int flags, bool created) {
 void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, WriteAccess access,
                fuse_file_info* info) {
   MountState& state = StateOf(request);
-  std::shared_ptr<InodeWriteState> write_state =
-      state.inodes.AddHandle(node, file, access == WriteAccess::kNone);
+  std::shared_ptr<InodeWriteState> write_state = state.inodes.AddHandle(
+      node, AsDeferred(*file) ? nullptr : file, access == WriteAccess::kNone);
   info->fh = state.next_handle++;
   std::optional<HandleJournal> journal;
   if (state.journal != nullptr) journal.emplace(*state.journal, info->fh);
   const auto handle =
       std::make_shared<FileHandle>(std::move(file), access, std::move(write_state), journal);
-  handle->SetOpener(ProcessOf(fuse_req_ctx(request)->pid),
+  handle->SetOpener(CurrentCaller().process(),
                     (info->flags & (O_ACCMODE | O_APPEND)) == (O_WRONLY | O_APPEND),
                     fuse_req_ctx(request)->uid);
   if (IsSealedNode(node)) handle->SetSealed();
@@ -73,13 +73,14 @@ void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, Wri
   if (state.offline != nullptr) {
     const InodeId target = state.offline->NumberOf(handle->file());
     const bool is_guess =
-        MayOpenOffline(state, info->flags) && (IsProvisional(target) || IsProvisional(node) ||
-                                               state.offline->OutageAge() > Duration::zero());
+        AsDeferred(handle->file()) != nullptr ||
+        (MayOpenOffline(state, info->flags) && (IsProvisional(target) || IsProvisional(node) ||
+                                                state.offline->OutageAge() > Duration::zero()));
     handle->SetOpenedOffline(target,
                              is_guess && (AccessFor(info->flags) & kMayRead) != 0 &&
                                  !CredentialsOf(request).Has(UserCredentials::kDacOverride));
   }
-  state.files.Add(info->fh, handle);
+  state.AddHandle(info->fh, handle);
   info->direct_io = 1;
   info->keep_cache = 0;
   // Request a flush for every close(2), even of a read-only file, because it releases the process's
@@ -91,6 +92,7 @@ void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, Wri
 // pass through its node.
 absl::Status UsePageCacheIfFinal(MountState& state, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = state.files.Find(info->fh);
+  if (AsDeferred(handle->file()) != nullptr) return absl::OkStatus();
   const bool is_sealed = IsSealedNode(handle->node());
   std::optional<uint64_t> final_size = handle->file().final_size();
   // The kernel's size of a redirected node changes between those of two files.
@@ -118,7 +120,6 @@ void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info)
   MountState& state = StateOf(request);
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   const pid_t process = handle->opener();
-  if (state.inherited != nullptr) state.inherited->OnOpen(*handle, process);
   if (handle->access() == WriteAccess::kNone) state.followers.OnOpen(inode, info->fh, process);
   if (!handle->journal()) return;
   handle->journal()->SaveOpened({.inode = inode,
@@ -136,11 +137,12 @@ void RecordOpener(fuse_req_t request, InodeId inode, const fuse_file_info* info)
 }
 
 void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
-  std::shared_ptr<FileHandle> handle = state.files.Remove(info->fh);
+  const std::shared_ptr<FileHandle> handle = state.files.Find(info->fh);
   if (handle == nullptr) return;
   handle->QueueRemainder();
-  state.line_holders.Remove(*handle);
-  if (state.inherited != nullptr) state.inherited->OnRelease(*handle);
+  if (handle->access() == WriteAccess::kAppend)
+    handle->write_state().last_append_release = state.clock.Monotonic();
+  state.RemoveHandle(info->fh);
   state.followers.OnRelease(InodeOfNode(node), info->fh);
   // Each process released its record locks when it closed the file. The remaining locks belong to
   // the open file description. The kernel may have given its owner id to a newer one already, whose
@@ -148,7 +150,8 @@ void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
   for (const FileLock& lock : handle->TrackedLocks())
     if (state.client.locks().HasAny(lock) &&
         (lock.whole_file ||
-         !state.files.AnyOf([&lock](const FileHandle& other) { return other.TracksLock(lock); })))
+         state.HandlesOf(node, [&lock](const FileHandle& other) { return other.TracksLock(lock); })
+             .empty()))
       state.client.locks().Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
   if (handle->journal()) handle->journal()->Erase();
   // close(2) has already waited for the queued writes, unless its process was killed.
@@ -156,6 +159,8 @@ void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
     (void)(state.options.ack == Ack::kSpool
                ? WaitForQueue(handle->file(), DurabilityLevel::kInSpool)
                : state.AwaitOwnRecords(node, &handle->file()));
+  if (state.offline != nullptr && handle->access() != WriteAccess::kNone)
+    state.offline->OnSizeReported(handle->target(), handle->file().known_size());
   state.inodes.RemoveHandle(node, handle->access() == WriteAccess::kNone);
 }
 
@@ -183,7 +188,22 @@ bool NeedsNewEntry(fuse_req_t request, InodeId inode, int flags) {
   const MountState& state = StateOf(request);
   const pid_t caller = fuse_req_ctx(request)->pid;
   return state.creation_gate != nullptr && !IsWritable(flags) && !state.pins.IsRetrying(caller) &&
-         state.creation_gate->AwaitAnnouncement(inode) && IsInOpenByPath(caller, flags);
+         state.creation_gate->AwaitAnnouncement(inode) && !IsOpenForExec(flags) &&
+         CurrentCaller().OpensPath();
+}
+
+// A rotation can leave a file smaller than a size that has counted pending records. A new reader
+// must then get the successor, which has those records. Call it after adding the reader's handle,
+// so that no further stat counts them without waiting.
+absl::Status CheckPromisedSize(fuse_req_t request, InodeId node) {
+  MountState& state = StateOf(request);
+  if (state.inodes.LargestSize(node) >= state.inodes.PromisedSize(node) ||
+      state.pins.IsRetrying(fuse_req_ctx(request)->pid))
+    return absl::OkStatus();
+  const absl::StatusOr<FileStatus> status = state.Stat(node);
+  if (!status.ok() || !status->rotated || !state.inodes.HasWriter(node)) return absl::OkStatus();
+  state.inodes.SetHasName(node, false);
+  return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has a new node"));
 }
 
 void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
@@ -191,9 +211,12 @@ void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   const InodeId node = state.inodes.ToId(kernel_id), inode = InodeOfNode(node);
   if (NeedsNewEntry(request, inode, info->flags)) return ReplyStale(request);
   state.inodes.Adopt(node);
-  if (absl::Status queued = QueueRemaindersBeforeOpen(request, kernel_id, info->flags);
-      !queued.ok())
-    return ReplyStatus(request, queued);
+  if ((info->flags & O_TRUNC) != 0)
+    if (absl::Status held = CheckNoLineIsHeld(state, node); !held.ok())
+      return ReplyStatus(request, held);
+  // `touch` opens with O_NONBLOCK and writes nothing.
+  if (IsWritable(info->flags) && (info->flags & (O_APPEND | O_NONBLOCK)) == 0)
+    QueueRemainders(state, node, LineOccasion::kOffsetOpen);
   absl::StatusOr<std::shared_ptr<File>> file = OpenNode(request, node, info->flags);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
   const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);
@@ -201,7 +224,7 @@ void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   if (info->flags & O_TRUNC) Touch(state, inode);
   AddHandle(request, node, *std::move(file), *access, info);
   absl::Status ready =
-      IsWritable(info->flags) ? absl::OkStatus() : AwaitPredictedSize(request, node);
+      IsWritable(info->flags) ? absl::OkStatus() : CheckPromisedSize(request, node);
   if (ready.ok()) ready = UsePageCacheIfFinal(state, info);
   if (!ready.ok()) {
     RemoveHandle(state, node, info);
@@ -249,7 +272,7 @@ void Create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
                       .exclusive = exclusive,
                       .open = true,
                       .appends = IsWritable(info->flags)};
-  const bool may_be_offline = MayOpenOffline(state, info->flags);
+  const bool may_be_offline = MayCreateOffline(state, info->flags);
   const OutageGuard guard(request);
   if (!may_be_offline) {
     guard.LimitWait();

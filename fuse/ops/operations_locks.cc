@@ -5,9 +5,11 @@
 #include <memory>
 #include <utility>
 
+#include "client/offline/deferred_file.h"
 #include "common/interruption.h"
 #include "fuse/ops/deferred_reply.h"
 #include "fuse/ops/operations.h"
+#include "fuse/ops/outage_guard.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -43,8 +45,23 @@ int ErrnoOf(const absl::StatusOr<LockOutcome>& outcome) {
   return EIO;
 }
 
+// Locks belong to the log, which the client knows only of an open file. Returns false if it has
+// replied with an error.
+bool OpenIfDeferred(fuse_req_t request, FileHandle& handle, bool waits) {
+  DeferredFile* const deferred = AsDeferred(handle.file());
+  if (deferred == nullptr) return true;
+  absl::Status opened;
+  do {
+    opened = OutageGuard(request).CheckLateRead(handle);
+    if (opened.ok()) opened = deferred->Open(StateOf(request).client).status();
+  } while (waits && IsTransient(opened) && SleepUnlessInterrupted(kFlockRetryInterval));
+  if (!opened.ok()) ReplyStatus(request, opened);
+  return opened.ok();
+}
+
 void GetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock* requested) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  if (!OpenIfDeferred(request, *handle, /*waits=*/false)) return;
   const auto holder = StateOf(request).client.locks().Test(RecordLock(*handle, *info, *requested));
   if (!holder.ok()) return ReplyStatus(request, holder.status());
   struct flock answer = *requested;
@@ -73,6 +90,7 @@ void Unlock(fuse_req_t request, FileHandle& handle, const FileLock& lock) {
 }
 
 void Lock(fuse_req_t request, FileHandle& handle, const FileLock& lock, bool wait) {
+  if (!OpenIfDeferred(request, handle, wait)) return;
   handle.TrackLock(lock);
   StateOf(request).client.locks().Lock(
       lock, wait, handle.lock_user(),
@@ -106,6 +124,7 @@ void Flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operation) 
       .mode = (operation & LOCK_EX) != 0 ? LockMode::kExclusive : LockMode::kShared};
   if ((operation & LOCK_UN) != 0) return Unlock(request, *handle, lock);
   if ((operation & LOCK_NB) == 0) return Lock(request, *handle, lock, /*wait=*/true);
+  if (!OpenIfDeferred(request, *handle, /*waits=*/false)) return;
   handle->TrackLock(lock);
   FileLocks& locks = StateOf(request).client.locks();
   absl::StatusOr<LockOutcome> outcome = Try(locks, *handle, lock);

@@ -32,7 +32,7 @@ void Lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
   if (absl::Status bad = CheckName(name); !bad.ok()) return ReplyStatus(request, bad);
   const uint64_t cache_version = state.client.DrawTicket();
   const pid_t caller = fuse_req_ctx(request)->pid;
-  const auto opens = [caller] { return OpensToAppend(caller); };
+  const auto opens = [] { return CurrentCaller().CreatesOrAppends(); };
   const InodeId directory = state.inodes.ToInode(parent);
   const auto lookup = [&] {
     return RetryForFollower(
@@ -143,7 +143,7 @@ void Unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
   const KernelLeases::LocalMutationScope local_mutation(state.leases);
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
   const OutageGuard guard(request);
-  guard.LimitWait();
+  guard.LimitWaitOfRotation();
   absl::Status removed = guard.CheckRemove(state.inodes.ToInode(parent), name);
   if (removed.ok()) removed = state.client.Unlink(state.inodes.ToInode(parent), name);
   if (removed.ok()) change.Removed();
@@ -173,7 +173,7 @@ void Rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t 
   const bool exchange = (flags & RENAME_EXCHANGE) != 0;
   LocalChanges::Scope change(state.local_changes.get(), from, name, to, new_name);
   const OutageGuard guard(request);
-  guard.LimitWait();
+  guard.LimitWaitOfRotation();
   absl::Status renamed = guard.CheckRename(from, name, to, new_name, exchange);
   if (renamed.ok())
     renamed =

@@ -23,10 +23,11 @@ bool HoldsLog(fuse_req_t request, InodeId node) {
   MountState& state = StateOf(request);
   const fuse_ctx& caller = *fuse_req_ctx(request);
   if (caller.uid == 0 || state.inherited == nullptr) return true;
-  const InodeId log = state.LogOf(node);
   std::set<InodeId> files;
-  for (const std::shared_ptr<FileHandle>& handle : state.files.All()) {
-    if (handle->access() == WriteAccess::kNone || state.LogOf(handle->target()) != log) continue;
+  for (const std::shared_ptr<FileHandle>& handle : state.HandlesOf(node)) {
+    if (handle->access() == WriteAccess::kNone ||
+        state.LogOf(handle->target()) != state.LogOf(node))
+      continue;
     if (handle->opener_uid().value_or(caller.uid) == caller.uid) return true;
     files.insert({handle->inode(), state.offline->RealInodeOr(handle->inode())});
   }
@@ -67,6 +68,10 @@ void OutageGuard::LimitWait() const {
   StateOf(request_).call_timers->PostAfter(left, std::move(fail));
 }
 
+void OutageGuard::LimitWaitOfRotation() const {
+  if (!StateOf(request_).options.has_own_timeout) LimitWait();
+}
+
 absl::Status OutageGuard::Require(InodeId node, const KnownNode& real, uint32_t wanted) const {
   if (MayAccess(user(), real, wanted)) return absl::OkStatus();
   // Only the kernel knows the groups of a caller in another PID namespace. Unless it has just seen
@@ -90,6 +95,13 @@ absl::Status OutageGuard::CheckLateRead(InodeId node) const {
   APPENDFS_ASSIGN_OR_RETURN(const KnownNode real, offline_->FindReal(node));
   // The owner may have changed the mode since the open.
   return real.uid == user().uid ? absl::OkStatus() : Require(node, real, kMayRead);
+}
+
+absl::Status OutageGuard::CheckLateRead(FileHandle& handle) const {
+  if (!handle.is_read_unchecked()) return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(CheckLateRead(handle.target()));
+  handle.OnReadChecked();
+  return absl::OkStatus();
 }
 
 absl::Status OutageGuard::CheckRemove(InodeId parent, std::string_view name) const {
@@ -164,7 +176,7 @@ InodeId MeantNode(fuse_req_t request, fuse_ino_t kernel_id, const fuse_file_info
   if (redirect && (info == nullptr || !FileOf(request, info)->is_through_log())) {
     if (info != nullptr)
       node = FileOf(request, info)->target();
-    else if (UsesWritableDescriptor(fuse_req_ctx(request)->pid))
+    else if (CurrentCaller().descriptor() == Caller::Descriptor::kWritable)
       node = redirect;
   }
   if (kernel_id != InodeMap::kRootNode) state.inodes.Adopt(node);
@@ -182,11 +194,11 @@ absl::StatusOr<InodeId> MeantInode(fuse_req_t request, InodeId node) {
 
 absl::StatusOr<InodeId> InodeToChange(fuse_req_t request, InodeId node) {
   MountState& state = StateOf(request);
-  const pid_t caller = fuse_req_ctx(request)->pid;
   if (const std::optional<InodeMap::LogNode> log_node = state.inodes.FindLogNode(node)) {
-    if (UsesReadOnlyDescriptor(caller)) return node;
+    const Caller::Descriptor descriptor = CurrentCaller().descriptor();
+    if (descriptor == Caller::Descriptor::kReadOnly) return node;
     // Only the kernel's retry can tell the rotated name from a bind mount.
-    if (log_node->has_name && !UsesWritableDescriptor(caller)) {
+    if (log_node->has_name && descriptor == Caller::Descriptor::kNone) {
       state.inodes.SetHasName(node, false);
       return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has a new node"));
     }

@@ -25,10 +25,14 @@ class OutageGuard {
   // thereby blocks loggers. The request's waits then fail with EIO once it, or the outage, has
   // lasted for kMaxLockedWait.
   void LimitWait() const;
+  // The same for a rename or an unlink, unless the mount was given a timeout. Programs that rotate
+  // their own logs stop logging if such a call fails.
+  void LimitWaitOfRotation() const;
 
   absl::Status CheckAccess(InodeId node, uint32_t wanted) const;
   // For an open directory or file, which may have been opened on a guess long ago.
   absl::Status CheckLateRead(InodeId node) const;
+  absl::Status CheckLateRead(FileHandle& handle) const;  // once, and only after a guess
   // Checks the removal or replacement of a name, or its creation if it is missing.
   absl::Status CheckRemove(InodeId parent, std::string_view name) const;
   absl::Status CheckRename(InodeId parent, std::string_view name, InodeId new_parent,

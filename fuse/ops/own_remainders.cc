@@ -1,74 +1,39 @@
 #include "fuse/ops/own_remainders.h"
 
-#include <fcntl.h>
-
 #include <memory>
 #include <optional>
-#include <vector>
 
-#include "client/spool/provisional_inode.h"
 #include "fuse/kernel/caller.h"
 
 namespace appendfs::fuse {
 namespace {
 
-// Returns the handles of the node's log that have a remainder.
-std::vector<std::shared_ptr<FileHandle>> FindRemainders(fuse_req_t request, fuse_ino_t kernel_id) {
-  MountState& state = StateOf(request);
-  const InodeId node = state.inodes.ToId(kernel_id);
-  if (!state.options.lines || IsSealedNode(node) || state.line_holders.empty()) return {};
-  const InodeId log = state.LogOf(node);
-  std::vector<std::shared_ptr<FileHandle>> handles = state.line_holders.Find(log);
-  // A file that was made during an outage had no log id at first.
-  return handles.empty() && log != node ? state.line_holders.Find(node) : handles;
-}
-
-// Returns those whose remainder the calling process may have written.
-std::vector<std::shared_ptr<FileHandle>> FindOwnRemainders(fuse_req_t request, fuse_ino_t node) {
-  std::vector<std::shared_ptr<FileHandle>> handles = FindRemainders(request, node);
-  std::erase_if(handles, [&](const std::shared_ptr<FileHandle>& handle) {
-    const std::optional<pid_t> thread = handle->RemainderObserver();
-    if (!thread) return true;
-    const pid_t writer = ProcessOf(*thread);
-    return writer != 0 && writer != ProcessOf(fuse_req_ctx(request)->pid);
+// Leaves out the lines of streams unless they are synced, or `with_streams` is set. That keeps a
+// stat and a write cheap.
+OpenLogs::Handles FindRemainders(MountState& state, InodeId node, bool with_streams) {
+  if (!state.options.lines || IsSealedNode(node)) return {};
+  OpenLogs::Handles handles = state.HandlesOf(node, [with_streams](const FileHandle& handle) {
+    return with_streams || handle.MayHaveWatchedRemainder();
   });
+  std::erase_if(handles, [](const auto& handle) { return !handle->HasRemainder(); });
   return handles;
 }
 
-// Like FindRemainders, but visits all handles. LineHolders lists none that is append-only, and does
-// not know the real log of one that has written during an outage.
-std::vector<std::shared_ptr<FileHandle>> FindAllRemainders(MountState& state, InodeId log) {
-  std::vector<std::shared_ptr<FileHandle>> handles;
-  if (!state.options.lines) return handles;
-  state.files.ForEach([&](FileHandle& handle) {
-    if (handle.access() != WriteAccess::kNone &&
-        (IsProvisional(handle.target()) || handle.file().log() == log))
-      handles.push_back(handle.shared_from_this());
-  });
-  std::erase_if(handles, [&](const std::shared_ptr<FileHandle>& handle) {
-    return !handle->HasRemainder() || state.LogOf(*handle) != log;
-  });
-  return handles;
+HeldLine DescribeLine(const FileHandle& handle, pid_t caller) {
+  const std::optional<pid_t> observer = handle.RemainderObserver();
+  const pid_t writer = ProcessOf(observer.value_or(handle.last_writer()));
+  return {.writer = writer == 0        ? HeldLine::Writer::kUnknown
+                    : writer == caller ? HeldLine::Writer::kCaller
+                                       : HeldLine::Writer::kOther,
+          .is_callers_handle = caller != 0 && handle.opener() == caller,
+          .is_stream = !observer,
+          .is_synced = handle.synced_line() != 0};
 }
 
-// A writer is unknown outside the mount's PID namespace, after its thread has exited, and after a
-// restart of the daemon.
-void QueueRemaindersOfCaller(fuse_req_t request,
-                             const std::vector<std::shared_ptr<FileHandle>>& handles,
-                             bool includes_unknown_writers = false) {
-  const pid_t process = handles.empty() ? 0 : ProcessOf(fuse_req_ctx(request)->pid);
-  for (const std::shared_ptr<FileHandle>& handle : handles) {
-    const pid_t writer = ProcessOf(handle->last_writer());
-    const bool is_own = process != 0 && (writer == process || handle->opener() == process);
-    if (is_own || (writer == 0 && includes_unknown_writers)) handle->QueueRemainder();
-  }
-}
-
-// A truncation cannot remove a held line, whichever process has written it.
-absl::Status CheckNoLineIsHeld(MountState& state, InodeId node) {
-  if (IsSealedNode(node) || FindAllRemainders(state, state.LogOf(node)).empty())
-    return absl::OkStatus();
-  return MakeError(v1::NOT_PERMITTED, "only appending is allowed");
+void QueueThose(const OpenLogs::Handles& handles, LineOccasion occasion) {
+  for (const std::shared_ptr<FileHandle>& handle : handles)
+    if (MustQueue(occasion, DescribeLine(*handle, CurrentCaller().process())))
+      handle->QueueRemainder();
 }
 
 }  // namespace
@@ -77,53 +42,35 @@ void ShowRemainder(FileHandle& handle) {
   if (handle.access() != WriteAccess::kNone && handle.RemainderObserver()) handle.QueueRemainder();
 }
 
-void ShowRemaindersToStat(fuse_req_t request, fuse_ino_t node, fuse_file_info* info) {
-  if (info != nullptr) ShowRemainder(*FileOf(request, info));
-  const std::vector<std::shared_ptr<FileHandle>> handles = FindOwnRemainders(request, node);
+void QueueRemainders(MountState& state, InodeId node, LineOccasion occasion) {
+  const bool with_streams =
+      occasion == LineOccasion::kFileSync || occasion == LineOccasion::kReaderSync;
+  QueueThose(FindRemainders(state, node, with_streams), occasion);
+}
+
+void QueueRemaindersBeforeStat(MountState& state, InodeId node, FileHandle* seeker) {
+  if (seeker != nullptr) ShowRemainder(*seeker);
+  const OpenLogs::Handles handles = FindRemainders(state, node, /*with_streams=*/false);
   if (handles.empty()) return;
-  if (info != nullptr ? FileOf(request, info)->access() == WriteAccess::kNone
-                      : !UsesWritableDescriptor(fuse_req_ctx(request)->pid))
-    return;
-  for (const std::shared_ptr<FileHandle>& handle : handles) handle->QueueRemainder();
+  const bool is_writable = seeker != nullptr
+                               ? seeker->access() != WriteAccess::kNone
+                               : CurrentCaller().descriptor() == Caller::Descriptor::kWritable;
+  QueueThose(handles, is_writable ? LineOccasion::kOwnLook : LineOccasion::kLook);
 }
 
-void QueueRemaindersBeforeChange(fuse_req_t request, fuse_ino_t node) {
-  for (const std::shared_ptr<FileHandle>& handle : FindOwnRemainders(request, node))
-    handle->QueueRemainder();
-}
-
-absl::Status QueueRemaindersBeforeOpen(fuse_req_t request, fuse_ino_t node, int flags) {
-  MountState& state = StateOf(request);
-  if ((flags & O_TRUNC) != 0)
-    APPENDFS_RETURN_IF_ERROR(CheckNoLineIsHeld(state, state.inodes.ToId(node)));
-  // `touch` opens with O_NONBLOCK and writes nothing.
-  if ((flags & O_ACCMODE) != O_RDONLY && (flags & (O_APPEND | O_NONBLOCK)) == 0)
-    for (const std::shared_ptr<FileHandle>& handle : FindRemainders(request, node))
-      handle->QueueRemainder();
-  return absl::OkStatus();
-}
-
-void QueueRemaindersBeforeSync(fuse_req_t request, fuse_ino_t node, const FileHandle& synced) {
-  if (synced.is_append_only() || IsSealedNode(synced.node()))
-    return QueueRemaindersOfCaller(request, FindRemainders(request, node));
-  MountState& state = StateOf(request);
-  // The sync of a read-only descriptor can only be meant for the lines of other descriptors.
-  QueueRemaindersOfCaller(request, FindAllRemainders(state, state.LogOf(synced)),
-                          /*includes_unknown_writers=*/synced.access() == WriteAccess::kNone);
-}
-
-absl::Status QueueRemaindersBeforeTruncation(fuse_req_t request, InodeId node, FileHandle* handle) {
-  MountState& state = StateOf(request);
-  if (IsSealedNode(node)) return absl::OkStatus();
-  if (handle != nullptr) handle->QueueRemainder();
-  QueueRemaindersOfCaller(request, FindAllRemainders(state, state.LogOf(node)));
-  return CheckNoLineIsHeld(state, node);
-}
-
-void QueueRemaindersBeforeWrite(fuse_req_t request, fuse_ino_t node, const FileHandle& handle,
+void QueueRemaindersBeforeWrite(MountState& state, InodeId node, const FileHandle& handle,
                                 uint64_t owner) {
-  for (const std::shared_ptr<FileHandle>& other : FindRemainders(request, node))
-    if (other.get() != &handle) other->QueueRemainder(owner);
+  for (const std::shared_ptr<FileHandle>& other :
+       FindRemainders(state, node, /*with_streams=*/false)) {
+    if (other.get() == &handle) continue;
+    other->QueueSyncedLine(other->synced_line());
+    if (other->RemainderObserver()) other->QueueRemainder(owner);
+  }
+}
+
+absl::Status CheckNoLineIsHeld(MountState& state, InodeId node) {
+  if (FindRemainders(state, node, /*with_streams=*/true).empty()) return absl::OkStatus();
+  return MakeError(v1::NOT_PERMITTED, "only appending is allowed");
 }
 
 }  // namespace appendfs::fuse

@@ -11,6 +11,14 @@ namespace {
 
 constexpr size_t kMaxNameBytes = 255;
 
+// A file that was made during an outage shows the same number by descriptor and by name.
+struct stat ToReportedStat(const MountState& state, const FileStatus& status) {
+  struct stat attributes = ToStat(status);
+  if (state.offline != nullptr && status.type == v1::REGULAR)
+    attributes.st_ino = state.offline->RealInodeOr(InodeOfNode(status.inode)).value();
+  return attributes;
+}
+
 }  // namespace
 
 std::shared_ptr<FileHandle> FileOf(fuse_req_t request, const fuse_file_info* info) {
@@ -69,15 +77,17 @@ void ReplyAttributes(fuse_req_t request, const FileStatus& status,
   MountState& state = StateOf(request);
   const FileStatus reported =
       cache_version ? state.inodes.Observe(status, seen) : state.ObserveKnown(status);
-  struct stat attributes = ToStat(reported);
-  // A file that was made during an outage shows the same number by descriptor and by name.
-  if (state.offline != nullptr && reported.type == v1::REGULAR)
-    attributes.st_ino = state.offline->RealInodeOr(InodeOfNode(reported.inode)).value();
+  const struct stat attributes = ToReportedStat(state, reported);
   KernelLeases::ReplyScope reply_scope(state.leases);
   const double seconds = cache_version ? state.LeaseAttributes(reply_scope, *cache_version,
                                                                reported, /*with_name=*/false)
                                        : state.KnownTimeout(reported);
   fuse_reply_attr(request, &attributes, seconds);
+}
+
+void ReplyUncached(fuse_req_t request, const FileStatus& reported) {
+  const struct stat attributes = ToReportedStat(StateOf(request), reported);
+  fuse_reply_attr(request, &attributes, 0);
 }
 
 absl::Status CheckName(std::string_view name) {

@@ -44,6 +44,8 @@ void ReplyEntry(fuse_req_t request, const FileStatus& status,
 // fetched. For `seen`, see InodeMap::Observe.
 void ReplyAttributes(fuse_req_t request, const FileStatus& status,
                      std::optional<uint64_t> cache_version = std::nullopt, uint64_t seen = 0);
+// Replies with a result of InodeMap::Observe that stat(2) must not find in the kernel's cache.
+void ReplyUncached(fuse_req_t request, const FileStatus& reported);
 // Builds the entry for a reply. `status` must be a result of MountState::ObserveKnown.
 fuse_entry_param MakeEntry(const MountState& state, const FileStatus& status);
 

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <utility>
 
+#include "common/util/first_result.h"
 #include "fuse/kernel/caller.h"
 
 namespace appendfs::fuse {
@@ -14,49 +15,18 @@ InheritedDescriptors::InheritedDescriptors(std::unique_ptr<Executor> timer,
       timer_(std::move(timer)),
       inspector_(std::move(inspector)) {}
 
-void InheritedDescriptors::OnOpen(const FileHandle& handle, pid_t process) {
-  absl::MutexLock lock(&mutex_);
-  openers_[handle.inode()].push_back({&handle, process});
-}
-
-void InheritedDescriptors::OnRelease(const FileHandle& handle) {
-  absl::MutexLock lock(&mutex_);
-  const auto found = openers_.find(handle.inode());
-  if (found == openers_.end()) return;
-  std::erase_if(found->second, [&handle](const Opener& one) { return one.handle == &handle; });
-  if (found->second.empty()) openers_.erase(found);
-}
-
-bool InheritedDescriptors::IsInherited(const FileHandle& handle, pid_t process) const {
-  absl::MutexLock lock(&mutex_);
-  const auto found = openers_.find(handle.inode());
-  if (process == 0 || found == openers_.end()) return false;
-  return std::ranges::any_of(found->second, [&](const Opener& one) {
-    return one.handle == &handle && one.process != 0 && one.process != process;
-  });
-}
-
-bool InheritedDescriptors::IsOpenOnlyByOthers(InodeId inode, pid_t process) const {
-  absl::MutexLock lock(&mutex_);
-  const auto found = openers_.find(inode);
-  if (process == 0 || found == openers_.end()) return false;
+bool InheritedDescriptors::IsOpenOnlyByOthers(const OpenLogs::Handles& of_file, pid_t process) {
   bool has_writer = false;
-  for (const Opener& one : found->second) {
-    if (one.process == process) return false;
-    has_writer |= one.handle->access() != WriteAccess::kNone;
+  for (const std::shared_ptr<FileHandle>& handle : of_file) {
+    if (handle->opener() == process) return false;
+    has_writer |= handle->access() != WriteAccess::kNone;
   }
-  return has_writer;
+  return has_writer && process != 0;
 }
 
-bool InheritedDescriptors::HasOneHandle(InodeId inode, pid_t process) const {
-  absl::MutexLock lock(&mutex_);
-  const auto found = openers_.find(inode);
-  return process != 0 && found != openers_.end() &&
-         std::ranges::count(found->second, process, &Opener::process) == 1;
-}
-
-void InheritedDescriptors::Close(const std::shared_ptr<FileHandle>& handle, pid_t thread,
-                                 pid_t process, FileHandle::Done done) {
+void InheritedDescriptors::Close(const std::shared_ptr<FileHandle>& handle,
+                                 const OpenLogs::Handles& of_file, pid_t thread, pid_t process,
+                                 FileHandle::Done done) {
   const bool is_spooling = handle->file().spooled_bytes() > 0;
   if (IsInherited(*handle, process)) {
     if (is_spooling) return handle->Close(std::move(done), DurabilityLevel::kInSpool);
@@ -65,7 +35,7 @@ void InheritedDescriptors::Close(const std::shared_ptr<FileHandle>& handle, pid_
   }
   // If the process has opened the file twice, its other descriptor need not be a duplicate.
   const InodeId inode = handle->inode();
-  if (!HasOneHandle(inode, process))
+  if (process == 0 || std::ranges::count(of_file, process, &FileHandle::opener) != 1)
     return handle->Close(std::move(done), DurabilityLevel::kOnServers);
   CloseOrSettle(
       handle, *inspector_, is_spooling ? Duration::zero() : cluster_wait_,
@@ -76,21 +46,12 @@ void InheritedDescriptors::Close(const std::shared_ptr<FileHandle>& handle, pid_
 void InheritedDescriptors::CloseOrSettle(const std::shared_ptr<FileHandle>& handle,
                                          Executor& executor, Duration delay,
                                          std::function<bool()> may_settle, FileHandle::Done done) {
-  // Two waits compete, and the first result is the reply.
-  struct FirstResult {
-    void Set(absl::Status status) {
-      if (!is_set.exchange(true)) std::exchange(done, nullptr)(std::move(status));
-    }
-    std::atomic<bool> is_set = false;
-    FileHandle::Done done;
-  };
-  const auto first = std::make_shared<FirstResult>();
-  first->done = std::move(done);
+  const auto first = std::make_shared<FirstResult<absl::Status>>(std::move(done));
   const auto set = [first](absl::Status status) { first->Set(std::move(status)); };
   handle->Close(set, DurabilityLevel::kOnServers);
   executor.PostAfter(
       delay, [weak = std::weak_ptr(handle), first, set, may_settle = std::move(may_settle)] {
-        if (first->is_set || !may_settle()) return;
+        if (first->is_set() || !may_settle()) return;
         if (const std::shared_ptr<FileHandle> still_open = weak.lock())
           still_open->Close(set, DurabilityLevel::kInSpool);
       });
@@ -109,7 +70,8 @@ void InheritedDescriptors::InterruptFstatAfter(Executor& timer, Duration delay,
     if (waiting == nullptr) return;
     // On a busy host the caller may not have gone to sleep yet, and its system call is unknown
     // until it has. So check again later.
-    if (!IsInFstat(waiting->caller)) return InterruptFstatAfter(timer, cluster_wait_, call);
+    if (!Caller(waiting->caller).IsInFstat())
+      return InterruptFstatAfter(timer, cluster_wait_, call);
     waiting->interruption.Fire(MakeError(v1::SPOOLED, "the cluster did not report the size"));
   });
 }

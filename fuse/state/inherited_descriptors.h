@@ -8,11 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
-#include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "common/executor.h"
 #include "fuse/files/file_handle.h"
+#include "fuse/files/open_logs.h"
 #include "fuse/kernel/current_call.h"
 
 namespace appendfs::fuse {
@@ -42,31 +41,22 @@ class InheritedDescriptors {
   void SetDevice(std::string device) { device_ = std::move(device); }
   const std::string& device() const { return device_; }
 
-  // Record which process has opened a handle, and the release of the handle.
-  void OnOpen(const FileHandle& handle, pid_t process);
-  void OnRelease(const FileHandle& handle);
-
   // Returns true if another process than `process` opened this handle.
-  bool IsInherited(const FileHandle& handle, pid_t process) const;
-  // Returns true if the inode is open for writing, and `process` opened none of its handles.
-  bool IsOpenOnlyByOthers(InodeId inode, pid_t process) const;
+  static bool IsInherited(const FileHandle& handle, pid_t process) {
+    return process != 0 && handle.opener() != 0 && handle.opener() != process;
+  }
+  // Returns true if one of a file's handles is writable, and `process` opened none of them.
+  static bool IsOpenOnlyByOthers(const OpenLogs::Handles& of_file, pid_t process);
 
   // Implements close(2) by `thread` of `process`. Calls `done` once, when the queued records are on
   // two servers, or for an inherited or duplicated descriptor at least on the spool's disk.
-  void Close(const std::shared_ptr<FileHandle>& handle, pid_t thread, pid_t process,
-             FileHandle::Done done);
+  void Close(const std::shared_ptr<FileHandle>& handle, const OpenLogs::Handles& of_file,
+             pid_t thread, pid_t process, FileHandle::Done done);
   // Interrupts a getattr request for `file` with SPOOLED if the cluster does not respond promptly
   // and the caller is in fstat(2).
   void LimitFstat(const std::shared_ptr<Call>& call, const File& file);
 
  private:
-  struct Opener {
-    const FileHandle* handle = nullptr;
-    pid_t process = 0;
-  };
-
-  // Returns true if `process` has opened exactly one handle of the inode.
-  bool HasOneHandle(InodeId inode, pid_t process) const;
   // Waits for the cluster. If that takes longer than `delay` and `may_settle` then returns true on
   // `executor`, the spool's disk is enough.
   static void CloseOrSettle(const std::shared_ptr<FileHandle>& handle, Executor& executor,
@@ -76,9 +66,6 @@ class InheritedDescriptors {
 
   const Duration cluster_wait_;
   std::string device_;
-
-  mutable absl::Mutex mutex_;
-  absl::flat_hash_map<InodeId, std::vector<Opener>> openers_ ABSL_GUARDED_BY(mutex_);
 
   // Declared last, because their tasks use the other members.
   const std::unique_ptr<Executor> timer_, inspector_;

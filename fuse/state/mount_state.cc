@@ -9,6 +9,7 @@
 
 #include "absl/synchronization/notification.h"
 #include "absl/time/clock.h"
+#include "client/offline/deferred_file.h"
 #include "client/spool/provisional_inode.h"
 #include "common/str_cat.h"
 
@@ -120,7 +121,14 @@ absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
   // No queued record can reach a rotated file.
   const bool is_rotated = node != inode || was_log_node;
   const std::shared_ptr<File> file = is_rotated ? nullptr : inodes.OpenFile(node);
-  if (!is_rotated) APPENDFS_RETURN_IF_ERROR(AwaitOwnRecords(node, file.get()));
+  const bool counts_pending = offline != nullptr && !is_rotated;
+  const InodeId log = LogOf(node);
+  if (counts_pending) APPENDFS_RETURN_IF_ERROR(logs->AwaitDelivery(log).status());
+  if (!counts_pending && !is_rotated) APPENDFS_RETURN_IF_ERROR(AwaitOwnRecords(node, file.get()));
+  // If nothing is pending before the size is fetched, that size has all that was promised so far.
+  const uint64_t promised = inodes.PromisedSize(node);
+  const bool is_settled = counts_pending && promised > inodes.LargestSize(node) &&
+                          offline->FindPendingBytes(node, log).bytes == 0;
   const bool is_own_file = file != nullptr && file->inode() == inode;
   absl::StatusOr<FileStatus> status =
       offline != nullptr ? offline->StatOr(inode, LastStatusOf(*this, node, file != nullptr))
@@ -140,7 +148,44 @@ absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
     if (was_log_node && !status->rotated && !inodes.HasWriter(node)) inodes.UndoRotation(node);
   }
   if (offline != nullptr) offline->OnSizeReported(inode, status->size);
+  // The records were refused, and the larger size would add zeros to copies.
+  if (is_settled && status->size < promised && !status->rotated && !may_be_guess &&
+      offline->FindPendingBytes(node, log).bytes == 0)
+    inodes.ForgetPromisedSize(node, promised);
+  if (counts_pending) PromisePending(*status);
   return status->rotated || may_be_guess ? StatLogNode(node, status) : status;
+}
+
+void MountState::PromisePending(const FileStatus& status) {
+  if (offline == nullptr) return;
+  const PendingBytes pending = offline->FindPendingBytes(status.inode, LogOf(status.inode));
+  if (const uint64_t size = ChooseSize(status, pending); size > status.size)
+    inodes.RaisePromisedSize(status.inode, size);
+}
+
+std::optional<FileStatus> MountState::StatFromLeases(InodeId node) {
+  // Without a lease on the length, the request would only add to the wait.
+  if (offline == nullptr || client.AllButSize(node) || offline->RedirectOf(node))
+    return std::nullopt;
+  // Without a fallback, the call would wait through an outage if the file's name is not remembered.
+  std::optional<FileStatus> fallback = inodes.LastStatus(node);
+  if (!fallback || fallback->rotated) return std::nullopt;
+  fallback->growing = false;
+  const absl::StatusOr<FileStatus> status = offline->StatOr(node, fallback);
+  if (!status.ok() || !status->growing || status->rotated) return std::nullopt;
+  return *status;
+}
+
+std::optional<FileStatus> MountState::StatAtOnce(InodeId node) {
+  const InodeId log = LogOf(node);
+  if (offline == nullptr || !MayCountPending(UsageOf(node), offline->FindPendingBytes(node, log)))
+    return std::nullopt;
+  const std::optional<FileStatus> status = StatFromLeases(node);
+  const PendingBytes pending = offline->FindPendingBytes(node, log);
+  if (!status || !EndsBefore(*status, pending)) return std::nullopt;
+  offline->OnSizeReported(node, status->size);
+  inodes.RaisePromisedSize(node, ChooseSize(*status, pending));
+  return status;
 }
 
 absl::StatusOr<FileStatus> MountState::StatLogNode(InodeId node, absl::StatusOr<FileStatus> own) {
@@ -190,9 +235,59 @@ absl::Status MountState::CheckForRotation(InodeId node) {
   return may_go_on ? absl::OkStatus() : current.status();
 }
 
+void MountState::AddHandle(uint64_t id, const std::shared_ptr<FileHandle>& handle) {
+  files.Add(id, handle);
+  open_logs.Add(LogOf(handle->node()), handle);
+  if (!IsProvisional(handle->target())) return open_logs.Add(LogOf(*handle), handle);
+  absl::MutexLock lock(&unresolved_mutex_);
+  unresolved_.push_back(handle);
+  open_logs.Add(LogOf(*handle), handle);
+}
+
+std::shared_ptr<FileHandle> MountState::RemoveHandle(uint64_t id) {
+  std::shared_ptr<FileHandle> handle = files.Remove(id);
+  if (handle == nullptr) return nullptr;
+  if (IsProvisional(handle->target())) {
+    absl::MutexLock lock(&unresolved_mutex_);
+    std::erase(unresolved_, handle);
+  }
+  open_logs.Remove(*handle);
+  return handle;
+}
+
+void MountState::AddResolvedHandles() {
+  if (offline == nullptr || offline->resolved_paths() == resolved_paths_) return;
+  absl::MutexLock lock(&unresolved_mutex_);
+  const uint64_t resolved = offline->resolved_paths();
+  std::erase_if(unresolved_, [this](const std::shared_ptr<FileHandle>& handle) {
+    const InodeId log = LogOf(*handle);
+    open_logs.Add(log, handle);
+    return !IsProvisional(log);
+  });
+  resolved_paths_ = resolved;
+}
+
+OpenLogs::Handles MountState::HandlesOf(InodeId node,
+                                        absl::FunctionRef<bool(const FileHandle&)> matches) {
+  const InodeId log = LogOf(node);
+  AddResolvedHandles();
+  return open_logs.Select(log, matches);
+}
+
+LogUsage MountState::UsageOf(InodeId node) {
+  const auto is_held = [this](const FileLock& lock) { return client.locks().HasAny(lock); };
+  LogUsage usage;
+  for (const auto& handle : HandlesOf(node)) {
+    usage.has_appender |= handle->is_append_only();
+    usage.has_reader |= handle->node() == node && !handle->is_append_only();
+    usage.is_locked |= std::ranges::any_of(handle->TrackedLocks(), is_held);
+  }
+  return usage;
+}
+
 InodeId MountState::LogOf(InodeId node) const {
   if (const InodeId log = inodes.LogOf(node)) return log;
-  return offline == nullptr ? node : offline->LogOf(node);
+  return offline == nullptr ? InodeOfNode(node) : offline->LogOf(InodeOfNode(node));
 }
 
 InodeId MountState::LogOf(const FileHandle& handle) const {
@@ -207,6 +302,7 @@ bool MountState::IsOtherFile(InodeId node, InodeId other) const {
 
 absl::StatusOr<std::shared_ptr<File>> MountState::FileToRead(
     InodeId node, const std::shared_ptr<FileHandle>& handle) {
+  if (DeferredFile* const deferred = AsDeferred(handle->file())) return deferred->Open(client);
   if (handle->is_through_log()) return client.OpenToRead(node);
   return std::shared_ptr<File>(handle, &handle->file());
 }

@@ -20,15 +20,17 @@
 #include "fuse/files/inode_map.h"
 #include "fuse/files/kernel_leases.h"
 #include "fuse/files/kernel_names.h"
-#include "fuse/files/line_holders.h"
 #include "fuse/files/local_changes.h"
 #include "fuse/files/lookup_pins.h"
+#include "fuse/files/open_logs.h"
+#include "fuse/files/size_rules.h"
 #include "fuse/kernel/current_call.h"
 #include "fuse/kernel/init_reply.h"
 #include "fuse/kernel/interrupt_monitor.h"
 #include "fuse/state/inherited_descriptors.h"
 #include "fuse/state/options.h"
 #include "fuse/state/spool_logger.h"
+#include "fuse/state/synced_lines.h"
 
 namespace appendfs::fuse {
 
@@ -134,7 +136,7 @@ struct MountState {
   // Handle ids are never reused, not even by the next daemon.
   std::atomic<uint64_t> next_handle = journal == nullptr ? 1 : journal->first_unused_number();
   HandleSet<FileHandle> files;
-  LineHolders line_holders;
+  OpenLogs open_logs;  // the same handles, by log; find them with HandlesOf
   HandleSet<DirectoryHandle> directories;
   FollowerTracker followers{clock, [this](uint64_t handle, uint64_t size) {
                               if (journal != nullptr)
@@ -143,6 +145,10 @@ struct MountState {
   std::atomic<int> waiting_followers = 0;  // requests that RetryForFollower is retrying
   SpoolMonitor spool;
   const std::unique_ptr<InheritedDescriptors> inherited;  // null without a spool
+  const std::unique_ptr<SyncedLines> synced_lines =
+      offline != nullptr && options.lines && options.ack == Ack::kSpool
+          ? std::make_unique<SyncedLines>(*offline, clock)
+          : nullptr;
   // These three are null without the option `inotify`.
   const std::unique_ptr<KernelNames> kernel_names;
   const std::unique_ptr<LocalChanges> local_changes;
@@ -173,7 +179,7 @@ struct MountState {
   }
   // Returns the attribute timeout for a result of ObserveKnown.
   double KnownTimeout(const FileStatus& status) const {
-    if (IsLogNode(status) || inodes.HasSizeByCaller(status.inode)) return 0;
+    if (IsLogNode(status) || inodes.HasUncachedSize(status.inode)) return 0;
     return status.growing || status.doubtful_size ? 0 : AttributeTimeout(status.type);
   }
   // Returns the attribute timeout for a status that was fetched after `cache_version` was taken,
@@ -182,7 +188,7 @@ struct MountState {
   double LeaseAttributes(KernelLeases::ReplyScope& reply_scope, uint64_t cache_version,
                          const FileStatus& status, bool with_name) const {
     if (status.doubtful_size) return 0;
-    if (IsLogNode(status) || inodes.HasSizeByCaller(status.inode)) return 0;
+    if (IsLogNode(status) || inodes.HasUncachedSize(status.inode)) return 0;
     if (options.attr_timeout_seconds)
       return with_name && status.growing ? 0 : *options.attr_timeout_seconds;
     return std::max(reply_scope.Attributes(cache_version, status.inode),
@@ -212,8 +218,15 @@ struct MountState {
   // Waits until this mount's records for the node's log are in the cluster. If they are late, it
   // waits only for the spool, because their delivery could take hours. `file` may be null.
   absl::Status AwaitOwnRecords(InodeId node, File* file);
-  // Returns a fresh status, after AwaitOwnRecords. Blocks.
+  // Returns a fresh status, after a wait for the mount's own records. If they are still pending,
+  // InodeMap::Observe adds them to the size. Blocks.
   absl::StatusOr<FileStatus> Stat(InodeId node);
+  // Like Stat without that wait. Returns nullopt unless the size that it would find is known.
+  std::optional<FileStatus> StatAtOnce(InodeId node);
+  // Makes InodeMap::Observe add the pending records to the size in `status`.
+  void PromisePending(const FileStatus& status);
+  // Returns the status of a growing file if that needs no request.
+  std::optional<FileStatus> StatFromLeases(InodeId node);
   // Completes Stat for a plain node whose file may be rotated. `own` is the result for that file.
   // Descriptors and bind mounts still take appends after it has expired, and programs call fstat(2)
   // before they write.
@@ -222,6 +235,18 @@ struct MountState {
   absl::StatusOr<FileStatus> StatLog(InodeId node);
   // Finds out whether the node has become a log node. Needs only the master. Blocks.
   absl::Status CheckForRotation(InodeId node);
+  // Make a handle known to other requests, and forget it.
+  void AddHandle(uint64_t id, const std::shared_ptr<FileHandle>& handle);
+  std::shared_ptr<FileHandle> RemoveHandle(uint64_t id);
+  // Returns the matching handles of all files of the node's log. `matches` must not block.
+  OpenLogs::Handles HandlesOf(InodeId node, absl::FunctionRef<bool(const FileHandle&)> matches);
+  OpenLogs::Handles HandlesOf(InodeId node) {
+    return HandlesOf(node, [](const FileHandle&) { return true; });
+  }
+  OpenLogs::Handles HandlesOfFile(InodeId inode) {
+    return HandlesOf(inode, [inode](const FileHandle& handle) { return handle.inode() == inode; });
+  }
+  LogUsage UsageOf(InodeId node);
   InodeId LogOf(InodeId node) const;
   InodeId LogOf(const FileHandle& handle) const;
   // Returns true if the two ids stand for different files.
@@ -237,6 +262,14 @@ struct MountState {
   // Waits up to `timeout` for all append queues to drain, not counting spooled data. Returns true
   // if they did.
   bool FlushAll(std::chrono::milliseconds timeout);
+
+ private:
+  // Adds the handles that were opened during an outage to the logs that their paths have led to.
+  void AddResolvedHandles();
+
+  absl::Mutex unresolved_mutex_;
+  OpenLogs::Handles unresolved_ ABSL_GUARDED_BY(unresolved_mutex_);
+  std::atomic<uint64_t> resolved_paths_ = 0;  // as of the last AddResolvedHandles
 };
 
 }  // namespace appendfs::fuse

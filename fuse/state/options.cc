@@ -131,6 +131,7 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
   if (IsSkipped(name)) return absl::OkStatus();
   options.applied.push_back(value ? StrCat(name, "=", *value) : std::string(name));
   if (name == "ack") return ParseAck(name, value, options.ack);
+  options.has_own_timeout |= name == "timeout";
   if (name == "timeout") return ReadDuration(name, value, options.timeout);
   if (name == "connect_timeout") return ReadDuration(name, value, options.connect_timeout);
   if (name == "entry_timeout") return ReadSeconds(name, value, options.entry_timeout_seconds);

@@ -27,6 +27,7 @@ struct MountOptions {
 
   Ack ack = Ack::kBuffered;
   std::chrono::milliseconds timeout{30000};         // the timeout of every request
+  bool has_own_timeout = false;                     // `timeout` was given
   std::chrono::milliseconds connect_timeout{5000};  // the timeout of the first connection
   // How long the kernel may cache entries and attributes. If unset, it caches them under leases
   // (fuse/files/kernel_leases.h), caches entries of directories for one second, and caches nothing

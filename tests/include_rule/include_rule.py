@@ -114,8 +114,6 @@ ADAPTERS = {
             "fuse/ops/open_node.*",
             "fuse/ops/operations*",
             "fuse/ops/outage_guard.*",
-            "fuse/ops/own_remainders.*",
-            "fuse/ops/writers_size.*",
             "fuse/ops/reply.*",
             "fuse/daemon/session.*",
         ],

@@ -174,10 +174,10 @@ TEST_F(SpooledCoreTest, FasterDisk_DoesNotHideALikelyRefusal) {
   EXPECT_TRUE(spool_.empty());
 }
 
-TEST_F(SpooledCoreTest, PendingBytes_FollowTheLastAcknowledgementAndCountOnce) {
+TEST_F(SpooledCoreTest, PendingBytes_CountOnceAndAreInDoubtOnceSent) {
   spooled_.OnTail(kClient, kFirst, now_);
   Write("one");
-  EXPECT_FALSE(spooled_.FindPendingBytes(0).begin);
+  EXPECT_EQ(spooled_.FindPendingBytes(0).in_doubt, 3u);
   Answer(1, FileOffset(100));
   Write("two");
   now_ += seconds(1);
@@ -185,10 +185,8 @@ TEST_F(SpooledCoreTest, PendingBytes_FollowTheLastAcknowledgementAndCountOnce) {
   Load(0);
   Write("three");
   const PendingBytes pending = spooled_.FindPendingBytes(/*spooled_bytes=*/3);
-  EXPECT_EQ(pending.begin, 103u);
+  EXPECT_GE(pending.in_doubt, 3u);
   EXPECT_EQ(pending.bytes, 8u);
-  spooled_.OnTail(kClient, kSecond, now_);  // "two" may be in the old chunk
-  EXPECT_FALSE(spooled_.FindPendingBytes(3).begin);
 }
 
 TEST_F(SpooledCoreTest, RecordFails_ItsFlushStillWaitsForTheSpool) {

@@ -31,7 +31,7 @@ class InheritedDescriptorsTest : public FileHandleTest {
   std::shared_ptr<FileHandle> OpenBy(pid_t process, WriteAccess access) {
     auto handle =
         std::make_shared<FileHandle>(*client_.OpenInode(inode_, false), access, write_state_);
-    inherited_.OnOpen(*handle, process);
+    handle->SetOpener(process, /*is_append_only=*/false, /*uid=*/0);
     return handle;
   }
   // Queues a record that the cluster does not acknowledge yet, and starts a close.
@@ -39,7 +39,7 @@ class InheritedDescriptorsTest : public FileHandleTest {
     auto handle = OpenBy(kShell, WriteAccess::kAppend);
     client_.HoldQueue();
     EXPECT_TRUE(Write(*handle, 0, "abc", {.append = true, .spooled = true}).ok());
-    inherited_.Close(handle, kCommand, kCommand,
+    inherited_.Close(handle, {handle}, kCommand, kCommand,
                      [this](absl::Status status) { results_.push_back(std::move(status)); });
     return handle;
   }
@@ -61,13 +61,12 @@ TEST_F(InheritedDescriptorsTest, IsInherited_OnlyForAnotherVisibleProcess) {
 
 TEST_F(InheritedDescriptorsTest, IsOpenOnlyByOthers_NeedsAWriterAndNoOwnHandle) {
   const auto reader = OpenBy(kShell, WriteAccess::kNone);
-  EXPECT_FALSE(inherited_.IsOpenOnlyByOthers(inode_, kCommand));
   const auto writer = OpenBy(kShell, WriteAccess::kAppend);
-  EXPECT_TRUE(inherited_.IsOpenOnlyByOthers(inode_, kCommand));
   const auto own = OpenBy(kCommand, WriteAccess::kNone);
-  EXPECT_FALSE(inherited_.IsOpenOnlyByOthers(inode_, kCommand));
-  inherited_.OnRelease(*own);
-  EXPECT_TRUE(inherited_.IsOpenOnlyByOthers(inode_, kCommand));
+  EXPECT_FALSE(inherited_.IsOpenOnlyByOthers({reader}, kCommand));
+  EXPECT_TRUE(inherited_.IsOpenOnlyByOthers({reader, writer}, kCommand));
+  EXPECT_FALSE(inherited_.IsOpenOnlyByOthers({reader, writer}, 0));
+  EXPECT_FALSE(inherited_.IsOpenOnlyByOthers({reader, writer, own}, kCommand));
 }
 
 TEST_F(InheritedDescriptorsTest, ClusterResponds_CloseWaitsForItAndRepliesOnce) {
@@ -86,12 +85,12 @@ TEST_F(InheritedDescriptorsTest, RecordsAreSpooled_CloseSucceedsButFsyncFails) {
   client_.HoldQueue();
   EXPECT_TRUE(Write(*handle, 0, "abc", {.append = true, .spooled = true}).ok());
   client_.SpoolQueue();
-  inherited_.Close(handle, kCommand, kCommand,
+  inherited_.Close(handle, {handle}, kCommand, kCommand,
                    [this](absl::Status status) { results_.push_back(std::move(status)); });
   client_.AwaitAnswers();
   EXPECT_EQ(results_, std::vector{absl::OkStatus()});
   EXPECT_TRUE(HasReason(Sync(*handle), v1::SPOOLED));
-  inherited_.Close(handle, kShell, kShell,
+  inherited_.Close(handle, {handle}, kShell, kShell,
                    [this](absl::Status status) { results_.push_back(std::move(status)); });
   client_.AwaitAnswers();
   EXPECT_TRUE(HasReason(results_.back(), v1::SPOOLED)) << "the opener still needs the cluster";
