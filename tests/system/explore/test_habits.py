@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from chaos import network
 from explore.habits.events import EVENTS
 from explore.habits.fleet import Fleet, running_fleet
 from explore.habits.programs import HABITS
@@ -13,12 +14,15 @@ from explore.habits.trial import compare_bytes
 SEQUENCES = (
     "rotation,listing,upgrade,backup,chmod,outage",
     "rotation,expiry,kill_in_outage",
+    "distance,grep,splice,listing_in_outage,long_outage",
     "kill,failover,busy_rotation,compression,quota",
 )
 
 
 @pytest.fixture(scope="module")
 def fleet() -> Iterator[Fleet]:
+    if missing := network.available():
+        pytest.skip(missing)
     with running_fleet() as running:
         yield running
 

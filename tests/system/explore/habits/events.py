@@ -2,19 +2,26 @@
 
 import contextlib
 import os
+import subprocess
+import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 from cluster import PATIENCE
-from explore.habits.fleet import EXPIRY_RULE, ROTATION_RULE, TOP
+from explore.habits.fleet import EXPIRY_RULE, GUEST_TIMEOUT_SECONDS, ROTATION_RULE, TOP
+from explore.habits.neighbours import copy_with_sendfile, copy_with_splice, steady_writer
 from explore.habits.programs import HABITS
 from explore.habits.trial import Trial
 from explore.habits.writers import LOG_GROUP, LOG_MODE, Writer
 from harness.logs import opened
 from harness.processes import kill_daemon
-from tools import run, wait_until
+from tools import daemon, run, wait_until
 
 COPIES = 5
 MAX_BUSY_ROUNDS = 8
+MAX_GREP_SECONDS = 15
+ROUND_TRIP_SECONDS = 0.02
+SPLICE_SECONDS = 5
 EVENTS: dict[str, Callable[[Trial], None]] = {}
 
 
@@ -60,7 +67,8 @@ def busy_rotation(trial: Trial) -> None:
 def expiry(trial: Trial) -> None:
     """The lines of a closed log are due too. A rotation first lets the oracle keep them."""
     trial.fleet.await_drained()
-    rotate_now(trial, [one.log.name for one in trial.writers if HABITS[one.habit].closes_log])
+    rotate_now(trial, [name for name in trial.logs()
+                       if HABITS[trial.writers_of(name)[0].habit].closes_log])
     trial.save_rotated()
     youngest = trial.observed / "youngest"  # when it is gone, every other file has been due
     youngest.touch()
@@ -80,6 +88,54 @@ def kill_daemons(trial: Trial) -> None:
 @event
 def outage(trial: Trial) -> None:
     trial.write_during(trial.cluster.servers_paused())
+
+
+@contextlib.contextmanager
+def followed(trial: Trial) -> Iterator[None]:
+    """GNU tail must print each line of a log once, whatever happens in the block."""
+    log, output = trial.observed / "followed", trial.local / "followed"
+    log.write_text("before\n")
+    with output.open("wb") as file, daemon(
+        "tail", "-n", "+1", "-F", trial.fleet.follower.point / trial.local.name / log.name,
+        stdout=file, stderr=file,
+    ) as tail:
+        wait_until(output.read_text, what="tail has started")
+        yield
+        with log.open("a") as appended:
+            appended.write("after\n")
+        wait_until(lambda: "after\n" in output.read_text() or tail.poll() is not None, PATIENCE,
+                   "tail prints the new line")
+    if (text := output.read_text()) != "before\nafter\n":
+        trial.neighbour_differs(f"tail -F prints {text!r}")
+    log.unlink()
+
+
+@event
+def long_outage(trial: Trial) -> None:
+    """The hosts are cut off until their sessions have ended and the guest's timeout has passed."""
+    def has_sessions() -> bool:
+        return any(f"{mount.point} " in one["description"] and not one["spool"]
+                   for one in trial.cluster.json("admin", "sessions")
+                   for mount in trial.fleet.mounts)
+
+    @contextlib.contextmanager
+    def obstacle() -> Iterator[None]:
+        wait_until(has_sessions, PATIENCE)
+        with trial.fleet.link.cut():
+            end = time.monotonic() + GUEST_TIMEOUT_SECONDS + 5
+            yield
+            wait_until(lambda: time.monotonic() > end and not has_sessions(), PATIENCE,
+                       "the sessions have ended")
+
+    with followed(trial):
+        trial.write_during(obstacle())
+        trial.fleet.await_drained()
+
+
+@event
+def distance(trial: Trial) -> None:
+    """The cluster stays far away for the rest of the sequence."""
+    trial.fleet.link.set_round_trip(ROUND_TRIP_SECONDS)
 
 
 @event
@@ -139,12 +195,24 @@ def listing(trial: Trial) -> None:
     run("ls", "-lR", *(mount.point / trial.local.name for mount in trial.fleet.mounts))
 
 
-def copy_with_sendfile(source: int) -> bytes:
-    with open(os.memfd_create("copy"), "r+b", buffering=0) as target:
-        while os.sendfile(target.fileno(), source, target.tell(), 1 << 24):
-            pass
-        target.seek(0)
-        return target.read()
+@event
+def listing_in_outage(trial: Trial) -> None:
+    """A listing that waits holds its directory's lock, which a program needs to create a log."""
+    def is_waiting(process: subprocess.Popen[bytes]) -> bool:
+        return Path(f"/proc/{process.pid}/stat").read_text().split()[2] != "R"
+
+    @contextlib.contextmanager
+    def obstacle() -> Iterator[None]:
+        directories = {one.log if HABITS[one.habit].has_directory else one.log.parent
+                       for one in trial.writers}
+        with contextlib.ExitStack() as stack, trial.cluster.servers_paused():
+            listings = [stack.enter_context(daemon(
+                "ls", "-l", directory, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            )) for directory in directories]
+            wait_until(lambda: all(map(is_waiting, listings)), what="the listings wait or end")
+            yield
+
+    trial.write_during(obstacle())
 
 
 @contextlib.contextmanager
@@ -176,6 +244,41 @@ def backup(trial: Trial) -> None:
             data = trial.on_own_host(name).read_bytes()
             if not (trial.observed / name).read_bytes().startswith(data):
                 trial.differs(name, "a reader on the writer's host gets bytes that others do not")
+
+
+@event
+def grep(trial: Trial) -> None:
+    """It reads until a read returns nothing, so it must catch up with the writer."""
+    with steady_writer(log := trial.on_host / "steady"), trial.writing():
+        try:
+            run("grep", "-c", "0", log, timeout=MAX_GREP_SECONDS)
+        except subprocess.TimeoutExpired:
+            trial.neighbour_differs(f"grep of a busy log has not ended after {MAX_GREP_SECONDS} s")
+    trial.fleet.await_drained()
+    log.unlink()
+
+
+@event
+def splice(trial: Trial) -> None:
+    """The kernel pads a spliced page with zeros, and a write can raise the size over them."""
+    logs = [name for name in trial.logs() if "/" not in name]
+    copies = {}
+    with trial.writing():
+        for name in logs:
+            with as_neighbour(trial, name):
+                copies[name] = copy_with_splice(trial.on_own_host(name))
+    trial.fleet.await_drained()
+    for name, copy in copies.items():
+        if not (trial.observed / name).read_bytes().startswith(copy):
+            trial.differs(name, "splice returns bytes that are not in the log")
+    with steady_writer(log := trial.on_host / "steady"):
+        end, zeros = time.monotonic() + SPLICE_SECONDS, 0
+        while not zeros and time.monotonic() < end:
+            zeros = copy_with_splice(log).count(0)
+    if zeros:
+        trial.neighbour_differs(f"splice of a busy log returns {zeros} NUL bytes")
+    trial.fleet.await_drained()
+    log.unlink()
 
 
 @event

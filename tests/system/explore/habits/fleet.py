@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cluster import Cluster
+from explore.habits.link import Link, in_namespace, running_link
 from harness.logger_mount import LoggerMount, logger_mount
 
 TOP = "/web"
@@ -13,14 +14,18 @@ SERVICE = 33
 ROTATION_RULE = ("rotate", TOP, "--every", "1d", "--above", "1G")
 EXPIRY_RULE = ("expire", TOP, "--after", "30d")
 # A call that may wait for the cluster must outlast an outage, however slow the machine is.
-OPTIONS = "timeout=2m"
+HOST_OPTIONS = "timeout=2m"
+GUEST_TIMEOUT_SECONDS = 30  # the default, which a long outage exceeds
+SETTINGS = {"APPENDFS_SESSION_TIMEOUT": "20s"}
 
 
 @dataclass
 class Fleet:
     cluster: Cluster
+    link: Link  # between the cluster and all mounts except the observer
     host: LoggerMount
     guest: LoggerMount  # it may only append, and its owner is the service's user
+    follower: LoggerMount  # its timeout passes many times in a long outage
     # The oracle reads through a third mount, because a lookup changes what a mount knows.
     observer: Path
 
@@ -35,12 +40,18 @@ class Fleet:
 
 @contextlib.contextmanager
 def running_fleet() -> Iterator[Fleet]:
-    with contextlib.closing(Cluster(mounts=1, masters=3, chunk_bytes=4 << 20)) as cluster:
+    with running_link() as link, contextlib.closing(
+        Cluster(mounts=1, masters=3, chunk_bytes=4 << 20, settings=SETTINGS)
+    ) as cluster, contextlib.ExitStack() as stack:
         cluster.cli("mkdir", TOP)
         cluster.cli(*ROTATION_RULE)
         cluster.cli(*EXPIRY_RULE)
         rights = ("--directory", TOP, "--rights", "append", "--owner", f"{SERVICE}:{SERVICE}")
         cluster.join(cluster.cli("admin", "invite", "mount", *rights).stdout, "guest")
-        with logger_mount(cluster, "host", TOP, options=OPTIONS) as host, \
-                logger_mount(cluster, "guest", identity="guest", options=OPTIONS) as guest:
-            yield Fleet(cluster, host, guest, cluster.m / TOP[1:])
+        with in_namespace(link.host_namespace):
+            host, guest, follower = [stack.enter_context(mount) for mount in (
+                logger_mount(cluster, "host", TOP, options=HOST_OPTIONS),
+                logger_mount(cluster, "guest", identity="guest"),
+                logger_mount(cluster, "follower", TOP, options="timeout=5s"),
+            )]
+        yield Fleet(cluster, link, host, guest, follower, cluster.m / TOP[1:])

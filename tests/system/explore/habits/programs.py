@@ -6,10 +6,12 @@ program, because a sequence needs more than a hundred of them.
 """
 
 import contextlib
+import ctypes
 import errno
 import fcntl
 import json
 import os
+import signal
 import socket
 import stat
 import sys
@@ -20,6 +22,7 @@ from typing import NamedTuple
 APPEND = os.O_WRONLY | os.O_APPEND | os.O_CREAT
 REDIRECT = os.O_WRONLY | os.O_TRUNC | os.O_CREAT
 APPEND_AND_READ = os.O_RDWR | os.O_APPEND | os.O_CREAT
+RWF_NOAPPEND = 0x20
 MAX_ATOMIC_BYTES = (1 << 20) - 4096
 LINES_PER_ROUND = 4
 ROUND, END = b"round", b"end"
@@ -76,6 +79,8 @@ class Habit(NamedTuple):
     closes_log: bool = False  # between its lines
     is_bound: bool = False  # its path is a bind mount of the log
     has_directory: bool = False  # its path is a directory, in which it creates logs
+    renames: bool = False  # its logs, which a guest may not do
+    is_alone_on_host: bool = False  # no other program on its mount writes the shared log
 
 
 HABITS: dict[str, Habit] = {}
@@ -302,7 +307,7 @@ def forked_worker(log: Log) -> None:
     os.close(descriptor)
 
 
-@habit(needs_cluster=True)
+@habit()
 def seeking_reader(log: Log) -> None:
     """A reader comes and goes beside a writer that watches the size."""
     descriptor = log.open(APPEND)
@@ -311,11 +316,7 @@ def seeking_reader(log: Log) -> None:
         size = os.fstat(descriptor).st_size
         with open(log.path, "rb", buffering=0) as reader:
             log.note("has shrunk", os.fstat(descriptor).st_size < size)
-            try:
-                reader.seek(0, os.SEEK_END)
-            except OSError as error:
-                if error.errno != errno.EIO:  # an outage or a quota can outlast the open's wait
-                    raise
+            reader.seek(0, os.SEEK_END)
     os.close(descriptor)
 
 
@@ -330,6 +331,106 @@ def rewrite(log: Log) -> None:
         with contextlib.suppress(PermissionError):
             os.pwrite(descriptor, lines[0], offset)
     os.close(descriptor)
+
+
+@habit()
+def rwf_noappend(log: Log) -> None:
+    """Like `rewrite`, through a descriptor with O_APPEND."""
+    descriptor, first = log.open(APPEND), b""
+    for lines in log.rounds():
+        first = first or lines[0]
+        log.write(descriptor, b"".join(lines))
+        try:
+            os.pwritev(descriptor, [first], 0, RWF_NOAPPEND)
+        except OSError as error:
+            if error.errno not in (errno.EPERM, errno.EOPNOTSUPP):  # the flag needs Linux 6.9
+                raise
+    os.close(descriptor)
+
+
+@habit(closes_log=True)
+def remove_if_empty(log: Log) -> None:
+    """Like a job's wrapper with `[ -s log ] || rm log`. It only reports what it would do."""
+    def check_size() -> None:
+        status = os.stat(log.path)
+        # After a rotation the name has another file, which is really empty.
+        log.note("removes its log", status.st_ino == written and status.st_size == 0)
+
+    written = None
+    for lines in log.rounds():
+        check_size()
+        descriptor = log.open(APPEND)
+        written = os.fstat(descriptor).st_ino
+        log.write(descriptor, b"".join(lines))
+        os.close(descriptor)
+        if log.round % 2 == 0:  # not always, because a stat refreshes the size that the mount knows
+            check_size()
+
+
+@habit(has_directory=True, closes_log=True)
+def log_per_run(log: Log) -> None:
+    """Like `job > run-DATE.log`."""
+    for lines in log.rounds():
+        descriptor = os.open(f"{log.path}/run{log.round}.log", REDIRECT, 0o644)
+        log.write(descriptor, b"".join(lines))
+        os.close(descriptor)
+
+
+@habit(has_directory=True, needs_cluster=True, renames=True)
+def own_rotation(log: Log) -> None:
+    """Like supervisord. The files stay open, as those of `dated_logs` do."""
+    current = f"{log.path}/app.log"
+    for lines in log.rounds():
+        if log.round > 1:
+            os.rename(current, f"{log.path}/old{log.round}.log")
+        log.write(os.open(current, APPEND, 0o644), b"".join(lines))
+
+
+def write_under_lock(log: Log, take: Callable[[int, int], object], mode: int) -> None:
+    descriptor = log.open(APPEND)
+    take(descriptor, mode)
+    for line in log.lines():
+        log.write(descriptor, line)
+    os.close(descriptor)
+
+
+@habit()
+def lifelong_record_lock(log: Log) -> None:
+    """Like glog."""
+    write_under_lock(log, fcntl.lockf, fcntl.LOCK_EX)
+
+
+@habit()
+def lifelong_shared_flock(log: Log) -> None:
+    """Like a FileStream of .NET."""
+    write_under_lock(log, fcntl.flock, fcntl.LOCK_SH)
+
+
+@habit(is_shared=True, is_alone_on_host=True)
+def sync_blocks(log: Log) -> None:
+    """Like rsyslog with `sync`. It pauses only after a whole line."""
+    descriptor = log.open(APPEND)
+    for lines in log.rounds():
+        burst, size = b"".join(lines), len(lines[0]) - 5
+        for start in range(0, len(burst), size):
+            log.write(descriptor, burst[start:start + size])
+            os.fsync(descriptor)
+    os.close(descriptor)
+
+
+@habit(closes_log=True)
+def timer_signal(log: Log) -> None:
+    """Opens its log through the C library, because Python would retry after EINTR."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.siginterrupt(signal.SIGALRM, False)
+    signal.setitimer(signal.ITIMER_REAL, 0.5, 0.5)
+    for line in log.lines():
+        if (descriptor := libc.open(log.path.encode(), APPEND, 0o644)) < 0:
+            log.note("open", errno.errorcode[ctypes.get_errno()])
+            continue
+        log.write(descriptor, line)
+        os.close(descriptor)
 
 
 def run_program(name: str, log: Log, uid: int) -> None:

@@ -13,7 +13,7 @@ from explore.habits.events import EVENTS
 from explore.habits.fleet import Fleet, running_fleet
 from explore.habits.programs import HABITS
 from explore.habits.trial import Trial
-from explore.habits.writers import Writer, create_writers, running
+from explore.habits.writers import create_writers, running
 
 
 def draw_events(seed: int) -> Events:
@@ -24,12 +24,13 @@ def draw_events(seed: int) -> Events:
     return tuple(events)
 
 
-def describe_differences(writers: list[Writer]) -> list[str]:
+def describe_differences(trial: Trial) -> list[str]:
     users = defaultdict(list)
-    for writer in writers:
+    for writer in trial.writers:
         if writer.difference:
             users[writer.habit, writer.difference].append("quiet " * writer.is_quiet + writer.user)
-    return [f"{habit} as {', '.join(names)}, {text}" for (habit, text), names in users.items()]
+    lines = [f"{habit} as {', '.join(names)}, {text}" for (habit, text), names in users.items()]
+    return lines + trial.neighbour_differences
 
 
 def run_events(trial: Trial, events: Events) -> None:
@@ -46,6 +47,7 @@ def run_events(trial: Trial, events: Events) -> None:
         trial.end_programs()
         programs.wait(PATIENCE)
     trial.fleet.await_drained()
+    trial.fleet.link.set_round_trip(0)
     trial.compare_logs()
     trial.cluster.cli("rm", "-r", trial.path)
 
@@ -58,9 +60,9 @@ def run_sequence(fleet: Fleet, events: Events, habits: list[str]) -> list[str]:
         try:
             run_events(trial, events)
         except (AssertionError, OSError, subprocess.SubprocessError) as error:
-            lines = [f"stopped {trial.when}: {error}", *describe_differences(writers)]
+            lines = [f"stopped {trial.when}: {error}", *describe_differences(trial)]
             raise AssertionError("\n    ".join(lines)) from error
-        return describe_differences(writers)
+        return describe_differences(trial)
 
 
 SUITE = Suite("habits", list(HABITS), list(EVENTS), draw_events, running_fleet, run_sequence)

@@ -50,10 +50,11 @@ class Trial:
         self.on_host = fleet.host.point / local.name
         self.when = "at the start"
         self.includes_quiet = True
+        self.neighbour_differences: list[str] = []  # on logs that belong to no habit
         self._saved: dict[str, bytes] = {}
 
-    def _start_round(self, only: Writer | None = None) -> list[Writer]:
-        writers = [writer for writer in ([only] if only else self.writers)
+    def _start_round(self, candidates: list[Writer]) -> list[Writer]:
+        writers = [writer for writer in candidates
                    if not writer.difference and (self.includes_quiet or not writer.is_quiet)]
         for writer in writers:
             writer.send(ROUND)
@@ -65,12 +66,12 @@ class Trial:
             writer.compare_calls(deadline, self.when)
 
     def write(self) -> None:
-        self._compare_calls(self._start_round())
+        self._compare_calls(self._start_round(self.writers))
 
     @contextlib.contextmanager
     def writing(self, only: Writer | None = None) -> Iterator[None]:
         """A round races with the block."""
-        writers = self._start_round(only)
+        writers = self._start_round([only] if only else self.writers)
         try:
             yield
         finally:
@@ -79,7 +80,7 @@ class Trial:
     def write_during(self, obstacle: contextlib.AbstractContextManager[None]) -> None:
         """The obstacle lasts until all programs that need no cluster have finished a round."""
         with obstacle:
-            writers = self._start_round()
+            writers = self._start_round([one for one in self.writers if not one.may_time_out])
             waiting = [writer for writer in writers if HABITS[writer.habit].needs_cluster]
             self._compare_calls([one for one in writers if one not in waiting], MAX_OUTAGE_SECONDS)
         self._compare_calls(waiting)
@@ -107,6 +108,9 @@ class Trial:
         for writer in self.writers_of(name):
             writer.differs(f"{self.when}: {difference}")
 
+    def neighbour_differs(self, difference: str) -> None:
+        self.neighbour_differences.append(f"a neighbour, {self.when}: {difference}")
+
     def save_rotated(self) -> list[str]:
         """Keeps the bytes of the rotated files, which the caller may then remove."""
         for name in (names := self.rotated()):
@@ -119,11 +123,25 @@ class Trial:
         if gzip.decompress((self.observed / f"{name}.gz").read_bytes()) != self._saved[name]:
             self.differs(name, "gzip has stored other bytes than the rotated file had")
 
+    def _compare_renamed(self, directory: str) -> None:
+        """The cluster's rotation takes lines from the program's, so their files cannot match."""
+        def sorted_lines(files: list[bytes]) -> bytes:
+            return b"".join(sorted(line for data in files for line in data.splitlines(True)))
+
+        actual, local = ([path.read_bytes() for path in (place / directory).glob("*.log")]
+                         for place in (self.observed, self.local))
+        actual += [data for name, data in self._saved.items() if name.startswith(directory)]
+        if text := compare_bytes([sorted_lines(actual)], sorted_lines(local), is_shared=False):
+            self.differs(directory, text)
+
     def compare_logs(self) -> None:
         self.save_rotated()
+        for writer in self.writers:
+            if HABITS[writer.habit].renames:
+                self._compare_renamed(writer.log.name)
         for log in self.logs():
             writers = self.writers_of(log)
-            if any(writer.difference for writer in writers):
+            if any(writer.difference or HABITS[writer.habit].renames for writer in writers):
                 continue
             if not (self.observed / log).exists():
                 self.differs(log, f"{log} is missing")

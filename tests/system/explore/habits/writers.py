@@ -34,6 +34,11 @@ class Writer:
     difference: str = ""  # the first one, after which the writer gets no more rounds
     is_first_file_removed: bool = False
 
+    @property
+    def may_time_out(self) -> bool:
+        """Only the host's timeout is longer than every outage."""
+        return self.user == "guest" and HABITS[self.habit].needs_cluster
+
     def differs(self, difference: str) -> None:
         self.difference = self.difference or difference
 
@@ -72,12 +77,15 @@ def create_log(path: Path, habit: str, owner: int) -> None:
 
 
 def create_writers(fleet: Fleet, local: Path, habits: list[str], variant: int) -> list[Writer]:
-    """Their directory on the mounts has the name of `local`. Each habit has one quiet user."""
+    """Their directory on the mounts has the name of `local`. At most one user is quiet."""
     writers, directory = [], fleet.host.point / local.name
     directory.mkdir()
     for place in (directory, local):
         place.chmod(0o755)
     for habit, (number, user) in itertools.product(habits, enumerate(USERS)):
+        if (user == "guest" and HABITS[habit].renames
+                or user == "service" and HABITS[habit].is_alone_on_host):
+            continue
         name = f"{habit}.log" if HABITS[habit].is_shared else f"{habit}-{user}.log"
         for place in (directory, local):
             create_log(place / name, habit, USERS[user][1])
