@@ -1,10 +1,12 @@
 """A host with an `offline` mount that can be rebooted while the cluster is away."""
 
 import contextlib
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
+from harness.here import Here
 from harness.processes import daemon_of, has_exited, kill_daemon, kill_mount, paused
 from tools import run, wait_until
 
@@ -81,3 +83,15 @@ class OfflineHost:
             return True
 
         wait_until(is_empty, PATIENCE, "an empty spool")
+
+
+@contextlib.contextmanager
+def logger_host(here: Here, directory: Path, timeout: str = "1h") -> Iterator[OfflineHost]:
+    """A host that has mounted the test's directory with `logger`. `timeout` may be empty."""
+    options = f",logger,timeout={timeout}" if timeout else ",logger"
+    host = OfflineHost(here.cluster, directory, options, here.name)
+    host.mount()
+    try:
+        yield host
+    finally:
+        host.unmount()

@@ -1,117 +1,20 @@
 """Locks that hold across mounts: flock(2), fcntl(2) and its locks of open files."""
 
-import contextlib
 import json
 import os
-import select
 import signal
-import subprocess
-import sys
 
 import pytest
 
 from cluster import APPENDFS, Cluster, environment
 from harness.processes import paused
-from tools import DIES_WITH_US, run, wait_until
-
-PATIENCE = 60  # seconds until a test gives up
-
-PROGRAM = """
-import errno, fcntl, os, signal, struct, sys
-LAYOUT = "hhqqi4x"
-def spec(kind, start=0, length=0):
-    return struct.pack(LAYOUT, kind, os.SEEK_SET, start, length, 0)
-def setlk(kind, start=0, length=0, wait=False):
-    fcntl.fcntl(fd, fcntl.F_SETLKW if wait else fcntl.F_SETLK, spec(kind, start, length))
-def ofd(kind, start=0, length=0, wait=False):
-    fcntl.fcntl(fd, 38 if wait else 37, spec(kind, start, length))
-def getlk(kind, start=0, length=0):
-    return struct.unpack(LAYOUT, fcntl.fcntl(fd, fcntl.F_GETLK, spec(kind, start, length)))
-class Caught(Exception):
-    pass
-def caught(*_):
-    raise Caught
-def catch(number):  # or Python would call again
-    signal.signal(number, caught)
-def lock_and_close_another():
-    another = os.open(sys.argv[1], os.O_RDWR | os.O_APPEND)
-    fcntl.fcntl(another, fcntl.F_SETLK, spec(fcntl.F_WRLCK))
-    child = os.fork()
-    if child == 0:
-        signal.pause()  # and keeps it open
-    os.close(another)
-    return child
-R, W, U = fcntl.F_RDLCK, fcntl.F_WRLCK, fcntl.F_UNLCK
-SH, EX, UN, NB = fcntl.LOCK_SH, fcntl.LOCK_EX, fcntl.LOCK_UN, fcntl.LOCK_NB
-fd = os.open(sys.argv[1], os.O_RDWR | os.O_APPEND | os.O_CREAT)
-for line in sys.stdin:
-    try:
-        said = eval(line)
-    except OSError as error:
-        said = errno.errorcode[error.errno]
-    except Caught:
-        said = "EINTR"
-    print(said, flush=True)
-"""
+from harness.programs import DONE, PATIENCE, programs
+from tools import run, wait_until
 
 
 def stats(mount):
     said = run(APPENDFS, "mount-stats", mount, "--json", timeout=PATIENCE, env=environment())
     return json.loads(said.stdout)
-
-
-class Program:
-    """A process with a file open as `fd`, which does what it is told."""
-
-    def __init__(self, path):
-        self.process = subprocess.Popen(
-            [*DIES_WITH_US, sys.executable, "-c", PROGRAM, str(path)],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            text=True,
-            bufsize=1,
-        )
-        self.pid = self.process.pid
-
-    def begin(self, what):
-        self.process.stdin.write(what + "\n")
-
-    def answered(self, within=0):
-        return bool(select.select([self.process.stdout], [], [], within)[0])
-
-    def answer(self):
-        assert self.answered(PATIENCE), "no answer"
-        return self.process.stdout.readline().strip()
-
-    def ask(self, what):
-        self.begin(what)
-        return self.answer()
-
-    def kill(self, number=signal.SIGKILL):
-        self.process.send_signal(number)
-        self.process.wait(PATIENCE)
-
-    def waits(self):
-        """Whether it is in the kernel, with what it was told last not done."""
-        return not self.answered(0.3)
-
-
-@contextlib.contextmanager
-def programs():
-    """Programs that end with the block, before the mount can: start(path of the file)."""
-    started = []
-
-    def one(path):
-        started.append(Program(path))
-        return started[-1]
-
-    try:
-        yield one
-    finally:
-        for program in started:
-            program.process.kill()
-            program.process.communicate()
 
 
 @pytest.fixture
@@ -124,9 +27,6 @@ def start(here):
 @pytest.fixture
 def pair(here, start):
     return start(here.m), start(here.m2)
-
-
-DONE = "None"
 
 
 @pytest.mark.parametrize("take", ["fcntl.flock(fd, EX | NB)", "setlk(W)", "ofd(W)"])
