@@ -430,19 +430,18 @@ def test_new_daemon_does_not_shrink_a_growing_file(here: Here, log: Path) -> Non
     await_contents(here, line * 3)
 
 
-def test_size_from_before_an_outage_allows_appends_but_no_overwrite(
+def test_size_in_an_outage_allows_appends_but_no_overwrite(
     here: Here, host: OfflineHost
 ) -> None:
     log = host.point / "app.log"
     with opened(log, os.O_WRONLY | os.O_CREAT) as writer, survived_outage(host):
         for end in (5, 10):
             os.write(writer, b"line\n")
-            assert log.stat().st_size == 0
-            assert os.lseek(writer, 0, os.SEEK_END) == end
+            assert log.stat().st_size == os.lseek(writer, 0, os.SEEK_END) == end
         with fails_with(errno.EPERM):
             os.pwrite(writer, b"header\n", 0)
-        for _ in range(2):
-            assert log.stat().st_size == 0
+        for end in (10, 15):
+            assert log.stat().st_size == end
             os.pwritev(writer, [b"line\n"], 0, os.RWF_APPEND)
     await_contents(here, b"line\n" * 4)
 

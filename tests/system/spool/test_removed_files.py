@@ -19,7 +19,7 @@ def cluster() -> Iterator[Cluster]:
 
 
 def test_own_removal_saves_undelivered_records(cluster: Cluster) -> None:
-    """The sizes lack them, so a program that archives and removes the files has missed them."""
+    """No read has returned them, so a program that archives and removes the files lacks them."""
     names = ("unlinked", "replaced", "linked", "foreign", "continued")
     for name in (*names, "new"):
         os.mknod(cluster.m / name)
