@@ -18,7 +18,7 @@ from cluster import PATIENCE
 from distance.network import Distance, DistantNetwork
 from distance.place import CHUNK_BYTES, LINE
 from harness.logs import opened, write_synced
-from tools import wait_until
+from tools import run, wait_until
 
 BACKLOG_AFTER_SECONDS = 1  # older lines count as a backlog, for which no call waits
 DISTANCE = Distance(round_trip_ms=15)
@@ -84,6 +84,26 @@ def test_call_after_close_follows_the_spooled_lines(hosts: Hosts, call: str) -> 
         assert call != "utime" or path.stat().st_mtime == 1000
         return
     pytest.fail("every attempt has left a backlog")
+
+
+def test_grep_reaches_the_end_beside_a_steady_writer(hosts: Hosts) -> None:
+    """Each read waits for the host's earlier lines, and new ones are written meanwhile."""
+    path, is_over = hosts.mount_points[0] / "steady.log", threading.Event()
+
+    def write() -> None:
+        with opened(path) as log:
+            while not is_over.wait(0.001):
+                os.write(log, LINE)
+
+    append_lines(path, 1)
+    with ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as stack:
+        stack.callback(is_over.set)
+        writer = pool.submit(write)
+        wait_until(lambda: path.stat().st_size > 100 * len(LINE), PATIENCE)
+        for _ in range(5):
+            written = path.stat().st_size // len(LINE)
+            assert int(run("grep", "-c", "", path, timeout=10).stdout) >= written
+    writer.result()
 
 
 @contextlib.contextmanager
