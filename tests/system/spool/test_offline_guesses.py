@@ -226,8 +226,11 @@ def test_rotation_does_not_replace_a_name_that_seemed_missing(
 
 @pytest.mark.slow
 def test_loggers_and_the_root_do_not_wait_for_the_end_of_an_outage(
-    cluster: Cluster, host: OfflineHost
+    cluster: Cluster, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
+    host = OfflineHost(cluster, tmp_path / "host")  # a rename would wait for an explicit timeout
+    host.mount()
+    request.addfinalizer(host.unmount)
     real = make_directory(cluster, host, "waiting")
     directory = host.point / "waiting"
     with opened(directory / "known", APPEND) as log, outage(cluster, host.point, kill=True):
