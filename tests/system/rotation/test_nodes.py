@@ -126,7 +126,7 @@ def test_writes_through_a_descriptor_add_no_zeros_to_copies(here: Here, log: Pat
             assert os.fstat(later).st_ino == os.fstat(earlier).st_ino
             restart_daemon(here, log)
             assert send(later) == b"old\n"
-        with fails_with(errno.ESTALE):
+        with fails_with(errno.EINVAL):
             send(earlier)
         assert os.read(earlier, 100) == b"old\n"
 
