@@ -99,11 +99,14 @@ def test_setup(here: Here, tmp_path: Path) -> None:
     assert here.cluster.json("expire", "/web")["directories"][0]["after_seconds"] == 30 * 86400
 
 
-def test_rsyslog(here: Here, hosts: list[Host]) -> None:
+@pytest.mark.parametrize("sync", ["off", "on"])
+def test_rsyslog(here: Here, hosts: list[Host], sync: str) -> None:
+    """In a burst, rsyslog syncs after each block, which ends inside a line."""
     with contextlib.ExitStack() as stack:
         for host in hosts:
             places = {"/var/spool/rsyslog": host.work, "/mnt/logs": host.m,
-                      "/run/appendfs-log.sock": host.work / "log.sock"}
+                      "/run/appendfs-log.sock": host.work / "log.sock",
+                      'type="omfile"': f'type="omfile" sync="{sync}"'}
             conf = write_recipe(host.work, "rsyslog-write.conf", places)
             stack.enter_context(rsyslogd(conf, host.work))
             wait_until((host.work / "log.sock").exists)

@@ -1,0 +1,140 @@
+"""With `logger`, fsync makes an unfinished line durable on the host without appending it."""
+
+import contextlib
+import os
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from harness.here import Here
+from harness.logs import APPEND, append_synced, opened, write_synced
+from harness.offline_host import OfflineHost, logger_host
+from harness.outages import outage
+from harness.programs import DONE, programs
+from tools import wait_until
+
+HELD_SECONDS = 1  # after which a synced fragment is appended
+
+
+@pytest.fixture
+def host(here: Here, tmp_path: Path) -> Iterator[OfflineHost]:
+    with logger_host(here, tmp_path / "host") as one:
+        yield one
+
+
+def outage_if(is_wanted: bool, host: OfflineHost) -> contextlib.AbstractContextManager[None]:
+    return outage(host.cluster, host.point) if is_wanted else contextlib.nullcontext()
+
+
+def log_after_a_crash(here: Here, host: OfflineHost) -> bytes:
+    """Returns the delivered log, and checks that one more crash repeats none of it."""
+    host.await_drained()
+    data = (here.m / "log").read_bytes()
+    host.crash()
+    host.mount()
+    append_synced(host.point / "log", b"next\n")
+    host.await_drained()
+    assert (here.m / "log").read_bytes() == data + b"next\n"
+    return data
+
+
+def test_sync_inside_a_line_does_not_tear_it(here: Here, host: OfflineHost) -> None:
+    for attempt in range(10):
+        name = f"{attempt}.log"
+        with opened(host.point / name) as log, opened(here.m / name) as other:
+            start = time.monotonic()
+            write_synced(log, b"one\ntw")
+            wait_until(lambda: os.fstat(other).st_size > 0)
+            write_synced(other, b"other\n")
+            write_synced(log, b"o\n")
+            is_in_time = time.monotonic() - start < HELD_SECONDS
+        host.await_drained()
+        if is_in_time:
+            assert (here.m / name).read_bytes() == b"one\nother\ntwo\n"
+            return
+    pytest.fail("no attempt has finished its line in time")
+
+
+def test_synced_fragment_reaches_other_hosts_without_another_call(
+    here: Here, host: OfflineHost
+) -> None:
+    with programs() as start:
+        writer = start(host.point / "log", APPEND)
+        for piece, expected in (b"one", b"one"), (b" two", b"one two"):
+            writer.write(piece, sync=True)
+            wait_until(lambda: (here.m / "log").read_bytes() == expected, 10)
+        writer.write(b" three\n", sync=True)
+    host.await_drained()
+    assert (here.m / "log").read_bytes() == b"one two three\n"
+
+
+def test_close_appends_the_synced_fragment_once(here: Here, host: OfflineHost) -> None:
+    append_synced(host.point / "log", b"one\nhalf")
+    assert log_after_a_crash(here, host) == b"one\nhalf"
+
+
+def test_sync_appends_the_fragment_beside_a_second_writer(here: Here, host: OfflineHost) -> None:
+    with opened(host.point / "log") as first, opened(host.point / "log") as second:
+        write_synced(first, b"half")
+        write_synced(second, b"other\n")
+    host.await_drained()
+    assert (here.m / "log").read_bytes() == b"halfother\n"
+
+
+@pytest.mark.parametrize("in_outage", [False, pytest.param(True, marks=pytest.mark.slow)],
+                         ids=["online", "outage"])
+@pytest.mark.parametrize("end", ["missing", "written", "synced"])
+def test_synced_fragment_survives_a_crash_once(
+    here: Here, host: OfflineHost, end: str, in_outage: bool
+) -> None:
+    with programs() as start:
+        writer = start(host.point / "log", APPEND)
+        writer.write(b"one\n", sync=True)
+        with outage_if(in_outage, host):
+            writer.write(b"two\nha", sync=True)
+            writer.write(b"lf", sync=True)
+            if end != "missing":
+                writer.write(b" and the end\n", sync=end == "synced")
+                if not in_outage:
+                    wait_until(lambda: (here.m / "log").read_bytes().endswith(b"end\n"))
+            host.crash()
+            host.mount(during_outage=in_outage)
+    fragment, whole = b"one\ntwo\nhalf", b"one\ntwo\nhalf and the end\n"
+    allowed = {"missing": [fragment], "written": [fragment, whole], "synced": [whole]}
+    assert log_after_a_crash(here, host) in allowed[end]
+
+
+@pytest.mark.slow
+def test_fragment_of_a_log_from_the_outage_survives_a_crash_once(
+    here: Here, host: OfflineHost
+) -> None:
+    with programs() as start, outage(here.cluster, host.point):
+        start(host.point / "log", APPEND).write(b"one\nhalf", sync=True)
+        host.crash()
+        host.mount(during_outage=True)
+    assert log_after_a_crash(here, host) == b"one\nhalf"
+
+
+@pytest.mark.parametrize("in_outage", [False, pytest.param(True, marks=pytest.mark.slow)],
+                         ids=["online", "outage"])
+@pytest.mark.parametrize("then", ["end", "crash", "nothing"])
+def test_synced_fragment_survives_a_new_daemon_once(
+    here: Here, host: OfflineHost, then: str, in_outage: bool
+) -> None:
+    expected = b"one\nhalf and the end\n" if then == "end" else b"one\nhalf"
+    with programs() as start:
+        writer = start(host.point / "log", APPEND)
+        writer.write(b"one\n", sync=True)
+        with outage_if(in_outage, host):
+            writer.write(b"half", sync=True)
+            host.kill_daemon()
+            if then == "end":
+                writer.write(b" and the end\n")
+                assert writer.ask("os.close(fd)") == DONE
+            elif then == "crash":
+                host.crash()
+                host.mount(during_outage=in_outage)
+        wait_until(lambda: (here.m / "log").stat().st_size >= len(expected))
+    assert log_after_a_crash(here, host) == expected
