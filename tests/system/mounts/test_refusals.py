@@ -7,13 +7,30 @@ import random
 
 import pytest
 
+from harness.logs import opened
 from tools import bash, run, wait_until
+
+RWF_NOAPPEND = 0x20
 
 
 def test_shell_overwrite(file):
     result = bash(f"echo no > {file}", check=False)
     assert result.returncode != 0
     assert "Operation not permitted" in result.stderr
+
+
+@pytest.mark.parametrize("kind", ["plain", "logger"])
+def test_overwrite_through_a_descriptor_that_appends(here, tmp_path, kind):
+    options = f"logger,spool={tmp_path}/spool" if kind == "logger" else ""
+    with here.cluster.mounted(options, here.name) as point, opened(point / "log") as log:
+        os.write(log, b"old\nrest\n")
+        with pytest.raises(OSError) as refusal:
+            os.pwritev(log, [b"new\n"], 0, RWF_NOAPPEND)
+        if refusal.value.errno == errno.EOPNOTSUPP:
+            pytest.skip("RWF_NOAPPEND needs Linux 6.9")
+        assert refusal.value.errno == errno.EPERM
+        os.write(log, b"last\n")
+    wait_until(lambda: (here.m2 / "log").read_bytes() == b"old\nrest\nlast\n")
 
 
 def test_cp_over_an_existing_file(file, tmp_path):
