@@ -52,7 +52,9 @@ exec setpriv --pdeathsig KILL bash {script}
 
 def python_logger(tmp_path: Path, mount: Path) -> Path:
     script = tmp_path / f"{mount.parent.name}.py"
-    script.write_text(recipe("logging_setup.py", {"/mnt/logs": mount, "20_000": 4_000}) + SAYS)
+    # The recipe turns the handler's rotation off, but that must work too.
+    places = {"/mnt/logs": mount, "maxBytes=0": "maxBytes=4_000, backupCount=50"}
+    script.write_text(recipe("logging_setup.py", places) + SAYS)
     return script
 
 
@@ -92,6 +94,7 @@ def apache(here: Here, tmp_path: Path) -> Iterator[tuple["subprocess.Popen[bytes
     )
     with open(conf, "a", encoding="ascii") as file:
         file.write("User nobody\nGroup nogroup\n")
+        file.write(f'CustomLog "|/usr/bin/rotatelogs {here.m}/httpd-piped.%Y-%m-%d 86400" common\n')
     with daemon(
         "apache2", "-d", tmp_path, "-f", conf, "-DFOREGROUND", stderr=subprocess.DEVNULL
     ) as process:

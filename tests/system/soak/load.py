@@ -110,7 +110,8 @@ def python_logging(here, problems):
     script, stop, errors = (
         here.scratch / f"python-logging.{what}" for what in ("py", "stop", "err")
     )
-    script.write_text(recipe("logging_setup.py", {"/mnt/logs": here.m2}) + SAYS)
+    places = {"/mnt/logs": here.m2, "maxBytes=0": "maxBytes=20_000, backupCount=50"}
+    script.write_text(recipe("logging_setup.py", places) + SAYS)
     with open(errors, "wb") as said:
         process = subprocess.Popen(
             [*DIES_WITH_US, sys.executable, str(script), str(stop)],

@@ -56,7 +56,10 @@ def test_python_loggers_of_two_hosts_share_a_file(here, tmp_path):
 @pytest.mark.slow
 @pytest.mark.seconds(400)
 def test_java_util_logging_rotates(here, tmp_path):
-    conf = write_recipe(tmp_path, "logging.properties", {"/mnt/logs": here.m})
+    conf = write_recipe(tmp_path, "logging.properties", {
+        "/mnt/logs": here.m, "%u.log": "%u.%g.log",
+        "limit = 0": "limit = 20000\njava.util.logging.FileHandler.count = 50",
+    })
     (tmp_path / "Says.java").write_text(JAVA_SAYS)
     run("javac", "-d", tmp_path, tmp_path / "Says.java", timeout=180)
     for start in (0, 1000):

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from cluster import APPENDFS, environment
 from harness.here import Here
+from harness.logs import contents, rotate as rotate_in_cluster
 from software.numbered import complete, lines
 from software.recipes import write_recipe
 from tools import fails_with, run, wait_until
@@ -58,13 +59,12 @@ def test_logrotate_seals_the_previous_rotation(here: Here, tmp_path: Path) -> No
             os.open(here.m / sealed, os.O_WRONLY | os.O_APPEND)
 
 
-def run_service(tmp_path, script, here, first, end):
+def run_service(tmp_path, script, here, first, end, changes=None):
     """A service that says these numbered lines, piped into the recipe's logger."""
     text = tmp_path / "lines"
     text.write_text(lines(first, end))
-    conf = write_recipe(
-        tmp_path, script, {"some-service": f"cat {text}", "/mnt/logs/service": here.m / "service"}
-    )
+    places = {"some-service": f"cat {text}", "/mnt/logs/service": here.m / "service"}
+    conf = write_recipe(tmp_path, script, places | (changes or {}))
     run("bash", "-e", "-o", "pipefail", conf, timeout=120)
 
 
@@ -74,9 +74,19 @@ def kept(directory):
     return "".join(run("zcat", "-f", path).stdout for path in [*old, directory / "current"])
 
 
+def test_svlogd_leaves_the_rotation_to_the_cluster(here, tmp_path):
+    run_service(tmp_path, "svlogd.sh", here, 0, 30_000)  # above its default limit of 1 MB
+    rotate_in_cluster(here.cluster, f"{here.name}/service/current", here.m / "service")
+    run_service(tmp_path, "svlogd.sh", here, 30_000, 31_000)
+    directory = here.m2 / "service"
+    assert complete(b"".join(contents(directory / "current")).decode(), 31_000)
+    assert not list(directory.glob("@*"))
+
+
 def test_svlogd_rotates_and_compresses(here, tmp_path):
+    own_rotation = {"printf 's0": r"printf 's20000\nn30\n!gzip"}
     for start in range(0, 3000, 1000):  # it goes on where it was
-        run_service(tmp_path, "svlogd.sh", here, start, start + 1000)
+        run_service(tmp_path, "svlogd.sh", here, start, start + 1000, own_rotation)
     directory = here.m2 / "service"
     wait_until(lambda: complete(kept(directory), 3000), what="all lines are kept")
     assert len(list(directory.glob("@*.s"))) >= 3
