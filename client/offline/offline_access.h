@@ -86,6 +86,8 @@ class OfflineAccess {
   // cluster, and until the path is resolved.
   virtual absl::StatusOr<KnownNode> FindReal(InodeId node) = 0;
   virtual absl::StatusOr<KnownNode> FindReal(InodeId parent, std::string_view name) = 0;
+  // Waits until the records of the node's pending paths have joined the queue of its log.
+  virtual absl::Status AwaitResolved(InodeId node) = 0;
   // Returns the node's real inode if it has one by now, and otherwise the node.
   virtual InodeId RealInodeOr(InodeId node) = 0;
   // If a descriptor of this node appends to another file since an outage, returns a number that

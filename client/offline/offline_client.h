@@ -79,6 +79,9 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   bool MayHaveGuessed() override { return local_->has_pending() || outage_.HasGuessedLately(); }
   absl::StatusOr<KnownNode> FindReal(InodeId node) override;
   absl::StatusOr<KnownNode> FindReal(InodeId parent, std::string_view name) override;
+  absl::Status AwaitResolved(InodeId node) override {
+    return local_->AwaitRealInode(node).status();
+  }
   InodeId RealInodeOr(InodeId node) override { return local_->RealInode(node).value_or(node); }
   InodeId LogOf(InodeId node) override { return local_->LogOf(node); }
   InodeId RedirectOf(InodeId node) override { return local_->RedirectOf(node); }

@@ -91,15 +91,15 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
         damaged,
         " bytes of the journal are damaged or missing: undelivered records in them are lost"));
   core->journal_->ResetExtent().IgnoreError();  // a read-only disk must still deliver
-  if (options.recovers_lines) APPENDFS_RETURN_IF_ERROR(core->RecoverLines(found));
   core->Recover(std::move(found));
+  if (options.recovers_lines) APPENDFS_RETURN_IF_ERROR(core->RecoverLines());
   APPENDFS_RETURN_IF_ERROR(
       core->locks_.Load([&core](InodeId inode) { return core->queues_.contains(inode); }));
   core->Recount();
   return core;
 }
 
-absl::Status SpoolCore::RecoverLines(std::vector<SpoolJournal::Found>& found) {
+absl::Status SpoolCore::RecoverLines() {
   absl::StatusOr<UnfinishedLines::ByLog> lines = UnfinishedLines::Read(disk_, directory_);
   if (HasReason(lines.status(), v1::CHECKSUM_MISMATCH)) {
     refused_.NoteLoss(StrCat(FromAbsl(lines.status().message()), ": its synced lines are lost"));
@@ -107,12 +107,8 @@ absl::Status SpoolCore::RecoverLines(std::vector<SpoolJournal::Found>& found) {
     return absl::OkStatus();
   }
   if (!lines.ok() || lines->empty()) return lines.status();
-  // A batch or a mark that is at least as new covers the line.
-  for (const SpoolJournal::Found& one : found) {
-    const auto line = lines->find(one.record.inode);
-    if (line != lines->end() && one.record.sequence >= line->second.sequence) lines->erase(line);
-  }
-  for (auto& [log, line] : *lines) {
+  for (const auto& [log, line] : *lines) {
+    if (Has(log) && queues_.at(log).written.back().sequence >= line.sequence) continue;
     const SpooledBatch batch{.sequence = line.sequence,
                              .bytes = Buffer::From(std::string(line.bytes)),
                              .crc32c = Crc32c(line.bytes),
@@ -120,7 +116,7 @@ absl::Status SpoolCore::RecoverLines(std::vector<SpoolJournal::Found>& found) {
                              .written = {.wall_ns = line.written_ns}};
     const SpoolJournal::Entry entry{ToRecord(log, batch), batch.bytes};
     if (const auto locations = journal_->Append({&entry, 1}); locations.ok())
-      found.push_back({entry.record, locations->front()});
+      Recover({{entry.record, locations->front()}});
     else if (!refused_.Save(log, line.bytes).ok())  // a full disk has a reserve for that
       return absl::OkStatus();  // a read-only disk must still deliver, and keeps the file
   }

@@ -185,8 +185,9 @@ class SpoolCore {
         refused_(disk, directory),
         locks_(disk, directory),
         reserve_(disk, directory, "room-for-moves", ReserveBytes(options)) {}
-  // Moves the UnfinishedLines of a crashed mount to the journal, and adds them to `found`.
-  absl::Status RecoverLines(std::vector<SpoolJournal::Found>& found);
+  // Moves the UnfinishedLines of a crashed mount to the journal. Recover must come first, because
+  // a write deletes the segments whose batches are not held.
+  absl::Status RecoverLines();
   void Recover(std::vector<SpoolJournal::Found> found);
   void RefuseNext(InodeId inode, Queue& queue);
   void RemoveDone(InodeId inode, Queue& queue, Output& output);

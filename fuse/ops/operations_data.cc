@@ -82,6 +82,8 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
     if (begin + size > file->known_size()) {
       ShowRemainder(*handle);
       QueueRemainders(state, id, LineOccasion::kLook);
+      if (state.offline != nullptr)
+        APPENDFS_RETURN_IF_ERROR(state.offline->AwaitResolved(file->inode()));
     }
     // Only the kernel's own requests for pages have no lock owner.
     APPENDFS_ASSIGN_OR_RETURN(

@@ -94,6 +94,9 @@ bool MountState::IsBlocked(pid_t thread) const {
 
 FileStatus MountState::ObserveKnown(const FileStatus& status) {
   FileStatus reported = inodes.Observe(status);
+  if (offline != nullptr && reported.type == v1::REGULAR && !reported.rotated)
+    reported.doubtful_size |=
+        offline->FindPendingBytes(status.inode, LogOf(status.inode)).bytes > 0;
   const std::shared_ptr<File> file = inodes.OpenFile(reported.inode);
   if (file == nullptr || reported.rotated) return reported;
   if (file->queued_bytes() == 0 && !(status.growing && inodes.HasInheritedSize(status.inode)))

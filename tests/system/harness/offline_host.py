@@ -43,7 +43,8 @@ class OfflineHost:
 
     def mount(self, during_outage: bool = False) -> None:
         wait = "100ms" if during_outage else "60s"
-        assert self.try_mount(f"offline,connect_timeout={wait}") == ""
+        error = self.try_mount(f"offline,connect_timeout={wait}")
+        assert not error, error
 
     def await_remembered(self, *names: str) -> None:
         """The mount saves the names that it has used in the background."""

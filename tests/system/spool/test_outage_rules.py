@@ -202,9 +202,10 @@ def test_only_rename_and_unlink_wait_for_an_explicit_timeout(here: Here, host: O
             with fails_with(errno.EIO):  # once the outage has lasted ten seconds
                 changed.chmod(0o600)
             assert remover.waits() and logger.poll() is None
-            assert lister.answer() == "EIO"
+            assert lister.waits()  # in its open, which locks nothing
             append(listed.with_name("new.log"))
         assert logger.wait(PATIENCE) == 0 and remover.answer() == DONE
+        assert "listed.log" in lister.answer()
     host.await_drained()
     assert {path.name: path.read_text() for path in here.m.glob("*/*")} == {
         "rotated.log.1": "before\nduring\n", "rotated.log": "after\n", "changed.log": "before\n",

@@ -161,10 +161,14 @@ def test_descriptor_keeps_its_size_when_a_rotation_takes_the_spooled_line(
     with programs() as start, contextlib.ExitStack() as pause:
         writer = start(path, APPEND)
         assert writer.ask("os.fstat(fd).st_size") == str(len(LINE))
-        with outage(here.cluster, host.point, kill=True):
+        here.cluster.lose_power("cs1", "cs2", "cs3")
+        try:
             writer.write(LINE, sync=True)
             assert writer.ask("os.fstat(fd).st_size") == str(2 * len(LINE))
             pause.enter_context(host.paused())
+        finally:
+            here.cluster.start()
+        here.cluster.settle()
         rotate(here.cluster, f"{here.name}/app.log")
         pause.close()
         host.await_drained()
