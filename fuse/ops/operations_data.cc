@@ -170,10 +170,11 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
   if (state.local_changes != nullptr &&
       (mode.append || static_cast<uint64_t>(offset) == state.inodes.KernelSize(inode)))
     state.local_changes->OnWrite(inode, size);
-  QueueRemaindersBeforeWrite(state, inode, *handle, info->lock_owner);
+  const InodeId log = IsProvisional(handle->target()) ? state.LogOf(inode) : handle->file().log();
+  QueueRemaindersBeforeWrite(state, log, *handle, info->lock_owner);
   handle->SetLastWriter(fuse_req_ctx(request)->pid);
   handle->SetClosing(false);
-  state.open_logs.OnWrite(state.LogOf(*handle), info->lock_owner);
+  state.open_logs.OnWrite(log, info->lock_owner);
   handle->Write(
       static_cast<uint64_t>(offset), std::string_view(bytes, size), std::move(mode),
       [reply = DeferredReply(request)](const absl::StatusOr<size_t>& written) {

@@ -58,11 +58,12 @@ void QueueRemaindersBeforeStat(MountState& state, InodeId node, FileHandle* seek
   QueueThose(handles, is_writable ? LineOccasion::kOwnLook : LineOccasion::kLook);
 }
 
-void QueueRemaindersBeforeWrite(MountState& state, InodeId node, const FileHandle& handle,
+void QueueRemaindersBeforeWrite(MountState& state, InodeId log, const FileHandle& handle,
                                 uint64_t owner) {
-  for (const std::shared_ptr<FileHandle>& other :
-       FindRemainders(state, node, /*with_streams=*/false)) {
-    if (other.get() == &handle) continue;
+  const auto is_other = [&handle](const FileHandle& other) {
+    return &other != &handle && other.MayHaveWatchedRemainder();
+  };
+  for (const std::shared_ptr<FileHandle>& other : state.HandlesOfLog(log, is_other)) {
     other->QueueSyncedLine(other->synced_line());
     if (other->RemainderObserver()) other->QueueRemainder(owner);
   }

@@ -15,7 +15,7 @@ void QueueRemainders(MountState& state, InodeId node, LineOccasion occasion);
 void QueueRemaindersBeforeStat(MountState& state, InodeId node, FileHandle* seeker);
 // A write must not overtake a synced line, or what its process has written through another
 // descriptor.
-void QueueRemaindersBeforeWrite(MountState& state, InodeId node, const FileHandle& handle,
+void QueueRemaindersBeforeWrite(MountState& state, InodeId log, const FileHandle& handle,
                                 uint64_t owner);
 // A truncation cannot remove a held line, whichever process has written it.
 absl::Status CheckNoLineIsHeld(MountState& state, InodeId node);

@@ -270,9 +270,8 @@ void MountState::AddResolvedHandles() {
   resolved_paths_ = resolved;
 }
 
-OpenLogs::Handles MountState::HandlesOf(InodeId node,
-                                        absl::FunctionRef<bool(const FileHandle&)> matches) {
-  const InodeId log = LogOf(node);
+OpenLogs::Handles MountState::HandlesOfLog(InodeId log,
+                                           absl::FunctionRef<bool(const FileHandle&)> matches) {
   AddResolvedHandles();
   return open_logs.Select(log, matches);
 }

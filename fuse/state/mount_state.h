@@ -238,8 +238,12 @@ struct MountState {
   // Make a handle known to other requests, and forget it.
   void AddHandle(uint64_t id, const std::shared_ptr<FileHandle>& handle);
   std::shared_ptr<FileHandle> RemoveHandle(uint64_t id);
-  // Returns the matching handles of all files of the node's log. `matches` must not block.
-  OpenLogs::Handles HandlesOf(InodeId node, absl::FunctionRef<bool(const FileHandle&)> matches);
+  // Returns the matching handles of all files of a log, or of a node's log. `matches` must not
+  // block.
+  OpenLogs::Handles HandlesOfLog(InodeId log, absl::FunctionRef<bool(const FileHandle&)> matches);
+  OpenLogs::Handles HandlesOf(InodeId node, absl::FunctionRef<bool(const FileHandle&)> matches) {
+    return HandlesOfLog(LogOf(node), matches);
+  }
   OpenLogs::Handles HandlesOf(InodeId node) {
     return HandlesOf(node, [](const FileHandle&) { return true; });
   }
