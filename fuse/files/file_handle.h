@@ -143,9 +143,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void SetLastWriter(pid_t thread) { last_writer_.store(thread, std::memory_order_relaxed); }
   pid_t last_writer() const { return last_writer_.load(std::memory_order_relaxed); }
 
-  // A descriptor was closed since the last write, so the kernel may be about to release the handle.
-  void SetClosing(bool is_closing) { is_closing_.store(is_closing, std::memory_order_relaxed); }
-  bool is_closing() const { return is_closing_.load(std::memory_order_relaxed); }
+  // When a descriptor was last closed. The kernel may be about to release the handle then.
+  void SetClosedAt(Duration time) { closed_at_ = time; }
+  Duration closed_at() const { return closed_at_; }
   // What has become of the handle's requests to fill the page cache (fuse/ops/page_fills.h).
   enum class Copying { kNotYet, kAllowed, kRefused };
   void SetCopying(Copying copying) { copying_ = copying; }
@@ -223,7 +223,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::atomic<bool> is_duplicated_ = false;
   std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write
   std::atomic<bool> keeps_size_uncached_ = false;
-  std::atomic<bool> is_closing_ = false;
+  std::atomic<Duration> closed_at_ = Duration::min();
   std::atomic<Copying> copying_ = Copying::kNotYet;
   std::atomic<uint64_t> synced_line_ = 0;  // changes only under `order_`
   const std::shared_ptr<LockUser> lock_user_;

@@ -45,7 +45,7 @@ void OpenLogs::BeginRead(InodeId id, Read& read, Duration now) {
   OpenLog* const log = Find(id);
   if (log == nullptr) return;
   read.writes = log->writes;
-  const FoundEnd last = std::exchange(log->found_ends[read.handle], {read.owner});
+  const FoundEnd last = std::exchange(log->found_ends[read.handle], {read.owner, read.thread});
   if (last.next_offset == read.offset && now - last.at < kMaxReadPause) read.end = last.end;
 }
 
@@ -56,7 +56,7 @@ void OpenLogs::EndRead(InodeId id, const Read& read, uint64_t bytes,
   if (log == nullptr || bytes == 0 || !log->found_ends.contains(read.handle)) return;
   if (!read.end && (!awaited_end || log->writes == read.writes)) return;
   const uint64_t next = read.offset + bytes;
-  log->found_ends[read.handle] = {read.owner, next,
+  log->found_ends[read.handle] = {read.owner, read.thread, next,
                                   std::max(next, read.end ? *read.end : *awaited_end), now};
 }
 
@@ -68,11 +68,12 @@ void OpenLogs::OnWrite(InodeId id, uint64_t owner) {
   absl::erase_if(log->found_ends, [owner](const auto& one) { return one.second.owner == owner; });
 }
 
-void OpenLogs::OnStat(InodeId id, pid_t process) {
+void OpenLogs::OnStat(InodeId id, pid_t thread, pid_t process) {
   absl::MutexLock lock(&mutex_);
   if (OpenLog* const log = Find(id))
-    absl::erase_if(log->found_ends,
-                   [process](const auto& one) { return one.first->opener() == process; });
+    absl::erase_if(log->found_ends, [=](const auto& one) {
+      return one.second.thread == thread || one.first->opener() == process;
+    });
 }
 
 }  // namespace appendfs::fuse

@@ -37,6 +37,7 @@ class OpenLogs {
     const FileHandle* handle = nullptr;
     uint64_t owner = 0;  // the lock owner, which stands for the process
     uint64_t offset = 0;
+    pid_t thread = 0;
     uint64_t writes = 0;          // set by BeginRead
     std::optional<uint64_t> end;  // the same: where this read must stop, without waiting
   };
@@ -45,12 +46,14 @@ class OpenLogs {
   void EndRead(InodeId log, const Read& read, uint64_t bytes, std::optional<uint64_t> awaited_end,
                Duration now);
   void OnWrite(InodeId log, uint64_t owner);
-  void OnStat(InodeId log, pid_t process);
+  void OnStat(InodeId log, pid_t thread, pid_t process);
 
  private:
   // Exists from the start of a read, so that its process can cancel it meanwhile.
   struct FoundEnd {
-    uint64_t owner = 0, next_offset = 0;
+    uint64_t owner = 0;
+    pid_t thread = 0;
+    uint64_t next_offset = 0;
     std::optional<uint64_t> end;
     Duration at{};
   };

@@ -110,7 +110,7 @@ SystemCall SystemCall::Parse(const std::string& text) {
   // use different numbers, but none of their calls that cause a lookup or getattr has the number of
   // an open.
   if (text.starts_with("running")) return {Kind::kRunning};
-  if (text.starts_with("-1 ")) return {Kind::kPageFault};
+  if (text.starts_with("-1 ")) return {Kind::kOther};  // a page fault
   long number = 0;
   unsigned long at[6] = {};
   if (std::sscanf(text.c_str(), "%ld %lx %lx %lx %lx %lx %lx", &number, at, at + 1, at + 2, at + 3,
@@ -143,6 +143,9 @@ SystemCall SystemCall::Parse(const std::string& text) {
     case SYS_flistxattr:
     case SYS_fsetxattr:
     case SYS_fremovexattr: return on_descriptor(Kind::kAttributes);
+    case SYS_splice:
+    case SYS_sendfile:
+    case SYS_copy_file_range: return {Kind::kCopy};
     case SYS_write:
     case SYS_pwrite64: return {Kind::kWrite, 0, at[2]};
     case SYS_writev:
@@ -182,6 +185,10 @@ bool Caller::MayBeInStat() {
   using enum SystemCall::Kind;
   const SystemCall::Kind kind = Peek().kind;
   return kind == kUnknown || kind == kRunning || kind == kStat || kind == kFstat;
+}
+
+bool Caller::MayBeCopying() {
+  return Await().kind == SystemCall::Kind::kUnknown || call_.kind == SystemCall::Kind::kCopy;
 }
 
 std::optional<bool> Caller::Appends(bool has_append_flag) {

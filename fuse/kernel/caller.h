@@ -39,7 +39,7 @@ struct SystemCall {
   enum class Kind {
     kUnknown,     // the thread is not visible, or the kernel is older than Linux 5.7
     kRunning,     // the thread has not gone to sleep yet
-    kPageFault,   // the thread is in no call
+    kCopy,        // splice(2), sendfile(2) or copy_file_range(2)
     kOpen,        // of a path
     kStat,        // of a path
     kFstat,       // of `descriptor`
@@ -78,7 +78,7 @@ class Caller {
   bool OpensPath() { return Await().kind == SystemCall::Kind::kOpen; }
   bool IsInFstat() { return Peek().kind == SystemCall::Kind::kFstat; }
   bool MayBeInStat();
-  bool IsInPageFault() { return Await().kind == SystemCall::Kind::kPageFault; }
+  bool MayBeCopying();
   // Returns true if the call is one write of exactly `bytes`, so that the kernel has not split it.
   bool WritesExactly(size_t bytes) { return Peek().bytes == bytes; }
   // Returns whether the write appends: pwritev2(2) can override the descriptor's O_APPEND. Returns

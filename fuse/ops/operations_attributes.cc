@@ -281,7 +281,8 @@ void GetAttributes(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* inf
   if (const std::optional<FileStatus> known = FindWithoutSize(request, node, seeker.get()))
     return ReplyUncached(request, *known);
   if (state.inodes.IsOpen(node))
-    state.open_logs.OnStat(state.LogOf(node), CurrentCaller().process());
+    state.open_logs.OnStat(state.LogOf(node), fuse_req_ctx(request)->pid,
+                           CurrentCaller().process());
   const uint64_t cache_version = state.client.DrawTicket();
   const uint64_t seen = state.inodes.LargestSize(node);
   const absl::StatusOr<FileStatus> status = FetchStatus(request, node, seeker != nullptr);

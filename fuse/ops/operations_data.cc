@@ -90,7 +90,9 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
         Buffer bytes,
         info->lock_owner == 0
             ? FillGrowingPages(state, *handle, *file, begin, size, info->flags)
-            : ReadDirectly(state, id, *file, {handle.get(), info->lock_owner, begin}, size));
+            : ReadDirectly(state, id, *file,
+                           {handle.get(), info->lock_owner, begin, fuse_req_ctx(request)->pid},
+                           size));
     if (state.offline != nullptr && !bytes.empty())
       state.offline->OnSizeReported(state.offline->NumberOf(*file), begin + bytes.size());
     return bytes;
@@ -173,7 +175,6 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
   const InodeId log = IsProvisional(handle->target()) ? state.LogOf(inode) : handle->file().log();
   QueueRemaindersBeforeWrite(state, log, *handle, info->lock_owner);
   handle->SetLastWriter(fuse_req_ctx(request)->pid);
-  handle->SetClosing(false);
   state.open_logs.OnWrite(log, info->lock_owner);
   handle->Write(
       static_cast<uint64_t>(offset), std::string_view(bytes, size), std::move(mode),
@@ -218,7 +219,7 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   const bool had_locks = locks.HasAny(locked) &&
                          (handle->access() != WriteAccess::kNone ||
                           std::ranges::any_of(state.HandlesOf(handle->node()), has_locked_here));
-  handle->SetClosing(true);
+  handle->SetClosedAt(state.clock.Monotonic());
   handle->ForgetRecordLocks(info->lock_owner);
   // Every child that exits closes an inherited descriptor, which must not end its parent's line.
   handle->QueueRemainder(had_locks ? std::nullopt : std::optional(info->lock_owner));

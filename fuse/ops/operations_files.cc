@@ -217,11 +217,16 @@ void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   // `touch` opens with O_NONBLOCK and writes nothing.
   if (IsWritable(info->flags) && (info->flags & (O_APPEND | O_NONBLOCK)) == 0)
     QueueRemainders(state, node, LineOccasion::kOffsetOpen);
-  absl::StatusOr<std::shared_ptr<File>> file = OpenNode(request, node, info->flags);
+  // In `: > log; job > log`, the second open creates the log as much as the first.
+  const bool is_new = (info->flags & O_TRUNC) != 0 && MayCreateOffline(state, info->flags) &&
+                      IsProvisional(state.offline->RealInodeOr(node)) &&
+                      state.offline->FindPendingBytes(node, node).bytes == 0;
+  absl::StatusOr<std::shared_ptr<File>> file =
+      OpenNode(request, node, is_new ? O_WRONLY | O_APPEND : info->flags);
   if (!file.ok()) return ReplyInodeStatus(request, file.status());
-  const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, /*created=*/false);
+  const absl::StatusOr<WriteAccess> access = DecideAccess(**file, info->flags, is_new);
   if (!access.ok()) return RefuseOpen(request, access.status());
-  if (info->flags & O_TRUNC) Touch(state, inode);
+  if ((info->flags & O_TRUNC) != 0 && !is_new) Touch(state, inode);
   AddHandle(request, node, *std::move(file), *access, info);
   absl::Status ready =
       IsWritable(info->flags) ? absl::OkStatus() : CheckPromisedSize(request, node);

@@ -10,6 +10,7 @@
 #include "fuse/ops/deferred_reply.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
+#include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -82,6 +83,7 @@ void GetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock*
 
 void Unlock(fuse_req_t request, FileHandle& handle, const FileLock& lock) {
   handle.QueueRemainder();
+  QueueSyncedLinesOfCaller(StateOf(request));
   MountState::WaitToUnlock(handle.file(), DurabilityLevel::kOnServers, /*killed=*/false);
   StateOf(request).client.locks().Unlock(
       lock, [reply = DeferredReply(request)](const absl::StatusOr<LockOutcome>& outcome) {

@@ -8,6 +8,7 @@
 #include "fuse/ops/follower_retry.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
+#include "fuse/ops/own_remainders.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -124,6 +125,7 @@ void Link(fuse_req_t request, fuse_ino_t node, fuse_ino_t parent, const char* na
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
   const OutageGuard guard(request);
   guard.LimitWait();
+  QueueSyncedLinesOfCaller(state);
   absl::Status may = guard.CheckLink(state.inodes.ToInode(node));
   if (may.ok()) may = guard.CheckAccess(state.inodes.ToInode(parent), kMayWrite | kMaySearch);
   if (!may.ok()) return ReplyInodeStatus(request, may);
@@ -144,6 +146,7 @@ void Unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
   LocalChanges::Scope change(state.local_changes.get(), state.inodes.ToInode(parent), name);
   const OutageGuard guard(request);
   guard.LimitWaitOfRotation();
+  QueueSyncedLinesOfCaller(state);
   absl::Status removed = guard.CheckRemove(state.inodes.ToInode(parent), name);
   if (removed.ok()) removed = state.client.Unlink(state.inodes.ToInode(parent), name);
   if (removed.ok()) change.Removed();
@@ -174,6 +177,7 @@ void Rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t 
   LocalChanges::Scope change(state.local_changes.get(), from, name, to, new_name);
   const OutageGuard guard(request);
   guard.LimitWaitOfRotation();
+  QueueSyncedLinesOfCaller(state);
   absl::Status renamed = guard.CheckRename(from, name, to, new_name, exchange);
   if (renamed.ok())
     renamed =

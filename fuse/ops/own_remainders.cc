@@ -69,6 +69,18 @@ void QueueRemaindersBeforeWrite(MountState& state, InodeId log, const FileHandle
   }
 }
 
+void QueueSyncedLinesOfCaller(MountState& state) {
+  if (state.synced_lines == nullptr) return;
+  for (const InodeId log : state.synced_lines->Logs()) {
+    const auto is_synced = [](const FileHandle& handle) { return handle.synced_line() != 0; };
+    const OpenLogs::Handles handles = state.HandlesOfLog(log, is_synced);
+    QueueThose(handles, LineOccasion::kLook);
+    for (const std::shared_ptr<FileHandle>& handle : handles)
+      if (!is_synced(*handle))
+        WaitForQueue(handle->file(), DurabilityLevel::kInSpool).IgnoreError();
+  }
+}
+
 absl::Status CheckNoLineIsHeld(MountState& state, InodeId node) {
   if (FindRemainders(state, node, /*with_streams=*/true).empty()) return absl::OkStatus();
   return MakeError(v1::NOT_PERMITTED, "only appending is allowed");

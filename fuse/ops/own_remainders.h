@@ -17,6 +17,8 @@ void QueueRemaindersBeforeStat(MountState& state, InodeId node, FileHandle* seek
 // descriptor.
 void QueueRemaindersBeforeWrite(MountState& state, InodeId log, const FileHandle& handle,
                                 uint64_t owner);
+// Programs publish what they have synced by a new name, or by releasing a lock or a lock file.
+void QueueSyncedLinesOfCaller(MountState& state);
 // A truncation cannot remove a held line, whichever process has written it.
 absl::Status CheckNoLineIsHeld(MountState& state, InodeId node);
 

@@ -15,37 +15,55 @@ constexpr Duration kReopenTime = std::chrono::milliseconds(100);
 constexpr Duration kMaxReleaseDelay = std::chrono::milliseconds(200);
 constexpr Duration kReleasePollInterval = std::chrono::milliseconds(1);
 
-// Returns true if no other handle can raise the node's size. It must not wait for one that is in
-// use, because the kernel makes that writer wait for the page.
+OpenLogs::Handles OtherWriters(MountState& state, const FileHandle& reader) {
+  return state.HandlesOf(reader.node(), [&](const FileHandle& other) {
+    return &other != &reader && other.node() == reader.node() &&
+           other.access() != WriteAccess::kNone;
+  });
+}
+
+bool HasNoWriter(MountState& state, const FileHandle& reader, Duration idle_time) {
+  return OtherWriters(state, reader).empty() &&
+         reader.write_state().last_append_release.load() <= state.clock.Monotonic() - idle_time;
+}
+
+// Waits only for handles that are being released, because the kernel makes a writer that is in use
+// wait for the page.
 bool AwaitNoWriter(MountState& state, const FileHandle& reader, Duration idle_time) {
-  const Duration deadline = state.clock.Monotonic() + idle_time + kMaxReleaseDelay;
-  for (Duration now = state.clock.Monotonic(); now < deadline; now = state.clock.Monotonic()) {
-    const OpenLogs::Handles writers = state.HandlesOf(reader.node(), [&](const FileHandle& other) {
-      return &other != &reader && other.node() == reader.node() &&
-             other.access() != WriteAccess::kNone;
-    });
-    if (writers.empty() && reader.write_state().last_append_release.load() <= now - idle_time)
-      return true;
-    if (!std::ranges::all_of(writers, &FileHandle::is_closing) ||
+  const Duration start = state.clock.Monotonic();
+  while (!HasNoWriter(state, reader, idle_time)) {
+    const Duration now = state.clock.Monotonic();
+    const auto is_in_use = [&](const std::shared_ptr<FileHandle>& writer) {
+      return writer->closed_at() < now - kMaxReleaseDelay;
+    };
+    if (now >= start + idle_time + kMaxReleaseDelay ||
+        std::ranges::any_of(OtherWriters(state, reader), is_in_use) ||
         !SleepUnlessInterrupted(kReleasePollInterval))
-      break;
+      return false;
   }
-  return false;
+  return true;
+}
+
+absl::Status WrittenHereError() {
+  return MakeError(v1::INVALID, "the file is being written on this host: use read(2)");
+}
+
+absl::Status AdmitCopy(MountState& state, FileHandle& handle, Duration idle_time) {
+  const bool is_allowed = AwaitNoWriter(state, handle, idle_time);
+  handle.SetCopying(is_allowed ? FileHandle::Copying::kAllowed : FileHandle::Copying::kRefused);
+  return is_allowed ? absl::OkStatus() : WrittenHereError();
 }
 
 // A mapping cannot fall back, and needs no refusal: mmap(2) drops the cached pages, so it gets all
-// bytes below the size that its program has seen. But a copy could find its padded page.
-bool MayMap(MountState& state, const FileHandle& mapped, bool is_padded) {
+// bytes below the size that its program has seen. The exceptions are a size that has counted lines
+// which a rotation took, and a copy that could find the padded page.
+absl::Status AdmitPaddedMapping(MountState& state, const FileHandle& handle, uint64_t end) {
   const auto is_copying = [&](const FileHandle& other) {
-    return other.node() == mapped.node() && other.copying() == FileHandle::Copying::kRefused;
+    return other.node() == handle.node() && other.copying() == FileHandle::Copying::kRefused;
   };
-  return CurrentCaller().IsInPageFault() &&
-         (!is_padded || state.HandlesOf(mapped.node(), is_copying).empty());
-}
-
-absl::Status RefuseCopy(FileHandle& handle) {
-  if (!CurrentCaller().IsInPageFault()) handle.SetCopying(FileHandle::Copying::kRefused);
-  return MakeError(v1::INVALID, "the file is being written on this host: use read(2)");
+  const bool is_safe = end >= state.inodes.PromisedSize(handle.node()) &&
+                       state.HandlesOf(handle.node(), is_copying).empty();
+  return is_safe ? absl::OkStatus() : WrittenHereError();
 }
 
 }  // namespace
@@ -54,17 +72,15 @@ absl::StatusOr<Buffer> FillGrowingPages(MountState& state, FileHandle& handle, F
                                         uint64_t offset, size_t size, int open_flags) {
   // The kernel lets no program write to a file that is being executed.
   if (IsOpenForExec(open_flags)) return ReadToEndForPageCache(file, offset, size);
-  if (handle.copying() != FileHandle::Copying::kAllowed) {
-    if (AwaitNoWriter(state, handle, kReopenTime))
-      handle.SetCopying(FileHandle::Copying::kAllowed);
-    else if (!MayMap(state, handle, /*is_padded=*/false))
-      return RefuseCopy(handle);
-  }
+  if (HasNoWriter(state, handle, kReopenTime)) handle.SetCopying(FileHandle::Copying::kAllowed);
+  if (handle.copying() != FileHandle::Copying::kAllowed && CurrentCaller().MayBeCopying())
+    APPENDFS_RETURN_IF_ERROR(AdmitCopy(state, handle, kReopenTime));
   APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, ReadToEndForPageCache(file, offset, size));
-  if (bytes.size() == size || AwaitNoWriter(state, handle, Duration::zero()) ||
-      MayMap(state, handle, /*is_padded=*/true))
-    return bytes;
-  return RefuseCopy(handle);
+  if (bytes.size() == size || HasNoWriter(state, handle, Duration::zero())) return bytes;
+  APPENDFS_RETURN_IF_ERROR(CurrentCaller().MayBeCopying()
+                               ? AdmitCopy(state, handle, Duration::zero())
+                               : AdmitPaddedMapping(state, handle, offset + bytes.size()));
+  return bytes;
 }
 
 }  // namespace appendfs::fuse

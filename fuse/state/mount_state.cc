@@ -247,15 +247,14 @@ void MountState::AddHandle(uint64_t id, const std::shared_ptr<FileHandle>& handl
   open_logs.Add(LogOf(*handle), handle);
 }
 
-std::shared_ptr<FileHandle> MountState::RemoveHandle(uint64_t id) {
-  std::shared_ptr<FileHandle> handle = files.Remove(id);
-  if (handle == nullptr) return nullptr;
+void MountState::RemoveHandle(uint64_t id) {
+  const std::shared_ptr<FileHandle> handle = files.Remove(id);
+  if (handle == nullptr) return;
   if (IsProvisional(handle->target())) {
     absl::MutexLock lock(&unresolved_mutex_);
     std::erase(unresolved_, handle);
   }
   open_logs.Remove(*handle);
-  return handle;
 }
 
 void MountState::AddResolvedHandles() {

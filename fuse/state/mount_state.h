@@ -237,7 +237,7 @@ struct MountState {
   absl::Status CheckForRotation(InodeId node);
   // Make a handle known to other requests, and forget it.
   void AddHandle(uint64_t id, const std::shared_ptr<FileHandle>& handle);
-  std::shared_ptr<FileHandle> RemoveHandle(uint64_t id);
+  void RemoveHandle(uint64_t id);
   // Returns the matching handles of all files of a log, or of a node's log. `matches` must not
   // block.
   OpenLogs::Handles HandlesOfLog(InodeId log, absl::FunctionRef<bool(const FileHandle&)> matches);

@@ -31,6 +31,12 @@ bool SyncedLines::Save(const std::shared_ptr<FileHandle>& handle,
   return saved.ok();
 }
 
+std::vector<InodeId> SyncedLines::Logs() const {
+  std::vector<InodeId> logs;
+  for (const auto& [log, line] : client_.unfinished_lines().All()) logs.push_back(log);
+  return logs;
+}
+
 void SyncedLines::Restore(const std::vector<std::shared_ptr<FileHandle>>& handles) {
   for (const auto& [log, saved] : client_.unfinished_lines().All()) {
     std::shared_ptr<FileHandle> holder;

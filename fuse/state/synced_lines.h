@@ -25,6 +25,8 @@ class SyncedLines {
   // queue it. No other record of the log may overtake that remainder, so `is_only_writer` must say
   // whether the log has no other writer, and later ones must queue a synced line first. Blocks.
   bool Save(const std::shared_ptr<FileHandle>& handle, absl::FunctionRef<bool()> is_only_writer);
+  // Returns the logs that may have a synced line.
+  std::vector<InodeId> Logs() const;
   // Takes over the lines of an earlier daemon, whose handles have been restored.
   void Restore(const std::vector<std::shared_ptr<FileHandle>>& handles);
 

@@ -73,7 +73,7 @@ TEST_F(OpenLogsTest, ReaderWritesStatsSeeksOrPauses_NextReadWaits) {
   logs_.OnWrite(kLog, kReaderOwner);
   EXPECT_EQ(Begin(10).end, std::nullopt);
   ReadDuringWriteOf(kWriterOwner);
-  logs_.OnStat(kLog, kReaderProcess);
+  logs_.OnStat(kLog, /*thread=*/101, kReaderProcess);
   EXPECT_EQ(Begin(10).end, std::nullopt);
   ReadDuringWriteOf(kWriterOwner);
   EXPECT_EQ(Begin(11).end, std::nullopt);

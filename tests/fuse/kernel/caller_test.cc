@@ -16,12 +16,12 @@ Caller CallerIn(long number, std::string_view arguments) {
                 SystemCall::Parse(StrCat(number, " ", arguments, " 0x7ffc 0x401\n")));
 }
 
-TEST(CallerTest, UnknownCaller_IsOnlyPerhapsInAStat) {
+TEST(CallerTest, UnknownCaller_MayBeInAnyCallButIsInNone) {
   Caller unknown(0);
   EXPECT_EQ(unknown.process(), 0);
-  EXPECT_TRUE(unknown.MayBeInStat());
+  EXPECT_TRUE(unknown.MayBeInStat() && unknown.MayBeCopying());
   EXPECT_FALSE(unknown.OpensToAppend() || unknown.OpensPath() || unknown.IsInFstat() ||
-               unknown.IsInPageFault() || unknown.WritesExactly(0));
+               unknown.WritesExactly(0));
   EXPECT_EQ(unknown.Appends(/*has_append_flag=*/true), std::nullopt);
   EXPECT_EQ(unknown.descriptor(), Caller::Descriptor::kNone);
 }
@@ -46,9 +46,10 @@ TEST(CallerTest, Pwritev2_OverridesTheDescriptorsFlag) {
   EXPECT_TRUE(CallerIn(SYS_write, "0x3 0x1 0x5 0x0 0x0 0x0").WritesExactly(5));
 }
 
-TEST(CallerTest, NoSystemCall_IsAPageFault) {
-  EXPECT_TRUE(Caller(7, SystemCall::Parse("-1 0x7ffc 0x401\n")).IsInPageFault());
-  EXPECT_FALSE(CallerIn(SYS_splice, "0x3 0x0 0x4 0x0 0x1 0x0").IsInPageFault());
+TEST(CallerTest, FaultsOfAMapping_AreNoCopy) {
+  EXPECT_FALSE(Caller(7, SystemCall::Parse("-1 0x7ffc 0x401\n")).MayBeCopying());
+  EXPECT_FALSE(CallerIn(SYS_mmap, "0x0 0x1 0x1 0x8002 0x3 0x0").MayBeCopying());
+  EXPECT_TRUE(CallerIn(SYS_splice, "0x3 0x0 0x4 0x0 0x1 0x0").MayBeCopying());
 }
 
 }  // namespace

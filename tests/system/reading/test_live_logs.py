@@ -124,12 +124,16 @@ def test_sendfile_works_right_after_the_writer_has_closed(log: Path) -> None:
             assert send(reader) == count * LINE
 
 
-def test_private_mapping_works_beside_a_local_writer(log: Path) -> None:
+@pytest.mark.parametrize("flags, use", [(0, "mapped[:]"), (0, "mapped"),
+                                        (mmap.MAP_POPULATE, "mapped[:]")],
+                         ids=["fault", "fault-in-write", "populate"])
+def test_private_mapping_works_beside_a_local_writer(log: Path, flags: int, use: str) -> None:
     with opened(log) as writer, opened(log, os.O_RDONLY) as reader:
         write_synced(writer, 2000 * LINE)
         # A refused page would end the process with SIGBUS.
         script = ("import mmap, os; "
-                  f"os.write(1, mmap.mmap(0, 0, {mmap.MAP_PRIVATE}, {mmap.PROT_READ})[:])")
+                  f"mapped = mmap.mmap(0, 0, {mmap.MAP_PRIVATE | flags}, {mmap.PROT_READ}); "
+                  f"os.write(1, {use})")
         assert run(sys.executable, "-c", script, stdin=reader, text=False).stdout == 2000 * LINE
 
 

@@ -76,7 +76,7 @@ def test_job_creates_its_own_log(here: Here, impatient: OfflineHost) -> None:
             with opened(impatient.point / f"{flags}.log", flags) as log:
                 os.write(log, b"one\n")
                 os.write(log, b"two\n")
-        bash("{ echo one; echo two >&2; } > job.log 2>&1", cwd=impatient.point)
+        bash(": > job.log && { echo one; echo two >&2; } > job.log 2>&1", cwd=impatient.point)
     impatient.await_drained()
     assert [path.read_text() for path in here.m.iterdir()] == ["one\ntwo\n"] * (len(ways) + 1)
 

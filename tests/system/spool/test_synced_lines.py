@@ -75,6 +75,13 @@ def test_close_appends_the_synced_fragment_once(here: Here, host: OfflineHost) -
     assert log_after_a_crash(here, host) == b"one\nhalf"
 
 
+def test_rename_publishes_what_its_caller_has_synced(here: Here, host: OfflineHost) -> None:
+    with opened(host.point / "state.tmp") as state:
+        write_synced(state, b'{"done": true}')
+        (host.point / "state.tmp").rename(host.point / "state.json")
+        assert (here.m / "state.json").read_bytes() == b'{"done": true}'
+
+
 def test_sync_appends_the_fragment_beside_a_second_writer(here: Here, host: OfflineHost) -> None:
     with opened(host.point / "log") as first, opened(host.point / "log") as second:
         write_synced(first, b"half")
