@@ -325,9 +325,11 @@ def test_a_blocked_entry_invalidation_does_not_outlast_a_kill(
             write = stack.enter_context(daemon("sh", "-c", 'echo line >> "$0"', here / "log"))
             wait_until(lambda: "write" in [w["call"] for w in stats_of(cluster, point)["waiting"]])
             rename = stack.enter_context(daemon(
-                sys.executable, "-c", "import os, sys; os.rename(*sys.argv[1:])", here / "log",
-                here / "log.1",
+                sys.executable, "-uc", "import os, sys; print(); os.rename(*sys.argv[1:])",
+                here / "log", here / "log.1", stdout=subprocess.PIPE,
             ))
+            with rename.stdout as output:
+                output.readline()  # Python also blocks while it is loaded from the disk
             wait_until(lambda: is_blocked(rename.pid))
             os.kill(invalidator, signal.SIGCONT)
             wait_until(lambda: is_blocked(invalidator))
