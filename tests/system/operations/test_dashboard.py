@@ -38,3 +38,10 @@ def test_dashboard_and_alerts_ask_for_metrics_that_exist(make_cluster):
         wait_until(
             lambda: not names - {name for address in addresses for name, _ in metrics(address)}
         )
+
+
+def test_rates_survive_a_missed_scrape_at_the_default_interval():
+    """A rate needs two samples, and Prometheus scrapes once a minute."""
+    dashboard = (PACKAGING / "grafana" / "appendfs.json").read_text(encoding="utf-8")
+    windows = re.findall(r"rate\(.*?\[(.*?)\]", dashboard)
+    assert windows and all(int(window.removesuffix("m")) >= 4 for window in windows)
