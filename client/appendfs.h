@@ -72,6 +72,9 @@ struct ClientOptions {
   // If any client removes a file that this one has open for appending, then the file goes to the
   // trash for at least a week once it is closed, even if the trash is off.
   bool keep_removed = false;
+  // An open descriptor of `spool_directory`, to be used even if that path leads elsewhere by now,
+  // or -1. The caller has checked that no other user controls it, and keeps it open.
+  int spool_descriptor = -1;
 };
 
 // The attributes that stat(2) reports. The size is up to date: it includes every append that was
@@ -302,6 +305,7 @@ struct SpoolReport {
   std::optional<uint64_t> usable_bytes;
   bool offline = false;       // the client has not reached a master yet, or has lost contact
   bool disk_failing = false;  // some of `bytes` may be in memory only
+  uint64_t room_bytes = 0;    // what `bytes` can grow to, with batches of the present size
   bool active() const { return !directory.empty(); }
 };
 
@@ -478,6 +482,9 @@ class Client {
   virtual absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop&) {
     return MakeError(v1::NOT_SUPPORTED, "there is no spool");
   }
+  // Reports the spool's state to the leader now, before a shutdown that the leader must learn of.
+  // Returns UNREACHABLE if one attempt gets no acknowledgement, and OK without a spool.
+  virtual absl::Status ReportSpool() { return absl::OkStatus(); }
 };
 
 // Follows a growing file record by record, as `tail -f` does. A record ends with `delimiter`; an

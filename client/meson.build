@@ -33,6 +33,7 @@ client_spool_sources = files(
   'spool/spool_budget.cc',
   'spool/spool_core.cc',
   'spool/spool_diagnosis.cc',
+  'spool/spool_directory.cc',
   'spool/spool_file_system.cc',
   'spool/spool_identity.cc',
   'spool/spool_masters.cc',

@@ -53,6 +53,10 @@ absl::StatusOr<v1::DropBacklogResponse> MountClient::DropBacklog(v1::DropBacklog
   return implementation_->Call(&v1::MountControl::Stub::DropBacklog, std::move(request));
 }
 
+absl::Status MountClient::ReportSpool() {
+  return implementation_->Call(&v1::MountControl::Stub::ReportSpool).status();
+}
+
 absl::Status MountClient::Restart() {
   return implementation_->Call(&v1::MountControl::Stub::Restart).status();
 }

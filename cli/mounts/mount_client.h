@@ -21,6 +21,8 @@ class MountClient {
   // not use it), TIMED_OUT or VERSION_MISMATCH.
   absl::StatusOr<v1::GetMountStatsResponse> GetStats();
   absl::StatusOr<v1::AbortMountResponse> Abort();
+  // Also returns the errors of Client::ReportSpool. A daemon of release 0.4.0 lacks this call.
+  absl::Status ReportSpool();
   // Also returns the errors of Client::DropBacklog.
   absl::StatusOr<v1::DropBacklogResponse> DropBacklog(v1::DropBacklogRequest request);
   // May also fail because the daemon was replaced before it could respond.

@@ -60,6 +60,7 @@ Json ToJson(const v1::MountSpool& spool) {
                {"refused_files", spool.refused_files()},
                {"refused_bytes", spool.refused_bytes()},
                {"usable_bytes", UsableBytes(spool)},
+               {"hidden", spool.hidden()},
                {"perhaps_twice", spool.perhaps_twice()},
                {"trouble", spool.trouble()},
                {"unavailable", spool.unavailable()}});
@@ -136,6 +137,9 @@ void PrintSpool(const v1::MountSpool& spool, Output& output) {
                << BytesWithUnit(spool.shipped_per_second()) << "/s";
   output.out << "\n";
   if (!spool.trouble().empty()) output.out << "         " << PrintableName(spool.trouble()) << "\n";
+  if (spool.hidden())
+    output.out
+        << "         its path leads elsewhere now: mount the spool's filesystem before this one\n";
   if (spool.refused_files() > 0)
     output.out << "         " << Counted(spool.refused_files(), "file")
                << " in refused/ with records that could not be appended\n";

@@ -42,7 +42,10 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kExitPollInterval{200};
 constexpr milliseconds kDrainStallTimeout{5000};
-constexpr char kDaemonKilled[] = "its daemon was killed, possibly with lines in its memory";
+// Longer than one attempt of the daemon to reach a master.
+constexpr milliseconds kSpoolReportTimeout{12000};
+// Each report costs the masters a commit, and a mount may stay busy for minutes.
+constexpr milliseconds kSpoolReportInterval{2000};
 
 // A location where a mount is visible: a bind mount, or a copy in another mount namespace, such as
 // a container's.
@@ -157,8 +160,8 @@ struct Unmounted {
   bool was_dead = false;
   std::vector<MountLocation> locations;  // where the filesystem is still mounted
   std::string text;                      // message for the user; may be empty
-  std::optional<Undelivered> left;       // unset with --lazy and --dead, which promise no delivery
-  std::string origin{};  // the daemon's own mount point, if known; `mountpoint` may be a bind mount
+  std::optional<MountEnd> end;           // unset with --lazy and --dead, which promise no delivery
+  bool is_unannounced = false;           // the leader has not acknowledged that this host leaves
 };
 
 bool IsSameDirectory(const UniqueFd& one, const UniqueFd& other) {
@@ -239,17 +242,15 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report, millisecon
   if (report.state == MountState::kDead) {
     APPENDFS_ASSIGN_OR_RETURN(Unmounted done,
                               RemoveStaleMount(mount, /*expects_next_mount=*/false));
-    done.left = FindAbandoned(mount.owner, mount.mountpoint);
+    done.end = {MountEnd::Daemon::kKilled, report};
     return done;
   }
   // Open the pidfd before unmounting, so that the pid cannot be recycled in between.
   const int pid = report.stats ? report.stats->pid() : 0;
   const UniqueFd daemon(pid != 0 ? static_cast<int>(syscall(SYS_pidfd_open, pid, 0)) : -1);
   Unmounted done{.mountpoint = mount.mountpoint};
-  if (report.stats) done.origin = report.stats->mountpoint();
-  done.left = report.stats ? UndeliveredOf(report) : FindAbandoned(mount.owner, mount.mountpoint);
-  if (!report.stats && !done.left->directory.empty())
-    done.left->doubt = UndeliveredOf(report).doubt;
+  MountEnd& end = done.end.emplace(MountEnd{
+      report.stats ? MountEnd::Daemon::kRunning : MountEnd::Daemon::kUnresponsive, report});
   const bool awaits_others = timeout.count() > 0 && LocationsOf(mount).size() > 1;
   APPENDFS_RETURN_IF_ERROR(Detach(mount.mountpoint, /*lazy=*/false));
   if (!report.stats || daemon.get() < 0) return done;
@@ -258,17 +259,19 @@ absl::StatusOr<Unmounted> UnmountAndVerify(const MountReport& report, millisecon
     APPENDFS_ASSIGN_OR_RETURN(done.locations, AwaitDurable(mount, daemon, pid));
   } while (IsAnyWritable(done.locations) && MillisecondsSince(begun) < timeout);
   if (done.locations.empty()) {
-    done.left = FindAfterExit(mount.owner, *report.stats);
-    if (awaits_others && HasOutlivedDaemon(mount, report.stats->daemon_pid()))
-      done.left->doubt = kDaemonKilled;
+    const bool was_killed = awaits_others && HasOutlivedDaemon(mount, report.stats->daemon_pid());
+    end.daemon = was_killed ? MountEnd::Daemon::kKilled : MountEnd::Daemon::kExited;
     return done;
   }
   done.text = StrCat("unmounted here; still mounted at ", Describe(done.locations),
                      ", so its daemon, pid ", pid, ", keeps running");
+  if (IsAnyWritable(done.locations)) end.writable_at = Describe(done.locations);
+  if (MountReport after = ReportMount(mount, kDaemonTimeout); after.stats)
+    end.report = std::move(after);
+  else
+    end.report.stats->set_held_bytes(0);
   // The queues have been empty since the unmount, so their records are from the other locations.
-  const MountReport after = ReportMount(mount, kDaemonTimeout);
-  if (after.stats) done.left = UndeliveredOf(after);
-  done.left->memory_bytes = after.stats ? after.stats->held_bytes() : 0;
+  end.report.stats->set_queued_bytes(0);
   return done;
 }
 
@@ -283,53 +286,77 @@ absl::Status CheckUnusedElsewhere(const MountReport& report) {
              Describe(locations)));
 }
 
+// Without this, the leader would report the host as silent after it is destroyed.
+bool IsLeaderListening(const MountEntry& mount) {
+  const absl::Status reported = MountClient(SocketOf(mount), kSpoolReportTimeout).ReportSpool();
+  return reported.ok() || HasReason(reported, v1::NOT_SUPPORTED);
+}
+
 // Implements --wait. After a timeout the mount stays, so that it goes on delivering.
 absl::StatusOr<Unmounted> UnmountWhenDelivered(const MountEntry& mount, milliseconds timeout) {
   const Duration begun = SystemClock().Monotonic();
+  Duration next_report = begun;
   for (;; std::this_thread::sleep_for(kExitPollInterval)) {
+    MountReport report = ReportMount(mount, kDaemonTimeout);
+    const auto is_delivered = [&report] {
+      return report.stats && UndeliveredOf(report).waiting_bytes() == 0;
+    };
+    bool is_unannounced = false;
+    if (is_delivered() && report.stats->has_spool() && SystemClock().Monotonic() >= next_report) {
+      is_unannounced = !IsLeaderListening(mount);
+      if (!is_unannounced) next_report = SystemClock().Monotonic() + kSpoolReportInterval;
+      report = ReportMount(mount, kDaemonTimeout);  // programs may have written meanwhile
+    }
     const bool is_last = MillisecondsSince(begun) >= timeout;
-    const MountReport report = ReportMount(mount, kDaemonTimeout);
-    const Undelivered left = UndeliveredOf(report);
-    if (report.state == MountState::kDead || (report.stats && left.waiting_bytes() == 0)) {
+    if (report.state == MountState::kDead || (is_delivered() && !is_unannounced)) {
       const absl::Status unused = CheckUnusedElsewhere(report);
       absl::StatusOr<Unmounted> done =
           unused.ok() ? UnmountAndVerify(report, timeout - MillisecondsSince(begun)) : unused;
-      if (done.ok() && done->was_dead && done->left) done->left->doubt = kDaemonKilled;
-      if (done.ok() && done->left && IsAnyWritable(done->locations))
-        done->left->doubt = StrCat("programs can still write to ", Describe(done->locations));
       if (is_last || !HasReason(done.status(), v1::NOT_PERMITTED)) return done;
     } else if (is_last) {
       return Unmounted{.mountpoint = mount.mountpoint,
                        .unmounted = false,
                        .text = "still mounted",
-                       .left = left};
+                       .end = MountEnd{MountEnd::Daemon::kRunning, report},
+                       .is_unannounced = is_unannounced};
     }
   }
+}
+
+// Looks for what an earlier mount has left. Returns `not_mounted` if there is no sign of one.
+absl::StatusOr<Unmounted> ExamineEarlierMount(const UnmountArguments& arguments,
+                                              const absl::Status& not_mounted) {
+  Unmounted nothing{.mountpoint = arguments.mountpoint, .unmounted = false};
+  if (arguments.dead) return nothing;
+  const std::string path = AbsolutePath(arguments.mountpoint);
+  APPENDFS_ASSIGN_OR_RETURN(const GuardRelease released,
+                            ReleaseMountPoint(OpenMountPoint(path), path));
+  nothing.text = "nothing was mounted";
+  if (released == GuardRelease::kDirectory) nothing.text += "; the directory is writable again";
+  if (released == GuardRelease::kContents)
+    nothing.text += "; the directory stays immutable, but its files are writable again";
+  if (arguments.wait && released == GuardRelease::kNothing)
+    nothing.end = FindRecordedDelivery(path);
+  if (nothing.end) return nothing;
+  Undelivered left;
+  if (!arguments.lazy) {
+    MountEnd& end = nothing.end.emplace(MountEnd{MountEnd::Daemon::kKilled, {}});
+    end.report.mount.owner = geteuid();
+    end.report.mount.mountpoint = path;
+    left = FindUndelivered(end);
+  }
+  // Either shows that a dead mount was removed here, as systemd's unit does. A directory that is
+  // protected permanently has nothing to release.
+  if (released == GuardRelease::kNothing && left.waiting_bytes() == 0 && !left.has_refused)
+    return not_mounted;
+  return nothing;
 }
 
 absl::StatusOr<Unmounted> Unmount(const UnmountArguments& arguments) {
   APPENDFS_ASSIGN_OR_RETURN(const milliseconds wait, ParseDuration(arguments.wait.value_or("0")));
   const absl::StatusOr<MountEntry> mount = FindMountAt(arguments.mountpoint);
-  if (HasReason(mount.status(), v1::NO_ENTRY)) {
-    Unmounted nothing{.mountpoint = arguments.mountpoint, .unmounted = false};
-    if (arguments.dead) return nothing;
-    const std::string path = AbsolutePath(arguments.mountpoint);
-    APPENDFS_ASSIGN_OR_RETURN(const GuardRelease released,
-                              ReleaseMountPoint(OpenMountPoint(path), path));
-    if (!arguments.lazy) nothing.left = FindAbandoned(geteuid(), path);
-    // Either shows that a dead mount was removed here, as systemd's unit does. A directory that is
-    // protected permanently has nothing to release.
-    if (released == GuardRelease::kNothing &&
-        (!nothing.left || (nothing.left->waiting_bytes() == 0 && !nothing.left->has_refused)))
-      return mount.status();
-    nothing.text = "nothing was mounted";
-    if (released == GuardRelease::kDirectory) nothing.text += "; the directory is writable again";
-    if (released == GuardRelease::kContents)
-      nothing.text += "; the directory stays immutable, but its files are writable again";
-    if (arguments.lazy) return nothing;
-    if (arguments.wait) nothing.left->doubt = kDaemonKilled;
-    return nothing;
-  }
+  if (HasReason(mount.status(), v1::NO_ENTRY))
+    return ExamineEarlierMount(arguments, mount.status());
   if (!mount.ok()) return mount.status();
   if (arguments.wait) return UnmountWhenDelivered(*mount, wait);
   const MountReport report = ReportMount(*mount, kDaemonTimeout);
@@ -343,15 +370,26 @@ absl::StatusOr<Unmounted> Unmount(const UnmountArguments& arguments) {
   return Unmounted{.mountpoint = mount->mountpoint};
 }
 
+// Returns the exit status. Only --wait needs the leader, because only it precedes the host's end.
+absl::Status Judge(const Unmounted& done, const Undelivered& left) {
+  APPENDFS_RETURN_IF_ERROR(CheckDelivered(done.mountpoint, left));
+  const MountEnd& end = *done.end;
+  const bool has_exited = end.daemon == MountEnd::Daemon::kExited;
+  if (end.is_final && (done.is_unannounced || (has_exited && left.has_open_session)))
+    return MakeError(v1::TIMED_OUT,
+                     StrCat(done.mountpoint,
+                            ": the cluster has every line, but no master has acknowledged that "
+                            "this host leaves, so it would be reported as silent; ",
+                            has_exited ? "mount again, and " : "", "repeat this command"));
+  if (end.is_final && has_exited) RecordDelivery(end.report.mount.mountpoint, left.directory);
+  return absl::OkStatus();
+}
+
 absl::Status UnmountAndPrint(const UnmountArguments& arguments, Output output) {
   APPENDFS_ASSIGN_OR_RETURN(Unmounted done, Unmount(arguments));
-  if (done.left && CheckDelivered(done.mountpoint, *done.left).ok())
-    done.left = FindInDefaultSpool(geteuid(), done.mountpoint, done.left->directory);
-  for (const std::string& mountpoint : {done.mountpoint, done.origin})
-    if (!mountpoint.empty() && done.left && CheckDelivered(mountpoint, *done.left).ok())
-      done.left = FindInEarlierSpools(geteuid(), mountpoint);
-  absl::Status delivered =
-      done.left ? CheckDelivered(done.mountpoint, *done.left) : absl::OkStatus();
+  if (done.end) done.end->is_final = arguments.wait.has_value();
+  const Undelivered left = done.end ? FindUndelivered(*done.end) : Undelivered();
+  absl::Status delivered = done.end ? Judge(done, left) : absl::OkStatus();
   if (!output.json) {
     if (!done.text.empty()) output.out << done.mountpoint << ": " << done.text << std::endl;
     return delivered;
@@ -365,10 +403,10 @@ absl::Status UnmountAndPrint(const UnmountArguments& arguments, Output output) {
   }
   AddBytes(json, "mountpoint", done.mountpoint);
   json.update({{"unmounted", done.unmounted}, {"was_dead", done.was_dead}, {"places", locations}});
-  if (done.left)
-    json.update({{"delivered", delivered.ok() && !done.was_dead && done.unmounted},
-                 {"spooled_bytes", done.left->spooled_bytes},
-                 {"refused_bytes", done.left->refused_bytes}});
+  if (done.end)
+    json.update({{"delivered", delivered.ok() && done.end->daemon != MountEnd::Daemon::kKilled},
+                 {"spooled_bytes", left.spooled_bytes},
+                 {"refused_bytes", left.refused_bytes}});
   output.out << ToPrettyText(json) << "\n";
   return delivered;
 }
@@ -388,7 +426,8 @@ void AddUmountVerb(CLI::App& app, Context& context) {
                  "Unmount only if the daemon is gone, and write-protect the directory until the "
                  "next mount; otherwise do nothing and succeed");
   verb->add_option("--wait", unmount->wait,
-                   "Wait this long, such as 5m, until all lines are delivered and the mount is not "
+                   "Wait this long, such as 5m, until all lines are delivered, the leader knows "
+                   "it, and the mount is not "
                    "in use; otherwise fail and stay mounted")
       ->excludes("--lazy", "--dead");
 }

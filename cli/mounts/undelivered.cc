@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <utility>
+#include <vector>
 
 #include "client/spool/spool_reader.h"
 #include "common/os/spool_location.h"
@@ -25,7 +27,7 @@ Undelivered FromSpoolReport(const v1::MountSpool& spool) {
 absl::StatusOr<Undelivered> ReadUndelivered(uid_t owner, const std::string& directory) {
   APPENDFS_RETURN_IF_ERROR(OpenTrustedDirectory(directory, owner).status());
   APPENDFS_ASSIGN_OR_RETURN(const SpoolReader spool, SpoolReader::Open(directory));
-  Undelivered left{.directory = directory};
+  Undelivered left{.directory = directory, .has_open_session = spool.has_open_session()};
   for (const SpoolReader::PendingFile& file : spool.files()) left.spooled_bytes += file.bytes;
   for (const SpoolReader::RefusedFile& file : spool.refused()) left.refused_bytes += file.bytes;
   left.has_refused =
@@ -44,24 +46,15 @@ Undelivered ReadIfPresent(uid_t owner, const std::string& directory) {
   return {.directory = directory, .doubt = std::string(left.status().message())};
 }
 
-}  // namespace
-
-Undelivered UndeliveredOf(const MountReport& report) {
-  if (!report.stats)
-    return {.doubt =
-                StrCat("its daemon is not responding (", FromAbsl(report.error.message()), ")")};
-  Undelivered left = FromSpoolReport(report.stats->spool());
-  left.memory_bytes = report.stats->queued_bytes() + report.stats->held_bytes();
-  left.is_running = true;
-  if (left.cause.empty() && report.stats->held_bytes() != 0)
-    left.cause = "a program has written an incomplete line, and still has the file open";
-  return left;
-}
-
-Undelivered FindAfterExit(uid_t owner, const v1::GetMountStatsResponse& last) {
+// Reads the spool of a daemon that has exited. `last` is its report from before the unmount, which
+// misses the records that it spooled or delivered while it shut down.
+Undelivered ReadAfterExit(uid_t owner, const v1::GetMountStatsResponse& last) {
   Undelivered reported = FromSpoolReport(last.spool());
   if (reported.directory.empty()) return reported;
-  absl::StatusOr<Undelivered> left = ReadUndelivered(owner, reported.directory);
+  if (last.spool().hidden()) reported.cause = "the spool is hidden under a later mount";
+  absl::StatusOr<Undelivered> left = last.spool().hidden()
+                                         ? MakeError(v1::NO_ENTRY, reported.cause)
+                                         : ReadUndelivered(owner, reported.directory);
   if (!left.ok()) {
     // The directory may be in the daemon's container. The report suffices if nothing was in
     // transit.
@@ -75,14 +68,50 @@ Undelivered FindAfterExit(uid_t owner, const v1::GetMountStatsResponse& last) {
   return *std::move(left);
 }
 
-Undelivered FindInDefaultSpool(uid_t owner, const std::string& mountpoint,
-                               const std::string& current) {
-  const std::string directory = owner == geteuid() ? DefaultSpoolDirectory(mountpoint) : "";
-  return directory == current ? Undelivered() : ReadIfPresent(owner, directory);
+std::string DefaultSpoolOf(uid_t owner, const std::string& mountpoint) {
+  return owner == geteuid() ? DefaultSpoolDirectory(mountpoint) : "";
 }
 
-Undelivered FindInEarlierSpools(uid_t owner, const std::string& mountpoint) {
-  if (!OpenTrustedDirectory(RunDirectory(owner), owner).ok()) return {};
+// Returns an empty string if there is no such link, or another user may have made it.
+std::string TargetOf(uid_t owner, const std::string& link) {
+  std::error_code no_link;
+  if (!OpenTrustedDirectory(RunDirectory(owner), owner).ok()) return "";
+  return std::filesystem::read_symlink(link, no_link);
+}
+
+// Finds and reads the spool of a daemon that has not reported it.
+Undelivered ReadAbandoned(uid_t owner, const std::string& mountpoint) {
+  const std::string directory = TargetOf(owner, SpoolLinkOf(owner, mountpoint));
+  if (directory == kNoSpoolTarget) return {};
+  if (!directory.empty()) return ReadIfPresent(owner, directory);
+  // An older daemon leaves no link.
+  Undelivered left = ReadIfPresent(owner, DefaultSpoolOf(owner, mountpoint));
+  if (left.doubt.empty())
+    left.doubt =
+        "its daemon has not recorded where its spool is; if it had the option spool=DIR, check "
+        "'appendfs spool ls DIR'";
+  return left;
+}
+
+Undelivered ReadLastDaemon(const MountEnd& end) {
+  using enum MountEnd::Daemon;
+  const MountReport& report = end.report;
+  Undelivered left = end.daemon == kRunning ? UndeliveredOf(report)
+                     : report.stats         ? ReadAfterExit(report.mount.owner, *report.stats)
+                                    : ReadAbandoned(report.mount.owner, report.mount.mountpoint);
+  if (end.daemon == kUnresponsive && !left.directory.empty())
+    left.doubt = UndeliveredOf(report).doubt;
+  if (end.is_final && end.daemon == kKilled)
+    left.doubt = "its daemon was killed, possibly with lines in its memory";
+  if (end.is_final && !end.writable_at.empty())
+    left.doubt = StrCat("programs can still write to ", end.writable_at);
+  return left;
+}
+
+// Adds the spools that the mount point has stopped using since the boot.
+void AddEarlierSpools(const std::string& mountpoint, std::vector<Undelivered>& spools) {
+  const uid_t owner = geteuid();
+  if (!OpenTrustedDirectory(RunDirectory(owner), owner).ok()) return;
   const std::filesystem::path link = SpoolLinkOf(owner, mountpoint);
   const std::string prefix = link.filename().string() + kEarlierSpoolInfix;
   std::error_code error, ignored;
@@ -97,25 +126,61 @@ Undelivered FindInEarlierSpools(uid_t owner, const std::string& mountpoint) {
     if (IsSpoolOfUnmountedDaemon(entry->path()))
       left.doubt = StrCat("the daemon of an earlier mount still uses ", left.directory,
                           "; stop the programs that have its files open");
-    if (!CheckDelivered(mountpoint, left).ok()) return left;
+    spools.push_back(std::move(left));
   }
-  return {};
 }
 
-Undelivered FindAbandoned(uid_t owner, const std::string& mountpoint) {
-  std::error_code no_link;
-  std::string directory;
-  if (OpenTrustedDirectory(RunDirectory(owner), owner).ok())
-    directory = std::filesystem::read_symlink(SpoolLinkOf(owner, mountpoint), no_link);
-  if (directory == kNoSpoolTarget) return {};
-  if (!directory.empty()) return ReadIfPresent(owner, directory);
-  // An older daemon leaves no link.
-  Undelivered left = FindInDefaultSpool(owner, mountpoint, /*current=*/"");
-  if (left.doubt.empty())
-    left.doubt =
-        "its daemon has not recorded where its spool is; if it had the option spool=DIR, check "
-        "'appendfs spool ls DIR'";
+}  // namespace
+
+Undelivered UndeliveredOf(const MountReport& report) {
+  if (!report.stats)
+    return {.doubt =
+                StrCat("its daemon is not responding (", FromAbsl(report.error.message()), ")")};
+  Undelivered left = FromSpoolReport(report.stats->spool());
+  left.memory_bytes = report.stats->queued_bytes() + report.stats->held_bytes();
+  left.is_running = true;
+  if (left.cause.empty() && report.stats->held_bytes() != 0)
+    left.cause = "a program has written an incomplete line, and still has the file open";
   return left;
+}
+
+Undelivered FindUndelivered(const MountEnd& end) {
+  const std::string& mountpoint = end.report.mount.mountpoint;
+  const v1::GetMountStatsResponse last = end.report.stats.value_or(v1::GetMountStatsResponse());
+  std::vector<Undelivered> spools = {ReadLastDaemon(end)};
+  const std::string own = spools.front().directory;
+  // An earlier boot may have used the directory that now hides the spool, or had other options.
+  if (last.spool().hidden()) spools.push_back(ReadIfPresent(end.report.mount.owner, own));
+  if (const std::string standard = DefaultSpoolDirectory(mountpoint); standard != own)
+    spools.push_back(ReadIfPresent(geteuid(), standard));
+  AddEarlierSpools(mountpoint, spools);
+  // `mountpoint` may be a bind mount.
+  if (!last.mountpoint().empty() && last.mountpoint() != mountpoint)
+    AddEarlierSpools(last.mountpoint(), spools);
+  const auto found = std::ranges::find_if(
+      spools, [&](const Undelivered& one) { return !CheckDelivered(mountpoint, one).ok(); });
+  return found == spools.end() ? spools.front() : *found;
+}
+
+void RecordDelivery(const std::string& mountpoint, const std::string& spool) {
+  if (!OpenTrustedDirectory(RunDirectory(geteuid()), geteuid()).ok()) return;
+  std::error_code only_a_repetition_fails;
+  std::filesystem::create_symlink(spool.empty() ? kNoSpoolTarget : spool,
+                                  SpoolLinkOf(geteuid(), mountpoint) + kDeliveredSpoolSuffix,
+                                  only_a_repetition_fails);
+}
+
+std::optional<MountEnd> FindRecordedDelivery(const std::string& mountpoint) {
+  const std::string link = SpoolLinkOf(geteuid(), mountpoint);
+  const std::string spool = TargetOf(geteuid(), link + kDeliveredSpoolSuffix);
+  // A later daemon of release 0.4.0 leaves the record in place.
+  const std::string later = TargetOf(geteuid(), link);
+  if (spool.empty() || !later.empty()) return std::nullopt;
+  MountEnd end{.daemon = MountEnd::Daemon::kExited, .report = {}};
+  end.report.mount.owner = geteuid();
+  end.report.mount.mountpoint = mountpoint;
+  end.report.stats.emplace().mutable_spool()->set_directory(spool == kNoSpoolTarget ? "" : spool);
+  return end;
 }
 
 absl::Status CheckDelivered(const std::string& mountpoint, const Undelivered& left) {

@@ -577,6 +577,7 @@ SpoolReport ClientImpl::Spool() const {
   report.refused_records = contents.refused_records;
   report.refused_bytes = contents.refused_bytes;
   report.usable_bytes = contents.usable_bytes;
+  report.room_bytes = contents.room_bytes;
   // A lease shows the end of an outage before the spool's next report does.
   report.offline = !report.client || (spool->session().report_failed() && !master_.HasLease());
   report.disk_failing = !contents.error.ok();
@@ -630,6 +631,11 @@ absl::Status ClientImpl::CheckNotRenamed(ClientSpool& spool, const std::string& 
   return MakeError(v1::INVALID,
                    StrCat("the spool has the records of '", path,
                           "' under another path: name the file by its inode, ", current));
+}
+
+absl::Status ClientImpl::ReportSpool() {
+  ClientSpool* const spool = components_->spool();
+  return spool == nullptr || !spool->unavailable().ok() ? absl::OkStatus() : spool->ReportNow();
 }
 
 absl::StatusOr<BacklogDropped> ClientImpl::DropBacklog(const BacklogToDrop& request) {

@@ -100,6 +100,7 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
   std::shared_ptr<ChangeWatcher> WatchChanges() override { return components_->WatchChanges(); }
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
   absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop& request) override;
+  absl::Status ReportSpool() override;
 
  private:
   // Fails if records that were spooled for `path` may belong to a file that has another name by

@@ -16,7 +16,8 @@ absl::StatusOr<std::unique_ptr<ClusterLocator>> ClusterLocator::Locate(const Cli
                                                                        ClientIdentity& identity) {
   std::unique_ptr<ClusterLocator> self(new ClusterLocator(options, identity));
   if (!options.spool_directory.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(self->spool_, SpoolSideFiles::Open(options.spool_directory));
+    APPENDFS_ASSIGN_OR_RETURN(
+        self->spool_, SpoolSideFiles::Open(options.spool_directory, options.spool_descriptor));
     self->saved_ = SpoolMasters::Load(*self->spool_);
   }
   const std::optional<SpoolMasters>& saved = self->saved_;

@@ -63,7 +63,8 @@ absl::Status RefreshRoot(Client& client, const std::string& base,
 absl::StatusOr<std::unique_ptr<Client>> ConnectOffline(
     ClientOptions options, const std::string& base, RestartJournal* journal,
     std::vector<std::shared_ptr<File>>* open_files) {
-  APPENDFS_ASSIGN_OR_RETURN(auto disk, SpoolSideFiles::Open(options.spool_directory));
+  APPENDFS_ASSIGN_OR_RETURN(
+      auto disk, SpoolSideFiles::Open(options.spool_directory, options.spool_descriptor));
   const bool is_successor = journal != nullptr && journal->restarts > 0;
   const std::optional<PathJournal::Root> first = PathJournal(journal).LoadRoot();
   // The first daemon has found the spool unavailable.

@@ -155,6 +155,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop& request) override {
     return cluster_->DropBacklog(request);
   }
+  absl::Status ReportSpool() override { return cluster_->ReportSpool(); }
 
  private:
   // Wait until a change of the node or the name can be sent, and return the real inode of the node

@@ -50,12 +50,14 @@ constexpr Duration kLastVerification = std::chrono::seconds(2);
 
 // Returns the value for SpoolSession::Owner::location. A copy of the directory has another inode,
 // and a machine that was started from a disk image has another boot id.
-std::string LocationOfSpool(const std::string& directory) {
+std::string LocationOfSpool(const ClientSpool::Options& options) {
   std::string boot_id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot_id;
   struct statx lock = {};
-  const std::string path = directory + "/lock";
-  if (boot_id.empty() || statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME, &lock) != 0)
+  const bool is_held = options.descriptor >= 0;
+  const std::string path = is_held ? "lock" : options.directory + "/lock";
+  if (boot_id.empty() || statx(is_held ? options.descriptor : AT_FDCWD, path.c_str(), 0,
+                               STATX_INO | STATX_BTIME, &lock) != 0)
     return "";
   return StrCat(boot_id, "/", lock.stx_dev_major, ":", lock.stx_dev_minor, "/",
                 uint64_t{lock.stx_ino}, "/", int64_t{lock.stx_btime.tv_sec}, ".",
@@ -87,7 +89,7 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
                                                                Duration deadline) {
   std::unique_ptr<ClientSpool> self(new ClientSpool(clock, std::move(options)));
   const Options& config = self->options_;
-  APPENDFS_ASSIGN_OR_RETURN(self->disk_, OpenSpoolFileSystem(config.directory));
+  APPENDFS_ASSIGN_OR_RETURN(self->disk_, OpenSpoolFileSystem(config.directory, config.descriptor));
   APPENDFS_ASSIGN_OR_RETURN(self->identity_, SpoolIdentity::Take(*self->disk_, config.directory,
                                                                  config.cluster_uuid, clock));
   self->first_provisional_inode_ = FirstProvisionalInode(self->identity_->generation());
@@ -106,7 +108,7 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
     self->CountPossibleDuplicates(self->spool_->records_in_doubt());
   self->session_ = std::make_unique<SpoolSession>(
       master, clock, *self->identity_, config.cluster_uuid, config.description,
-      SpoolSession::Owner{config.owner.value(), LocationOfSpool(config.directory)});
+      SpoolSession::Owner{config.owner.value(), LocationOfSpool(config)});
   self->verifier_thread_ = MakeThreadExecutor("afs-verify");
   self->verifier_ = std::make_unique<DeliveryVerifier>(
       master, clock, *self->verifier_thread_, *self->spool_, *self->session_,
@@ -185,8 +187,7 @@ v1::SpoolFill ClientSpool::Fill() const {
   const bool has_age = contents.oldest_ns != 0 && contents.oldest_ns < now_ns;
   fill.set_oldest_ms(has_age ? (now_ns - contents.oldest_ns) / 1'000'000 + 1 : 0);
   // The master takes 0 for unknown.
-  fill.set_room_bytes(std::max(contents.usable_bytes, contents.refused_bytes + 1) -
-                      contents.refused_bytes);
+  fill.set_room_bytes(std::max<uint64_t>(contents.room_bytes, 1));
   return fill;
 }
 
@@ -235,6 +236,17 @@ absl::StatusOr<BacklogDropped> ClientSpool::Drop(const BacklogToDrop& request) {
   }
   APPENDFS_RETURN_IF_ERROR(erased);
   return dropped;
+}
+
+absl::Status ClientSpool::ReportNow() {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_acknowledged, RunInBackground([this] {
+                              Check();
+                              return session_->id() != SpoolSession::kNoSessionYet &&
+                                     !session_->report_failed();
+                            }));
+  if (!is_acknowledged) return MakeError(v1::UNREACHABLE, "no master accepts the spool's report");
+  session_->ExpectLeader();
+  return absl::OkStatus();
 }
 
 absl::StatusOr<bool> ClientSpool::RunInBackground(std::function<bool()> task) {

@@ -35,6 +35,7 @@ class ClientSpool {
     bool deferred = false;    // no master is reachable; see SpoolSession::Defer
     bool may_defer = false;   // also defer if the masters stop responding during Open
     bool adopts = false;      // continue in the previous process's session, without a request
+    int descriptor = -1;      // see ClientOptions::spool_descriptor
   };
   // Returns the errors of SpoolIdentity::Take. If the masters cannot provide a spool session now,
   // Open succeeds, unavailable() has the reason, and the client runs without a spool.
@@ -65,6 +66,8 @@ class ClientSpool {
   void StopKeepingAlive();
   // Called when the master does not know a session of the spool, or another writer is using it.
   void OnExpired();
+  // Implements Client::ReportSpool.
+  absl::Status ReportNow();
   // Implements Client::DropBacklog.
   absl::StatusOr<BacklogDropped> Drop(const BacklogToDrop& request);
   // Stops accepting batches, and waits a limited time for the pending ones to become durable.

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "absl/numeric/int128.h"
 #include "client/fair_share.h"
+#include "client/spool/journal_format.h"
 
 namespace appendfs {
 namespace {
@@ -72,6 +74,14 @@ SpoolBudget::Admission SpoolBudget::Admit(const Holding& log, const Write& write
   return write.queued_by_log == 0 || write.queued_by_log + write.bytes <= direct_bytes
              ? Admission::kOnlyDirect
              : Admission::kWait;
+}
+
+uint64_t SpoolBudget::RoomFor(uint64_t bytes, uint64_t batches) const {
+  const uint64_t free = Excess(capacity_, used_bytes_);
+  if (bytes == 0) return free;
+  // A batch that is synced alone has its own header, and the mark that begins the write.
+  const uint64_t stored = bytes + batches * 2 * spool_format::kRecordHeaderBytes;
+  return bytes + static_cast<uint64_t>(absl::uint128(free) * bytes / stored);
 }
 
 bool SpoolBudget::NeedsCompaction(uint64_t dead_bytes) const {

@@ -55,6 +55,9 @@ class SpoolBudget {
 
   // Returns the limit on Usage::record_bytes.
   uint64_t capacity() const { return capacity_; }
+  // Returns what `bytes` in so many batches can grow to, if the next batches are as large. Small
+  // batches leave much of the capacity to the journal's headers.
+  uint64_t RoomFor(uint64_t bytes, uint64_t batches) const;
   bool is_full() const { return used_bytes_ >= capacity_; }
   uint64_t segment_bytes() const { return segment_bytes_; }
   bool allows_refused_file() const { return allows_refused_file_; }

@@ -769,6 +769,7 @@ SpoolContents SpoolCore::GetContents() const {
       oldest = std::min(oldest, queue.unwritten.front().batch.written.wall_ns);
   }
   if (contents.batches > 0) contents.oldest_ns = oldest;
+  contents.room_bytes = budget_.RoomFor(contents.bytes, contents.batches);
   return contents;
 }
 

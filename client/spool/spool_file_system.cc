@@ -1,7 +1,6 @@
 #include "client/spool/spool_file_system.h"
 
 #include <fcntl.h>
-#include <glog/logging.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -12,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "client/spool/spool_directory.h"
 #include "common/os/directory_names.h"
 #include "common/os/posix_file.h"
-#include "common/os/trusted_directory.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
 
@@ -173,39 +172,16 @@ class SpoolFileSystem final : public FileSystem {
   const UniqueFd root_;
 };
 
-absl::StatusOr<TrustedDirectory> OpenOrCreateSpoolDirectory(const std::string& directory) {
-  absl::Status parents;
-  absl::StatusOr<TrustedDirectory> opened = OpenTrustedDirectory(directory, ::geteuid(), &parents);
-  if (!HasReason(opened.status(), v1::NO_ENTRY)) return opened;
-  APPENDFS_RETURN_IF_ERROR(parents);
-  if (::mkdir(directory.c_str(), kSpoolDirectoryMode) != 0 && errno != EEXIST)
-    return ErrnoError("make directory", directory, errno);
-  APPENDFS_RETURN_IF_ERROR(MakePosixFileSystem()->SyncDirectory(directory + "/.."));
-  return OpenTrustedDirectory(directory, ::geteuid());
-}
-
-absl::StatusOr<std::unique_ptr<FileSystem>> OpenCheckedSpool(const std::string& directory) {
-  APPENDFS_ASSIGN_OR_RETURN(TrustedDirectory trusted, OpenOrCreateSpoolDirectory(directory));
-  auto disk = std::make_unique<SpoolFileSystem>(directory, std::move(trusted.descriptor));
-  APPENDFS_RETURN_IF_ERROR(disk->CheckEntries(directory));
-  if (!trusted.parents.ok()) {
-    // Earlier releases created spools under any parent, and their records must still be delivered.
-    // The descriptor keeps that safe: the parent's owner can hide the spool, but not redirect it.
-    APPENDFS_ASSIGN_OR_RETURN(const bool is_in_use, disk->Exists(directory + "/spool"));
-    if (!is_in_use) return trusted.parents;
-    LOG(WARNING) << "move the spool " << directory
-                 << " to a safe place while it is not mounted: " << trusted.parents.message();
-  }
-  return disk;
-}
-
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<FileSystem>> OpenSpoolFileSystem(const std::string& directory) {
-  absl::StatusOr<std::unique_ptr<FileSystem>> disk = OpenCheckedSpool(directory);
-  if (disk.ok()) return disk;
-  return MakeError(ReasonOf(disk.status()),
-                   StrCat("spool ", directory, ": ", FromAbsl(disk.status().message())));
+absl::StatusOr<std::unique_ptr<FileSystem>> OpenSpoolFileSystem(const std::string& directory,
+                                                                int descriptor) {
+  APPENDFS_ASSIGN_OR_RETURN(UniqueFd root, HoldSpoolDirectory(directory, descriptor));
+  auto disk = std::make_unique<SpoolFileSystem>(directory, std::move(root));
+  const absl::Status checked = disk->CheckEntries(directory);
+  if (checked.ok()) return disk;
+  return MakeError(ReasonOf(checked),
+                   StrCat("spool ", directory, ": ", FromAbsl(checked.message())));
 }
 
 }  // namespace appendfs

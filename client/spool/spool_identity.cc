@@ -61,6 +61,12 @@ bool SpoolIdentity::MaintainsExtent(FileSystem& disk, const std::string& directo
   return !text.ok() || text->find(kExtentLine) != std::string::npos;
 }
 
+absl::StatusOr<bool> SpoolIdentity::HasOpenSession(FileSystem& disk, const std::string& directory) {
+  SpoolIdentity identity(disk, directory + "/spool");
+  APPENDFS_RETURN_IF_ERROR(identity.Load());
+  return identity.client() || !identity.sessions().earlier.empty();
+}
+
 absl::Status SpoolIdentity::BeginGeneration(uint64_t minute) {
   const uint64_t next = generation_ + 1;
   generation_ = std::max(next, minute);
@@ -154,7 +160,8 @@ std::string SpoolIdentity::ToText() const {
 absl::Status SpoolIdentity::Save() {
   std::string text = ToText();
   const absl::Status saved = ReplaceFile(disk_, path_, text);
-  return HasReason(saved, v1::NO_SPACE) ? Overwrite(std::move(text)) : saved;
+  const bool can_overwrite = HasReason(saved, v1::NO_SPACE) && disk_.Exists(path_).value_or(true);
+  return can_overwrite ? Overwrite(std::move(text)) : saved;
 }
 
 // Overwrites the file in place. This must work on a full disk, or the spool could never drain. The

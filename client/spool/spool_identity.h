@@ -55,6 +55,9 @@ class SpoolIdentity {
   // Returns false if the directory was last used by a release that deletes segments without
   // updating the journal's extent (journal_format.h).
   static bool MaintainsExtent(FileSystem& disk, const std::string& directory);
+  // Returns true if the directory names a session that the master has not confirmed as closed or
+  // delivered. The master reports the host of such a session as silent.
+  static absl::StatusOr<bool> HasOpenSession(FileSystem& disk, const std::string& directory);
 
   // Returns true from the loss of a session, or of this file, until the possible duplicates have
   // been reported. The flag is saved with the next session, so a crash cannot skip the report.

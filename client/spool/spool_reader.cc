@@ -55,6 +55,7 @@ absl::StatusOr<SpoolReader> SpoolReader::Open(FileSystem& disk, const std::strin
   std::vector<SpoolJournal::Found> found;
   APPENDFS_ASSIGN_OR_RETURN(reader.snapshot_->journal, OpenJournalToRead(disk, directory, found));
   reader.damaged_bytes_ = reader.snapshot_->journal->damaged_bytes();
+  reader.has_open_session_ = SpoolIdentity::HasOpenSession(disk, directory).value_or(true);
   if (SpoolIdentity::MaintainsExtent(disk, directory))
     reader.damaged_bytes_ += reader.snapshot_->journal->missing_bytes();
   for (const SpoolJournal::Found& batch : SpoolJournal::PendingBatches(std::move(found)))

@@ -41,6 +41,8 @@ class SpoolReader {
   const std::vector<RefusedFile>& refused() const { return refused_; }
   // Returns the size of the corrupt ranges found so far, whose records are missing.
   uint64_t damaged_bytes() const { return damaged_bytes_; }
+  // See SpoolIdentity::HasOpenSession. True if that is unknown.
+  bool has_open_session() const { return has_open_session_; }
 
   // Passes the batches of one of files() to `sink`, in order. Skips those that are corrupt.
   absl::Status Read(InodeId inode, absl::FunctionRef<absl::Status(std::string_view)> sink);
@@ -55,6 +57,7 @@ class SpoolReader {
   std::vector<PendingFile> files_;
   std::vector<RefusedFile> refused_;
   uint64_t damaged_bytes_ = 0;
+  bool has_open_session_ = true;
 };
 
 }  // namespace appendfs

@@ -13,11 +13,6 @@
 #include "common/version.h"
 
 namespace appendfs {
-namespace {
-
-constexpr Duration kSpoolCloseTimeout = std::chrono::seconds(1);
-
-}  // namespace
 
 SpoolSession::SpoolSession(MasterClient& master, const Clock& clock, SpoolIdentity& identity,
                            std::string cluster_uuid, std::string description, Owner owner)
@@ -302,18 +297,18 @@ void SpoolSession::Close(bool journal_used) {
     identity_.SetSessions(std::move(unclosed)).IgnoreError();
     return;
   }
-  CheckEarlier(SequenceRange::Empty(), clock_.Monotonic() + kSpoolCloseTimeout);
+  CheckEarlier(SequenceRange::Empty(), clock_.Monotonic() + close_timeout_.load());
 }
 
 void SpoolSession::Leave(const v1::SpoolFill& fill) {
-  if (owned_) ReportFill(fill, clock_.Monotonic() + kSpoolCloseTimeout).IgnoreError();
+  if (owned_) ReportFill(fill, clock_.Monotonic() + close_timeout_.load()).IgnoreError();
 }
 
 bool SpoolSession::CloseAtMaster(ClientId client, bool delivered) {
   v1::CloseSessionRequest request;
   request.set_client_id(client.value());
   request.set_delivered(delivered);
-  return master_.Call(request, clock_.Monotonic() + kSpoolCloseTimeout).ok();
+  return master_.Call(request, clock_.Monotonic() + close_timeout_.load()).ok();
 }
 
 }  // namespace appendfs

@@ -62,6 +62,8 @@ class SpoolSession final : public BatchSenders {
   Duration report_interval() const { return report_interval_; }
   // Returns true if no master has accepted the last report.
   bool report_failed() const { return report_failed_; }
+  // Lets Close wait longer, because the leader has just responded.
+  void ExpectLeader() { close_timeout_ = kExpectedCloseTimeout; }
   // Returns true if Check would report an earlier session as delivered. Must not run during Check.
   bool HasDrainedEarlier(SequenceRange held) const;
 
@@ -87,6 +89,9 @@ class SpoolSession final : public BatchSenders {
 
  private:
   static constexpr Duration kMaxReportInterval = std::chrono::minutes(1);
+  // An outage must not hold up a shutdown. The longer timeout covers a failover.
+  static constexpr Duration kCloseTimeout = std::chrono::seconds(1);
+  static constexpr Duration kExpectedCloseTimeout = std::chrono::seconds(15);
 
   struct Route {
     Sequence through;
@@ -126,6 +131,7 @@ class SpoolSession final : public BatchSenders {
   std::atomic<bool> has_several_ids_ = false;
   std::atomic<bool> report_failed_ = false;
   std::atomic<Duration> report_interval_ = kMaxReportInterval;
+  std::atomic<Duration> close_timeout_ = kCloseTimeout;
   mutable absl::Mutex mutex_;
   ClientId id_ ABSL_GUARDED_BY(mutex_);
   bool deferred_ ABSL_GUARDED_BY(mutex_) = false;

@@ -13,8 +13,10 @@ SpoolSideFiles::SpoolSideFiles(std::string directory, FileSystem& disk)
 
 SpoolSideFiles::~SpoolSideFiles() = default;
 
-absl::StatusOr<std::unique_ptr<SpoolSideFiles>> SpoolSideFiles::Open(const std::string& directory) {
-  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<FileSystem> disk, OpenSpoolFileSystem(directory));
+absl::StatusOr<std::unique_ptr<SpoolSideFiles>> SpoolSideFiles::Open(const std::string& directory,
+                                                                     int descriptor) {
+  APPENDFS_ASSIGN_OR_RETURN(std::unique_ptr<FileSystem> disk,
+                            OpenSpoolFileSystem(directory, descriptor));
   auto files = std::make_unique<SpoolSideFiles>(directory, *disk);
   files->own_disk_ = std::move(disk);
   return files;

@@ -16,8 +16,9 @@ class FileSystem;
 // that holds the spool's lock may write. Thread-safe for different names.
 class SpoolSideFiles {
  public:
-  // Returns the errors of OpenSpoolFileSystem.
-  static absl::StatusOr<std::unique_ptr<SpoolSideFiles>> Open(const std::string& directory);
+  // Has the arguments and errors of OpenSpoolFileSystem.
+  static absl::StatusOr<std::unique_ptr<SpoolSideFiles>> Open(const std::string& directory,
+                                                              int descriptor = -1);
   // `disk` must outlive this object.
   SpoolSideFiles(std::string directory, FileSystem& disk);
   ~SpoolSideFiles();

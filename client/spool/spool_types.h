@@ -67,6 +67,7 @@ struct SpoolContents {
   uint64_t loaded_records = 0;  // records given to appenders, and possibly sent
   uint64_t refused_records = 0, refused_files = 0, refused_bytes = 0;
   uint64_t usable_bytes = 0;  // see SpoolBudget::capacity
+  uint64_t room_bytes = 0;    // see SpoolBudget::RoomFor
   bool is_erasing = false;    // the journal still has segments from before SpoolCore::Erase
   std::string last_refusal;   // the file and the cause of the last refusal; empty if none
   absl::Status error;         // the last error of the local disk

@@ -106,6 +106,7 @@ constexpr Method kMethods[] = {
     {"MountControl/Abort", kNoRole},  // MountControl is served only on the mount's local socket.
     {"MountControl/DropBacklog", kNoRole},
     {"MountControl/GetStats", kNoRole},
+    {"MountControl/ReportSpool", kNoRole},
     {"Presence/Ask", kMaster},
     {"Pressure/GetClusterPressure", kInspector},
     {"Quotas/ListQuotas", kMount | kInspector},

@@ -70,6 +70,13 @@ class MountControl final : public v1::MountControl::Service {
     return grpc::Status::OK;
   }
 
+  grpc::Status ReportSpool(grpc::ServerContext*, const v1::ReportSpoolRequest* request,
+                           v1::ReportSpoolResponse* response) override {
+    *response->mutable_version() = OurProtocol();
+    const absl::Status fits = CheckProtocol(request->version(), "the caller");
+    return ToGrpc(fits.ok() ? state_.client.ReportSpool() : fits);
+  }
+
  private:
   MountState& state_;
   const SuccessorCheck check_successor_;
@@ -103,6 +110,7 @@ class SpoolLink {
     if (!earlier.empty() && earlier != spool_ && earlier != kNoSpoolTarget)
       std::filesystem::rename(path_, EarlierLinkTo(earlier), ignored);
     std::filesystem::remove(EarlierLinkTo(spool_), ignored);
+    std::filesystem::remove(path_.string() + kDeliveredSpoolSuffix, ignored);
     std::filesystem::remove(path_, ignored);
     std::filesystem::create_symlink(spool_, path_, ignored);
   }

@@ -302,7 +302,7 @@ absl::Status CheckLogDirectory(const MountOptions& options) {
 absl::Status CheckSuccessorCanStart(const MountOptions& options) {
   absl::Status status = FindOwnIdentity(options.master, options.identity, v1::ROLE_MOUNT).status();
   if (status.ok() && !options.spool.empty()) {
-    status = SpoolSideFiles::Open(options.spool).status();
+    status = SpoolSideFiles::Open(options.spool, options.spool_descriptor).status();
     // The running daemon may have removed a file in the middle of the check.
     if (HasReason(status, v1::NO_ENTRY)) status = absl::OkStatus();
   }

@@ -100,7 +100,6 @@ class MountMetrics final : public prometheus::Collectable {
 
   void AddSpool(std::vector<MetricFamily>& all) const {
     const SpoolReport spool = state_.client.Spool();
-    const uint64_t usable = spool.usable_bytes.value_or(spool.limit_bytes);
     all.push_back(
         GaugeFamily("appendfs_mount_spool_active",
                     "1 if appends that the cluster does not accept are spooled on the local disk.",
@@ -108,10 +107,10 @@ class MountMetrics final : public prometheus::Collectable {
     all.push_back(GaugeFamily("appendfs_mount_spooled_bytes",
                               "Bytes in the spool, waiting to be sent to the cluster.",
                               static_cast<double>(spool.bytes)));
-    all.push_back(
-        GaugeFamily("appendfs_mount_spool_limit_bytes",
-                    "Bytes that can wait in the spool, given its other files and its disk.",
-                    static_cast<double>(usable - std::min(usable, spool.refused_bytes))));
+    all.push_back(GaugeFamily("appendfs_mount_spool_limit_bytes",
+                              "Bytes that can wait in the spool, given its disk, its other files "
+                              "and the size of its records.",
+                              static_cast<double>(spool.room_bytes)));
     all.push_back(GaugeFamily("appendfs_mount_spooled_seconds",
                               "Age of the oldest record in the spool.", ToSeconds(spool.oldest)));
     all.push_back(CounterFamily("appendfs_mount_spool_shipped_bytes_total",

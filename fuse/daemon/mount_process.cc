@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "client/appendfs.h"
+#include "client/spool/spool_directory.h"
 #include "common/config/log_queue.h"
 #include "common/config/program.h"
 #include "common/escape.h"
@@ -186,6 +187,7 @@ ClientOptions ToClientOptions(const MountOptions& options) {
   result.cache_bytes = options.cache_bytes.value_or(kCacheBytes);
   result.cache_grows = !options.cache_bytes;
   result.spool_directory = options.spool;
+  result.spool_descriptor = options.spool_descriptor;
   result.keep_removed = options.keep_removed;
   if (options.spool_size) result.spool_bytes = *options.spool_size;
   return result;
@@ -366,6 +368,11 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
     if (absl::Status fit = PrepareSpoolDirectory(options); !fit.ok()) return Fail(fit);
     AwaitUnmountedDaemon(options);
   }
+  absl::StatusOr<UniqueFd> spool =
+      options.spool.empty() ? UniqueFd(-1)
+                            : HoldSpoolDirectory(options.spool, options.spool_descriptor);
+  if (!spool.ok()) return Fail(spool.status());
+  options.spool_descriptor = spool->get();
   absl::StatusOr<std::unique_ptr<Client>> client = connect(ToClientOptions(options));
   if (!client.ok()) return Fail(client.status());
   const absl::StatusOr<InodeId> root = inherited ? inherited->root : FindRoot(**client, options);
@@ -385,7 +392,8 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
     state.upgrade_failed = supervised != nullptr && supervised->upgrade_failed();
     state.on_serving = [&] {
       ready();
-      if (supervised != nullptr) supervised->ReportReady(session->device());
+      if (supervised != nullptr)
+        supervised->ReportReady(session->device(), options.spool_descriptor);
       LOG(INFO) << (inherited ? "took over " : "mounted ") << options.source << " on "
                 << options.mountpoint << " client=" << (*client)->id();
     };

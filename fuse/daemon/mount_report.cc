@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
+#include "client/spool/spool_directory.h"
 #include "common/os/resident_memory.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
@@ -122,6 +123,7 @@ void AddSpool(const MountState& state, v1::GetMountStatsResponse& report) {
   spool.set_offline(now.offline);
   spool.set_disk_failing(now.disk_failing);
   spool.set_perhaps_twice(now.perhaps_twice);
+  spool.set_hidden(IsSpoolHidden(state.options.spool, state.options.spool_descriptor));
   spool.set_trouble(ToValidUtf8(now.trouble));
   spool.set_unavailable(ToValidUtf8(now.unavailable));
 }
@@ -157,6 +159,7 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   *report.mutable_version() = OurProtocol();
   report.set_source(state.options.source);
   report.set_mountpoint(state.options.mountpoint);
+  report.set_identity(state.options.identity);
   report.set_options(DescribeOptions(state.options));
   report.set_unserved_watcher_pid(*state.unserved_watcher);
   report.set_pid(state.journal == nullptr ? getpid() : getppid());

@@ -150,6 +150,7 @@ class Keeper {
     const UniqueFd daemon_end(ends[1]);
     std::vector<int> descriptors = {memory_->get()};
     if (device_) descriptors.push_back(device_->get());
+    if (spool_) descriptors.push_back(spool_->get());
     APPENDFS_RETURN_IF_ERROR(channel_->Send(StartMessage(), descriptors));
 
     const pid_t keeper = getpid();
@@ -214,6 +215,7 @@ class Keeper {
     }
     if (device_ || message.descriptors.empty()) return;
     device_.emplace(std::move(message.descriptors[0]));
+    if (message.descriptors.size() > 1) spool_.emplace(std::move(message.descriptors[1]));
     ready_();
   }
 
@@ -278,6 +280,8 @@ class Keeper {
 
   std::optional<UniqueFd> signals_, memory_;
   std::optional<UniqueFd> device_;  // /dev/fuse, while the mount needs a daemon
+  std::optional<UniqueFd>
+      spool_;  // stays the same directory, even if a later mount covers its path
   bool has_lowered_oom_score_ = false;
 
   std::string installed_path_;

@@ -14,9 +14,10 @@ namespace appendfs::fuse {
 // understand the messages of all earlier releases. Unknown messages are ignored.
 //
 //   message  sender  further strings                          descriptors
-//   start    keeper  flags, source, masters, subdirectory,    the shared memory, and /dev/fuse
-//                    mount point, one string per option       except for the first daemon
-//   ready    daemon  (it serves requests)                     /dev/fuse
+//   start    keeper  flags, source, masters, subdirectory,    the shared memory, and those of
+//                    mount point, one string per option       the first `ready`
+//   ready    daemon  (it serves requests)                     /dev/fuse; the spool directory, which
+//                                                             a keeper of 0.4.0 does not pass on
 //   ending   daemon  (it unmounts, and needs no successor)
 //   discard  keeper  (the next stop signal drops the queues)
 class KeeperChannel {

@@ -38,6 +38,8 @@ absl::StatusOr<std::unique_ptr<SupervisedDaemon>> SupervisedDaemon::Start(int so
   APPENDFS_RETURN_IF_ERROR(daemon->OpenJournal(start->descriptors[0].get()));
   if (start->descriptors.size() == 1) return daemon;
   daemon->device_ = start->descriptors[1].Release();
+  if (start->descriptors.size() > 2)
+    daemon->options_.spool_descriptor = start->descriptors[2].Release();
   APPENDFS_RETURN_IF_ERROR(daemon->TakeOver(has_flag(KeeperChannel::kFailRequests)));
   return daemon;
 }
@@ -97,8 +99,10 @@ void SupervisedDaemon::SaveMount(const Mount& mount) {
                 mount.device_number);
 }
 
-void SupervisedDaemon::ReportReady(int device) const {
-  const absl::Status sent = channel_.Send({KeeperChannel::kReady}, {device});
+void SupervisedDaemon::ReportReady(int device, int spool) const {
+  std::vector<int> descriptors = {device};
+  if (spool >= 0) descriptors.push_back(spool);
+  const absl::Status sent = channel_.Send({KeeperChannel::kReady}, descriptors);
   // Without this message, the process that has started the mount would wait forever.
   LOG_IF(FATAL, !sent.ok()) << sent.message();
 }

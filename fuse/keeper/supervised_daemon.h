@@ -41,8 +41,9 @@ class SupervisedDaemon {
   // Returns /dev/fuse of the inherited mount. The caller closes it.
   int device() const { return device_; }
 
-  // From ReportReady until ReportEnding, the keeper holds `device` and replaces this process.
-  void ReportReady(int device) const;
+  // From ReportReady until ReportEnding, the keeper holds `device` and `spool`, which may be -1,
+  // and replaces this process.
+  void ReportReady(int device, int spool) const;
   void ReportEnding() const;
   // Returns true if the keeper has asked to discard the queued appends since the last call.
   bool TakeDiscardRequest() const;

@@ -34,7 +34,8 @@ struct MountOptions {
   // else.
   std::optional<double> entry_timeout_seconds, attr_timeout_seconds;
   std::optional<uint64_t> queue_bytes, readahead_bytes, cache_bytes;
-  std::string spool;  // spool directory; empty disables the spool
+  std::string spool;          // spool directory; empty disables the spool
+  int spool_descriptor = -1;  // of that directory, once the daemon has opened it
   std::optional<uint64_t> spool_size;
   bool offline = false;  // mount, and open files for appending, while the cluster is unreachable
   bool lines = false;    // a record ends at a newline; see LineBuffer

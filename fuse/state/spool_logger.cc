@@ -19,7 +19,8 @@ std::vector<SpoolLogger::Line> SpoolLogger::OnReport(const SpoolReport& now) {
   };
   const std::string spool = StrCat("spool ", now.directory);
   const uint64_t used = now.bytes + now.refused_bytes;
-  const uint64_t usable = now.usable_bytes.value_or(now.limit_bytes);
+  const uint64_t usable = now.room_bytes != 0 ? now.room_bytes + now.refused_bytes
+                                              : now.usable_bytes.value_or(now.limit_bytes);
   const double full = usable == 0 ? 0 : static_cast<double>(used) / static_cast<double>(usable);
 
   if (changed(unavailable_, now.unavailable) && !now.unavailable.empty())

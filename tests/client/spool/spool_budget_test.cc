@@ -40,6 +40,15 @@ class SpoolBudgetTest : public testing::Test {
   std::vector<uint64_t> logs_;
 };
 
+TEST_F(SpoolBudgetTest, RoomForSmallBatches_ShowsTheSpoolAsFullWhenItIs) {
+  EXPECT_EQ(Budget().RoomFor(0, 0), limit_);
+  usage_.record_bytes = limit_ / 8 * 7;
+  for (const uint64_t line : {20, 200, 65'536}) {
+    const uint64_t batches = usage_.record_bytes / (line + 128), bytes = batches * line;
+    EXPECT_EQ(100 * bytes / Budget().RoomFor(bytes, batches), 87u) << line;
+  }
+}
+
 TEST_F(SpoolBudgetTest, ManyStorms_StayInTheLimitAndLeaveSpaceForAQuietLog) {
   usage_.other_bytes = 8 * kMiB;
   EXPECT_EQ(Flood(), 49 * kMiB);
