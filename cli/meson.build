@@ -91,6 +91,7 @@ cli_admin_sources = files(
   'admin/placement_verbs.cc',
   'admin/pressure_verbs.cc',
   'admin/quarantine_verb.cc',
+  'admin/repeated_join.cc',
   'admin/rescue.cc',
   'admin/restored_verb.cc',
   'admin/scrub_verbs.cc',

@@ -27,8 +27,11 @@ namespace {
 
 constexpr const char* kFstab = "/etc/fstab";
 // A mount first reads its whole spool. After a long outage, that can take more than the 90 seconds
-// after which systemd would kill it, at every attempt.
-constexpr const char* kFstabOptions = "_netdev,nosuid,logger,x-systemd.mount-timeout=10m";
+// after which systemd would kill it, at every attempt. Nothing else orders a network mount after a
+// separate /var, without which it would start with an empty spool on the root filesystem.
+constexpr const char* kFstabOptions =
+    "_netdev,nosuid,logger,x-systemd.mount-timeout=10m,"
+    "x-systemd.requires-mounts-for=/var/spool/appendfs-logger";
 
 bool IsSystemdRunning() { return access("/run/systemd/system", F_OK) == 0; }
 

@@ -20,6 +20,16 @@ std::string_view StateOf(const v1::IdentityInfo& identity) {
   return identity.connected() ? "connected" : "away";
 }
 
+std::string_view HostStateName(v1::HostState state) {
+  switch (state) {
+    case v1::HOST_RUNNING: return "running";
+    case v1::HOST_STOPPED: return "stopped";
+    case v1::HOST_SILENT: return "silent";
+    case v1::HOST_RETIRED: return "retired";
+    default: return "";
+  }
+}
+
 Json ToJson(const v1::IdentityInfo& identity) {
   Json json{{"number", identity.number()},
             {"role", RoleName(identity.role())},
@@ -27,6 +37,8 @@ Json ToJson(const v1::IdentityInfo& identity) {
             {"state", StateOf(identity)},
             {"joined", IsoTime(identity.joined_ns())},
             {"invited_by", identity.invited_by()}};
+  if (identity.host_state() != v1::HOST_STATE_UNSPECIFIED)
+    json["host_state"] = HostStateName(identity.host_state());
   AddExport(json, identity.role(), identity.path(), identity.export_());
   return json;
 }
@@ -142,12 +154,13 @@ void PrintIdentities(const v1::ListIdentitiesResponse& identities, bool open_onl
   }
   if (open_only) return PrintOpen(identities, output);
   if (!identities.identities().empty()) {
-    GuestTable table("rlllll", {"N", "ROLE", "NAME", "STATE", "JOINED", "INVITED BY"},
+    GuestTable table("rllllll", {"N", "ROLE", "NAME", "STATE", "JOINED", "INVITED BY", "HOST"},
                      HasGuests(identities.identities()));
     for (const v1::IdentityInfo& one : identities.identities())
-      table.Add(one, {StrCat(one.number()), std::string(RoleName(one.role())), one.name(),
-                      std::string(StateOf(one)), LocalTime(one.joined_ns()),
-                      PrintableName(one.invited_by())});
+      table.Add(one,
+                {StrCat(one.number()), std::string(RoleName(one.role())), one.name(),
+                 std::string(StateOf(one)), LocalTime(one.joined_ns()),
+                 PrintableName(one.invited_by()), std::string(HostStateName(one.host_state()))});
     output.out << table.Render();
   }
   if (identities.refuses_open()) return;

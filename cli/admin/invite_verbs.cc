@@ -26,6 +26,7 @@ struct InviteOptions {
   uint32_t uses = 1;
   // The export of a guest. An omitted option means no restriction, but an empty value is an error.
   std::optional<std::string> directory, rights, owner;
+  bool per_host = false;
 
   bool HasExport() const { return directory || rights || owner; }
 };
@@ -37,6 +38,7 @@ absl::Status SetExport(const InviteOptions& options, v1::InviteRequest& request)
     return WithPath(*options.directory, MakeError(v1::INVALID, "write --directory without '..'"));
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(),
                             NormalizePath(options.directory.value_or("/")));
+  request.set_per_host(options.per_host);
   v1::Export& terms = *request.mutable_export_();
   APPENDFS_ASSIGN_OR_RETURN(const v1::Rights rights, ParseRights(options.rights.value_or("write")));
   terms.set_rights(rights);
@@ -99,6 +101,7 @@ void PrintInvitation(const v1::InviteRequest& request, const v1::InviteResponse&
               {"until", IsoTime(made.until_ns())},
               {"line", line}};
     AddExport(json, role, request.path(), request.export_());
+    json["per_host"] = request.per_host();
     json["warning"] = made.warning();
     output.out << ToPrettyText(json) << "\n";
     return;
@@ -112,6 +115,18 @@ void PrintInvitation(const v1::InviteRequest& request, const v1::InviteResponse&
             << JoinInstructions(role) << ".\n";
 }
 
+absl::StatusOr<v1::InviteResponse> Invite(const MasterAdminClient& master,
+                                          const v1::InviteRequest& request) {
+  APPENDFS_ASSIGN_OR_RETURN(v1::InviteResponse made, master.Call(request));
+  if (made.per_host() == request.per_host()) return made;
+  // That token would give each host the directories of all. It is never shown, so it is harmless.
+  v1::RemoveInvitationRequest removal;
+  removal.set_number(made.invitation());
+  master.Call(removal).status().IgnoreError();
+  return MakeError(v1::VERSION_MISMATCH,
+                   "the leader runs a release without --per-host: upgrade the masters first");
+}
+
 void AddInvite(CLI::App& admin, Context& context) {
   auto options = std::make_shared<InviteOptions>();
   CLI::App* invite =
@@ -123,7 +138,7 @@ void AddInvite(CLI::App& admin, Context& context) {
                                           [&request](const MasterAdminClient& master,
                                                      Output& output) -> absl::StatusOr<ExitCode> {
                                             APPENDFS_ASSIGN_OR_RETURN(const v1::InviteResponse made,
-                                                                      master.Call(*request));
+                                                                      Invite(master, *request));
                                             PrintInvitation(*request, made, output);
                                             return ExitCode::kDone;
                                           });
@@ -140,8 +155,13 @@ void AddInvite(CLI::App& admin, Context& context) {
       ->capture_default_str();
   invite->add_option("--name", options->name,
                      "Name of the new identity (default: its host name, or the name it requests)");
-  invite->add_option("--directory", options->directory,
-                     "Restrict a mount to this directory, which becomes its root");
+  CLI::Option* const directory =
+      invite->add_option("--directory", options->directory,
+                         "Restrict a mount to this directory, which becomes its root");
+  invite
+      ->add_flag("--per-host", options->per_host,
+                 "Give each host its own subdirectory of --directory, named after the host")
+      ->needs(directory);
   invite
       ->add_option("--rights", options->rights,
                    "Restrict a mount to read (read-only), append (also create and append) or write "
@@ -194,13 +214,15 @@ void PrintInvitations(const v1::ListInvitationsResponse& invitations, Output& ou
   Json list = Json::array();
   GuestTable table("rlrll", {"N", "ROLE", "USES LEFT", "EXPIRES", "CREATED BY"},
                    HasGuests(invitations.invitations()));
-  for (const v1::Invitation& one : invitations.invitations()) {
+  for (v1::Invitation one : invitations.invitations()) {
     list.push_back({{"invitation", one.number()},
                     {"role", RoleName(one.role())},
                     {"uses_left", one.uses_left()},
                     {"until", IsoTime(one.until_ns())},
                     {"made_by", one.made_by()}});
     AddExport(list.back(), one.role(), one.path(), one.export_());
+    list.back()["per_host"] = one.per_host();
+    if (one.per_host()) one.set_path(StrCat(one.path(), one.path() == "/" ? "" : "/", "HOST"));
     table.Add(one,
               {StrCat(one.number()), std::string(RoleName(one.role())), StrCat(one.uses_left()),
                LocalTime(one.until_ns()), PrintableName(one.made_by())});

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_split.h"
 #include "cli/admin/host_setup.h"
+#include "cli/admin/repeated_join.h"
 #include "cli/admin/verbs.h"
 #include "cli/support/json.h"
 #include "cli/support/read_secret.h"
@@ -29,6 +30,7 @@ struct JoinArguments {
   std::string name;
   std::string mount_point;  // empty without --mount
   bool starts_server = false;
+  bool replaces = false;
   // A join token given on the command line; accepted by the parser only to be rejected with a hint.
   std::vector<std::string> typed_line;
 };
@@ -38,6 +40,7 @@ struct Joined {
   std::string masters;  // the addresses that the masters advertise
   std::string file;
   std::string mount_point;  // canonical; empty without --mount
+  bool is_new = true;       // false if the saved identity was kept
 };
 
 // Returns "localhost:PORT" for each master on this machine, because commands there use that address
@@ -119,6 +122,16 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
     APPENDFS_ASSIGN_OR_RETURN(mount_point,
                               PrepareLoggerMount(arguments.mount_point, InvitedRole(line)));
   }
+  if (!arguments.replaces) {
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<StoredIdentity> kept,
+                              FindServingIdentity(line, name, options));
+    if (kept) {
+      std::string file = context.identity.empty()
+                             ? SavedIdentities::OfThisUser().PathFor(kept->identity->subject())
+                             : context.identity;
+      return Joined{*std::move(kept), line.masters, std::move(file), std::move(mount_point), false};
+    }
+  }
   if (const absl::Status can = CheckCanSave(context.identity, InvitedRole(line)); !can.ok())
     return MakeError(ReasonOf(can), StrCat("the identity could not be saved, so the invitation "
                                            "was not used: ",
@@ -197,11 +210,12 @@ ExitCode JoinAndPrint(Context context, const JoinArguments& arguments) {
                          {"role", RoleName(subject.role)},
                          {"name", subject.name},
                          {"masters", joined->masters},
-                         {"file", joined->file}})
+                         {"file", joined->file},
+                         {"changed", joined->is_new}})
               << "\n";
   else
-    std::cout << "joined as " << RoleName(subject.role) << " " << subject.name << " ("
-              << joined->file << "): " << *outcome << "\n";
+    std::cout << (joined->is_new ? "joined as " : "already joined as ") << RoleName(subject.role)
+              << " " << subject.name << " (" << joined->file << "): " << *outcome << "\n";
   return ExitCode::kDone;
 }
 
@@ -218,9 +232,11 @@ void AddJoinVerb(CLI::App& app, Context& context) {
   verb->add_option(
       "--mount", arguments->mount_point,
       "Also mount the cluster on this directory with -o logger, and add it to /etc/fstab");
+  verb->add_flag("--replace", arguments->replaces,
+                 "Get a new identity even if the saved one works, or a mount would lose access");
   verb->add_flag("--start", arguments->starts_server,
                  "Enable and start this machine's master or chunkserver with the token")
-      ->excludes("--name", "--mount");
+      ->excludes("--name", "--mount", "--replace");
   verb->add_option("LINE", arguments->typed_line)->group("");  // the empty group hides LINE
   verb->formatter(std::make_shared<Usage>());
 }

@@ -18,6 +18,15 @@ namespace {
 // Clients contact the master every few seconds, so only a longer gap is shown.
 constexpr uint64_t kUnresponsiveMs = 30'000;
 
+// A spool reports only once a minute, so the leader's judgement counts.
+bool IsUnresponsive(const v1::SessionInfo& session) {
+  using Info = v1::SessionInfo;
+  if (session.delivery() == Info::DELIVERY_UNSPECIFIED)
+    return session.silent_ms() >= kUnresponsiveMs;
+  return session.delivery() == Info::SILENT ||
+         (session.delivery() == Info::DISMISSED && session.silent_ms() >= kUnresponsiveMs);
+}
+
 uint64_t LastSeenNs(const v1::SessionInfo& session) {
   return SystemClock().WallNanos() - session.silent_ms() * 1'000'000;
 }
@@ -131,9 +140,9 @@ void PrintSessions(const v1::ListSessionsResponse& sessions, Output& output) {
   for (const v1::SessionInfo& one : sessions.sessions())
     table.Add({StrCat(one.client_id()), LocalTime(one.opened_ns()),
                one.spool() ? "" : StrCat(one.open_files()),
-               one.silent_ms() < kUnresponsiveMs ? ""
-                                                 : StrCat(HumanTime(one.silent_ms() / 1000),
-                                                          ", since ", LocalTime(LastSeenNs(one))),
+               !IsUnresponsive(one) ? ""
+                                    : StrCat(HumanTime(one.silent_ms() / 1000), ", since ",
+                                             LocalTime(LastSeenNs(one))),
                DescribeSpoolUsage(one), one.program_version(), PrintableName(one.description())});
   output.out << table.Render();
 }
@@ -197,7 +206,9 @@ void AddSessionVerbs(CLI::App& admin, Context& context) {
             true);
       });
   CLI::Option* const all = dismiss->add_flag("--all", dismissal->all, "Dismiss all silent hosts");
-  dismiss->add_option("HOST", dismissal->hosts, "Host names, from 'admin sessions --undelivered'")
+  dismiss
+      ->add_option("HOST", dismissal->hosts,
+                   "Host names, from 'admin sessions --undelivered', or client numbers")
       ->excludes(all);
 
   struct End {

@@ -146,17 +146,13 @@ absl::Status JoinError(const JoinToken& token, const absl::Status& why) {
 }
 
 // Sets `was_too_slow` if a master accepted the connection, but did not respond in time.
-absl::StatusOr<v1::JoinAnswer> SendJoinToLeader(const JoinToken& token, const std::string& name,
-                                                const std::string& public_key,
+absl::StatusOr<v1::JoinAnswer> SendJoinToLeader(const JoinToken& token, v1::JoinCall call,
                                                 const std::string& cluster_uuid, Duration timeout,
                                                 bool& was_too_slow) {
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<const TlsContext> context,
                             TlsContext::ForJoining(token.authority));
-  v1::JoinCall call;
   *call.mutable_version() = OurProtocol();
   call.set_secret(token.secret);
-  call.set_public_key(public_key);
-  call.set_name(name);
 
   IoThreads threads("join");
   const SystemClock clock;
@@ -213,9 +209,12 @@ absl::StatusOr<StoredIdentity> ClusterJoiner::Join(const JoinToken& token, const
     if (!timeout_) timeout_.emplace(timeout);
     timeout = std::max(timeout, timeout_->Get());
   }
+  v1::JoinCall call;
+  call.set_public_key(key.public_der);
+  call.set_name(name);
   bool was_too_slow = false;
   const absl::StatusOr<v1::JoinAnswer> answer =
-      SendJoinToLeader(token, name, key.public_der, required.cluster_uuid, timeout, was_too_slow);
+      SendJoinToLeader(token, std::move(call), required.cluster_uuid, timeout, was_too_slow);
   absl::StatusOr<StoredIdentity> joined =
       answer.ok() ? MakeStoredIdentity(token, key, *answer) : answer.status();
   {
@@ -251,11 +250,20 @@ absl::StatusOr<std::string> FindInvitingCluster(const JoinToken& token, Duration
 }
 
 absl::Status CheckJoinToken(const JoinToken& token, Duration timeout) {
+  return PreviewJoin(token, /*name=*/"", /*held=*/0, timeout).status();
+}
+
+absl::StatusOr<v1::JoinAnswer::Change> PreviewJoin(const JoinToken& token, const std::string& name,
+                                                   uint64_t held, Duration timeout) {
+  v1::JoinCall call;
+  call.set_held_identity(held);
+  call.set_held_name(name);
   bool was_too_slow = false;
-  const absl::Status checked = SendJoinToLeader(token, /*name=*/"", /*public_key=*/"",
-                                                /*cluster_uuid=*/"", timeout, was_too_slow)
-                                   .status();
-  return HasReason(checked, v1::INVALID) ? absl::OkStatus() : checked;
+  const absl::StatusOr<v1::JoinAnswer> answer =
+      SendJoinToLeader(token, std::move(call), /*cluster_uuid=*/"", timeout, was_too_slow);
+  if (HasReason(answer.status(), v1::INVALID)) return v1::JoinAnswer::CHANGE_UNSPECIFIED;
+  if (!answer.ok()) return answer.status();
+  return answer->change();
 }
 
 absl::StatusOr<StoredIdentity> Join(const JoinToken& token, const std::string& name,

@@ -47,6 +47,11 @@ absl::StatusOr<std::string> FindInvitingCluster(const JoinToken& token, Duration
 // Join, and OK if the leader is too old to check it.
 absl::Status CheckJoinToken(const JoinToken& token, Duration timeout);
 
+// Like CheckJoinToken, and returns what a join under `name` would change for the host that has the
+// identity `held`. The token with which that identity has joined need not be valid any more.
+absl::StatusOr<v1::JoinAnswer::Change> PreviewJoin(const JoinToken& token, const std::string& name,
+                                                   uint64_t held, Duration timeout);
+
 // Joins a cluster with a join token: generates a key and has the leader sign a certificate for it.
 // `name` is the requested name of the identity. The secret is sent only to a master with a
 // certificate from the CA that the token names. Blocks for at most `timeout`. Returns ACCESS_DENIED

@@ -105,13 +105,17 @@ absl::StatusOr<std::string> SavedIdentities::MakeDirectoryFor(v1::Role role) con
   return directory;
 }
 
+std::string SavedIdentities::PathFor(const Subject& subject) const {
+  const bool is_mount = IsMountRole(subject.role), is_host = is_mount && ::geteuid() == 0;
+  // A mount that joins automatically must not overwrite its user's identity.
+  return StrCat(is_host ? shared_ : user_dir_, "/", subject.cluster_uuid,
+                is_mount && !is_host ? "-mount" : "", kSuffix);
+}
+
 absl::StatusOr<std::string> SavedIdentities::Save(const StoredIdentity& stored) const {
   const Subject& subject = stored.identity->subject();
-  const bool is_mount = IsMountRole(subject.role), is_host = is_mount && ::geteuid() == 0;
-  APPENDFS_ASSIGN_OR_RETURN(const std::string directory, MakeDirectoryFor(subject.role));
-  // A mount that joins automatically must not overwrite its user's identity.
-  std::string path =
-      StrCat(directory, "/", subject.cluster_uuid, is_mount && !is_host ? "-mount" : "", kSuffix);
+  APPENDFS_RETURN_IF_ERROR(MakeDirectoryFor(subject.role).status());
+  std::string path = PathFor(subject);
   // Other programs of this host may know the masters by other addresses.
   const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
   StoredIdentity saved = stored;

@@ -39,6 +39,8 @@ class SavedIdentities {
   // Saves an identity under its cluster's uuid and returns the path. A mount or guest identity that
   // root saves belongs to the host, and any other to the user.
   absl::StatusOr<std::string> Save(const StoredIdentity& stored) const;
+  // Returns the path at which Save puts an identity.
+  std::string PathFor(const Subject& subject) const;
   // Returns the directory in which Save puts an identity of this role, and creates it if necessary.
   absl::StatusOr<std::string> MakeDirectoryFor(v1::Role role) const;
 

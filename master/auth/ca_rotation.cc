@@ -12,6 +12,7 @@
 
 #include "common/security/certificate_authority.h"
 #include "common/str_cat.h"
+#include "common/util/plural.h"
 #include "master/auth/identity_lists.h"
 #include "master/state/identity_table.h"
 
@@ -24,6 +25,7 @@ constexpr int kMaxExternalCas = 3;
 // How long the rotation after a leak waits for connected peers. A peer that has no new certificate
 // by then is not going to request one.
 constexpr Duration kLeakedRotationTimeout = std::chrono::seconds(60);
+constexpr Duration kLockedOutWarning = std::chrono::hours(24);
 
 Step::Step StepOf(const v1::AuthorityRecord& authority) {
   if (!authority.next_certificate().empty()) return Step::INTRODUCED;
@@ -121,13 +123,13 @@ void CaRotation::RevokeOffline(const Requester& requester, Done done) {
     if (identity.connected() || identity.number() == requester.number) continue;
     v1::MetaOp op;
     op.mutable_end_identity()->set_number(identity.number());
-    log_.Propose(std::move(op), [this, name = identity.name(),
+    log_.Propose(std::move(op), [this, identity,
                                  by = requester.name](const absl::StatusOr<v1::MetaResult>& ended) {
-      if (ended.ok())
-        log_.EmitEvent(
-            "identity-ended",
-            StrCat(name, " was revoked by ", by,
-                   " because it was offline during the CA rotation; it must join again"));
+      if (!ended.ok()) return;
+      log_.EmitEvent("identity-ended",
+                     StrCat(identity.name(), " was revoked by ", by,
+                            " because it was offline during the CA rotation; it must join again"));
+      OnLockedOut(identity);
     });
   }
   // An empty operation as a barrier: it completes after the revocations above.
@@ -136,6 +138,33 @@ void CaRotation::RevokeOffline(const Requester& requester, Done done) {
   log_.Propose(std::move(last), [this, done = std::move(done)](const auto&) mutable {
     std::move(done)(Describe());
   });
+}
+
+void CaRotation::OnLockedOut(const v1::IdentityInfo& identity) {
+  if (!IsMountRole(identity.role())) return;
+  context_.events.Emit({"host-locked-out", ClusterEvent::Level::kWarning,
+                        StrCat("the CA rotation has locked out ", identity.name(),
+                               ": if it boots, its lines stay in its spool until it joins again")});
+  absl::MutexLock lock(&mutex_);
+  const Duration now = context_.clock.Monotonic();
+  if (now - std::exchange(locked_out_at_, now) > kLockedOutWarning) locked_out_.clear();
+  locked_out_.insert(identity.name());
+}
+
+std::vector<std::string> CaRotation::Warnings() const {
+  constexpr size_t kMaxNamedHosts = 10;
+  absl::MutexLock lock(&mutex_);
+  if (context_.clock.Monotonic() - locked_out_at_ > kLockedOutWarning) return {};
+  std::string names;
+  size_t count = 0;
+  for (const std::string& name : locked_out_)
+    if (log_.index().CheckNameIsFree(name).ok() && ++count <= kMaxNamedHosts)
+      names += StrCat(count == 1 ? "" : ", ", name);
+  if (count == 0) return {};
+  return {StrCat("the CA rotation has locked out ", Counted(count, "host"), " (", names,
+                 count > kMaxNamedHosts ? ", ..." : "",
+                 "): those that return must join again to deliver their lines; this warning ends "
+                 "after a day")};
 }
 
 // Revokes the identities of masters that were removed, or dropped when another master was forced to
@@ -187,7 +216,7 @@ void CaRotation::Tick() {
     is_over = time - leaked_since_ > kLeakedRotationTimeout ||
               std::ranges::none_of(now->waits_for(), &v1::IdentityInfo::connected);
   }
-  if (is_over) AdvanceTo(step == Step::INTRODUCED ? Step::SIGNS : Step::IN_USE);
+  if (is_over) AdvanceTo(step == Step::INTRODUCED ? Step::SIGNS : Step::IN_USE, *now);
 }
 
 // Adds this master's external CA to the trusted CAs. An external CA can be rotated too, so the most
@@ -210,12 +239,15 @@ void CaRotation::TrustExternalCa(const v1::AuthorityRecord& authority) {
   });
 }
 
-void CaRotation::AdvanceTo(Answer::Step step) {
+void CaRotation::AdvanceTo(Answer::Step step, Answer unfinished) {
   step_in_flight_ = true;
   v1::MetaOp op;
   op.mutable_replace_authority()->set_step(step);
-  log_.Propose(std::move(op), [this, step](const absl::StatusOr<v1::MetaResult>& taken) {
+  log_.Propose(std::move(op), [this, step, unfinished = std::move(unfinished)](
+                                  const absl::StatusOr<v1::MetaResult>& taken) {
     step_in_flight_ = false;
+    for (const v1::IdentityInfo& identity : unfinished.waits_for())
+      if (taken.ok() && log_.index().CheckNameIsFree(identity.name()).ok()) OnLockedOut(identity);
     if (taken.ok())
       log_.EmitEvent(step == Step::IN_USE ? "authority-replaced" : "authority-replacing",
                      std::string(DescribeStep(step)));

@@ -1,6 +1,12 @@
 #pragma once
 
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
 #include "absl/functional/any_invocable.h"
+#include "absl/synchronization/mutex.h"
 #include "common/status.h"
 #include "master/auth/identity_binder.h"
 #include "master/auth/identity_context.h"
@@ -31,14 +37,19 @@ class CaRotation {
   absl::StatusOr<Answer> Describe() const;
   // Advances the rotation if the current step is complete. Call about once a second.
   void Tick();
+  // Returns a line that names the hosts which a rotation has revoked within the last day, and which
+  // have not joined again. Such a host still boots, and logs into its spool. Thread-safe.
+  std::vector<std::string> Warnings() const;
 
  private:
   absl::Status CheckAllSupportRotation() const;
   void RevokeOffline(const Requester& requester, Done done);
+  void OnLockedOut(const v1::IdentityInfo& identity);
   void RevokeFormerMasters();
   bool IsStillBlocked(const v1::AuthorityRecord& authority) const;
   void Begin(bool is_leaked, const Requester& requester, Done done);
-  void AdvanceTo(Answer::Step step);
+  // `unfinished` lists the identities that the end of the rotation revokes.
+  void AdvanceTo(Answer::Step step, Answer unfinished);
   void TrustExternalCa(const v1::AuthorityRecord& authority);
 
   const IdentityContext& context_;
@@ -47,6 +58,10 @@ class CaRotation {
   bool step_in_flight_ = false;  // the operation that starts the next step is being logged
   Duration leaked_since_{};      // when this leader first saw that the CA key leaked; else zero
   uint64_t blocker_ = 0;         // an identity that the rotation was last found to wait for
+
+  mutable absl::Mutex mutex_;
+  std::set<std::string> locked_out_ ABSL_GUARDED_BY(mutex_);  // the names of those hosts
+  Duration locked_out_at_ ABSL_GUARDED_BY(mutex_){};
 };
 
 }  // namespace appendfs

@@ -33,6 +33,8 @@ class ConnectedPeers {
   // not called this one yet is listed without an identity, because the leader cannot know whether
   // it has one.
   virtual std::vector<ConnectedPeer> List() const = 0;
+  // Returns the identities that own a silent spool.
+  virtual std::vector<uint64_t> ListSilent() const { return {}; }
 };
 
 }  // namespace appendfs

@@ -11,6 +11,7 @@
 #include "common/security/secrets.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
+#include "master/auth/host_state.h"
 #include "master/auth/identity_lists.h"
 #include "master/auth/signing.h"
 #include "master/state/identity_table.h"
@@ -19,8 +20,16 @@ namespace appendfs {
 
 void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done done) {
   const bool only_checks = call.public_key().empty() && call.name().empty();
-  const absl::Status valid = only_checks ? CheckUnexpired(call.secret()) : CheckCall(call);
-  if (only_checks && valid.ok()) return std::move(done)(v1::JoinAnswer());
+  absl::Status valid;
+  if (only_checks) {
+    const absl::StatusOr<v1::JoinAnswer::Change> change = Preview(call);
+    v1::JoinAnswer preview;
+    if (change.ok()) preview.set_change(*change);
+    if (change.ok()) return std::move(done)(std::move(preview));
+    valid = change.status();
+  } else {
+    valid = CheckCall(call);
+  }
   auto answer = [this, address, received_ns = context_.clock.WallNanos(),
                  done = std::move(done)](absl::StatusOr<v1::MetaResult> joined) mutable {
     const std::string description =
@@ -36,15 +45,9 @@ void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done
       joined.ok() ? context_.audit->Done(std::move(entry))
                   : context_.audit->Refused(std::move(entry));
     }
-    if (!joined.ok()) {
-      LOG(WARNING) << "refused a join request from " << address << ": "
-                   << joined.status().message();
-      return std::move(done)(joined.status());
-    }
-    log_.guests().Add(joined->identity_number(), joined->identity());
-    log_.EmitEvent("identity-joined", StrCat(description, " has joined from ", address,
-                                             ", invited by ", joined->identity().invited_by()));
-    std::move(done)(Sign(joined->identity_number(), joined->identity()));
+    if (joined.ok()) return OnJoined(*joined, address, std::move(done));
+    OnRefused(address, joined.status());
+    std::move(done)(joined.status());
   };
   if (!valid.ok()) return answer(valid);
   v1::MetaOp op;
@@ -64,6 +67,43 @@ void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done
   });
 }
 
+void Enrollment::OnJoined(const v1::MetaResult& joined, const std::string& address, Done done) {
+  {
+    absl::MutexLock lock(&mutex_);
+    refusal_.clear();
+  }
+  log_.guests().Add(joined.identity_number(), joined.identity());
+  log_.EmitEvent(
+      "identity-joined",
+      StrCat(DescribeIdentity(joined.identity_number(), joined.identity()), " has joined from ",
+             address, ", invited by ", joined.identity().invited_by()));
+  exports_.Publish(
+      joined.identity().export_(),
+      [this, joined, done = std::move(done)](const absl::StatusOr<Exports::Ready>& ready) mutable {
+        if (!ready.ok()) return std::move(done)(ready.status());
+        std::move(done)(Sign(joined.identity_number(), joined.identity()));
+      });
+}
+
+// A new host that is refused never starts its services, and has no other way to report that.
+void Enrollment::OnRefused(const std::string& address, const absl::Status& why) {
+  const std::string text = StrCat("refused a join request from ", address, ": ", why.message());
+  LOG(WARNING) << text;
+  if (IsTransient(why)) return;
+  context_.events.Emit({"join-refused", ClusterEvent::Level::kWarning, text});
+  absl::MutexLock lock(&mutex_);
+  refusal_ = text;
+  refused_at_ = context_.clock.Monotonic();
+}
+
+std::vector<std::string> Enrollment::Warnings() const {
+  absl::MutexLock lock(&mutex_);
+  if (refusal_.empty() || context_.clock.Monotonic() - refused_at_ > std::chrono::hours(1))
+    return {};
+  return {
+      StrCat("the leader ", refusal_, "; this warning ends with the next join, or after an hour")};
+}
+
 absl::Status Enrollment::CheckCall(const v1::JoinCall& call) const {
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(call.version(), "the joining process"));
   APPENDFS_RETURN_IF_ERROR(CheckSubjectName(call.name()));
@@ -77,14 +117,23 @@ absl::Status Enrollment::CheckCall(const v1::JoinCall& call) const {
   return Sign(1, trial).status();
 }
 
-absl::Status Enrollment::CheckUnexpired(const std::string& secret) const {
+absl::StatusOr<v1::JoinAnswer::Change> Enrollment::Preview(const v1::JoinCall& call) const {
+  const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
+  const std::string hash = Sha256(call.secret());
+  APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::IdentityRecord> held,
+                            FindIdentity(*tables, call.held_identity()));
+  if (held && held->ended()) held.reset();
+  if (held && held->secret_hash() == hash && RequestedName(*held) == call.held_name())
+    return v1::JoinAnswer::NOTHING;
   const auto passed_ms =
       static_cast<uint64_t>(invitations_.SinceAged() / std::chrono::milliseconds(1));
-  APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*log_.Snapshot()));
-  const std::string hash = Sha256(secret);
-  for (const auto& [number, invitation] : invitations)
-    if (invitation.secret_hash() == hash && invitation.left_ms() > passed_ms)
-      return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*tables));
+  for (const auto& [number, invitation] : invitations) {
+    if (!Redeems(hash, invitation) || invitation.left_ms() <= passed_ms) continue;
+    if (!held) return v1::JoinAnswer::CHANGE_UNSPECIFIED;
+    return CompareJoin(*tables, *held, invitation,
+                       invitation.name().empty() ? call.held_name() : invitation.name());
+  }
   return NoSuchInvitation();
 }
 
@@ -94,7 +143,7 @@ absl::StatusOr<std::string> Enrollment::CheckSecret(const v1::JoinOp& join) {
   APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*log_.Snapshot()));
   log_.Refresh();  // the index must have the join that has just used up a token
   for (const auto& [number, invitation] : invitations)
-    if (invitation.secret_hash() == join.secret_hash()) return invitation.name();
+    if (Redeems(join.secret_hash(), invitation)) return invitation.name();
   // A peer that lost the response retries, possibly after it has used up the token.
   if (log_.index().FindSameKey(join) != 0) return std::string();
   return NoSuchInvitation();

@@ -16,6 +16,7 @@
 #include "common/util/plural.h"
 #include "master/auth/identity_lists.h"
 #include "master/state/directory_policy.h"
+#include "master/state/host_directories.h"
 #include "master/state/identity_table.h"
 #include "master/state/reads.h"
 #include "master/state/tree_walk.h"
@@ -83,8 +84,8 @@ std::string DescribeCrossingLinks(const KeyValueReader& tables, InodeId director
 std::string DescribeMissingPermissions(const v1::Attributes& directory,
                                        const v1::InviteRequest& request) {
   const v1::Export& guest_export = request.export_();
-  if (!guest_export.has_owner() || guest_export.rights() < v1::RIGHTS_APPEND ||
-      guest_export.owner().uid() == 0)
+  if (request.per_host() || !guest_export.has_owner() ||
+      guest_export.rights() < v1::RIGHTS_APPEND || guest_export.owner().uid() == 0)
     return "";
   const uint32_t shift = directory.uid() == guest_export.owner().uid()   ? 6
                          : directory.gid() == guest_export.owner().gid() ? 3
@@ -151,23 +152,40 @@ void Exports::Prepare(const v1::InviteRequest& request, Then then) {
   const bool existed = ResolvePath(*log_.Snapshot(), request.path()).ok();
   v1::MetaOp op;
   op.mutable_export_directory()->set_path(request.path());
-  if (request.export_().has_owner())
+  if (request.export_().has_owner() && !request.per_host())
     *op.mutable_export_directory()->mutable_owner() = request.export_().owner();
   log_.Propose(std::move(op), [this, existed, request, then = std::move(then)](
                                   const absl::StatusOr<v1::MetaResult>& result) mutable {
     if (!result.ok()) return std::move(then)(result.status());
     const InodeId directory(result->id());
-    const Duration until = context_.clock.Monotonic() + kCountingTimeout;
-    if (existed) return AwaitCounted(until, request, directory, std::move(then));
-    const absl::StatusOr<std::vector<InodeId>> ancestors = Ancestors(directory);
-    if (!ancestors.ok()) return std::move(then)(ancestors.status());
-    context_.on_names_changed(
-        *ancestors, [this, until, request, directory, then = std::move(then)]() mutable {
-          work_.Post([this, until, request, directory, then = std::move(then)]() mutable {
-            AwaitCounted(until, request, directory, std::move(then));
-          });
-        });
+    if (!existed) return Announce(request, directory, std::move(then));
+    AwaitCounted(context_.clock.Monotonic() + kCountingTimeout, request, directory,
+                 std::move(then));
   });
+}
+
+void Exports::Publish(const v1::Export& guest_export, Then then) {
+  const InodeId directory(guest_export.directory());
+  const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
+  const absl::StatusOr<InodeId> parent =
+      directory ? ParentOfHostDirectory(*tables, directory) : InodeId();
+  if (!parent.ok()) return std::move(then)(parent.status());
+  if (!*parent) return std::move(then)(Ready{directory, ""});
+  v1::InviteRequest request;
+  request.set_path(PathOf(*tables, guest_export));
+  Announce(request, directory, std::move(then));
+}
+
+void Exports::Announce(const v1::InviteRequest& request, InodeId directory, Then then) {
+  const Duration until = context_.clock.Monotonic() + kCountingTimeout;
+  const absl::StatusOr<std::vector<InodeId>> ancestors = Ancestors(directory);
+  if (!ancestors.ok()) return std::move(then)(ancestors.status());
+  context_.on_names_changed(
+      *ancestors, [this, until, request, directory, then = std::move(then)]() mutable {
+        work_.Post([this, until, request, directory, then = std::move(then)]() mutable {
+          AwaitCounted(until, request, directory, std::move(then));
+        });
+      });
 }
 
 void Exports::AwaitCounted(Duration until, const v1::InviteRequest& request, InodeId directory,

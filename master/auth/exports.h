@@ -32,6 +32,9 @@ class Exports {
   // whole subtree. Errors: NOT_SUPPORTED if the cluster is open; VERSION_MISMATCH if a master or
   // chunkserver does not support guests; NOT_READY if the subtree is still being counted.
   void Prepare(const v1::InviteRequest& request, Then then);
+  // Like the end of Prepare, for the directory of a host that has just joined with a per-host
+  // invitation. For any other export, runs `then` at once.
+  void Publish(const v1::Export& guest_export, Then then);
   void Change(const v1::ChangeExportRequest& request, const Requester& requester, Done done);
   // Releases exported directories that have no guest, because the invitation failed or a failover
   // interrupted it. Waits some minutes first, so that an operator's retry after NOT_READY does not
@@ -43,6 +46,8 @@ class Exports {
   // Returns the ancestors of `directory`. Any of them may have a new entry if the directory was
   // just created.
   absl::StatusOr<std::vector<InodeId>> Ancestors(InodeId directory) const;
+  // Invalidates the ancestors of a directory that may be new, and waits until it is counted.
+  void Announce(const v1::InviteRequest& request, InodeId directory, Then then);
   void AwaitCounted(Duration until, const v1::InviteRequest& request, InodeId directory, Then then);
 
   const IdentityContext& context_;

@@ -15,6 +15,7 @@
 #include "absl/synchronization/notification.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
+#include "master/auth/host_state.h"
 #include "master/auth/identity_context.h"
 #include "master/auth/identity_lists.h"
 #include "master/auth/identity_log.h"
@@ -118,11 +119,11 @@ Identities::Identities(Context context, std::unique_ptr<Executor> executor)
       work_(*executor),
       log_(context_, work_),
       invitations_(context_, log_),
-      enrollment_(context_, log_, invitations_),
+      exports_(context_, log_, work_),
+      enrollment_(context_, log_, invitations_, exports_),
       bootstrap_(context_, log_, work_),
       binder_(context_, log_),
       migration_(context_, log_, bootstrap_, binder_),
-      exports_(context_, log_, work_),
       grant_keys_(context_, log_),
       keys_(context_, log_, binder_),
       ca_rotation_(context_, log_, binder_),
@@ -187,6 +188,14 @@ v1::RenewKeyResponse Identities::RenewKey(const Subject& caller,
       UpdateFor(v1::ROLE_MOUNT, holder, request.security_number(), request.next_key());
   for (std::string& address : context_.addresses()) response.add_masters(std::move(address));
   return response;
+}
+
+std::vector<std::string> Identities::Warnings() const {
+  std::vector<std::string> all = keys_.Warnings();
+  for (const auto& more :
+       {invitations_.Warnings(), enrollment_.Warnings(), ca_rotation_.Warnings()})
+    all.insert(all.end(), more.begin(), more.end());
+  return all;
 }
 
 // --- joining --------------------------------------------------------------------------------
@@ -274,6 +283,11 @@ absl::StatusOr<v1::ListIdentitiesResponse> Identities::List(Scope scope) const {
   v1::ListIdentitiesResponse response;
   for (const auto& [number, identity] : identities)
     *response.add_identities() = Describe(*tables, number, identity, peers);
+  if (scope == Scope::kAll) {
+    const HostStates hosts(context_.connected);
+    for (v1::IdentityInfo& one : *response.mutable_identities())
+      one.set_host_state(hosts.Of(one.number(), one.role(), one.ended()));
+  }
   response.mutable_open()->Assign(open.begin(), open.end());
   response.set_refuses_open(log_.refuses_open());
   return response;
@@ -319,7 +333,7 @@ void Identities::RevokeNow(const v1::EndIdentityRequest& request, const Requeste
       *invitations, [&](const auto& one) { return one.second.inviter() == *target; })));
   std::string rejoin_hint;
   for (const auto& [number, one] : *invitations)
-    if (!one.for_connected() && one.secret_hash() == identities->at(*target).secret_hash())
+    if (!one.for_connected() && Redeems(identities->at(*target).secret_hash(), one))
       rejoin_hint =
           StrCat("; its join token is still valid: revoke that with 'appendfs admin invites rm ",
                  number, "'");

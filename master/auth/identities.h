@@ -96,7 +96,7 @@ class Identities {
   void ReplaceAuthority(const v1::ReplaceAuthorityRequest& request, Requester requester,
                         Done<v1::GetAuthorityResponse> done);
   // Returns warnings for operators, one line each.
-  std::vector<std::string> Warnings() const { return keys_.Warnings(); }
+  std::vector<std::string> Warnings() const;
   void RecordReloadError(const Subject& peer, const std::string& error) {
     keys_.RecordReloadError(peer, error);
   }
@@ -128,11 +128,11 @@ class Identities {
   Executor& work_;
   IdentityLog log_;
   Invitations invitations_;
+  Exports exports_;
   Enrollment enrollment_;
   CaBootstrap bootstrap_;
   IdentityBinder binder_;
   TlsMigration migration_;
-  Exports exports_;
   GrantKeyRotator grant_keys_;
   KeyRotator keys_;
   CaRotation ca_rotation_;

@@ -42,12 +42,33 @@ std::vector<uint64_t> FindClientsJoinedAs(const IdentityRecords& identities,
   return numbers;
 }
 
+namespace {
+
+// The first host of a name gets it as its identity's name, but the operator may mean a later one.
+absl::Status CheckNamesOneHost(const IdentityRecords& identities, const std::string& name) {
+  constexpr size_t kMaxListedHosts = 5;
+  std::vector<uint64_t> hosts = FindClientsJoinedAs(identities, name);
+  std::erase_if(hosts, [&](uint64_t number) { return !IsMountRole(identities.at(number).role()); });
+  if (hosts.size() < 2) return absl::OkStatus();
+  std::string listed;
+  for (size_t i = 0; i < std::min(hosts.size(), kMaxListedHosts); ++i)
+    listed += StrCat(i == 0 ? "" : ", ", DescribeIdentity(hosts[i], identities.at(hosts[i])));
+  return MakeError(
+      v1::INVALID,
+      StrCat(hosts.size(), " hosts have joined as ", name, ": ", listed,
+             hosts.size() > kMaxListedHosts ? ", ..." : "",
+             "; give the number of the one that you mean, from 'appendfs admin identities'"));
+}
+
+}  // namespace
+
 absl::StatusOr<uint64_t> ResolveIdentity(const IdentityRecords& identities, uint64_t number,
                                          const std::string& name) {
   const auto found = std::ranges::find_if(identities, [&](const auto& identity) {
     return !identity.second.ended() &&
            (number != 0 ? identity.first == number : identity.second.name() == name);
   });
+  if (number == 0) APPENDFS_RETURN_IF_ERROR(CheckNamesOneHost(identities, name));
   if (found != identities.end()) return found->first;
   if (const auto others = FindClientsJoinedAs(identities, name); number == 0 && !others.empty())
     return MakeError(

@@ -12,6 +12,7 @@
 #include "common/security/secrets.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
+#include "common/util/plural.h"
 #include "master/auth/exports.h"
 #include "master/auth/identity_lists.h"
 #include "master/state/identity_table.h"
@@ -27,6 +28,15 @@ constexpr uint32_t kMaxUses = 10'000;
 
 uint64_t Milliseconds(Duration time) {
   return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(time).count());
+}
+
+bool HasSuccessor(const v1::InvitationRecord& token, const InvitationRecords& all) {
+  return std::ranges::any_of(all, [&token](const auto& numbered) {
+    const v1::InvitationRecord& other = numbered.second;
+    return other.left_ms() > token.left_ms() && other.uses_left() > 1 &&
+           other.role() == token.role() &&
+           other.export_().directory() == token.export_().directory();
+  });
 }
 
 }  // namespace
@@ -47,6 +57,8 @@ absl::Status Invitations::Check(const v1::InviteRequest& request) {
         StrCat("a join token for the role ", RoleName(request.role()),
                " can be valid for at most 7 days (30 days for a guest, with '--directory')"));
   if (is_guest) APPENDFS_RETURN_IF_ERROR(Exports::Check(request));
+  if (request.per_host() && !is_guest)
+    return MakeError(v1::INVALID, "only a guest's join token can give a directory to each host");
   if (request.name().empty()) return absl::OkStatus();
   if (request.uses() > 1)
     return MakeError(v1::INVALID, "a join token with a name can be used only once");
@@ -91,7 +103,10 @@ void Invitations::Add(const v1::InviteRequest& request, const Requester& request
   invitation.set_left_ms(request.lasts_ms() != 0 ? request.lasts_ms() : kHourMs);
   invitation.set_made_by(requester.name);
   invitation.set_inviter(requester.number);
-  invitation.set_secret_hash(Sha256(token.secret));
+  invitation.set_lasts_ms(invitation.left_ms());
+  invitation.set_per_host(request.per_host());
+  const std::string secret_hash = Sha256(token.secret);
+  invitation.set_secret_hash(request.per_host() ? PerHostSecretHash(secret_hash) : secret_hash);
   invitation.set_name(request.name());
   if (request.role() == v1::ROLE_GUEST) *invitation.mutable_export_() = request.export_();
   log_.Propose(std::move(op), [this, invitation, token, done = std::move(done)](
@@ -104,6 +119,7 @@ void Invitations::Add(const v1::InviteRequest& request, const Requester& request
     v1::InviteResponse response;
     response.set_line(ToText(token));
     response.set_invitation(added->id());
+    response.set_per_host(invitation.per_host());
     response.set_until_ns(context_.clock.WallNanos() + invitation.left_ms() * 1'000'000);
     std::move(done)(std::move(response));
   });
@@ -124,11 +140,31 @@ absl::StatusOr<v1::ListInvitationsResponse> Invitations::List() const {
                             (record.left_ms() - passed_ms) * uint64_t{1'000'000});
     invitation.set_made_by(record.made_by());
     invitation.set_name(record.name());
+    invitation.set_per_host(record.per_host());
     if (!record.has_export_()) continue;
     invitation.set_path(PathOf(*tables, record.export_()));
     *invitation.mutable_export_() = record.export_();
   }
   return response;
+}
+
+std::vector<std::string> Invitations::Warnings() const {
+  const uint64_t passed_ms = Milliseconds(SinceAged());
+  const InvitationRecords all = ReadInvitations(*log_.Snapshot()).value_or(InvitationRecords());
+  std::vector<std::string> warnings;
+  for (const auto& [number, token] : all) {
+    // A token for one day or one host serves a setup, and is meant to expire.
+    if (token.lasts_ms() <= kDayMs || token.uses_left() <= 1 || token.left_ms() <= passed_ms)
+      continue;
+    const uint64_t left_ms = token.left_ms() - passed_ms;
+    if (left_ms > token.lasts_ms() / 10 || HasSuccessor(token, all)) continue;
+    warnings.push_back(StrCat(
+        "join token ", number, " expires in ", Counted(left_ms / kHourMs + 1, "hour"),
+        ", and new hosts cannot join then: create the next one with the same options, or run "
+        "'appendfs admin invites rm ",
+        number, "'"));
+  }
+  return warnings;
 }
 
 void Invitations::Remove(const v1::RemoveInvitationRequest& request, const Requester& requester,

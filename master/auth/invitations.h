@@ -1,5 +1,8 @@
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "absl/base/thread_annotations.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
@@ -28,6 +31,9 @@ class Invitations {
   void Add(const v1::InviteRequest& request, const Requester& requester,
            Done<v1::InviteResponse> done);
   absl::StatusOr<v1::ListInvitationsResponse> List() const;
+  // Returns a line for each token of a group of hosts that is in the last tenth of its lifetime,
+  // and has no successor.
+  std::vector<std::string> Warnings() const;
   void Remove(const v1::RemoveInvitationRequest& request, const Requester& requester,
               Done<v1::RemoveInvitationResponse> done);
 

@@ -11,6 +11,7 @@
 #include "common/escape.h"
 #include "common/security/certificate.h"
 #include "common/str_cat.h"
+#include "master/auth/host_state.h"
 #include "master/auth/identity_lists.h"
 #include "master/auth/signing.h"
 #include "master/state/identity_table.h"
@@ -241,17 +242,30 @@ void KeyRotator::ReportRetiredKeys() {
 std::vector<std::string> KeyRotator::Warnings() const {
   std::vector<std::string> warnings;
   const uint64_t now = context_.clock.WallNanos() / 1'000'000'000;
+  std::vector<Subject> expiring;
+  {
+    absl::MutexLock lock(&mutex_);
+    for (const auto& [number, subject] : external_identities_)
+      if (subject.expires_at < now + kWarnSeconds) expiring.push_back(subject);
+  }
+  if (!expiring.empty()) {
+    // The certificate of every terminated host expires in the end.
+    const HostStates hosts(context_.connected);
+    std::erase_if(expiring, [&hosts](const Subject& subject) {
+      return IsMountRole(subject.role) &&
+             hosts.Of(subject.number, subject.role) != v1::HOST_RUNNING;
+    });
+  }
   absl::MutexLock lock(&mutex_);
   for (const Warning& one : retired_key_warnings_) warnings.push_back(one.text);
   const auto when = [now](uint64_t expiry) {
     return expiry <= now ? "has expired"
                          : StrCat("expires in ", (expiry - now) / kDaySeconds, " days");
   };
-  for (const auto& [number, subject] : external_identities_)
-    if (subject.expires_at < now + kWarnSeconds)
-      warnings.push_back(StrCat("the certificate of ", RoleName(subject.role), " ", subject.name,
-                                " ", when(subject.expires_at),
-                                ": install a new one in its --identity directory"));
+  for (const Subject& subject : expiring)
+    warnings.push_back(StrCat("the certificate of ", RoleName(subject.role), " ", subject.name, " ",
+                              when(subject.expires_at),
+                              ": install a new one in its --identity directory"));
   if (const auto own = context_.credentials.identity();
       own && own->ca_expires_at() != 0 && own->ca_expires_at() < now + kWarnSeconds)
     warnings.push_back(StrCat("a certificate of the external CA ", when(own->ca_expires_at()),

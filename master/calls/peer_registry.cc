@@ -55,6 +55,14 @@ std::vector<ConnectedPeer> PeerRegistry::List() const {
   return all;
 }
 
+std::vector<uint64_t> PeerRegistry::ListSilent() const {
+  std::vector<uint64_t> identities;
+  for (const ClientId spool : context_.sessions.ListUndelivered(SIZE_MAX))
+    if (context_.sessions.IsSilentSpool(spool))
+      identities.push_back(context_.sessions.IdentityOf(spool));
+  return identities;
+}
+
 // Adds the other masters. This master is left out, because IdentityBinder takes its identity from
 // the local credentials.
 void PeerRegistry::AddMasters(std::vector<ConnectedPeer>& all) const {

@@ -49,6 +49,7 @@ class PeerRegistry final : public ConnectedPeers {
   void Remove(ClientId client);
 
   std::vector<ConnectedPeer> List() const override;
+  std::vector<uint64_t> ListSilent() const override;
 
  private:
   struct Seen {

@@ -5,6 +5,7 @@
 #include "common/log_chain.h"
 #include "common/permissions.h"
 #include "master/state/expiry_rules.h"
+#include "master/state/host_directories.h"
 #include "master/state/quotas.h"
 #include "master/state/rotation_rules.h"
 
@@ -52,6 +53,9 @@ absl::StatusOr<ExpiryTreatment> ChooseExpiryTreatment(const KeyValueReader& tabl
   const bool is_prepared = is_empty && attributes.ctime_ns() != attributes.mtime_ns();
   if (attributes.rotated() || !(is_successor || is_precreated || is_prepared))
     return ExpiryTreatment{kRemove};
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_retired,
+                            BelongsToRetiredHost(tables, InodeId(parent.inode())));
+  if (is_retired) return ExpiryTreatment{kRemove};
 
   APPENDFS_ASSIGN_OR_RETURN(const auto nearest,
                             NearestRotationRule(tables, InodeId(parent.inode())));

@@ -90,6 +90,7 @@ class ExpiryJob::Task final : public RuleTask {
     if (result.has_error()) return pass_.reset();
     const ExpiryPlan& plan = pass_->plan;
     for (const uint32_t index : result.expired().removed()) {
+      if (pass_->next + index >= pass_->files) continue;
       job_.environment_.on_removed(plan.due[pass_->next + index]);
       has_more_ = plan.more_by_age || plan.more_by_size;
     }
@@ -105,6 +106,7 @@ class ExpiryJob::Task final : public RuleTask {
     ExpiryPlan plan;
     std::vector<v1::RotateOp> rotations;  // the current logs, which are taken out of `plan.due`
     size_t next = 0;                      // index in `plan.due`
+    size_t files = 0;                     // the entries of `plan.due` after these are directories
     bool must_save_time = false;
   };
 
@@ -127,6 +129,9 @@ class ExpiryJob::Task final : public RuleTask {
          .not_rotated = plan.due.empty() ? plan.not_rotated : ExpiryPlan::Total(),
          .is_blocked = plan.is_blocked,
          .clock_lag = rule.after_seconds() == 0 ? Duration() : clock_.lag()});
+    pass_->files = plan.due.size();
+    for (EmptyDirectory& one : plan.emptied)
+      plan.due.push_back({.parent = one.parent, .inode = one.inode, .name = std::move(one.name)});
     return absl::OkStatus();
   }
 

@@ -41,10 +41,15 @@ ExpiryScan::ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryEx
             rule_.rule.after_seconds() != 0 || rule_.rule.above_bytes() != 0 ? rule_.directory
                                                                              : InodeId(),
             std::bind_front(&RotatedByAge::AddDirectory, &rotated_),
-            [this](const v1::InodeRecord& directory) -> absl::StatusOr<bool> {
-              APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
-              return own_rule && InodeId(directory.attributes().inode()) != options_.lifted;
-            }) {}
+            std::bind_front(&ExpiryScan::VisitDirectory, this)) {}
+
+absl::StatusOr<bool> ExpiryScan::VisitDirectory(const v1::InodeRecord& directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
+  if (own_rule && InodeId(directory.attributes().inode()) != options_.lifted) return true;
+  APPENDFS_ASSIGN_OR_RETURN(const auto emptied, ListEmptiedHostDirectory(*tables_, directory));
+  plan_.emptied.insert(plan_.emptied.end(), emptied.begin(), emptied.end());
+  return false;
+}
 
 absl::StatusOr<bool> ExpiryScan::Step() {
   APPENDFS_ASSIGN_OR_RETURN(const bool is_walked,

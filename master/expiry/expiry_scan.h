@@ -11,6 +11,7 @@
 #include "common/status.h"
 #include "master/expiry/rotated_by_age.h"
 #include "master/state/expiry_rules.h"
+#include "master/state/host_directories.h"
 #include "master/state/rule_walk.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
@@ -36,10 +37,11 @@ struct ExpiryPlan {
   struct Total {
     uint64_t files = 0, bytes = 0;
   };
-  std::vector<ExpiryCandidate> due;  // by age, then by size; the oldest first
-  Total by_age, by_size;             // `by_age` includes files that did not fit into `due`
-  Total left;                        // the files that stay
-  Total open, retained;              // those among them that cannot be removed
+  std::vector<ExpiryCandidate> due;     // by age, then by size; the oldest first
+  std::vector<EmptyDirectory> emptied;  // of retired hosts, each before its parent
+  Total by_age, by_size;                // `by_age` includes files that did not fit into `due`
+  Total left;                           // the files that stay
+  Total open, retained;                 // those among them that cannot be removed
   Total not_uploaded;  // files that are due, and wait for the archive; they are not in `left`
   uint64_t open_and_due = 0;  // files that are due by age, and stay only while they are open
   Total not_rotated;          // current logs that are due by age, but cannot be rotated
@@ -84,6 +86,8 @@ class ExpiryScan {
     bool is_removable = false;
   };
 
+  // Returns true if the directory has a rule of its own.
+  absl::StatusOr<bool> VisitDirectory(const v1::InodeRecord& directory);
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
   // Visits some of the oldest rotated files. Returns true if the others cannot be due.
   absl::StatusOr<bool> StepThroughRotated();

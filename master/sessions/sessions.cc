@@ -317,12 +317,22 @@ class LoggedSessions final : public Sessions {
   void DismissSpools(const v1::DismissSpoolsRequest& request, DismissDone done) override {
     const std::set<std::string> hosts(request.hosts().begin(), request.hosts().end());
     std::set<std::string> unknown = hosts;
+    std::map<std::string, uint64_t> identities;  // by host name
     std::vector<ClientId> selected;
     for (const ClientId client : ListUndelivered(SIZE_MAX)) {
       const SpoolDelivery spool = DeliveryOf(client);
       if (spool.state != v1::SessionInfo::SILENT) continue;
-      if (request.all() || hosts.contains(spool.report.host())) selected.push_back(client);
-      unknown.erase(spool.report.host());
+      const std::string &host = spool.report.host(), number = StrCat(client);
+      if (request.all() || hosts.contains(host) || hosts.contains(number))
+        selected.push_back(client);
+      unknown.erase(host);
+      unknown.erase(number);
+      const uint64_t identity = IdentityOf(client);
+      if (hosts.contains(host) && identities.emplace(host, identity).first->second != identity)
+        return std::move(done)(MakeError(
+            v1::INVALID,
+            StrCat("several silent hosts are called '", host,
+                   "': give the client numbers from 'appendfs admin sessions --spools'")));
     }
     if (!unknown.empty())
       return std::move(done)(

@@ -16,8 +16,8 @@ namespace {
 
 bool IsEmptyPolicy(const v1::QuotaRecord& rules) {
   return rules.only_rules() && rules.keep_seconds() == 0 && rules.seal_after_seconds() == 0 &&
-         !rules.has_compression() && !rules.exported() && !rules.has_expiry() &&
-         !rules.has_archive() && !rules.has_rotation();
+         !rules.has_compression() && !rules.exported() && !rules.host_directory() &&
+         !rules.has_expiry() && !rules.has_archive() && !rules.has_rotation();
 }
 
 template <class Rule>

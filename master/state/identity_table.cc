@@ -199,6 +199,13 @@ absl::StatusOr<InvitationRecords> ReadInvitations(const KeyValueReader& tables) 
   return ReadNumbered<v1::InvitationRecord>(tables, layout::kInvitationPrefix);
 }
 
+std::string PerHostSecretHash(const std::string& secret_hash) { return "per-host " + secret_hash; }
+
+bool Redeems(const std::string& secret_hash, const v1::InvitationRecord& invitation) {
+  return invitation.secret_hash() ==
+         (invitation.per_host() ? PerHostSecretHash(secret_hash) : secret_hash);
+}
+
 absl::Status NoSuchInvitation() {
   return MakeError(v1::ACCESS_DENIED,
                    "invalid join token: already used, expired, revoked or truncated; ask an "

@@ -58,6 +58,12 @@ const std::string& RequestedName(const v1::IdentityRecord& identity);
 using InvitationRecords = std::map<uint64_t, v1::InvitationRecord>;
 absl::StatusOr<InvitationRecords> ReadInvitations(const KeyValueReader& tables);
 
+// Returns the hash under which a per-host invitation is stored. A leader of release 0.4.0 would
+// give its guests the directories of all hosts, so it must not recognise the secret.
+std::string PerHostSecretHash(const std::string& secret_hash);
+// Returns true if `secret_hash`, the SHA-256 of a secret, redeems the invitation.
+bool Redeems(const std::string& secret_hash, const v1::InvitationRecord& invitation);
+
 // Returns the error for a join request with an unknown secret.
 absl::Status NoSuchInvitation();
 

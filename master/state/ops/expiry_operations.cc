@@ -9,6 +9,7 @@
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/format.h"
+#include "master/state/host_directories.h"
 #include "master/state/last_restore.h"
 #include "master/state/late_ranges.h"
 #include "master/state/ops/directories.h"
@@ -57,6 +58,23 @@ absl::StatusOr<std::optional<v1::InodeRecord>> FindStillDue(Operation& operation
                             IsRetainedEntry(tables, directory, entry.name(), file));
   if (retained) return std::nullopt;
   return std::optional(std::move(file));
+}
+
+// Removes the entry if it is still an empty directory of a retired host. Returns whether it has.
+absl::StatusOr<bool> RemoveIfEmptied(Operation& operation, const v1::ExpireOp::File& entry) {
+  KeyValueTransaction& tables = operation.tables;
+  const InodeId parent(entry.parent()), inode(entry.inode());
+  APPENDFS_ASSIGN_OR_RETURN(const auto dentry, FindDentry(tables, parent, entry.name()));
+  if (!dentry || dentry->inode() != entry.inode() || dentry->type() != v1::DIRECTORY) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_retired, BelongsToRetiredHost(tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(const auto nearest, NearestExpiryRule(tables, inode));
+  if (!is_retired || !CheckEmpty(directory).ok() || !CheckMayMove(tables, inode).ok() || !nearest ||
+      nearest->directory != InodeId(operation.op.expire().directory()))
+    return false;
+  APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, entry.name(), {inode, v1::DIRECTORY}));
+  APPENDFS_RETURN_IF_ERROR(DropLink(operation, inode, parent, entry.name()));
+  return true;
 }
 
 absl::Status RemoveExpiredEntry(Operation& operation, const v1::ExpireOp::File& entry,
@@ -123,7 +141,11 @@ absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation) {
     const uint32_t index = expired.examined();
     expired.set_examined(index + 1);
     APPENDFS_ASSIGN_OR_RETURN(const auto file, FindStillDue(operation, *rule, entry));
-    if (!file) continue;
+    if (!file) {
+      APPENDFS_ASSIGN_OR_RETURN(const bool is_removed, RemoveIfEmptied(operation, entry));
+      if (is_removed) expired.add_removed(index);
+      continue;
+    }
     APPENDFS_RETURN_IF_ERROR(RemoveExpiredEntry(operation, entry, *file));
     expired.add_removed(index);
     bytes += file->ByteSizeLong() + file->xattr_bytes();

@@ -11,6 +11,7 @@
 #include "master/state/identity_table.h"
 #include "master/state/names.h"
 #include "master/state/ops/operation.h"
+#include "master/state/paths.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -71,6 +72,29 @@ absl::Status ApplyExportDirectory(const v1::ExportDirectoryOp& request, Operatio
   APPENDFS_ASSIGN_OR_RETURN(const v1::GrantKeys keys, ReadGrantKeys(tables));
   if (!keys.keys().empty()) return absl::OkStatus();
   return AddGrantKey(tables, operation.now_ns(), PreviousGrantKey::kRevoke);
+}
+
+absl::StatusOr<InodeId> ExportHostDirectory(const v1::Export& invited, const std::string& name,
+                                            Operation& operation) {
+  KeyValueTransaction& tables = operation.tables;
+  APPENDFS_ASSIGN_OR_RETURN(const std::string parent,
+                            PathOfDirectory(tables, InodeId(invited.directory())));
+  v1::ExportDirectoryOp request;
+  request.set_path(StrCat(parent, "/", name));
+  *request.mutable_owner() = invited.owner();
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, EnsureDirectory(request, operation));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+  const absl::Status unused = CheckNoGuests(tables, record);
+  if (HasReason(unused, v1::NOT_PERMITTED))
+    return MakeError(v1::ENTRY_EXISTS,
+                     StrCat("the directory for ", name,
+                            " belongs to another guest: revoke that, or join with --name"));
+  APPENDFS_RETURN_IF_ERROR(unused);
+  APPENDFS_RETURN_IF_ERROR(ChangePolicy(tables, directory, [](v1::QuotaRecord& rules) {
+    rules.set_exported(true);
+    rules.set_host_directory(true);
+  }));
+  return directory;
 }
 
 absl::Status ApplyChangeExport(const v1::ChangeExportOp& request, Operation& operation) {

@@ -195,7 +195,7 @@ absl::Status ApplyJoin(const v1::JoinOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
   APPENDFS_ASSIGN_OR_RETURN(InvitationRecords invitations, ReadInvitations(tables));
   const auto found = std::ranges::find_if(invitations, [&](const auto& invitation) {
-    return invitation.second.secret_hash() == request.secret_hash();
+    return Redeems(request.secret_hash(), invitation.second);
   });
   const bool is_named = found != invitations.end() && !found->second.name().empty();
   const std::string wanted = is_named ? found->second.name() : request.name();
@@ -229,6 +229,15 @@ absl::Status ApplyJoin(const v1::JoinOp& request, Operation& operation) {
   identity.set_invited_by(invitation.made_by());
   identity.set_inviter(invitation.inviter());
   if (invitation.has_export_()) *identity.mutable_export_() = invitation.export_();
+  if (invitation.per_host()) {
+    // Names are unique among the valid identities, so two live hosts never share a directory.
+    APPENDFS_ASSIGN_OR_RETURN(
+        const InodeId directory,
+        ExportHostDirectory(invitation.export_(), identity.name(), operation));
+    identity.mutable_export_()->set_directory(directory.value());
+    if (invitation.uses_left() == 0)
+      APPENDFS_RETURN_IF_ERROR(ReleaseExport(tables, invitation.export_()));
+  }
   identity.set_public_key(request.public_key());
   identity.set_secret_hash(request.secret_hash());
   APPENDFS_ASSIGN_OR_RETURN(const v1::AuthorityRecord authority, GetAuthority(tables));

@@ -2,7 +2,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
+#include "common/ids.h"
 #include "common/master_rpcs.h"
 #include "common/permissions.h"
 #include "common/status.h"
@@ -96,6 +98,9 @@ absl::Status ApplyExportDirectory(const v1::ExportDirectoryOp& request, Operatio
 absl::Status ApplyChangeExport(const v1::ChangeExportOp& request, Operation& operation);
 absl::Status ApplyChangeGrantKey(const v1::ChangeGrantKeyOp& request, Operation& operation);
 absl::Status ApplyReleaseExports(Operation& operation);
+// Gives the subdirectory `name` of an invitation's directory to a new guest, and returns it.
+absl::StatusOr<InodeId> ExportHostDirectory(const v1::Export& invited, const std::string& name,
+                                            Operation& operation);
 
 // Retention (retention_operations.cc, digest_operations.cc).
 absl::Status ApplySetRetention(const v1::SetRetentionOp& request, Operation& operation);

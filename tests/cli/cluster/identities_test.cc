@@ -113,6 +113,22 @@ TEST(EndedIdentity, Operator_ListsInviteesAndWarnsIfLastOperator) {
   EXPECT_NE(printed.str().find("--local invite operator"), std::string::npos) << printed.str();
 }
 
+TEST(SessionTables, SpoolBetweenTwoReports_IsNotUnresponsive) {
+  const auto is_unresponsive = [](v1::SessionInfo::Delivery delivery) {
+    v1::ListSessionsResponse all;
+    v1::SessionInfo& spool = *all.add_sessions();
+    spool.set_spool(true);
+    spool.set_silent_ms(59'000);
+    spool.set_delivery(delivery);
+    std::ostringstream printed;
+    Output output{printed};
+    PrintSessions(all, output);
+    return printed.str().find(", since ") != std::string::npos;
+  };
+  EXPECT_FALSE(is_unresponsive(v1::SessionInfo::EMPTY));
+  EXPECT_TRUE(is_unresponsive(v1::SessionInfo::SILENT));
+}
+
 TEST(InvitationTables, None_SaysHowToMakeOne) {
   std::ostringstream printed;
   Output output{printed};

@@ -121,6 +121,44 @@ TEST_F(InvitationsTest, AfterAnHour_Expires) {
   EXPECT_TRUE(HasReason(late, v1::ACCESS_DENIED)) << late;
 }
 
+TEST_F(InvitationsTest, GroupsTokenInItsLastTenth_WarnsUntilItHasASuccessor) {
+  v1::InviteRequest request;
+  request.set_role(v1::ROLE_MOUNT);
+  request.set_lasts_ms(100 * 3'600'000);
+  ASSERT_TRUE(Invite(request).ok());  // for one host
+  request.set_uses(100);
+  ASSERT_TRUE(Invite(request).ok());
+  Pass(hours(89));
+  EXPECT_THAT(identities_->Warnings(), IsEmpty());
+  Pass(minutes(90));
+  BecomeLeader();
+  EXPECT_THAT(identities_->Warnings(),
+              ::testing::ElementsAre(::testing::HasSubstr("expires in 10 hours")));
+  ASSERT_TRUE(Invite(request).ok());
+  EXPECT_THAT(identities_->Warnings(), IsEmpty());
+}
+
+TEST_F(InvitationsTest, SetupTokenWithUsesLeft_ExpiresWithoutAWarning) {
+  Invite(v1::ROLE_MOUNT, 100);
+  Pass(minutes(59));
+  EXPECT_THAT(identities_->Warnings(), IsEmpty());
+}
+
+// Such a leader compares the stored hash with that of the secret, and ignores `per_host`.
+TEST_F(InvitationsTest, PerHostToken_IsUnknownToALeaderOfTheLastRelease) {
+  ASSERT_TRUE(Close(true, /*although=*/true)->closed());
+  v1::InviteRequest request;
+  request.set_role(v1::ROLE_GUEST);
+  request.set_path("/hosts");
+  request.mutable_export_()->set_rights(v1::RIGHTS_APPEND);
+  request.set_per_host(true);
+  const JoinToken token = Invite(request).value();
+  const InvitationRecords stored = ReadInvitations(*tables_).value();
+  ASSERT_THAT(stored, SizeIs(1));
+  EXPECT_NE(stored.begin()->second.secret_hash(), Sha256(token.secret));
+  EXPECT_TRUE(Join(token, "web1").ok());
+}
+
 TEST_F(InvitationsTest, WallClockChange_DoesNotAffectExpiry) {
   const JoinToken line = Invite(v1::ROLE_SERVER, 3);
   clock_.SetAhead(hours(87'600));

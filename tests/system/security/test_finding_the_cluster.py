@@ -3,6 +3,7 @@
 import contextlib
 import fcntl
 import json
+import re
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
@@ -205,10 +206,13 @@ def test_host_spools_through_a_restore_but_not_through_its_revocation(
 
 def test_revocation_names_the_identity_of_a_reinstalled_host(cluster: Cluster, host: Host) -> None:
     for name in ("twice-7", "twice", "twice"):
-        host.join(cluster, name=name)
-    first = cluster.cli("admin", "identities", "rm", "twice", check=False)
-    assert first.returncode == 7 and "no longer" not in first.stdout, first
-    assert "twice-2" in first.stdout and "twice-7" not in first.stdout
+        token = cluster.cli("admin", "invite", "mount").stdout
+        host.cli("join", "--replace", "--name", name, stdin=token)
+    refusal = cluster.cli("admin", "identities", "rm", "twice", check=False).stderr
+    assert "twice-2" in refusal and "twice-7" not in refusal
+    (number,) = re.findall(r" twice \(number (\d+)\)", refusal)
+    first = cluster.cli("admin", "identities", "rm", number)
+    assert "no longer" not in first.stdout and "twice-2" in first.stdout
     assert "twice-2" in cluster.cli("admin", "identities", "rm", "twice", check=False).stderr
     assert cluster.json("admin", "identities", "rm", "twice-2", check=False)["same_name"] == []
     assert "revoked" in host.cli("--master", cluster.master, "ls", "/", check=False).stderr

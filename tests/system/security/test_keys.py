@@ -177,7 +177,7 @@ def test_certificates_of_ones_own(tmp_path: Path) -> None:
                 lambda: json.loads(status("status").stdout)["servers_alive"] == 3,
                 SECONDS, "all servers are let in",
             )
-            web7 = pki.issue(f"appendfs://{uuid}/mount/web7")
+            web7 = pki.issue(f"appendfs://{uuid}/mount/web7", days=5)
             point = tmp_path / "mnt"
             point.mkdir()
             run(
@@ -189,8 +189,10 @@ def test_certificates_of_ones_own(tmp_path: Path) -> None:
                     log.write(b"a line\n")
                     os.fsync(log.fileno())
                 assert (point / "log").read_bytes() == b"a line\n"
+                wait_until(lambda: "certificate of mount web7 expires in" in reasons())
             finally:
                 run("umount", point)
+            wait_until(lambda: "web7" not in reasons(), what="a stopped host raises nothing")
         (anna / "tls.key").write_text("half a key", "ascii")
         assert "tls.key" in status("status").stderr
 

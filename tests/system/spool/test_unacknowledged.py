@@ -17,6 +17,7 @@ REFUSED = 4
 
 
 def enrol(cluster: Cluster) -> None:
+    (cluster.dir / "identities" / "web.pem").unlink(missing_ok=True)  # or `join` would keep it
     cluster.join(cluster.cli("admin", "invite", "mount").stdout, "web")
 
 

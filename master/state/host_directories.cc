@@ -1,0 +1,76 @@
+#include "master/state/host_directories.h"
+
+#include <algorithm>
+
+#include "master/state/directory_policy.h"
+#include "master/state/paths.h"
+#include "master/state/quotas.h"
+#include "master/state/reads.h"
+#include "master/tables/records.h"
+
+namespace appendfs {
+namespace {
+
+// Bounds one step of an expiry scan. A tree with more empty directories stays.
+constexpr uint32_t kMaxEmptyDirectories = 10'000;
+
+bool IsOfRetiredHost(const v1::QuotaRecord& policy) {
+  return policy.host_directory() && !policy.exported();
+}
+
+absl::StatusOr<v1::QuotaRecord> OwnPolicyOf(const KeyValueReader& tables,
+                                            const v1::InodeRecord& directory) {
+  if (directory.own_quota() == 0) return v1::QuotaRecord();
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> all,
+                            QuotasFrom(tables, directory.own_quota()));
+  return all.front().record;
+}
+
+}  // namespace
+
+absl::StatusOr<InodeId> ParentOfHostDirectory(const KeyValueReader& tables, InodeId directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
+  return policy.host_directory() ? InodeId(record.attributes().parent()) : InodeId();
+}
+
+absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId directory) {
+  // Follows the parents, because the quota records lag behind when a directory is moved out.
+  while (directory != kRootInode) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+    APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
+    if (policy.host_directory() || policy.exported()) return IsOfRetiredHost(policy);
+    directory = InodeId(record.attributes().parent());
+  }
+  return false;
+}
+
+absl::StatusOr<std::vector<EmptyDirectory>> ListEmptiedHostDirectory(
+    const KeyValueReader& tables, const v1::InodeRecord& directory) {
+  const std::vector<EmptyDirectory> none;
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
+  if (!IsOfRetiredHost(policy)) return none;
+  const InodeId top(directory.attributes().inode());
+  std::vector<EmptyDirectory> found = {{InodeId(directory.attributes().parent()), top, ""}};
+  for (size_t next = 0; next < found.size(); ++next) {
+    constexpr uint32_t kPageEntries = 16;  // most directories show a file at once
+    v1::ReadDirectoryRequest request;
+    request.set_inode(found[next].inode.value());
+    request.set_limit(kPageEntries);
+    for (bool is_complete = false; !is_complete;) {
+      APPENDFS_ASSIGN_OR_RETURN(const auto page, ReadDirectoryPage(tables, request));
+      for (const v1::DirectoryEntry& entry : page.entries()) {
+        if (entry.type() != v1::DIRECTORY || found.size() == kMaxEmptyDirectories) return none;
+        found.push_back({InodeId(request.inode()), InodeId(entry.inode()), entry.name()});
+        request.set_after(entry.name());
+      }
+      is_complete = page.end() || page.entries().empty();
+    }
+  }
+  APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(tables, top));
+  found.front().name = path.substr(path.rfind('/') + 1);
+  std::ranges::reverse(found);
+  return found;
+}
+
+}  // namespace appendfs

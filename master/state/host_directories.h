@@ -1,0 +1,32 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/ids.h"
+#include "common/status.h"
+#include "master/tables/kv.h"
+#include "proto/meta_log.pb.h"
+
+namespace appendfs {
+
+// The directories that a per-host invitation gives to its guests. Such a directory is named after
+// the identity, and is marked in its policy. Its host is retired once no guest has it.
+
+// Returns the parent of a host's directory, and no id for any other directory.
+absl::StatusOr<InodeId> ParentOfHostDirectory(const KeyValueReader& tables, InodeId directory);
+
+// Returns true if `directory` is, or is below, the directory of a retired host.
+absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId directory);
+
+struct EmptyDirectory {
+  InodeId parent, inode;
+  std::string name;
+};
+// If `directory` is that of a retired host and holds nothing but directories, returns all of them,
+// each before its parent. Otherwise returns none: a host that was revoked by mistake needs its
+// empty directories when it joins again.
+absl::StatusOr<std::vector<EmptyDirectory>> ListEmptiedHostDirectory(
+    const KeyValueReader& tables, const v1::InodeRecord& directory);
+
+}  // namespace appendfs

@@ -1,0 +1,109 @@
+"""One join token gives each host its own directory."""
+
+import errno
+import os
+import subprocess
+from collections.abc import Callable
+
+import pytest
+
+from cluster import APPENDFS, PATIENCE, Cluster, environment
+from harness.joined_host import WWW_DATA, JoinedHost, invite, invite_hosts
+from tools import daemon, fails_with, wait_until
+
+
+def test_path_names_the_writer(cluster: Cluster) -> None:
+    token = invite_hosts(cluster, uses=2)
+    (listed,) = cluster.json("admin", "invites")
+    assert (listed["directory"], listed["per_host"]) == ("/hosts", True)
+    assert not os.listdir(cluster.m / "hosts")  # which that mount now has in its cache
+    hosts = [JoinedHost(cluster, name).start(token) for name in ("web1", "web2")]
+    for host in hosts:
+        host.log("error\n")
+        assert os.listdir(host.point) == ["app.log"]
+        with fails_with(errno.EPERM):
+            (host.point / "app.log").unlink()
+        host.run_hook()
+    owners = {path.name: path.stat().st_uid for path in (cluster.m / "hosts").iterdir()}
+    assert owners == {"web1": WWW_DATA, "web2": WWW_DATA}
+    assert (cluster.m / "hosts").stat().st_uid == 0
+    lines = ["/hosts/web1/app.log:error", "/hosts/web2/app.log:error"]
+    for command in (("grep", "-r", "error", "/hosts"), ("grep", "error", "/hosts/*/app.log"),
+                    ("cat", "--merge", "/hosts/*/app.log")):
+        assert sorted(cluster.cli(*command).stdout.split()) == lines
+
+
+def test_tail_follows_hosts_that_join_later(cluster: Cluster) -> None:
+    token, output = invite_hosts(cluster, "/tailed"), cluster.dir / "tail.out"
+    early, late = JoinedHost(cluster, "early"), JoinedHost(cluster, "late")
+    early.start(token).log("one\n")
+    early.run_hook()
+    with open(output, "wb") as file, daemon(
+        APPENDFS, "tail", "-F", "/tailed/*/app.log", stdout=file, stderr=subprocess.DEVNULL,
+        env=environment(APPENDFS_MASTER=cluster.master, **cluster.identity()),
+    ):
+        wait_until(lambda: "one" in output.read_text())
+        late.start(token).log("two\n")
+        late.run_hook()
+        wait_until(lambda: "==> /tailed/late/app.log <==\ntwo\n" in output.read_text())
+
+
+def test_directory_passes_only_from_a_retired_host(cluster: Cluster) -> None:
+    token = invite_hosts(cluster, "/twins")
+    first, second, third = (JoinedHost(cluster, "twin", f"twin{n}") for n in range(3))
+    for host in first, second:
+        host.start(token).log(f"{host.disk.name}\n")
+        host.run_hook()
+    assert first.record("twin-2")["directory"] == "/twins/twin-2"
+    for command in ("rm", "twin"), ("change", "twin", "--rights", "read"):
+        refused = cluster.cli("admin", "identities", *command, check=False)
+        assert refused.returncode and "2 hosts have joined as twin" in refused.stderr
+    assert first.record()["host_state"] == "stopped"
+    cluster.cli("admin", "identities", "rm", str(first.record()["number"]))
+    assert first.record()["host_state"] == "retired"
+    third.start(token).log("again\n")
+    assert third.record()["host_state"] == "running"
+    assert (third.point / "app.log").read_text() == "host-twin0\nagain\n"
+    third.run_hook()
+
+
+def test_directory_of_another_guest_is_refused(cluster: Cluster) -> None:
+    token, host = invite_hosts(cluster, "/taken", uses=1), JoinedHost(cluster, "db1")
+    invite(cluster, "--directory", "/taken/db1")
+    refused = host.cli("join", input=token, check=False)
+    assert refused.returncode and "belongs to another guest" in refused.stderr
+    assert host.join(token, "--name", "db2")["name"] == "db2"
+
+
+def test_per_host_needs_a_directory(cluster: Cluster) -> None:
+    refused = cluster.cli("admin", "invite", "mount", "--per-host", check=False)
+    assert refused.returncode == 2 and "--directory" in refused.stderr
+
+
+@pytest.mark.slow
+def test_expiry_removes_only_the_emptied_directories_of_retired_hosts(
+    make_cluster: Callable[..., Cluster]
+) -> None:
+    cluster = make_cluster(mounts=1)
+    token, top = invite_hosts(cluster), cluster.m / "hosts"
+    cluster.cli("rotate", "/hosts", "--every", "1d")
+    (top / "made-by-hand").mkdir()
+    for name in "retired", "stopped", "linked":
+        host = JoinedHost(cluster, name).start(token)
+        (host.point / "nginx" / "old").mkdir(parents=True)
+        host.log("line\n", "nginx/app.log")
+        host.run_hook()
+        cluster.cli("rotate", f"/hosts/{name}/nginx/app.log", "--now")
+    (top / "linked" / "link").symlink_to("nginx")  # which expiry does not remove
+    for name in "retired", "linked":
+        cluster.cli("admin", "identities", "rm", name)
+    cluster.cli("expire", "/hosts", "--after", "1s", "--yes")
+    left = ["linked", "linked/link", "linked/nginx", "linked/nginx/old", "made-by-hand", "stopped",
+            "stopped/nginx", "stopped/nginx/app.log", "stopped/nginx/old"]
+    wait_until(lambda: sorted(str(path.relative_to(top)) for path in top.rglob("*")) == left,
+               PATIENCE)
+    host = JoinedHost(cluster, "retired", "reinstalled").start(token)
+    host.log("line\n")
+    host.run_hook()
+    wait_until(lambda: (top / "retired" / "app.log").read_text() == "line\n")
+    cluster.cli("admin", "fsck")
