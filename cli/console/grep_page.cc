@@ -65,7 +65,9 @@ Html RenderResults(GrepForm form, const LineSearch& search, uint64_t now_ns) {
                 form.is_live ? "<button type=\"button\" id=\"pause\">Pause</button>"_html : ""_html,
                 "</div><ul id=\"warnings\">"_html, warnings,
                 "</ul><figure id=\"histogram\" hidden><nav aria-label=\"Matches over time\"></nav>"
-                "<figcaption></figcaption></figure><div id=\"found\" hidden><div>"
+                "<figcaption></figcaption></figure><nav id=\"directories\" aria-label=\"Matches by "
+                "directory\" hidden>"
+                "<ul></ul><span></span></nav><div id=\"found\" hidden><div>"
                 "<ol id=\"results\" data-lines=\""_html,
                 GrepStream::kPageLines, "\" data-url=\"matches?"_html, form.ToQuery(),
                 "\"></ol><nav id=\"pages\" class=\"more\"></nav></div>"
@@ -78,7 +80,7 @@ Html RenderLimits(uint64_t now_ns) {
   return HtmlOf(
       "<footer>A page shows "_html, FormatCount(GrepStream::kPageLines),
       " matching lines, newest first, and "_html, FormatCount(kMaxSnippetBytes),
-      " bytes of each. The chart and the counts include all matches; click a bar or a "
+      " bytes of each. The chart and the counts include all matches; click a bar, a directory or a "
       "log to narrow the search. A log includes its rotated files. Regular expressions are those "
       "of <code>grep -E</code>. "
       "Times say when a line was appended, whatever timestamp its text has; it is now "_html,

@@ -6,6 +6,8 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "cli/console/file_pages.h"
 #include "cli/console/line_snippet.h"
 #include "cli/files/log_search.h"
@@ -14,6 +16,7 @@
 #include "cli/support/globs.h"
 #include "cli/support/json.h"
 #include "cli/support/paths.h"
+#include "client/follow/path_pattern.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/util/local_time.h"
@@ -42,6 +45,33 @@ Json SnippetFields(std::string_view line, const LineMatcher& matcher) {
     fields["runs"].push_back(
         {{"text", run.text}, {"classes", run.classes}, {"match", run.is_match}});
   return fields;
+}
+
+// Adds up the counts of logs by the first directory below the searched one, which in the
+// recommended setup is the host. In a pattern, that is the first component with a wildcard.
+void AddDirectoryCounts(const std::map<std::string, uint64_t>& logs, GrepForm form, Json& event) {
+  const std::vector<std::string> searched = absl::StrSplit(form.path, '/', absl::SkipEmpty());
+  const auto wildcard = std::ranges::find_if(searched, HasWildcard);
+  const auto depth = static_cast<size_t>(wildcard - searched.begin());
+  std::map<std::string, uint64_t> sums;
+  for (const auto& [path, count] : logs) {
+    const std::vector<std::string> names = absl::StrSplit(path, '/', absl::SkipEmpty());
+    if (names.size() > depth + 1) sums[names[depth]] += count;
+  }
+  std::vector<std::pair<std::string, uint64_t>> top(sums.begin(), sums.end());
+  std::ranges::stable_sort(top, std::greater(), [](const auto& one) { return one.second; });
+  top.resize(std::min(top.size(), GrepStream::kMaxListedFiles));
+  event["directories"] = Json::array();
+  for (const auto& [name, count] : top) {
+    std::vector<std::string> narrower(searched.begin(), wildcard);
+    narrower.push_back(name);
+    if (wildcard != searched.end())
+      narrower.insert(narrower.end(), wildcard + (*wildcard == "**" ? 0 : 1), searched.end());
+    form.path = "/" + absl::StrJoin(narrower, "/");
+    event["directories"].push_back(
+        {{"label", PrintableName(name)}, {"count", count}, {"link", "grep?" + form.ToQuery()}});
+  }
+  event["more_directories"] = sums.size() - top.size();
 }
 
 }  // namespace
@@ -317,6 +347,7 @@ std::string GrepStream::SummaryEvent() const {
   event["files_label"] =
       StrCat(Counted(counts_.size(), "log"), " with matches",
              counts_.size() > files.size() ? StrCat("; the top ", files.size()) : "");
+  AddDirectoryCounts(counts_, first, event);
   event["note"] = untimed_lines_ == 0 ? ""
                                       : StrCat("Not in the chart, because their time is unknown: ",
                                                Counted(untimed_lines_, "line"), ".");

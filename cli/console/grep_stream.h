@@ -28,8 +28,9 @@ class MatchFollower;
 //              of the file, "log" and "log_link" of its log; "label" and "link" of the line's
 //              context; "parts" (LineSnippet), and for a line with escape sequences "runs"
 //              (ColoredSnippet)
-//   summary    "bars" of the histogram and "files", the top logs by matches, each with a "label", a
-//              "count" and a "link" that narrows the search; "note"; links "newest" and "older"
+//   summary    "bars" of the histogram, and the top "files" and "directories" by matches, each with
+//              a "label", a "count" and a "link" that narrows the search; the number of
+//              "more_directories"; "note"; links "newest" and "older"
 //   warning    "text": a file could not be searched, or not exactly in the time range
 //   progress   "text", and "outage" if no new lines can arrive; sent at least every 200 ms
 //   end        "text", and "failed"; the last object, which a live search does not reach

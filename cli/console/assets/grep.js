@@ -55,16 +55,23 @@ function showHistogram({ bars, note }) {
   figure.hidden = false;
 }
 
+function showCounts(list, counts) {
+  const shown = resize(list, counts.length, () => element('li', link('', ''), element('b')));
+  counts.forEach((one, i) => {
+    shown[i].firstChild.href = one.link;
+    shown[i].querySelector('bdi').textContent = one.label;
+    shown[i].lastChild.textContent = one.count.toLocaleString();
+  });
+}
+
 function showSummary(summary) {
   showHistogram(summary);
   document.querySelector('#counts h2').textContent = summary.files_label;
-  const list = document.querySelector('#counts ul');
-  const shown = resize(list, summary.files.length, () => element('li', link('', ''), element('b')));
-  summary.files.forEach((file, i) => {
-    shown[i].firstChild.href = file.link;
-    shown[i].querySelector('bdi').textContent = file.label;
-    shown[i].lastChild.textContent = file.count.toLocaleString();
-  });
+  showCounts(document.querySelector('#counts ul'), summary.files);
+  const directories = document.getElementById('directories');
+  showCounts(directories.firstChild, summary.directories);
+  directories.lastChild.textContent = summary.more_directories ? `and ${summary.more_directories.toLocaleString()} more` : '';
+  directories.hidden = !summary.directories.length;
   const pages = [[summary.newest, 'newest lines'], [summary.older, 'older lines']].filter(([href]) => href);
   document.getElementById('pages').replaceChildren(...pages.map((page) => link(...page)));
   document.getElementById('found').hidden = false;

@@ -5,12 +5,13 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from urllib.parse import urljoin
+from urllib.parse import parse_qs, urljoin, urlparse
 
 import pytest
 
 from harness.console import MARKUP, Console, check_page, console_of, resize, shown
 from harness.here import Here
+from harness.joined_host import JoinedHost, invite_hosts
 from harness.whole_logs import app_log, rotated
 from tools import wait_until
 
@@ -117,3 +118,42 @@ def test_live_view_in_a_browser(here: Here, console: Console, browser: Any, tmp_
     assert is_red(browser, "#text pre span")
     check_page(browser, 400)
     browser.get("about:blank")
+
+
+@pytest.mark.parametrize("path, narrower", [
+    ("", "/a"), ("/*/*/*.log", "/a/*/*.log"), ("/**/*.log", "/a/**/*.log"),
+])
+def test_matches_are_counted_by_the_first_directory(
+    here: Here, console: Console, path: str, narrower: str
+) -> None:
+    for name in "a/x/1.log", "a/y/2.log", "b/x/1.log", "top.log":
+        (here.m / name).parent.mkdir(parents=True, exist_ok=True)
+        (here.m / name).write_text("error\n")
+    body = console.get("matches", q="error", path=here.name + path)[1]
+    events = map(json.loads, body.splitlines())
+    counts = [event for event in events if event["type"] == "summary"][-1]["directories"]
+    assert [(one["label"], one["count"]) for one in counts] == [("a", 2), ("b", 1)]
+    assert parse_qs(urlparse(counts[0]["link"]).query)["path"] == [here.name + narrower]
+
+
+@pytest.mark.slow
+def test_browser_shows_which_host_wrote_a_line(here: Here, console: Console, browser: Any) -> None:
+    def texts(selector: str) -> list[str]:
+        return sorted(" ".join(one.text.split())
+                      for one in browser.find_elements("css selector", selector))
+
+    token, names = invite_hosts(here.cluster), ["web1", "web2", "web3"]
+    for name in names:
+        host = JoinedHost(here.cluster, name).start(token)
+        host.log("upstream timed out\n" * (2 if name == "web2" else 1))
+        host.run_hook()
+    for width in 400, 1280:
+        resize(browser, width)
+        browser.get(urljoin(console.url, "grep?q=timed+out&path=/hosts"))
+        wait_until(lambda: "4 matching lines; 3 files" in shown(browser, "#progress"))
+        assert texts("#directories li") == ["web1 1", "web2 2", "web3 1"]
+        assert set(texts("#results .file")) == {f"/hosts/{name}/app.log" for name in names}
+        check_page(browser, width)
+    browser.find_element("link text", "web2").click()
+    wait_until(lambda: "2 matching lines; 1 file" in shown(browser, "#progress"))
+    assert texts("#results .file") == ["/hosts/web2/app.log"] * 2
