@@ -15,6 +15,7 @@ from explore.hosts.service import WRITERS
     "reinstall,cut_off,terminate",
     "lose_acks,revoke,come_back",  # of a guest
     "replace_all_masters,reboot",
+    "provision_again,reboot,short_outage,rotate,terminate_in_outage",  # an ordinary day
 ])
 def test_line_is_delivered_or_its_host_is_named(events: str) -> None:
     with running_fleet() as fleet:

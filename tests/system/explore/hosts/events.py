@@ -1,5 +1,6 @@
 """What happens to hosts and masters. A host stays in trouble, so that later events meet it."""
 
+import threading
 from collections.abc import Callable
 from pathlib import Path
 
@@ -14,6 +15,10 @@ from tools import run, wait_until
 
 Event = Callable[[Trial], None]
 EVENTS: dict[str, Event] = {}
+# None of these may leave an alarm.
+ORDINARY = ("add", "reboot", "remount", "provision_again", "short_outage", "terminate",
+            "terminate_in_outage", "rotate", "failover")
+OUTAGE_SECONDS = 3
 
 
 def event(function: Event) -> Event:
@@ -43,6 +48,37 @@ def crash(trial: Trial) -> None:
 @event
 def remount(trial: Trial) -> None:
     trial.pick(must_run=True).remount()
+
+
+@event
+def provision_again(trial: Trial) -> None:
+    host = trial.pick_connected()
+    identity = host.identity
+    host.join()
+    assert host.identity == identity, f"a second join gives {identity} the name {host.identity}"
+
+
+@event
+def short_outage(trial: Trial) -> None:
+    host = trial.pick_connected()
+    host.unplug()
+    host.await_lines()
+    bring_back(trial, host)
+
+
+@event
+def terminate_in_outage(trial: Trial) -> None:
+    """The hook has nothing to deliver, but must use its time to sign off."""
+    host = trial.pick_connected()
+    host.stop_service()
+    trial.check_lines()
+    trial.site.network.unplug(host.machine)
+    outage = threading.Timer(OUTAGE_SECONDS, host.reconnect)
+    outage.start()
+    try:
+        terminate_host(trial, host)
+    finally:
+        outage.join()
 
 
 @event
@@ -91,15 +127,18 @@ def boot_offline(trial: Trial) -> None:
 
 @event
 def revoke(trial: Trial) -> None:
-    """By the host's name. If an earlier installation has that, the command names the right one."""
+    """By the host's name. If that fits an earlier installation, the command names this one."""
     host = trial.pick(must_run=True)
     host.is_revoked = True
     host.mark_absent()
+    (number,) = (one["number"] for one in trial.site.json("admin", "identities")["identities"]
+                 if one["name"] == host.identity and one["state"] != "ended")
     result = trial.site.cli("admin", "identities", "rm", host.name, check=False)
-    if host.identity != host.name:
-        assert result.returncode and host.identity in result.stdout + result.stderr, (
-            f"identities rm {host.name} does not report that {host.identity} remains: {result}")
-        trial.site.cli("admin", "identities", "rm", host.identity)
+    if result.returncode and not result.stdout:
+        assert f"(number {number})" in result.stderr, result
+        trial.site.cli("admin", "identities", "rm", str(number))
+    else:
+        assert host.identity == host.name, f"identities rm {host.name} hits another host: {result}"
     if not host.is_cut_off:
         wait_until(lambda: host.cli("--master", trial.site.master, "ls", TOP).returncode, PATIENCE,
                    f"the revoked {host.name} is refused")
@@ -188,7 +227,7 @@ def dismiss(trial: Trial) -> None:
 @event
 def rotate(trial: Trial) -> None:
     for log in trial.logs:
-        trial.site.cli("rotate", f"{TOP}/{log.name}", "--now")
+        trial.site.cli("rotate", f"/{log.relative_to(trial.site.observer)}", "--now")
 
 
 @event

@@ -1,6 +1,7 @@
 """A closed cluster with the rules of README.md, whose three masters can be replaced."""
 
 import contextlib
+import functools
 import itertools
 import signal
 from collections.abc import Iterator
@@ -30,6 +31,11 @@ class Site(Hosts):
 
     def invite(self, *terms: str) -> str:
         return wait_until(lambda: self.cli("admin", "invite", *terms).stdout.strip(), PATIENCE)
+
+    @functools.cached_property
+    def group_token(self) -> str:
+        return self.invite("mount", "--directory", TOP, "--per-host", "--rights", "append",
+                           "--uses", "100")
 
     def await_masters(self) -> None:
         wait_until(lambda: self.all_masters_vote(3) and self.leader(), PATIENCE, "3 masters vote")

@@ -21,7 +21,9 @@ GUESTS = ("web2", "web5")  # restricted clients, as in docs/operations/autoscali
 
 
 class Host:
-    def __init__(self, site: Site, name: str, machine: str, writers: list[str]) -> None:
+    def __init__(self, site: Site, name: str, machine: str, writers: list[str],
+                 has_own_directory: bool) -> None:
+        self.has_own_directory = has_own_directory
         self.name, self.machine, self.standing = name, machine, Standing.CONNECTED
         self.identity = ""  # its name in `admin identities`
         self.fstab = site.master  # the masters at the time of the installation
@@ -56,7 +58,9 @@ class Host:
 
     def join(self) -> None:
         rights = ("--rights", "append") if self.name in GUESTS else ()
-        result = self.cli("join", "--json", input=self._site.invite("mount", *rights))
+        site = self._site
+        token = site.group_token if self.has_own_directory else site.invite("mount", *rights)
+        result = self.cli("join", "--json", input=token)
         assert result.returncode == 0, f"{self.name} cannot join: {result.stderr}"
         self.identity, self.is_revoked = json.loads(result.stdout)["name"], False
 
@@ -96,7 +100,8 @@ class Host:
         wait_until(lambda: self.cli("mount-stats", self.point).returncode == 0, PATIENCE)
 
     def start_service(self) -> None:
-        self.service = Service(self.point / TOP[1:], self.ledgers)
+        self.service = Service(self.point / ("" if self.has_own_directory else TOP[1:]),
+                               self.ledgers)
 
     def await_lines(self) -> None:
         if self.service:

@@ -15,7 +15,7 @@ class Standing(Enum):
     ABSENT = auto()  # off, cut off, revoked or destroyed
     DISMISSED = auto()  # absent, and the operator has cleared the report
     UNSEEN = auto()  # it has left cleanly, booted again, and reached no master since
-    LEFT = auto()  # its shutdown hook has exited with 0 while it could reach the leader
+    LEFT = auto()  # its shutdown hook has exited with 0
 
 
 @dataclass

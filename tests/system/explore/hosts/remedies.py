@@ -40,14 +40,14 @@ def run_hook(trial: Trial, host: Host, seconds: float) -> subprocess.CompletedPr
 def terminate_host(trial: Trial, host: Host) -> None:
     """Runs the shutdown hook, and destroys the host at once, whatever the exit status."""
     can_deliver = host.standing == Standing.CONNECTED
-    # Otherwise the leader cannot learn that the spool is empty, and is right to name the host.
-    reaches_leader = not host.is_revoked and not host.is_cut_off
     host.stop_service()
-    hook = host.cli("umount", "--wait", f"{PATIENCE if can_deliver else 2}s", host.point)
+    command = ("umount", "--wait", f"{PATIENCE if can_deliver else 2}s", host.point)
+    hook = host.cli(*command)
+    repeated = host.cli(*command) if hook.returncode == 0 else hook
     host.destroy()
     if hook.returncode == 0:
-        if reaches_leader:
-            host.standing = Standing.LEFT
+        assert repeated.returncode == 0, f"the repeated hook fails: {repeated.stderr}"
+        host.standing = Standing.LEFT
         check_delivered(trial, host)
     else:
         assert not can_deliver, f"the hook of {host.name} fails: {hook.stderr}"

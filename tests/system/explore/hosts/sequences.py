@@ -5,7 +5,7 @@ import random
 import subprocess
 
 from explore.campaign import Events, Suite
-from explore.hosts.events import EVENTS, come_back
+from explore.hosts.events import EVENTS, ORDINARY, come_back
 from explore.hosts.fleet import Fleet, running_fleet
 from explore.hosts.remedies import follow_status, terminate_host
 from explore.hosts.service import WRITERS
@@ -15,8 +15,10 @@ HOSTS = 3
 
 
 def draw_events(seed: int) -> Events:
-    """A host is lost early, because most other events matter only while one is."""
+    """Except on an ordinary day, a host is lost early: most events matter only while one is."""
     draw = random.Random(f"hosts {seed}")
+    if seed % 3 == 0:
+        return tuple(draw.choices(ORDINARY, k=draw.randint(5, 8)))
     events = draw.choices([*EVENTS, "come_back", "rotate"], k=draw.randint(4, 7))
     events.insert(draw.randrange(3), draw.choice(("lose_acks", "lose_acks", "power_off")))
     return tuple(events)
@@ -34,7 +36,8 @@ def run_events(trial: Trial, events: Events) -> None:
     trial.when = "when the lost hosts return"
     come_back(trial)
     trial.check_round()
-    follow_status(trial)
+    if not trial.is_ordinary:
+        follow_status(trial)
     trial.when = "when all hosts leave"
     for host in trial.connected:
         terminate_host(trial, host)
@@ -46,7 +49,8 @@ def run_events(trial: Trial, events: Events) -> None:
 def run_sequence(fleet: Fleet, events: Events, writers: list[str]) -> list[str]:
     """Returns the first broken promise. The fleet must be new; the events decide all choices."""
     draw = random.Random(",".join(events))
-    with contextlib.closing(Trial(fleet.cluster, writers, draw)) as trial:
+    is_ordinary = set(events) <= set(ORDINARY)
+    with contextlib.closing(Trial(fleet.cluster, writers, draw, is_ordinary)) as trial:
         try:
             run_events(trial, events)
         except (AssertionError, OSError, subprocess.SubprocessError) as error:

@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
@@ -15,18 +16,25 @@ from tools import wait_until
 
 
 class Trial:
-    def __init__(self, site: Site, writers: list[str], draw: random.Random) -> None:
+    def __init__(self, site: Site, writers: list[str], draw: random.Random,
+                 is_ordinary: bool) -> None:
         self.site, self.writers, self.draw = site, writers, draw
+        self.is_ordinary = is_ordinary  # each host has its own directory, and none is lost
         self.when = "at the start"
         self.hosts: list[Host] = []  # also the destroyed ones
-        self.logs = [site.observer / TOP[1:] / f"{writer}.log" for writer in writers]
         # By log and inode. The bytes stay here when their file expires.
-        self._rotated: dict[Path, dict[int, bytes]] = {log: {} for log in self.logs}
+        self._rotated: dict[Path, dict[int, bytes]] = defaultdict(dict)
 
     def close(self) -> None:
         with contextlib.ExitStack() as stack:
             for host in self.hosts:
                 stack.callback(host.cut_power)
+
+    @property
+    def logs(self) -> list[Path]:
+        top = self.site.observer / TOP[1:]
+        directories = [top / host.identity for host in self.hosts] if self.is_ordinary else [top]
+        return [directory / f"{writer}.log" for directory in directories for writer in self.writers]
 
     @property
     def connected(self) -> list[Host]:
@@ -41,7 +49,7 @@ class Trial:
     def install(self, name: str = "") -> Host:
         number = len(self.hosts) + 1
         name = name or f"web{number}"
-        host = Host(self.site, name, f"{name}.{number}", self.writers)
+        host = Host(self.site, name, f"{name}.{number}", self.writers, self.is_ordinary)
         self.hosts.append(host)
         host.join()
         host.boot()
@@ -93,7 +101,9 @@ class Trial:
     def check_report(self) -> None:
         def is_true() -> bool:
             named = {spool["host"] for spool in self.spools("silent", "stuck")}
-            is_healthy = self.site.admin_status()["health"] == "ok"
+            status = self.site.admin_status()
+            is_healthy = status["health"] == "ok"
+            assert is_healthy or not self.is_ordinary, f"false alarm: {status['reasons']}"
             differences = judge_report(accounts, self.stored(), named, is_healthy)
             assert not differences, "; ".join(differences)
             return True
