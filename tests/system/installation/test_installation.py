@@ -26,8 +26,8 @@ APP = """
 Type=oneshot
 RemainAfterExit=yes
 User=www-data
-ExecStart=sh -c 'echo started >>/mnt/logs/web/%H.log'
-ExecStop=sh -c 'echo stopped >>/mnt/logs/web/%H.log'
+ExecStart=sh -c 'echo started >>/srv/logs/app.log'
+ExecStop=sh -c 'echo stopped >>/srv/logs/app.log'
 [Install]
 WantedBy=multi-user.target
 """
@@ -79,28 +79,28 @@ def token(machines: Machines) -> str:
     image = machines.start("image")
     image.shell("cat >/etc/systemd/system/app.service; systemctl enable app", input=APP)
     image.shell(commands(RECIPE, "Build the image"))
-    assert image.shell("echo early >>/mnt/logs/app.log", check=False).returncode
+    assert image.shell("echo early >>/srv/logs/app.log", check=False).returncode
     image.cut_power()
     return machines.type_on("m1", commands(RECIPE, "Create the token"))
 
 
 def launch(machines: Machines, name: str, token: str) -> Machine:
     host = machines.start(name, "image")
-    host.shell("chattr +i /mnt/logs")  # unlike a disk image, cp does not keep the flag
+    host.shell("chattr +i /srv/logs")  # unlike a disk image, cp does not keep the flag
     host.shell("umask 077; cat >/run/appendfs.join", input=token)
     # Like cloud-init, the script is a service, whose processes systemd kills at its end.
     host.shell("cat >/run/first-boot", input=commands(RECIPE, "Join at the first boot"))
     host.shell("cat >/run/systemd/system/first-boot.service",
                input="[Service]\nType=oneshot\nExecStart=sh /run/first-boot\n")
     host.shell("systemctl start first-boot || { journalctl; exit 1; }")
-    wait_until(lambda: ask(machines, f"cat /web/{name}.log") == "started\n", PATIENCE)
+    wait_until(lambda: ask(machines, f"cat /hosts/{name}/app.log") == "started\n", PATIENCE)
     return host
 
 
 def test_installation_ends_in_the_setup_of_the_readme(machines: Machines) -> None:
     readme = (CHECKOUT / "README.md").read_text()
     for line in commands(INSTALL, "Rotate and expire the logs").splitlines():
-        assert line.removeprefix("ssh web1 ") in readme
+        assert line in readme
     masters, *rest = machines["web1"].shell("cat /etc/fstab").stdout.split()
     assert [",".join(sorted(masters.split(","))), *rest] == fstab_line(INSTALL)
     assert rest == fstab_line("docs/log-software.md")[1:]
@@ -110,11 +110,11 @@ def test_installation_ends_in_the_setup_of_the_readme(machines: Machines) -> Non
         machines[name].await_off()
         machines[name].boot()
     for name in WEBS:
-        wait_until(lambda: machines[name].shell("test -d /mnt/logs/web"))  # it may boot offline
-        machines[name].shell("setpriv --reuid www-data sh -c 'hostname >>/mnt/logs/web/app.log'")
-    for name in "m3", "web2":
-        wait_until(lambda: WEBS == sorted(
-            machines[name].shell("appendfs cat /web/app.log").stdout.split()), PATIENCE)
+        wait_until(lambda: machines[name].shell("ls /mnt/logs"))  # it may boot offline
+        machines[name].shell("setpriv --reuid www-data sh -c 'echo up >>/mnt/logs/app.log'")
+    wait_until(lambda: sorted(machines["m3"].shell("appendfs grep -r up /hosts").stdout.split())
+               == [f"/hosts/{name}/app.log:up" for name in WEBS], PATIENCE)
+    assert machines["web2"].shell("ls /mnt/logs").stdout == "app.log\n"
     await_ok(machines)
 
 
@@ -141,7 +141,7 @@ def test_mistake_does_not_use_up_the_token(machines: Machines) -> None:
     host.shell("test ! -e /etc/appendfs")
 
     for given in mount, ask(machines, "admin invite mount"):  # the second time adds no line
-        host.shell("appendfs join --mount '/srv/a b/'; test -d '/srv/a b/web'", input=given)
+        host.shell("appendfs join --mount '/srv/a b/'; test -d '/srv/a b/hosts'", input=given)
         *kept, added = host.shell("cat /etc/fstab").stdout.splitlines()
         assert kept == before.splitlines() and added.split()[1] == "/srv/a\\040b"
 
@@ -234,6 +234,8 @@ def test_units_override_the_defaults_that_would_end_them(machines: Machines) -> 
     for unit in "appendfs-master", "appendfs-mount@srv":  # a chunkserver has no child processes
         assert "OOMPolicy=continue" in settings(unit), unit
     assert "TimeoutUSec=10min" in settings("mnt-logs.mount")
+    (needed,) = (one for one in settings("mnt-logs.mount") if one.startswith("RequiresMountsFor="))
+    assert "/var/spool/appendfs-logger" in needed
 
 
 def test_shutdown_waits_for_delivery(machines: Machines, token: str) -> None:
@@ -243,16 +245,17 @@ def test_shutdown_waits_for_delivery(machines: Machines, token: str) -> None:
     wait_until(lambda: host.shell("systemctl show -P SubState deliver-logs").stdout == "stop\n")
     machines.network.plug(host.name)
     host.await_off()
-    assert ask(machines, "cat /web/auto1.log") == "started\nstopped\n"
+    assert ask(machines, "cat /hosts/auto1/app.log") == "started\nstopped\n"
     assert not spool_states(machines, host)
 
 
 def test_host_can_be_destroyed_after_the_hook(machines: Machines, token: str) -> None:
     host = launch(machines, "auto2", token)
     host.shell(commands(RECIPE, "Terminate a host"))
-    assert host.shell("echo late >>/mnt/logs/app.log", check=False).returncode
+    host.shell("appendfs umount --wait 10m /srv/logs")  # the platform repeats the hook
+    assert host.shell("echo late >>/srv/logs/app.log", check=False).returncode
     host.cut_power()
-    assert ask(machines, "cat /web/auto2.log") == "started\nstopped\n"
+    assert ask(machines, "cat /hosts/auto2/app.log") == "started\nstopped\n"
     assert not spool_states(machines, host)
 
 
@@ -266,5 +269,5 @@ def test_lost_host_is_reported_and_may_return(machines: Machines, token: str) ->
     await_ok(machines)
     machines.network.plug(host.name)
     host.boot()
-    wait_until(lambda: ask(machines, "cat /web/auto3.log") == "started\nstopped\nstarted\n",
-               PATIENCE)
+    wait_until(lambda: ask(machines, "cat /hosts/auto3/app.log")
+               == "started\nstopped\nstarted\n", PATIENCE)

@@ -31,7 +31,7 @@ class Site:
         self.type(Runbook("install", "Start the cluster").script)
         self.await_masters(MASTERS)
         self.await_ok()
-        for heading in "Mount the filesystem", "Rotate and expire the logs", "Prepare for failures":
+        for heading in "Share a log between hosts", "Prepare for failures":
             self.type(Runbook("install", heading).script)
         for name in WEBS:
             machines[name].shell("cat >/etc/service.py", input=Path(service.__file__).read_text())

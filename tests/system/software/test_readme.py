@@ -17,7 +17,7 @@ from cluster import APPENDFS, STAGE, Cluster, environment
 from harness.logger_mount import LoggerMount, logger_mount
 from harness.logs import contents, opened, rotate
 from software.nginx import nginx
-from software.recipes import DOCS, write_recipe
+from software.recipes import DOCS, blocks, write_recipe
 from tools import bash, daemon, run, wait_until
 
 WWW_DATA, SYSLOG = 33, 1003
@@ -35,29 +35,33 @@ trap '! grep -q " /mnt/logs " /proc/mounts || appendfs umount /mnt/logs' EXIT
 Sender = Callable[[list[str]], None]
 
 
-def run_fleet_setup(cluster: Cluster, afterwards: str = "") -> None:
-    """Changes nothing in it but the master's address."""
+def run_on_new_host(script: str, **variables: str) -> None:
+    run("unshare", "--mount", "--uts", "sh", "-ec", NEW_HOST + script,
+        env=environment(PATH=f"{APPENDFS.parent}:{os.environ['PATH']}", **variables))
+
+
+def test_fleet_setup_lets_a_service_log_only_to_its_hosts_directory(
+    make_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    cluster = make_cluster(mounts=1)
     section = (DOCS.parent / "README.md").read_text().split("\n## Set up a fleet\n")[1]
     block = re.search(r"(^    .*\n)+", section, re.MULTILINE)
-    assert block and "m1:9400" in block[0]
-    script = textwrap.dedent(block[0]).replace("m1:9400", cluster.master)
-    run("unshare", "--mount", "sh", "-ec", NEW_HOST + script + afterwards,
-        env=environment(PATH=f"{APPENDFS.parent}:{os.environ['PATH']}"))
-
-
-def test_fleet_setup_lets_a_service_log_only_to_the_cluster(
-    make_cluster: Callable[..., Cluster]
-) -> None:
-    cluster = make_cluster(mounts=1, closed=False)
-    run_fleet_setup(cluster, """
+    assert block
+    run_on_new_host(f"""
+        cd {tmp_path}
+        hostname web1
+        mkdir /mnt/etc /mnt/work
+        mount -t overlay -o lowerdir=/etc,upperdir=/mnt/etc,workdir=/mnt/work none /etc
+        mount -t tmpfs -o mode=755 none /run
+        {textwrap.dedent(block[0])}
         setpriv --reuid www-data --regid www-data --clear-groups \
-            sh -c 'echo line >> /mnt/logs/web/app.log'
+            sh -c 'echo line >> /mnt/logs/app.log'
         appendfs umount /mnt/logs
         sh -c 'echo lost >> /mnt/logs/app.log' 2>&1 | grep 'not permitted'
-    """)
-    assert (cluster.m / "web" / "app.log").read_text() == "line\n"
-    wait_until(lambda: cluster.json("rotate", "/web")["directories"][0]["logs"] == 1)
-    assert cluster.json("expire", "/web")["directories"][0]["after_seconds"] == 30 * 86400
+    """, APPENDFS_MASTER=cluster.master, APPENDFS_CONFIG_DIR=str(tmp_path / "etc"))
+    assert cluster.cli("grep", "-r", "line", "/hosts").stdout == "/hosts/web1/app.log:line\n"
+    wait_until(lambda: cluster.json("rotate", "/hosts")["directories"][0]["logs"] == 1)
+    assert cluster.json("expire", "/hosts")["directories"][0]["after_seconds"] == 30 * 86400
 
 
 def home_of(user: int, host: LoggerMount) -> Path:
@@ -108,7 +112,8 @@ def test_tail_prints_each_line_of_two_hosts_once(cluster: Cluster, tmp_path: Pat
 
     services = {"access.log": web_server, "syslog.log": syslog_daemon}
     sent: dict[str, list[str]] = {log: [] for log in services}
-    run_fleet_setup(cluster, f"install -o {SYSLOG} -m 644 /dev/null /mnt/logs/web/syslog.log")
+    run_on_new_host(blocks()["setup.sh"].replace("m1:9400", cluster.master)
+                    + f"install -o {SYSLOG} -m 644 /dev/null /mnt/logs/web/syslog.log")
     with contextlib.ExitStack() as stack:
         hosts = [stack.enter_context(logger_mount(cluster, name)) for name in ("alpha", "beta")]
         senders = {(log, host.point.name): stack.enter_context(service(host))
