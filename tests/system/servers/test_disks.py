@@ -8,6 +8,7 @@ import pytest
 from cluster import STAGE, environment
 from harness.admin import disks_of
 from harness.disks import break_disk
+from harness.processes import paused
 from harness.writing import Writing
 from ports import free_port
 from tools import daemon, run, wait_until
@@ -46,7 +47,8 @@ def test_directory_deleted_below_the_server(make_cluster, tmp_path, role):
     writing = Writing(cluster, tmp_path, pace=0.01)
     name = getattr(writing, role)()
     lost = place_of(cluster, name, writing.tail_chunk()["handle"])
-    shutil.rmtree(lost)
+    with paused(cluster.process(name)["pid"]):  # or a new file could make the removal fail
+        shutil.rmtree(lost)
     failure = wait_for_failure(cluster, name, lost)
     assert "vanished" in failure or "deleted while it was open" in failure
     writing.wait_for_more()
