@@ -128,12 +128,13 @@ absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
   if (!options.spool_directory.empty()) {
     identity->cluster()->WaitForCluster();
     APPENDFS_ASSIGN_OR_RETURN(
-        spool, ClientSpool::Open(
-                   *master, clock,
-                   {options.spool_directory, options.spool_bytes, (*session)->cluster_uuid(),
-                    options.description, ClientId(ProcessIdentifier(**session)),
-                    (*session)->is_deferred(), may_defer, is_successor, options.spool_descriptor},
-                   clock.Monotonic() + options.connect_timeout));
+        spool,
+        ClientSpool::Open(
+            *master, clock,
+            {options.spool_directory, options.spool_bytes, (*session)->cluster_uuid(),
+             options.description, ClientId(ProcessIdentifier(**session)), (*session)->is_deferred(),
+             may_defer, is_successor, options.spool_descriptor, (*session)->root()},
+            clock.Monotonic() + options.connect_timeout));
     if (has_reached_leader) locator->SaveMasters();
   }
   auto components = std::make_unique<ClientComponents>(

@@ -25,10 +25,6 @@ constexpr Duration kReclaimSlot = std::chrono::milliseconds(2);
 constexpr Duration kReclaimRetryDelay = std::chrono::milliseconds(100);
 constexpr Duration kRefusedRetryDelay = std::chrono::seconds(5);
 
-InodeId RootOf(const v1::OpenSessionResponse& response) {
-  return response.root() == 0 ? kRootInode : InodeId(response.root());
-}
-
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Session>> Session::Open(MasterClient& master, const Clock& clock,
@@ -95,14 +91,12 @@ absl::Status Session::OpenNew(Duration deadline) {
   request.set_keeps_removed(options_.keep_removed);
   APPENDFS_ASSIGN_OR_RETURN(v1::OpenSessionResponse response, master_.Call(request, deadline));
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(response.version(), "the master"));
-  const InodeId root = RootOf(response);
-  if (deferred_ && root != root_) {
+  if (absl::Status same = CheckSameRoot(response, cluster_uuid_.empty() ? InodeId() : root_);
+      !same.ok()) {
     v1::CloseSessionRequest close;
     close.set_client_id(response.client_id());
     (void)master_.Call(close, clock_.Monotonic() + kCloseTimeout);
-    return MakeError(v1::WRONG_CLUSTER,
-                     StrCat("this client started with the root directory inode=", root_,
-                            ", but its identity now has inode=", root, ": restart the client"));
+    return same;
   }
   Use(response);
   return absl::OkStatus();

@@ -108,7 +108,7 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
     self->CountPossibleDuplicates(self->spool_->records_in_doubt());
   self->session_ = std::make_unique<SpoolSession>(
       master, clock, *self->identity_, config.cluster_uuid, config.description,
-      SpoolSession::Owner{config.owner.value(), LocationOfSpool(config)});
+      SpoolSession::Owner{config.owner.value(), LocationOfSpool(config), config.root});
   self->verifier_thread_ = MakeThreadExecutor("afs-verify");
   self->verifier_ = std::make_unique<DeliveryVerifier>(
       master, clock, *self->verifier_thread_, *self->spool_, *self->session_,

@@ -36,6 +36,7 @@ class ClientSpool {
     bool may_defer = false;   // also defer if the masters stop responding during Open
     bool adopts = false;      // continue in the previous process's session, without a request
     int descriptor = -1;      // see ClientOptions::spool_descriptor
+    InodeId root{};           // the client's root directory
   };
   // Returns the errors of SpoolIdentity::Take. If the masters cannot provide a spool session now,
   // Open succeeds, unavailable() has the reason, and the client runs without a spool.

@@ -141,6 +141,11 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
     return MakeError(v1::VERSION_MISMATCH,
                      "the masters run a release without spool support: upgrade them first");
   }
+  if (absl::Status same = CheckSameRoot(response, owner_.root); !same.ok()) {
+    if (client != previous) CloseAtMaster(client, /*delivered=*/false);
+    report_failed_ = true;
+    return same;
+  }
   const bool leaves = previous && client != previous && !PLANTED(kSpoolUnderNewName);
   if (leaves) {
     absl::MutexLock lock(&mutex_);

@@ -33,6 +33,7 @@ class SpoolSession final : public BatchSenders {
     // Identifies the directory's lock file and the running kernel. If the previous owner recorded
     // the same location, holding the lock proves that it has exited. Empty if unknown.
     std::string location;
+    InodeId root;  // of its client, which a new session must have too; unset accepts any
   };
   SpoolSession(MasterClient& master, const Clock& clock, SpoolIdentity& identity,
                std::string cluster_uuid, std::string description, Owner owner = {});
