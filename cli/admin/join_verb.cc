@@ -122,21 +122,22 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
     APPENDFS_ASSIGN_OR_RETURN(mount_point,
                               PrepareLoggerMount(arguments.mount_point, InvitedRole(line)));
   }
-  if (!arguments.replaces) {
-    APPENDFS_ASSIGN_OR_RETURN(std::optional<StoredIdentity> kept,
-                              FindServingIdentity(line, name, options));
-    if (kept) {
-      std::string file = context.identity.empty()
-                             ? SavedIdentities::OfThisUser().PathFor(kept->identity->subject())
-                             : context.identity;
-      return Joined{*std::move(kept), line.masters, std::move(file), std::move(mount_point), false};
-    }
+  APPENDFS_ASSIGN_OR_RETURN(JoinPlan plan, PlanJoin(line, name, arguments.replaces, options));
+  if (plan.kept) {
+    std::string file = context.identity.empty()
+                           ? SavedIdentities::OfThisUser().PathFor(plan.kept->identity->subject())
+                           : context.identity;
+    return Joined{*std::move(plan.kept), line.masters, std::move(file), std::move(mount_point),
+                  false};
   }
   if (const absl::Status can = CheckCanSave(context.identity, InvitedRole(line)); !can.ok())
     return MakeError(ReasonOf(can), StrCat("the identity could not be saved, so the invitation "
                                            "was not used: ",
                                            can.message()));
-  APPENDFS_ASSIGN_OR_RETURN(StoredIdentity stored, Join(line, name, options.timeout));
+  APPENDFS_ASSIGN_OR_RETURN(StoredIdentity stored, Join(line, plan.name, options.timeout));
+  if (!plan.mount_point.empty() && stored.identity->subject().role == v1::ROLE_GUEST)
+    context.Warn(StrCat("if the new identity has another directory, ", plan.mount_point,
+                        " delivers nothing until it is mounted again: check 'appendfs mounts'"));
   WarnOfEarlierIdentity(context, stored.identity->subject());
   std::string masters = stored.masters;
   AddMasters(LocalNames(masters), stored);

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "cli/mounts/local_mounts.h"
 #include "client/rpc/load_credentials.h"
 #include "common/link/join.h"
@@ -34,32 +35,42 @@ absl::StatusOr<std::string> FindMountUsing(const std::string& file, const std::s
   return std::string();
 }
 
+// Returns true for the names that the leader gives to later hosts called `name`.
+bool IsNumbered(std::string_view identity, const std::string& name) {
+  int number = 0;
+  return identity.starts_with(name + "-") &&
+         absl::SimpleAtoi(ToAbsl(identity.substr(name.size() + 1)), &number);
+}
+
 }  // namespace
 
-absl::StatusOr<std::optional<StoredIdentity>> FindServingIdentity(const JoinToken& token,
-                                                                  const std::string& name,
-                                                                  ClientOptions options) {
+absl::StatusOr<JoinPlan> PlanJoin(const JoinToken& token, const std::string& name, bool replaces,
+                                  ClientOptions options) {
+  JoinPlan plan{.name = name};
   // Without a file, each role has a place of its own. A join also repairs a damaged file.
-  if (options.identity.empty() && !IsMountRole(InvitedRole(token))) return std::nullopt;
+  if (options.identity.empty() && !IsMountRole(InvitedRole(token))) return plan;
   std::optional<StoredIdentity> saved =
       FindOwnIdentity(token.masters, options.identity, v1::ROLE_MOUNT).value_or(std::nullopt);
-  if (!saved || !IsMountRole(saved->identity->subject().role)) return std::nullopt;
+  if (!saved || !IsMountRole(saved->identity->subject().role)) return plan;
   const Subject subject = saved->identity->subject();
+  APPENDFS_ASSIGN_OR_RETURN(plan.mount_point,
+                            FindMountUsing(options.identity, subject.cluster_uuid));
+  if (replaces) return plan;
   APPENDFS_ASSIGN_OR_RETURN(const v1::JoinAnswer::Change change,
                             PreviewJoin(token, name, subject.number, options.timeout));
-  if (change != v1::JoinAnswer::NOTHING && change != v1::JoinAnswer::LOSS) return std::nullopt;
   options.master = token.masters;
   options.connect_timeout = options.timeout;
   APPENDFS_ASSIGN_OR_RETURN(const bool is_accepted, IsAccepted(options));
-  if (!is_accepted) return std::nullopt;
-  if (change == v1::JoinAnswer::NOTHING) return saved;
-  APPENDFS_ASSIGN_OR_RETURN(const std::string mount,
-                            FindMountUsing(options.identity, subject.cluster_uuid));
-  if (mount.empty()) return std::nullopt;
-  return MakeError(v1::ENTRY_EXISTS,
-                   StrCat("the mount ", mount, " uses the identity ", subject.name,
-                          ", and this token gives other or less access, so it was not used: save "
-                          "the new identity with --identity FILE, or give --replace"));
+  // After a restore or a CA rotation, hosts of one name must not swap their directories.
+  if (!is_accepted && IsNumbered(subject.name, name)) plan.name = subject.name;
+  if (is_accepted && change == v1::JoinAnswer::NOTHING) plan.kept = std::move(saved);
+  if (!is_accepted || change != v1::JoinAnswer::LOSS || plan.mount_point.empty()) return plan;
+  return MakeError(
+      v1::ENTRY_EXISTS,
+      StrCat("the mount ", plan.mount_point, " uses the identity ", subject.name,
+             ", and this token gives other or less access, so it was not used: run "
+             "'appendfs umount --wait 5m ",
+             plan.mount_point, "' first, or save the new identity with --identity FILE"));
 }
 
 }  // namespace appendfs::cli

@@ -10,12 +10,16 @@
 
 namespace appendfs::cli {
 
-// Decides about a join on a host that may have joined before. Returns the host's saved identity if
-// the cluster accepts it and the token would give the same, and nullopt if the host should join.
-// Returns ENTRY_EXISTS if the join would take access from a running mount. Uses `identity` and
-// `timeout` of the options, and changes nothing.
-absl::StatusOr<std::optional<StoredIdentity>> FindServingIdentity(const JoinToken& token,
-                                                                  const std::string& name,
-                                                                  ClientOptions options);
+// What a join does on a host that may have joined before.
+struct JoinPlan {
+  std::optional<StoredIdentity> kept;  // the saved identity, if the token would give the same
+  std::string name;                    // otherwise the name to request
+  std::string mount_point;             // a running mount that would load the new identity
+};
+
+// Returns ENTRY_EXISTS if the join would take access from a running mount, unless it `replaces` the
+// identity in any case. Uses `identity` and `timeout` of the options, and changes nothing.
+absl::StatusOr<JoinPlan> PlanJoin(const JoinToken& token, const std::string& name, bool replaces,
+                                  ClientOptions options);
 
 }  // namespace appendfs::cli

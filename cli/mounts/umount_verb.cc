@@ -380,8 +380,10 @@ absl::Status Judge(const Unmounted& done, const Undelivered& left) {
                      StrCat(done.mountpoint,
                             ": the cluster has every line, but no master has acknowledged that "
                             "this host leaves, so it would be reported as silent; ",
-                            has_exited ? "mount again, and " : "", "repeat this command"));
-  if (end.is_final && has_exited) RecordDelivery(end.report.mount.mountpoint, left.directory);
+                            has_exited ? "mount again, and " : "",
+                            "repeat this command, unless the host is revoked"));
+  if (has_exited && (end.is_final || !left.directory.empty()))
+    RecordDelivery(end.report.mount.mountpoint, left.directory);
   return absl::OkStatus();
 }
 

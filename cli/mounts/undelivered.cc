@@ -51,7 +51,8 @@ Undelivered ReadIfPresent(uid_t owner, const std::string& directory) {
 Undelivered ReadAfterExit(uid_t owner, const v1::GetMountStatsResponse& last) {
   Undelivered reported = FromSpoolReport(last.spool());
   if (reported.directory.empty()) return reported;
-  if (last.spool().hidden()) reported.cause = "the spool is hidden under a later mount";
+  if (last.spool().hidden())
+    reported.cause = "a later mount hides the spool: unmount that filesystem first";
   absl::StatusOr<Undelivered> left = last.spool().hidden()
                                          ? MakeError(v1::NO_ENTRY, reported.cause)
                                          : ReadUndelivered(owner, reported.directory);

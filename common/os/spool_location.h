@@ -22,7 +22,7 @@ std::string SpoolLinkOf(uid_t owner, std::string_view mountpoint);
 inline constexpr char kNoSpoolTarget[] = "/dev/null";
 // A mount with another spool renames a link that was left behind, by appending this and a number.
 inline constexpr char kEarlierSpoolInfix[] = "@";
-// `appendfs umount --wait` leaves a link with this suffix once all lines are delivered, so that it
+// `appendfs umount` leaves a link with this suffix once all lines are delivered, so that --wait
 // can be repeated. The next mount removes it.
 inline constexpr char kDeliveredSpoolSuffix[] = "=";
 

@@ -151,6 +151,11 @@ void CaRotation::OnLockedOut(const v1::IdentityInfo& identity) {
   locked_out_.insert(identity.name());
 }
 
+void CaRotation::DismissWarnings() {
+  absl::MutexLock lock(&mutex_);
+  locked_out_.clear();
+}
+
 std::vector<std::string> CaRotation::Warnings() const {
   constexpr size_t kMaxNamedHosts = 10;
   absl::MutexLock lock(&mutex_);
@@ -163,8 +168,8 @@ std::vector<std::string> CaRotation::Warnings() const {
   if (count == 0) return {};
   return {StrCat("the CA rotation has locked out ", Counted(count, "host"), " (", names,
                  count > kMaxNamedHosts ? ", ..." : "",
-                 "): those that return must join again to deliver their lines; this warning ends "
-                 "after a day")};
+                 "): those that return must join again to deliver their lines; if they are gone, "
+                 "run 'appendfs admin sessions dismiss --all'")};
 }
 
 // Revokes the identities of masters that were removed, or dropped when another master was forced to

@@ -40,6 +40,7 @@ class CaRotation {
   // Returns a line that names the hosts which a rotation has revoked within the last day, and which
   // have not joined again. Such a host still boots, and logs into its spool. Thread-safe.
   std::vector<std::string> Warnings() const;
+  void DismissWarnings();  // thread-safe
 
  private:
   absl::Status CheckAllSupportRotation() const;

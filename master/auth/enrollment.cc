@@ -6,17 +6,65 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "common/protocol.h"
 #include "common/security/certificate_authority.h"
 #include "common/security/secrets.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
-#include "master/auth/host_state.h"
 #include "master/auth/identity_lists.h"
 #include "master/auth/signing.h"
+#include "master/state/host_directories.h"
 #include "master/state/identity_table.h"
 
 namespace appendfs {
+namespace {
+
+// Returns the export that has the effect of the role.
+template <class Record>
+v1::Export AccessOf(const Record& record) {
+  if (record.role() == v1::ROLE_GUEST) return record.export_();
+  v1::Export everything;
+  everything.set_directory(kRootInode.value());
+  everything.set_rights(v1::RIGHTS_WRITE);
+  return everything;
+}
+
+// A host that joins again after a revocation asks for its numbered name.
+bool HasJoinedAs(const v1::IdentityRecord& held, const std::string& name) {
+  int number = 0;
+  const std::string& requested = RequestedName(held);
+  return requested == name ||
+         (absl::SimpleAtoi(requested.substr(requested.rfind('-') + 1), &number) &&
+          requested == NameWithSuffix(name, number));
+}
+
+// Returns what a join with `invitation` under `name` would change for the host that is `held`.
+absl::StatusOr<v1::JoinAnswer::Change> CompareJoin(const KeyValueReader& tables,
+                                                   const v1::IdentityRecord& held,
+                                                   const v1::InvitationRecord& invitation,
+                                                   const std::string& name) {
+  const v1::Export now = AccessOf(held), then = AccessOf(invitation);
+  const bool keeps_name = HasJoinedAs(held, name);
+  bool keeps_root = now.directory() == then.directory();
+  if (invitation.per_host()) {
+    APPENDFS_ASSIGN_OR_RETURN(const InodeId parent,
+                              ParentOfHostDirectory(tables, InodeId(now.directory())));
+    keeps_root = parent == InodeId(then.directory());
+  }
+  const bool keeps_owner = now.has_owner() == then.has_owner() &&
+                           now.owner().uid() == then.owner().uid() &&
+                           now.owner().gid() == then.owner().gid();
+  if (!IsMountRole(invitation.role()) || !keeps_root || !keeps_owner ||
+      then.rights() < now.rights())
+    return v1::JoinAnswer::LOSS;
+  if (keeps_name && then.rights() == now.rights() && held.role() == invitation.role())
+    return v1::JoinAnswer::NOTHING;
+  // A second identity gets another name, and so another directory.
+  return invitation.per_host() ? v1::JoinAnswer::LOSS : v1::JoinAnswer::NO_LOSS;
+}
+
+}  // namespace
 
 void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done done) {
   const bool only_checks = call.public_key().empty() && call.name().empty();
@@ -30,7 +78,8 @@ void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done
   } else {
     valid = CheckCall(call);
   }
-  auto answer = [this, address, received_ns = context_.clock.WallNanos(),
+  auto answer = [this, address, name = call.name().empty() ? call.held_name() : call.name(),
+                 received_ns = context_.clock.WallNanos(),
                  done = std::move(done)](absl::StatusOr<v1::MetaResult> joined) mutable {
     const std::string description =
         joined.ok() ? DescribeIdentity(joined->identity_number(), joined->identity()) : "";
@@ -46,7 +95,8 @@ void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done
                   : context_.audit->Refused(std::move(entry));
     }
     if (joined.ok()) return OnJoined(*joined, address, std::move(done));
-    OnRefused(address, joined.status());
+    OnRefused(CheckSubjectName(name).ok() ? StrCat(name, " at ", address) : address,
+              joined.status());
     std::move(done)(joined.status());
   };
   if (!valid.ok()) return answer(valid);
@@ -86,8 +136,8 @@ void Enrollment::OnJoined(const v1::MetaResult& joined, const std::string& addre
 }
 
 // A new host that is refused never starts its services, and has no other way to report that.
-void Enrollment::OnRefused(const std::string& address, const absl::Status& why) {
-  const std::string text = StrCat("refused a join request from ", address, ": ", why.message());
+void Enrollment::OnRefused(const std::string& caller, const absl::Status& why) {
+  const std::string text = StrCat("refused a join request from ", caller, ": ", why.message());
   LOG(WARNING) << text;
   if (IsTransient(why)) return;
   context_.events.Emit({"join-refused", ClusterEvent::Level::kWarning, text});
@@ -123,8 +173,8 @@ absl::StatusOr<v1::JoinAnswer::Change> Enrollment::Preview(const v1::JoinCall& c
   APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::IdentityRecord> held,
                             FindIdentity(*tables, call.held_identity()));
   if (held && held->ended()) held.reset();
-  if (held && held->secret_hash() == hash && RequestedName(*held) == call.held_name())
-    return v1::JoinAnswer::NOTHING;
+  const bool is_own_token = held && held->secret_hash() == hash;
+  if (is_own_token && HasJoinedAs(*held, call.held_name())) return v1::JoinAnswer::NOTHING;
   const auto passed_ms =
       static_cast<uint64_t>(invitations_.SinceAged() / std::chrono::milliseconds(1));
   APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*tables));
@@ -134,6 +184,7 @@ absl::StatusOr<v1::JoinAnswer::Change> Enrollment::Preview(const v1::JoinCall& c
     return CompareJoin(*tables, *held, invitation,
                        invitation.name().empty() ? call.held_name() : invitation.name());
   }
+  if (is_own_token) return v1::JoinAnswer::NOTHING;  // it may have prescribed the name
   return NoSuchInvitation();
 }
 

@@ -33,7 +33,7 @@ class Enrollment {
   absl::Status CheckCall(const v1::JoinCall& call) const;
   // Checks that a join token is valid, and compares it with the caller's identity. Changes nothing.
   absl::StatusOr<v1::JoinAnswer::Change> Preview(const v1::JoinCall& call) const;
-  void OnRefused(const std::string& address, const absl::Status& why);
+  void OnRefused(const std::string& caller, const absl::Status& why);
   void OnJoined(const v1::MetaResult& joined, const std::string& address, Done done);
   // Returns the name that the join token prescribes, which may be empty.
   absl::StatusOr<std::string> CheckSecret(const v1::JoinOp& join);

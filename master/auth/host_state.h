@@ -1,12 +1,9 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 
 #include "absl/container/flat_hash_set.h"
-#include "common/status.h"
 #include "master/auth/connected_peers.h"
-#include "master/tables/kv.h"
 #include "proto/security.pb.h"
 
 namespace appendfs {
@@ -23,11 +20,5 @@ class HostStates {
  private:
   absl::flat_hash_set<uint64_t> connected_, silent_;
 };
-
-// Returns what a join with `invitation` under `name` would change for the host that is `held`.
-absl::StatusOr<v1::JoinAnswer::Change> CompareJoin(const KeyValueReader& tables,
-                                                   const v1::IdentityRecord& held,
-                                                   const v1::InvitationRecord& invitation,
-                                                   const std::string& name);
 
 }  // namespace appendfs

@@ -97,6 +97,7 @@ class Identities {
                         Done<v1::GetAuthorityResponse> done);
   // Returns warnings for operators, one line each.
   std::vector<std::string> Warnings() const;
+  void DismissLockedOutHosts() { ca_rotation_.DismissWarnings(); }
   void RecordReloadError(const Subject& peer, const std::string& error) {
     keys_.RecordReloadError(peer, error);
   }

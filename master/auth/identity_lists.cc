@@ -48,6 +48,9 @@ namespace {
 absl::Status CheckNamesOneHost(const IdentityRecords& identities, const std::string& name) {
   constexpr size_t kMaxListedHosts = 5;
   std::vector<uint64_t> hosts = FindClientsJoinedAs(identities, name);
+  for (const auto& [number, identity] : identities)
+    if (!identity.ended() && identity.name() == name && std::ranges::count(hosts, number) == 0)
+      hosts.push_back(number);
   std::erase_if(hosts, [&](uint64_t number) { return !IsMountRole(identities.at(number).role()); });
   if (hosts.size() < 2) return absl::OkStatus();
   std::string listed;
@@ -55,7 +58,7 @@ absl::Status CheckNamesOneHost(const IdentityRecords& identities, const std::str
     listed += StrCat(i == 0 ? "" : ", ", DescribeIdentity(hosts[i], identities.at(hosts[i])));
   return MakeError(
       v1::INVALID,
-      StrCat(hosts.size(), " hosts have joined as ", name, ": ", listed,
+      StrCat(hosts.size(), " hosts have the name ", name, ": ", listed,
              hosts.size() > kMaxListedHosts ? ", ..." : "",
              "; give the number of the one that you mean, from 'appendfs admin identities'"));
 }

@@ -34,7 +34,8 @@ bool HasSuccessor(const v1::InvitationRecord& token, const InvitationRecords& al
   return std::ranges::any_of(all, [&token](const auto& numbered) {
     const v1::InvitationRecord& other = numbered.second;
     return other.left_ms() > token.left_ms() && other.uses_left() > 1 &&
-           other.role() == token.role() &&
+           other.role() == token.role() && other.per_host() == token.per_host() &&
+           other.export_().rights() == token.export_().rights() &&
            other.export_().directory() == token.export_().directory();
   });
 }

@@ -47,7 +47,12 @@ absl::StatusOr<bool> ExpiryScan::VisitDirectory(const v1::InodeRecord& directory
   APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
   if (own_rule && InodeId(directory.attributes().inode()) != options_.lifted) return true;
   APPENDFS_ASSIGN_OR_RETURN(const auto emptied, ListEmptiedHostDirectory(*tables_, directory));
-  plan_.emptied.insert(plan_.emptied.end(), emptied.begin(), emptied.end());
+  // After a restore or a CA rotation, every host counts as retired until it joins again.
+  const auto is_old = [this](const EmptyDirectory& one) {
+    return IsAgeExceeded(one.changed_ns, rule_.rule, options_.time_ns);
+  };
+  if (std::ranges::all_of(emptied, is_old))
+    plan_.emptied.insert(plan_.emptied.end(), emptied.begin(), emptied.end());
   return false;
 }
 

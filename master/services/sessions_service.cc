@@ -5,6 +5,7 @@
 
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
+#include "master/auth/identities.h"
 #include "master/base/events.h"
 #include "master/calls/lease_check.h"
 #include "master/services/reply.h"
@@ -84,6 +85,7 @@ class SessionsService final : public v1::Sessions::CallbackService {
                                           const v1::DismissSpoolsRequest* request,
                                           v1::DismissSpoolsResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
+      if (request->all() && context_.identities) context_.identities->DismissLockedOutHosts();
       context_.sessions.DismissSpools(
           *request, [this, reply = std::move(reply)](
                         absl::StatusOr<v1::DismissSpoolsResponse> dismissed) mutable {

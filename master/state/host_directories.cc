@@ -53,6 +53,9 @@ absl::StatusOr<std::vector<EmptyDirectory>> ListEmptiedHostDirectory(
   const InodeId top(directory.attributes().inode());
   std::vector<EmptyDirectory> found = {{InodeId(directory.attributes().parent()), top, ""}};
   for (size_t next = 0; next < found.size(); ++next) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record,
+                              GetDirectory(tables, found[next].inode));
+    found[next].changed_ns = record.attributes().ctime_ns();
     constexpr uint32_t kPageEntries = 16;  // most directories show a file at once
     v1::ReadDirectoryRequest request;
     request.set_inode(found[next].inode.value());

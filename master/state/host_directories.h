@@ -22,6 +22,7 @@ absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId 
 struct EmptyDirectory {
   InodeId parent, inode;
   std::string name;
+  uint64_t changed_ns = 0;  // its ctime
 };
 // If `directory` is that of a retired host and holds nothing but directories, returns all of them,
 // each before its parent. Otherwise returns none: a host that was revoked by mistake needs its

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_split.h"
+#include "common/permissions.h"
 #include "common/str_cat.h"
 #include "master/state/directory_policy.h"
 #include "master/state/export_table.h"
@@ -90,6 +91,16 @@ absl::StatusOr<InodeId> ExportHostDirectory(const v1::Export& invited, const std
                      StrCat("the directory for ", name,
                             " belongs to another guest: revoke that, or join with --name"));
   APPENDFS_RETURN_IF_ERROR(unused);
+  const struct {
+    uint32_t mode, uid, gid;
+  } existing{record.attributes().mode(), record.attributes().uid(), record.attributes().gid()};
+  const UserCredentials owner{invited.owner().uid(), invited.owner().gid()};
+  if (invited.rights() >= v1::RIGHTS_APPEND && !MayAccess(owner, existing, kMayWrite | kMaySearch))
+    return MakeError(
+        v1::NOT_PERMITTED,
+        StrCat(request.path(),
+               " exists, and the token's owner cannot create files there: run 'chown -R ",
+               invited.owner().uid(), ":", invited.owner().gid(), "' on it"));
   APPENDFS_RETURN_IF_ERROR(ChangePolicy(tables, directory, [](v1::QuotaRecord& rules) {
     rules.set_exported(true);
     rules.set_host_directory(true);

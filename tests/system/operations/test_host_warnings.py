@@ -20,7 +20,7 @@ def test_refused_join_is_a_problem_until_a_host_joins(cluster: Cluster) -> None:
     token, host = invite_hosts(cluster, uses=1), JoinedHost(cluster, "second")
     JoinedHost(cluster, "first").join(token)
     assert host.cli("join", input=token, check=False).returncode
-    assert "refused a join request" in problems(cluster, "credentials")
+    assert "refused a join request from second at" in problems(cluster, "credentials")
     wait_until(lambda: events(cluster, "--kind", "join-refused"))
     host.join(invite_hosts(cluster))
     assert not problems(cluster, "credentials")
@@ -37,9 +37,17 @@ def test_host_that_a_ca_rotation_locks_out_is_named(
     if options == ("--yes",):
         cluster.cli("admin", "authority", "replace")
     cluster.cli("admin", "authority", "replace", *options)
-    wait_until(lambda: "1 host (asleep)" in problems(cluster, "credentials"), 2 * PATIENCE)
-    wait_until(lambda: events(cluster, "--kind", "host-locked-out"))
+    # --leaked may lock the operator out too.
+    local = ("--master", f"unix:{cluster.dir}/master/admin.sock", "admin")
+    if options == ("--leaked",):
+        wait_until(lambda: "in progress" not in cluster.cli(*local, "authority").stdout, PATIENCE)
+        cluster.join(cluster.cli(*local, "invite", "operator").stdout)
     wait_until(lambda: "in progress" not in cluster.cli("admin", "authority").stdout, 2 * PATIENCE)
+    assert "1 host (asleep)" in problems(cluster, "credentials")
+    wait_until(lambda: events(cluster, "--kind", "host-locked-out"))
+    if options == ("--yes",):
+        cluster.cli("admin", "sessions", "dismiss", "--all")
+        wait_ok(cluster)
     host.join(invite_hosts(cluster))
     assert host.record()["directory"] == "/hosts/asleep"
     wait_ok(cluster)

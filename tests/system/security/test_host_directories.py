@@ -57,7 +57,7 @@ def test_directory_passes_only_from_a_retired_host(cluster: Cluster) -> None:
     assert first.record("twin-2")["directory"] == "/twins/twin-2"
     for command in ("rm", "twin"), ("change", "twin", "--rights", "read"):
         refused = cluster.cli("admin", "identities", *command, check=False)
-        assert refused.returncode and "2 hosts have joined as twin" in refused.stderr
+        assert refused.returncode and "2 hosts have the name twin" in refused.stderr
     assert first.record()["host_state"] == "stopped"
     cluster.cli("admin", "identities", "rm", str(first.record()["number"]))
     assert first.record()["host_state"] == "retired"
@@ -73,6 +73,22 @@ def test_directory_of_another_guest_is_refused(cluster: Cluster) -> None:
     refused = host.cli("join", input=token, check=False)
     assert refused.returncode and "belongs to another guest" in refused.stderr
     assert host.join(token, "--name", "db2")["name"] == "db2"
+
+
+def test_directory_that_the_owner_cannot_write_is_refused(cluster: Cluster) -> None:
+    token, host = invite_hosts(cluster, "/imported"), JoinedHost(cluster, "old")
+    cluster.cli("mkdir", "/imported/old")
+    assert "chown" in host.cli("join", input=token, check=False).stderr
+    os.chown(cluster.m / "imported" / "old", WWW_DATA, WWW_DATA)
+    assert host.join(token)["name"] == "old"
+
+
+def test_name_that_a_numbered_identity_has_is_ambiguous(cluster: Cluster) -> None:
+    token = invite_hosts(cluster)
+    for number, name in enumerate(("db", "db", "db-2")):
+        JoinedHost(cluster, name, f"db-disk{number}").join(token)
+    refused = cluster.cli("admin", "identities", "rm", "db-2", check=False)
+    assert refused.returncode and "db-2-2" in refused.stderr
 
 
 def test_per_host_needs_a_directory(cluster: Cluster) -> None:

@@ -25,6 +25,10 @@ def test_hook_can_be_repeated_until_the_next_mount(cluster: Cluster) -> None:
     again = json.loads(host.cli("umount", "--wait", "1s", "--json", host.point).stdout)
     assert again["delivered"] and not again["unmounted"] and not spools_of(host)
 
+    host.mount()
+    host.cli("umount", host.point)
+    host.run_hook("1s")
+
     host.mount("nokeeper")
     os.kill(cluster.json("mount-stats", host.point)["pid"], 9)
     wait_until(lambda: "killed" in host.run_hook("1s", check=False).stderr)
