@@ -17,7 +17,7 @@ absl::StatusOr<UnfinishedLines::ByLog> UnfinishedLines::Read(FileSystem& disk,
   const absl::StatusOr<std::string> text = ReadWholeFile(disk, path);
   if (HasReason(text.status(), v1::NO_ENTRY)) return ByLog();
   APPENDFS_RETURN_IF_ERROR(text.status());
-  const absl::Status damaged = MakeError(v1::CHECKSUM_MISMATCH, StrCat(path, " is damaged"));
+  absl::Status damaged = MakeError(v1::CHECKSUM_MISMATCH, StrCat(path, " is damaged"));
   std::string_view rest = *text;
   const absl::Status header =
       spool_format::CheckSegmentHeader(rest.substr(0, spool_format::kSegmentHeaderBytes), path);

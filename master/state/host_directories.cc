@@ -47,7 +47,7 @@ absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId 
 
 absl::StatusOr<std::vector<EmptyDirectory>> ListEmptiedHostDirectory(
     const KeyValueReader& tables, const v1::InodeRecord& directory) {
-  const std::vector<EmptyDirectory> none;
+  std::vector<EmptyDirectory> none;
   APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
   if (!IsOfRetiredHost(policy)) return none;
   const InodeId top(directory.attributes().inode());
