@@ -83,6 +83,11 @@ class Site:
 
         wait_until(has_text, PATIENCE, f"'{command}' prints '{text}'")
 
+    def enrol_hosts(self) -> None:
+        """Repeats only the joins of the setup."""
+        script = Runbook("install", "Share a log between hosts").script
+        self.type(script[:script.index("done\n")] + "done\n")
+
     def add_chunkserver(self) -> None:
         self.machines.start("s4")
         self.type(Runbook("install", "Start the cluster").lines[-1].replace("s1 s2 s3", "s4"))

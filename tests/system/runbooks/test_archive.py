@@ -95,7 +95,8 @@ def test_restore_after_the_loss_of(site: Site, lost: str) -> None:
         site.on("m1", f"rm /etc/appendfs/appendfs-master.conf; {runbook.script}")
         site.type("\n".join(line for line in Runbook("install", "Start the cluster").lines
                             if "invite master" not in line))
-    site.type(Runbook("install", "Mount the filesystem").script + RESUME)
+    site.enrol_hosts()
+    site.type(RESUME)
     site.on(WEBS, "systemctl start app")
     assert save_and_delete_orphans(site) == []
     set_up_three_masters(site)
