@@ -152,6 +152,8 @@ TEST_F(InvitationsTest, PerHostToken_IsUnknownToALeaderOfTheLastRelease) {
   request.set_path("/hosts");
   request.mutable_export_()->set_rights(v1::RIGHTS_APPEND);
   request.set_per_host(true);
+  // The last use would release /hosts, and wait for a count that nothing runs here.
+  request.set_uses(2);
   const JoinToken token = Invite(request).value();
   const InvitationRecords stored = ReadInvitations(*tables_).value();
   ASSERT_THAT(stored, SizeIs(1));
