@@ -139,7 +139,7 @@ def test_join_by_standard_input(closed: Here, tmp_path: Path) -> None:
     assert "closed" in run(APPENDFS, "ls", "/", env=mine).stdout
     assert [path.stat().st_mode & 0o777 for path in tmp_path.glob("*/identities/*")] == [0o600]
 
-    again = run(APPENDFS, "join", input=line, env=mine, check=False)
+    again = run(APPENDFS, "join", "--replace", input=line, env=mine, check=False)
     assert again.returncode != 0 and again.stderr.count("\n") == 1
     typed = run(APPENDFS, "join", line.strip(), env=mine, check=False)
     assert typed.returncode == 2 and "standard input" in typed.stderr
