@@ -98,7 +98,6 @@ class References(unittest.TestCase):
             self.faults("README.md", "a" * 100 + "\n" + "b" * 101 + "\n| " + "c" * 200 + " |\n"),
             ["README.md:2: 101 columns; 100 are allowed"],
         )
-        self.assertEqual(self.faults("README.md", "```fstab\n" + "d" * 101 + "\n```\n"), [])
 
 
 unittest.main()

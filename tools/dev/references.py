@@ -3,7 +3,7 @@
 usage: references.py ROOT
 
 Looks at all files that git knows in ROOT, or does not ignore. Of pages it also finds lines
-longer than 100 columns; rows of tables and fstab lines may be, for they cannot be broken.
+longer than 100 columns; rows of tables may be, for they cannot be broken.
 """
 
 import ast
@@ -170,9 +170,8 @@ def faults_of(tree: Tree, name: str) -> Iterator[tuple[int, str]]:
     text = tree.text(name)
     page = name.endswith(".md")
     if page:
-        lines = text.splitlines()
-        for number, (before, line) in enumerate(zip(["", *lines], lines), 1):
-            if len(line) > COLUMNS and not line.startswith("|") and before != "```fstab":
+        for number, line in enumerate(text.splitlines(), 1):
+            if len(line) > COLUMNS and not line.startswith("|"):
                 yield number, f"{len(line)} columns; {COLUMNS} are allowed"
     for number, said in prose(text) if page else comments(name, text):
         for what in missing_files(tree, name, said):

@@ -38,9 +38,9 @@ def commands(page: str, heading: str) -> str:
     return textwrap.dedent("".join(re.findall(r"^    .*\n", section, re.MULTILINE)))
 
 
-def fstab_line(page: str) -> list[str]:
-    (line,) = re.findall(r".* appendfs +_netdev.*", (CHECKOUT / page).read_text())
-    return line.split()
+def fstab_options() -> str:
+    section = (CHECKOUT / INSTALL).read_text().split("The line has these options:")[1]
+    return ",".join(re.findall(r"^\| `(.*?)` \|", section.split("\n## ")[0], re.MULTILINE))
 
 
 def ask(machines: Machines, arguments: str) -> str:
@@ -102,8 +102,8 @@ def test_installation_ends_in_the_setup_of_the_readme(machines: Machines) -> Non
     for line in commands(INSTALL, "Rotate and expire the logs").splitlines():
         assert line in readme
     masters, *rest = machines["web1"].shell("cat /etc/fstab").stdout.split()
-    assert [",".join(sorted(masters.split(","))), *rest] == fstab_line(INSTALL)
-    assert rest == fstab_line("docs/log-software.md")[1:]
+    assert sorted(masters.split(",")) == [f"{name}:9400" for name in MASTERS]
+    assert rest == ["/mnt/logs", "appendfs", fstab_options(), "0", "0"]
 
     for name in "web2", "s2", "m2":
         machines[name].begin_shutdown()
