@@ -135,9 +135,10 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
                                            "was not used: ",
                                            can.message()));
   APPENDFS_ASSIGN_OR_RETURN(StoredIdentity stored, Join(line, plan.name, options.timeout));
-  if (!plan.mount_point.empty() && stored.identity->subject().role == v1::ROLE_GUEST)
+  if (!plan.mount_point.empty())
     context.Warn(StrCat("if the new identity has another directory, ", plan.mount_point,
-                        " delivers nothing until it is mounted again: check 'appendfs mounts'"));
+                        " delivers nothing until it is mounted again, and its waiting lines then "
+                        "go to the spool's refused/: check 'appendfs mounts'"));
   WarnOfEarlierIdentity(context, stored.identity->subject());
   std::string masters = stored.masters;
   AddMasters(LocalNames(masters), stored);

@@ -161,7 +161,7 @@ struct Unmounted {
   std::vector<MountLocation> locations;  // where the filesystem is still mounted
   std::string text;                      // message for the user; may be empty
   std::optional<MountEnd> end;           // unset with --lazy and --dead, which promise no delivery
-  bool is_unannounced = false;           // the leader has not acknowledged that this host leaves
+  bool lacks_ack = false;                // the leader has not acknowledged that this host leaves
 };
 
 bool IsSameDirectory(const UniqueFd& one, const UniqueFd& other) {
@@ -286,8 +286,9 @@ absl::Status CheckUnusedElsewhere(const MountReport& report) {
              Describe(locations)));
 }
 
-// Without this, the leader would report the host as silent after it is destroyed.
-bool IsLeaderListening(const MountEntry& mount) {
+// Returns true if the leader has acknowledged the report. Otherwise it would report the host as
+// silent after the host is destroyed.
+bool ReportSpoolToLeader(const MountEntry& mount) {
   const absl::Status reported = MountClient(SocketOf(mount), kSpoolReportTimeout).ReportSpool();
   return reported.ok() || HasReason(reported, v1::NOT_SUPPORTED);
 }
@@ -301,14 +302,14 @@ absl::StatusOr<Unmounted> UnmountWhenDelivered(const MountEntry& mount, millisec
     const auto is_delivered = [&report] {
       return report.stats && UndeliveredOf(report).waiting_bytes() == 0;
     };
-    bool is_unannounced = false;
+    bool lacks_ack = false;
     if (is_delivered() && report.stats->has_spool() && SystemClock().Monotonic() >= next_report) {
-      is_unannounced = !IsLeaderListening(mount);
-      if (!is_unannounced) next_report = SystemClock().Monotonic() + kSpoolReportInterval;
+      lacks_ack = !ReportSpoolToLeader(mount);
+      if (!lacks_ack) next_report = SystemClock().Monotonic() + kSpoolReportInterval;
       report = ReportMount(mount, kDaemonTimeout);  // programs may have written meanwhile
     }
     const bool is_last = MillisecondsSince(begun) >= timeout;
-    if (report.state == MountState::kDead || (is_delivered() && !is_unannounced)) {
+    if (report.state == MountState::kDead || (is_delivered() && !lacks_ack)) {
       const absl::Status unused = CheckUnusedElsewhere(report);
       absl::StatusOr<Unmounted> done =
           unused.ok() ? UnmountAndVerify(report, timeout - MillisecondsSince(begun)) : unused;
@@ -318,7 +319,7 @@ absl::StatusOr<Unmounted> UnmountWhenDelivered(const MountEntry& mount, millisec
                        .unmounted = false,
                        .text = "still mounted",
                        .end = MountEnd{MountEnd::Daemon::kRunning, report},
-                       .is_unannounced = is_unannounced};
+                       .lacks_ack = lacks_ack};
     }
   }
 }
@@ -375,14 +376,15 @@ absl::Status Judge(const Unmounted& done, const Undelivered& left) {
   APPENDFS_RETURN_IF_ERROR(CheckDelivered(done.mountpoint, left));
   const MountEnd& end = *done.end;
   const bool has_exited = end.daemon == MountEnd::Daemon::kExited;
-  if (end.is_final && (done.is_unannounced || (has_exited && left.has_open_session)))
+  if (end.is_final && (done.lacks_ack || (has_exited && left.has_open_session)))
     return MakeError(v1::TIMED_OUT,
                      StrCat(done.mountpoint,
                             ": the cluster has every line, but no master has acknowledged that "
                             "this host leaves, so it would be reported as silent; ",
                             has_exited ? "mount again, and " : "",
                             "repeat this command, unless the host is revoked"));
-  if (has_exited && (end.is_final || !left.directory.empty()))
+  // Without --wait, the daemon may have failed to flush what it still had at the unmount.
+  if (has_exited && UndeliveredOf(end.report).waiting_bytes() == 0)
     RecordDelivery(end.report.mount.mountpoint, left.directory);
   return absl::OkStatus();
 }
@@ -429,8 +431,7 @@ void AddUmountVerb(CLI::App& app, Context& context) {
                  "next mount; otherwise do nothing and succeed");
   verb->add_option("--wait", unmount->wait,
                    "Wait this long, such as 5m, until all lines are delivered, the leader knows "
-                   "it, and the mount is not "
-                   "in use; otherwise fail and stay mounted")
+                   "it, and the mount is not in use; otherwise fail and stay mounted")
       ->excludes("--lazy", "--dead");
 }
 

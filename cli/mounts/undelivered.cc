@@ -69,10 +69,6 @@ Undelivered ReadAfterExit(uid_t owner, const v1::GetMountStatsResponse& last) {
   return *std::move(left);
 }
 
-std::string DefaultSpoolOf(uid_t owner, const std::string& mountpoint) {
-  return owner == geteuid() ? DefaultSpoolDirectory(mountpoint) : "";
-}
-
 // Returns an empty string if there is no such link, or another user may have made it.
 std::string TargetOf(uid_t owner, const std::string& link) {
   std::error_code no_link;
@@ -86,7 +82,8 @@ Undelivered ReadAbandoned(uid_t owner, const std::string& mountpoint) {
   if (directory == kNoSpoolTarget) return {};
   if (!directory.empty()) return ReadIfPresent(owner, directory);
   // An older daemon leaves no link.
-  Undelivered left = ReadIfPresent(owner, DefaultSpoolOf(owner, mountpoint));
+  Undelivered left =
+      ReadIfPresent(owner, owner == geteuid() ? DefaultSpoolDirectory(mountpoint) : "");
   if (left.doubt.empty())
     left.doubt =
         "its daemon has not recorded where its spool is; if it had the option spool=DIR, check "
@@ -165,10 +162,10 @@ Undelivered FindUndelivered(const MountEnd& end) {
 
 void RecordDelivery(const std::string& mountpoint, const std::string& spool) {
   if (!OpenTrustedDirectory(RunDirectory(geteuid()), geteuid()).ok()) return;
-  std::error_code only_a_repetition_fails;
+  std::error_code ignored;  // without the record, only a second --wait fails
   std::filesystem::create_symlink(spool.empty() ? kNoSpoolTarget : spool,
                                   SpoolLinkOf(geteuid(), mountpoint) + kDeliveredSpoolSuffix,
-                                  only_a_repetition_fails);
+                                  ignored);
 }
 
 std::optional<MountEnd> FindRecordedDelivery(const std::string& mountpoint) {

@@ -30,9 +30,9 @@ struct Undelivered {
 struct MountEnd {
   enum class Daemon {
     kRunning,       // it serves this mount point or another, or does not respond and stays mounted
-    kExited,        // in an orderly way
-    kKilled,        // or there is no sign of an orderly exit
-    kUnresponsive,  // and its mount is gone
+    kExited,        // it has exited in an orderly way
+    kKilled,        // it was killed, or there is no sign of an orderly exit
+    kUnresponsive,  // it did not respond, and its mount is gone
   };
   Daemon daemon = Daemon::kRunning;
   MountReport report;         // the last one; without stats if the daemon has never responded
