@@ -16,17 +16,39 @@ std::string PrintableRuleText(std::string_view text) {
   return EscapeControls(text.substr(0, kMaxRuleIdBytes));
 }
 
+constexpr char kUnknownExpiration[] = "under a condition that is unknown to AppendFS";
+
+// Returns false for an element of which it is unknown whether it deletes current objects.
+bool IsKnownRulePath(std::string_view path) {
+  constexpr std::string_view kElements[] = {"/Rule",
+                                            "/Rule/ID",
+                                            "/Rule/Status",
+                                            "/Rule/Prefix",
+                                            "/Rule/Expiration",
+                                            "/Rule/Expiration/Days",
+                                            "/Rule/Expiration/Date"};
+  constexpr std::string_view kPrefixes[] = {"/Rule/Filter",
+                                            "/Rule/Transition",
+                                            "/Rule/Noncurrent",
+                                            "/Rule/AbortIncomplete",
+                                            "/Rule/Expiration/Expired",
+                                            "/Rule/DelMarkerExpiration",
+                                            "/Rule/AllVersionsExpiration"};
+  return std::ranges::count(kElements, path) != 0 ||
+         std::ranges::any_of(kPrefixes,
+                             [path](std::string_view one) { return path.starts_with(one); });
+}
+
 Lifecycle ParseLifecycleRules(const std::vector<XmlElement>& elements) {
   const std::string& root = elements.back().path;
   // A server that does not know the request may respond with a listing of the bucket.
-  if (root.find("Lifecycle") == root.npos || root.find(':') != root.npos)
-    return {Lifecycle::Access::kUnsupported};
+  if (root.find("Lifecycle") == root.npos) return {Lifecycle::Access::kUnsupported};
   Lifecycle lifecycle;
   struct {
     LifecycleRule rule;
     LifecycleRule::Transition transition;
     std::string status;
-    bool needs_tag = false;
+    bool needs_tag = false, is_unknown = false;
   } current;
   for (const XmlElement& element : elements) {
     const std::string path = element.path.substr(root.size());
@@ -34,11 +56,12 @@ Lifecycle ParseLifecycleRules(const std::vector<XmlElement>& elements) {
     LifecycleRule& rule = current.rule;
     if (path == "/Rule/Transition" && !current.transition.storage_class.empty())
       rule.transitions.push_back(std::exchange(current.transition, {}));
-    if (path == "/Rule") {
-      // Every S3 rule has a status, so this one is in another service's format.
-      if (current.status.empty())
-        lifecycle.access = Lifecycle::Access::kUnsupported;
-      else if (current.status != "Disabled" && !current.needs_tag)
+    current.is_unknown |= !IsKnownRulePath(path);
+    if (path.starts_with('/') && path.find('/', 1) == path.npos) {
+      // Every S3 rule has a status, so one without it is in another service's format.
+      if (current.is_unknown || current.status.empty()) rule.expiration = kUnknownExpiration;
+      const bool is_rule = path.ends_with("Rule");
+      if (is_rule && current.status != "Disabled" && !current.needs_tag)
         lifecycle.rules.push_back(rule);
       current = {};
     }
@@ -56,8 +79,6 @@ Lifecycle ParseLifecycleRules(const std::vector<XmlElement>& elements) {
     if (path == "/Rule/Expiration/Days" || path == "/Rule/Expiration/Date" ||
         path == "/Rule/AllVersionsExpiration/Days")
       rule.expiration = when;
-    else if (path.starts_with("/Rule/Expiration/") && !path.starts_with("/Rule/Expiration/Expired"))
-      rule.expiration = "under a condition that is unknown to AppendFS";
     if (path == "/Rule/Transition/Days" || path == "/Rule/Transition/Date")
       current.transition.when = when;
     if (path == "/Rule/Transition/StorageClass") current.transition.storage_class = text;

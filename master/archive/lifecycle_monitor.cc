@@ -110,6 +110,12 @@ absl::StatusOr<LifecycleReport> InspectLifecycle(S3Bucket& bucket, std::string_v
   for (size_t i = 0; i < keys.size() && report.problem.empty(); ++i) {
     // The rules have already shown that the expiration of this object spares the file data.
     if (!announced[i] || (knows_rules && !keys[i].starts_with(DataDirectory(cluster)))) continue;
+    // Ceph also announces a rule that expires only old versions, and then does not apply it.
+    if (std::ranges::any_of(lifecycle.rules, [&](const LifecycleRule& rule) {
+          return rule.id == announced[i]->id && rule.expires_old_versions &&
+                 rule.expiration.empty();
+        }))
+      continue;
     report.problem = DescribeHarmfulRule(*announced[i], "the archive's objects");
     report.expiring_key = keys[i];
   }

@@ -63,6 +63,8 @@ class Handler(BaseHTTPRequestHandler):
             self.send_header("Content-Range", answer.content_range)
         if self.server.version:
             self.send_header("x-amz-version-id", self.server.version)
+        for name, value in self.server.extra_headers.items():
+            self.send_header(name, value)
         self.end_headers()
         self.server.transmit(self.wfile.write, answer)
 
@@ -75,6 +77,7 @@ class Server(ThreadingHTTPServer):
     def __init__(self, address: tuple[str, int] | None = None) -> None:
         super().__init__(address or ("127.0.0.1", free_port()), Handler)
         self.skew = 0
+        self.extra_headers: dict[str, str] = {}
         self.version = ""  # of every object; empty for a bucket without versions
         self.bytes_per_second = 0.0  # of all responses together; 0 for no limit
         self.link = threading.Lock()

@@ -164,6 +164,9 @@ def test_check_judges_filters_actions_and_servers(
         (transition("DEEP_ARCHIVE"), "", "offline storage class DEEP_ARCHIVE"),
     ):
         assert cause in check(200, lifecycle_of(*harmless, lifecycle_rule(action, condition)))[0]
+    google = "<Rule><Action><Delete/></Action><Condition><Age>30</Age></Condition></Rule>"
+    for unknown in google, lifecycle_rule("<Shred><Days>3</Days></Shred>"):
+        assert "condition that is unknown" in check(200, lifecycle_of(unknown))[0]
     for status, body, warning in (
         (200, lifecycle_of(lifecycle_rule(transition("WARM"))), "unknown storage class WARM"),
         (200, lifecycle_of(lifecycle_rule(EXPIRATION, f"<Prefix>{top}/cat</Prefix>")),
@@ -172,10 +175,26 @@ def test_check_judges_filters_actions_and_servers(
         (200, b"", "does not report"),
         (405, b"", "does not report"),
         (200, b"<ListBucketResult/>", "does not report"),
-        (200, lifecycle_of("<Rule><Action><Delete/></Action></Rule>"), "does not report"),
     ):
         error, warnings = check(status, body)
         assert not error and warning in warnings
+
+
+def test_header_counts_unless_its_rule_expires_only_old_versions(
+    make_cluster: MakeCluster, bucket: FakeBucket, archive_file: Path
+) -> None:
+    """Ceph's gateway announces such a rule for current objects too."""
+    cluster = start_site(make_cluster, archive_file, closed=False)
+    cluster.cli("archive", "/web")
+    append_synced(cluster.m / "web" / "log", b"a line\n")
+    cluster.cli("archive", "sync")
+    versions = "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays>" \
+        "</NoncurrentVersionExpiration>"
+    bucket.lifecycle = 200, lifecycle_of(lifecycle_rule(versions, name="versions"))
+    for rule, is_harmless in ("versions", True), ("another", False):
+        bucket.extra_headers = {
+            "x-amz-expiration": f'expiry-date="Sun, 01 Jan 2040 00:00:00 GMT", rule-id="{rule}"'}
+        assert (cluster.cli("archive", "check", check=False).returncode == 0) == is_harmless
 
 
 @pytest.mark.slow
