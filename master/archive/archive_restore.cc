@@ -1,9 +1,11 @@
 #include "master/archive/archive_restore.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "common/escape.h"
 #include "common/util/units.h"
 #include "master/archive/catalogue_codec.h"
@@ -15,6 +17,8 @@
 #include "master/tables/layout.h"
 #include "master/tables/overlay.h"
 #include "master/tables/records.h"
+#include "master/tables/restore_keys.h"
+#include "master/tables/table_names.h"
 
 namespace appendfs {
 namespace {
@@ -66,6 +70,35 @@ absl::StatusOr<std::string> Download(Bucket& bucket, const std::string& cluster,
   if (status.ok()) return bytes;
   return MakeError(ReasonOf(status),
                    StrCat(FromAbsl(status.message()), "; --at selects an earlier catalogue"));
+}
+
+// Refuses the catalogue of a cluster whose own restore has left out newer catalogues and is not
+// finished. That cluster may be a discarded attempt, or the one that was lost.
+absl::Status CheckOnlyHistory(Bucket& bucket, const DownloadedCatalogue& newest) {
+  v1::RestoreRecord restore;
+  const auto find_restore = [&restore](const v1::BackupFrame& frame) {
+    const auto key = std::ranges::find(frame.keys(), kRestoredKey);
+    if (frame.table() == kTableNames[static_cast<size_t>(Table::kMeta)] &&
+        key != frame.keys().end())
+      restore.ParseFromString(frame.values(static_cast<int>(key - frame.keys().begin())));
+    return absl::OkStatus();
+  };
+  APPENDFS_RETURN_IF_ERROR(
+      ReadCatalogue(newest.catalogue, newest.cluster, newest.bytes, find_restore));
+  if (restore.kept_below() == 0) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const auto all, ListCatalogues(bucket, newest.cluster));
+  std::map<uint64_t, std::string> left_out;  // the last time of each earlier generation
+  for (const Catalogue& one : all)
+    if (one.generation < newest.catalogue.generation && one.made_ns > restore.backup_made_ns())
+      left_out[one.generation] = StrCat("--at '", CatalogueTime(one), "'");
+  if (left_out.empty()) return absl::OkStatus();
+  return MakeError(
+      v1::INVALID,
+      StrCat("the newest catalogue is from a restored cluster, which lacks the changes between ",
+             CatalogueTime({.made_ns = restore.backup_made_ns()}), " and its restore: choose ",
+             absl::StrJoin(left_out, " or ",
+                           [](std::string* out, const auto& one) { *out += one.second; }),
+             " for the cluster before that restore, or --at now for the restored cluster"));
 }
 
 // Marks the damaged objects in `meta`, so that the restored master knows them from its start.
@@ -157,6 +190,7 @@ absl::StatusOr<Catalogue> RestoreFromArchive(Bucket& bucket, const ArchiveRestor
   APPENDFS_ASSIGN_OR_RETURN(
       DownloadedCatalogue download,
       DownloadCatalogue(bucket, options.cluster, options.at_ns, options.on_progress));
+  if (options.at_ns == UINT64_MAX) APPENDFS_RETURN_IF_ERROR(CheckOnlyHistory(bucket, download));
   const std::string& cluster = download.cluster;
   Catalogue& catalogue = download.catalogue;
   std::string& bytes = download.bytes;

@@ -1,5 +1,6 @@
 """Every master and chunkserver is lost, and the cluster is rebuilt from the bucket."""
 
+import re
 import time
 from pathlib import Path
 
@@ -12,8 +13,9 @@ from archive.sites import (
 )
 from harness.disks import move
 from harness.logs import append_synced
+from harness.master_data import master
 from lines import check, make_line
-from tools import Acks, start_writer, wait_until
+from tools import Acks, next_second, start_writer, wait_until
 
 WRITERS = {"fast": ("--size", "4000", "--pace", "0.005"), "slow": ("--pace", "0.05")}
 TEXT = b"".join(make_line("text", number) for number in range(15_000))
@@ -75,6 +77,33 @@ def test_site_is_lost_under_load_and_comes_back(
     assert rebuild_files(bucket.objects) == {
         f"/web/{name}": data + b"after the restore\n" for name, data in restored.items()
     }
+
+
+@pytest.mark.slow
+def test_second_attempt_does_not_take_the_first_attempts_catalogue(
+    make_cluster: MakeCluster, archive_file: Path
+) -> None:
+    old = start_site(make_cluster, archive_file, closed=False)
+    old.cli("archive", "/web")
+    append_synced(old.m / "web" / "log", b"early\n")
+    old.cli("archive", "sync")
+    early = next_second()
+    next_second()
+    append_synced(old.m / "web" / "log", b"late\n")
+    old.cli("archive", "sync")
+    old.stop()
+    first, _ = restore_site(make_cluster, archive_file, "--at", f"@{early}")
+    assert (first.m / "web" / "log").read_bytes() == b"early\n"
+    next_second()
+    first.cli("archive", "sync")
+    first.stop()
+
+    refused = master("--data-dir", old.dir / "again", "--archive", archive_file,
+                     "--restore-archive", "--servers-lost", check=False)
+    assert refused.returncode != 0 and "--at now" in refused.stderr
+    (lost_site,) = re.findall("--at '([^']+)'", refused.stderr)
+    second, _ = restore_site(make_cluster, archive_file, "--at", lost_site)
+    assert (second.m / "web" / "log").read_bytes() == b"early\nlate\n"
 
 
 @pytest.mark.slow
