@@ -203,7 +203,8 @@ absl::Status Heartbeat::Register() {
   // complete.
   report_ = {membership_.deleting(), ChunkHandle()};
   losses_reported_ = engine_.losses();  // read the count before the replicas are listed
-  last_beat_ = clock_.Monotonic();
+  // A new leader has no cluster time until the first heartbeats, so the first is due at once.
+  last_beat_ = clock_.Monotonic() - interval_;
   registered_ = true;
   LOG(INFO) << "registered as server " << server << " at " << address_ << " in cluster "
             << response.cluster_uuid() << ", registration " << response.registration();

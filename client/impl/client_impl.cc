@@ -6,9 +6,11 @@
 #include <set>
 #include <utility>
 
+#include "absl/time/clock.h"
 #include "client/impl/journaled_client.h"
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_diagnosis.h"
+#include "common/agreed_clock.h"
 #include "common/interruption.h"
 #include "common/log_chain.h"
 #include "common/open_file_refusal.h"
@@ -264,8 +266,20 @@ absl::StatusOr<FileStatus> ClientImpl::SetAttributes(InodeId inode, const Attrib
   if (change.mtime_ns) request.set_mtime_ns(*change.mtime_ns);
   request.set_atime_now(change.atime_now);
   request.set_mtime_now(change.mtime_now);
-  absl::StatusOr<v1::Entry> entry = session_.Mutate(std::move(request), Deadline());
+  absl::StatusOr<v1::Entry> entry = session_.Mutate(request, Deadline());
   AfterChange(entry.status(), {inode});
+  // An append overrides the mtime if its time is later than the master's time of this request. If
+  // the primary's clock is slightly ahead, the last append of a copy does so too.
+  if (entry.ok() && change.mtime_ns && entry->tail().state() == v1::OPEN) {
+    const absl::StatusOr<FileStatus> now = Stat(inode);
+    const uint64_t set_ns = entry->attributes().mtime_set_ns();
+    const Duration skew(now.ok() && now->mtime_ns != *change.mtime_ns ? now->mtime_ns - set_ns : 0);
+    if (skew > Duration::zero() && skew <= 2 * AgreedClock::kMaxSkew) {
+      absl::SleepFor(absl::FromChrono(skew));
+      entry = session_.Mutate(std::move(request), Deadline());
+      AfterChange(entry.status(), {inode});
+    }
+  }
   if (!entry.ok()) return entry.status();
   return statuses_.AsKnown(*entry);
 }

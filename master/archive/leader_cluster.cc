@@ -73,7 +73,6 @@ absl::StatusOr<v1::MetaResult> LeaderCluster::Commit(v1::MetaOp op) {
     outcome->result = std::move(result);
     outcome.reset();
   };
-  op.set_now_ns(context_.clock.WallNanos());
   if (op.has_archive_chunks())
     tiers().Propose(std::move(*op.mutable_archive_chunks()), std::move(done));
   else

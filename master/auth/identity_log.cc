@@ -97,7 +97,6 @@ std::string SecretForConnected(v1::Role role, std::string_view authority_key) {
 }
 
 void IdentityLog::Propose(v1::MetaOp op, Done done) {
-  op.set_now_ns(context_.clock.WallNanos());
   context_.log.Propose(
       std::move(op), [this, done = std::move(done)](absl::StatusOr<v1::MetaResult> result) mutable {
         if (result.ok() && result->has_error()) result = FromProto(result->error());

@@ -381,8 +381,7 @@ void ClientStream::Serve(CallContext call_context, const v1::GetAttributesReques
   if (!entry.ok() || !request.of_log() || request.late().empty())
     return AnswerTo(call_context, request)(std::move(entry));
   v1::MetaOp op;
-  op.set_now_ns(calls_.context().clock.WallNanos());
-  *op.mutable_note_late() = ToNoteLateOp(request, op.now_ns());
+  *op.mutable_note_late() = ToNoteLateOp(request, calls_.context().clock.WallNanos());
   auto noted = [entry = std::move(entry), reply = AnswerTo(call_context, request)](
                    absl::StatusOr<v1::MetaResult> result) mutable {
     // The client retries at the next leader. A refusal must not keep its spool from draining.

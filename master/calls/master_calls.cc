@@ -334,9 +334,6 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
     if (!first->has_error()) again = take(*first);
     return std::move(reply)(CheckLeaderLease(context_, std::move(again)));
   }
-  // A file's append times may start from its creation, so a wrong time could misdate all its lines.
-  const Duration skew = op.has_make_node() ? context_.chunks.ClockSkew() : Duration::zero();
-  op.set_now_ns(context_.clock.WallNanos() - static_cast<uint64_t>(skew.count()));
   const InodeId creates_in(op.make_node().parent());
   context_.log.Propose(std::move(op), [this, mutation, take, creates_in, reply = std::move(reply)](
                                           absl::StatusOr<v1::MetaResult> result) mutable {
@@ -446,7 +443,6 @@ void MasterCalls::FinishOpen(v1::FilePlan plan, Reply<v1::FilePlan> reply) {
   if (!plan.sealed() || plan.is_final() || !SizeAtRest(plan))
     return std::move(reply)(std::move(plan));
   v1::MetaOp op;
-  op.set_now_ns(context_.clock.WallNanos());
   op.mutable_seal_file()->set_inode(plan.attributes().inode());
   context_.log.Propose(std::move(op), [this, plan = std::move(plan), reply = std::move(reply)](
                                           const absl::StatusOr<v1::MetaResult>& result) mutable {

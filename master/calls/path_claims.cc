@@ -26,7 +26,6 @@ void ServePathClaim(const LeaderContext& context, const v1::KeepAliveRequest& re
     return std::move(reply)(WithClaimResult(std::move(response), taken));
   }
   v1::MetaOp op;
-  op.set_now_ns(context.clock.WallNanos());
   op.mutable_note_spool()->set_client_id(request.client_id());
   *op.mutable_note_spool()->mutable_path_claim() = request.path_claim();
   context.log.Propose(std::move(op), [response = std::move(response), reply = std::move(reply)](

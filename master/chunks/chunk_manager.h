@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "common/clock.h"
+#include "common/agreed_clock.h"
 #include "common/executor.h"
 #include "common/ids.h"
 #include "common/status.h"
@@ -60,6 +60,8 @@ struct ChunkManagerOptions {
   // The leader lease and the list of masters must outlive the manager.
   const LeaderLease* lease = &LeaderLease::Standalone();
   const KnownMasters* masters = &KnownMasters::Standalone();
+  // The leader's clock, which is given the time on which most servers agree. May be null.
+  AgreedClock* agreed_clock = nullptr;
   // The generation of the masters (proto/masters.proto). `on_superseded` is called once if a
   // chunkserver has seen a higher generation: other masters have replaced these, and this process
   // must exit.
@@ -129,9 +131,6 @@ class ChunkManager {
                                             const std::string& /*host*/) {
     return {};
   }
-  // Returns how far this master's wall clock is ahead of the time on which most servers agree, or 0
-  // if it is right or there is no such time. Takes no lock.
-  virtual Duration ClockSkew() const { return {}; }
   // Returns a page of the quarantined replicas, starting above the handle `after`.
   virtual v1::ListQuarantineResponse ListQuarantine(ChunkHandle /*after*/) const { return {}; }
   // Called when a file has been restored from the trash.

@@ -2,7 +2,6 @@
 
 #include <sys/stat.h>
 
-#include "common/log_chain.h"
 #include "common/permissions.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/host_directories.h"
@@ -47,7 +46,8 @@ absl::StatusOr<ExpiryTreatment> ChooseExpiryTreatment(const KeyValueReader& tabl
                                                       uint64_t time_ns) {
   using enum ExpiryTreatment::Kind;
   const v1::Attributes &attributes = file.attributes(), &parent = directory.attributes();
-  const bool is_empty = BytesCharged(file) == 0, is_successor = IsSuccessor(attributes);
+  const bool is_empty = BytesCharged(file) == 0;
+  const bool is_successor = IsContinuedLog(file, InodeId(parent.inode()), name);
   const bool is_precreated = IsPrecreated(parent, attributes) && !IsBackdatedCopy(file);
   // A chown or chmod has prepared the file for a writer.
   const bool is_prepared = is_empty && attributes.ctime_ns() != attributes.mtime_ns();
@@ -70,7 +70,7 @@ absl::StatusOr<ExpiryTreatment> ChooseExpiryTreatment(const KeyValueReader& tabl
   if (is_empty) {
     // In a group-writable directory, a job may have created its log through a supplementary group.
     const bool is_irreplaceable = is_precreated && (parent.mode() & S_IWGRP) == 0;
-    const bool is_abandoned = time_ns > ExpiryOrderNs(file) + kKeepEmptyLogNs;
+    const bool is_abandoned = time_ns > attributes.ctime_ns() + kKeepEmptyLogNs;
     return ExpiryTreatment{is_abandoned && !is_irreplaceable ? kRemove : kKeep};
   }
   absl::Status may_rotate = PlanRotatedName(tables, directory, name, file, time_ns).status();

@@ -18,7 +18,7 @@ uint64_t ExpiryClock::Now() {
   const auto passed = static_cast<uint64_t>((now - std::exchange(read_at_, now)).count());
   const uint64_t wall = clock_.WallNanos();
   time_ns_ = std::clamp(wall, time_ns_, time_ns_ + passed + passed / 10);
-  lag_ = Duration(wall - std::min(wall, time_ns_));
+  lag_ = Duration(static_cast<int64_t>(wall - time_ns_));
   return std::min(wall, time_ns_);
 }
 

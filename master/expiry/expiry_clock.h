@@ -18,7 +18,7 @@ class ExpiryClock {
 
   // Returns the time in nanoseconds since the Unix epoch. It is never later than the wall clock.
   uint64_t Now();
-  // Returns how far the wall clock was ahead at the last call of `Now`.
+  // Returns how far the wall clock was ahead at the last call of `Now`. May be negative.
   Duration lag() const { return lag_; }
   // Returns how far the time may advance before it must be saved for the next leader.
   static uint64_t SaveIntervalNs(const v1::ExpiryRule& rule);

@@ -59,7 +59,8 @@ void ExpiryMonitor::Publish(const ExpiryJob::Report& report) {
   const bool blocks = (!report.failure.ok() && before.failure.ok()) ||
                       (report.is_blocked && !before.is_blocked) ||
                       (report.not_rotated.files > 0 && before.not_rotated.files == 0);
-  const bool lags = report.clock_lag > kMaxClockLag && before.clock_lag <= kMaxClockLag;
+  const bool lags = std::chrono::abs(report.clock_lag) > kMaxClockLag &&
+                    std::chrono::abs(before.clock_lag) <= kMaxClockLag;
   if (!blocks && !lags) return;
   const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
   const auto rule = NearestExpiryRule(*tables, report.directory);
@@ -107,11 +108,12 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" waits for the upload of ", DescribeTotal(report.not_uploaded),
                        ": see 'appendfs archive status'"));
-  } else if (report.clock_lag > kMaxClockLag) {
+  } else if (std::chrono::abs(report.clock_lag) > kMaxClockLag) {
     const auto lag = std::chrono::duration_cast<std::chrono::seconds>(report.clock_lag);
     set_problem(v1::ExpiryInfo::CLOCK_BEHIND,
-                StrCat(" is ", DescribePeriod(static_cast<uint64_t>(lag.count())),
-                       " behind the leader's clock, after an outage or a clock jump: if that "
+                StrCat(" is ", DescribePeriod(static_cast<uint64_t>(std::abs(lag.count()))),
+                       lag.count() > 0 ? " behind" : " ahead of",
+                       " the leader's clock, after an outage or a clock jump: if that "
                        "clock is right, run 'appendfs expire --resume'"));
   }
   info.set_files(report.left.files + report.not_uploaded.files);

@@ -119,7 +119,7 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
                         .log = log,
                         .name = name,
                         .bytes = BytesCharged(file),
-                        .order_ns = ExpiryOrderNs(file),
+                        .order_ns = LastWrittenNs(file),
                         .is_first_link = is_first_link,
                         .rotation_rule_id = treatment.rotation_rule_id};
   if (is_old && !is_open) {

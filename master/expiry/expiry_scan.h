@@ -24,7 +24,7 @@ struct ExpiryCandidate {
   InodeId log;  // the log whose current file this is; unset for a rotated file
   std::string name;
   uint64_t bytes = 0;
-  uint64_t order_ns = 0;  // see ExpiryOrderNs
+  uint64_t order_ns = 0;  // see LastWrittenNs
   bool by_size = false;
   bool is_first_link = true;
   // If set, this is a current log. It is rotated under that rule, and the next scan removes the

@@ -24,7 +24,7 @@ class RotatedByAge {
   absl::Status AddDirectory(const v1::InodeRecord& directory);
 
   bool empty() const { return next_.empty(); }
-  // Returns a lower bound of ExpiryOrderNs for the remaining files, of which there must be one. It
+  // Returns a lower bound of LastWrittenNs for the remaining files, of which there must be one. It
   // is 0 while one of them may be a further hard link of a file.
   uint64_t next_order_ns() const { return std::get<0>(*next_.begin()) * 1'000'000'000; }
   absl::Status VisitNext(RuleWalk::VisitFile visit);

@@ -51,8 +51,6 @@ void JobRunner::Run(const Entry& entry) {
 }
 
 void JobRunner::Propose(const Entry& entry, v1::MetaOp op, Duration wait) {
-  // Not corrected for the leader's skew, because the trash compares this time with the same clock.
-  if (op.now_ns() == 0) op.set_now_ns(context_.clock.WallNanos());
   auto done = [this, &entry, wait, expire = op.expire()](absl::StatusOr<v1::MetaResult> result) {
     if (!result.ok()) return;  // the log has failed or is deposed, which ends all jobs
     const bool is_refused = result->has_error();

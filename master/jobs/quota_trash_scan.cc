@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "master/state/directory_policy.h"
-#include "master/state/expiry_rules.h"
 #include "master/state/last_restore.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
@@ -20,8 +19,8 @@ constexpr int kMaxExaminedForQuotas = 5000, kMaxPurgedForQuotas = 100;
 constexpr Duration kQuotaRescanInterval = std::chrono::minutes(1);
 
 uint64_t BytesToFree(const v1::QuotaRecord& policy) {
-  const uint64_t above = policy.expiry().above_bytes(), quota = policy.max_bytes();
-  if (policy.removed() || SizeLimitUnderQuota(above, quota) == above) return 0;
+  const uint64_t quota = policy.max_bytes();
+  if (policy.removed() || quota == 0 || policy.expiry().above_bytes() == 0) return 0;
   return policy.used_bytes() - std::min(policy.used_bytes(), quota - quota / 20);
 }
 

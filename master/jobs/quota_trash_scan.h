@@ -13,9 +13,9 @@
 
 namespace appendfs {
 
-// Finds the files in the trash that would stop the logs of a directory with a quota and an expiry
-// limit of the same size (SizeLimitUnderQuota). The quota counts the trash and the limit does not,
-// so expiry alone would leave the quota used up. Owned by Trash; not thread-safe.
+// Finds the files in the trash that would stop the logs of a directory with a quota and a size
+// limit. The quota counts the trash and the limit does not, so expiry alone would leave the quota
+// used up. Owned by Trash; not thread-safe.
 class QuotaTrashScan {
  public:
   explicit QuotaTrashScan(PolicyFeed& policies) : policies_(policies) {}

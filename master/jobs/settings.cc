@@ -175,7 +175,6 @@ void Settings::Log(const SettingSpec& spec, std::optional<uint64_t> value, std::
     return trash_.Set(request, then());
   }
   v1::MetaOp op;
-  op.set_now_ns(clock_.WallNanos());
   op.mutable_change_setting()->set_name(std::string(spec.name));
   if (value) op.mutable_change_setting()->set_value(*value);
   log_.Propose(std::move(op),

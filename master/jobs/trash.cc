@@ -122,7 +122,6 @@ Trash::Trash(MetaLog& log, ChunkManager& chunks, const Clock& clock, PolicyFeed&
       quota_scan_(policies) {}
 
 void Trash::Propose(v1::MetaOp op, Done<v1::MetaResult> done) {
-  op.set_now_ns(clock_.WallNanos());
   log_.Propose(std::move(op),
                [this, done = std::move(done)](absl::StatusOr<v1::MetaResult> result) mutable {
                  if (!result.ok()) return std::move(done)(result.status());
@@ -229,7 +228,7 @@ absl::StatusOr<v1::PurgeTrashOp> Trash::NextStepForQuotas(const KeyValueReader& 
   if (!step.inodes().empty())
     events_.Emit(
         {"trash-purged-early", ClusterEvent::Level::kWarning,
-         StrCat("a quota with an expiry limit of its size is almost used up: purging its oldest ",
+         StrCat("the quota of a directory with a size limit is almost used up: purging its oldest ",
                 step.inodes_size(), " files in the trash before they expire")});
   return step;
 }

@@ -32,17 +32,12 @@ void FinishRotation(const RotationContext& context, const v1::RotateOp& op,
 
 }  // namespace
 
-uint64_t RotationTimeNs(const RotationContext& context) {
-  return context.clock.WallNanos() - static_cast<uint64_t>(context.chunks.ClockSkew().count());
-}
-
 void RotateFile(const RotationContext& context, v1::RotateOp op, RotationDone done) {
   const InodeId inode(op.inode());
   context.chunks.HoldTail(inode, [context, op = std::move(op), done = std::move(done)](
                                      const absl::StatusOr<v1::Chunk>& held) mutable {
     if (!held.ok()) return std::move(done)(held.status());
     v1::MetaOp logged;
-    logged.set_now_ns(RotationTimeNs(context));
     *logged.mutable_rotate() = op;
     context.log.Propose(std::move(logged), [context, op = std::move(op), done = std::move(done)](
                                                absl::StatusOr<v1::MetaResult> result) mutable {

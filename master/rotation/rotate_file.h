@@ -24,7 +24,4 @@ struct RotationContext {
 using RotationDone = absl::AnyInvocable<void(absl::StatusOr<v1::RotatedFile>) &&>;
 void RotateFile(const RotationContext& context, v1::RotateOp op, RotationDone done);
 
-// Returns the leader's wall clock, corrected if most servers disagree with it.
-uint64_t RotationTimeNs(const RotationContext& context);
-
 }  // namespace appendfs

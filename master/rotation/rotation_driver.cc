@@ -23,7 +23,7 @@ constexpr int kMaxRotationProblems = 5;
 }  // namespace
 
 RotationScan::Options RotationDriver::ScanOptions() const {
-  return {.time_ns = RotationTimeNs(context_),
+  return {.time_ns = context_.clock.WallNanos(),
           .is_open_to_append =
               [this](InodeId log) {
                 return open_inodes_.HasReportedWriter(log) || open_inodes_.HasOlderWriter(log);

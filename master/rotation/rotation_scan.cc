@@ -74,11 +74,12 @@ absl::Status RotationScan::VisitFile(const v1::InodeRecord& directory, const std
   op.set_rule_id(rule.id());
   const uint64_t period_ns =
       rule.every_seconds() == 0 ? 0 : PeriodStartNs(rule.every_seconds(), options_.time_ns);
-  const bool is_old = file.first_chunk_ns() < period_ns;
+  const bool is_old = file.first_chunk_ns() < period_ns ||
+                      (period_ns != 0 && IsInFuture(file.first_chunk_ns(), options_.time_ns));
   const uint64_t size = BytesCharged(file), limit = SizeLimitOf(rule);
   // A file that is idle and closed may be a finished log with a date in its name, but a successor
   // is not. Waiting for its next append would put two periods into the file of a daily job.
-  const bool is_log = IsSuccessor(file.attributes()) ||
+  const bool is_log = IsContinuedLog(file, InodeId(op.parent()), name) ||
                       (is_old && LastAppendNs(file) >= period_ns &&
                        !MayBeCopy(rule, size, file.first_chunk_ns(), LastAppendNs(file)));
   if (is_log && (is_old || size > limit)) return AddDue(std::move(op));

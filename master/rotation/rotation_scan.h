@@ -60,7 +60,7 @@ class RotationScan {
     v1::RotateOp op;
     uint64_t size = 0, first_chunk_ns = 0;
     bool is_size_known = true;  // otherwise `size` is a lower bound
-    bool is_old = false;        // it has data from an earlier period
+    bool is_old = false;        // it has data from another period
     bool is_log = false;        // the metadata shows that it is neither finished nor a copy
   };
   // A file whose size only the chunkservers know.

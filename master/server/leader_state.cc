@@ -96,8 +96,7 @@ absl::Status LeaderState::OpenLog() {
     settled_files_ = std::make_unique<SettledFiles>();
     machine_.SetObserver([this](const Overlay& changes) { settled_files_->OnOperation(changes); });
   }
-  APPENDFS_ASSIGN_OR_RETURN(
-      opened_, OpenMetaLog(dependencies_.tables, machine_, dependencies_.clock, options));
+  APPENDFS_ASSIGN_OR_RETURN(opened_, OpenMetaLog(dependencies_.tables, machine_, clock_, options));
   return absl::OkStatus();
 }
 
@@ -105,12 +104,12 @@ absl::Status LeaderState::OpenChunks() {
   SessionOptions session_options;
   session_options.timeout = std::chrono::seconds(options_.session_timeout_seconds);
   session_options.events = &dependencies_.events;
-  APPENDFS_ASSIGN_OR_RETURN(sessions_, Sessions::Create(session_options, *opened_.log, open_inodes_,
-                                                        dependencies_.clock));
+  APPENDFS_ASSIGN_OR_RETURN(sessions_,
+                            Sessions::Create(session_options, *opened_.log, open_inodes_, clock_));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t next_inode,
                             GetNumber(*opened_.log->Snapshot(), layout::kNextInodeKey));
   locks_ = std::make_unique<Locks>(
-      *sessions_, sessions_->MayHaveLocks(), dependencies_.clock,
+      *sessions_, sessions_->MayHaveLocks(), clock_,
       FormerHolders::Options{InodeId(next_inode), [this](InodeId inode, TailEpoch& ending) {
                                const absl::StatusOr<InodeId> current =
                                    CurrentFileOf(*opened_.log->Snapshot(), inode);
@@ -127,6 +126,7 @@ absl::Status LeaderState::OpenChunks() {
   options.merging.keep_parts = std::chrono::seconds(options_.keep_merged_seconds);
   options.chunk_map_cache = dependencies_.image;
   options.lease = &lease_;
+  options.agreed_clock = &clock_;
   options.masters = &dependencies_.masters;
   APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList masters, GetMasters(*dependencies_.tables));
   options.generation = masters.generation();
@@ -135,31 +135,30 @@ absl::Status LeaderState::OpenChunks() {
   options.leader_announcement.set_master(dependencies_.address);
   FillMasterAddresses(dependencies_.masters, options.leader_announcement);
   APPENDFS_ASSIGN_OR_RETURN(
-      chunks_, ChunkManager::Create(options, *opened_.log, *sessions_, dependencies_.clock,
-                                    opened_.incarnation, opened_.cluster_uuid));
+      chunks_, ChunkManager::Create(options, *opened_.log, *sessions_, clock_, opened_.incarnation,
+                                    opened_.cluster_uuid));
   OpenIdentities();
   sessions_->Start(
       [this](std::vector<ChunkHandle> handles) { chunks_->AddGarbage(std::move(handles)); });
   context_.emplace(LeaderContext{
-      *opened_.log, open_inodes_, *sessions_, *chunks_, dependencies_.clock, opened_.cluster_uuid,
+      *opened_.log, open_inodes_, *sessions_, *chunks_, clock_, opened_.cluster_uuid,
       opened_.incarnation, options_.chunk_bytes, &dependencies_.events, &dependencies_.disk_space,
       lease_, dependencies_.masters, identities_.get(), peers_.get(), dependencies_.credentials});
   context_->audit = dependencies_.audit;
   context_->locks = locks_.get();
-  activity_ = std::make_unique<ActivityMonitor>(dependencies_.clock);
+  activity_ = std::make_unique<ActivityMonitor>(clock_);
   context_->activity = activity_.get();
   context_->on_rows_read = [this](uint64_t rows) { dependencies_.calls.OnRowsRead(rows); };
   return absl::OkStatus();
 }
 
 void LeaderState::OpenIdentities() {
-  peers_ = std::make_unique<PeerRegistry>(
-      PeerRegistry::Context{*opened_.log, *sessions_, open_inodes_, *chunks_, dependencies_.masters,
-                            dependencies_.clock});
+  peers_ = std::make_unique<PeerRegistry>(PeerRegistry::Context{
+      *opened_.log, *sessions_, open_inodes_, *chunks_, dependencies_.masters, clock_});
   if (!dependencies_.credentials) return;
   const Identities::Context identity_context{
       .log = *opened_.log,
-      .clock = dependencies_.clock,
+      .clock = clock_,
       .events = dependencies_.events,
       .masters = dependencies_.masters,
       .connected = *peers_,
@@ -181,7 +180,7 @@ void LeaderState::StartJobs() {
     inode_leases_->Change(changed, 0, std::move(then));
   };
   jobs_ = std::make_unique<LeaderJobs>(LeaderJobs::Context{
-      .leader = {*opened_.log, *chunks_, dependencies_.clock, invalidate},
+      .leader = {*opened_.log, *chunks_, clock_, invalidate},
       .open_inodes = open_inodes_,
       .policies = policies_,
       .events = dependencies_.events,
@@ -195,13 +194,12 @@ void LeaderState::StartJobs() {
 Trash& LeaderState::trash() { return jobs_->trash(); }
 
 absl::Status LeaderState::OpenServices() {
-  const Clock& clock = dependencies_.clock;
   EventLog& events = dependencies_.events;
   calls_ = std::make_unique<MasterCalls>(*context_);
   inode_leases_ = MakeInodeLeases();
   clients_ = std::make_unique<ClientStreams>(*calls_, *inode_leases_, dependencies_.calls);
   archiver_ = std::make_unique<Archiver>(
-      Archiver::Context{options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock,
+      Archiver::Context{options_.archive_file, opened_.cluster_uuid, *opened_.log, lease_, clock_,
                         events, chunks_->tiers(), opened_.incarnation, dependencies_.credentials,
                         [this] { return chunks_->CheckMetadataIsCurrent(); },
                         // A file that is already gone makes the round incomplete.
@@ -214,7 +212,7 @@ absl::Status LeaderState::OpenServices() {
   context_->archiver = archiver_.get();
   StartJobs();
   settings_ =
-      std::make_unique<Settings>(*opened_.log, *chunks_, trash(), clock, events, LocalSettings());
+      std::make_unique<Settings>(*opened_.log, *chunks_, trash(), clock_, events, LocalSettings());
   archiver_->Start();
   services_.push_back(MakeAdminService(*context_));
   services_.push_back(MakeEventsService(events));
@@ -248,9 +246,9 @@ absl::Status LeaderState::OpenServices() {
 std::unique_ptr<InodeLeases> LeaderState::MakeInodeLeases() const {
   const Duration lease = ClientStream::kCacheLease;
   if (!dependencies_.replicated_since)
-    return std::make_unique<InodeLeases>(dependencies_.clock, lease,
+    return std::make_unique<InodeLeases>(clock_, lease,
                                          /*restarted=*/!opened_.created);
-  return std::make_unique<InodeLeases>(dependencies_.clock, ClientStream::kReplicatedCacheLease,
+  return std::make_unique<InodeLeases>(clock_, ClientStream::kReplicatedCacheLease,
                                        *dependencies_.replicated_since + lease);
 }
 

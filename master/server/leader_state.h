@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/clock.h"
+#include "common/agreed_clock.h"
 #include "common/config/log_level.h"
 #include "common/ids.h"
 #include "common/link/frame_link.h"
@@ -149,6 +149,7 @@ class LeaderState {
 
   const LeaderDependencies dependencies_;
   const LeaderOptions options_;
+  AgreedClock clock_{dependencies_.clock};  // the only clock of the members below
   LogLease lease_;
   std::unique_ptr<SettledFiles> settled_files_;  // null without an archive file
   NamespaceStateMachine machine_;

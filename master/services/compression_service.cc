@@ -51,7 +51,6 @@ class CompressionService final : public v1::Compression::CallbackService {
     APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(context_.masters));
     APPENDFS_ASSIGN_OR_RETURN(InodeId inode, ResolvePath(*context_.log.Snapshot(), request.path()));
     v1::MetaOp op;
-    op.set_now_ns(context_.clock.WallNanos());
     v1::SetCompressionOp& set = *op.mutable_set_compression();
     set.set_inode(inode.value());
     if (request.has_level()) set.set_level(request.level());

@@ -72,7 +72,6 @@ class ExpiryService final : public v1::Expiry::CallbackService {
     if (!change.ok()) return std::move(reply)(change.status());
     if (!change->response.applied()) return std::move(reply)(std::move(change->response));
     v1::MetaOp op;
-    op.set_now_ns(context_.clock.WallNanos());
     *op.mutable_set_expiry() = change->op;
     // The new rule keeps limits of the one that was read above, so the next request must not read
     // the rule before this one is applied.

@@ -75,7 +75,6 @@ class QuotaService final : public v1::Quotas::CallbackService {
                                                         [&call] { return call.IsCancelled(); }));
     }
     v1::MetaOp op;
-    op.set_now_ns(context_.clock.WallNanos());
     v1::SetQuotaOp& set = *op.mutable_set_quota();
     set.set_inode(inode.value());
     if (request.has_max_bytes()) set.set_max_bytes(request.max_bytes());

@@ -105,7 +105,6 @@ class RetentionService final : public v1::Retention::CallbackService {
     if (allowed.ok()) allowed = inode.status();
     if (!allowed.ok()) return std::move(reply)(CheckLeaderLease<Response>(context_, allowed));
     (op.*part)()->set_inode(inode->value());
-    op.set_now_ns(context_.clock.WallNanos());
     context_.log.Propose(std::move(op),
                          [inode = *inode, reply = std::move(reply),
                           then = std::move(then)](absl::StatusOr<v1::MetaResult> result) mutable {

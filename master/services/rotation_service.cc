@@ -172,7 +172,6 @@ class RotationService final : public v1::Rotation::CallbackService {
     if (!is_harmless && !request.confirmed()) return std::move(reply)(std::move(response));
     response.set_applied(true);
     v1::MetaOp op;
-    op.set_now_ns(context_.clock.WallNanos());
     *op.mutable_set_rotation() = *change;
     // The new rule keeps limits of the old one, so the next request must not read that any more.
     absl::Notification finished;

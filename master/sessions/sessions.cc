@@ -165,7 +165,6 @@ class LoggedSessions final : public Sessions {
   void RecordLockUse(ClientId client, LockUseCallback done) override {
     if (!HasNoLocks(client)) return std::move(done)(Check(client));
     v1::MetaOp op;
-    op.set_now_ns(clock_.WallNanos());
     op.mutable_note_locks()->set_client_id(client.value());
     log_.Propose(std::move(op), [this, client, done = std::move(done)](
                                     absl::StatusOr<v1::MetaResult> result) mutable {
@@ -426,7 +425,6 @@ class LoggedSessions final : public Sessions {
     std::vector<InodeId> orphans = open_inodes_.TakeOrphans(kMaxPerOperation);
     if (orphans.empty()) return;
     v1::MetaOp op;
-    op.set_now_ns(clock_.WallNanos());
     for (InodeId inode : orphans) op.mutable_purge_orphans()->add_inodes(inode.value());
     log_.Propose(std::move(op), [this](absl::StatusOr<v1::MetaResult> result) {
       if (!result.ok()) return;
@@ -451,7 +449,6 @@ class LoggedSessions final : public Sessions {
 
   void DoOpen(const v1::OpenSessionOp& request, OpenDone done) {
     v1::MetaOp op;
-    op.set_now_ns(clock_.WallNanos());
     *op.mutable_open_session() = request;
     log_.Propose(std::move(op), [this, request, done = std::move(done)](
                                     absl::StatusOr<v1::MetaResult> result) mutable {
@@ -497,7 +494,6 @@ class LoggedSessions final : public Sessions {
     if (left.empty()) return std::move(done)(std::move(total));
     const size_t rest = left.size() - std::min(left.size(), kMaxPerOperation);
     v1::MetaOp op;
-    op.set_now_ns(clock_.WallNanos());
     for (size_t i = rest; i < left.size(); ++i) {
       v1::NoteSpoolOp& changes = *op.mutable_note_spools()->add_spools();
       changes.set_client_id(left[i].value());
@@ -524,7 +520,6 @@ class LoggedSessions final : public Sessions {
   void LogSpoolChanges(ClientId client, v1::NoteSpoolOp changes) {
     if (!options_.may_spool().ok()) return;
     v1::MetaOp op;
-    op.set_now_ns(clock_.WallNanos());
     changes.set_client_id(client.value());
     *op.mutable_note_spool() = std::move(changes);
     log_.Propose(std::move(op), [](const absl::StatusOr<v1::MetaResult>&) {});
@@ -583,7 +578,6 @@ class LoggedSessions final : public Sessions {
     }
     while (!marked.empty()) {
       v1::MetaOp op;
-      op.set_now_ns(clock_.WallNanos());
       for (size_t i = 0; i < kMaxPerOperation && !marked.empty(); ++i, marked.pop_back()) {
         LOG(WARNING) << "client=" << marked.back().client_id() << " spool has stopped responding";
         *op.mutable_note_spools()->add_spools() = std::move(marked.back());
@@ -597,7 +591,6 @@ class LoggedSessions final : public Sessions {
   void End(std::vector<ClientId> clients, bool delivered, CloseDone done) {
     v1::MetaOp op;
     op.mutable_end_sessions()->set_delivered(delivered);
-    op.set_now_ns(clock_.WallNanos());
     for (ClientId client : clients) op.mutable_end_sessions()->add_client_ids(client.value());
     log_.Propose(std::move(op), [this, clients = std::move(clients), done = std::move(done)](
                                     absl::StatusOr<v1::MetaResult> result) mutable {

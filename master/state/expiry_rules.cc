@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/log_chain.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "master/state/append_time.h"
@@ -54,7 +55,11 @@ absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes,
 }
 
 bool IsDueByAge(const v1::InodeRecord& file, const v1::ExpiryRule& rule, uint64_t time_ns) {
-  return IsAgeExceeded(std::max(ExpiryOrderNs(file), file.grew_ns()), rule, time_ns);
+  // An age that a user or a single clock has given the file must not be enough to delete it.
+  const uint64_t arrived_ns =
+      BytesCharged(file) == 0 ? file.attributes().ctime_ns()
+                              : std::max({LastAppendNs(file), file.grew_ns(), file.restored_ns()});
+  return IsAgeExceeded(std::max(LastWrittenNs(file), arrived_ns), rule, time_ns);
 }
 
 bool IsAgeExceeded(uint64_t since_ns, const v1::ExpiryRule& rule, uint64_t time_ns) {
@@ -62,13 +67,15 @@ bool IsAgeExceeded(uint64_t since_ns, const v1::ExpiryRule& rule, uint64_t time_
          (time_ns - since_ns) / 1'000'000'000 >= rule.after_seconds();
 }
 
-uint64_t ExpiryOrderNs(const v1::InodeRecord& file) {
+uint64_t LastWrittenNs(const v1::InodeRecord& file) {
   // The master learns of appends late and in any order, so its own time only replaces a
   // chunkserver's time that is implausibly early.
   constexpr uint64_t kMaxDelayNs = 3600ull * 1'000'000'000;
-  if (BytesCharged(file) == 0) return file.attributes().ctime_ns();
-  return std::max({LastAppendNs(file), file.restored_ns(),
-                   file.grew_ns() - std::min(file.grew_ns(), kMaxDelayNs)});
+  const uint64_t appended_ns =
+      std::max(LastAppendNs(file), file.grew_ns() - std::min(file.grew_ns(), kMaxDelayNs));
+  const v1::Attributes& attributes = file.attributes();
+  const bool is_copy = attributes.mtime_set_ns() >= appended_ns && !IsSuccessor(attributes);
+  return is_copy ? std::min(appended_ns, attributes.mtime_ns()) : appended_ns;
 }
 
 absl::StatusOr<std::optional<v1::Chunk>> GrowingTail(const KeyValueReader& tables,

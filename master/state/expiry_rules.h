@@ -35,12 +35,14 @@ absl::Status CheckFitsLoweredLimit(uint64_t bytes, uint64_t limit);
 absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes, uint64_t now_ns,
                               v1::InodeRecord& file);
 
-// Returns true if the file is older than the rule allows when the rule's clock shows `time_ns`.
+// Returns true if the file is older than the rule allows when the rule's clock shows `time_ns`, and
+// has been in the cluster, and out of the trash, for as long.
 bool IsDueByAge(const v1::InodeRecord& file, const v1::ExpiryRule& rule, uint64_t time_ns);
 // The same for a file whose age counts from `since_ns`.
 bool IsAgeExceeded(uint64_t since_ns, const v1::ExpiryRule& rule, uint64_t time_ns);
-// Returns the time by which a size limit orders files.
-uint64_t ExpiryOrderNs(const v1::InodeRecord& file);
+// Returns the time from which the file's age counts, and by which a size limit orders files: that
+// of its last append, or the earlier mtime that a copy was given after it.
+uint64_t LastWrittenNs(const v1::InodeRecord& file);
 
 // Returns the file's last chunk unless it is at rest. Such a file grows without the master.
 absl::StatusOr<std::optional<v1::Chunk>> GrowingTail(const KeyValueReader& tables,

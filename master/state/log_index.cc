@@ -46,7 +46,7 @@ absl::StatusOr<IndexedEntry> DeriveEntry(const KeyValueReader& tables, InodeId d
   entry.value.set_inode(dentry.inode());
   entry.value.set_type(dentry.type());
   if (attributes.rotated() && HasRotationStamp(name)) {
-    entry.value.set_second(attributes.nlink() > 1 ? 0 : ExpiryOrderNs(file) / 1'000'000'000);
+    entry.value.set_second(attributes.nlink() > 1 ? 0 : LastWrittenNs(file) / 1'000'000'000);
     entry.value.set_bytes(BytesCharged(file));
   } else {
     entry.name_key = StrCat(IndexedNamesPrefix(directory), name);

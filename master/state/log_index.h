@@ -27,7 +27,7 @@ std::string IndexedNamesPrefix(InodeId directory);
 std::string IndexedLogPrefix(InodeId directory, InodeId log);
 
 // Returns the prefix of the keys for the rotated files, which continue with a second and a name.
-// The second is a lower bound of ExpiryOrderNs. It is 0 if the file had other hard links when it
+// The second is a lower bound of LastWrittenNs. It is 0 if the file had other hard links when it
 // got this name, so at most one name of a file has another.
 std::string IndexedAgesPrefix(InodeId directory);
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/time/time.h"
+#include "common/log_chain.h"
 #include "common/str_cat.h"
 #include "master/state/names.h"
 #include "master/state/quotas.h"
@@ -50,6 +51,11 @@ uint64_t PeriodStartNs(uint64_t every_seconds, uint64_t time_ns) {
   return (second - std::min(second, (second + since_monday) % every_seconds)) * 1'000'000'000;
 }
 
+bool IsContinuedLog(const v1::InodeRecord& file, InodeId directory, std::string_view name) {
+  return IsSuccessor(file.attributes()) &&
+         (file.name().empty() || file.name() == layout::DentryKey(directory, name));
+}
+
 absl::Status CheckIsLog(const KeyValueReader& tables, const v1::InodeRecord& file,
                         std::string_view name) {
   const auto refuse = [name](std::string_view why) {
@@ -72,8 +78,11 @@ std::string WithRotationStamp(std::string_view name, uint64_t second) {
 absl::StatusOr<RotatedName> PlanRotatedName(const KeyValueReader& tables,
                                             const v1::InodeRecord& directory, std::string_view name,
                                             const v1::InodeRecord& file, uint64_t now_ns) {
-  // Names sort in the order of the log, even after a step of the clock.
-  const uint64_t stamp = std::max(now_ns / 1'000'000'000, file.last_stamp() + 1);
+  // Names sort in the order of the log, even after a step of the clock. But a stamp that is more
+  // than a day ahead would misdate all later names.
+  const uint64_t second = now_ns / 1'000'000'000;
+  const uint64_t stamp =
+      file.last_stamp() > second + 24 * 3600 ? second : std::max(second, file.last_stamp() + 1);
   std::string rotated = WithRotationStamp(name, stamp);
   if (rotated.size() > kMaxNameBytes)
     return MakeError(v1::NAME_TOO_LONG,

@@ -49,6 +49,10 @@ struct RotatedName {
   std::string name;
   uint64_t stamp = 0;  // the time in `name`, in seconds since the epoch
 };
+// Returns true if a rotation has created the file under this name. Under any other name it may be a
+// finished file, such as the backup "app-2026-03-01.log" of Log4j.
+bool IsContinuedLog(const v1::InodeRecord& file, InodeId directory, std::string_view name);
+
 // Returns the name that the entry `name` of `directory` would get if it were rotated at `now_ns`.
 // Errors: NAME_TOO_LONG, ENTRY_EXISTS, and QUOTA_EXCEEDED if there is no room for a successor.
 absl::StatusOr<RotatedName> PlanRotatedName(const KeyValueReader& tables,

@@ -33,9 +33,10 @@ bool AddsToNamespace(const v1::MetaOp& op) {
 class GroupMetaLog final : public MetaLog {
  public:
   GroupMetaLog(std::shared_ptr<DurableTables> tables, uint64_t applied_index,
-               MetaStateMachine& machine, MetaLogOptions options)
+               MetaStateMachine& machine, const Clock& clock, MetaLogOptions options)
       : options_(std::move(options)),
         machine_(machine),
+        clock_(clock),
         tables_(std::move(tables)),
         index_(applied_index),
         thread_([this] {
@@ -45,6 +46,7 @@ class GroupMetaLog final : public MetaLog {
   ~GroupMetaLog() override { Stop(); }
 
   void Propose(v1::MetaOp op, Done done) override {
+    Stamp(op, clock_);
     {
       absl::MutexLock lock(&mutex_);
       if (stopping_) return;
@@ -206,6 +208,7 @@ class GroupMetaLog final : public MetaLog {
 
   const MetaLogOptions options_;
   MetaStateMachine& machine_;
+  const Clock& clock_;
   const std::shared_ptr<DurableTables> tables_;
 
   // The index of the last applied operation, and the error that stopped the log. Used only on the
@@ -225,9 +228,8 @@ class GroupMetaLog final : public MetaLog {
   std::thread thread_ ABSL_GUARDED_BY(stop_mutex_);
 };
 
-absl::StatusOr<uint64_t> LogStart(MetaLog& log, const Clock& clock) {
+absl::StatusOr<uint64_t> LogStart(MetaLog& log) {
   v1::MetaOp op;
-  op.set_now_ns(clock.WallNanos());
   op.mutable_start_master();
   absl::StatusOr<v1::MetaResult> result =
       MakeError(v1::NOT_LEADER, "this master lost the leadership while taking over");
@@ -267,9 +269,9 @@ absl::StatusOr<OpenedMetaLog> OpenMetaLog(std::shared_ptr<DurableTables> tables,
         StrCat("the metadata belongs to cluster ", identity.cluster_uuid, ", but --cluster names ",
                expected, ": is this the right disk? To serve it, correct or omit --cluster"));
   opened.cluster_uuid = std::move(identity.cluster_uuid);
-  opened.log =
-      std::make_unique<GroupMetaLog>(std::move(tables), identity.applied_index, machine, options);
-  APPENDFS_ASSIGN_OR_RETURN(opened.incarnation, LogStart(*opened.log, clock));
+  opened.log = std::make_unique<GroupMetaLog>(std::move(tables), identity.applied_index, machine,
+                                              clock, options);
+  APPENDFS_ASSIGN_OR_RETURN(opened.incarnation, LogStart(*opened.log));
   return opened;
 }
 

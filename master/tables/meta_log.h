@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "absl/functional/any_invocable.h"
+#include "common/clock.h"
 #include "common/status.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
@@ -47,7 +48,7 @@ class MetaLog {
   // Queues an operation; may be called from any thread. `done` runs on the log's thread, in index
   // order, after the operation and its result are durable, and must not block. NOT_LEADER means
   // that the operation was not applied. Any other non-OK status means that the log has failed and
-  // the master must stop.
+  // the master must stop. The log stamps the operation with the leader's time.
   virtual void Propose(v1::MetaOp op, Done done) = 0;
   // Returns a snapshot that includes every completed operation, and possibly newer ones. May be
   // called from any thread.
@@ -60,6 +61,12 @@ class MetaLog {
   // their callbacks are destroyed without being called. Clients retry at the next leader, which
   // knows the outcome.
   virtual void Abandon() {}
+
+ protected:
+  // Only the trash brings a time of its own, which the operation saves for the next leader.
+  static void Stamp(v1::MetaOp& op, const Clock& clock) {
+    if (op.now_ns() == 0) op.set_now_ns(clock.WallNanos());
+  }
 };
 
 }  // namespace appendfs

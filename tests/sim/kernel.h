@@ -7,6 +7,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <random>
 #include <string>
 #include <utility>
@@ -32,6 +33,8 @@ struct Host {
   uint64_t boot = 0;  // incremented when the process dies
   Duration paused_until{};
   Duration slow_disk_until{};
+  // If set, the wall clock is this far from the true time, whatever the monotonic clock shows.
+  std::optional<Duration> clock_error;
 };
 
 // The core of the simulator: one thread, one event queue and one random generator. The same seed
@@ -119,8 +122,8 @@ class SimClock final : public Clock {
  public:
   // `drift` is how much faster this clock runs than the kernel's, as a fraction of the elapsed
   // time.
-  SimClock(const Kernel& kernel, Duration offset, double drift = 0)
-      : kernel_(kernel), offset_(offset), drift_(drift) {}
+  SimClock(const Kernel& kernel, Duration offset, double drift = 0, const Host* host = nullptr)
+      : kernel_(kernel), offset_(offset), drift_(drift), host_(host) {}
   Duration Monotonic() const override {
     return kernel_.now() + Duration(static_cast<int64_t>(kernel_.now().count() * drift_)) + offset_;
   }
@@ -129,13 +132,15 @@ class SimClock final : public Clock {
     return Duration(static_cast<int64_t>((local - offset_).count() / (1 + drift_)));
   }
   uint64_t WallNanos() const override {
-    return 1'700'000'000'000'000'000ull + static_cast<uint64_t>((kernel_.now() + offset_).count());
+    const Duration error = host_ && host_->clock_error ? *host_->clock_error : offset_;
+    return 1'700'000'000'000'000'000ull + static_cast<uint64_t>((kernel_.now() + error).count());
   }
 
  private:
   const Kernel& kernel_;
   const Duration offset_;
   const double drift_;
+  const Host* const host_;
 };
 
 // An executor on a simulated host. Pending work is dropped when the executor is destroyed.

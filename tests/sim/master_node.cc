@@ -12,7 +12,7 @@ MasterNode::MasterNode(World& world, std::string name) : world_(world) {
 
 StandaloneMaster::Process::Process(StandaloneMaster& node, Duration offset)
     : tables(node.old_copy_ ? node.old_copy_ : node.tables_),
-      clock(node.world_.kernel, offset),
+      clock(node.world_.kernel, offset, 0, &node.host),
       leader_state({.world = node.world_,
                     .host = node.host,
                     .clock = clock,

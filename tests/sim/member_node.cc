@@ -96,7 +96,7 @@ MemberNode::MemberNode(World& world, MemberId member, Disk disk)
     : MasterNode(world, StrCat("master", member)),
       member_(member),
       clock_(world.kernel, milliseconds(world.kernel.Random(2000)),
-             (static_cast<double>(world.kernel.Random(101)) - 50) / 1000),
+             (static_cast<double>(world.kernel.Random(101)) - 50) / 1000, &host),
       log_({member, "", disk.masters}, disk.position),
       flushed_(std::move(disk)) {}
 

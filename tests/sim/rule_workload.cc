@@ -121,6 +121,7 @@ std::string FindUnfinishedJob(const World& world) {
 
 absl::StatusOr<v1::MetaResult> JobChecker::Apply(const v1::MetaOp& op,
                                                  KeyValueTransaction& tables) {
+  if (world_.steps_clocks) CheckTime(op);
   retained_until_ += milliseconds(op.pass_time().passed_ms());
   Require(retained_until_ <= clock_.Monotonic(), "the retention clock runs too fast");
   if (op.has_expire() || op.rotate().rule_id() != 0) {
@@ -134,6 +135,14 @@ absl::StatusOr<v1::MetaResult> JobChecker::Apply(const v1::MetaOp& op,
   CheckRemovals(op, result.expired(), tables);
   changes.MoveInto(tables);
   return result;
+}
+
+// A process may be paused between its stamp and the commit, and monotonic clocks drift.
+void JobChecker::CheckTime(const v1::MetaOp& op) {
+  const uint64_t true_ns = SimClock(world_.kernel, {}).WallNanos();
+  for (const uint64_t time_ns : {op.now_ns(), op.seal_chunk().mtime_ns()})
+    Require(time_ns == 0 || abs(Duration(time_ns - true_ns)) < std::chrono::minutes(10),
+            "the metadata gets the time of a wrong clock");
 }
 
 void JobChecker::CheckRemovals(const v1::MetaOp& op, const v1::ExpiredFiles& expired,

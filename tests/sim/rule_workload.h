@@ -4,6 +4,7 @@
 
 #include "client/rpc/master_client.h"
 #include "client/rpc/session.h"
+#include "common/agreed_clock.h"
 #include "master/sessions/open_inodes.h"
 #include "master/tables/meta_log.h"
 #include "tests/sim/world.h"
@@ -26,7 +27,7 @@ std::string FindUnfinishedJob(const World& world);
 class JobChecker final : public MetaStateMachine {
  public:
   JobChecker(World& world, MetaStateMachine& machine, const OpenInodes& open_inodes,
-             const Clock& clock, bool is_old_copy)
+             const AgreedClock& clock, bool is_old_copy)
       : world_(world),
         machine_(machine),
         open_inodes_(open_inodes),
@@ -36,6 +37,7 @@ class JobChecker final : public MetaStateMachine {
   absl::StatusOr<v1::MetaResult> Apply(const v1::MetaOp& op, KeyValueTransaction& tables) override;
 
  private:
+  void CheckTime(const v1::MetaOp& op);
   void CheckRemovals(const v1::MetaOp& op, const v1::ExpiredFiles& expired,
                      const KeyValueReader& before);
   void Require(bool holds, const char* violation) const {
@@ -45,7 +47,7 @@ class JobChecker final : public MetaStateMachine {
   World& world_;
   MetaStateMachine& machine_;
   const OpenInodes& open_inodes_;
-  const Clock& clock_;
+  const AgreedClock& clock_;
   const bool is_old_copy_;
   Duration retained_until_;  // this leader's start, plus what it has added to the retention clock
 };

@@ -93,6 +93,9 @@ inline bool RotatesFiles(uint64_t seed) {
   return seed % 7 < (HasMounts(seed) ? 5 : 2) && !ScenarioOf(seed).Is(kBrokenLinks);
 }
 
+// True for the seeds in which the servers' wall clocks are stepped.
+inline bool StepsClocks(uint64_t seed) { return seed % 5 == 1; }
+
 // True for the seeds in which the leader takes every client for a silent spool. Each new chunk then
 // lacks the dedup entries of all clients that are not waiting for it.
 inline bool HasDormantClients(uint64_t seed) {

@@ -199,7 +199,9 @@ class ServerNode::Process::Master final : public RegistryClient {
 // --- the process -------------------------------------------------------------------
 
 ServerNode::Process::Process(World& world, ServerNode& node)
-    : world_(world), node_(node), clock_(world.kernel, milliseconds(world.kernel.Random(2000))) {}
+    : world_(world),
+      node_(node),
+      clock_(world.kernel, milliseconds(world.kernel.Random(2000)), 0, &node.host) {}
 
 ServerNode::Process::~Process() = default;
 

@@ -100,14 +100,12 @@ SimLeader::~SimLeader() = default;
 
 v1::MetaOp SimLeader::StartMaster() const {
   v1::MetaOp op;
-  op.set_now_ns(deps_.clock.WallNanos());
   op.mutable_start_master();
   return op;
 }
 
 v1::MetaOp SimLeader::SetTrash() const {
   v1::MetaOp op;
-  op.set_now_ns(deps_.clock.WallNanos());
   op.mutable_set_trash()->set_keep_seconds(incarnation_ % 2 == 0 ? 2 : 0);
   return op;
 }
@@ -135,9 +133,9 @@ absl::Status SimLeader::AdmitCall(uint64_t meant_for) const {
 absl::Status SimLeader::OpenLog() {
   APPENDFS_ASSIGN_OR_RETURN(TablesId identity, ReadTablesId(deps_.tables));
   cluster_uuid_ = identity.cluster_uuid;
-  log_ =
-      std::make_unique<SimMetaLog>(deps_.world.kernel, deps_.host, deps_.tables, checked_machine_,
-                                   open_inodes_, deps_.committer, identity.applied_index);
+  log_ = std::make_unique<SimMetaLog>(deps_.world.kernel, deps_.host, clock_, deps_.tables,
+                                      checked_machine_, open_inodes_, deps_.committer,
+                                      identity.applied_index);
   return absl::OkStatus();
 }
 
@@ -167,7 +165,7 @@ void SimLeader::StartReplicated(std::function<void()> begun) {
 
 absl::Status SimLeader::StartComponents() {
   World& world = deps_.world;
-  const Clock& clock = deps_.clock;
+  const Clock& clock = clock_;
   deps_.host.up = true;
   began_ = clock.Monotonic();
   APPENDFS_RETURN_IF_ERROR(
@@ -207,6 +205,7 @@ absl::Status SimLeader::StartComponents() {
   options.repair.scatter_width = 4;  // so that runs with five servers have copysets
   options.chunk_map_cache = deps_.image;
   options.lease = &deps_.lease;
+  options.agreed_clock = &clock_;
   const v1::ListMastersResponse masters = deps_.masters.List();
   if (masters.masters_size() > 0) options.leader_announcement.set_master(deps_.host.name);
   for (const v1::MasterState& master : masters.masters())
@@ -249,7 +248,6 @@ absl::Status SimLeader::StartComponents() {
 }
 
 void SimLeader::Propose(v1::MetaOp op) {
-  op.set_now_ns(deps_.clock.WallNanos());
   log_->Propose(std::move(op), [](const auto&) {});
 }
 
@@ -258,7 +256,7 @@ RotationContext SimLeader::MakeRotationContext() {
     timers_->PostAfter(deps_.world.kernel.Between(microseconds(100), milliseconds(20)),
                        std::move(then));
   };
-  return {*log_, *chunks_, deps_.clock, invalidate};
+  return {*log_, *chunks_, clock_, invalidate};
 }
 
 void SimLeader::RotateLater() {

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/agreed_clock.h"
 #include "master/base/known_masters.h"
 #include "master/base/leader_lease.h"
 #include "master/calls/master_calls.h"
@@ -54,6 +55,7 @@ class SimLeader {
   void StartReplicated(std::function<void()> begun);
 
   uint64_t incarnation() const { return incarnation_; }
+  const AgreedClock& clock() const { return clock_; }
   ChunkManager& chunks() { return *chunks_; }
   MasterCalls& calls() { return *calls_; }
   Locks& locks() { return *locks_; }
@@ -86,6 +88,7 @@ class SimLeader {
   v1::MetaOp SetTrash() const;
 
   const Dependencies deps_;
+  AgreedClock clock_{deps_.clock};
   uint64_t incarnation_ = 0;
   std::string cluster_uuid_;
   Duration began_{};                 // on this master's clock
@@ -93,7 +96,7 @@ class SimLeader {
   NamespaceStateMachine machine_;
   PolicyFeeds policies_{machine_};
   OpenInodes open_inodes_;
-  JobChecker checked_machine_{deps_.world, machine_, open_inodes_, deps_.clock, deps_.is_old_copy};
+  JobChecker checked_machine_{deps_.world, machine_, open_inodes_, clock_, deps_.is_old_copy};
   std::unique_ptr<SimMetaLog> log_;
   std::unique_ptr<Sessions> sessions_;
   std::unique_ptr<SessionTable> chunk_sessions_;  // the sessions as the chunk manager sees them

@@ -7,6 +7,7 @@
 namespace appendfs::sim {
 
 void SimMetaLog::Propose(v1::MetaOp op, Done done) {
+  Stamp(op, clock_);
   queue_.push_back({std::move(op), std::move(done), {}});
   if (!std::exchange(busy_, true)) After({}, &SimMetaLog::Begin);
 }
@@ -18,6 +19,7 @@ void SimMetaLog::After(Duration delay, void (SimMetaLog::*what)()) {
 }
 
 absl::StatusOr<v1::MetaResult> SimMetaLog::ApplyNow(v1::MetaOp op) {
+  Stamp(op, clock_);
   std::vector<Proposal> group;
   group.push_back({std::move(op), nullptr, {}});
   APPENDFS_RETURN_IF_ERROR(Apply(group));

@@ -26,10 +26,11 @@ class SimMetaLog final : public MetaLog {
   };
 
   // `index` is that of the last operation applied to `tables`.
-  SimMetaLog(Kernel& kernel, Host& host, DurableTables& tables, MetaStateMachine& machine,
-             MetaLogGate& gate, Committer& committer, uint64_t index)
+  SimMetaLog(Kernel& kernel, Host& host, const Clock& clock, DurableTables& tables,
+             MetaStateMachine& machine, MetaLogGate& gate, Committer& committer, uint64_t index)
       : kernel_(kernel),
         host_(host),
+        clock_(clock),
         tables_(tables),
         machine_(machine),
         gate_(gate),
@@ -57,6 +58,7 @@ class SimMetaLog final : public MetaLog {
 
   Kernel& kernel_;
   Host& host_;
+  const Clock& clock_;
   DurableTables& tables_;
   MetaStateMachine& machine_;
   MetaLogGate& gate_;

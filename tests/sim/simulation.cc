@@ -25,7 +25,10 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   kernel.tracing = trace;
   world_.history = std::make_unique<History>(world_);
   world_.checker = std::make_unique<InvariantChecker>(world_);
-  kernel.after_event = [this] { world_.checker->Check(); };
+  kernel.after_event = [this] {
+    clock_faults_.AfterEvent();
+    world_.checker->Check();
+  };
   world_.on_power_lost = [this](ServerNode& server) { CrashServer(server, true); };
   world_.chunk_bytes = 1500 + kernel.Random(9000);
   MakeMasters(seed);
@@ -37,6 +40,7 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   if (scenario.has_locks()) world_.chunk_bytes *= 50;
   world_.readers_retry = scenario.Is(kBrokenLinks);
   world_.rotates = RotatesFiles(seed);
+  world_.steps_clocks = StepsClocks(seed);
   world_.has_dormant_clients = HasDormantClients(seed);
   if (scenario.Is(kChangingKeys)) world_.guests = std::make_unique<Guests>(world_);
   uint64_t servers = 3 + kernel.Random(3);
@@ -248,6 +252,7 @@ uint64_t Simulation::RecoveriesBeforeFailure() const {
 
 std::string Simulation::Run() {
   Kernel& kernel = world_.kernel;
+  if (world_.steps_clocks) clock_faults_.Begin();
   for (const auto& master : world_.masters) StartMaster(*master);
   for (auto& server : world_.servers) StartServer(*server);
   for (auto& client : clients_) client->Start();

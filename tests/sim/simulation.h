@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/sim/client_node.h"
+#include "tests/sim/clock_faults.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/history.h"
 #include "tests/sim/master_node.h"
@@ -46,6 +47,7 @@ class Simulation {
   void CheckMasters();
 
   World world_;
+  ClockFaults clock_faults_{world_};
   WorkloadOptions workload_;
   std::vector<std::unique_ptr<ClientNode>> clients_;
   std::unique_ptr<Faults> faults_;

@@ -39,7 +39,8 @@ struct World {
   uint64_t chunk_bytes = 4096;
   // A reader repeats a failed read of a file's end with a new plan, before it reads anything else.
   bool readers_retry = false;
-  bool rotates = false;  // the leader rotates the workload's files, and there are rules
+  bool rotates = false;       // the leader rotates the workload's files, and there are rules
+  bool steps_clocks = false;  // see ClockFaults
   bool has_dormant_clients = false;
   Duration session_timeout = seconds(4);
   // No client writes until this time, so that chunks become idle.

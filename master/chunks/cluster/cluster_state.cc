@@ -144,7 +144,6 @@ void ClusterState::RemoveOpen(OpenChunk& chunk) {
 }
 
 void ClusterState::Propose(v1::MetaOp op, ProposeCallback done) {
-  op.set_now_ns(WallNanos());
   Post([this, op = std::move(op), done = std::move(done)]() mutable {
     log_.Propose(std::move(op),
                  [this, done = std::move(done)](absl::StatusOr<v1::MetaResult> result) mutable {

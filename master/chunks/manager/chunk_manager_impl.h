@@ -61,7 +61,6 @@ class ChunkManagerImpl final : public ChunkManager {
   void ReportReplica(const v1::ReportReplicaRequest& report) override;
   v1::ReportLinkResponse ReportLink(const v1::ReportLinkRequest& report,
                                     const std::string& host) override;
-  Duration ClockSkew() const override { return monitors_.clocks.own_skew(); }
   v1::ListQuarantineResponse ListQuarantine(ChunkHandle after) const override;
   void OnRestored(InodeId inode) override;
   void AddGarbage(std::vector<ChunkHandle> handles) override;

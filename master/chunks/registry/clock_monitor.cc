@@ -31,6 +31,11 @@ std::optional<Duration> FindAgreedOffset(std::vector<Duration> offsets, size_t c
   return agreeing >= 2 && 2 * agreeing > clocks ? std::optional(median) : std::nullopt;
 }
 
+Duration ClockMonitor::OwnOrigin() const {
+  const AgreedClock* const clock = cluster_.options().agreed_clock;
+  return Duration(clock ? clock->machine().WallNanos() : cluster_.WallNanos()) - cluster_.Now();
+}
+
 void ClockMonitor::Fill(v1::ClusterTime& time) const {
   time.set_reference_ns(static_cast<uint64_t>((reference_start_ + cluster_.Now()).count()));
   if (agreed_) time.set_correction_ns(agreed_->count());
@@ -56,14 +61,14 @@ void ClockMonitor::OnTick(Duration now) {
     return one.first && !cluster_.servers.IsAlive(one.first);
   });
   // The monotonic clock is read again, because this process may have been paused since `now`.
-  offsets_[ServerId()] = Duration(cluster_.WallNanos()) - reference_start_ - cluster_.Now();
+  offsets_[ServerId()] = OwnOrigin() - reference_start_;
   std::vector<Duration> all;
   for (const auto& [server, offset] : offsets_) all.push_back(offset);
   agreed_ = FindAgreedOffset(std::move(all), cluster_.servers.alive_count() + 1);
+  if (AgreedClock* const clock = cluster_.options().agreed_clock; clock && agreed_)
+    clock->Agree(static_cast<uint64_t>((reference_start_ + *agreed_).count()));
 
   const Duration right = agreed_.value_or(offsets_[ServerId()]);
-  const Duration own_skew = offsets_[ServerId()] - right;
-  own_skew_ = std::chrono::abs(own_skew) > kClocksAgreeWithin ? own_skew : Duration::zero();
   // The servers that have yet to register may outvote this master.
   if (!agreed_ && cluster_.Now() - cluster_.started() < kWaitForAllClocks) return;
   const absl::btree_map<ServerId, Duration> before = std::exchange(skews_, {});

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -18,12 +17,11 @@ namespace appendfs {
 std::optional<Duration> FindAgreedOffset(std::vector<Duration> offsets, size_t clocks);
 
 // Compares the wall clocks of the chunkservers and this master (docs/design/faults.md#clocks). It
-// gives the chunkservers the time on which most clocks agree, and reports the clocks that differ
-// from it. The master's own clock is only one vote. Guarded by the cluster mutex.
+// gives all of them the time on which most clocks agree, and reports the clocks that differ from
+// it. The master's own clock is only one vote. Guarded by the cluster mutex.
 class ClockMonitor {
  public:
-  explicit ClockMonitor(ClusterState& cluster)
-      : cluster_(cluster), reference_start_(Duration(cluster.WallNanos()) - cluster.Now()) {}
+  explicit ClockMonitor(ClusterState& cluster) : cluster_(cluster), reference_start_(OwnOrigin()) {}
 
   void OnRegistered(ServerId server, v1::RegisterResponse& response) CLUSTER_LOCKED;
   // Call this for each heartbeat of a current registration.
@@ -32,10 +30,10 @@ class ClockMonitor {
   void OnTick(Duration now) CLUSTER_LOCKED;
 
   void AddProblems(v1::GetStatusResponse& status) const CLUSTER_LOCKED;
-  // As ChunkManager::ClockSkew.
-  Duration own_skew() const { return own_skew_.load(std::memory_order_relaxed); }
 
  private:
+  // Returns the time of this machine's wall clock at the monotonic time 0.
+  Duration OwnOrigin() const;
   void Fill(v1::ClusterTime& time) const CLUSTER_LOCKED;
   std::string DescribeSkew(ServerId server, Duration skew) const CLUSTER_LOCKED;
 
@@ -43,7 +41,6 @@ class ClockMonitor {
   // All offsets are relative to this value plus the monotonic clock, so that a jump of the master's
   // wall clock changes only the master's offset.
   const Duration reference_start_;
-  std::atomic<Duration> own_skew_{};
   absl::btree_map<ServerId, Duration> offsets_ ABSL_GUARDED_BY(cluster_.mutex);
   std::optional<Duration> agreed_ ABSL_GUARDED_BY(cluster_.mutex);
   // How far each wrong clock is ahead. The invalid id stands for this master.

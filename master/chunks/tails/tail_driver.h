@@ -79,6 +79,7 @@ class TailDriver final : private TailOpener::Host {
   bool HasServerInGrace() const CLUSTER_LOCKED;
   ChunkHandle TakeHandle() override CLUSTER_LOCKED { return handle_allocator_.Take(); }
   uint64_t chunk_bytes() const override { return cluster_.options().chunk_bytes; }
+  uint64_t WallNanos() const override { return cluster_.WallNanos(); }
   void CreateReplicas(const ChunkPlacement& placement,
                       v1::CreateChunksRequest::Item item) override CLUSTER_LOCKED;
   void DiscardReplicas(const ChunkCreation& creation) override CLUSTER_LOCKED;

@@ -278,7 +278,7 @@ std::unique_ptr<ChunkCreation> TailOpener::Create(InodeId inode, const v1::Inode
   item.set_capacity(capacity);
   item.set_primary_id(placement.primary.value());
   *item.mutable_memory() = file.memory();
-  item.set_mtime_ns(LastAppendNs(file));
+  item.set_mtime_ns(NextChunkTimeNs(file, host_.WallNanos()));
   auto creation = std::make_unique<ChunkCreation>(handle, std::move(placement));
   host_.CreateReplicas(creation->placement(), std::move(item));
   return creation;

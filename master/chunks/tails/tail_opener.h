@@ -43,6 +43,7 @@ class TailOpener {
     // Returns a new handle. If none is available, returns an invalid one and calls OnHandles later.
     virtual ChunkHandle TakeHandle() = 0;
     virtual uint64_t chunk_bytes() const = 0;
+    virtual uint64_t WallNanos() const = 0;
     // Sends `item` to each member of the placement, and calls OnCreateAnswer with each result.
     virtual void CreateReplicas(const ChunkPlacement& placement,
                                 v1::CreateChunksRequest::Item item) = 0;

@@ -1,6 +1,8 @@
 // The operation that sets an inode's attributes: chmod, chown and utimens.
 
 #include "master/state/append_time.h"
+#include "master/state/expiry_rules.h"
+#include "master/state/log_index.h"
 #include "master/state/ops/operation.h"
 #include "master/tables/records.h"
 
@@ -51,9 +53,13 @@ absl::Status ApplySetAttributes(const v1::SetAttributesRequest& request, Operati
     if (request.has_atime_ns()) attributes.set_atime_ns(request.atime_ns());
     if (request.atime_now()) attributes.set_atime_ns(now_ns);
     if (request.has_mtime_ns() || request.mtime_now()) {
+      const uint64_t written_ns = LastWrittenNs(record);
       if (attributes.type() == v1::REGULAR) record.set_appended_ns(LastAppendNs(record));
       attributes.set_mtime_ns(request.mtime_now() ? now_ns : request.mtime_ns());
       attributes.set_mtime_set_ns(now_ns);
+      // The index of a directory has a lower bound for the time of each rotated file.
+      if (attributes.rotated() && LastWrittenNs(record) < written_ns)
+        APPENDFS_RETURN_IF_ERROR(VoidLogIndexes(operation.tables));
     }
     attributes.set_ctime_ns(now_ns);
     PutInode(operation.tables, record);

@@ -171,7 +171,8 @@ absl::Status ApplyAllocateChunk(const v1::AllocateChunkOp& request, Operation& o
   chunk.set_primary_id(request.primary_id());
   chunk.set_capacity(request.capacity());
   for (uint64_t member : request.members()) chunk.add_replicas()->set_server_id(member);
-  record.set_mtime_ns(LastAppendNs(file));
+  record.set_mtime_ns(NextChunkTimeNs(file, operation.now_ns()));
+  if (record.mtime_ns() < LastAppendNs(file)) ResetTimes(file, record.mtime_ns());
   APPENDFS_RETURN_IF_ERROR(RecordOpening(record, operation));
   PutChunk(tables, record);
 

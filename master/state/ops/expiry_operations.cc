@@ -40,9 +40,7 @@ absl::StatusOr<std::optional<v1::InodeRecord>> FindStillDue(Operation& operation
 
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord file, GetInode(tables, inode));
   APPENDFS_ASSIGN_OR_RETURN(const auto tail, GrowingTail(tables, file));
-  // A file that was removed and restored since the scan began is no longer among the oldest.
-  const bool is_due = entry.by_size() ? file.restored_ns() <= request.time_ns()
-                                      : IsDueByAge(file, rule, request.time_ns());
+  const bool is_due = entry.by_size() || IsDueByAge(file, rule, request.time_ns());
   if ((tail || BytesCharged(file) != entry.bytes() || !is_due) && !PLANTED(kExpireGrown))
     return std::nullopt;
 

@@ -72,7 +72,9 @@ absl::StatusOr<v1::InodeRecord> CreateSuccessor(Operation& operation, const v1::
   attributes.set_mode(file.attributes().mode());
   attributes.set_uid(file.attributes().uid());
   attributes.set_gid(file.attributes().gid());
-  attributes.set_mtime_ns(std::max(attributes.mtime_ns(), LastAppendNs(file)));
+  if (!IsInFuture(LastAppendNs(file), operation.now_ns()))
+    attributes.set_mtime_ns(std::max(attributes.mtime_ns(), LastAppendNs(file)));
+  successor.set_name(layout::DentryKey(InodeId(create.parent()), create.name()));
   if (file.xattr_bytes() == 0) return successor;
   successor.set_xattr_bytes(file.xattr_bytes());
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<std::string> names, ListXattrs(tables, from));

@@ -32,6 +32,7 @@ class SimulatedMetaLog final : public MetaLog {
   ~SimulatedMetaLog() override { *alive_ = false; }
 
   void Propose(v1::MetaOp op, Done done) override {
+    Stamp(op, time_);
     time_.After(kSync,
                 [this, alive = alive_, op = std::move(op), done = std::move(done)]() mutable {
                   if (*alive) std::move(done)(Apply(op));

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "common/agreed_clock.h"
 #include "master/expiry/expiry_job.h"
 #include "master/sessions/open_inodes.h"
 #include "master/tables/records.h"
@@ -35,7 +36,7 @@ class ExpiryFixture : public testing::Test {
   void BecomeLeader() {
     open_ = std::make_unique<OpenInodes>();
     pending_.reset();
-    job_.emplace(RuleScheduler::Source{clock_, policies_.emplace(ns_.machine()).expiry,
+    job_.emplace(RuleScheduler::Source{leader_clock_, policies_.emplace(ns_.machine()).expiry,
                                        [this] { return Snapshot(); }},
                  ExpiryJob::Environment{
                      .open_inodes = *open_,
@@ -49,7 +50,7 @@ class ExpiryFixture : public testing::Test {
   }
 
   v1::MetaResult Apply(v1::MetaOp op) {
-    ns_.SetTime(clock_.WallNanos() - 1);
+    ns_.SetTime(leader_clock_.WallNanos() - 1);
     EXPECT_TRUE(open_->Prepare(op, ns_.tables()).ok());
     v1::MetaResult result = ns_.Run(op);
     open_->Applied(op, result);
@@ -63,7 +64,7 @@ class ExpiryFixture : public testing::Test {
     return ns_.Allocate(file, GetInode(ns_.tables(), InodeId(file))->tail_handle());
   }
   void FinishAppend(uint64_t handle, uint64_t bytes, uint64_t server_time_ns) {
-    ns_.SetTime(clock_.WallNanos() - 2);
+    ns_.SetTime(leader_clock_.WallNanos() - 2);
     ns_.Seal(handle, bytes, server_time_ns);
   }
   // Creates a file that is a millisecond younger than the previous one.
@@ -129,6 +130,7 @@ class ExpiryFixture : public testing::Test {
   }
 
   JumpingClock clock_;
+  AgreedClock leader_clock_{clock_};  // follows `clock_` until the servers agree on a time
   TinyNamespace ns_;
   std::unique_ptr<OpenInodes> open_;
   std::optional<PolicyFeeds> policies_;

@@ -21,7 +21,7 @@ class WallClock:
         self._step.write_bytes(bytes(16))
         self.settings = {"LD_PRELOAD": str(library), "STEPPED_CLOCK": str(self._step)}
 
-    def put(self, seconds: int) -> None:
+    def put(self, seconds: float) -> None:
         """Sets the clock's offset from the machine's clock."""
         self._write(0, seconds)
 
@@ -29,10 +29,10 @@ class WallClock:
         """Sets the total time for which the machine appears to have been suspended."""
         self._write(8, seconds)
 
-    def _write(self, place: int, seconds: int) -> None:
+    def _write(self, place: int, seconds: float) -> None:
         with open(self._step, "r+b") as file:
             file.seek(place)
-            file.write(struct.pack("=q", seconds * 10**9))
+            file.write(struct.pack("=q", int(seconds * 10**9)))
 
 
 def wait_for_cluster_time(cluster: Questions) -> None:
