@@ -863,6 +863,10 @@ void Appender::OnTailResponse(ClientId requested_as, const AppendGuards::Guard& 
     if (tail.ok()) tail_guard_ = guard.session;
     // The tail is fenced, or about to be.
     if (has_lost_lock) core_.ConfirmTail();
+    // The file is gone, as after a restore. Writes that have returned must still reach refused/.
+    if (HasReason(tail.status(), v1::NO_ENTRY) && shared_.spool != nullptr && !core_.tail() &&
+        core_.has_queued())
+      AbandonBacklog(tail.status());
     const bool was_cut_off = core_.is_cut_off();
     if (tail.ok())
       core_.OnTail(requested_as, *tail, now);
