@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/strings/str_replace.h"
 #include "cli/admin/archive_verbs.h"
 #include "cli/admin/verbs.h"
 #include "cli/cluster/verbs.h"
@@ -19,6 +20,7 @@
 #include "cli/policy/verbs.h"
 #include "cli/support/cluster_choice.h"
 #include "cli/support/context.h"
+#include "cli/support/mounted_paths.h"
 #include "cli/support/standard_output.h"
 #include "common/config/program.h"
 #include "common/str_cat.h"
@@ -104,14 +106,21 @@ int CliMain(int argc, char** argv) {
   program.SetUsageErrorHandler([&](const std::string& why) {
     // Parsing may have failed before it reached --json.
     context.json |= std::ranges::find(arguments, "--json") != arguments.end();
-    context.Report(MakeError(v1::INVALID, why));
+    // Other products call the deletion of old logs "retention".
+    context.Report(MakeError(
+        v1::INVALID, absl::StrReplaceAll(why, {{"did you mean 'retain'?",
+                                                "did you mean 'expire', which deletes old files, "
+                                                "or 'retain', which forbids deleting them?"}})));
   });
   int code = program.Parse(arguments);
   cli::SignalCleanup::RemoveOnSignals(
       [&context](const absl::Status& left) { context.Report(left); });
   if (code < 0) {
-    const absl::Status chosen = cli::ChooseCluster(program.app(), arguments, context);
-    code = static_cast<int>(chosen.ok() ? context.action() : context.Report(chosen));
+    absl::Status valid = cli::ChooseCluster(program.app(), arguments, context);
+    if (valid.ok()) valid = cli::CheckRelativePaths(context);
+    const cli::ExitCode result = valid.ok() ? context.action() : context.Report(valid);
+    if (result == cli::ExitCode::kNotFound) cli::ExplainMountedPaths(context);
+    code = static_cast<int>(result);
   }
   const cli::ExitCode printed = context.Report(output.Finish());
   return code != 0 ? code : static_cast<int>(printed);

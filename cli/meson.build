@@ -15,6 +15,7 @@ cli_mounts_sources = files(
 # Copies files and trees to and from the cluster.
 cli_copy_sources = files(
   'copy/copy_pool.cc',
+  'copy/local_acl.cc',
   'copy/local_target.cc',
   'copy/signal_cleanup.cc',
   'copy/transfer.cc',

@@ -108,10 +108,12 @@ CLI::App* AddArchiveRuleVerb(CLI::App& app, Context& context) {
   verb->require_subcommand(0, 1);
   // Without the slash, a mistyped subcommand would be taken for a directory.
   CLI::Option* const directory =
-      verb->add_option("DIR", arguments->path,
-                       "Directory to archive, such as /web. Without DIR, list the rules")
+      context
+          .ChangesPath(
+              verb->add_option("DIR", arguments->path,
+                               "Directory to archive, such as /web. Without DIR, list the rules"))
           ->check([](const std::string& path) {
-            return path.find('/') != path.npos
+            return path.find_first_of("/.") != path.npos
                        ? ""
                        : StrCat("'", path, "' is not a subcommand; write a directory as /", path);
           });

@@ -243,7 +243,7 @@ void AddFileVerbs(CLI::App& admin, Context& context) {
               return ExitCode::kDone;
             });
       });
-  file->add_option("PATH", *path, "File to inspect")->required();
+  context.ReadsPath(file->add_option("PATH", *path, "File to inspect"))->required();
 
   struct Force {
     std::string what;
@@ -272,7 +272,9 @@ void AddFileVerbs(CLI::App& admin, Context& context) {
               return answer->sealed() ? ExitCode::kDone : ExitCode::kUnhealthy;
             });
       });
-  seal->add_option("PATH|HANDLE", force->what, "A file (selects its last chunk), or a chunk handle")
+  context
+      .ChangesPath(seal->add_option("PATH|HANDLE", force->what,
+                                    "A file (selects its last chunk), or a chunk handle"))
       ->required();
   seal->add_flag("--yes-lose-data", force->lose_data,
                  "Accept the data loss; without this flag, only show what may be lost");

@@ -136,7 +136,8 @@ void AddFsckVerbs(CLI::App& admin, Context& context) {
           return RunFsck(*options, master, context, output);
         });
       });
-  fsck->add_option("PATH", options->path, "Directory or file to check (default: /)");
+  context.ReadsPath(
+      fsck->add_option("PATH", options->path, "Directory or file to check (default: /)"));
   fsck->add_flag("--read", options->read,
                  "Also read every replica from disk and verify its checksums");
 }

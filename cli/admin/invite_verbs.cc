@@ -155,9 +155,9 @@ void AddInvite(CLI::App& admin, Context& context) {
       ->capture_default_str();
   invite->add_option("--name", options->name,
                      "Name of the new identity (default: its host name, or the name it requests)");
-  CLI::Option* const directory =
+  CLI::Option* const directory = context.ChangesPath(
       invite->add_option("--directory", options->directory,
-                         "Restrict a mount to this directory, which becomes its root");
+                         "Restrict a mount to this directory, which becomes its root"));
   invite
       ->add_flag("--per-host", options->per_host,
                  "Give each host its own subdirectory of --directory, named after the host")

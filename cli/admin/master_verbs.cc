@@ -12,6 +12,7 @@
 #include "absl/time/clock.h"
 #include "cli/admin/masters_list.h"
 #include "cli/admin/verbs.h"
+#include "cli/support/confirm.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/run_command.h"
@@ -90,19 +91,14 @@ absl::StatusOr<v1::MasterMember> FindMaster(const v1::ListMastersResponse& list,
 // no failure, which is worse than one: either of two machines stops the cluster. A script cannot
 // answer, so it only gets the warning.
 absl::Status ConfirmLeavingTwo(const std::string& name, const Output& output) {
-  const bool is_interactive = isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1;
+  const bool is_interactive = IsInteractive();
   // Skip the warning with --json, because standard error must then be JSON too.
   if (!is_interactive && output.json) return absl::OkStatus();
   std::cerr << "warning: removing " << name
             << " leaves two masters, and metadata operations stop if either of them fails. To "
                "replace a master, add the new one first.\n";
   if (!is_interactive) return absl::OkStatus();
-  std::cerr << "Remove it anyway? [y/N] " << std::flush;
-  std::string answer;
-  std::getline(std::cin, answer);
-  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
-  if (answer == "y" || answer == "yes") return absl::OkStatus();
-  return MakeError(v1::NOT_PERMITTED, StrCat("master ", name, " was not removed"));
+  return Ask("Remove it anyway?", StrCat("master ", name, " was not removed"));
 }
 
 // Removes a master. If only one is left, it becomes a standalone master.

@@ -1,12 +1,12 @@
 #include "cli/admin/rescue.h"
 
 #include <algorithm>
+#include <climits>
 #include <optional>
 #include <ostream>
 #include <utility>
 
 #include "cli/copy/local_target.h"
-#include "cli/copy/transfer.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/paths.h"
@@ -26,6 +26,12 @@ void AddGap(SavedFile& saved, uint64_t offset, uint64_t length, const absl::Stat
 
 absl::Status NoReplicaError() {
   return MakeError(v1::UNKNOWN_CHUNK, "no reachable chunkserver has this data");
+}
+
+std::string RecoveredPath(const std::string& path, uint64_t handle) {
+  const SplitPath split = Split(path);
+  const std::string suffix = StrCat(".recovered-", handle);
+  return Join(split.parent, split.name.substr(0, NAME_MAX - suffix.size()) + suffix);
 }
 
 std::string TextBeforeNewline(const std::string& text) { return text.substr(0, text.find('\n')); }
@@ -64,8 +70,12 @@ std::optional<SavedFile> Rescue::Save(LostFile file) {
       if (file.chunks.empty()) return std::nullopt;
     }
   }
-  saved.local = StrCat(directory_, file.path.empty() ? StrCat("/inode-", file.inode) : file.path);
-  if (saved.failure.ok()) saved.failure = Write(file, backup_length, saved);
+  // The restored log may have grown since, so the range must not take its name.
+  saved.local = file.path.empty()
+                    ? StrCat(directory_, "/inode-", file.inode)
+                    : StrCat(directory_, RecoveredPath(file.path, file.chunks.front().handle()));
+  saved.offset = backup_length;
+  if (saved.failure.ok()) saved.failure = Write(file, saved);
   return saved;
 }
 
@@ -76,11 +86,11 @@ std::optional<SavedFile> Rescue::SaveIfLeftOut(v1::UnknownChunk chunk) {
                                   ".chunk-", chunk.handle()),
                   .is_left_out = true};
   chunk.set_offset(0);
-  saved.failure = Write({.inode = chunk.inode(), .chunks = {chunk}}, 0, saved);
+  saved.failure = Write({.inode = chunk.inode(), .chunks = {chunk}}, saved);
   return saved;
 }
 
-absl::Status Rescue::Write(const LostFile& lost, uint64_t backup_length, SavedFile& saved) {
+absl::Status Rescue::Write(const LostFile& lost, SavedFile& saved) {
   // The master has supplied the path, so it must not lead out of the directory.
   const LocalPath local{directory_, saved.local.substr(directory_.size() + 1)};
   APPENDFS_RETURN_IF_ERROR(MakeParents(local));
@@ -101,13 +111,7 @@ absl::Status Rescue::Write(const LostFile& lost, uint64_t backup_length, SavedFi
     return written;
   };
 
-  uint64_t at = 0;  // offset in the original file
-  if (backup_length > 0) {
-    const auto there = Fetch(client_, lost.path, 0, backup_length, sink, /*show_progress=*/false);
-    APPENDFS_RETURN_IF_ERROR(written);
-    AddGap(saved, saved.bytes, backup_length - saved.bytes, there.status());
-    at = backup_length;
-  }
+  uint64_t at = saved.offset;  // in the original file
   for (const v1::UnknownChunk& piece : lost.chunks) {
     if (piece.offset() < at) continue;  // a merged chunk overlaps its parts
     used_.insert(piece.handle());
@@ -128,7 +132,9 @@ void PrintSavedFile(const SavedFile& file, Output& output) {
     return;
   }
   output.out << file.bytes << " bytes" << (file.gaps.empty() ? ", complete" : "");
-  if (file.path.empty())
+  if (!file.path.empty())
+    output.out << ", belongs at byte " << file.offset << " of " << PrintableName(file.path);
+  else
     output.out << (file.is_left_out ? ", left out of its file" : ", created after the backup")
                << ", begins with: " << PrintableName(TextBeforeNewline(file.beginning));
   output.out << "\n";
@@ -153,6 +159,7 @@ void PrintSaved(const std::string& directory, const std::vector<SavedFile>& file
       if (!file.path.empty()) AddBytes(one, "path", file.path);
       AddBytes(one, "local", file.local);
       one["bytes"] = file.bytes;
+      one["offset"] = file.offset;
       AddBytes(one, "beginning", TextBeforeNewline(file.beginning));
       one["missing"] = Json::array();
       for (const SavedFile::Gap& gap : file.gaps)

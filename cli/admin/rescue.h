@@ -18,6 +18,7 @@ namespace appendfs::cli {
 struct SavedFile {
   std::string path;  // path in the cluster; empty if unknown
   std::string local;
+  uint64_t offset = 0;  // of the saved bytes in the original file
   uint64_t bytes = 0;
   std::string beginning;  // the file's first bytes, to help the user identify it
   struct Gap {
@@ -29,9 +30,8 @@ struct SavedFile {
   bool is_left_out = false;  // not a whole file, but the result of Rescue::SaveIfLeftOut
 };
 
-// Reassembles lost files below a new local directory, under their paths in the cluster. Each
-// consists of the part that the restored file still has, followed by the orphaned chunks on the
-// chunkservers.
+// Saves the orphaned chunks of each file below a new local directory: as PATH.recovered-HANDLE if
+// the restored cluster has the file's start, and otherwise as inode-NUMBER.
 class Rescue {
  public:
   Rescue(Client& client, ChunkRescue& chunks, const v1::RestoreRecord& restore,
@@ -53,7 +53,7 @@ class Rescue {
  private:
   bool IsBetweenRestores(uint64_t handle) const;
   absl::StatusOr<uint64_t> LengthInBackup(InodeId inode);
-  absl::Status Write(const LostFile& lost, uint64_t backup_length, SavedFile& saved);
+  absl::Status Write(const LostFile& lost, SavedFile& saved);
 
   Client& client_;
   ChunkRescue& chunks_;

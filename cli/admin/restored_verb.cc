@@ -183,7 +183,7 @@ void AddRestoredVerb(CLI::App& admin, Context& context) {
             });
       });
   restored->add_option("--save-to", *directory,
-                       "Reassemble the affected files in this new local directory");
+                       "Save the orphaned data as files in this new local directory");
 }
 
 }  // namespace appendfs::cli

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cli/admin/verbs.h"
+#include "cli/support/confirm.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/run_command.h"
@@ -153,13 +154,15 @@ absl::StatusOr<ExitCode> Get(const MasterAdminClient& master, const std::string&
 
 // Changes a setting, or resets it if `value` is null.
 absl::StatusOr<ExitCode> Change(const MasterAdminClient& master, const std::string& name,
-                                const std::string* value, Output& output) {
+                                const std::string* value, const Context& context, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::Setting setting, Find(master, name));
   v1::ChangeSettingRequest request;
   request.set_name(name);
   request.set_reset(value == nullptr);
   if (value) {
     APPENDFS_ASSIGN_OR_RETURN(uint64_t number, Parse(setting, *value));
+    if (setting.kind() == v1::Setting::MILLISECONDS)
+      APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, name, *value));
     request.set_value(number);
   }
   APPENDFS_ASSIGN_OR_RETURN(const auto answer, master.Call(std::move(request)));
@@ -191,17 +194,18 @@ void AddSettingVerbs(CLI::App& admin, Context& context) {
         return Get(master, of.name, output);
       })
       ->add_option("NAME", arguments->name, "Show only this setting");
-  CLI::App* set = add("set", "Change a setting; the value persists across restarts",
-                      [](const MasterAdminClient& master, const Arguments& of, Output& output) {
-                        return Change(master, of.name, &of.value, output);
-                      });
+  CLI::App* set =
+      add("set", "Change a setting; the value persists across restarts",
+          [&context](const MasterAdminClient& master, const Arguments& of, Output& output) {
+            return Change(master, of.name, &of.value, context, output);
+          });
   set->add_option("NAME", arguments->name, "Name of the setting, from 'admin config get'")
       ->required();
   set->add_option("VALUE", arguments->value, "New value, such as 50M, 2h, 10%, on or warning")
       ->required();
   add("reset", "Reset a setting to its command-line value or default",
-      [](const MasterAdminClient& master, const Arguments& of, Output& output) {
-        return Change(master, of.name, nullptr, output);
+      [&context](const MasterAdminClient& master, const Arguments& of, Output& output) {
+        return Change(master, of.name, nullptr, context, output);
       })
       ->add_option("NAME", arguments->name, "Name of the setting, from 'admin config get'")
       ->required();

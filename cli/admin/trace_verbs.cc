@@ -97,7 +97,7 @@ void AddTraceVerbs(CLI::App& admin, Context& context) {
           return RunTrace(*options, master, context, output);
         });
       });
-  trace->add_option("PATH", options->path, "File to trace");
+  context.ReadsPath(trace->add_option("PATH", options->path, "File to trace"));
   trace->add_option("--client", options->client, "Show only batches of this client ID");
   trace->add_option("--sequence", options->sequence,
                     "Show only the batch with this sequence number");

@@ -51,7 +51,6 @@ void DownloadStream::Search(Client& client, const GrepRequest& request) {
                       .merge = true,
                       .escape_names = true,
                       .whole_logs = true};
-  options.search.merge_uses_mtimes = true;
   const auto report = [this](const absl::Status& status) {
     Write(StrCat("appendfs: ", EscapeControls(FromAbsl(status.message())), "\n")).IgnoreError();
   };

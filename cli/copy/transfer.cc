@@ -10,8 +10,10 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "cli/copy/local_acl.h"
 #include "cli/copy/local_target.h"
 #include "cli/copy/signal_cleanup.h"
+#include "cli/copy/tree.h"
 #include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "cli/support/read_source.h"
@@ -71,16 +73,22 @@ class UploadError {
   absl::Status error_ ABSL_GUARDED_BY(mutex_);
 };
 
-absl::StatusOr<uint64_t> Upload(File& file, const LocalSource& source, Progress& progress) {
+// Appends the rest of `source`. With `end`, no other writer's bytes can come between its own.
+absl::StatusOr<uint64_t> Upload(File& file, const LocalSource& source, Progress& progress,
+                                std::optional<uint64_t> end = std::nullopt) {
   auto upload_error = std::make_shared<UploadError>();
   uint64_t bytes = 0;
   size_t block_bytes = std::min(kBlockBytes, file.max_record_bytes());
   while (!upload_error->any()) {
     APPENDFS_ASSIGN_OR_RETURN(std::string data, ReadSome(source.fd(), block_bytes, source.name()));
     if (data.empty()) break;
-    file.AppendAsync(data, [upload_error](const absl::StatusOr<FileOffset>& at) {
+    auto done = [upload_error](const absl::StatusOr<FileOffset>& at) {
       upload_error->Add(at.status());
-    });
+    };
+    if (end)
+      file.AppendAtAsync(FileOffset(*end + bytes), data, std::move(done));
+    else
+      file.AppendAsync(data, std::move(done));
     bytes += data.size();
     progress.Advance(data.size());
   }
@@ -88,6 +96,16 @@ absl::StatusOr<uint64_t> Upload(File& file, const LocalSource& source, Progress&
   APPENDFS_RETURN_IF_ERROR(upload_error->Take());
   APPENDFS_RETURN_IF_ERROR(flushed);
   return bytes;
+}
+
+// Returns the mode with which a copy is created. One that gets its owner later is private until
+// then.
+absl::StatusOr<uint32_t> ModeOfUpload(const LocalSource& source, bool gets_metadata) {
+  if (gets_metadata) return 0600;
+  if (source.fd() == STDIN_FILENO) return source.mode() & ~Umask();
+  APPENDFS_ASSIGN_OR_RETURN(const FileMetadata original, MetadataOf(source));
+  const uint32_t mode = original.mode & 0777;
+  return (original.gid == getegid() ? mode : ModeForAnotherGroup(mode)) & ~Umask();
 }
 
 // Passes a byte range of an open file to `sink`.
@@ -140,13 +158,17 @@ std::string BaseName(std::string_view path) {
 }
 
 absl::Status SetMetadata(Client& client, InodeId inode, const FileMetadata& metadata) {
-  return client
-      .SetAttributes(inode, {.mode = metadata.mode,
-                             .uid = metadata.uid,
-                             .gid = metadata.gid,
-                             .atime_ns = metadata.atime_ns,
-                             .mtime_ns = metadata.mtime_ns})
-      .status();
+  AttributeChange change{.mode = metadata.mode,
+                         .uid = metadata.uid,
+                         .gid = metadata.gid,
+                         .atime_ns = metadata.atime_ns,
+                         .mtime_ns = metadata.mtime_ns};
+  const absl::Status changed = client.SetAttributes(inode, change).status();
+  if (!HasReason(changed, v1::NOT_PERMITTED)) return changed;
+  // All files of a guest may have one owner. As with `cp -p`, the copy then keeps that owner.
+  change.uid = change.gid = std::nullopt;
+  change.mode = ModeForAnotherGroup(metadata.mode);
+  return client.SetAttributes(inode, change).status();
 }
 
 absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
@@ -166,7 +188,8 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
   static std::atomic<uint64_t> copies{0};
   const std::string partial = StrCat(entry.name.substr(0, kMaxNamePrefix), kUnfinishedCopy,
                                      client.id().value(), "-", getpid(), "-", ++copies);
-  NodeSpec spec{.mode = source.mode() & ~Umask(),
+  APPENDFS_ASSIGN_OR_RETURN(const uint32_t mode, ModeOfUpload(source, metadata.has_value()));
+  NodeSpec spec{.mode = mode,
                 .uid = geteuid(),
                 .gid = getegid(),
                 .open = true,
@@ -200,6 +223,43 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
                                      PrintableName(Join(entry.parent_path, partial)))));
   }
   return Transferred{std::move(target), *bytes};
+}
+
+absl::StatusOr<Transferred> CatchUp(Client& client, const LocalSource& source, const Resolved& copy,
+                                    Progress& progress,
+                                    const std::optional<FileMetadata>& metadata) {
+  const absl::Status differs = MakeError(
+      v1::EOF_MISMATCH,
+      StrCat(PrintableName(copy.path), ": is not the start of ", PrintableName(source.name()),
+             ", so one of them was rotated or rewritten: put that file under another name"));
+  if (copy.status.type != v1::REGULAR || copy.status.log_offset != 0) return differs;
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource stored, OpenReadSource(client, copy.path));
+  if (stored.file->inode() != copy.status.inode) return differs;
+  const auto compare = [&](std::string_view bytes) -> absl::Status {
+    while (!bytes.empty()) {
+      APPENDFS_ASSIGN_OR_RETURN(const std::string local,
+                                ReadSome(source.fd(), bytes.size(), source.name()));
+      if (local.empty() || !bytes.starts_with(local)) return differs;
+      bytes.remove_prefix(local.size());
+    }
+    return absl::OkStatus();
+  };
+  APPENDFS_RETURN_IF_ERROR(Copy(stored, copy.path, 0, kWholeFile, compare, progress).status());
+  if (stored.size >= source.size()) return Transferred{copy.path, 0};
+  APPENDFS_RETURN_IF_ERROR(MayOpen(copy.status, Access::kWrite, copy.path));
+  APPENDFS_ASSIGN_OR_RETURN(const auto file, client.OpenToAppend(copy.status.inode));
+  const absl::StatusOr<uint64_t> bytes = Upload(*file, source, progress, stored.size);
+  if (!bytes.ok()) return WithPath(copy.path, bytes.status());
+  if (metadata) {
+    const absl::Status dated =
+        client
+            .SetAttributes(copy.status.inode,
+                           {.atime_ns = metadata->atime_ns, .mtime_ns = metadata->mtime_ns})
+            .status();
+    // An append-only guest may not backdate a file, which then has the time of this append.
+    if (!HasReason(dated, v1::NOT_PERMITTED)) APPENDFS_RETURN_IF_ERROR(WithPath(copy.path, dated));
+  }
+  return Transferred{copy.path, *bytes};
 }
 
 absl::StatusOr<Transferred> Put(Client& client, const std::string& local, const std::string& path,

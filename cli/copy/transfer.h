@@ -32,6 +32,11 @@ absl::StatusOr<Transferred> Put(Client& client, const std::string& local, const 
 absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
                                   const ParentEntry& entry, Progress& progress,
                                   const std::optional<FileMetadata>& metadata = {});
+// Appends to an earlier copy what `source` has gained since, and gives it the times of `metadata`.
+// Returns EOF_MISMATCH, and changes nothing, unless `copy` is the start of `source`.
+absl::StatusOr<Transferred> CatchUp(Client& client, const LocalSource& source, const Resolved& copy,
+                                    Progress& progress,
+                                    const std::optional<FileMetadata>& metadata);
 // Sets the owner, mode and times of an inode in the cluster.
 absl::Status SetMetadata(Client& client, InodeId inode, const FileMetadata& metadata);
 

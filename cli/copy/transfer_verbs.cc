@@ -24,13 +24,13 @@ namespace {
 struct CopyArguments {
   std::string first;              // the first path argument
   std::vector<std::string> rest;  // the other paths; the last one is the destination
-  bool recursive = false, replace = false, preserve = false;
+  bool recursive = false, replace = false, preserve = false, append = false;
   CopyPool::Options pool;
 
   // Returns true for a simple copy of a single file.
   bool is_single_file() const { return rest.size() < 2 && !recursive; }
   // Returns true if a flag needs the code that copies trees, even for a single file.
-  bool needs_tree_copy() const { return preserve || pool.skip_existing; }
+  bool needs_tree_copy() const { return preserve || append || pool.skip_existing; }
   std::string target() const { return rest.empty() ? "" : rest.back(); }
   std::vector<std::string> sources() const {
     std::vector<std::string> all{first};
@@ -79,6 +79,19 @@ CLI::Option* AddCopyFlags(CLI::App& verb, CopyArguments& arguments) {
 
 // --- put ---------------------------------------------------------------------
 
+void WarnOfAcls(const Context& context, const std::vector<std::string>& sources,
+                const std::vector<Tree>& trees) {
+  std::vector<std::string> paths;
+  for (size_t i = 0; i < trees.size(); ++i)
+    for (const TreeItem& item : trees[i].items)
+      if (item.metadata.had_acl) paths.push_back(PathOf(sources[i], item));
+  if (paths.empty()) return;
+  context.Warn(StrCat(PrintableName(paths.front()),
+                      paths.size() > 1 ? StrCat(" and ", paths.size() - 1, " more") : "",
+                      ": ACLs are not copied, so their users and groups lose access; give them "
+                      "access with chgrp and chmod"));
+}
+
 ExitCode PutAll(const Context& context, const CopyArguments& arguments) {
   const std::string target = arguments.target();
   const std::vector<std::string> sources = arguments.sources();
@@ -106,7 +119,17 @@ ExitCode PutAll(const Context& context, const CopyArguments& arguments) {
                             : ListLocalTree(from));
     bytes += trees.back().bytes;
   }
-  CopyPool pool(context, **client, "put", target, bytes, arguments.pool);
+  WarnOfAcls(context, sources, trees);
+  CopyPool::Options pool_options = arguments.pool;
+  pool_options.skip_existing |= arguments.append;  // for symbolic links
+  TreeCopy options{.preserve_metadata = arguments.recursive || arguments.preserve,
+                   .appends = arguments.append};
+  if (pool_options.skip_existing)
+    options.on_shorter_copy = [&context](const std::string& path) {
+      context.Warn(StrCat(PrintableName(path),
+                          ": was skipped, and is shorter than its source; --append adds the rest"));
+    };
+  CopyPool pool(context, **client, "put", target, bytes, pool_options);
   for (size_t i = 0; i < sources.size(); ++i) {
     absl::StatusOr<ParentEntry> entry;
     if (into)
@@ -114,9 +137,7 @@ ExitCode PutAll(const Context& context, const CopyArguments& arguments) {
     else
       entry = (IsLocalDirectory(sources[i]) ? ResolveParent : ResolveFileParent)(**client, target);
     pool.ReportIfError(entry.status());
-    if (entry.ok())
-      PutTree(**client, sources[i], trees[i], *entry,
-              {.preserve_metadata = arguments.recursive || arguments.preserve}, pool);
+    if (entry.ok()) PutTree(**client, sources[i], trees[i], *entry, options, pool);
   }
   return pool.Finish();
 }
@@ -125,6 +146,9 @@ void AddPut(CLI::App& app, Context& context) {
   auto put = std::make_shared<CopyArguments>();
   CLI::App* verb = AddVerb(
       app, context, "put", "Copy local files or directories into the cluster", [&context, put] {
+        if (put->append && put->first == "-")
+          return context.Report(MakeError(
+              v1::INVALID, "--append needs a file: add standard input with 'appendfs append'"));
         if (!put->is_single_file() || (put->needs_tree_copy() && put->first != "-"))
           return PutAll(context, *put);
         return context.Run([&context, put](Client& client, Output& output) -> absl::Status {
@@ -138,11 +162,18 @@ void AddPut(CLI::App& app, Context& context) {
           return absl::OkStatus();
         });
       });
-  AddCopyFlags(*verb, *put);
+  CLI::Option* const no_clobber = AddCopyFlags(*verb, *put);
+  verb->add_flag("--append", put->append,
+                 "Add to existing copies what their sources have gained since")
+      ->excludes(no_clobber);
   verb->add_option("LOCAL", put->first, "Local file, or - for standard input")->required();
   verb->add_option("PATH", put->rest,
                    "Further local files, if any, then the new file or target directory")
-      ->required();
+      ->required()
+      ->each([&context](const std::string& last) {
+        context.paths = {last};
+        context.changes_paths = true;
+      });
 }
 
 // --- get ---------------------------------------------------------------------
@@ -255,7 +286,9 @@ void AddGet(CLI::App& app, Context& context) {
   verb->add_flag("-f,--force", get->replace,
                  "With -r, -p, a pattern or several files: overwrite existing local files")
       ->excludes(no_clobber);
-  verb->add_option("PATH", get->first, "File, directory or pattern in the cluster")->required();
+  context
+      .ReadsPath(verb->add_option("PATH", get->first, "File, directory or pattern in the cluster"))
+      ->required();
   verb->add_option("LOCAL", get->rest,
                    "Further files, if any, then the local file or directory, or - for standard "
                    "output (default: the current directory)");

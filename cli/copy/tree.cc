@@ -9,6 +9,7 @@
 #include <climits>
 #include <utility>
 
+#include "cli/copy/local_acl.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
 #include "common/os/directory_names.h"
@@ -41,19 +42,23 @@ v1::FileType TypeOf(mode_t mode) {
   return S_ISSOCK(mode) ? v1::SOCKET : v1::FILE_TYPE_UNSPECIFIED;
 }
 
-FileMetadata MetadataFromStat(const struct stat& st) {
-  return {.mode = PreservedMode(TypeOf(st.st_mode), st.st_mode),
+FileMetadata MetadataFromStat(int fd, const struct stat& st) {
+  const std::optional<uint32_t> narrowed =
+      S_ISLNK(st.st_mode) ? std::nullopt : ModeWithinAcl(fd, st.st_mode);
+  return {.mode = PreservedMode(TypeOf(st.st_mode), narrowed.value_or(st.st_mode)),
           .uid = st.st_uid,
           .gid = st.st_gid,
           .atime_ns = ToNs(st.st_atim),
-          .mtime_ns = ToNs(st.st_mtim)};
+          .mtime_ns = ToNs(st.st_mtim),
+          .had_acl = narrowed.has_value()};
 }
 
 absl::StatusOr<TreeItem> StatLocalItem(const LocalPath& path) {
   APPENDFS_ASSIGN_OR_RETURN(const UniqueFd fd, OpenLocal(path, O_PATH));
   struct stat st {};
   if (fstat(fd.get(), &st) != 0) return ErrnoError("stat", path.ToString(), errno);
-  TreeItem item{.below = path.below, .type = TypeOf(st.st_mode), .metadata = MetadataFromStat(st)};
+  TreeItem item{
+      .below = path.below, .type = TypeOf(st.st_mode), .metadata = MetadataFromStat(fd.get(), st)};
   if (item.type == v1::REGULAR) item.size = static_cast<uint64_t>(st.st_size);
   if (item.type != v1::SYMLINK) return item;
   item.target.resize(PATH_MAX);
@@ -103,7 +108,7 @@ absl::StatusOr<TreeItem> ItemOf(Client& client, const FileStatus& status, std::s
 absl::StatusOr<FileMetadata> MetadataOf(const LocalSource& source) {
   struct stat st {};
   if (fstat(source.fd(), &st) != 0) return ErrnoError("stat", source.name(), errno);
-  return MetadataFromStat(st);
+  return MetadataFromStat(source.fd(), st);
 }
 
 std::string PathOf(const std::string& top, const TreeItem& item) {

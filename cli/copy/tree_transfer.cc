@@ -10,6 +10,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "cli/copy/local_acl.h"
 #include "cli/copy/local_target.h"
 #include "cli/support/access.h"
 #include "cli/support/format.h"
@@ -39,6 +40,7 @@ std::pair<std::string, std::string> ParentAndName(const std::string& below) {
 FileMetadata MetadataOfCopy(FileMetadata metadata, const TreeCopy& options) {
   const Owner owner = options.preserve_metadata ? OwnerOfCopy(metadata.uid, metadata.gid)
                                                 : Owner{geteuid(), getegid()};
+  if (owner.gid != metadata.gid) metadata.mode = ModeForAnotherGroup(metadata.mode);
   metadata.uid = owner.uid;
   metadata.gid = owner.gid;
   if (!options.preserve_metadata) metadata.mode &= ~Umask();
@@ -142,10 +144,21 @@ absl::StatusOr<Transferred> PutFile(Client& client, const LocalPath& from,
   APPENDFS_ASSIGN_OR_RETURN(const LocalSource source, from.below.empty()
                                                           ? LocalSource::Open(from.top)
                                                           : LocalSource::OpenBelow(from));
-  if (!options.preserve_metadata) return PutAt(client, source, destination, progress);
   // Do not use the metadata from the listing: the name may now refer to another user's file.
-  APPENDFS_ASSIGN_OR_RETURN(const FileMetadata metadata, MetadataOf(source));
-  return PutAt(client, source, destination, progress, MetadataOfCopy(metadata, options));
+  std::optional<FileMetadata> metadata;
+  if (options.preserve_metadata) {
+    APPENDFS_ASSIGN_OR_RETURN(const FileMetadata original, MetadataOf(source));
+    metadata = MetadataOfCopy(original, options);
+  }
+  absl::StatusOr<Transferred> done = PutAt(client, source, destination, progress, metadata);
+  if (!HasReason(done.status(), v1::ENTRY_EXISTS)) return done;
+  const absl::StatusOr<FileStatus> copy = client.Lookup(destination.parent, destination.name);
+  if (!copy.ok()) return copy.status();
+  const Resolved target{Join(destination.parent_path, destination.name), *copy};
+  if (options.appends) return CatchUp(client, source, target, progress, metadata);
+  if (copy->type == v1::REGULAR && copy->size < source.size() && options.on_shorter_copy)
+    options.on_shorter_copy(target.path);
+  return done;
 }
 
 }  // namespace

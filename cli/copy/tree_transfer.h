@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,6 +21,10 @@ struct TreeCopy {
   // permission bits are copied, reduced by the umask.
   bool preserve_metadata = false;
   bool replaces = false;  // overwrite existing local files and symlinks
+  bool appends = false;   // complete the files that exist in the cluster; see CatchUp
+  // Called, on any thread, for an existing file that is not completed, and is shorter than its
+  // source.
+  std::function<void(const std::string& path)> on_shorter_copy;
 };
 
 // Copies `tree`, listed at `local`, to `destination` in the cluster. The top may be a file. If

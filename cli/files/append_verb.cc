@@ -244,7 +244,9 @@ void AddAppendVerb(CLI::App& app, Context& context) {
   verb->add_flag("--no-create", append->options.no_create, "Fail if the file does not exist");
   verb->add_flag("-v,--verbose", append->options.verbose,
                  "Print number, offset and length of each record once it is durable");
-  verb->add_option("PATH", append->path, "File to append to; created if missing")->required();
+  context
+      .ChangesPath(verb->add_option("PATH", append->path, "File to append to; created if missing"))
+      ->required();
 }
 
 }  // namespace appendfs::cli

@@ -309,8 +309,8 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   verb->add_option("PATTERN", grep->first,
                    "Pattern to search for, by default in RE2 syntax; with -e or -f, the first path")
       ->required();
-  verb->add_option("PATH", grep->paths,
-                   "Files or patterns; gzip, zstd, xz, bzip2, lz4 and UTF-16 are decoded");
+  context.ReadsPath(verb->add_option(
+      "PATH", grep->paths, "Files or patterns; gzip, zstd, xz, bzip2, lz4 and UTF-16 are decoded"));
 }
 
 }  // namespace appendfs::cli

@@ -163,7 +163,8 @@ void AddLs(CLI::App& app, Context& context) {
   verb->add_flag("-a,-A,--all")
       ->description("Ignored; names that start with a dot are always shown");
   verb->add_flag("-1")->description("Ignored; each name is always on its own line");
-  verb->add_option("PATH", ls->paths, "Directories, files or patterns (default: /)");
+  context.ReadsPath(
+      verb->add_option("PATH", ls->paths, "Directories, files or patterns (default: /)"));
 }
 
 struct StatArguments {
@@ -206,7 +207,8 @@ void AddStat(CLI::App& app, Context& context) {
   verb->add_option("--printf", stat->printf_format,
                    "Like --format, but with backslash escapes and without a final newline")
       ->excludes(format);
-  verb->add_option("PATH", stat->paths, "Files, directories or patterns")->required();
+  context.ReadsPath(verb->add_option("PATH", stat->paths, "Files, directories or patterns"))
+      ->required();
 }
 
 void AddDf(CLI::App& app, Context& context) {
@@ -233,7 +235,8 @@ void AddDf(CLI::App& app, Context& context) {
       ->description("Print sizes such as 64M or 2.0G (the default)");
   AddBlockSizeOptions(*verb, *block_bytes);
   verb->add_flag("-i,--inodes")->description("Ignored; the number of files is always shown");
-  verb->add_option("PATH", *where, "Also show the quotas that apply to this path (default: /)");
+  context.ReadsPath(verb->add_option("PATH", *where,
+                                     "Also show the quotas that apply to this path (default: /)"));
 }
 
 }  // namespace

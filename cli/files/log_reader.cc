@@ -69,36 +69,45 @@ bool LogReader::FollowsPrevious(size_t index) const {
   return LogOf(previous) == LogOf(file) && !GapBefore(file, &previous);
 }
 
-// Append times never decrease within a log.
+// Append times decrease within a log only where a rotation follows a wrong clock. The atime is that
+// of the file's creation, unless a user has set it.
 bool LogReader::IsAfterRange(const FileStatus& file) const {
-  return LogOf(file) == ended_log_ && std::ranges::none_of(log_.late, [&](const LateRange& late) {
+  return LogOf(file) == ended_log_ && std::min(file.atime_ns, file.mtime_ns) >= times_.until_ns &&
+         std::ranges::none_of(log_.late, [&](const LateRange& late) {
            return late.log == ended_log_ && late.end > file.log_offset &&
                   (!file.rotated || late.begin < file.log_offset + file.size);
          });
 }
 
-bool LogReader::IsDatedBefore(uint64_t mtime_ns, uint64_t time_ns) const {
-  return unit_ == Unit::kSearchedLines && mtime_ns / 1'000'000'000 < time_ns / 1'000'000'000;
+// A file whose mtime was set to before its last append is a copy, such as an import. No line is
+// newer than the mtime, and nothing else is known of their times.
+absl::StatusOr<std::optional<ByteRange>> LogReader::AdjustForCopy(const FileStatus& status,
+                                                                  const ReadSource& source,
+                                                                  ByteRange range) const {
+  constexpr uint64_t kSecond = 1'000'000'000;
+  if (!times_.is_set() || status.log_offset != 0 || !source.end_unknown.ok() ||
+      status.mtime_ns / kSecond >= status.ctime_ns / kSecond)
+    return range;
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, source.file->Stat());  // it may have grown
+  const uint64_t end_ns = (now.mtime_ns / kSecond + 1) * kSecond;
+  APPENDFS_ASSIGN_OR_RETURN(const ByteRange later,
+                            FindRecordRange(*source.file, source.size, {.since_ns = end_ns}));
+  if (later.begin == source.size || !later.exact) return range;
+  if (end_ns <= times_.since_ns) return std::nullopt;
+  return ByteRange{0, source.size,
+                   /*exact=*/times_.since_ns == 0 && now.mtime_ns < times_.until_ns};
 }
 
 absl::Status LogReader::QueueFile(size_t index) {
   const SelectedFile& file = log_.files[index];
-  const uint64_t until_ns = times_.until_ns + 999'999'999;  // rounded up
-  const uint64_t mtime_ns = file.status.mtime_ns;
-  if (IsOlderThan(file, times_.since_ns) ||
-      (IsAfterRange(file.status) && !IsDatedBefore(mtime_ns, until_ns)))
-    return absl::OkStatus();
+  if (IsOlderThan(file, times_.since_ns) || IsAfterRange(file.status)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, Open(index));
-  APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindRecordRange(*source.file, source.size, times_));
-  if (range.begin == source.size) return source.end_unknown;
-  // Either the mtime was set back, or the file has grown since it was selected.
-  if (source.end_unknown.ok() && (IsDatedBefore(mtime_ns, times_.since_ns) ||
-                                  (range.end < source.size && IsDatedBefore(mtime_ns, until_ns)))) {
-    APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, source.file->Stat());
-    if (IsDatedBefore(now.mtime_ns, times_.since_ns)) return absl::OkStatus();
-    if (range.end < source.size && IsDatedBefore(now.mtime_ns, until_ns))
-      range = {range.begin, source.size, /*exact=*/times_.since_ns == 0};
-  }
+  APPENDFS_ASSIGN_OR_RETURN(const ByteRange appended,
+                            FindRecordRange(*source.file, source.size, times_));
+  if (appended.begin == source.size) return source.end_unknown;
+  APPENDFS_ASSIGN_OR_RETURN(const auto adjusted, AdjustForCopy(file.status, source, appended));
+  if (!adjusted) return absl::OkStatus();
+  const ByteRange range = *adjusted;
   // If the end of the file is damaged, the range may still be readable.
   if (IsEncoded(*source.file, source.size).value_or(false)) {
     queued_.emplace_back(LogPart{source, range, /*is_encoded=*/true});

@@ -38,9 +38,7 @@ absl::Status CopyRange(const ReadSource& source, ByteRange range, Sink sink);
 class LogReader {
  public:
   // A line counts as appended with its last record, even if that is in a later file.
-  // With kSearchedLines, it is also no newer than its file's mtime, so that an old log which was
-  // copied with its times is found under those.
-  enum class Unit { kRecords, kLines, kSearchedLines };
+  enum class Unit { kRecords, kLines };
   // `client` and `log` must outlive the reader.
   LogReader(Client& client, const SelectedLog& log, const TimeRange& times, Unit unit)
       : client_(client), log_(log), times_(times), unit_(unit) {}
@@ -52,8 +50,11 @@ class LogReader {
  private:
   bool IsAfterRange(const FileStatus& file) const;
   absl::Status QueueFile(size_t index);
-  // Returns true if a file's mtime puts all its lines before the second of `time_ns`.
-  bool IsDatedBefore(uint64_t mtime_ns, uint64_t time_ns) const;
+  // Corrects the `range` of append times for a copy of older lines. Returns nullopt if the file has
+  // nothing in the time range.
+  absl::StatusOr<std::optional<ByteRange>> AdjustForCopy(const FileStatus& status,
+                                                         const ReadSource& source,
+                                                         ByteRange range) const;
   // Returns the late ranges in a file from `offset` on.
   std::vector<LogPart> FindLateParts(const ReadSource& source, uint64_t offset) const;
   absl::Status QueueLines(size_t index, LogPart part);

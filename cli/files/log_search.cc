@@ -79,8 +79,7 @@ std::optional<uint64_t> LogSearch::Run(Client& client) {
     const absl::StatusOr<ReadSource> source = OpenSelectedFile(client, file);
     Report(file.path, source.ok() ? SearchWholeFile(*source) : source.status());
   } else {
-    LogReader reader(client, log_, {options.since_ns, options.until_ns},
-                     LogReader::Unit::kSearchedLines);
+    LogReader reader(client, log_, {options.since_ns, options.until_ns}, LogReader::Unit::kLines);
     while (!joiner_.is_enough() && InterruptionStatus().ok()) {
       const std::optional<absl::StatusOr<LogPart>> part = reader.Next();
       if (!part) break;

@@ -1,5 +1,6 @@
 #include "cli/files/merge_input.h"
 
+#include "cli/files/time_options.h"
 #include "cli/support/format.h"
 #include "cli/support/paths.h"
 #include "client/search/timed_match_reader.h"
@@ -14,8 +15,7 @@ MergeInput::MergeInput(Client& client, FileSearch& search, const SelectedLog& lo
       selects_all_(selects_all),
       buffer_bytes_(buffer_bytes),
       parts_(client, log, {search.options().since_ns, search.options().until_ns},
-             search.options().merge_uses_mtimes ? LogReader::Unit::kSearchedLines
-                                                : LogReader::Unit::kLines) {}
+             LogReader::Unit::kLines) {}
 
 bool MergeInput::Next() {
   while (true) {
@@ -81,6 +81,8 @@ bool MergeInput::Select(const ReadSource& source, FoundLine found, const AppendT
   if (!is_match && !context_.Selects(search_, found)) return false;
   line_ = {log_.path, log_.is_rotated, source.path, FileInLog::Of(*source.file), found, time};
   if (!part_.late_warning.empty()) warnings_.push_back(std::exchange(part_.late_warning, {}));
+  if (time.exact && !part_.range.exact && !std::exchange(has_inexact_times_, true))
+    warnings_.push_back(InexactTimesWarning(source.path));
   if (!time.exact && !std::exchange(has_inexact_times_, true))
     warnings_.push_back(
         StrCat(PrintableName(log_.path),

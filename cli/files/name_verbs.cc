@@ -232,7 +232,8 @@ void AddRemove(CLI::App& app, Context& context) {
   verb->add_flag("-f,--force", rm->options.force, "Ignore missing files");
   verb->add_flag("-v,--verbose", rm->verbose, "Print each removed path");
   verb->add_flag("--glob", rm->glob, "Expand patterns such as '/web/*.gz'");
-  verb->add_option("PATH", rm->paths, "Files or directories to remove")->required();
+  context.ChangesPath(verb->add_option("PATH", rm->paths, "Files or directories to remove"))
+      ->required();
 }
 
 struct MoveArguments {
@@ -308,8 +309,11 @@ void AddMove(CLI::App& app, Context& context) {
   verb->add_flag("-f,--force")->description("Ignored; mv never prompts");
   verb->add_flag("-v,--verbose", mv->verbose, "Print each rename");
   verb->add_flag("--glob", mv->glob, "Expand patterns such as '/web/*.gz' in the sources");
-  verb->add_option("FROM", mv->first, "File or directory to rename")->required();
-  verb->add_option("TO", mv->rest, "Further sources, if any, then the new name or a directory")
+  context.ChangesPath(verb->add_option("FROM", mv->first, "File or directory to rename"))
+      ->required();
+  context
+      .ChangesPath(verb->add_option("TO", mv->rest,
+                                    "Further sources, if any, then the new name or a directory"))
       ->required();
 }
 
@@ -345,7 +349,7 @@ void AddMakeDirectory(CLI::App& app, Context& context) {
                  "Create missing parents, and accept existing directories");
   verb->add_flag("-v,--verbose", mkdir->verbose, "Print each created directory");
   verb->add_option("-m,--mode", mkdir->mode, "Permissions, octal (default: 777 less the umask)");
-  verb->add_option("PATH", mkdir->paths, "Directories to create")->required();
+  context.ChangesPath(verb->add_option("PATH", mkdir->paths, "Directories to create"))->required();
 }
 
 }  // namespace

@@ -127,7 +127,7 @@ void AddPrintVerbs(CLI::App& app, Context& context) {
       return Fetch(client, range->path, offset, length, WriteToStdout, ShowsProgressBar()).status();
     });
   });
-  verb->add_option("PATH", range->path, "File to read")->required();
+  context.ReadsPath(verb->add_option("PATH", range->path, "File to read"))->required();
   verb->add_option("OFFSET", range->offset, "Offset of the first byte, such as 0, 4k or 1M")
       ->required();
   verb->add_option("LENGTH", range->length,
@@ -151,7 +151,7 @@ void AddPrintVerbs(CLI::App& app, Context& context) {
       "--merge", cat->merge, "Interleave the lines of all files by append time, with file names");
   verb->add_flag("--timestamps", cat->timestamps, "With --merge: print each line's append time")
       ->needs(merge);
-  verb->add_option("PATH", cat->paths, "Files or patterns")->required();
+  context.ReadsPath(verb->add_option("PATH", cat->paths, "Files or patterns"))->required();
 }
 
 }  // namespace appendfs::cli

@@ -157,7 +157,7 @@ void AddTailVerb(CLI::App& app, Context& context) {
                    "Local file with the position at which to continue, which is then updated")
       ->type_name("FILE");
   tail->times.AddTo(*verb);
-  verb->add_option("PATH", tail->paths, "Files or patterns")->required();
+  context.ReadsPath(verb->add_option("PATH", tail->paths, "Files or patterns"))->required();
 }
 
 }  // namespace appendfs::cli

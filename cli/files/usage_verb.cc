@@ -143,7 +143,8 @@ void AddUsageVerb(CLI::App& app, Context& context) {
   AddBlockSizeOptions(*verb, usage->block_bytes);
   verb->add_flag("-b,--bytes,--apparent-size")
       ->description("Ignored; sizes are always file lengths");
-  verb->add_option("PATH", usage->paths, "Directories, files or patterns (default: /)");
+  context.ReadsPath(
+      verb->add_option("PATH", usage->paths, "Directories, files or patterns (default: /)"));
 }
 
 }  // namespace appendfs::cli

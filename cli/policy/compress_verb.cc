@@ -96,8 +96,8 @@ void AddCompressVerb(CLI::App& app, Context& context) {
                 };
                 return changes ? RunMutatingCommand(context, run) : RunAdminCommand(context, run);
               });
-  compress->add_option("DIR", arguments->path,
-                       "Directory (default: list all directories that have a level)");
+  context.ChangesPath(compress->add_option(
+      "DIR", arguments->path, "Directory (default: list all directories that have a level)"));
   compress->add_option(
       "LEVEL", arguments->level,
       "on, off, a zstd level (1 to 19; on is 8), or inherit to use the parent's level");

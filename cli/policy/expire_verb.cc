@@ -9,6 +9,7 @@
 #include "cli/policy/rule_limits.h"
 #include "cli/policy/verbs.h"
 #include "cli/policy/visible_rules.h"
+#include "cli/support/confirm.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
@@ -35,7 +36,6 @@ absl::StatusOr<v1::SetExpiryRequest> ToExpiryRequest(const ExpireArguments& argu
   v1::SetExpiryRequest request;
   request.set_lift(arguments.lift);
   request.set_exempt(arguments.never);
-  request.set_confirmed(arguments.confirmed);
   request.set_dry_run(arguments.dry_run);
   if (!arguments.after.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t seconds,
@@ -183,7 +183,16 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
     const MasterAdminClient with_long_timeout = master.WithTimeoutOfAtLeast(kExpiryScanTimeout);
     for (const std::string& directory : directories) {
       request.set_path(directory);
-      const absl::StatusOr<v1::SetExpiryResponse> due = with_long_timeout.Call(request);
+      request.set_confirmed(arguments.confirmed);
+      absl::StatusOr<v1::SetExpiryResponse> due = with_long_timeout.Call(request);
+      if (due.ok() && !due->applied() && !arguments.dry_run && !output.json && IsInteractive()) {
+        PrintDueFiles(*due, output);
+        APPENDFS_RETURN_IF_ERROR(
+            Ask(StrCat("Remove these files from ", PrintableName(directory), "?"),
+                "the rule was not changed"));
+        request.set_confirmed(true);
+        due = with_long_timeout.Call(request);
+      }
       if (!due.ok()) return WithPath(directory, due.status());
       needs_confirmation |= !due->applied() && !arguments.dry_run;
       Json& json = changes.emplace_back(DueFilesToJson(*due));
@@ -222,8 +231,9 @@ void AddExpireVerb(CLI::App& app, Context& context) {
                                  },
                                  arguments->changes());
                            });
-  verb->add_option("DIR", arguments->path,
-                   "Directory; without options, show its rule. Without DIR, list all rules");
+  context.ChangesPath(
+      verb->add_option("DIR", arguments->path,
+                       "Directory; without options, show its rule. Without DIR, list all rules"));
   CLI::Option* const after =
       verb->add_option("--after", arguments->after,
                        "Remove files this long after their last append, such as 30d, or off");

@@ -165,7 +165,7 @@ void AddQuotaVerbs(CLI::App& app, Context& context) {
           return Set(master, *limits, context, output);
         });
       });
-  set->add_option("DIR", limits->path, "The directory")->required();
+  context.ChangesPath(set->add_option("DIR", limits->path, "The directory"))->required();
   set->add_option("--bytes", limits->bytes, "Limit on the total file size, such as 10G, or none");
   set->add_option("--files", limits->files,
                   "Limit on the number of files and directories, such as 1M, or none");
@@ -179,7 +179,7 @@ void AddQuotaVerbs(CLI::App& app, Context& context) {
       };
       return RunMutatingCommand(context, command, changes);
     });
-    verb->add_option("DIR", *path, "The directory")->required();
+    context.ChangesPath(verb->add_option("DIR", *path, "The directory"))->required();
   };
   add("get", "Show the quotas that apply to a directory, innermost first", GetQuota);
   add("rm", "Remove a directory's limits", RemoveQuota);

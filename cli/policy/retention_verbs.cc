@@ -6,12 +6,14 @@
 #include "cli/policy/verbs.h"
 #include "cli/policy/visible_rules.h"
 #include "cli/support/access.h"
+#include "cli/support/confirm.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
 #include "cli/support/paths.h"
 #include "cli/support/run_command.h"
 #include "common/str_cat.h"
+#include "common/util/path_prefix.h"
 #include "common/util/units.h"
 
 namespace appendfs::cli {
@@ -21,15 +23,18 @@ constexpr auto kRetentionPollInterval = std::chrono::milliseconds(200);
 
 struct RetainArguments {
   std::string path, keep, seal_after;
+  bool confirmed = false;
   bool changes() const { return !keep.empty() || !seal_after.empty(); }
 };
 
 // Parses a duration into seconds. Returns 0 for "off".
-absl::StatusOr<uint64_t> ParseSeconds(const std::string& text) {
+absl::StatusOr<uint64_t> ParseSeconds(const Context& context, std::string_view name,
+                                      const std::string& text) {
   if (text == "off") return 0;
   APPENDFS_ASSIGN_OR_RETURN(const std::chrono::milliseconds time, ParseDuration(text));
   if (time < std::chrono::seconds(1))
     return MakeError(v1::INVALID, "the duration must be at least 1s, or 'off'");
+  APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, name, text));
   return std::chrono::duration_cast<std::chrono::seconds>(time).count();
 }
 
@@ -53,6 +58,27 @@ absl::StatusOr<v1::GetRetentionResponse> AwaitPolicyApplied(const MasterAdminCli
   }
 }
 
+// Confirms a period that protects existing files for longer, because operators cannot undo that.
+absl::Status ConfirmRetention(const MasterAdminClient& master, const Context& context,
+                              const std::string& path, uint64_t keep_seconds) {
+  const absl::StatusOr<v1::GetRetentionResponse> before = RetentionAt(master, path);
+  if (!before.ok()) return WithPath(path, before.status());
+  bool is_longer = keep_seconds != 0 && !before->has_file();
+  for (const v1::RetentionInfo& directory : before->directories())
+    is_longer &= !IsAtOrBelow(path, directory.path()) || directory.keep_seconds() < keep_seconds;
+  if (!is_longer) return absl::OkStatus();
+  if (const absl::StatusOr<std::unique_ptr<Client>> client = context.Connect(); client.ok()) {
+    const absl::StatusOr<Resolved> directory = FollowWithoutSize(**client, path);
+    if (directory.ok() && directory->status.size == 0) return absl::OkStatus();
+  }
+  return WarnAndConfirm(
+      context,
+      StrCat("the files in ", PrintableName(path), " cannot be deleted for ",
+             HumanTime(keep_seconds),
+             " after their last append, and only root on a master can undo that; to delete old "
+             "files use 'appendfs expire', and to skip this warning --yes"));
+}
+
 absl::StatusOr<ExitCode> Retain(const MasterAdminClient& master, const RetainArguments& arguments,
                                 const Context& context, Output& output) {
   std::string path;
@@ -63,11 +89,15 @@ absl::StatusOr<ExitCode> Retain(const MasterAdminClient& master, const RetainArg
     v1::SetRetentionRequest request;
     request.set_path(path);
     if (!arguments.keep.empty()) {
-      APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep, ParseSeconds(arguments.keep));
+      APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep,
+                                ParseSeconds(context, "the period", arguments.keep));
+      if (!arguments.confirmed)
+        APPENDFS_RETURN_IF_ERROR(ConfirmRetention(master, context, path, keep));
       request.set_keep_seconds(keep);
     }
     if (!arguments.seal_after.empty()) {
-      APPENDFS_ASSIGN_OR_RETURN(const uint64_t seal_after, ParseSeconds(arguments.seal_after));
+      APPENDFS_ASSIGN_OR_RETURN(const uint64_t seal_after,
+                                ParseSeconds(context, "--seal-after", arguments.seal_after));
       request.set_seal_after_seconds(seal_after);
     }
     const absl::Status status = master.Call(std::move(request)).status();
@@ -189,14 +219,15 @@ void AddRetentionVerbs(CLI::App& app, Context& context) {
                                    },
                                    arguments->changes());
                              });
-  retain->add_option("DIR", arguments->path,
-                     "Directory; without TIME, show the policies that apply to it");
+  context.ChangesPath(retain->add_option(
+      "DIR", arguments->path, "Directory; without TIME, show the policies that apply to it"));
   retain->add_option("TIME", arguments->keep,
                      "Retention period after a file's last append, such as 365d, or off");
   retain->add_option(
       "--seal-after", arguments->seal_after,
       "Seal files automatically this long after their last append, such as 1d, or off; "
       "also works without a retention period");
+  retain->add_flag("--yes", arguments->confirmed, "Retain existing files without a question");
   add_local(*retain);
 
   auto paths = std::make_shared<std::vector<std::string>>();
@@ -207,7 +238,7 @@ void AddRetentionVerbs(CLI::App& app, Context& context) {
           return Seal(master, *paths, context, output);
         });
       });
-  seal->add_option("FILE", *paths, "Files to seal")->required();
+  context.ChangesPath(seal->add_option("FILE", *paths, "Files to seal"))->required();
 }
 
 }  // namespace appendfs::cli

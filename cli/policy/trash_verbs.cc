@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/policy/trash_access.h"
 #include "cli/policy/verbs.h"
+#include "cli/support/confirm.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/paths.h"
@@ -384,6 +385,7 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(), PathOrAll(options.path));
   if (!options.older_than.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(const auto older_than, ParseDuration(options.older_than));
+    APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, "--older-than", options.older_than));
     request.set_older_than_ms(older_than.count());
   }
   // An operator who names a path wants those files gone. A routine purge must not fail for the
@@ -423,13 +425,14 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
 }
 
 absl::StatusOr<ExitCode> Keep(const MasterAdminClient& master, const std::string& time,
-                              Output& output) {
+                              const Context& context, Output& output) {
   std::chrono::milliseconds keep{};
   if (time != "off") {
     APPENDFS_ASSIGN_OR_RETURN(keep, ParseDuration(time));
     if (keep < std::chrono::seconds(1))
       return MakeError(v1::INVALID,
                        "the duration must be at least 1s, or 'off' to disable the trash");
+    APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, "keep", time));
   }
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(keep);
   v1::SetTrashRequest request;
@@ -470,7 +473,8 @@ void AddTrashVerbs(CLI::App& app, Context& context) {
       return List(master, *below, context, output);
     });
   });
-  list->add_option("PATH", *below, "Limit to this original file or directory path");
+  context.ReadsPath(
+      list->add_option("PATH", *below, "Limit to this original file or directory path"));
 
   auto restore = std::make_shared<RestoreOptions>();
   CLI::App* back = AddVerb(
@@ -479,9 +483,12 @@ void AddTrashVerbs(CLI::App& app, Context& context) {
           return Restore(master, *restore, context, output);
         });
       });
-  back->add_option("ID|PATH", restore->what, "ID from 'trash ls', or the original path")
+  context
+      .ChangesPath(
+          back->add_option("ID|PATH", restore->what, "ID from 'trash ls', or the original path"))
       ->required();
-  back->add_option("--to", restore->to, "Restore to this path, or into this existing directory");
+  context.ChangesPath(back->add_option("--to", restore->to,
+                                       "Restore to this path, or into this existing directory"));
 
   auto purge = std::make_shared<PurgeOptions>();
   CLI::App* gone = AddVerb(
@@ -490,7 +497,8 @@ void AddTrashVerbs(CLI::App& app, Context& context) {
           return Purge(master, *purge, context, output);
         });
       });
-  gone->add_option("PATH", purge->path, "Limit to this original file or directory path");
+  context.ChangesPath(
+      gone->add_option("PATH", purge->path, "Limit to this original file or directory path"));
   gone->add_option("--older-than", purge->older_than,
                    "Purge only files removed at least this long ago, such as 7d or 12h");
   gone->add_flag("--all", purge->all, "Purge the whole trash");
@@ -499,7 +507,7 @@ void AddTrashVerbs(CLI::App& app, Context& context) {
   CLI::App* keep =
       AddVerb(*trash, context, "keep", "Set how long removed files are kept", [&context, time] {
         return RunMutatingCommand(context, [&](const MasterAdminClient& master, Output& output) {
-          return Keep(master, *time, output);
+          return Keep(master, *time, context, output);
         });
       });
   keep->add_option("TIME", *time, "Duration such as 7d or 12h, or off to delete files immediately")

@@ -8,6 +8,7 @@
 #include <sstream>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cli/support/globs.h"
@@ -48,6 +49,17 @@ absl::Status LoadIdentityForNewAddress(const ClientOptions& options, Credentials
 }
 
 }  // namespace
+
+CLI::Option* Context::ReadsPath(CLI::Option* option) {
+  return option->each([this, takes_id = option->get_name().find('|') !=
+                                        std::string::npos](const std::string& value) {
+    if (!takes_id || !std::ranges::all_of(value, absl::ascii_isdigit)) paths.push_back(value);
+  });
+}
+
+CLI::Option* Context::ChangesPath(CLI::Option* option) {
+  return ReadsPath(option)->each([this](const std::string&) { changes_paths = true; });
+}
 
 absl::StatusOr<ClientOptions> Context::Options() const {
   absl::StatusOr<std::chrono::milliseconds> bound = ParseDuration(timeout);

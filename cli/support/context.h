@@ -12,7 +12,8 @@
 
 namespace CLI {
 class App;
-}
+class Option;
+}  // namespace CLI
 
 namespace appendfs::cli {
 
@@ -33,10 +34,18 @@ struct Context {
   std::string timeout = "30s";
   bool json = false;
   bool keep_removed = false;  // as in ClientOptions; set by a subcommand
+  // The arguments that are paths in the cluster, and whether the subcommand may change them.
+  std::vector<std::string> paths;
+  bool changes_paths = false;
   // The selected subcommand's action. It is set during parsing, and `main` runs it afterwards.
   std::function<ExitCode()> action;
   // Set if the user has named no cluster. Returns what to use in place of `master`.
   std::function<std::string()> default_master;
+
+  // Mark an option whose values go into `paths`, and return it. For one like "ID|PATH", a number
+  // is no path.
+  CLI::Option* ReadsPath(CLI::Option* option);
+  CLI::Option* ChangesPath(CLI::Option* option);
 
   // `Options` builds the client options, and `Connect` connects with them. Errors: INVALID for a
   // malformed --timeout, NO_ENTRY for an unknown cluster alias, and for `Connect` those of

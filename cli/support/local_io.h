@@ -35,6 +35,7 @@ struct FileMetadata {
   uint32_t mode = 0;  // permission bits
   uint32_t uid = 0, gid = 0;
   uint64_t atime_ns = 0, mtime_ns = 0;  // nanoseconds since the Unix epoch
+  bool had_acl = false;  // the source has an ACL, and `mode` allows no more than that
 };
 
 // Changes the owner and group of an open file, as far as this user may.

@@ -25,7 +25,6 @@ struct LineSearch {
   // Search only the lines that were appended in this TimeRange (client/read/time_range.h). With
   // `since_ns`, line numbers count from the start of the range.
   uint64_t since_ns = 0, until_ns = 0;
-  bool merge_uses_mtimes = false;  // a merged search dates copied files as other searches do
   uint64_t lines_before = 0, lines_after = 0;  // context to report around each selected line
   std::vector<std::string> excluded;  // patterns; a line that has one of them does not match
 

@@ -42,6 +42,8 @@ constexpr Unit kDurations[] = {
     {"day", 86'400'000},
     {"w", 604'800'000},
     {"week", 604'800'000},
+    {"y", 31'536'000'000},
+    {"year", 31'536'000'000},
     // "M" is rejected rather than read as minutes, because "6M" usually means months.
     {"M", 0},
 };
@@ -112,7 +114,7 @@ absl::Status Malformed(std::string_view text, std::string_view wanted) {
 
 absl::StatusOr<std::chrono::milliseconds> ParseDuration(std::string_view text,
                                                         std::chrono::milliseconds bare) {
-  constexpr std::string_view kWanted = "a duration: write 30s, 500ms, 2m, 1h30m, 7d or 2w";
+  constexpr std::string_view kWanted = "a duration: write 30s, 500ms, 2m, 1h30m, 7d, 2w or 1y";
   const std::optional<uint64_t> ms =
       ParseQuantity(text, kDurations, static_cast<long double>(bare.count()));
   if (!ms) return Malformed(text, kWanted);

@@ -1,6 +1,7 @@
 """What operators do: rules, the trash, drains, backups and restores."""
 
 import json
+import os
 import re
 import shutil
 import time
@@ -50,6 +51,32 @@ def neighbours_rule(world: World, variant: int) -> None:
         require(not left, "size limit does not act", left)
 
     eventually(require_empty, RECOVERY_SECONDS)
+
+
+@action(needs="expiry")
+def import_logs(world: World, variant: int) -> None:
+    """Imports three daily files beside the model's, and catches one up. A size limit then deletes
+    the oldest."""
+    if world.faults or world.has_dead_session:
+        raise NotApplicable("expiry may be suspended")
+    directory = f"import{time.monotonic_ns()}"
+    local, top, grown = world.scratch / directory, world.path(directory), str(1 + variant % 3)
+    local.mkdir()
+    for day in "123":
+        (local / day).write_text("\n" * 1000)
+        os.utime(local / day, (time.time() - int(day) * 24 * 3600,) * 2)
+    world.operate("put", "-r", local, top)
+    (local / grown).write_text("\n" * 1100)
+    world.operate("put", "-r", "--append", f"{local}/.", top)
+    world.operate("seal", *(f"{top}/{day}" for day in "123"))
+    change_rule(world, "expire", directory, "--above 2200B --yes")
+
+    def require_newest() -> None:
+        with world.program(1) as root:
+            left = sorted(root.call("listdir", directory))
+        require(left == ["1", "3" if grown == "3" else "2"], "the oldest import stays", left)
+
+    eventually(require_newest, RECOVERY_SECONDS)
 
 
 @action(needs="archive")

@@ -88,22 +88,26 @@ def test_restored_master_goes_on_and_gives_nothing_up(make_cluster, tmp_path):
     assert cluster.admin_file("/next")["chunks"][0]["handle"] > unknown + (1 << 31)
     assert len(raw_chunks(cluster, unknown)) == 3
 
-    # What is lost is put together as it was, whatever the files have become since.
+    # What is lost is saved under names of its own, because the files have grown since.
     append_synced(m / "short", b"after the restore\n")
     saved = cluster.json("admin", "restored", "--save-to", tmp_path / "saved")
-    assert (tmp_path / "saved" / "short").read_bytes() == b"a" * 50_000 + b"b" * 90_000
+    [rest] = (tmp_path / "saved").glob("short*")
+    assert rest.name.startswith("short.recovered-")
+    assert short + rest.read_bytes() == b"a" * 50_000 + b"b" * 90_000
     [nameless] = [one for one in saved["files"] if one["beginning"] == "made after the backup"]
     assert Path(nameless["local"]).read_bytes() == b"made after the backup\n"
     assert not [one for one in saved["files"] if one["missing"] or "failure" in one], saved
     said = cluster.cli("admin", "restored", "--save-to", tmp_path / "told").stdout
-    assert f"{tmp_path}/told/short: 140000 bytes, complete\n" in said, said
+    size = rest.stat().st_size
+    assert f"{rest.name}: {size} bytes, complete, belongs at byte {len(short)} of /short\n" in said
     assert (
         "22 bytes, complete, created after the backup, begins with: made after the backup\n" in said
     )
     again = cluster.cli("admin", "restored", "--save-to", tmp_path / "saved", check=False)
     assert again.returncode == 4 and "not empty" in again.stderr
-    cluster.cli("put", "-r", tmp_path / "saved", "/saved")
-    assert (m / "saved" / "short").read_bytes() == b"a" * 50_000 + b"b" * 90_000
+    cluster.cli("put", "-r", f"{tmp_path}/saved/.", "/")
+    assert (m / rest.name).read_bytes() == rest.read_bytes()
+    assert (m / "short").read_bytes() == short + b"after the restore\n"
 
     cluster.kill("master", "TERM")
     wait_until(

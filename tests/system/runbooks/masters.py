@@ -25,6 +25,6 @@ def save_and_delete_orphans(site: Site) -> list[str]:
     """Returns the saved lines."""
     site.await_output("appendfs admin status", "3 of 3 alive")
     save = Runbook("backup-restore", "Recover data newer than the backup").script
-    site.type(save.replace("DIR", "/root/saved"))
+    site.type("mkdir /root/saved\n" + save.replace("DIR", "/root/saved"))
     site.type(Runbook("backup-restore", "Delete the orphaned chunks").script)
-    return site.on("m1", "find /root -path '/root/saved/*' -type f -exec cat {} +").splitlines()
+    return site.on("m1", "appendfs grep -rh '' /recovered || [ $? = 1 ]").splitlines()

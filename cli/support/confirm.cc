@@ -1,0 +1,39 @@
+#include "cli/support/confirm.h"
+
+#include <unistd.h>
+
+#include <iostream>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "common/str_cat.h"
+
+namespace appendfs::cli {
+
+bool IsInteractive() { return isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1; }
+
+absl::Status Ask(std::string_view question, std::string_view refusal) {
+  std::cout.flush();
+  std::cerr << question << " [y/N] " << std::flush;
+  std::string answer;
+  std::getline(std::cin, answer);
+  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
+  if (answer == "y" || answer == "yes") return absl::OkStatus();
+  return MakeError(v1::NOT_PERMITTED, refusal);
+}
+
+absl::Status WarnAndConfirm(const Context& context, const std::string& warning) {
+  context.Warn(warning);
+  return IsInteractive() ? Ask("Continue?") : absl::OkStatus();
+}
+
+absl::Status ConfirmBareSeconds(const Context& context, std::string_view name,
+                                const std::string& duration) {
+  double number = 0;
+  if (!absl::SimpleAtod(duration, &number) || number <= 0) return absl::OkStatus();
+  return WarnAndConfirm(context,
+                        StrCat(name, " ", duration, " has no unit, so it means ", duration,
+                               " seconds: write ", duration, "d for days, or ", duration, "s"));
+}
+
+}  // namespace appendfs::cli

@@ -1,0 +1,141 @@
+"""The page docs/migrate.md, and what happens to imported logs."""
+
+import gzip
+import os
+import re
+import struct
+import textwrap
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from cluster import STAGE, Cluster, environment
+from harness.checkout import CHECKOUT
+from harness.here import Here
+from harness.joined_host import JoinedHost, invite_hosts
+from harness.logs import append
+from tools import bash, wait_until
+
+HOUR, DAY = 3600, 24 * 3600
+USER_OBJ, USER, GROUP_OBJ, GROUP, MASK, OTHER = 1, 2, 4, 8, 16, 32
+
+
+def make_old(path: Path, data: bytes, age: int) -> None:
+    path.write_bytes(data)
+    os.utime(path, (time.time() - age,) * 2)
+
+
+@pytest.mark.slow
+def test_page_as_written(make_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
+    cluster = make_cluster(mounts=1)
+    token = invite_hosts(cluster)
+    cluster.cli("rotate", "/hosts", "--every", "1d", "--above", "1G")
+    cluster.cli("expire", "/hosts", "--after", "30d")
+    host = JoinedHost(cluster, "web1").start(token)
+    old = tmp_path / "log" / "nginx"
+    old.mkdir(parents=True)
+    make_old(old / "access.log.2.gz", gzip.compress(b"error 1\n"), 2 * DAY)
+    make_old(old / "access.log.1", b"error 2\n", DAY)
+    make_old(old / "access.log", b"error 3\n", HOUR)
+    (tmp_path / "nginx.conf").write_text(f"access_log {old}/access.log;\n")
+    page = (CHECKOUT / "docs" / "migrate.md").read_text()
+    steps = [textwrap.dedent(one) for one in re.findall(r"\n\n((?: {4,}\S.*\n)+)", page)]
+    prepare, first, switch, last, search = (
+        one.replace("/var/log", str(old.parent)).replace("/mnt/logs", str(host.point))
+        .replace("/etc/nginx", str(tmp_path)).replace("/etc/logrotate.d", str(tmp_path))
+        .replace("/root/", f"{tmp_path}/") for one in steps)
+    (tmp_path / "nginx").touch()
+
+    def on_host(script: str) -> str:
+        path = f"{STAGE}/bin:{os.environ['PATH']}"
+        return host.run("env", f"PATH={path}", f"APPENDFS_MASTER={cluster.master}", "bash", "-ec",
+                        "systemctl() { :; }\n" + script).stdout
+
+    on_host(prepare + first)
+    append(old / "access.log", "error 4\n")
+    on_host(switch)
+    new = (tmp_path / "nginx.conf").read_text().split()[1].rstrip(";")
+    append(Path(new), "error 6\n")
+    append(old / "access.log", "error 5\n")
+    on_host(last)
+    variables = environment(**cluster.identity(), APPENDFS_MASTER=cluster.master)
+    variables["PATH"] = f"{STAGE}/bin:{os.environ['PATH']}"
+    host.run_hook()
+    found = bash(search, env=variables).stdout
+    assert sorted(re.findall(r"^/hosts/web1/.*error (\d)$", found, re.M)) == list("123456")
+
+
+def test_catching_up_appends_only_to_the_start_of_the_source(
+    cluster: Cluster, here: Here, tmp_path: Path
+) -> None:
+    for name in "grown", "same", "rotated", "shrunk":
+        make_old(tmp_path / name, b"one\n", DAY)
+    (tmp_path / "link").symlink_to("same")
+    top = f"/{here.m.name}"
+    cluster.cli("put", "-r", f"{tmp_path}/.", top)
+    for name, data in ("grown", b"one\ntwo\n"), ("rotated", b"new\nlines\n"), ("shrunk", b"on"):
+        make_old(tmp_path / name, data, HOUR)
+    make_old(tmp_path / "added", b"added\n", HOUR)
+    assert f"{top}/grown: was skipped" in cluster.cli("put", "-rn", f"{tmp_path}/.", top).stderr
+
+    result = cluster.cli("put", "-r", "--append", f"{tmp_path}/.", top, check=False)
+    assert result.returncode == 4
+    assert sorted(re.findall(r"(\w+): is not the start", result.stderr)) == ["rotated", "shrunk"]
+    assert {one.name: one.read_text() for one in here.m.iterdir()} == {
+        "grown": "one\ntwo\n", "added": "added\n",
+        **dict.fromkeys(("same", "rotated", "shrunk", "link"), "one\n")}
+    assert (here.m / "grown").stat().st_mtime == (tmp_path / "grown").stat().st_mtime
+
+
+@pytest.mark.parametrize("flags", ["-r", "-v"])
+@pytest.mark.parametrize("entries, mode", [
+    ([(USER, 4, 1), (GROUP_OBJ, 0, -1), (MASK, 4, -1), (OTHER, 0, -1)], 0o600),
+    ([(USER, 0, 1), (GROUP_OBJ, 4, -1), (MASK, 4, -1), (OTHER, 4, -1)], 0o600),
+    ([(GROUP_OBJ, 4, -1), (GROUP, 6, 4), (MASK, 6, -1), (OTHER, 0, -1)], 0o640),
+])
+def test_copy_allows_no_more_than_an_acl(
+    cluster: Cluster, here: Here, tmp_path: Path, flags: str,
+    entries: list[tuple[int, int, int]], mode: int,
+) -> None:
+    (tmp_path / "log").write_text("secret\n")
+    os.setxattr(tmp_path / "log", "system.posix_acl_access", struct.pack("<I", 2) + b"".join(
+        struct.pack("<HHi", *entry) for entry in [(USER_OBJ, 6, -1), *entries]))
+    said = cluster.cli("put", flags, tmp_path / "log", f"/{here.m.name}").stderr
+    assert (here.m / "log").stat().st_mode & 0o777 == mode
+    assert flags != "-r" or "ACLs are not copied" in said
+
+
+def test_another_group_gains_nothing(cluster: Cluster, here: Here, tmp_path: Path) -> None:
+    (tmp_path / "log").touch(0o640)
+    os.chown(tmp_path / "log", 0, 4)
+    cluster.cli("put", tmp_path / "log", f"/{here.m.name}")
+    assert (here.m / "log").stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.parametrize("command", ["grep -h line", "grep --merge line", "cat", "cat --merge",
+                                     "tail"])
+def test_time_range_says_that_imported_times_are_unknown(
+    cluster: Cluster, here: Here, tmp_path: Path, command: str
+) -> None:
+    make_old(tmp_path / "log", b"line\n", 48 * HOUR)
+    cluster.cli("put", "-p", tmp_path / "log", f"/{here.m.name}")
+    for times, is_found, is_exact in (
+        ("--since 63h --until 57h", True, False), ("--since 50h", True, False),
+        ("--until 40h", True, True), ("--since 5m", False, True),
+    ):
+        result = cluster.cli(*command.split(), *times.split(), f"/{here.m.name}/log", check=False)
+        assert ("line\n" in result.stdout) == is_found, times
+        assert ("unknown" not in result.stderr) == is_exact, times
+
+
+def test_size_limit_deletes_the_oldest_import(cluster: Cluster, here: Here, tmp_path: Path) -> None:
+    top = f"/{here.m.name}"
+    for day in range(1, 9):
+        make_old(tmp_path / f"log.{day}", bytes(1024), day * DAY)
+    cluster.cli("put", "-r", f"{tmp_path}/.", top)
+    cluster.cli("seal", *(f"{top}/log.{day}" for day in range(1, 9)))
+    cluster.cli("expire", top, "--above", "5K", "--after", "2d", "--yes")
+    wait_until(lambda: len(os.listdir(here.m)) == 5)
+    assert sorted(os.listdir(here.m)) == [f"log.{day}" for day in range(1, 6)]
