@@ -11,6 +11,7 @@
 #include "master/state/directory_policy.h"
 #include "master/state/quotas.h"
 #include "master/state/reads.h"
+#include "master/state/retention.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -101,6 +102,8 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   const bool is_open =
       log && (options_.is_open(inode) ||
               (log != inode && options_.is_open_to_append && options_.is_open_to_append(log)));
+  // Its age is unknown until `put` has dated it, so no other file may go to make room for it.
+  if (is_open && IsPartialUpload(file, name)) return absl::OkStatus();
   // The treatment costs more reads than the rest, and matters only for a file that may be due.
   const bool may_be_due = rule_.rule.above_bytes() != 0
                               ? !tail || options_.tail_lengths != nullptr
@@ -140,10 +143,16 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   }
   if (rule_.rule.above_bytes() == 0) return absl::OkStatus();
   const bool is_removable = !is_retained && !is_kept_open && !is_spared;
-  // No younger file may go in place of a rotated file whose last chunk is just being sealed.
-  if ((!tail || file.attributes().rotated()) && is_removable && entry.bytes != 0) {
+  const bool is_dated_copy = file.attributes().mtime_set_ns() >= file.first_chunk_ns() &&
+                             entry.order_ns < file.first_chunk_ns();
+  // No younger file may go in place of a rotated file whose last chunk is just being sealed, or of
+  // an old copy whose last chunk is still open.
+  entry.awaits_rest = tail && is_dated_copy && !options_.tail_lengths;
+  if ((!tail || file.attributes().rotated() || entry.awaits_rest) && is_removable &&
+      entry.bytes != 0) {
     has_all_oldest_ &= KeepOldest(oldest_, std::move(entry));
   } else if (tail && options_.tail_lengths && is_first_link && growing_.size() < kMaxGrowingFiles) {
+    if (!is_dated_copy) entry.order_ns = UINT64_MAX;
     growing_.push_back({std::move(entry), *std::move(tail), is_removable});
   }
   return absl::OkStatus();
@@ -176,7 +185,6 @@ void ExpiryScan::AddGrowingFiles() {
     const uint64_t bytes = std::max(file.bytes, tails[i].base_offset() + lengths[i]);
     plan_.left.bytes += bytes - file.bytes;
     file.bytes = bytes;
-    file.order_ns = UINT64_MAX;
     if (growing_[i].is_removable && bytes != 0)
       has_all_oldest_ &= KeepOldest(oldest_, std::move(file));
   }
@@ -193,16 +201,25 @@ absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
     plan_.left.bytes = PoliciesFor(*tables_, rule_.directory)->front().used_bytes();
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables_, rule_));
   InodeId previous;
+  std::optional<uint64_t> deferred_bytes;  // of the youngest file that only a later scan can remove
   for (ExpiryCandidate& file : oldest_) {
     if (file.inode != previous) {
       if (plan_.left.bytes <= limit) break;
+      const bool is_deferred = file.rotation_rule_id != 0 || file.awaits_rest;
+      // That scan must still find the older file due, or it would outlive this one.
+      if (!is_deferred && deferred_bytes && options_.must_wait &&
+          plan_.left.bytes + *deferred_bytes <= limit + file.bytes)
+        return std::move(plan_);
+      if (is_deferred) deferred_bytes = file.bytes;
       AddFile(plan_.by_size, file.bytes);
       --plan_.left.files;
       plan_.left.bytes -= file.bytes;
     }
     previous = file.inode;
     APPENDFS_ASSIGN_OR_RETURN(const bool waits, WaitsForUpload(file));
-    if (waits || (options_.must_wait && file.log && options_.must_wait(file.log))) continue;
+    if (waits || file.awaits_rest ||
+        (options_.must_wait && file.log && options_.must_wait(file.log)))
+      continue;
     file.by_size = true;
     plan_.due.push_back(std::move(file));
   }

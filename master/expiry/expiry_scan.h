@@ -30,6 +30,7 @@ struct ExpiryCandidate {
   // If set, this is a current log. It is rotated under that rule, and the next scan removes the
   // rotated file.
   uint64_t rotation_rule_id = 0;
+  bool awaits_rest = false;  // it can be removed once its last chunk is parked
 };
 
 // The result of a scan. A file with several links counts once in the totals.

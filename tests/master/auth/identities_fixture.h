@@ -65,7 +65,7 @@ class RowCountingReader final : public KeyValueReader {
 // A log that applies each proposal synchronously.
 class FakeMetaLog final : public MetaLog {
  public:
-  explicit FakeMetaLog(DurableTables& tables) : tables_(tables) {}
+  FakeMetaLog(DurableTables& tables, const Clock& clock) : tables_(tables), clock_(clock) {}
   // While set, applies proposals but drops their callbacks, as after a loss of leadership.
   void LoseAnswers(bool loses) { loses_answers_ = loses; }
   int proposals() const { return proposals_; }
@@ -73,6 +73,7 @@ class FakeMetaLog final : public MetaLog {
 
   void Propose(v1::MetaOp op, Done done) override {
     ++proposals_;
+    Stamp(op, clock_);
     const RowCountingReader counted(tables_, rows_read_);
     Overlay changes(&counted);
     absl::StatusOr<v1::MetaResult> result = machine_.Apply(op, changes);
@@ -86,6 +87,7 @@ class FakeMetaLog final : public MetaLog {
 
  private:
   DurableTables& tables_;
+  const Clock& clock_;
   NamespaceStateMachine machine_;
   bool loses_answers_ = false;
   int proposals_ = 0;
@@ -235,8 +237,8 @@ class IdentitiesFixture : public ::testing::Test {
   }
 
   const std::unique_ptr<DurableTables> tables_ = MakeMemoryTables();
-  FakeMetaLog log_{*tables_};
   SettableClock clock_;
+  FakeMetaLog log_{*tables_, clock_};
   RecordingEvents diary_;
   FakeAudit audit_;
   FakeMasters masters_;

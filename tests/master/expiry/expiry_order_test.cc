@@ -18,7 +18,8 @@ class ExpiryOrderTest : public ExpiryFixture, public testing::WithParamInterface
   static constexpr Duration kAgeLimit = std::chrono::hours(10), kStep = std::chrono::hours(20);
   struct File {
     Duration written{}, arrived{};  // by the true time
-    bool is_misdated = false;       // it was appended to while all clocks were ahead
+    // It was appended to while all clocks were ahead, so its later appends have no true time.
+    bool is_misdated = false;
   };
   struct Name {
     uint64_t directory = 0;
@@ -113,7 +114,7 @@ class ExpiryOrderTest : public ExpiryFixture, public testing::WithParamInterface
       if (!files_.contains(entry.inode())) continue;  // an empty successor
       const File& file = files_.at(entry.inode());
       if (entry.by_size()) {
-        newest_deleted_ = std::max(newest_deleted_, file.written);
+        if (!file.is_misdated) newest_deleted_ = std::max(newest_deleted_, file.written);
         ++deleted_by_size_;
       } else {
         EXPECT_GE(clock_.now - file.arrived, kAgeLimit * 9 / 10);
@@ -157,6 +158,27 @@ TEST_P(ExpiryOrderTest, SizeLimit_DeletesTheOldestFirst_AndEveryFileExpires) {
   for (int scan = 0; scan < 10; ++scan) RunAfter(std::chrono::minutes(10));
   for (const Name& left : NamesIn({web_, sub_}))
     EXPECT_FALSE(files_.contains(left.inode)) << left.name;
+}
+
+using ExpiryImportTest = ExpiryFixture;
+
+TEST_F(ExpiryImportTest, OldCopyWithAnOpenChunk_NoYoungerFileGoesInItsPlace) {
+  const uint64_t web = Make(kRoot, "web", v1::DIRECTORY);
+  SetRule(web, 0, 1000);
+  const uint64_t today = Write(web, "today", 500), copy = Write(web, "copy", 900);
+  const uint64_t handle = StartAppend(copy), copied_ns = clock_.WallNanos();
+  clock_.now += std::chrono::seconds(1);
+  v1::MetaOp op;
+  ns_.AssignMutationId(*op.mutable_set_attributes()->mutable_mutation());
+  op.mutable_set_attributes()->set_inode(copy);
+  op.mutable_set_attributes()->set_mtime_ns(1'000'000'000);
+  ASSERT_FALSE(Apply(op).has_error());
+  RunAfter(std::chrono::minutes(2));
+  EXPECT_EQ(ns_.List(web), (std::vector<std::string>{"copy", "today"}));
+  FinishAppend(handle, 50, copied_ns);
+  RunAfter(std::chrono::minutes(2));
+  EXPECT_EQ(ns_.Find(web, "copy"), 0u);
+  EXPECT_EQ(ns_.Find(web, "today"), today);
 }
 
 int ExpiryOrderSeeds() {
