@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/invariants.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 
@@ -133,6 +134,19 @@ absl::Status Replica::Promise(Epoch epoch) {
   epoch_ = epoch;
   out_of_order_.clear();
   out_of_order_bytes_ = 0;
+  return absl::OkStatus();
+}
+
+absl::Status Replica::CheckInvariants() const {
+  APPENDFS_INVARIANT(durable_ <= stored_ && stored_ <= capacity_);
+  APPENDFS_INVARIANT(visible_ == std::min(committed_, durable_));
+  APPENDFS_INVARIANT(voting_epoch_ <= epoch_);
+  uint64_t buffered = 0;
+  for (const auto& [offset, ready] : out_of_order_) {
+    APPENDFS_INVARIANT(offset > stored_ && ready.epoch == epoch_ && failure_.ok());
+    buffered += ready.payload.size();
+  }
+  APPENDFS_INVARIANT(buffered == out_of_order_bytes_ && buffered <= options_.max_buffered_bytes);
   return absl::OkStatus();
 }
 

@@ -57,6 +57,7 @@ class Replica {
   Epoch epoch() const { return epoch_; }
   uint64_t durable_length() const { return durable_; }
   uint64_t committed_length() const { return visible_; }
+  absl::Status CheckInvariants() const;
 
  private:
   absl::Status Check(const Ready& ready) const;

@@ -6,6 +6,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "chunkserver/core/time_index.h"
+#include "common/invariants.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 
@@ -424,6 +425,27 @@ void Sequencer::Stop(const absl::Status& why) {
 bool Sequencer::degraded() const {
   return std::any_of(members_.begin(), members_.end(),
                      [](const Member& member) { return member.lagging; });
+}
+
+absl::Status Sequencer::CheckInvariants() const {
+  APPENDFS_INVARIANT(committed_ <= accepted_ && accepted_ <= capacity_);
+  APPENDFS_INVARIANT(committed_mtime_ns_ <= accepted_mtime_ns_);
+  APPENDFS_INVARIANT(members_.front().id == self_ && non_quorum_member_ != self_);
+  size_t holders = 0;
+  for (const Member& member : members_) {
+    APPENDFS_INVARIANT(member.durable <= accepted_);
+    holders += member.durable >= committed_ ? 1 : 0;
+  }
+  APPENDFS_INVARIANT(holders >= std::min<size_t>(kWriteQuorum, members_.size()));
+  APPENDFS_INVARIANT(end_ == nullptr || (full_ && committed_ == accepted_));
+  // Each uncommitted byte is in a batch whose client will get a response.
+  uint64_t begin = accepted_;
+  for (auto batch = pending_.rbegin(); batch != pending_.rend(); ++batch) {
+    APPENDFS_INVARIANT(batch->offset + batch->length == begin && begin > committed_);
+    begin = batch->offset;
+  }
+  APPENDFS_INVARIANT(stopped() ? pending_.empty() && read_index_.empty() : begin <= committed_);
+  return absl::OkStatus();
 }
 
 }  // namespace appendfs

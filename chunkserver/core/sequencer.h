@@ -143,6 +143,7 @@ class Sequencer {
     return !pending_.empty() || !read_index_.empty() || full_ || degraded() ||
            (chain_ != nullptr && !chain_->empty());
   }
+  absl::Status CheckInvariants() const;
 
  private:
   struct Member {

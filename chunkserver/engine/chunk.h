@@ -100,6 +100,10 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   bool needs_tick() const { return sequencer_ && sequencer_->needs_tick(); }
   Epoch epoch() const { return replica_.epoch(); }
   const Sequencer* sequencer() const { return sequencer_.get(); }
+  absl::Status CheckInvariants() const {
+    APPENDFS_RETURN_IF_ERROR(replica_.CheckInvariants());
+    return sequencer_ ? sequencer_->CheckInvariants() : absl::OkStatus();
+  }
 
  private:
   // Implements Replica::Output.

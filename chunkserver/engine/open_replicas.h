@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/ids.h"
+#include "common/invariants.h"
 #include "common/util/adaptive_ticker.h"
 
 namespace appendfs {
@@ -138,6 +139,8 @@ class ABSL_SCOPED_LOCKABLE OpenReplicas::Pass {
         (replicas_.thread_ != Thread::kTicker || !replicas_.flush_later_.empty()))
       replicas_.ticker->Wake();
     replicas_.deferred_ = nullptr;
+    if (on_broken_invariant != nullptr)
+      for (const auto& [handle, chunk] : replicas_.chunks_) CheckIfEnabled(*chunk);
     replicas_.mutex.Unlock();
     deferred_.Run(replicas_.events_);
   }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/append_errors.h"
+#include "common/invariants.h"
 #include "common/planted.h"
 #include "common/util/crc32c.h"
 
@@ -340,6 +341,27 @@ const AppendBatches::Batch* AppendBatches::FirstQueued() const {
   for (const Batch& batch : batches_)
     if (!batch.spooled && !batch.outcome) return &batch;
   return nullptr;
+}
+
+absl::Status AppendBatches::CheckInvariants() const {
+  APPENDFS_INVARIANT(next_ <= batches_.size());
+  uint64_t bytes = 0, in_flight_bytes = 0;
+  int in_flight = 0;
+  size_t flushes = 0;
+  for (size_t i = 0; i < batches_.size(); ++i) {
+    const Batch& batch = batches_[i];
+    APPENDFS_INVARIANT(!batch.spooled || i == 0 || batches_[i - 1].spooled);
+    // A retry must have the same bytes, so only the last, unsent batch takes records.
+    APPENDFS_INVARIANT(batch.closed || (i + 1 == batches_.size() && !batch.sent()));
+    APPENDFS_INVARIANT(!batch.in_flight || (batch.in_doubt() && i < next_));
+    bytes += batch.size();
+    in_flight += batch.in_flight ? 1 : 0;
+    in_flight_bytes += batch.in_flight ? batch.size() : 0;
+    flushes += batch.flushes.size() + batch.spool_flushes.size();
+  }
+  APPENDFS_INVARIANT(bytes == bytes_ && std::cmp_equal(flushes, flushes_waiting_));
+  APPENDFS_INVARIANT(in_flight == in_flight_ && in_flight_bytes == in_flight_bytes_);
+  return absl::OkStatus();
 }
 
 }  // namespace appendfs

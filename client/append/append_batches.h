@@ -166,6 +166,7 @@ class AppendBatches {
   uint64_t in_flight_bytes() const { return in_flight_bytes_; }
   bool awaited() const { return flushes_waiting_ > 0; }
   bool all_sent() const { return next_ == batches_.size(); }
+  absl::Status CheckInvariants() const;
 
  private:
   Sequence PredecessorOf(size_t index) const;

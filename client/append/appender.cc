@@ -750,6 +750,7 @@ void Appender::Step() {
   if (waiters_) waiters_->Expire(shared_.clock.Monotonic(), due_);
   while (true) {
     AppenderCore::Output output = core_.Poll(shared_.clock.Monotonic());
+    CheckIfEnabled(core_);
     if (output.commit_time)
       shared_.health.latencies().OnCommit(*output.commit_time, shared_.clock.Monotonic());
     if (attached_as_ != core_.client()) DropStream();

@@ -14,6 +14,7 @@
 #include "client/append_types.h"
 #include "client/spool/spill_policy.h"
 #include "common/clock.h"
+#include "common/invariants.h"
 #include "common/status.h"
 
 namespace appendfs {
@@ -283,6 +284,11 @@ class AppenderCore {
   Duration NextWake(Duration now) const;
   // Returns the deadline for an OpenTail request that is sent now.
   Duration TailRequestDeadline(Duration now) const;
+  absl::Status CheckInvariants() const {
+    APPENDFS_INVARIANT(tail_ || queue_.in_flight() == 0);
+    APPENDFS_INVARIANT(last_returned_ <= queue_.last_record());
+    return queue_.CheckInvariants();
+  }
 
  private:
   using Batch = AppendBatches::Batch;

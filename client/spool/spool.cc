@@ -7,6 +7,7 @@
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_core.h"
 #include "common/interruption.h"
+#include "common/invariants.h"
 #include "common/str_cat.h"
 #include "common/wait.h"
 
@@ -330,6 +331,7 @@ void Spool::Work() {
     core_->Done(request.inode, request.done);
   }
   CoreOutput output{core_->Work(clock_.Monotonic())};
+  CheckIfEnabled(*core_);
   // A request for a discarded batch can have kept the appender of an empty file alive.
   for (const Request& request : requests)
     if (!core_->Has(request.inode)) output.empty.push_back(request.inode);

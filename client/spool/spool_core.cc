@@ -10,6 +10,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "client/spool/provisional_inode.h"
 #include "client/spool/unfinished_lines.h"
+#include "common/invariants.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
@@ -771,6 +772,28 @@ SpoolContents SpoolCore::GetContents() const {
   if (contents.batches > 0) contents.oldest_ns = oldest;
   contents.room_bytes = budget_.RoomFor(contents.bytes, contents.batches);
   return contents;
+}
+
+absl::Status SpoolCore::CheckInvariants() const {
+  uint64_t held = 0, unwritten = 0, loaded = 0;
+  for (const auto& [inode, queue] : queues_) {
+    APPENDFS_INVARIANT(queue.loaded <= queue.size());
+    // Otherwise nothing would ever write these batches to the disk.
+    APPENDFS_INVARIANT(queue.unwritten.empty() || unwritten_.contains(inode));
+    uint64_t its_written = 0, its_loaded = 0;
+    for (size_t i = 0; i < queue.size(); ++i) {
+      APPENDFS_INVARIANT(i == 0 || queue.SequenceAt(i - 1) < queue.SequenceAt(i));
+      (i < queue.written.size() ? its_written : unwritten) += queue.BytesAt(i);
+      if (i < queue.loaded) its_loaded += queue.BytesAt(i);
+    }
+    APPENDFS_INVARIANT(its_written == queue.written_bytes && its_loaded == queue.loaded_bytes);
+    for (const Unwritten& one : queue.unwritten) held += one.moved ? one.moved->bytes : 0;
+    held += its_written;
+    loaded += its_loaded;
+  }
+  APPENDFS_INVARIANT(held == held_bytes_ && unwritten == unwritten_bytes_);
+  APPENDFS_INVARIANT(loaded == loaded_bytes_);
+  return absl::OkStatus();
 }
 
 }  // namespace appendfs

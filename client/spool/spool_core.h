@@ -124,6 +124,7 @@ class SpoolCore {
   uint64_t disk_bytes() const { return journal_->bytes() + unwritten_bytes_; }
   SpoolContents GetContents() const;
   SpoolShares GetShares() const;
+  absl::Status CheckInvariants() const;
 
  private:
   // Holds the unwritten batches of provisional inodes (Spool::Admit), and 10,000 moves. It counts

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "common/invariants.h"
 #include "master/tables/layout.h"
 #include "tests/sim/guests.h"
 #include "tests/sim/invariant_checker.h"
@@ -18,6 +19,8 @@ namespace {
 
 constexpr uint64_t kMasters = 3;
 
+Kernel* running_kernel = nullptr;  // a process runs one simulation at a time
+
 }  // namespace
 
 Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
@@ -25,6 +28,10 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   kernel.tracing = trace;
   world_.history = std::make_unique<History>(world_);
   world_.checker = std::make_unique<InvariantChecker>(world_);
+  running_kernel = &kernel;
+  on_broken_invariant = [](const absl::Status& broken) {
+    running_kernel->Fail(std::string(broken.message()));
+  };
   kernel.after_event = [this] {
     clock_faults_.AfterEvent();
     world_.checker->Check();
@@ -89,6 +96,7 @@ std::vector<Host*> Simulation::Hosts() const {
 }
 
 Simulation::~Simulation() {
+  on_broken_invariant = nullptr;
   // Cancel all queued events before the nodes are destroyed.
   for (auto& client : clients_) world_.kernel.Die(client->host);
   for (auto& server : world_.servers) world_.kernel.Die(server->host);

@@ -14,6 +14,7 @@ constexpr Epoch kEpoch{3};
 class ReplicaTest : public ::testing::Test, public Replica::Output {
  protected:
   ReplicaTest() { Start(0, 0); }
+  void TearDown() override { EXPECT_EQ(replica_->CheckInvariants(), absl::OkStatus()); }
   void Start(uint64_t durable, uint64_t committed) {
     replica_ = std::make_unique<Replica>(Replica::Setup{kHandle, kEpoch, 1000, durable, committed},
                                          Replica::Options{64}, *this);

@@ -23,6 +23,9 @@ class SequencerTest : public ::testing::Test, public Sequencer::Output {
 
   SequencerTest() { Start({kSelf, kSecond, kThird}, 1000); }
 
+  void TearDown() override { CheckInvariants(); }
+  void CheckInvariants() { EXPECT_EQ(sequencer_->CheckInvariants(), absl::OkStatus()); }
+
   void Start(std::vector<ServerId> members, uint64_t capacity, DedupTable dedup_table = {}) {
     sequencer_ = std::make_unique<Sequencer>(
         Sequencer::Setup{kHandle, kEpoch, FileOffset(5000), capacity, kSelf, std::move(members), 0,
@@ -41,12 +44,16 @@ class SequencerTest : public ::testing::Test, public Sequencer::Output {
     batch.stream = kStream;
     return batch;
   }
-  void Append(const ClientBatch& batch) { sequencer_->Append(batch, ++wall_, now_); }
+  void Append(const ClientBatch& batch) {
+    sequencer_->Append(batch, ++wall_, now_);
+    CheckInvariants();
+  }
   void Append(uint64_t sequence, std::string payload) {
     Append(Batch(sequence, std::move(payload), sequence - 1));
   }
   void VoteFor(ServerId from, uint64_t length, absl::Status status = absl::OkStatus()) {
     sequencer_->OnVote(from, {kHandle, kEpoch, length, std::move(status)}, now_);
+    CheckInvariants();
   }
   void Fill(uint64_t sequence, uint64_t bytes) { Append(sequence, std::string(bytes, 'x')); }
   Reason LastReason() {

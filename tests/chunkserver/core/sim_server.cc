@@ -29,6 +29,12 @@ class Cluster::Server::Slot final : public Replica::Output, public Sequencer::Ou
       for (const Vote& vote : votes)
         if (sequencer_) sequencer_->OnVote(server_.id_, vote, server_.cluster_.now_);
     }
+    CheckInvariants();
+  }
+  void CheckInvariants() {
+    absl::Status status = replica_.CheckInvariants();
+    if (sequencer_) status.Update(sequencer_->CheckInvariants());
+    if (!status.ok()) cluster().Violate(std::string(status.message()));
   }
   void Fence() {
     if (!replica_.Promise(kFence).ok()) return;
@@ -143,8 +149,10 @@ void Cluster::Server::DiskStep() {
 }
 
 void Cluster::Server::Tick() {
-  for (auto& [handle, slot] : slots_)
+  for (auto& [handle, slot] : slots_) {
     if (slot->sequencer()) slot->sequencer()->Tick(cluster_.now_);
+    slot->CheckInvariants();
+  }
 }
 
 void Cluster::Server::OnBatch(const ClientBatch& batch) {

@@ -32,6 +32,7 @@ class AppenderCoreTest : public testing::Test {
   }
   void Poll() {
     AppenderCore::Output output = core_.Poll(now_);
+    EXPECT_EQ(core_.CheckInvariants(), absl::OkStatus());
     for (AppenderCore::Completion& answer : output.answers) std::move(answer).Run();
     sent_ = std::move(output.send);
     tail_request_ = output.tail_request;

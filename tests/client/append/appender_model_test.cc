@@ -247,6 +247,7 @@ class Scenario {
   }
   void Poll() {
     AppenderCore::Output output = core_->Poll(now_);
+    EXPECT_EQ(core_->CheckInvariants(), absl::OkStatus());
     for (OutgoingBatch& batch : output.send)
       requests_.push_back({core_->client(), std::move(batch)});
     if (output.tail_request) {

@@ -52,6 +52,7 @@ class SpoolCoreTest : public testing::Test {
   SpoolCore::Output Work() {
     now_ += std::chrono::seconds(2);  // every write is due
     SpoolCore::Output output = core_->Work(now_);
+    EXPECT_EQ(core_->CheckInvariants(), absl::OkStatus());
     for (const SpoolCore::Load& load : output.load)
       for (const SpooledBatch& batch : load.batches)
         loaded_[load.inode.value()].push_back(std::to_string(batch.sequence.value()) + ":" +
