@@ -90,6 +90,8 @@ Json ToJson(const v1::GetMountStatsResponse& stats) {
                {"queued_bytes", stats.queued_bytes()},
                {"removed_files_written", stats.removed_files_written()},
                {"unserved_watcher_pid", stats.unserved_watcher_pid()},
+               {"event_problems", std::vector<std::string>(stats.event_problems().begin(),
+                                                           stats.event_problems().end())},
                {"cached_bytes", stats.cached_bytes()},
                {"cache_hits", stats.cache_hits()},
                {"cache_misses", stats.cache_misses()}});
@@ -240,6 +242,8 @@ void PrintMountStats(const v1::GetMountStatsResponse& stats, bool one_line, Outp
     output.out << "warning: pid " << watcher
                << " watches this mount with inotify, and misses rotations and the changes of other "
                   "hosts; mount again as root with -o inotify, or let it poll\n";
+  for (const std::string& problem : stats.event_problems())
+    output.out << "warning: " << problem << "\n";
   if (stats.has_spool()) PrintSpool(stats.spool(), output);
   PrintTables(stats, output);
 }

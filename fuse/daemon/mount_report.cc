@@ -162,6 +162,7 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   report.set_identity(state.options.identity);
   report.set_options(DescribeOptions(state.options));
   report.set_unserved_watcher_pid(*state.unserved_watcher);
+  for (const std::string& text : state.event_problems.List()) report.add_event_problems(text);
   report.set_pid(state.journal == nullptr ? getpid() : getppid());
   report.set_daemon_pid(getpid());
   report.set_restarts(state.journal == nullptr ? 0 : state.journal->restarts);

@@ -1,6 +1,5 @@
 #include "fuse/inotify/directory_tracker.h"
 
-#include <glog/logging.h>
 #include <sys/inotify.h>
 
 #include <algorithm>
@@ -10,7 +9,7 @@
 
 #include "absl/hash/hash.h"
 #include "client/log_queries.h"
-#include "common/rate_limited_log.h"
+#include "common/str_cat.h"
 
 namespace appendfs::fuse {
 namespace {
@@ -54,6 +53,8 @@ void DirectoryTracker::SetWatches(const Watches& watches) {
     old->second.watch = directory.watch;
     directory = std::move(old->second);
   }
+  for (const auto& [inode, directory] : directories_)
+    if (inode && !directories.contains(inode)) state_.event_problems.Remove(inode);
   directories_ = std::move(directories);
   files_ = std::move(files);
 }
@@ -159,6 +160,7 @@ std::optional<Listing> DirectoryTracker::ListIfChanged(InodeId inode, Directory&
   const Duration end = state_.clock.Monotonic();
   directory.next_listing = end + std::min((end - start) * kListingPauseFactor, kMaxListingPause);
   if (listing.ok()) {
+    state_.event_problems.Remove(inode);
     directory.cache_version = cache_version;
     return *std::move(listing);
   }
@@ -167,7 +169,7 @@ std::optional<Listing> DirectoryTracker::ListIfChanged(InodeId inode, Directory&
     return Listing();
   }
   if (HasReason(listing.status(), v1::TOO_LARGE)) {
-    APPENDFS_LOG_EVERY(WARNING, 3600) << listing.status().message();
+    state_.event_problems.Add(inode, std::string(listing.status().message()));
     directory = {.watch = directory.watch, .next_listing = end + kLargeDirectoryRetry};
     directory.watch.since_ns = state_.clock.WallNanos();
     has_update_ = true;
@@ -177,17 +179,22 @@ std::optional<Listing> DirectoryTracker::ListIfChanged(InodeId inode, Directory&
 
 absl::StatusOr<Listing> DirectoryTracker::List(InodeId inode) {
   Listing listing;
+  size_t rotated = 0;
   for (std::string after;;) {
     APPENDFS_ASSIGN_OR_RETURN(
         const DirectoryPage page,
         state_.client.ReadDirectory(inode, after, kListingPageEntries, /*with_status=*/true));
-    for (const DirectoryEntry& entry : page.entries)
+    for (const DirectoryEntry& entry : page.entries) {
       listing[{inode, entry.name}] =
           entry.status.value_or(FileStatus{.inode = entry.inode, .type = entry.type, .nlink = 1});
-    if (listing.size() > kMaxNames)
+      if (entry.status && entry.status->rotated) ++rotated;
+    }
+    if (listing.size() > std::min(kMaxNames + rotated, kMaxNamesWithRotated))
       return MakeError(v1::TOO_LARGE,
                        StrCat("directory inode=", inode, " has more than ", kMaxNames,
-                              " names, so it gets no inotify events; use subdirectories"));
+                              " names, or ", kMaxNamesWithRotated,
+                              " with its rotated files, so it gets no inotify events; use "
+                              "subdirectories, or let the watcher poll"));
     if (page.end || page.entries.empty()) return listing;
     after = page.entries.back().name;
   }

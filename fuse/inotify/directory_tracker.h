@@ -19,8 +19,9 @@ namespace appendfs::fuse {
 // the files there that may be watched. Owned by InotifyRelay and used by its thread.
 class DirectoryTracker {
  public:
-  // A larger directory is not tracked, because every change in it costs a complete listing.
-  static constexpr size_t kMaxNames = 10'000;
+  // A larger directory is not tracked, because every change in it costs a complete listing. Rotated
+  // files never grow, so they count only towards the second limit.
+  static constexpr size_t kMaxNames = 10'000, kMaxNamesWithRotated = 100'000;
 
   DirectoryTracker(MountState& state, GrowthPoller& poller)
       : state_(state), poller_(poller), local_removals_since_ns_(state.clock.WallNanos()) {}

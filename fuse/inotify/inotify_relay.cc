@@ -1,7 +1,9 @@
 #include "fuse/inotify/inotify_relay.h"
 
 #include <glog/logging.h>
+#include <linux/capability.h>
 #include <pthread.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -24,6 +26,13 @@ constexpr Duration kScanInterval = std::chrono::seconds(1);
 constexpr Duration kRestartGap = std::chrono::seconds(5);
 // On a host with very many descriptors, scans slow down so that they take at most 2 % of a CPU.
 constexpr int kScanPauseFactor = 50;
+
+// /proc hides the descriptors of other users without it, as in a container with only SYS_ADMIN.
+bool HasPtraceCapability() {
+  __user_cap_header_struct header{.version = _LINUX_CAPABILITY_VERSION_3};
+  __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3]{};
+  return syscall(SYS_capget, &header, data) == 0 && (data[0].effective >> CAP_SYS_PTRACE & 1) != 0;
+}
 
 }  // namespace
 
@@ -99,6 +108,11 @@ absl::Status InotifyRelay::Start() {
   if (!device)
     return MakeError(v1::NO_ENTRY, StrCat("option inotify: ", state_.options.mountpoint,
                                           " is missing from /proc/self/mountinfo"));
+  if (!HasPtraceCapability())
+    state_.event_problems.Add(
+        InodeId(),
+        "the mount lacks CAP_SYS_PTRACE, so it cannot see the watches of other users, and they get "
+        "no inotify events; add that capability (--cap-add SYS_PTRACE), or let them poll");
   if (state_.journal != nullptr && state_.journal->restarts > 0)
     scans_->scanner.StartAt(state_.clock.WallNanos() - kRestartGap.count());
   std::thread(&Scans::Run, scans_, *device).detach();

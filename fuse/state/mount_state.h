@@ -27,6 +27,7 @@
 #include "fuse/kernel/current_call.h"
 #include "fuse/kernel/init_reply.h"
 #include "fuse/kernel/interrupt_monitor.h"
+#include "fuse/state/event_problems.h"
 #include "fuse/state/inherited_descriptors.h"
 #include "fuse/state/options.h"
 #include "fuse/state/spool_logger.h"
@@ -156,6 +157,7 @@ struct MountState {
   // A process that has an inotify watch on the mount although that option is off, or 0.
   const std::shared_ptr<std::atomic<pid_t>> unserved_watcher =
       std::make_shared<std::atomic<pid_t>>(0);
+  EventProblems event_problems;
   RootStatus root_status{journal};
   // Ends the waits of calls that have a shorter limit than the mount's timeout.
   const std::unique_ptr<Executor> call_timers = MakeThreadExecutor("call-timers");

@@ -249,6 +249,36 @@ def test_logger_without_the_privileges_mounts_and_warns_of_a_watcher(
             wait_until(lambda: f"(pid {os.getpid()}) watches {mount.point}" in log.read_text())
 
 
+def test_mount_without_ptrace_says_that_it_misses_watches(here: Here, tmp_path: Path) -> None:
+    program = tmp_path / "confined"
+    program.write_text("#!/bin/sh\nexec setpriv --bounding-set -sys_ptrace --inh-caps -sys_ptrace "
+                       f'{STAGE}/sbin/mount.appendfs "$@"\n')
+    program.chmod(0o755)
+    with logger_mount(here.cluster, "blind", here.name, program=program) as mount:
+        wait_until(lambda: "warning: the mount lacks CAP_SYS_PTRACE"
+                   in here.cluster.cli("mount-stats", mount.point).stdout)
+
+
+@pytest.mark.slow
+def test_rotated_files_do_not_count_towards_the_limit_of_names(here: Here, local: Path) -> None:
+    def problems() -> list[str]:
+        return list(here.cluster.json("mount-stats", local.parent)["event_problems"])
+
+    append(here.m / "app.log")
+    rotate(here.cluster, f"{here.name}/app.log", here.m)
+    (old,) = here.m.glob("app.log.*")
+    for number in range(10_001):
+        os.link(old, here.m / f"{number}.log.20250101T000000Z")
+    with Watcher(local) as watcher:
+        watcher.await_discovery(here.m)
+        assert not problems()
+    for number in range(10_000):
+        os.link(here.m / "app.log", here.m / f"{number}.log")
+    with Watcher(local):
+        assert "more than 10000 names" in wait_until(problems)[0]
+    wait_until(lambda: not problems())
+
+
 def test_many_growing_files(here: Here, local: Path) -> None:
     names = [f"{number:02}" for number in range(20)]
     with Watcher(local) as watcher:
