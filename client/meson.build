@@ -109,6 +109,7 @@ client_follow_sources = files(
   'follow/log_files.cc',
   'follow/log_finder.cc',
   'follow/log_follower.cc',
+  'follow/log_histories.cc',
   'follow/log_set.cc',
   'follow/lost_name_feed.cc',
   'follow/name_cache.cc',

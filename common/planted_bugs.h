@@ -116,6 +116,11 @@
   X(kMergeDropsObjects, 0, "merge chunks without passing their objects on") \
   X(kRestorePastHole, 0, "restore the chunks that follow one that is not in the bucket") \
   X(kForgetLastCopy, 0, "forget the objects of a chunk that has no replicas") \
+  X(kTrustLastLength, 0, "take the last known length of a removed log for its final length") \
+  X(kCursorDropsPrefix, 0, "leave the start of a line that a rotation has cut out of a cursor") \
+  X(kSkipMiddleFiles, 0, "skip the files that were rotated between two checks") \
+  X(kMissShortLivedLogs, 0, "miss a log that had a matching name only between two checks") \
+  X(kMissFormerPaths, 0, "miss the logs of a directory that was moved") \
   X(kIgnoreForeignMark, 0, "write to a bucket prefix that another cluster has marked")
 // clang-format on
 

@@ -50,7 +50,8 @@ void DownloadStream::Search(Client& client, const GrepRequest& request) {
                       .timestamps = true,
                       .merge = true,
                       .escape_names = true,
-                      .whole_logs = true};
+                      .whole_logs = true,
+                      .lists_gaps = true};
   const auto report = [this](const absl::Status& status) {
     Write(StrCat("appendfs: ", EscapeControls(FromAbsl(status.message())), "\n")).IgnoreError();
   };

@@ -18,9 +18,9 @@ std::string TrimmedValueOf(const HttpServer::Query& query, const std::string& na
 
 // Returns 0, which means no bound, only for an empty field.
 absl::StatusOr<uint64_t> ParseBound(std::string_view field, const std::string& text,
-                                    uint64_t now_ns) {
+                                    uint64_t now_ns, RepeatedTime repeated) {
   if (text.empty()) return 0;
-  const absl::StatusOr<uint64_t> time_ns = ParseTimeNs(text, now_ns);
+  const absl::StatusOr<uint64_t> time_ns = ParseTimeNs(text, now_ns, repeated);
   if (!time_ns.ok()) return MakeError(v1::INVALID, StrCat(field, ": ", time_ns.status().message()));
   return *time_ns;
 }
@@ -81,8 +81,10 @@ absl::StatusOr<GrepRequest> GrepForm::ToRequest(uint64_t now_ns) const {
   search.syntax.dialect = Dialect::kExtended;
   search.syntax.ignore_case = ignore_case;
   search.positions = true;
-  APPENDFS_ASSIGN_OR_RETURN(search.since_ns, ParseBound("Since", since, now_ns));
-  APPENDFS_ASSIGN_OR_RETURN(search.until_ns, ParseBound("Until", until, now_ns));
+  APPENDFS_ASSIGN_OR_RETURN(search.since_ns,
+                            ParseBound("Since", since, now_ns, RepeatedTime::kFirst));
+  APPENDFS_ASSIGN_OR_RETURN(search.until_ns,
+                            ParseBound("Until", until, now_ns, RepeatedTime::kLast));
   if (search.until_ns != 0 && search.since_ns > search.until_ns)
     return MakeError(v1::INVALID, "Since is later than Until: swap them");
   // Append times have a resolution of one second, so a search rounds its range outwards.

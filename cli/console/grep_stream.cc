@@ -195,7 +195,7 @@ absl::Status GrepStream::Search() {
                              .warn = warn};
   if (!is_live) {
     APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client_, {path}, select));
-    SearchLogs(std::move(selection.logs), *search);
+    SearchLogs(std::move(selection), *search);
     return cancellation_.status();
   }
   APPENDFS_ASSIGN_OR_RETURN(
@@ -211,7 +211,10 @@ absl::Status GrepStream::Search() {
   return Follow(*follower, search->matcher());
 }
 
-void GrepStream::SearchLogs(std::vector<SelectedLog> logs, FileSearch& search) {
+void GrepStream::SearchLogs(Selection selection, FileSearch& search) {
+  for (const GapWarning& gaps : SummarizeGaps(selection.gaps))
+    AddWarning(MakeError(v1::INPUT_OUTPUT, gaps.text), /*is_failure=*/false, gaps.details);
+  std::vector<SelectedLog>& logs = selection.logs;
   // The first results are then mostly the ones that stay on the page.
   std::ranges::stable_sort(logs, std::greater(),
                            [](const SelectedLog& log) { return log.files.back().status.mtime_ns; });
@@ -289,13 +292,16 @@ void GrepStream::Add(const std::string& path, const Findings& findings,
   }
 }
 
-void GrepStream::AddWarning(const absl::Status& warning, bool is_failure) {
+void GrepStream::AddWarning(const absl::Status& warning, bool is_failure,
+                            const std::vector<std::string>& details) {
   absl::MutexLock lock(&mutex_);
   if (is_failure) ++failures_;
   if (++warnings_ > kMaxWarnings + 1) return;
   const std::string text = warnings_ > kMaxWarnings ? "Further warnings are not shown."
                                                     : EscapeControls(FromAbsl(warning.message()));
-  unsent_warnings_ += EventLine({{"type", "warning"}, {"text", text}});
+  Json event = {{"type", "warning"}, {"text", text}};
+  for (const std::string& detail : details) event["details"].push_back(EscapeControls(detail));
+  unsent_warnings_ += EventLine(event);
 }
 
 void GrepStream::SetOutage(const absl::Status& outage) {

@@ -12,6 +12,7 @@
 #include "absl/synchronization/mutex.h"
 #include "cli/console/grep_form.h"
 #include "cli/console/match_histogram.h"
+#include "cli/files/gap_warnings.h"
 #include "client/appendfs.h"
 #include "client/search/file_search.h"
 #include "common/http/loopback_server.h"
@@ -31,7 +32,8 @@ class MatchFollower;
 //   summary    "bars" of the histogram, and the top "files" and "directories" by matches, each with
 //              a "label", a "count" and a "link" that narrows the search; the number of
 //              "more_directories"; "note"; links "newest" and "older"
-//   warning    "text": a file could not be searched, or not exactly in the time range
+//   warning    "text": a file could not be searched, or not exactly in the time range; "details"
+//              if the text sums up several gaps
 //   progress   "text", and "outage" if no new lines can arrive; sent at least every 200 ms
 //   end        "text", and "failed"; the last object, which a live search does not reach
 //
@@ -58,10 +60,11 @@ class GrepStream final : public ResponseStream {
   struct Findings;
 
   absl::Status Search();
-  void SearchLogs(std::vector<SelectedLog> logs, FileSearch& search);
+  void SearchLogs(Selection selection, FileSearch& search);
   absl::Status Follow(MatchFollower& follower, const LineMatcher& matcher);
   void Add(const std::string& path, const Findings& findings, const LineMatcher& matcher);
-  void AddWarning(const absl::Status& warning, bool is_failure);
+  void AddWarning(const absl::Status& warning, bool is_failure,
+                  const std::vector<std::string>& details = {});
   void SetOutage(const absl::Status& outage);
   std::string ResultEvents() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::string SummaryEvent() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);

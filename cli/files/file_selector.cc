@@ -3,11 +3,12 @@
 #include <fnmatch.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
+#include "cli/files/compressed_copies.h"
 #include "cli/files/follow_setup.h"
-#include "cli/files/log_grouper.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
 #include "cli/support/globs.h"
@@ -15,6 +16,7 @@
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
 #include "client/follow/former_gaps.h"
+#include "client/meta/path.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -110,20 +112,12 @@ void FileSelector::Add(const PathMatch& match) {
 absl::StatusOr<bool> FileSelector::AddVacant(const std::string& path) {
   std::vector<NameScope> scopes;
   APPENDFS_RETURN_IF_ERROR(ExpandPattern(names_, path, /*recurses=*/true, &scopes).status());
-  for (const NameScope& scope : scopes) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto vacant,
-                              ListVacantNames(names_, scope.directory, options_.times));
-    for (const std::string& name : vacant) {
-      if (!scope.Selects(name)) continue;
-      APPENDFS_ASSIGN_OR_RETURN(
-          const auto logs, ListLogFiles(names_, scope.directory,
-                                        {{.is_rotated = false, .name = name}}, options_.times));
-      if (logs.front().files.empty()) continue;
-      scopes_.push_back(scope);
-      return true;
-    }
-  }
-  return false;
+  const HistoryOptions quiet{options_.times, [](const std::string&, const absl::Status&) {}};
+  const auto logs = SelectHistories(names_, FindVacantNames(names_, scopes, quiet), quiet);
+  if (std::ranges::all_of(logs, [](const SelectedLog& log) { return log.files.empty(); }))
+    return false;
+  scopes_.insert(scopes_.end(), scopes.begin(), scopes.end());
+  return true;
 }
 
 absl::Status FileSelector::AddListed(const PathMatch& match) {
@@ -202,21 +196,69 @@ void FileSelector::AddDirectory(const std::string& path, const FileStatus& direc
   ancestors_.pop_back();
 }
 
-void WarnAboutFormerPaths(NameCache& names, const std::vector<std::string>& paths,
-                          const std::vector<SelectedLog>& logs, const SelectOptions& options) {
+// As with cat(1), a file that is named twice is read twice. But a file with one link that was found
+// under two names has been rotated or renamed in between.
+std::vector<SelectedLog> AsSingleFiles(std::vector<SelectedFile> files) {
+  std::map<InodeId, std::pair<InodeId, std::string>> entries;
+  std::vector<SelectedLog> logs;
+  for (SelectedFile& file : files) {
+    const std::pair entry(file.directory, std::string(LastComponent(file.entry_path)));
+    const bool has_moved = entries.emplace(file.status.inode, entry).first->second != entry;
+    if (!has_moved || file.status.nlink > 1) logs.push_back({file.path, {std::move(file)}});
+  }
+  return logs;
+}
+
+Selection GroupIntoLogs(NameCache& names, std::vector<SelectedFile> files,
+                        const std::vector<NameScope>& scopes, const SelectOptions& options) {
+  if (!options.ReadsLogs()) return {AsSingleFiles(std::move(files))};
+  const auto fail = [&options](const std::string& path, const absl::Status& why) {
+    options.fail(
+        MakeError(ReasonOf(why),
+                  StrCat(PrintableName(path),
+                         ": cannot list the rotated files in its directory: ", why.message())));
+  };
+  for (SelectedFile& name : FindVacantNames(names, scopes, {options.times, fail}))
+    if (options.files.Includes(name.path)) files.push_back(std::move(name));
+  const CompressedCopies copies(names.client(), files);
+  Selection selection;
+  for (SelectedLog& log : SelectHistories(names, files, {options.times, fail})) {
+    if (!options.times.is_set()) log.gaps.clear();
+    for (LogGap& gap : log.gaps) {
+      const std::optional<uint64_t> copied =
+          options.decodes ? copies.CountCopied(gap, log, log.current, options.times.since_ns) : 0;
+      gap.copied_bytes = copied.value_or(0);
+      if (copied) selection.gaps.push_back({log.path, gap});
+    }
+    std::erase_if(log.files, [&](const SelectedFile& file) {
+      return file.status.inode != log.current.status.inode &&
+             options.files.ExcludesRotated(file.path, log.path);
+    });
+    if (!log.files.empty()) selection.logs.push_back(std::move(log));
+  }
+  return selection;
+}
+
+void AddFormerGaps(NameCache& names, const std::vector<std::string>& paths,
+                   std::vector<NameScope> scopes, const SelectOptions& options,
+                   Selection& selection) {
+  if (!options.times.is_set()) return;
+  for (const SelectedLog& log : selection.logs)
+    if (!log.current.status.rotated)
+      scopes.push_back(
+          {log.current.directory, "", std::string(LastComponent(log.current.entry_path))});
   const auto targets = ToFollowTargets(paths, options.files.recursive);
   if (!targets.ok()) return;  // the selection has reported the malformed path
   const auto includes = [&](const std::string& path) { return options.files.Includes(path); };
-  const auto gaps = FindFormerGaps(names, *targets, options.times, includes);
+  const auto gaps = FindFormerGaps(names, *targets, scopes, options.times, includes);
   if (!gaps.ok()) return options.fail(gaps.status());
   if (gaps->empty()) return;
-  std::set<InodeId> selected;
-  for (const SelectedLog& log : logs)
-    for (const SelectedFile& file : log.files) selected.insert(LogOf(file.status));
-  for (const auto& [path, gap] : *gaps)
-    if (!selected.contains(gap.log))
-      options.warn(
-          MakeError(v1::INPUT_OUTPUT, StrCat(PrintableName(path), ": ", DescribeGap(gap))));
+  std::set<InodeId> selected;  // a rotated file does not stand for the rest of its log
+  for (const SelectedLog& log : selection.logs)
+    for (const SelectedFile& file : log.files)
+      if (!file.status.rotated) selected.insert(LogOf(file.status));
+  for (const PathGap& one : *gaps)
+    if (!selected.contains(one.gap.log)) selection.gaps.push_back(one);
 }
 
 }  // namespace
@@ -243,18 +285,18 @@ absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::stri
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
                             ExpandPatterns(names, paths, /*recurses=*/true, &selector.scopes()));
   for (const PathMatch& match : matches) selector.Add(match);
-  std::vector<SelectedLog> logs =
-      GroupIntoLogs(names, selector.TakeFiles(), selector.scopes(), options);
+  Selection selection = GroupIntoLogs(names, selector.TakeFiles(), selector.scopes(), options);
   // The listings of a tree are not in `names`, which would fetch each file's length again.
   NameCache only_names(client, {.check_access = CheckUserAccess});
-  WarnAboutFormerPaths(selector.has_directory() ? only_names : names, paths, logs, options);
-  const bool has_several = matches.size() > 1 || logs.size() > 1 || selector.has_directory();
-  return Selection{std::move(logs), has_several};
+  AddFormerGaps(selector.has_directory() ? only_names : names, paths, selector.scopes(), options,
+                selection);
+  selection.has_several =
+      matches.size() > 1 || selection.logs.size() > 1 || selector.has_directory();
+  return selection;
 }
 
-std::vector<SelectedLog> SelectLogsOf(Client& client, const std::vector<std::string>& paths,
-                                      std::vector<SelectedFile> files,
-                                      const SelectOptions& options) {
+Selection SelectLogsOf(Client& client, const std::vector<std::string>& paths,
+                       std::vector<SelectedFile> files, const SelectOptions& options) {
   NameCache names(client, {.check_access = CheckUserAccess});
   const auto locate = [&](SelectedFile& file) -> absl::Status {
     APPENDFS_ASSIGN_OR_RETURN(const auto found, names.Resolve(file.path, /*follow_last=*/false));
@@ -272,21 +314,14 @@ std::vector<SelectedLog> SelectLogsOf(Client& client, const std::vector<std::str
       options.fail(WithPath(file.path, located));
   }
   std::vector<NameScope> scopes;
-  const auto add_scopes = [&](const std::string& path) -> absl::Status {
-    APPENDFS_ASSIGN_OR_RETURN(const auto matches,
-                              ExpandPattern(names, path, /*recurses=*/true, &scopes));
-    for (const PathMatch& match : matches)
-      if (options.files.recursive)
-        APPENDFS_RETURN_IF_ERROR(ListTree(names, match.path, &scopes).status());
-    return absl::OkStatus();
-  };
-  for (const std::string& path : paths) {
-    const absl::Status added = options.ReadsLogs() ? add_scopes(path) : absl::OkStatus();
-    if (!added.ok()) options.fail(WithPath(path, added));
-  }
-  std::vector<SelectedLog> logs = GroupIntoLogs(names, std::move(files), scopes, options);
-  WarnAboutFormerPaths(names, paths, logs, options);
-  return logs;
+  const auto targets = ToFollowTargets(paths, options.files.recursive);
+  if (targets.ok() && options.ReadsLogs())
+    for (const FollowTarget& target : *targets)
+      if (const auto matches = ExpandTarget(names, target, scopes); !matches.ok())
+        options.fail(WithPath(target.path, matches.status()));
+  Selection selection = GroupIntoLogs(names, std::move(files), scopes, options);
+  AddFormerGaps(names, paths, scopes, options, selection);
+  return selection;
 }
 
 }  // namespace appendfs::cli

@@ -34,14 +34,15 @@ struct SelectOptions {
   bool decodes = false;             // the caller decodes compressed files, so a copy can fill a gap
   bool has_recursive_flag = false;  // the error for a directory suggests -r
   std::function<void(const absl::Status&)> fail;  // receives the paths that cannot be read
-  std::function<void(const absl::Status&)> warn;  // receives gaps and symlink loops
+  std::function<void(const absl::Status&)> warn;  // receives symlink loops
 
   bool ReadsLogs() const { return whole_logs || times.is_set(); }
 };
 
 struct Selection {
-  std::vector<SelectedLog> logs;  // in the order of the arguments
-  bool has_several = false;       // the arguments have several matches, or name a directory
+  std::vector<SelectedLog> logs;   // in the order of the arguments; each has files
+  bool has_several = false;        // the arguments have several matches, or name a directory
+  std::vector<PathGap> gaps = {};  // the caller reports them after its results
 };
 
 // Resolves all paths and patterns of a subcommand to inodes before anything is read. With a time
@@ -50,8 +51,7 @@ absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::stri
                                      const SelectOptions& options);
 
 // Like SelectLogs, for the files that a follower of `paths` has found. They need no `directory`.
-std::vector<SelectedLog> SelectLogsOf(Client& client, const std::vector<std::string>& paths,
-                                      std::vector<SelectedFile> files,
-                                      const SelectOptions& options);
+Selection SelectLogsOf(Client& client, const std::vector<std::string>& paths,
+                       std::vector<SelectedFile> files, const SelectOptions& options);
 
 }  // namespace appendfs::cli

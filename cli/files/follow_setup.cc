@@ -22,6 +22,9 @@ std::string_view DescribeFollowEvent(FollowEvent event) {
     case FollowEvent::kUnreadable: return "permission denied; waiting for a readable file";
     case FollowEvent::kRewound: return kRewoundMessage;
     case FollowEvent::kOutdated: return kOutdatedMessage;
+    case FollowEvent::kNewTarget:
+      return "the cursor was saved without this path; the logs that it does not know are read from "
+             "their beginning";
   }
   return "";
 }

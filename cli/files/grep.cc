@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "cli/files/gap_warnings.h"
 #include "cli/files/line_printer.h"
 #include "cli/files/log_search.h"
 #include "cli/files/match_follower.h"
@@ -123,7 +124,8 @@ absl::StatusOr<bool> SearchInOrder(Client& client, const Selection& selection, F
 
 absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::string>& paths,
                                      FileSearch& search, const GrepOptions& options,
-                                     const SelectOptions& select, MergeOptions merge, Sink sink,
+                                     const SelectOptions& select, MergeOptions merge,
+                                     GapReport& gaps, Sink sink,
                                      const std::function<bool()>& stop) {
   const bool needs_times =
       options.timestamps || options.json || options.search.since_ns > SystemClock().WallNanos();
@@ -137,8 +139,10 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   merge.on_end = [&follower](const SelectedLog& log, const TrailingContext& context) {
     follower->ContinueContext(log.path, context);
   };
-  APPENDFS_RETURN_IF_ERROR(
-      MergeByTime(client, follower->SelectExisting(paths, select), search, merge, printer));
+  const Selection existing = follower->SelectExisting(paths, select);
+  gaps.BeforeResults(existing.gaps);
+  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, existing.logs, search, merge, printer));
+  gaps.AfterResults();
   const auto print = [&](const LogLine& line) {
     const bool is_early = line.time && line.time->second < options.search.since_ns / 1'000'000'000;
     return is_early ? absl::OkStatus() : printer.Print(line);
@@ -181,12 +185,15 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
                              .has_recursive_flag = true,
                              .fail = merge.fail,
                              .warn = warn};
+  GapReport gaps(options.lists_gaps,
+                 [&](const std::string& text) { report(MakeError(v1::INPUT_OUTPUT, text)); });
   if (options.follow) {
-    APPENDFS_ASSIGN_OR_RETURN(
-        result.found, SearchAndFollow(client, paths, *search, options, select, merge, sink, stop));
+    APPENDFS_ASSIGN_OR_RETURN(result.found, SearchAndFollow(client, paths, *search, options, select,
+                                                            merge, gaps, sink, stop));
     return result;
   }
   APPENDFS_ASSIGN_OR_RETURN(const Selection selection, SelectLogs(client, paths, select));
+  gaps.BeforeResults(selection.gaps);
   if (!options.merge) {
     APPENDFS_ASSIGN_OR_RETURN(result.found,
                               SearchInOrder(client, selection, *search, options, merge, sink));

@@ -29,6 +29,7 @@ struct GrepOptions {
   bool colors = false;
   bool escape_names = false;  // escape file names for a terminal; scripts get the raw names
   bool whole_logs = false;    // as in SelectOptions
+  bool lists_gaps = false;    // see GapReport
 };
 
 struct GrepResult {

@@ -160,6 +160,7 @@ absl::Status Complete(GrepArguments& grep, const Context& context) {
   if (grep.with_name) options.names = GrepOptions::Names::kAlways;
   if (grep.without_name) options.names = GrepOptions::Names::kNever;
   options.json = json;
+  options.lists_gaps = json || grep.times.lists_gaps;
   options.merge |= options.follow;
   const bool counts_lines = !search.only_count && (options.numbers || json);
   search.positions =

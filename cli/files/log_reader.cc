@@ -10,11 +10,16 @@
 #include "client/search/file_search.h"
 
 namespace appendfs::cli {
+namespace {
+
+constexpr uint64_t kNanosInSecond = 1'000'000'000;
+
+uint64_t EndOfSecond(uint64_t time_ns) { return (time_ns / kNanosInSecond + 1) * kNanosInSecond; }
+
+}  // namespace
 
 bool IsOlderThan(const SelectedFile& file, uint64_t since_ns) {
-  const uint64_t changed_ns = std::max(file.status.mtime_ns, file.status.ctime_ns);
-  return file.mtime_known && changed_ns < since_ns - since_ns % 1'000'000'000 &&
-         MayOpen(file.status, Access::kRead, file.path).ok();
+  return file.IsUnchangedSince(since_ns) && MayOpen(file.status, Access::kRead, file.path).ok();
 }
 
 absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& file) {
@@ -81,33 +86,32 @@ bool LogReader::IsAfterRange(const FileStatus& file) const {
 
 // A file whose mtime was set to before its last append is a copy, such as an import. No line is
 // newer than the mtime, and nothing else is known of their times.
-absl::StatusOr<std::optional<ByteRange>> LogReader::AdjustForCopy(const FileStatus& status,
-                                                                  const ReadSource& source,
-                                                                  ByteRange range) const {
-  constexpr uint64_t kSecond = 1'000'000'000;
-  if (!times_.is_set() || status.log_offset != 0 || !source.end_unknown.ok() ||
-      status.mtime_ns / kSecond >= status.ctime_ns / kSecond)
-    return range;
+absl::StatusOr<uint64_t> LogReader::FindCopyMtime(const FileStatus& status,
+                                                  const ReadSource& source) {
+  if (status.log_offset != 0 || !source.end_unknown.ok() ||
+      status.mtime_ns / kNanosInSecond >= status.ctime_ns / kNanosInSecond)
+    return 0;
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, source.file->Stat());  // it may have grown
-  const uint64_t end_ns = (now.mtime_ns / kSecond + 1) * kSecond;
-  APPENDFS_ASSIGN_OR_RETURN(const ByteRange later,
-                            FindRecordRange(*source.file, source.size, {.since_ns = end_ns}));
-  if (later.begin == source.size || !later.exact) return range;
-  if (end_ns <= times_.since_ns) return std::nullopt;
-  return ByteRange{0, source.size,
-                   /*exact=*/times_.since_ns == 0 && now.mtime_ns < times_.until_ns};
+  APPENDFS_ASSIGN_OR_RETURN(
+      const ByteRange later,
+      FindRecordRange(*source.file, source.size, {.since_ns = EndOfSecond(now.mtime_ns)}));
+  return later.begin == source.size || !later.exact ? 0 : std::max<uint64_t>(now.mtime_ns, 1);
 }
 
 absl::Status LogReader::QueueFile(size_t index) {
   const SelectedFile& file = log_.files[index];
   if (IsOlderThan(file, times_.since_ns) || IsAfterRange(file.status)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, Open(index));
-  APPENDFS_ASSIGN_OR_RETURN(const ByteRange appended,
-                            FindRecordRange(*source.file, source.size, times_));
-  if (appended.begin == source.size) return source.end_unknown;
-  APPENDFS_ASSIGN_OR_RETURN(const auto adjusted, AdjustForCopy(file.status, source, appended));
-  if (!adjusted) return absl::OkStatus();
-  const ByteRange range = *adjusted;
+  APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindRecordRange(*source.file, source.size, times_));
+  if (range.begin == source.size) return source.end_unknown;
+  // Without a time range, this only affects the order of a merge, so a failure is no error.
+  const absl::StatusOr<uint64_t> copy = FindCopyMtime(file.status, source);
+  if (times_.is_set()) APPENDFS_RETURN_IF_ERROR(copy.status());
+  const uint64_t copy_mtime_ns = copy.value_or(0);
+  if (copy_mtime_ns != 0 && times_.is_set()) {
+    if (EndOfSecond(copy_mtime_ns) <= times_.since_ns) return absl::OkStatus();
+    range = {0, source.size, /*exact=*/times_.since_ns == 0 && copy_mtime_ns < times_.until_ns};
+  }
   // If the end of the file is damaged, the range may still be readable.
   if (IsEncoded(*source.file, source.size).value_or(false)) {
     queued_.emplace_back(LogPart{source, range, /*is_encoded=*/true});
@@ -115,7 +119,8 @@ absl::Status LogReader::QueueFile(size_t index) {
   }
   if (range.end < source.size) ended_log_ = LogOf(file.status);
   std::vector<LogPart> parts = FindLateParts(source, range.end);
-  if (range.begin < range.end) parts.insert(parts.begin(), {source, range});
+  if (range.begin < range.end)
+    parts.insert(parts.begin(), {.source = source, .range = range, .copy_mtime_ns = copy_mtime_ns});
   for (const LogPart& part : parts) {
     if (unit_ == Unit::kRecords)
       queued_.emplace_back(part);

@@ -14,8 +14,7 @@
 
 namespace appendfs::cli {
 
-// Returns true if the user may read the file, and nothing was appended to it from the second of
-// `since_ns` on. The mtime alone does not show that, because a copy or touch(1) sets it back.
+// Returns true if the file has nothing from `since_ns` on, and the user may read it.
 bool IsOlderThan(const SelectedFile& file, uint64_t since_ns);
 
 // Opens the file by its inode. Errors: those of OpenListedFile.
@@ -23,11 +22,12 @@ absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& 
 
 // Consecutive bytes of one file of a log.
 struct LogPart {
-  ReadSource source;         // LogReader::Next reports its `end_unknown`
-  ByteRange range;           // empty only if `is_encoded`
-  bool is_encoded = false;   // see IsEncoded; `range` is then not aligned to lines
-  bool is_fragment = false;  // the start of a line that continues in the next part
-  std::string late_warning;  // if set, the bytes come from a late range; print it with them
+  ReadSource source;           // LogReader::Next reports its `end_unknown`
+  ByteRange range;             // empty only if `is_encoded`
+  bool is_encoded = false;     // see IsEncoded; `range` is then not aligned to lines
+  bool is_fragment = false;    // the start of a line that continues in the next part
+  std::string late_warning;    // if set, the bytes come from a late range; print it with them
+  uint64_t copy_mtime_ns = 0;  // if set, the file is a copy, and its append times are the copying's
 };
 
 // Passes the bytes of a range to `sink`.
@@ -50,11 +50,8 @@ class LogReader {
  private:
   bool IsAfterRange(const FileStatus& file) const;
   absl::Status QueueFile(size_t index);
-  // Corrects the `range` of append times for a copy of older lines. Returns nullopt if the file has
-  // nothing in the time range.
-  absl::StatusOr<std::optional<ByteRange>> AdjustForCopy(const FileStatus& status,
-                                                         const ReadSource& source,
-                                                         ByteRange range) const;
+  // Returns the mtime of a file that is a copy of older lines, or else 0.
+  static absl::StatusOr<uint64_t> FindCopyMtime(const FileStatus& status, const ReadSource& source);
   // Returns the late ranges in a file from `offset` on.
   std::vector<LogPart> FindLateParts(const ReadSource& source, uint64_t offset) const;
   absl::Status QueueLines(size_t index, LogPart part);

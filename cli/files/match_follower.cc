@@ -80,11 +80,10 @@ absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
   return self;
 }
 
-std::vector<SelectedLog> MatchFollower::SelectExisting(const std::vector<std::string>& paths,
-                                                       const SelectOptions& select) {
-  std::vector<SelectedLog> logs =
-      SelectLogsOf(client_, paths, std::exchange(existing_, {}), select);
-  for (SelectedLog& log : logs)
+Selection MatchFollower::SelectExisting(const std::vector<std::string>& paths,
+                                        const SelectOptions& select) {
+  Selection selection = SelectLogsOf(client_, paths, std::exchange(existing_, {}), select);
+  for (SelectedLog& log : selection.logs)
     for (SelectedFile& file : log.files) {
       if (file.status.rotated || file.max_size) continue;
       // Writers append to a file that logrotate has renamed until they reopen their log.
@@ -96,7 +95,7 @@ std::vector<SelectedLog> MatchFollower::SelectExisting(const std::vector<std::st
         file.max_size = started.max_size;
       }
     }
-  return logs;
+  return selection;
 }
 
 absl::Status MatchFollower::Poll(std::chrono::milliseconds wait, OnMatch on_match) {

@@ -37,8 +37,7 @@ class MatchFollower {
       Client& client, FileSearch& search, const std::vector<std::string>& paths, Options options);
 
   // Returns, once, the logs that existed at the start, limited to the lines that Poll skips.
-  std::vector<SelectedLog> SelectExisting(const std::vector<std::string>& paths,
-                                          const SelectOptions& select);
+  Selection SelectExisting(const std::vector<std::string>& paths, const SelectOptions& select);
 
   // Takes over the context of -A from the search of a log's existing lines.
   void ContinueContext(const std::string& path, const TrailingContext& context) {

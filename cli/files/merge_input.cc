@@ -81,6 +81,13 @@ bool MergeInput::Select(const ReadSource& source, FoundLine found, const AppendT
   if (!is_match && !context_.Selects(search_, found)) return false;
   line_ = {log_.path, log_.is_rotated, source.path, FileInLog::Of(*source.file), found, time};
   if (!part_.late_warning.empty()) warnings_.push_back(std::exchange(part_.late_warning, {}));
+  if (part_.copy_mtime_ns != 0) {
+    line_.time->second = part_.copy_mtime_ns / 1'000'000'000;
+    if (!std::exchange(has_inexact_times_, true))
+      warnings_.push_back(StrCat(PrintableName(source.path),
+                                 ": is imported, so the append times of its lines are unknown; all "
+                                 "of them are printed at the file's modification time"));
+  }
   if (time.exact && !part_.range.exact && !std::exchange(has_inexact_times_, true))
     warnings_.push_back(InexactTimesWarning(source.path));
   if (!time.exact && !std::exchange(has_inexact_times_, true))

@@ -7,6 +7,7 @@
 
 #include "cli/copy/transfer.h"
 #include "cli/files/cat_filter.h"
+#include "cli/files/gap_warnings.h"
 #include "cli/files/log_reader.h"
 #include "cli/files/merge_by_time.h"
 #include "cli/files/time_options.h"
@@ -87,6 +88,9 @@ ExitCode PrintFiles(const Context& context, const CatArguments& cat, const TimeR
        .warn = [&context](
                    const absl::Status& status) { context.Warn(std::string(status.message())); }});
   if (!selection.ok()) return context.Report(selection.status());
+  GapReport gaps(cat.times.lists_gaps || context.json,
+                 [&context](const std::string& text) { context.Warn(text); });
+  gaps.BeforeResults(selection->gaps);
   if (cat.merge)
     return failures.EndWith(RunMerge(context, client, selection->logs, cat, times, sink));
   for (const SelectedLog& log : selection->logs) {

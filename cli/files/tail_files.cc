@@ -10,6 +10,7 @@
 #include "cli/files/cursor_saver.h"
 #include "cli/files/file_selector.h"
 #include "cli/files/follow_setup.h"
+#include "cli/files/gap_warnings.h"
 #include "cli/files/log_reader.h"
 #include "cli/files/tail_start.h"
 #include "cli/files/time_options.h"
@@ -72,6 +73,7 @@ class TailRun {
   std::optional<std::string> last_path_;
   std::string out_;
   absl::Status first_;
+  GapReport gaps_{options_.lists_gaps, options_.warn};
   struct {
     std::string path, bytes;
     FileOffset offset;
@@ -162,6 +164,7 @@ absl::Status TailRun::Print(const std::vector<std::string>& paths) {
       .fail = [this](const absl::Status& status) { Fail(status).IgnoreError(); },
       .warn = [this](const absl::Status& status) { Warn(std::string(status.message())); }};
   APPENDFS_ASSIGN_OR_RETURN(const Selection selection, SelectLogs(client_, paths, select));
+  gaps_.BeforeResults(selection.gaps);
   has_several_files_ = selection.has_several;
   for (const SelectedLog& log : selection.logs) {
     // The lines of a pattern's matches have a path in JSON, however many matches there are.
@@ -206,6 +209,12 @@ FollowOptions TailRun::MakeFollowOptions() {
     else
       Warn(StrCat(PrintableName(path), ": no such file"));
   };
+  // No later run could list the gaps that a cursor passes, so these are reported at once.
+  if (!cursor_ && options_.warn)
+    follow.on_gap = [this, warn = follow.on_gap](const std::string& path, const LogGap& gap) {
+      if (!gap.precedes_reader) return warn(path, gap);
+      gaps_.Add({path, gap});
+    };
   follow.on_failure = [this](const std::string& path, const absl::Status& status) {
     Fail(WithPath(path, status)).IgnoreError();
   };
@@ -248,11 +257,13 @@ absl::Status TailRun::Save(bool is_last) {
 absl::Status TailRun::Follow(const std::vector<std::string>& paths,
                              const std::function<bool()>& stop) {
   APPENDFS_RETURN_IF_ERROR(Start(paths));
+  gaps_.BeforeResults();
   while (InterruptionStatus().ok()) {
     absl::StatusOr<std::optional<FollowedRecord>> record = follower_->NextKnown();
     const bool may_wait = record.ok() || IsTemporarilyUnavailable(record.status());
     if (may_wait && (!record.ok() || !*record)) {
       APPENDFS_RETURN_IF_ERROR(Save(/*is_last=*/false));
+      gaps_.AfterResults();
       if (!options_.follow) Fail(record.status()).IgnoreError();
       if (!options_.follow || follower_->has_ended() || stop()) break;
       record = follower_->Next(std::chrono::seconds(1));

@@ -40,6 +40,7 @@ struct TailArguments {
 // Parses the values of --since, --until, -n and -c into `options`.
 absl::Status ParseStart(const Context& context, const TailArguments& tail, TailOptions& options) {
   APPENDFS_ASSIGN_OR_RETURN(options.times, tail.times.Parse(context));
+  options.lists_gaps = tail.times.lists_gaps || context.json;
   if (options.times.until_ns > 0 &&
       (options.follow || options.by_name || !options.cursor_file.empty()))
     return MakeError(

@@ -16,6 +16,7 @@ void TimeOptions::AddTo(CLI::App& verb) {
                   "Only what was appended at or after this time: 10m, 14:02, yesterday, "
                   "'2026-03-01 14:02:30'");
   verb.add_option("--until", until, "Only what was appended before this time");
+  verb.add_flag("--gaps", lists_gaps, "List each gap in the time range, instead of a summary");
 }
 
 absl::StatusOr<TimeRange> TimeOptions::Parse(const Context& context) const {
@@ -25,7 +26,7 @@ absl::StatusOr<TimeRange> TimeOptions::Parse(const Context& context) const {
     APPENDFS_ASSIGN_OR_RETURN(range.since_ns, ParseTimeNs(since, now_ns));
   }
   if (!until.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(range.until_ns, ParseTimeNs(until, now_ns));
+    APPENDFS_ASSIGN_OR_RETURN(range.until_ns, ParseTimeNs(until, now_ns, RepeatedTime::kLast));
   }
   for (const std::string& doubt : DoubtsAboutRange(since, until, range.since_ns, now_ns))
     context.Warn(doubt);
@@ -44,6 +45,13 @@ std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::s
     doubts[0] = StrCat("the time range starts in the future, at ",
                        FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", since_ns / 1'000'000'000),
                        "; for an earlier day, add its date or 'yesterday'");
+  for (const std::string& time : {since, until}) {
+    if (ParseTimeNs(time, now_ns) == ParseTimeNs(time, now_ns, RepeatedTime::kLast)) continue;
+    doubts.push_back(StrCat("the local time '", time,
+                            "' occurs twice, because the clocks were set back, so the range "
+                            "includes both; add a zone or an offset, as in '02:30 +01:00'"));
+    break;
+  }
   std::erase(doubts, "");
   return doubts;
 }

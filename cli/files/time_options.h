@@ -9,9 +9,10 @@
 
 namespace appendfs::cli {
 
-// The options --since and --until of `cat`, `grep` and `tail`, as the user typed them.
+// The options --since, --until and --gaps of `cat`, `grep` and `tail`, as the user typed them.
 struct TimeOptions {
   std::string since, until;
+  bool lists_gaps = false;
 
   void AddTo(CLI::App& verb);
   // Errors: INVALID for a malformed time, or if --since is after --until. Warns about a time that

@@ -93,7 +93,8 @@ struct TailOptions {
   std::optional<bool> headers;  // print the name of each file; by default only if there are several
   // Receives the warnings, such as those about rotated files. May be empty.
   std::function<void(const std::string&)> warn;
-  TimeRange times;  // lines and bytes are counted within this range
+  TimeRange times;          // lines and bytes are counted within this range
+  bool lists_gaps = false;  // see GapReport
 };
 
 // Returns a line as a JSON object with path (unless empty), offset, bytes and text.

@@ -24,7 +24,7 @@ absl::Status Ask(std::string_view question, std::string_view refusal) {
 
 absl::Status WarnAndConfirm(const Context& context, const std::string& warning) {
   context.Warn(warning);
-  return IsInteractive() ? Ask("Continue?") : absl::OkStatus();
+  return IsInteractive() && !context.json ? Ask("Continue?") : absl::OkStatus();
 }
 
 absl::Status ConfirmBareSeconds(const Context& context, std::string_view name,

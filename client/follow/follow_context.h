@@ -19,6 +19,13 @@ struct FollowContext {
     if (options.on_gap) options.on_gap(path, gap);
     if (!gap.precedes_reader) Notify(path, FollowEvent::kSkipped);
   }
+  // Drops the changed directories from `names`. Returns true if anything has changed.
+  bool AwaitChanges(Duration wait) const {
+    const ChangeWatcher::Changes changes = watcher.AwaitChanges(wait);
+    if (changes.all) names.DropAll();
+    for (const InodeId inode : changes.inodes) names.Drop(inode);
+    return changes.all || !changes.inodes.empty();
+  }
   absl::Status CheckReadable(const FileStatus& file) const {
     return options.check_access ? options.check_access(file, NameCache::Use::kRead)
                                 : absl::OkStatus();
@@ -28,6 +35,7 @@ struct FollowContext {
   const FollowOptions& options;
   ChangeWatcher& watcher;
   NameCache& names;
+  const Clock& clock;
   absl::flat_hash_map<InodeId, FollowedLog*> watched = {};  // the files that may still grow
   bool names_are_due = true;                                // there may be files to find
   // An open file does not expire. Closing it is safe if the master would report its final length.

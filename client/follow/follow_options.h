@@ -11,20 +11,11 @@
 
 #include "client/appendfs.h"
 #include "client/follow/log_files.h"
-#include "client/follow/name_cache.h"
+#include "client/follow/path_pattern.h"
 #include "client/read/time_range.h"
+#include "common/clock.h"
 
 namespace appendfs {
-
-struct FollowTarget {
-  std::string path;
-  enum class Kind {
-    kPath,     // it need not exist
-    kPattern,  // see ExpandPattern; new matches are followed from their beginning
-    kTree,     // see ListTree
-    kTrees,    // a tree for each match of a pattern
-  } kind = Kind::kPath;
-};
 
 // A place in a list of files.
 struct LogStart {
@@ -42,6 +33,7 @@ enum class FollowEvent {
   kSkipped,     // follows FollowOptions::on_gap, unless the gap precedes the reader
   kRewound,     // a file no longer has the bytes that the cursor was saved after, and is read again
   kOutdated,    // the master has forgotten renames and removals that the follower has not seen
+  kNewTarget,   // the cursor was saved without this path or pattern
 };
 
 inline constexpr std::string_view kRewoundMessage =
@@ -66,7 +58,8 @@ struct FollowOptions {
   size_t max_idle_files = 4;
   // How long an outage may last before it is an error. By default, the client's timeout.
   std::optional<std::chrono::milliseconds> outage_timeout;
-  std::string cursor;  // from LogFollower::Cursor; empty for a first start
+  std::string cursor;            // from LogFollower::Cursor; empty for a first start
+  const Clock* clock = nullptr;  // by default, the system's
 
   // Called for each file that exists at a start without a cursor. Returns the offset of its first
   // record, and as the end a size that is known to be committed. Other files are read from 0.

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "common/invariants.h"
+#include "common/planted.h"
+
 namespace appendfs {
 namespace {
 
@@ -217,12 +220,13 @@ bool FollowedLog::IsAbandoned() const {
   const uint64_t changed_ns = std::max(last->status().mtime_ns, last->status().ctime_ns);
   const auto timeout = std::chrono::nanoseconds(context_.options.idle_timeout).count();
   return changed_ns != 0 &&
-         changed_ns + static_cast<uint64_t>(timeout) <= SystemClock().WallNanos();
+         changed_ns + static_cast<uint64_t>(timeout) <= context_.clock.WallNanos();
 }
 
 void FollowedLog::RaiseLimit(bool is_live) {
   if (!has_grown()) return;
-  // A follower that is resumed for a moment at a time never sees a file stay idle.
+  // `tail --cursor` from cron runs for a moment, and never sees a file stay idle. Without this, it
+  // would never print the unterminated last line of a file that logrotate has renamed.
   ends_record_ = limit_ == 0 && !is_live && IsAbandoned() && !parts_.rbegin()->second.is_initial;
   limit_ = known_end_;
   RestartIdleTimer();
@@ -339,6 +343,7 @@ void FollowedLog::SkipTo(LogGap gap) {
 void FollowedLog::Finish() {
   LogGap gap = *end_;
   gap.end = std::max({gap.end, known_end_, next_offset()});
+  if (PLANTED(kTrustLastLength)) gap.may_be_longer = false;
   if (gap.end > next_offset() || (gap.may_be_longer && !at_.may_vanish)) SkipTo(gap);
   is_finished_ = at_.may_vanish = true;
 }
@@ -360,7 +365,7 @@ bool FollowedLog::EndLastRecord() {
 
 void FollowedLog::CloseIfAtRest() {
   if (parts_.size() != 1 || !context_.closes_idle_files ||
-      SystemClock().Monotonic() - grew_at_ < kMinOpenTime)
+      context_.clock.Monotonic() - grew_at_ < kMinOpenTime)
     return;
   FollowedFile& file = parts_.begin()->second.file;
   // A removed file would be purged as soon as its last writer closes it.
@@ -379,7 +384,7 @@ FollowCursor::Position FollowedLog::PositionIn(const Part& part) const {
 
 FollowCursor::Position FollowedLog::position() const {
   FollowCursor::Position position = IsAtFirstPart() ? PositionIn(parts_.begin()->second) : at_;
-  position.prefix = at_.prefix;
+  if (!PLANTED(kCursorDropsPrefix)) position.prefix = at_.prefix;
   position.log = key_.is_single_file ? InodeId() : key_.id;
   if (key_.is_single_file) position.inode = key_.id;
   return position;
@@ -403,6 +408,22 @@ absl::Status FollowedLog::Save(bool is_live, std::vector<FollowCursor::Position>
   }
   for (const auto& [inode, later] : saved_)
     if (later.log_offset > position().log_offset) positions.push_back(later);
+  return absl::OkStatus();
+}
+
+absl::Status FollowedLog::CheckInvariants() const {
+  APPENDFS_INVARIANT(limit_ <= known_end_);
+  APPENDFS_INVARIANT(!is_finished_ || parts_.empty());
+  uint64_t end = 0;
+  for (const auto& [begin, part] : parts_) {
+    const FileStatus& file = part.file.status();
+    APPENDFS_INVARIANT(begin == part.begin() && begin >= end);
+    APPENDFS_INVARIANT((key_.is_single_file ? file.inode : LogOf(file)) == key_.id);
+    // Only the watcher would report that the file has grown, or has a successor.
+    APPENDFS_INVARIANT(part.is_gone || part.file.is_final() ||
+                       context_.watched.contains(file.inode));
+    end = part.end();
+  }
   return absl::OkStatus();
 }
 

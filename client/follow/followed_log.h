@@ -88,6 +88,11 @@ class FollowedLog {
   void OnStatus(const FileStatus& status);
   // Takes a rename or removal, which may show that the log has files that the reader lacks.
   void OnLostName(const v1::LostName& lost);
+  // Takes back the log's end, because it has had a name since.
+  void OnReturned() {
+    end_.reset();
+    is_finished_ = at_.may_vanish = false;
+  }
 
   // Asks for the log's length now.
   absl::Status FetchSize();
@@ -100,7 +105,7 @@ class FollowedLog {
   bool is_finished() const { return is_finished_; }
   // Returns true if all complete records were read, and the log has not grown for the idle timeout.
   bool IsIdle(Duration now) const;
-  void RestartIdleTimer() { grew_at_ = SystemClock().Monotonic(); }
+  void RestartIdleTimer() { grew_at_ = context_.clock.Monotonic(); }
   // Makes Read return the unfinished last record with a delimiter. Returns false if there is none.
   bool EndLastRecord();
   void CloseIfAtRest();
@@ -108,6 +113,8 @@ class FollowedLog {
   // Returns the position of the next record, without a checksum.
   FollowCursor::Position position() const;
   absl::Status Save(bool is_live, std::vector<FollowCursor::Position>& positions);
+
+  absl::Status CheckInvariants() const;
 
  private:
   struct Part {
@@ -154,7 +161,7 @@ class FollowedLog {
   uint64_t limit_ = 0;                               // records that start below it may be returned
   uint64_t listed_to_ = 0;
   std::optional<LogGap> end_;  // from End; only its end is valid
-  Duration grew_at_ = SystemClock().Monotonic();
+  Duration grew_at_ = context_.clock.Monotonic();
   bool has_later_file_ = false;  // a lost name has shown a rotation before the watcher has
   bool ends_record_ = false, is_finished_ = false, has_changed_ = false, is_rotated_ = false;
 };

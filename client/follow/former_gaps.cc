@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "client/follow/former_scopes.h"
@@ -12,34 +13,14 @@
 namespace appendfs {
 namespace {
 
-using ScopesByDirectory = std::multimap<InodeId, NameScope>;
-
-// Returns the names to which the targets lead now, also through symlinks.
-absl::StatusOr<ScopesByDirectory> FindCurrentScopes(NameCache& names,
-                                                    const std::vector<FollowTarget>& targets) {
-  std::vector<NameScope> scopes;
-  for (const auto& [path, kind] : targets) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto matches,
-                              ExpandPattern(names, path, /*recurses=*/true, &scopes));
-    for (const PathMatch& match : matches) {
-      if (match.entry.type == v1::REGULAR) continue;
-      if (kind == FollowTarget::Kind::kTree || kind == FollowTarget::Kind::kTrees)
-        APPENDFS_RETURN_IF_ERROR(ListTree(names, match.path, &scopes).status());
-      const auto found = names.Resolve(match.path, /*follow_last=*/true);
-      if (found.ok() && !found->name.empty()) scopes.push_back({found->directory, "", found->name});
-    }
-  }
-  ScopesByDirectory by_directory;
-  for (const NameScope& scope : scopes) by_directory.emplace(scope.directory, scope);
-  return by_directory;
-}
-
 // Collects one gap for each log of the former scopes.
 class GapCollector {
  public:
-  GapCollector(NameCache& names, const TimeRange& times, ScopesByDirectory current,
+  GapCollector(NameCache& names, const TimeRange& times, const std::vector<NameScope>& current,
                const std::function<bool(const std::string&)>& includes)
-      : names_(names), times_(times), current_(std::move(current)), includes_(includes) {}
+      : names_(names), times_(times), includes_(includes) {
+    for (const NameScope& scope : current) current_.emplace(scope.directory, scope);
+  }
 
   void AddLost(const FormerScope& scope, const std::vector<v1::LostName>& lost_names) {
     for (const v1::LostName& lost : lost_names)
@@ -52,27 +33,23 @@ class GapCollector {
       if (SelectsLog(symlink, lost.name())) Add(symlink, lost);
   }
 
-  absl::Status AddFiles(const FormerScope& scope) {
+  void AddFiles(const FormerScope& scope) {
     for (const DirectoryEntry& entry : scope.files) {
+      const FileStatus& file = *entry.status;
       if (!IsOnlyFormer(scope, entry.name)) continue;
-      const absl::StatusOr<FileStatus> file = names_.client().Stat(entry.inode);
-      if (HasReason(file.status(), v1::NO_ENTRY)) continue;
-      APPENDFS_RETURN_IF_ERROR(file.status());
-      if (file->rotated) continue;
       // Reads do not change the atime, so that of a log's first file is its creation time.
-      gaps_[LogOf(*file)] = {
-          scope.PathOf(entry.name),
-          {.log = LogOf(*file),
-           .end = file->log_offset + file->size,
-           .after_ns = file->log_offset == 0 ? std::min(file->atime_ns, file->mtime_ns) : 0,
-           .until_ns = std::max(file->mtime_ns, file->ctime_ns),
-           .cause = LogGap::Cause::kFormerPath}};
+      Add(scope.PathOf(entry.name),
+          {.log = LogOf(file),
+           .end = file.log_offset + file.size,
+           .may_be_longer = file.rotated,  // as after a rotation since the listing
+           .after_ns = file.log_offset == 0 ? std::min(file.atime_ns, file.mtime_ns) : 0,
+           .until_ns = std::max(file.mtime_ns, file.ctime_ns),
+           .cause = LogGap::Cause::kFormerPath});
     }
-    return absl::OkStatus();
   }
 
-  std::vector<FormerGap> InRange() const {
-    std::vector<FormerGap> found;
+  std::vector<PathGap> InRange() const {
+    std::vector<PathGap> found;
     for (const auto& [log, one] : gaps_)
       if ((one.gap.end > 0 || one.gap.may_be_longer) && OverlapsTimes(one.gap, times_))
         found.push_back(one);
@@ -81,17 +58,25 @@ class GapCollector {
 
  private:
   void Add(const FormerScope& scope, const v1::LostName& lost) {
-    gaps_[InodeId(lost.log_id())] = {scope.PathOf(lost.name()),
-                                     {.log = InodeId(lost.log_id()),
-                                      .end = lost.log_end(),
-                                      .may_be_longer = lost.may_be_longer(),
-                                      .until_ns = lost.appended_ns()}};
+    Add(scope.PathOf(lost.name()), {.log = InodeId(lost.log_id()),
+                                    .end = lost.log_end(),
+                                    .may_be_longer = lost.may_be_longer(),
+                                    .until_ns = lost.appended_ns()});
+  }
+  // A log that has had several names is missing up to its greatest length.
+  void Add(std::string path, const LogGap& gap) {
+    PathGap& known = gaps_[gap.log];
+    const uint64_t until_ns = std::max(known.gap.until_ns, gap.until_ns);
+    if (std::tie(gap.end, gap.may_be_longer) >= std::tie(known.gap.end, known.gap.may_be_longer))
+      known = {std::move(path), gap};
+    known.gap.until_ns = until_ns;
   }
 
   bool IsOnlyFormer(const FormerScope& scope, const std::string& name) const {
+    if (!SelectsLog(scope, name)) return false;
     for (auto [at, end] = current_.equal_range(scope.names.directory); at != end; ++at)
       if (at->second.Selects(name)) return false;
-    return SelectsLog(scope, name);
+    return true;
   }
 
   bool SelectsLog(const FormerScope& scope, const std::string& name) const {
@@ -102,17 +87,18 @@ class GapCollector {
 
   NameCache& names_;
   const TimeRange times_;
-  const ScopesByDirectory current_;
+  std::multimap<InodeId, NameScope> current_;  // by directory
   const std::function<bool(const std::string&)>& includes_;
-  std::map<InodeId, FormerGap> gaps_;  // by log
+  std::map<InodeId, PathGap> gaps_;  // by log
 };
 
 }  // namespace
 
-absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
-    NameCache& names, const std::vector<FollowTarget>& targets, const TimeRange& times,
+absl::StatusOr<std::vector<PathGap>> FindFormerGaps(
+    NameCache& names, const std::vector<FollowTarget>& targets,
+    const std::vector<NameScope>& current, const TimeRange& times,
     const std::function<bool(const std::string& path)>& includes) {
-  std::vector<FormerGap> gaps;
+  std::vector<PathGap> gaps;
   if (!times.is_set()) return gaps;
   LostNameFeed feed(names);
   feed.Resume({.lost_names = {{InodeId(), FirstLostSequence(times)}}});
@@ -134,28 +120,17 @@ absl::StatusOr<std::vector<FormerGap>> FindFormerGaps(
         scopes.push_back(std::move(scope));
   }
 
-  ScopesByDirectory current;
-  if (!scopes.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(current, FindCurrentScopes(names, targets));
-  }
-  GapCollector collector(names, times, std::move(current), includes);
-  std::map<InodeId, std::vector<v1::LostName>> lost;  // the feed returns each name only once
-  const auto fetch_lost = [&](InodeId directory) -> absl::Status {
-    if (!lost.contains(directory)) {
-      APPENDFS_ASSIGN_OR_RETURN(lost[directory], feed.Poll(directory));
-    }
-    return absl::OkStatus();
-  };
+  GapCollector collector(names, times, current, includes);
   for (const FormerScope& symlink : symlinks) {
-    APPENDFS_RETURN_IF_ERROR(fetch_lost(symlink.names.directory));
-    collector.AddReplaced(symlink, lost[symlink.names.directory]);
+    APPENDFS_ASSIGN_OR_RETURN(const auto lost, feed.Poll(symlink.names.directory));
+    collector.AddReplaced(symlink, lost);
   }
   for (const FormerScope& scope : scopes) {
-    APPENDFS_RETURN_IF_ERROR(fetch_lost(scope.names.directory));
-    collector.AddLost(scope, lost[scope.names.directory]);
-    APPENDFS_RETURN_IF_ERROR(collector.AddFiles(scope));
+    APPENDFS_ASSIGN_OR_RETURN(const auto lost, feed.Poll(scope.names.directory));
+    collector.AddLost(scope, lost);
+    collector.AddFiles(scope);
   }
-  for (FormerGap& gap : collector.InRange()) gaps.push_back(std::move(gap));
+  for (PathGap& gap : collector.InRange()) gaps.push_back(std::move(gap));
   return gaps;
 }
 

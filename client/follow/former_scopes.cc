@@ -1,11 +1,13 @@
 #include "client/follow/former_scopes.h"
 
 #include <algorithm>
+#include <map>
 #include <span>
 #include <tuple>
 #include <utility>
 
 #include "absl/strings/str_split.h"
+#include "client/follow/rotation_tracker.h"
 #include "client/meta/file_status.h"
 #include "client/meta/path.h"
 #include "common/str_cat.h"
@@ -54,6 +56,9 @@ class FormerScopeWalk {
   }
   absl::Status Visit(Place place, Steps steps);
   absl::Status VisitEntries(const Place& place, Steps steps);
+  // Fetches the status of a file, or the target of a symlink.
+  absl::Status ReadEntry(InodeId directory, const Step& step, DirectoryEntry& entry,
+                         std::string& target);
   absl::Status VisitLost(Place place, Steps steps, const v1::LostName& lost);
   // Returns true if a lost directory may have names that the user may not see.
   absl::StatusOr<bool> IsHidden(const v1::LostName& lost, FileStatus directory);
@@ -136,17 +141,41 @@ absl::StatusOr<std::vector<DirectoryEntry>> FormerScopeWalk::Select(NameScope& s
   return selected;
 }
 
+absl::Status FormerScopeWalk::ReadEntry(InodeId directory, const Step& step, DirectoryEntry& entry,
+                                        std::string& target) {
+  if (entry.type == v1::REGULAR) {
+    APPENDFS_ASSIGN_OR_RETURN(entry.status, names_.client().Stat(entry.inode));
+  } else if (entry.type == v1::SYMLINK && step.follows_symlinks) {
+    APPENDFS_ASSIGN_OR_RETURN(target, names_.ReadLink(directory, entry.inode));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status FormerScopeWalk::VisitEntries(const Place& place, Steps steps) {
   const Step& step = steps.front();
   const InodeId directory = place.directories.back();
   NameScope scope{directory, place.path, step.name, step.is_glob};
   const bool is_result = place.is_former && steps.size() == 1;
+  // No later round looks at a former directory, so nothing may be outdated here.
+  if (place.is_former) names_.Drop(directory);
   absl::StatusOr<std::vector<DirectoryEntry>> entries = Select(scope, step, is_result);
   // The lost names of a removed directory remain.
   if (HasReason(entries.status(), v1::NO_ENTRY)) entries.emplace();
   if (HasReason(entries.status(), v1::ACCESS_DENIED) && place.is_former && !place.has_departed)
     AddDenied(place);
   APPENDFS_RETURN_IF_ERROR(entries.status());
+  FormerScope former{.names = scope, .has_departed = place.has_departed};
+  std::map<InodeId, std::string> targets;
+  // The lost names are read after the entries, so that one which leaves meanwhile is among them.
+  bool needs_lost_names = place.is_former;
+  for (DirectoryEntry& entry : *entries) {
+    const absl::Status read = ReadEntry(directory, step, entry, targets[entry.inode]);
+    needs_lost_names |= HasReason(read, v1::NO_ENTRY);
+    APPENDFS_RETURN_IF_ERROR(SkipUnreachable(read));
+    if (read.ok() && entry.type == v1::REGULAR && !IsCompressedName(entry.name))
+      former.files.push_back(entry);
+  }
+  if (needs_lost_names) names_.Drop(directory);
 
   visited_.insert(directory);
   APPENDFS_ASSIGN_OR_RETURN(const auto components, feed_.LostComponents(directory));
@@ -154,17 +183,11 @@ absl::Status FormerScopeWalk::VisitEntries(const Place& place, Steps steps) {
     if (scope.Selects(lost.name()))
       APPENDFS_RETURN_IF_ERROR(SkipUnreachable(VisitLost(place, steps, lost)));
 
-  FormerScope former{.names = scope, .has_departed = place.has_departed};
   if (!step.is_shown) former.symlink_path = place.path.substr(0, place.path.size() - 1);
   for (const DirectoryEntry& entry : *entries) {
-    if (entry.type == v1::REGULAR) former.files.push_back(entry);
     if (symlinks_ != nullptr && entry.type == v1::SYMLINK && steps.size() == 1 && !place.is_former)
       symlinks_->push_back({{directory, place.path, entry.name}, former.symlink_path});
-    const absl::StatusOr<std::string> target = entry.type == v1::SYMLINK && step.follows_symlinks
-                                                   ? names_.ReadLink(directory, entry.inode)
-                                                   : std::string();
-    APPENDFS_RETURN_IF_ERROR(target.ok() ? Descend(place, steps, entry, *target)
-                                         : SkipUnreachable(target.status()));
+    APPENDFS_RETURN_IF_ERROR(Descend(place, steps, entry, targets[entry.inode]));
   }
   if (is_result) found_.push_back(std::move(former));
   return absl::OkStatus();
@@ -221,7 +244,7 @@ absl::Status FormerScopeWalk::Descend(Place place, Steps steps, const DirectoryE
     place.directories.push_back(entry.inode);
     return Visit(std::move(place), steps.subspan(step.is_deep ? 0 : 1));
   }
-  if (entry.type != v1::SYMLINK || !step.follows_symlinks || ++place.symlinks > kMaxSymlinks)
+  if (target.empty() || !step.follows_symlinks || ++place.symlinks > kMaxSymlinks)
     return absl::OkStatus();
   if (target.starts_with('/')) place.directories.resize(1);
   std::vector<Step> rest = Split(target, /*is_pattern=*/false, /*is_shown=*/false);

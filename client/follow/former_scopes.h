@@ -17,7 +17,7 @@ struct FormerScope {
   // The path has led through a directory that was moved or removed. The modes above its new place
   // are unknown, so its files must not be read.
   bool has_departed = false;
-  std::vector<DirectoryEntry> files;  // those that have the names now
+  std::vector<DirectoryEntry> files;  // those that have the names now, with their status
   // If set, the user may not reach what this path has led to, and the other fields are unset.
   std::string denied_path;
 

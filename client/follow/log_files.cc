@@ -36,6 +36,8 @@ class LogFileFinder {
   absl::StatusOr<std::vector<Found>> Find(const std::vector<LogQuery>& queries) {
     std::vector<Found> found(queries.size());
     const absl::StatusOr<bool> is_indexed = AskMaster(queries, found);
+    // A directory that has just been removed has no files, but its lost names remain.
+    if (HasReason(is_indexed.status(), v1::NO_ENTRY)) return found;
     const bool is_older_master = HasReason(is_indexed.status(), v1::INVALID);
     if (!is_older_master) APPENDFS_RETURN_IF_ERROR(is_indexed.status());
     if (is_indexed.value_or(false)) return found;
@@ -171,8 +173,10 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
 absl::StatusOr<std::optional<DirectoryEntry>> FindRenamedFile(NameCache& names, InodeId directory,
                                                               const std::string& name,
                                                               InodeId file) {
-  APPENDFS_ASSIGN_OR_RETURN(auto entries, names.ListPrefix(directory, StemOf(name)));
-  for (DirectoryEntry& entry : entries) {
+  absl::StatusOr<std::vector<DirectoryEntry>> entries = names.ListPrefix(directory, StemOf(name));
+  if (HasReason(entries.status(), v1::NO_ENTRY)) return std::nullopt;
+  APPENDFS_RETURN_IF_ERROR(entries.status());
+  for (DirectoryEntry& entry : *entries) {
     if (entry.inode != file || !IsRotatedName(name, entry.name)) continue;
     const absl::StatusOr<FileStatus> status =
         entry.status ? *entry.status : names.client().Stat(file);
@@ -282,8 +286,9 @@ absl::StatusOr<std::set<std::string>> ListVacantNames(NameCache& names, InodeId 
   APPENDFS_ASSIGN_OR_RETURN(const RecentlyLost lost, ListRecentlyLost(names, directory, times));
   std::set<std::string> vacant;
   for (const auto& [name, logs] : lost.logs) {
-    APPENDFS_ASSIGN_OR_RETURN(const bool exists, names.Has(directory, name));
-    if (!exists && !IsRsyncTemporary(names, directory, name)) vacant.insert(name);
+    const absl::StatusOr<bool> exists = names.Has(directory, name);
+    if (!HasReason(exists.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(exists.status());
+    if (!exists.value_or(false) && !IsRsyncTemporary(names, directory, name)) vacant.insert(name);
   }
   return vacant;
 }
@@ -333,15 +338,21 @@ std::string DescribeGap(const LogGap& gap) {
   if (gap.after_ns != 0) times += StrCat(" from ", format(gap.after_ns));
   if (gap.until_ns != 0) times += StrCat(" until ", format(gap.until_ns));
   if (!times.empty()) times = StrCat(", appended", times, ",");
+  std::string copies;
+  if (gap.copied_bytes != 0)
+    copies =
+        StrCat("; the selected copies have ", gap.copied_bytes, " bytes, which is not all of them");
   if (gap.may_be_longer)
     return StrCat("lines may be missing: any bytes from ", gap.begin, " of the log on", times,
                   " were in a file that was removed, compressed or moved away, and whose final "
-                  "length is unknown");
+                  "length is unknown",
+                  copies);
   return StrCat(
       "lines may be missing: bytes ", gap.begin, " to ", gap.end, " of the log", times,
       gap.cause == LogGap::Cause::kFormerPath
           ? " are in a former target of a symlink, or in a directory that was moved"
-          : " were in files that were removed, compressed or moved away, or may not be read");
+          : " were in files that were removed, compressed or moved away, or may not be read",
+      copies);
 }
 
 }  // namespace appendfs

@@ -44,6 +44,12 @@ struct LogGap {
     kDeniedTarget,  // likewise, but the user may not follow it, so the log and bytes are unknown
     kForgotten,     // the master does not know which logs have lost a name before `until_ns`
   } cause = Cause::kLostFile;
+  uint64_t copied_bytes = 0;  // of these, the reader gets at least so many from compressed copies
+};
+
+struct PathGap {
+  std::string path;  // under which the log was selected
+  LogGap gap;
 };
 
 struct LogFiles {

@@ -1,11 +1,10 @@
 #include "client/follow/log_finder.h"
 
 #include <algorithm>
-#include <iterator>
-#include <tuple>
 #include <utility>
 
 #include "common/log_chain.h"
+#include "common/planted.h"
 
 namespace appendfs {
 namespace {
@@ -68,7 +67,10 @@ void LogFinder::Save(FollowCursor& cursor) const {
 }
 
 void LogFinder::Resume(const FollowCursor& cursor) {
-  for (const FollowCursor::Position& end : cursor.ended) retired_[{end.log}] = end;
+  for (const FollowCursor::Position& end : cursor.ended) {
+    const ReaderKey key{end.log ? end.log : end.inode, /*is_single_file=*/!end.log};
+    if (!readers_.contains(key)) retired_.try_emplace(key, end);
+  }
   rotated_ends_ = cursor.rotated_ends;
 }
 
@@ -130,82 +132,49 @@ absl::Status LogFinder::CheckPredecessors(const PathMatch& match, const FileStat
 
 absl::Status LogFinder::AddHistories(const std::vector<PathFollower*>& paths,
                                      std::set<InodeId>& covered) {
-  std::map<InodeId, std::vector<PathFollower*>> by_directory;
+  std::vector<SelectedFile> files;
+  std::map<std::string, PathFollower*> owners;
   for (PathFollower* const path : paths) {
-    if (!path->naming().history_of) continue;
-    // Hard links may have led to the log in several directories.
-    for (const InodeId directory : path->current() != nullptr
-                                       ? path->current()->whereabouts().directories
-                                       : std::set{path->naming().location.directory})
-      if (directory) by_directory[directory].push_back(path);
+    const PathFollower::Naming& naming = path->naming();
+    if (!naming.history_of) continue;
+    owners[path->path()] = path;
+    // With `max_size`, later files of the log are left out, and found like those of any rotation.
+    SelectedFile file{.path = path->path(),
+                      .status = *naming.history_of,
+                      .max_size = naming.history_of->size,
+                      .directory = naming.location.directory,
+                      .entry_path = naming.location.name};
+    file.status.rotated = false;  // it was the current file when the path was resolved
+    files.push_back(file);
+    if (path->current() == nullptr) continue;
+    // Hard links may have led to the log in other directories.
+    for (const InodeId directory : path->current()->whereabouts().directories)
+      files.push_back({.status = file.status, .directory = directory});
   }
-  std::map<PathFollower*, LogFiles> histories;
-  for (const auto& [directory, its_paths] : by_directory) {
-    std::vector<LogQuery> queries;
-    for (PathFollower* const path : its_paths) {
-      const PathFollower::Naming& naming = path->naming();
-      queries.push_back({LogOf(*naming.history_of), static_cast<bool>(naming.history_of->log)});
-      if (naming.location.directory == directory) queries.back().name = naming.location.name;
-    }
-    const auto listed = ListLogFiles(context_.names, directory, queries, *context_.options.history);
-    if (HasReason(listed.status(), v1::NO_ENTRY)) continue;
-    APPENDFS_RETURN_IF_ERROR(listed.status());
-    for (size_t i = 0; i < its_paths.size(); ++i) {
-      LogFiles& history = histories[its_paths[i]];
-      std::ranges::copy((*listed)[i].files, std::back_inserter(history.files));
-      std::ranges::copy((*listed)[i].lost_ends, std::back_inserter(history.lost_ends));
-    }
+  if (files.empty()) return absl::OkStatus();
+  absl::Status listed;
+  const std::vector<SelectedLog> logs =
+      SelectHistories(context_.names, files, HistoryOptionsOf(context_.options, listed));
+  APPENDFS_RETURN_IF_ERROR(listed);
+  for (const SelectedLog& log : logs) {
+    PathFollower& path = *owners.at(log.path);
+    for (const SelectedFile& file : log.files) covered.insert(file.status.inode);
+    APPENDFS_RETURN_IF_ERROR(path.Fail(AddHistory(path, log)));
   }
-  for (PathFollower* const path : paths) {
-    if (!path->naming().history_of) continue;
-    for (const DirectoryEntry& file : histories[path].files) covered.insert(file.inode);
-    APPENDFS_RETURN_IF_ERROR(path->Fail(AddHistory(*path, std::move(histories[path]))));
-    path->naming().history_of.reset();
-  }
+  for (PathFollower* const path : paths) path->naming().history_of.reset();
   return absl::OkStatus();
 }
 
-std::vector<LogGap> LogFinder::FilterHistory(const FileStatus& current, LogFiles& history) const {
-  const TimeRange& times = *context_.options.history;
-  std::map<std::tuple<bool, InodeId, uint64_t>, DirectoryEntry> ordered;
-  for (DirectoryEntry& entry : std::exchange(history.files, {})) {
-    const FileStatus file = *entry.status;
-    const bool is_own = LogOf(file) == LogOf(current);
-    // Later files of the own log are found like those of any rotation.
-    if (is_own ? file.log_offset < current.log_offset : Find({LogOf(file)}) == nullptr)
-      ordered[{is_own, LogOf(file), file.log_offset}] = std::move(entry);
-  }
-  for (auto& [place, entry] : ordered) history.files.push_back(std::move(entry));
-  if (current.inode) history.files.push_back({.inode = current.inode, .status = current});
-
-  // A log that was moved or has a hard link may be followed under that name.
-  std::erase_if(history.lost_ends,
-                [this](const LogGap& gap) { return Find({gap.log}) != nullptr; });
-  std::vector<LogGap> gaps = FindGaps(history, times);
-  // Without a time, the beginning of a log is its oldest file.
-  std::erase_if(gaps, [&times](const LogGap& gap) { return gap.begin == 0 && !times.is_set(); });
-  std::erase_if(history.files, [&](const DirectoryEntry& entry) {
-    const FileStatus& file = *entry.status;
-    if (context_.CheckReadable(file).ok()) return false;
-    if (file.inode != current.inode &&
-        file.ctime_ns / 1'000'000'000 >= times.since_ns / 1'000'000'000)
-      gaps.push_back(
-          {.log = LogOf(file), .begin = file.log_offset, .end = file.log_offset + file.size});
-    return true;
-  });
-  return gaps;
-}
-
-absl::Status LogFinder::AddHistory(PathFollower& path, LogFiles history) {
+absl::Status LogFinder::AddHistory(PathFollower& path, const SelectedLog& history) {
   const FollowOptions& options = context_.options;
-  const FileStatus current = *path.naming().history_of;
-  std::vector<LogGap> gaps = FilterHistory(current, history);
+  const FileStatus& current = history.current.status;
   std::vector<FileStatus> files;
   std::set<InodeId> continued;  // the logs whose current file is among them
-  for (const DirectoryEntry& entry : history.files) {
-    files.push_back(*entry.status);
-    if (!entry.status->rotated || entry.inode == current.inode)
-      continued.insert(LogOf(*entry.status));
+  for (const SelectedFile& file : history.files) {
+    if (!context_.CheckReadable(file.status).ok()) continue;
+    files.push_back(file.status);
+    if (!file.status.rotated || file.status.inode == current.inode)
+      continued.insert(LogOf(file.status));
   }
   APPENDFS_ASSIGN_OR_RETURN(const LogStart start, options.find_log_start && !files.empty()
                                                       ? options.find_log_start(path.path(), files)
@@ -219,7 +188,7 @@ absl::Status LogFinder::AddHistory(PathFollower& path, LogFiles history) {
     const ReaderKey key{is_single ? file.inode : LogOf(file), is_single};
     const bool is_new = Find(key) == nullptr;
     FollowedLog& log = FindOrAdd(key, path);
-    if (log.whereabouts().path != &path) continue;
+    if (&log != own && log.whereabouts().path != &path) continue;
     if (is_new) {
       path.Adopt(log, own);
       log.whereabouts().last_directory = path.naming().location.directory;
@@ -228,7 +197,7 @@ absl::Status LogFinder::AddHistory(PathFollower& path, LogFiles history) {
       APPENDFS_RETURN_IF_ERROR(AddFile(log, file, FollowedLog::Start::kWhole).status());
     if (i == start.file) log.StartAt(file.log_offset + start.offset);
   }
-  for (LogGap& gap : gaps) {
+  for (LogGap gap : history.gaps) {
     gap.precedes_reader = true;
     context_.ReportGap(path.path(), gap);
   }
@@ -276,6 +245,7 @@ absl::Status LogFinder::FindRotatedFiles(InodeId directory, const std::vector<Fo
   APPENDFS_RETURN_IF_ERROR(listed.status());
   for (size_t i = 0; i < logs.size(); ++i)
     for (const DirectoryEntry& file : (*listed)[i].files) {
+      if (PLANTED(kSkipMiddleFiles) && file.status->rotated) continue;
       APPENDFS_ASSIGN_OR_RETURN(const bool exists,
                                 AddFile(*logs[i], *file.status, FollowedLog::Start::kContinues));
       if (file.status->rotated) continue;
@@ -338,6 +308,7 @@ absl::Status LogFinder::End(FollowedLog& log) {
   std::optional<v1::LostName> last = where.lost_name;
   if (!HasLeftDirectory(last) && where.last_directory && !log.key().is_single_file) {
     APPENDFS_ASSIGN_OR_RETURN(last, feed_.FindLast(where.last_directory, log.key().id));
+    if (last) where.lost_name = last;
   }
   // A file loses no name if its directory is moved, or a symlink to it is removed.
   if (const InodeId inode = log.position().inode;

@@ -6,11 +6,19 @@
 #include <string>
 #include <vector>
 
+#include "client/follow/log_histories.h"
 #include "client/follow/lost_name_feed.h"
 #include "client/follow/path_follower.h"
 #include "client/follow/path_pattern.h"
 
 namespace appendfs {
+
+// Returns the options for a follower's start. `failure` gets the first error that needs a retry.
+inline HistoryOptions HistoryOptionsOf(const FollowOptions& options, absl::Status& failure) {
+  return {*options.history, [&failure](const std::string&, const absl::Status& status) {
+            if (!HasReason(status, v1::NO_ENTRY)) failure.Update(status);
+          }};
+}
 
 // Owns the FollowedLogs of a follower, one for each log id, and finds their files by that id. Files
 // are only taken from directories that a path of the log has led to, so the modes of directories
@@ -51,9 +59,7 @@ class LogFinder {
   absl::StatusOr<bool> FindMissingFiles();
 
  private:
-  absl::Status AddHistory(PathFollower& path, LogFiles history);
-  // Removes the files that the path must not or cannot read, and returns the gaps.
-  std::vector<LogGap> FilterHistory(const FileStatus& current, LogFiles& history) const;
+  absl::Status AddHistory(PathFollower& path, const SelectedLog& history);
   // Finds the file of a log that was never rotated. Returns true if it exists.
   absl::StatusOr<bool> FindOnlyFile(FollowedLog& log);
   // Adds the logs that have a current file in the directory to `found`.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/interruption.h"
+#include "common/invariants.h"
 
 namespace appendfs {
 namespace {
@@ -20,55 +21,23 @@ constexpr Duration kMasterProbeInterval = std::chrono::seconds(2);
 // A failover or a restart takes less, and needs no message.
 constexpr Duration kOutageNoticeDelay = std::chrono::seconds(5);
 
-// Stands in for the watcher of a client that has none, and asks for everything each time.
-class PollingWatcher final : public ChangeWatcher {
- public:
-  explicit PollingWatcher(Client& client) : client_(client) {}
-
-  absl::StatusOr<FileStatus> Watch(InodeId inode) override { return client_.Stat(inode); }
-  absl::StatusOr<FileStatus> Follow(InodeId file) override {
-    files_.insert(file);
-    return client_.Stat(file);
-  }
-  void Forget(InodeId file) override { files_.erase(file); }
-  Changes AwaitChanges(Duration wait) override {
-    if (wait > Duration::zero()) SleepUnlessInterrupted(std::min(wait, kOutageRetry));
-    return {.all = true};
-  }
-  absl::Status CatchUp() override { return absl::OkStatus(); }
-  absl::Status PollFiles(std::vector<FileStatus>& changed) override {
-    for (const InodeId file : files_) {
-      const absl::StatusOr<FileStatus> status = client_.Stat(file);
-      if (!status.ok() && !HasReason(status.status(), v1::NO_ENTRY)) return status.status();
-      changed.push_back(status.value_or(FileStatus{.inode = file}));
-    }
-    return absl::OkStatus();
-  }
-
- private:
-  Client& client_;
-  std::set<InodeId> files_;
-};
-
-std::shared_ptr<ChangeWatcher> WatcherOf(Client& client) {
-  std::shared_ptr<ChangeWatcher> watcher = client.WatchChanges();
-  return watcher ? watcher : std::make_shared<PollingWatcher>(client);
-}
-
 }  // namespace
 
-LogFollower::LogFollower(Client& client, std::vector<Target> targets, FollowOptions options)
+LogFollower::LogFollower(Client& client, std::shared_ptr<ChangeWatcher> watcher,
+                         std::vector<Target> targets, FollowOptions options)
     : options_(std::move(options)),
-      watcher_(WatcherOf(client)),
+      watcher_(std::move(watcher)),
       names_(client, {.check_access = options_.check_access, .watcher = watcher_.get()}),
-      context_{client, options_, *watcher_, names_},
+      context_{client, options_, *watcher_, names_, clock_},
       logs_(context_, std::move(targets)) {}
 
 absl::StatusOr<std::unique_ptr<LogFollower>> LogFollower::Create(Client& client,
                                                                  std::vector<Target> targets,
                                                                  FollowOptions options) {
+  std::shared_ptr<ChangeWatcher> watcher = client.WatchChanges();
+  if (!watcher) return MakeError(v1::NOT_SUPPORTED, "this client cannot follow logs");
   std::unique_ptr<LogFollower> follower(
-      new LogFollower(client, std::move(targets), std::move(options)));
+      new LogFollower(client, std::move(watcher), std::move(targets), std::move(options)));
   if (const std::string& cursor = follower->options_.cursor; !cursor.empty())
     APPENDFS_RETURN_IF_ERROR(follower->logs_.Resume(cursor));
   while (true) {
@@ -85,22 +54,13 @@ void LogFollower::MarkReady(PathFollower& path) {
     ready_.push_back(&path);
 }
 
-void LogFollower::ApplyChanges(const ChangeWatcher::Changes& changes) {
-  if (changes.all) names_.DropAll();
-  for (const InodeId inode : changes.inodes) names_.Drop(inode);
-  context_.names_are_due |= changes.all || !changes.inodes.empty();
-}
-
 absl::Status LogFollower::UpdateNames() {
   const Duration began = clock_.Monotonic();
   context_.names_are_due = false;
   may_have_changes_ = true;
   const auto lag = names_current_at_ ? std::optional(began - *names_current_at_) : std::nullopt;
   absl::StatusOr<bool> needs_names = logs_.Update(lag);
-  if (needs_names.value_or(false) && watcher_->CatchUp().ok()) {
-    ApplyChanges(watcher_->AwaitChanges(Duration::zero()));
-    needs_names = logs_.Update(lag);
-  }
+  if (needs_names.value_or(false)) needs_names = logs_.Update(lag);
   const Duration now = clock_.Monotonic();
   next_name_update_ = now + std::clamp((now - began) * kNameRestFactor, kMinNameRest, kMaxNameRest);
   context_.names_are_due |= needs_names.value_or(true);
@@ -126,7 +86,7 @@ absl::Status LogFollower::Update(Duration wait, bool catches_up) {
     next_probe_ = status.ok() ? began + kMasterProbeInterval : Duration();
   }
   if (context_.names_are_due) wait = std::min(wait, next_name_update_ - clock_.Monotonic());
-  ApplyChanges(watcher_->AwaitChanges(may_have_changes_ ? Duration::zero() : wait));
+  context_.names_are_due |= context_.AwaitChanges(may_have_changes_ ? Duration::zero() : wait);
   if (status.ok() && context_.names_are_due &&
       (catches_up || outage_since_ || clock_.Monotonic() >= next_name_update_))
     status = UpdateNames();
@@ -158,7 +118,7 @@ absl::Status LogFollower::Update(Duration wait, bool catches_up) {
 
 absl::Status LogFollower::UpdateDuringBacklog() {
   next_name_update_ = clock_.Monotonic() + kMinNameRest;
-  ApplyChanges(watcher_->AwaitChanges(Duration::zero()));
+  context_.names_are_due |= context_.AwaitChanges(Duration::zero());
   if (context_.names_are_due) APPENDFS_RETURN_IF_ERROR(UpdateNames());
   if (!context_.closes_idle_files || clock_.Monotonic() < next_backlog_poll_)
     return absl::OkStatus();
@@ -253,6 +213,18 @@ FileOffset LogFollower::position() const {
 
 bool LogFollower::has_ended() const {
   return std::ranges::all_of(logs_.paths(), &PathFollower::has_failed) && !logs_.may_get_paths();
+}
+
+absl::Status LogFollower::CheckInvariants() const {
+  for (PathFollower* const path : logs_.paths()) {
+    APPENDFS_INVARIANT(std::ranges::count(ready_, path) == (path->schedule().is_ready ? 1 : 0));
+    APPENDFS_INVARIANT(!path->current() || std::ranges::count(path->logs(), path->current()) == 1);
+    for (FollowedLog* const log : path->logs()) {
+      APPENDFS_INVARIANT(log->whereabouts().path == path);
+      APPENDFS_RETURN_IF_ERROR(log->CheckInvariants());
+    }
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace appendfs

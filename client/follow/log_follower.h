@@ -47,11 +47,12 @@ class LogFollower {
   FileOffset position() const;
   // Returns true if all logs have failed, and no more can appear.
   bool has_ended() const;
+  absl::Status CheckInvariants() const;
 
  private:
-  LogFollower(Client& client, std::vector<Target> targets, FollowOptions options);
+  LogFollower(Client& client, std::shared_ptr<ChangeWatcher> watcher, std::vector<Target> targets,
+              FollowOptions options);
 
-  void ApplyChanges(const ChangeWatcher::Changes& changes);
   absl::Status UpdateNames();
   // Gives the files their sizes, and adds their paths to `changed`.
   absl::Status UpdateSizes(std::set<PathFollower*>& changed);
@@ -67,7 +68,8 @@ class LogFollower {
   void MarkReady(PathFollower& path);
 
   const FollowOptions options_;
-  const SystemClock clock_{};
+  const SystemClock system_clock_{};
+  const Clock& clock_ = options_.clock != nullptr ? *options_.clock : system_clock_;
   const std::shared_ptr<ChangeWatcher> watcher_;
   NameCache names_;
   FollowContext context_;

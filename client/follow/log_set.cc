@@ -7,6 +7,7 @@
 #include "client/follow/former_gaps.h"
 #include "client/meta/path.h"
 #include "common/log_chain.h"
+#include "common/planted.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -45,13 +46,16 @@ absl::Status LogSet::Resume(std::string_view text) {
   is_starting_ = false;
   has_old_cursor_ = cursor.lost_names.empty();
   feed_.Resume(cursor);
-  finder_.Resume(cursor);
   bool is_used = false;
   for (const FollowCursor::Target& saved : cursor.targets) {
     const auto target = std::ranges::find(targets_, saved.path, &FollowTarget::path);
-    if (target == targets_.end()) continue;
-    is_used = true;
+    is_used |= target != targets_.end();
     for (const FollowCursor::Log& log : saved.logs) {
+      if (target == targets_.end()) {
+        // The user has changed this pattern, and the new one may select the same logs.
+        cursor.ended.insert(cursor.ended.end(), log.files.begin(), log.files.end());
+        continue;
+      }
       newest_ = std::max(newest_, log.newest);
       PathFollower& path = AddPath(static_cast<size_t>(target - targets_.begin()), log.path);
       path.naming().tracker.Resume(log.newest);
@@ -68,10 +72,15 @@ absl::Status LogSet::Resume(std::string_view text) {
               .last_directory = log.directory;
     }
   }
-  if (is_used) return absl::OkStatus();
-  return MakeError(v1::INVALID, StrCat("the cursor was saved for other paths, such as '",
-                                       cursor.targets.empty() ? "" : cursor.targets.front().path,
-                                       "': give the same paths, or use another cursor"));
+  if (!is_used)
+    return MakeError(v1::INVALID, StrCat("the cursor was saved for other paths, such as '",
+                                         cursor.targets.empty() ? "" : cursor.targets.front().path,
+                                         "': give the same paths, or use another cursor"));
+  finder_.Resume(cursor);
+  for (const FollowTarget& target : targets_)
+    if (std::ranges::count(cursor.targets, target.path, &FollowCursor::Target::path) == 0)
+      context_.Notify(target.path, FollowEvent::kNewTarget);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<std::string> LogSet::Cursor() {
@@ -121,18 +130,9 @@ bool LogSet::IsIncluded(const std::string& path) const {
 }
 
 absl::StatusOr<std::vector<PathMatch>> LogSet::FindMatches(size_t target, Round& round) {
-  const auto& [path, kind] = targets_[target];
   std::vector<NameScope> scopes;
-  std::vector<PathMatch> matches = {{path}};
-  if (kind != FollowTarget::Kind::kTree) {
-    APPENDFS_ASSIGN_OR_RETURN(matches,
-                              ExpandPattern(context_.names, path, /*recurses=*/true, &scopes));
-  }
-  if (kind != FollowTarget::Kind::kPattern)
-    for (const PathMatch& top : std::exchange(matches, {})) {
-      APPENDFS_ASSIGN_OR_RETURN(const auto below, ListTree(context_.names, top.path, &scopes));
-      matches.insert(matches.end(), below.begin(), below.end());
-    }
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<PathMatch> matches,
+                            ExpandTarget(context_.names, targets_[target], scopes));
   for (const NameScope& scope : scopes) round.scopes.emplace(scope.directory, Scope{scope, target});
   std::erase_if(matches, [this](const PathMatch& match) {
     const v1::FileType type = match.entry.type;
@@ -204,14 +204,11 @@ PathFollower* LogSet::SelectName(const Round& round, InodeId directory, const st
 }
 
 absl::Status LogSet::AddVacantPaths(const Round& round) {
-  for (auto at = round.scopes.begin(); at != round.scopes.end();
-       at = round.scopes.upper_bound(at->first)) {
-    const auto vacant = ListVacantNames(context_.names, at->first, *context_.options.history);
-    if (HasReason(vacant.status(), v1::NO_ENTRY)) continue;
-    APPENDFS_RETURN_IF_ERROR(vacant.status());
-    for (const std::string& name : *vacant) SelectName(round, at->first, name);
-  }
-  return absl::OkStatus();
+  absl::Status listed;
+  for (const SelectedFile& name :
+       FindVacantNames(context_.names, round.Scopes(), HistoryOptionsOf(context_.options, listed)))
+    SelectName(round, name.directory, std::string(LastComponent(name.path)));
+  return listed;
 }
 
 absl::Status LogSet::AddRenamed(const std::string& path, InodeId directory,
@@ -259,35 +256,37 @@ absl::Status LogSet::AddFormerScopes(Round& round) {
   return absl::OkStatus();
 }
 
-absl::Status LogSet::AddFormerFile(size_t target, const FormerScope& scope,
-                                   const DirectoryEntry& entry) {
+void LogSet::AddFormerFile(size_t target, const FormerScope& scope, const DirectoryEntry& entry) {
   const std::string path = scope.PathOf(entry.name);
-  if (IsCompressedName(entry.name) || !IsIncluded(path) || context_.watched.contains(entry.inode))
-    return absl::OkStatus();
-  const absl::StatusOr<FileStatus> file = context_.client.Stat(entry.inode);
-  if (!file.ok()) return HasReason(file.status(), v1::NO_ENTRY) ? absl::OkStatus() : file.status();
-  if (file->rotated && HasRotationStamp(entry.name)) return absl::OkStatus();
-  const ReaderKey key = finder_.KeyOf(*file);
+  const FileStatus& file = *entry.status;
+  if (!IsIncluded(path) || context_.watched.contains(entry.inode) ||
+      (file.rotated && HasRotationStamp(entry.name)))
+    return;
+  const ReaderKey key = finder_.KeyOf(file);
   FollowedLog& log = finder_.FindOrAdd(key, AddPath(target, path), /*is_old=*/key.id <= newest_);
   if (!scope.has_departed) {
-    NoteDirectory(log, scope.names.directory);
-    return absl::OkStatus();
+    log.whereabouts().lost_name.reset();
+    return NoteDirectory(log, scope.names.directory);
   }
   // Unless another path leads to the log, the finder reports its unread bytes as a gap.
+  if (file.rotated && log.whereabouts().lost_name) return;
   v1::LostName& lost = log.whereabouts().lost_name.emplace();
   lost.set_kind(v1::LostName::MOVED);
-  lost.set_inode(file->inode.value());
-  lost.set_log_end(file->log_offset + file->size);
-  return absl::OkStatus();
+  lost.set_inode(file.inode.value());
+  lost.set_log_end(file.log_offset + file.size);
+  lost.set_may_be_longer(file.rotated);
 }
 
-absl::Status LogSet::ReportFormerGaps() {
+absl::Status LogSet::ReportFormerGaps(const Round& round) {
+  std::vector<NameScope> current = round.Scopes();
+  for (const auto& [name, path] : round.named) current.push_back({name.first, "", name.second});
   const auto includes = [this](const std::string& path) { return IsIncluded(path); };
-  APPENDFS_ASSIGN_OR_RETURN(
-      auto gaps, FindFormerGaps(context_.names, targets_, *context_.options.history, includes));
+  APPENDFS_ASSIGN_OR_RETURN(auto gaps, FindFormerGaps(context_.names, targets_, current,
+                                                      *context_.options.history, includes));
   for (auto& [path, gap] : gaps) {
     gap.precedes_reader = true;
-    if (finder_.Find(finder_.KeyOf({.inode = gap.log})) == nullptr) context_.ReportGap(path, gap);
+    if (finder_.Find({gap.log, /*is_single_file=*/!context_.options.follows_names}) == nullptr)
+      context_.ReportGap(path, gap);
   }
   return absl::OkStatus();
 }
@@ -300,18 +299,26 @@ absl::Status LogSet::ReadLostNames(const Round& round) {
       const ReaderKey key =
           finder_.KeyOf({.inode = InodeId(lost.inode()), .log = InodeId(lost.log_id())});
       FollowedLog* log = finder_.Find(key);
+      const FollowCursor::Position* const retired = finder_.FindRetired(key);
+      const bool is_closed = lost.kind() == v1::LostName::CLOSED;
+      // A log that was moved away and back may have grown, by an unknown length.
+      const bool has_returned = lost.may_be_longer() && !is_closed &&
+                                (log != nullptr ? log->is_finished() : retired != nullptr);
       if (log == nullptr) {
-        const FollowCursor::Position* const retired = finder_.FindRetired(key);
-        const bool has_unread = retired != nullptr
-                                    ? lost.log_end() > retired->log_offset + retired->offset
-                                    : lost.kind() != v1::LostName::CLOSED;
-        PathFollower* const path = has_unread ? SelectName(round, directory, lost.name()) : nullptr;
+        const bool has_unread =
+            retired != nullptr
+                ? has_returned || lost.log_end() > retired->log_offset + retired->offset
+                : !is_closed;
+        PathFollower* const path = has_unread && !PLANTED(kMissShortLivedLogs)
+                                       ? SelectName(round, directory, lost.name())
+                                       : nullptr;
         if (path == nullptr) continue;
         log = &finder_.FindOrAdd(key, *path, /*is_old=*/key.id <= newest_);
       }
       if (!has_departed) log->whereabouts().directories.insert(directory);
       std::optional<v1::LostName>& latest = log->whereabouts().lost_name;
       if (latest && latest->sequence() > lost.sequence()) continue;
+      if (has_returned && (!latest || latest->sequence() < lost.sequence())) log->OnReturned();
       latest = lost;
       // The finder would read a renamed file, which has left together with its directory.
       if (has_departed && lost.kind() == v1::LostName::RENAMED) {
@@ -398,6 +405,8 @@ absl::Status LogSet::Claim(PathFollower& path) {
   const bool is_denied = HasReason(claimed, v1::ACCESS_DENIED);
   if (!follows_names || (!is_denied && !HasReason(claimed, v1::NO_ENTRY))) return claimed;
   path.OnOtherFile();
+  if (!is_denied && path.naming().is_starting && context_.options.history)
+    path.naming().history_of.emplace();
   return is_denied ? finder_.Refuse(path, inode) : absl::OkStatus();
 }
 
@@ -521,7 +530,12 @@ absl::Status LogSet::ClaimStamped(const Round& round) {
 
 absl::StatusOr<bool> LogSet::Update(std::optional<Duration> lag) {
   const bool follows_names = context_.options.follows_names;
-  if (follows_names) APPENDFS_RETURN_IF_ERROR(feed_.BeginRound());
+  if (follows_names) {
+    APPENDFS_RETURN_IF_ERROR(feed_.BeginRound());
+    // The next round relies on this one to have seen each directory that existed at its beginning.
+    APPENDFS_RETURN_IF_ERROR(context_.watcher.CatchUp());
+    context_.AwaitChanges(Duration::zero());
+  }
   context_.closes_idle_files = feed_.is_supported();
   Round round;
   matched_.clear();
@@ -536,11 +550,11 @@ absl::StatusOr<bool> LogSet::Update(std::optional<Duration> lag) {
   // The lost names are read after the names, so that a log is in at least one of them.
   if (follows_names) {
     CollectDirectories(round);
-    if (!is_starting_ && feed_.is_supported()) APPENDFS_RETURN_IF_ERROR(AddFormerScopes(round));
+    if (!is_starting_ && feed_.is_supported() && !PLANTED(kMissFormerPaths))
+      APPENDFS_RETURN_IF_ERROR(AddFormerScopes(round));
     APPENDFS_RETURN_IF_ERROR(ReadLostNames(round));
     for (const auto& [target, scope] : round.former)
-      for (const DirectoryEntry& entry : scope.files)
-        APPENDFS_RETURN_IF_ERROR(AddFormerFile(target, scope, entry));
+      for (const DirectoryEntry& entry : scope.files) AddFormerFile(target, scope, entry);
     round.visited.merge(round.directories);
   }
   APPENDFS_RETURN_IF_ERROR(ClaimAll(/*has_own_role=*/true));
@@ -549,7 +563,7 @@ absl::StatusOr<bool> LogSet::Update(std::optional<Duration> lag) {
   APPENDFS_RETURN_IF_ERROR(ClaimStamped(round));
   APPENDFS_ASSIGN_OR_RETURN(const bool needs_names,
                             follows_names ? finder_.FindMissingFiles() : false);
-  if (is_starting_ && context_.options.history) APPENDFS_RETURN_IF_ERROR(ReportFormerGaps());
+  if (is_starting_ && context_.options.history) APPENDFS_RETURN_IF_ERROR(ReportFormerGaps(round));
   if (feed_.IsOutdated(lag)) context_.Notify(targets_.front().path, FollowEvent::kOutdated);
   EndRound(round);
   return needs_names;

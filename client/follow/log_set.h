@@ -31,8 +31,8 @@ class LogSet {
   const std::vector<PathFollower*>& paths() const { return order_; }
   bool may_get_paths() const;
 
-  // Finds the new logs and files. Returns true if it should be called again once the names are
-  // current. A call that fails misses nothing.
+  // Finds the new logs and files. Returns true if it should be called again.
+  // A call that fails misses nothing.
   // `lag` is as in LostNameFeed::IsOutdated.
   absl::StatusOr<bool> Update(std::optional<Duration> lag);
   void Retire(FollowedLog& log) { finder_.Retire(log); }
@@ -62,6 +62,12 @@ class LogSet {
     std::set<InodeId> visited;                           // all that the feed has to remember
     absl::flat_hash_set<const PathFollower*> matched;
     std::map<std::pair<InodeId, std::string>, PathFollower*> named;  // after following symlinks
+
+    std::vector<NameScope> Scopes() const {
+      std::vector<NameScope> all;
+      for (const auto& [directory, scope] : scopes) all.push_back(scope.names);
+      return all;
+    }
   };
 
   PathFollower& AddPath(size_t target, const std::string& path);
@@ -81,9 +87,9 @@ class LogSet {
   void CollectDirectories(Round& round) const;
   // Adds the names and the logs to which a target has led through a lost directory or symlink.
   absl::Status AddFormerScopes(Round& round);
-  absl::Status AddFormerFile(size_t target, const FormerScope& scope, const DirectoryEntry& entry);
+  void AddFormerFile(size_t target, const FormerScope& scope, const DirectoryEntry& entry);
   // At the first start: reports those of them that have lines of the time range.
-  absl::Status ReportFormerGaps();
+  absl::Status ReportFormerGaps(const Round& round);
   absl::Status ReadLostNames(const Round& round);
   // Returns the path for a name in a directory, which is added if a pattern selects it, or null.
   PathFollower* SelectName(const Round& round, InodeId directory, const std::string& name);

@@ -43,9 +43,9 @@ void LostNameFeed::EndRound(const std::set<InodeId>& in_use) {
   std::erase_if(directories_, [&in_use](const auto& one) { return !in_use.contains(one.first); });
   for (auto& [inode, directory] : directories_) {
     directory.is_complete = directory.next != 0;
-    // The round that finds the removal of a directory in its parent needs its names.
-    if (directory.version != kRemovedDirectory) directory.names.clear();
-    directory.components.clear();
+    // What was lost during this round may have had a path that the round has not seen.
+    for (auto* const lost : {&directory.names, &directory.components})
+      std::erase_if(*lost, [this](const v1::LostName& one) { return one.sequence() < round_; });
   }
   last_names_.clear();
   previous_round_ = round_;
@@ -53,8 +53,8 @@ void LostNameFeed::EndRound(const std::set<InodeId>& in_use) {
 }
 
 absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::Poll(InodeId directory) {
-  APPENDFS_ASSIGN_OR_RETURN(Directory* const fetched, Fetch(directory));
-  return std::exchange(fetched->names, {});
+  APPENDFS_ASSIGN_OR_RETURN(const Directory* const fetched, Fetch(directory));
+  return fetched->names;
 }
 
 absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::LostComponents(InodeId directory) {
@@ -63,7 +63,9 @@ absl::StatusOr<std::vector<v1::LostName>> LostNameFeed::LostComponents(InodeId d
 }
 
 absl::StatusOr<LostNameFeed::Directory*> LostNameFeed::Fetch(InodeId inode) {
-  Directory& directory = directories_.try_emplace(inode, Directory{previous_round_}).first->second;
+  // At the first start, a log can lose its name after the listing that has found it.
+  const Directory added_now{is_first_start_ ? round_ : previous_round_};
+  Directory& directory = directories_.try_emplace(inode, added_now).first->second;
   const absl::StatusOr<uint64_t> version = names_.VersionOf(inode);
   if (!HasReason(version.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(version.status());
   if (directory.version == version.value_or(kRemovedDirectory)) return &directory;

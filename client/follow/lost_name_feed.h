@@ -13,8 +13,8 @@
 
 namespace appendfs {
 
-// Reads the renames and removals that the master has recorded for a follower's directories, each
-// once (master/state/lost_names.h). Not thread-safe.
+// Reads the renames and removals that the master has recorded for a follower's directories
+// (master/state/lost_names.h). Not thread-safe.
 class LostNameFeed {
  public:
   explicit LostNameFeed(NameCache& names) : names_(names) {}
@@ -38,9 +38,10 @@ class LostNameFeed {
   uint64_t previous_round_ns() const { return previous_round_ * 1000; }
   // Returns false if the master refuses the names, as it does outside a guest's directory.
   absl::StatusOr<bool> MayRead(InodeId directory);
-  // Returns what is new in the directory. Sends a request only if the directory has changed.
+  // Returns the names that logs have lost since the previous round began. Sends a request only if
+  // the directory has changed.
   absl::StatusOr<std::vector<v1::LostName>> Poll(InodeId directory);
-  // Likewise for directories and symlinks, but returns them again until the round ends.
+  // Likewise for directories and symlinks.
   absl::StatusOr<std::vector<v1::LostName>> LostComponents(InodeId directory);
   // Returns true if Poll has missed nothing since the last complete round.
   bool IsComplete(InodeId directory) const;

@@ -132,17 +132,24 @@ absl::StatusOr<std::vector<PathMatch>> ExpandPattern(NameCache& names, const std
   return std::move(expansion.matches);
 }
 
-absl::StatusOr<std::vector<PathMatch>> ListTree(NameCache& names, const std::string& path,
-                                                std::vector<NameScope>* scopes) {
-  PatternExpansion expansion(names, /*recurses=*/true, scopes);
-  const absl::StatusOr<NameCache::Found> top = names.Resolve(path, /*follow_last=*/true);
-  APPENDFS_RETURN_IF_ERROR(expansion.Skip(path, top.status()));
-  if (top.ok() && top->entry && top->entry->type == v1::DIRECTORY)
-    APPENDFS_RETURN_IF_ERROR(expansion.AddTree(path.ends_with('/') ? path : path + "/",
-                                               top->entry->inode, /*with_hidden=*/true));
-  else if (top.ok() && top->entry)
-    expansion.matches.push_back({path, *top->entry, top->directory});
-  return std::move(expansion.matches);
+absl::StatusOr<std::vector<PathMatch>> ExpandTarget(NameCache& names, const FollowTarget& target,
+                                                    std::vector<NameScope>& scopes) {
+  using Kind = FollowTarget::Kind;
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
+                            ExpandPattern(names, target.path, /*recurses=*/true, &scopes));
+  if (target.kind == Kind::kPath || target.kind == Kind::kPattern) return matches;
+  PatternExpansion trees(names, /*recurses=*/true, &scopes);
+  for (const PathMatch& match : matches) {
+    const std::string& path = match.path;
+    const absl::StatusOr<NameCache::Found> top = names.Resolve(path, /*follow_last=*/true);
+    APPENDFS_RETURN_IF_ERROR(trees.Skip(path, top.status()));
+    if (top.ok() && top->entry && top->entry->type == v1::DIRECTORY)
+      APPENDFS_RETURN_IF_ERROR(trees.AddTree(path.ends_with('/') ? path : path + "/",
+                                             top->entry->inode, /*with_hidden=*/true));
+    else if (top.ok() && top->entry)
+      trees.matches.push_back({path, match.entry, match.directory});
+  }
+  return std::move(trees.matches);
 }
 
 }  // namespace appendfs

@@ -39,8 +39,18 @@ absl::StatusOr<std::vector<PathMatch>> ExpandPattern(NameCache& names, const std
                                                      bool recurses,
                                                      std::vector<NameScope>* scopes = nullptr);
 
-// Returns the regular files at or below `path`, as `grep -r` finds them.
-absl::StatusOr<std::vector<PathMatch>> ListTree(NameCache& names, const std::string& path,
-                                                std::vector<NameScope>* scopes = nullptr);
+struct FollowTarget {
+  std::string path;
+  enum class Kind {
+    kPath,     // it need not exist
+    kPattern,  // see ExpandPattern; new matches are followed from their beginning
+    kTree,     // the regular files at or below the path, as `grep -r` finds them
+    kTrees,    // a tree for each match of a pattern
+  } kind = Kind::kPath;
+};
+
+// Returns the paths that a target selects now.
+absl::StatusOr<std::vector<PathMatch>> ExpandTarget(NameCache& names, const FollowTarget& target,
+                                                    std::vector<NameScope>& scopes);
 
 }  // namespace appendfs

@@ -303,17 +303,25 @@ bool IsBzip2(std::string_view first_bytes) {
 
 // Returns true for ASCII characters in UTF-16. `zero` is the index of each one's high byte.
 bool IsUtf16WithoutMark(std::string_view first_bytes, size_t zero) {
-  if (first_bytes.size() < Decompressor::kMagicBytes) return false;
-  for (size_t i = 0; i < Decompressor::kMagicBytes; ++i)
+  constexpr size_t kCheckedBytes = 10;
+  if (first_bytes.size() < kCheckedBytes) return false;
+  for (size_t i = 0; i < kCheckedBytes; ++i)
     if (i % 2 == zero ? first_bytes[i] != 0 : first_bytes[i] < ' ' || first_bytes[i] > '~')
       return false;
   return true;
 }
 
+// A service that logs raw input can begin a text log with any two bytes. So such a short signature
+// also needs a byte that text lacks, as in a gzip header or in each line end of UTF-16.
+bool HasShortSignature(std::string_view first_bytes, std::string_view signature) {
+  return first_bytes.starts_with(signature) &&
+         std::ranges::any_of(first_bytes.substr(0, Decompressor::kMagicBytes),
+                             [](unsigned char byte) { return byte < '\a'; });
+}
+
 std::unique_ptr<Decompressor> Detect(std::string_view first_bytes) {
   constexpr std::pair<std::string_view, std::string_view> kUnsupported[] = {
       {"\x02\x21\x4c\x18", "lz4 -l"},
-      {"\x1f\x9d", "compress"},
       {"PK\x03\x04", "zip"},
       {"7z\xbc\xaf\x27\x1c", "7z"},
       {"Rar!\x1a\x07", "rar"},
@@ -325,14 +333,16 @@ std::unique_ptr<Decompressor> Detect(std::string_view first_bytes) {
       {{"\0\0\xfe\xff", 4}, "UTF-32"}};
   for (const auto& [magic, format] : kUnsupported)
     if (first_bytes.starts_with(magic)) return std::make_unique<UnsupportedDecompressor>(format);
-  if (first_bytes.starts_with("\x1f\x8b")) return std::make_unique<GzipDecompressor>();
+  if (HasShortSignature(first_bytes, "\x1f\x9d"))
+    return std::make_unique<UnsupportedDecompressor>("compress");
+  if (HasShortSignature(first_bytes, "\x1f\x8b")) return std::make_unique<GzipDecompressor>();
   if (IsZstd(first_bytes)) return std::make_unique<ZstdDecompressor>();
   if (first_bytes.starts_with("\xfd\x37zXZ")) return std::make_unique<XzDecompressor>();
   if (IsBzip2(first_bytes)) return std::make_unique<Bzip2Decompressor>();
   if (first_bytes.starts_with("\x04\x22\x4d\x18")) return std::make_unique<Lz4Decompressor>();
-  if (first_bytes.starts_with("\xff\xfe") || IsUtf16WithoutMark(first_bytes, 1))
+  if (HasShortSignature(first_bytes, "\xff\xfe") || IsUtf16WithoutMark(first_bytes, 1))
     return std::make_unique<Utf16Decoder>(/*is_big_endian=*/false);
-  if (first_bytes.starts_with("\xfe\xff") || IsUtf16WithoutMark(first_bytes, 0))
+  if (HasShortSignature(first_bytes, "\xfe\xff") || IsUtf16WithoutMark(first_bytes, 0))
     return std::make_unique<Utf16Decoder>(/*is_big_endian=*/true);
   return nullptr;
 }

@@ -13,7 +13,7 @@ namespace appendfs {
 // converts UTF-16 to UTF-8. Not thread-safe.
 class Decompressor {
  public:
-  static constexpr size_t kMagicBytes = 10;  // bytes needed to detect the format
+  static constexpr size_t kMagicBytes = 256;  // bytes needed to detect the format
   // Detects the format from the first bytes of the file. Returns null for plain text. For a
   // format that it cannot read, the result fails with NOT_SUPPORTED.
   static std::unique_ptr<Decompressor> For(std::string_view first_bytes);

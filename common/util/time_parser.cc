@@ -159,12 +159,20 @@ std::optional<absl::TimeZone> TakeZone(std::string& text, absl::Time now) {
   return offset ? offset : named;
 }
 
-std::optional<absl::Time> ParseCalendarTime(std::string text, absl::Time now) {
+std::optional<absl::Time> ParseCalendarTime(std::string text, absl::Time now,
+                                            RepeatedTime repeated) {
   if (const std::optional<absl::TimeZone> zone = TakeZone(text, now))
     return ParseInZone(text, *zone, absl::ToCivilDay(now, *zone));
   const absl::CivilDay today = absl::ToCivilDay(now, LocalZoneAt(now));
   const std::optional<absl::Time> near = ParseInZone(text, LocalZoneAt(now), today);
-  return near ? ParseInZone(text, LocalZoneAt(*near), today) : std::nullopt;
+  const auto time = near ? ParseInZone(text, LocalZoneAt(*near), today) : std::nullopt;
+  if (!time) return time;
+  // The same local time may also exist with the offset of the day before or after.
+  const auto offset_at = [](absl::Time at) { return absl::Seconds(LocalTimeParts(at).tm_gmtoff); };
+  const absl::Duration offset =
+      offset_at(*time + absl::Hours(repeated == RepeatedTime::kFirst ? -24 : 24));
+  const absl::Time other = *time + offset_at(*time) - offset;
+  return offset_at(other) == offset ? other : time;
 }
 
 // Parses a duration that may start with years and months, which have systemd's average lengths.
@@ -207,11 +215,12 @@ std::optional<absl::Time> ParseRelativeTime(std::string_view text, absl::Time no
 
 }  // namespace
 
-absl::StatusOr<uint64_t> ParseTimeNs(std::string_view text, uint64_t now_ns) {
+absl::StatusOr<uint64_t> ParseTimeNs(std::string_view text, uint64_t now_ns,
+                                     RepeatedTime repeated) {
   const absl::Time now = absl::FromUnixNanos(static_cast<int64_t>(now_ns));
   const std::string_view stripped = FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
   std::optional<absl::Time> time = ParseRelativeTime(stripped, now);
-  if (!time) time = ParseCalendarTime(std::string(stripped), now);
+  if (!time) time = ParseCalendarTime(std::string(stripped), now, repeated);
   for (const std::string_view name : {" AST", " CST", " IST", " SST"})
     if (!time && stripped.find(name) != stripped.npos)
       return MakeError(v1::INVALID, StrCat("'", EscapeControls(text), "':", name,

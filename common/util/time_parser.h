@@ -8,6 +8,9 @@
 
 namespace appendfs {
 
+// Which one is meant by a local time that occurs twice, as at the end of summer time.
+enum class RepeatedTime { kFirst, kLast };
+
 // Parses a point in time as journalctl's --since does, and returns nanoseconds since the Unix
 // epoch. The forms are:
 //
@@ -22,7 +25,8 @@ namespace appendfs {
 // offset such as "+01:00", a zone such as "Europe/Paris" or an abbreviation such as "CEST". The
 // result is at least 1, so that callers can use 0 for "no bound". Errors are INVALID, and quote the
 // text and valid examples.
-absl::StatusOr<uint64_t> ParseTimeNs(std::string_view text, uint64_t now_ns);
+absl::StatusOr<uint64_t> ParseTimeNs(std::string_view text, uint64_t now_ns,
+                                     RepeatedTime repeated = RepeatedTime::kFirst);
 
 // Returns why a valid time probably does not mean what the user thinks, or an empty string.
 std::string DoubtAboutTime(std::string_view text);

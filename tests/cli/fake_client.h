@@ -6,18 +6,53 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/appendfs.h"
+#include "client/change_watcher.h"
+#include "common/interruption.h"
 #include "common/str_cat.h"
 #include "tests/client/fake_file_locks.h"
 
 namespace appendfs::cli {
 
+// Reports that everything may have changed, each time.
+class PollingWatcher final : public ChangeWatcher {
+ public:
+  explicit PollingWatcher(Client& client) : client_(client) {}
+
+  absl::StatusOr<FileStatus> Watch(InodeId inode) override { return client_.Stat(inode); }
+  absl::StatusOr<FileStatus> Follow(InodeId file) override {
+    files_.insert(file);
+    return client_.Stat(file);
+  }
+  void Forget(InodeId file) override { files_.erase(file); }
+  Changes AwaitChanges(Duration wait) override {
+    if (wait > Duration::zero())
+      SleepUnlessInterrupted(std::min<Duration>(wait, std::chrono::milliseconds(50)));
+    return {.all = true};
+  }
+  absl::Status CatchUp() override { return absl::OkStatus(); }
+  absl::Status PollFiles(std::vector<FileStatus>& changed) override {
+    for (const InodeId file : files_) {
+      const absl::StatusOr<FileStatus> status = client_.Stat(file);
+      if (!status.ok() && !HasReason(status.status(), v1::NO_ENTRY)) return status.status();
+      changed.push_back(status.value_or(FileStatus{.inode = file}));
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  Client& client_;
+  std::set<InodeId> files_;
+};
+
 // An in-memory filesystem with the operations that the subcommands use. It has no permissions or
 // timestamps, and completes every call immediately. Not thread-safe.
-class FakeClient final : public Client {
+class FakeClient : public Client {
  public:
   struct Node {
     FileStatus status;
@@ -31,7 +66,7 @@ class FakeClient final : public Client {
     bool is_retained = false;  // under retention, so it cannot be removed
   };
 
-  class FakeFile final : public File {
+  class FakeFile : public File {
    public:
     FakeFile(FakeClient& client, InodeId inode) : client_(client), inode_(inode) {}
     InodeId inode() const override { return inode_; }
@@ -241,6 +276,9 @@ class FakeClient final : public Client {
   absl::StatusOr<std::vector<v1::Chunk>> Chunks(InodeId) override { return Unused(); }
   absl::StatusOr<std::shared_ptr<File>> OpenInode(InodeId inode, bool) override {
     return std::make_shared<FakeFile>(*this, inode);
+  }
+  std::shared_ptr<ChangeWatcher> WatchChanges() override {
+    return std::make_shared<PollingWatcher>(*this);
   }
   FileLocks& locks() override { return locks_; }
   std::vector<AppendQueueReport> AppendQueues() const override { return {}; }

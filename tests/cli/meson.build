@@ -12,6 +12,10 @@ if is_variable('client')
       include_directories: root, override_options: test_options,
       dependencies: [cli, master_chunks, gtest, gmock]),
     suite: 'unit', protocol: 'gtest')
+  test('selection_model', executable('selection_model_test', 'files/selection_model_test.cc',
+      include_directories: root, override_options: test_options,
+      dependencies: [cli, memory_tables, gtest]),
+    suite: 'unit', protocol: 'gtest', timeout: 120)
   test('event_feed', executable('event_feed_test', 'admin/event_feed_test.cc',
       include_directories: root, dependencies: [cli, master_server, with_engine, gtest], override_options: test_options),
     suite: 'unit', protocol: 'gtest')

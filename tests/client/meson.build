@@ -20,3 +20,7 @@ test('client_models', executable('client_models_test',
     include_directories: root,
     dependencies: [client, master_metadata, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')
+test('follower_model', executable('follower_model_test', 'follow/follower_model_test.cc',
+    include_directories: root, override_options: test_options,
+    dependencies: [client, memory_tables, gtest]),
+  suite: 'unit', protocol: 'gtest', timeout: 120)

@@ -22,6 +22,11 @@ PLANTED_IN_DRIVERS=(
   'kMergeDropsObjects tests/master/master_jobs_test Seeds/ArchiveModelTest.*'
   'kRestorePastHole tests/master/master_jobs_test Seeds/ArchiveModelTest.*'
   'kForgetLastCopy tests/master/master_jobs_test Seeds/ArchiveModelTest.*'
+  'kTrustLastLength tests/client/follower_model_test FollowerModel.*'
+  'kCursorDropsPrefix tests/client/follower_model_test FollowerModel.*'
+  'kSkipMiddleFiles tests/client/follower_model_test FollowerModel.*'
+  'kMissShortLivedLogs tests/client/follower_model_test FollowerModel.*'
+  'kMissFormerPaths tests/client/follower_model_test FollowerModel.*'
 )
 
 # A test that dies, or fails without the bug as well, has caught nothing.

@@ -12,6 +12,13 @@ function link(href, text) {
   return Object.assign(element('a', element('bdi', text)), { href });
 }
 
+function warningItem({ text, details }) {
+  if (!details) return element('li', text);
+  const list = element('ul');
+  for (const detail of details) list.append(element('li', detail));
+  return element('li', element('details', element('summary', text), list));
+}
+
 const keys = new WeakMap();  // of the shown lines
 
 function isNewer(a, b) {
@@ -145,7 +152,7 @@ async function runSearch(results) {
     for await (const event of readEvents(results.dataset.url, controller.signal)) {
       if (event.type === 'match') view.addMatch(event);
       if (event.type === 'summary') view.showSummary(event);
-      if (event.type === 'warning') document.getElementById('warnings').append(element('li', event.text));
+      if (event.type === 'warning') document.getElementById('warnings').append(warningItem(event));
       if (event.type === 'progress') {
         const text = view.isPaused ? `Paused. ${event.text}` : event.text;
         if (status.textContent !== text) status.textContent = text;

@@ -66,6 +66,9 @@ Html Names(const SearchView& view) {
        << " searched</small></h2>"_html
        << table.Done(found.next.empty() ? HtmlOf("No matching file names."_html)
                                         : HtmlOf("No matches so far."_html));
+  if (found.names.empty())
+    html << "<p><a href=\"grep?path=/&amp;since=24h&amp;q="_html << QueryValue(view.text)
+         << "\">Search for this text in the lines of the last 24 hours</a></p>"_html;
   if (!found.next.empty())
     html << "<nav class=\"more\"><a href=\"search?q="_html << QueryValue(view.text)
          << "&amp;before="_html << searched << "&amp;after="_html << QueryValue(found.next)

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/synchronization/notification.h"
+#include "client/search/decompressor.h"
 #include "client/search/part_joiner.h"
 #include "common/interruption.h"
 #include "tests/chunkserver/search/log_lines.h"
@@ -181,7 +182,7 @@ TEST(FileSearchTest, Run_RareIdInCompressedChunks_ReadsOneFrame) {
   EXPECT_EQ(*search->Run(file, text.size(), found), 1u);
   EXPECT_EQ(found.lines.at(0).bytes, wanted);
   EXPECT_LT(cluster.read_by_servers, text.size() / 8 / 50);
-  EXPECT_LT(cluster.read_here, 100u);
+  EXPECT_LE(cluster.read_here, Decompressor::kMagicBytes);
 }
 
 // On a busy server, the time slice can expire before the chunk's word table has been read.
@@ -199,7 +200,7 @@ TEST(FileSearchTest, Run_ServersPastTheirDeadline_StillMakeProgress) {
   Collected found;
   SearchedFile::Opened file(cluster);
   EXPECT_EQ(*search->Run(file, text.size(), found), 100u);
-  EXPECT_LT(cluster.read_here, 100u);
+  EXPECT_LE(cluster.read_here, Decompressor::kMagicBytes);
 }
 
 // Two old chunks, and a line that ends in a newer one.

@@ -157,6 +157,18 @@ TEST_F(TimeZonesTest, OutputOfGnuDate_InEveryZone_IsTheSameInstant) {
   }
 }
 
+TEST_F(TimeZonesTest, RepeatedLocalTime_HasAFirstAndALastPass) {
+  const auto last = [](const char* text) { return ParseTimeNs(text, 1, RepeatedTime::kLast); };
+  for (const char* zone : {"Europe/Berlin", "CET-1CEST,M3.5.0,M10.5.0/3"}) {
+    setenv("TZ", zone, 1);
+    EXPECT_EQ(ParseTimeNs("2025-10-26 02:30", 1), ParseTimeNs("2025-10-26 00:30 UTC", 1));
+    EXPECT_EQ(last("2025-10-26 02:30"), ParseTimeNs("2025-10-26 01:30 UTC", 1));
+    for (const char* once : {"2025-10-26 01:59", "2025-10-26 03:00", "2025-03-30 01:30",
+                             "2025-03-30 03:30", "2025-10-26 02:30 CEST"})
+      EXPECT_EQ(last(once), ParseTimeNs(once, 1)) << zone << " " << once;
+  }
+}
+
 TEST_F(TimeZonesTest, Abbreviation_OutOfSeason_KeepsItsOffset) {
   for (const char* zone : {"UTC", "Europe/Berlin", "CET", "CET-1CEST", "CEST"}) {
     setenv("TZ", zone, 1);

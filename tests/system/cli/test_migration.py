@@ -127,7 +127,8 @@ def test_time_range_says_that_imported_times_are_unknown(
     ):
         result = cluster.cli(*command.split(), *times.split(), f"/{here.m.name}/log", check=False)
         assert ("line\n" in result.stdout) == is_found, times
-        assert ("unknown" not in result.stderr) == is_exact, times
+        is_ordered_by_time = is_found and "--merge" in command
+        assert ("unknown" not in result.stderr) == (is_exact and not is_ordered_by_time), times
 
 
 def test_size_limit_deletes_the_oldest_import(cluster: Cluster, here: Here, tmp_path: Path) -> None:
@@ -139,3 +140,20 @@ def test_size_limit_deletes_the_oldest_import(cluster: Cluster, here: Here, tmp_
     cluster.cli("expire", top, "--above", "5K", "--after", "2d", "--yes")
     wait_until(lambda: len(os.listdir(here.m)) == 5)
     assert sorted(os.listdir(here.m)) == [f"log.{day}" for day in range(1, 6)]
+
+
+def test_merge_puts_an_import_at_its_own_time(here: Here, tmp_path: Path) -> None:
+    append(here.m / "app.log", "today\n")
+    make_old(tmp_path / "old.log", b"yesterday\n", DAY)
+    here.cluster.cli("put", "-p", tmp_path / "old.log", here.name)
+    merged = here.cluster.cli("cat", "--merge", f"{here.name}/*.log")
+    assert merged.stdout == f"{here.name}/old.log:yesterday\n{here.name}/app.log:today\n"
+    assert "old.log: is imported" in merged.stderr
+
+
+def test_preview_lists_the_oldest_imports(here: Here, tmp_path: Path) -> None:
+    for name, days in ("a", 1), ("b", 3), ("c", 2):
+        make_old(tmp_path / f"{name}.txt", bytes(100_000), days * DAY)
+    here.cluster.cli("put", "-r", f"{tmp_path}/.", here.name)
+    preview = here.cluster.cli("expire", here.name, "--above", "250k", "--dry-run").stdout
+    assert re.findall(r"\w\.txt", preview) == ["b.txt"]

@@ -105,9 +105,8 @@ def test_until_and_since_together_cover_every_line(here: Here) -> None:
     for reader in READERS:
         before = output(here, *reader, "--until", between, f"{here.name}/*.log")
         after = output(here, *reader, "--since", between, log, f"{here.name}/i*")
-        goes_by_mtime = "grep" in reader and "--merge" not in reader
-        assert (before.split(), after.split()) == (
-            (list("1245"), ["3"]) if goes_by_mtime else (list("12"), list("345")))
+        # An imported file goes by its mtime, and a log that the cluster has rotated does not.
+        assert (before.split(), after.split()) == (list("125"), list("34"))
 
 
 @pytest.mark.slow

@@ -40,7 +40,8 @@ class Command:
     pauses: tuple[str, ...] = ()  # by default, all that apply to a command with one run
 
 
-SINCE, UNTIL, INCIDENT = "--since @{since}", "--until @{end}", "--since @{begin} --until @{end}"
+SINCE, UNTIL = "--gaps --since @{since}", "--gaps --until @{end}"
+INCIDENT = "--gaps --since @{begin} --until @{end}"
 CONSOLE = "q=ERROR path={directory} names={names}"
 RUNS = (SOME_RUNS, ALL_RUNS)
 READERS = {

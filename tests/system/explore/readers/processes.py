@@ -237,7 +237,7 @@ class ConsoleReader(Reader):
                 assert text in self.logs.model.lines, event
                 answer.lines.append((Path(event["path"]).name, text))
             elif event["type"] == "warning":
-                answer.messages.append(event["text"])
+                answer.messages += event.get("details", [event["text"]])
             elif event["type"] == "end":
                 answer.has_failed = event["failed"]
         return answer
