@@ -4,7 +4,8 @@ import re
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
-PAGES = (DOCS / "log-software.md", DOCS / "other-setups.md", DOCS / "libraries.md")
+PAGES = (DOCS / "log-software.md", DOCS / "other-setups.md", DOCS / "libraries.md",
+         DOCS / "search.md")
 BLOCK = re.compile(r"^```\S+ (?P<name>\S+)\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)
 
 

@@ -1,0 +1,74 @@
+"""The recipes of docs/search.md, on hosts that have a directory each."""
+
+import os
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster import STAGE, Cluster, environment
+from harness.joined_host import JoinedHost, invite_hosts
+from harness.logs import rotate
+from software.recipes import recipe
+from tools import bash, daemon, wait_until
+
+PATH = f"{STAGE}/bin:{os.environ['PATH']}"
+
+
+@pytest.fixture(scope="module")
+def operator(cluster: Cluster) -> Iterator[dict[str, str]]:
+    """The environment of an operator, after two hosts have logged."""
+    token = invite_hosts(cluster)
+    web1, web2 = (JoinedHost(cluster, name).start(token) for name in ("web1", "web2"))
+    web1.log("ERROR 9f86d081884c payment timeout\nsearch timeout\n")
+    web2.log('ERROR timeout in payment\n{"status": 503, "url": "/pay"}\nno JSON, "status":5\n')
+    web2.log('{"status":200,"url":"/"}\nINFO 9f86d081884c retried\n')
+    for host in web1, web2:
+        host.run_hook()
+    rotate(cluster, "/hosts/web1/app.log")
+    yield {**environment(**cluster.identity(), APPENDFS_MASTER=cluster.master), "PATH": PATH}
+
+
+def test_searches(operator: dict[str, str]) -> None:
+    def output(name: str) -> list[str]:
+        result = bash(recipe(name, {}), env=operator)
+        assert result.stderr == ""
+        return result.stdout.splitlines()
+
+    assert sorted(line.split(" ", 1)[1] for line in output("request.sh")) == [
+        "/hosts/web1/app.log:ERROR 9f86d081884c payment timeout",
+        "/hosts/web2/app.log:INFO 9f86d081884c retried"]
+    minutes = [line.split() for line in output("per-minute.sh")]
+    assert sum(int(count) for count, _ in minutes) == 2
+    assert all(len(minute) == len("2026-03-01T14:02") for _, minute in minutes)
+    assert output("two-words.sh") == ["/hosts/web1/app.log:ERROR 9f86d081884c payment timeout",
+                                      "/hosts/web2/app.log:ERROR timeout in payment"]
+    assert output("fields.sh") == ["/pay"]
+
+
+def test_alert(cluster: Cluster, operator: dict[str, str], tmp_path: Path) -> None:
+    alerts = tmp_path / "alerts"
+    script = recipe("alert.sh", {"notify-on-call": f"echo >> {alerts}"})
+    with daemon("bash", "-c", script, env=operator, start_new_session=True,
+                stderr=subprocess.DEVNULL) as shell:
+        try:
+            def is_reported() -> bool:
+                cluster.cli("append", "/hosts/web1/kernel.log", input="out of memory\n")
+                return alerts.exists() and alerts.read_text().endswith("\n")
+
+            wait_until(is_reported)
+        finally:
+            os.killpg(shell.pid, signal.SIGTERM)
+    assert set(alerts.read_text().splitlines()) == {"/hosts/web1/kernel.log:out of memory"}
+
+
+def test_developer(cluster: Cluster, operator: dict[str, str], tmp_path: Path) -> None:
+    bash(recipe("invite.sh", {"> token": f"> {tmp_path}/token"}), env=operator)
+    script = recipe("developer.sh", {"< token": f"< {tmp_path}/token >&2"})
+    laptop = JoinedHost(cluster, "laptop")
+    found = laptop.run("env", f"PATH={PATH}", f"APPENDFS_MASTER={cluster.master}", "bash", "-ec",
+                       script).stdout
+    assert [line.split(":")[0] for line in found.splitlines()] == ["/web1/app.log", "/web2/app.log"]
+    assert laptop.cli("append", "/web1/app.log", input="line\n", check=False).returncode != 0
