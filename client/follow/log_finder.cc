@@ -207,7 +207,9 @@ absl::Status LogFinder::AddHistory(PathFollower& path, const SelectedLog& histor
 absl::StatusOr<bool> LogFinder::FindOnlyFile(FollowedLog& log) {
   const FollowedLog::Whereabouts& where = log.whereabouts();
   const auto [inode, is_single_file] = log.key();
-  if (log.last_file() != nullptr || (!is_single_file && log.search_offset() > 0)) return false;
+  // After a gap, the position has no file, and so does not show whether the log was rotated.
+  const bool has_several = !is_single_file && log.search_offset() > 0 && log.position().inode;
+  if (log.last_file() != nullptr || has_several) return false;
   // A hard link may remain, but is only worth a listing if the file has more to read.
   const std::optional<v1::LostName>& lost = where.lost_name;
   if (HasLeftDirectory(lost) && !lost->may_be_longer() && lost->log_end() <= log.position().offset)

@@ -264,6 +264,9 @@ void LogSet::AddFormerFile(size_t target, const FormerScope& scope, const Direct
     return;
   const ReaderKey key = finder_.KeyOf(file);
   FollowedLog& log = finder_.FindOrAdd(key, AddPath(target, path), /*is_old=*/key.id <= newest_);
+  const FollowCursor::Position at = log.position();
+  if (log.is_finished() && file.log_offset + file.size > at.log_offset + at.offset)
+    log.OnReturned();
   if (!scope.has_departed) {
     log.whereabouts().lost_name.reset();
     return NoteDirectory(log, scope.names.directory);
