@@ -16,9 +16,9 @@ namespace {
 // Collects one gap for each log of the former scopes.
 class GapCollector {
  public:
-  GapCollector(NameCache& names, const TimeRange& times, const std::vector<NameScope>& current,
+  GapCollector(const TimeRange& times, const std::vector<NameScope>& current,
                const std::function<bool(const std::string&)>& includes)
-      : names_(names), times_(times), includes_(includes) {
+      : times_(times), includes_(includes) {
     for (const NameScope& scope : current) current_.emplace(scope.directory, scope);
   }
 
@@ -85,7 +85,6 @@ class GapCollector {
            includes_(scope.PathOf(name));
   }
 
-  NameCache& names_;
   const TimeRange times_;
   std::multimap<InodeId, NameScope> current_;  // by directory
   const std::function<bool(const std::string&)>& includes_;
@@ -120,7 +119,7 @@ absl::StatusOr<std::vector<PathGap>> FindFormerGaps(
         scopes.push_back(std::move(scope));
   }
 
-  GapCollector collector(names, times, current, includes);
+  GapCollector collector(times, current, includes);
   for (const FormerScope& symlink : symlinks) {
     APPENDFS_ASSIGN_OR_RETURN(const auto lost, feed.Poll(symlink.names.directory));
     collector.AddReplaced(symlink, lost);

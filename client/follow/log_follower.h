@@ -68,8 +68,8 @@ class LogFollower {
   void MarkReady(PathFollower& path);
 
   const FollowOptions options_;
-  const SystemClock system_clock_{};
-  const Clock& clock_ = options_.clock != nullptr ? *options_.clock : system_clock_;
+  const SystemClock default_clock_{};
+  const Clock& clock_ = options_.clock != nullptr ? *options_.clock : default_clock_;
   const std::shared_ptr<ChangeWatcher> watcher_;
   NameCache names_;
   FollowContext context_;

@@ -135,7 +135,7 @@ absl::StatusOr<std::vector<PathMatch>> ExpandPattern(NameCache& names, const std
 absl::StatusOr<std::vector<PathMatch>> ExpandTarget(NameCache& names, const FollowTarget& target,
                                                     std::vector<NameScope>& scopes) {
   using Kind = FollowTarget::Kind;
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<PathMatch> matches,
                             ExpandPattern(names, target.path, /*recurses=*/true, &scopes));
   if (target.kind == Kind::kPath || target.kind == Kind::kPattern) return matches;
   PatternExpansion trees(names, /*recurses=*/true, &scopes);

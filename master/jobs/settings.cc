@@ -51,14 +51,9 @@ absl::StatusOr<std::optional<uint64_t>> FindSet(const KeyValueReader& tables,
 
 }  // namespace
 
-Settings::Settings(MetaLog& log, ChunkManager& chunks, Trash& trash, const Clock& clock,
-                   ClusterEvents& events, std::map<std::string_view, MasterSetting> master)
-    : log_(log),
-      chunks_(chunks),
-      trash_(trash),
-      clock_(clock),
-      events_(events),
-      master_(std::move(master)) {
+Settings::Settings(MetaLog& log, ChunkManager& chunks, Trash& trash, ClusterEvents& events,
+                   std::map<std::string_view, MasterSetting> master)
+    : log_(log), chunks_(chunks), trash_(trash), events_(events), master_(std::move(master)) {
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
   for (const SettingSpec& spec : AllSettings()) {
     if (spec.home == Home::kFleet || spec.home == Home::kTrash) continue;

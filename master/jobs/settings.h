@@ -30,8 +30,8 @@ class Settings {
   };
   // Applies all stored settings immediately. A setting that is not stored goes back to the master's
   // startup value, because an earlier term may have left another value in use.
-  Settings(MetaLog& log, ChunkManager& chunks, Trash& trash, const Clock& clock,
-           ClusterEvents& events, std::map<std::string_view, MasterSetting> master);
+  Settings(MetaLog& log, ChunkManager& chunks, Trash& trash, ClusterEvents& events,
+           std::map<std::string_view, MasterSetting> master);
 
   // Returns all settings, or INPUT_OUTPUT if the metadata cannot be read.
   absl::StatusOr<v1::ListSettingsResponse> List() const;
@@ -53,7 +53,6 @@ class Settings {
   MetaLog& log_;
   ChunkManager& chunks_;
   Trash& trash_;
-  const Clock& clock_;
   ClusterEvents& events_;
   const std::map<std::string_view, MasterSetting> master_;
 

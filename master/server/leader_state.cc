@@ -211,8 +211,7 @@ absl::Status LeaderState::OpenServices() {
                         settled_files_.get()});
   context_->archiver = archiver_.get();
   StartJobs();
-  settings_ =
-      std::make_unique<Settings>(*opened_.log, *chunks_, trash(), clock_, events, LocalSettings());
+  settings_ = std::make_unique<Settings>(*opened_.log, *chunks_, trash(), events, LocalSettings());
   archiver_->Start();
   services_.push_back(MakeAdminService(*context_));
   services_.push_back(MakeEventsService(events));

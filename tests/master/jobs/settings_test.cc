@@ -25,7 +25,7 @@ class SettingsTest : public JobFixture {
   void Restart() {
     log_level_ = kInfoLevel + 2;  // used by the former leader
     settings_ = std::make_unique<Settings>(
-        *opened_.log, chunks_, *trash_, clock_, *ClusterEvents::None(),
+        *opened_.log, chunks_, *trash_, *ClusterEvents::None(),
         std::map<std::string_view, Settings::MasterSetting>{
             {"log-level", {kInfoLevel, [this](uint64_t level) { log_level_ = level; }}},
             {"repair-after", {20'000, [](uint64_t) {}}}});

@@ -17,17 +17,17 @@ from tools import daemon, run, wait_until
 GO_SHIPPER = """package main
 
 import (
-	"fmt"
-	"os"
+    "fmt"
+    "os"
 
-	"github.com/nxadm/tail"
+    "github.com/nxadm/tail"
 )
 
 func main() {
-	t, _ := tail.TailFile(os.Args[1], tail.Config{Follow: true, Pipe: true})
-	for line := range t.Lines {
-		fmt.Println(line.Text)
-	}
+    t, _ := tail.TailFile(os.Args[1], tail.Config{Follow: true, Pipe: true})
+    for line := range t.Lines {
+        fmt.Println(line.Text)
+    }
 }
 """
 
