@@ -163,7 +163,7 @@ absl::Status SetMetadata(Client& client, InodeId inode, const FileMetadata& meta
                          .gid = metadata.gid,
                          .atime_ns = metadata.atime_ns,
                          .mtime_ns = metadata.mtime_ns};
-  const absl::Status changed = client.SetAttributes(inode, change).status();
+  absl::Status changed = client.SetAttributes(inode, change).status();
   if (!HasReason(changed, v1::NOT_PERMITTED)) return changed;
   // All files of a guest may have one owner. As with `cp -p`, the copy then keeps that owner.
   change.uid = change.gid = std::nullopt;
@@ -228,7 +228,7 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
 absl::StatusOr<Transferred> CatchUp(Client& client, const LocalSource& source, const Resolved& copy,
                                     Progress& progress,
                                     const std::optional<FileMetadata>& metadata) {
-  const absl::Status differs = MakeError(
+  absl::Status differs = MakeError(
       v1::EOF_MISMATCH,
       StrCat(PrintableName(copy.path), ": is not the start of ", PrintableName(source.name()),
              ", so one of them was rotated or rewritten: put that file under another name"));
