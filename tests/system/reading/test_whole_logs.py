@@ -103,7 +103,8 @@ def test_until_and_since_together_cover_every_line(here: Here) -> None:
     for name in ("app.log", "imported.log"):
         os.utime(here.m / name, (1e9, 1e9))
     for reader in READERS:
-        before = output(here, *reader, "--until", between, f"{here.name}/*.log")
+        # A merge warns that it cannot order the imported line.
+        before = here.cluster.cli(*reader, "--until", between, f"{here.name}/*.log").stdout
         after = output(here, *reader, "--since", between, log, f"{here.name}/i*")
         # An imported file goes by its mtime, and a log that the cluster has rotated does not.
         assert (before.split(), after.split()) == (list("125"), list("34"))
