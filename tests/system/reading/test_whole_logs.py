@@ -107,7 +107,8 @@ def test_until_and_since_together_cover_every_line(here: Here) -> None:
         before = here.cluster.cli(*reader, "--until", between, f"{here.name}/*.log").stdout
         after = output(here, *reader, "--since", between, log, f"{here.name}/i*")
         # An imported file goes by its mtime, and a log that the cluster has rotated does not.
-        assert (before.split(), after.split()) == (list("125"), list("34"))
+        assert before.split() == list("512" if "--merge" in reader else "125")
+        assert after.split() == list("34")
 
 
 @pytest.mark.slow
