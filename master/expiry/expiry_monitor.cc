@@ -113,8 +113,8 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
     set_problem(v1::ExpiryInfo::CLOCK_BEHIND,
                 StrCat(" is ", DescribePeriod(static_cast<uint64_t>(std::abs(lag.count()))),
                        lag.count() > 0 ? " behind" : " ahead of",
-                       " the leader's clock, after an outage or a clock jump: if that "
-                       "clock is right, run 'appendfs expire --resume'"));
+                       " the cluster's time, after an outage or a clock jump: if that "
+                       "time is right, run 'appendfs expire --resume'"));
   }
   info.set_files(report.left.files + report.not_uploaded.files);
   info.set_bytes(report.left.bytes + report.not_uploaded.bytes);

@@ -45,6 +45,14 @@ absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes,
                               v1::InodeRecord& file) {
   if (tail_bytes == file.tail_bytes()) return absl::OkStatus();
   file.set_grew_ns(std::max(file.grew_ns(), now_ns));
+  // If clocks that were ahead have stamped a utimens, no append would count as later, and a log
+  // that is in use would keep its old mtime.
+  if (v1::Attributes& times = *file.mutable_attributes();
+      IsInFuture(times.mtime_set_ns(), now_ns)) {
+    times.set_mtime_ns(file.appended_ns());
+    times.clear_mtime_set_ns();
+    file.clear_appended_ns();
+  }
   if (file.quota() == 0) return absl::OkStatus();
   // A rule's clock never runs backwards. Without it, a file that is written while all wall clocks
   // are in the past would be due as soon as they are corrected.

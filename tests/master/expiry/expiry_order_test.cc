@@ -114,7 +114,7 @@ class ExpiryOrderTest : public ExpiryFixture, public testing::WithParamInterface
       if (!files_.contains(entry.inode())) continue;  // an empty successor
       const File& file = files_.at(entry.inode());
       if (entry.by_size()) {
-        if (!file.is_misdated) newest_deleted_ = std::max(newest_deleted_, file.written);
+        newest_deleted_ = std::max(newest_deleted_, file.written);
         ++deleted_by_size_;
       } else {
         EXPECT_GE(clock_.now - file.arrived, kAgeLimit * 9 / 10);
