@@ -124,6 +124,10 @@ class Site:
         wait_until(lambda: self.on("m1", "appendfs admin fsck --read"), PATIENCE)
         return self.on("m1", "appendfs cat '/web/app.log.*' /web/app.log").splitlines()
 
+    def take_refused(self) -> list[str]:
+        find = "find /var/spool -path '*/refused/web*' -exec cat {} ';' -delete"
+        return self.on(WEBS, find).splitlines()
+
     def written_lines(self) -> list[str]:
         return [f"{host} {number}" for host in WEBS for number in range(self.synced(host))]
 

@@ -84,21 +84,27 @@ def test_verify_get_files_back_and_move_to_another_bucket(site: Site) -> None:
 @pytest.mark.parametrize("lost", ["masters", "site"])
 def test_restore_after_the_loss_of(site: Site, lost: str) -> None:
     runbook = section(f"Restore after the loss of the {lost}")
-    site.on(WEBS, "systemctl stop app; appendfs umount --wait 90s /mnt/logs")
+    archived = site.written_lines()
+    site.await_logging()
     site.type("appendfs archive sync")
+    site.await_logging()
     site.on(MASTERS, f"{STOP}; {ERASE}")
+    destroyed: set[str] = set()
     if lost == "masters":
         restore, enrol = Runbook("backup-restore", "Restore from a backup").blocks
         site.type(restore.replace(restore.splitlines()[1], runbook.script) + enrol)
     else:
         site.on(SERVERS, f"systemctl stop appendfs-chunkserver; rm -r {SERVER_DATA}")
+        destroyed = set(site.written_lines()) - set(archived)  # only the chunkservers had them
         site.on("m1", f"rm /etc/appendfs/appendfs-master.conf; {runbook.script}")
         site.type("\n".join(line for line in Runbook("install", "Start the cluster").lines
                             if "invite master" not in line))
     site.enrol_hosts()
     site.type(RESUME)
-    site.on(WEBS, "systemctl start app")
-    assert save_and_delete_orphans(site) == []
+    site.on(WEBS, "systemctl is-active app")
+    site.await_logging()
+    saved = save_and_delete_orphans(site)
     set_up_three_masters(site)
     site.type("appendfs archive sync")
-    site.check()
+    found = {*site.take_refused(), *site.final_lines(), *saved}
+    assert set(site.written_lines()) - found <= destroyed

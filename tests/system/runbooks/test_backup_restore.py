@@ -36,9 +36,9 @@ def test_back_up_verify_and_restore(site: Site, unmounts: bool, rotates: bool) -
     set_up_three_masters(site)
 
     assert bool(saved) == rotates
-    refused = site.on(WEBS, "find /var/spool -path '*/refused/web*' -exec cat {} ';' -delete")
+    refused = site.take_refused()
     # The runbook warns that lines in flight may be appended twice.
-    assert {*site.final_lines(), *saved, *refused.splitlines()} == set(site.written_lines())
+    assert {*site.final_lines(), *saved, *refused} == set(site.written_lines())
 
 
 def test_copy_a_masters_data_directory(site: Site) -> None:
