@@ -53,9 +53,14 @@ bool ChangesAnything(const AttributeChange& change) {
          change.atime_now || change.mtime_now;
 }
 
-// Implements truncate(2) and ftruncate(2). Without a handle, opens the file temporarily.
-absl::Status SetSize(MountState& state, InodeId inode, uint64_t size, FileHandle* handle) {
+// Implements truncate(2) and ftruncate(2). Without a handle, opens the file temporarily. `meant` is
+// the file that the caller means by the node.
+absl::Status SetSize(MountState& state, InodeId inode, InodeId meant, uint64_t size,
+                     FileHandle* handle) {
   if (handle != nullptr) return handle->SetSize(size);
+  // The node has the size of the rotated file, which says nothing about its successor.
+  if (state.IsOtherFile(inode, meant))
+    return MakeError(v1::NOT_PERMITTED, "the file has been rotated");
   if (IsSealedNode(inode) || state.inodes.FindLogNode(inode)) {
     APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(inode));
     if (status.size == size) return absl::OkStatus();
@@ -111,7 +116,7 @@ absl::StatusOr<FileStatus> Change(fuse_req_t request, InodeId node, const struct
     if (handle != nullptr) handle->QueueRemainder();
     QueueRemainders(state, node, LineOccasion::kFileSync);
     APPENDFS_RETURN_IF_ERROR(CheckNoLineIsHeld(state, node));
-    APPENDFS_RETURN_IF_ERROR(SetSize(state, node, size, handle));
+    APPENDFS_RETURN_IF_ERROR(SetSize(state, node, inode, size, handle));
     // A truncate updates the mtime even if the size is unchanged.
     if (!change.mtime_ns) change.mtime_now = true;
   }

@@ -213,6 +213,8 @@ def test_bind_mount_reads_only_the_rotated_file(here: Here, log: Path, tmp_path:
             assert os.lseek(both, 0, os.SEEK_HOLE) == os.fstat(both).st_size == 4
         with fails_with(errno.EPERM):
             point.write_bytes(b"truncated\n")
+        with fails_with(errno.EPERM):
+            os.truncate(point, 4)
     await_contents(here, b"old\n", b"new and longer\n")
 
 
