@@ -105,7 +105,7 @@ client_follow_sources = files(
   'follow/followed_file.cc',
   'follow/followed_log.cc',
   'follow/former_gaps.cc',
-  'follow/former_scopes.cc',
+  'follow/target_walk.cc',
   'follow/log_files.cc',
   'follow/log_finder.cc',
   'follow/log_follower.cc',

@@ -16,6 +16,7 @@
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
 #include "client/follow/former_gaps.h"
+#include "client/follow/target_walk.h"
 #include "client/meta/path.h"
 #include "common/str_cat.h"
 

@@ -6,6 +6,7 @@
 #include "cli/support/access.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
+#include "client/follow/target_walk.h"
 
 namespace appendfs::cli {
 

@@ -2,12 +2,11 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <tuple>
 #include <utility>
 
-#include "client/follow/former_scopes.h"
 #include "client/follow/rotation_tracker.h"
+#include "client/follow/target_walk.h"
 #include "common/log_chain.h"
 
 namespace appendfs {
@@ -107,27 +106,22 @@ absl::StatusOr<std::vector<PathGap>> FindFormerGaps(
     gaps.push_back({targets.front().path,
                     {.until_ns = feed.complete_from_ns(), .cause = LogGap::Cause::kForgotten}});
 
-  std::vector<FormerScope> scopes, symlinks;
-  std::set<InodeId> visited;
-  for (const FollowTarget& target : targets) {
-    APPENDFS_ASSIGN_OR_RETURN(auto found,
-                              FindFormerScopes(names, feed, target, visited, &symlinks));
-    for (FormerScope& scope : found)
-      if (!scope.denied_path.empty())
-        gaps.push_back({scope.denied_path, {.cause = LogGap::Cause::kDeniedTarget}});
-      else
-        scopes.push_back(std::move(scope));
-  }
-
   GapCollector collector(times, current, includes);
-  for (const FormerScope& symlink : symlinks) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto lost, feed.Poll(symlink.names.directory));
-    collector.AddReplaced(symlink, lost);
-  }
-  for (const FormerScope& scope : scopes) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto lost, feed.Poll(scope.names.directory));
-    collector.AddLost(scope, lost);
-    collector.AddFiles(scope);
+  for (const FollowTarget& target : targets) {
+    APPENDFS_ASSIGN_OR_RETURN(const FormerScopes former, FindFormerScopes(names, feed, target));
+    for (const FormerScope& symlink : former.symlinks) {
+      APPENDFS_ASSIGN_OR_RETURN(const auto lost, feed.Poll(symlink.names.directory));
+      collector.AddReplaced(symlink, lost);
+    }
+    for (const FormerScope& scope : former.scopes) {
+      if (!scope.denied_path.empty()) {
+        gaps.push_back({scope.denied_path, {.cause = LogGap::Cause::kDeniedTarget}});
+        continue;
+      }
+      APPENDFS_ASSIGN_OR_RETURN(const auto lost, feed.Poll(scope.names.directory));
+      collector.AddLost(scope, lost);
+      collector.AddFiles(scope);
+    }
   }
   for (PathGap& gap : collector.InRange()) gaps.push_back(std::move(gap));
   return gaps;

@@ -235,9 +235,10 @@ void LogSet::CollectDirectories(Round& round) const {
 
 absl::Status LogSet::AddFormerScopes(Round& round) {
   for (size_t target = 0; target < targets_.size(); ++target) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto scopes, FindFormerScopes(context_.names, feed_,
-                                                                  targets_[target], round.visited));
-    for (const FormerScope& scope : scopes) {
+    APPENDFS_ASSIGN_OR_RETURN(FormerScopes former,
+                              FindFormerScopes(context_.names, feed_, targets_[target]));
+    round.visited.merge(former.visited);
+    for (const FormerScope& scope : former.scopes) {
       if (!scope.denied_path.empty()) {
         context_.ReportGap(scope.denied_path, {.cause = LogGap::Cause::kDeniedTarget});
         continue;

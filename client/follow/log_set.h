@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "absl/container/flat_hash_set.h"
-#include "client/follow/former_scopes.h"
 #include "client/follow/log_finder.h"
 #include "client/follow/lost_name_feed.h"
 #include "client/follow/path_follower.h"
 #include "client/follow/path_pattern.h"
+#include "client/follow/target_walk.h"
 
 namespace appendfs {
 

@@ -42,16 +42,7 @@ class NameCache::Walk final : private PathWalker<DirectoryEntry> {
     return MakeError(v1::NO_ENTRY, "no such file or directory");
   }
   absl::StatusOr<std::string> ReadSymlink(const DirectoryEntry& symlink) override {
-    // A symlink that was replaced after its lookup must not make the path seem absent. A follower
-    // learns of that from its watcher instead, which keeps the targets in order.
-    for (InodeId inode = symlink.inode;;) {
-      absl::StatusOr<std::string> target = cache_.ReadLink(directory_, inode);
-      if (!HasReason(target.status(), v1::NO_ENTRY) || cache_.options_.watcher) return target;
-      APPENDFS_ASSIGN_OR_RETURN(const FileStatus now,
-                                cache_.client_.Lookup(directory_, symlink.name));
-      if (now.type != v1::SYMLINK || now.inode == inode) return target;
-      inode = now.inode;
-    }
+    return cache_.ReadCurrentLink(directory_, symlink);
   }
   absl::Status NotDirectoryError(const std::string&) const override {
     return MakeError(v1::NOT_DIRECTORY, "not a directory");
@@ -83,6 +74,17 @@ absl::StatusOr<std::string> NameCache::ReadLink(InodeId directory, InodeId symli
     entered->symlinks[symlink] = std::move(target);
   }
   return entered->symlinks.at(symlink);
+}
+
+absl::StatusOr<std::string> NameCache::ReadCurrentLink(InodeId directory,
+                                                       const DirectoryEntry& symlink) {
+  for (InodeId inode = symlink.inode;;) {
+    absl::StatusOr<std::string> target = ReadLink(directory, inode);
+    if (!HasReason(target.status(), v1::NO_ENTRY) || options_.watcher) return target;
+    APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, client_.Lookup(directory, symlink.name));
+    if (now.type != v1::SYMLINK || now.inode == inode) return target;
+    inode = now.inode;
+  }
 }
 
 absl::StatusOr<bool> NameCache::Has(InodeId directory, const std::string& name) {

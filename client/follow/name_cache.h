@@ -47,6 +47,9 @@ class NameCache {
   // The steps of Resolve.
   absl::StatusOr<std::optional<DirectoryEntry>> Lookup(InodeId directory, const std::string& name);
   absl::StatusOr<std::string> ReadLink(InodeId directory, InodeId symlink);
+  // A symlink that was replaced after its lookup must not make a path seem absent. A follower
+  // learns of that from its watcher instead, which keeps the targets in order.
+  absl::StatusOr<std::string> ReadCurrentLink(InodeId directory, const DirectoryEntry& symlink);
   absl::Status Check(const FileStatus& directory, Use use) const;
 
   absl::StatusOr<bool> Has(InodeId directory, const std::string& name);

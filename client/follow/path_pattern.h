@@ -31,14 +31,6 @@ struct NameScope {
   bool Selects(const std::string& candidate) const;
 };
 
-// Returns the paths that match a pattern (glob(7)), in bytewise order within each directory. A
-// component that exists under its literal name is not a pattern. If `recurses`, the component "**"
-// stands for any number of directories, and at the end for all files below. Fails if the cluster
-// does, rather than return an incomplete list.
-absl::StatusOr<std::vector<PathMatch>> ExpandPattern(NameCache& names, const std::string& pattern,
-                                                     bool recurses,
-                                                     std::vector<NameScope>* scopes = nullptr);
-
 struct FollowTarget {
   std::string path;
   enum class Kind {
@@ -48,9 +40,5 @@ struct FollowTarget {
     kTrees,    // a tree for each match of a pattern
   } kind = Kind::kPath;
 };
-
-// Returns the paths that a target selects now.
-absl::StatusOr<std::vector<PathMatch>> ExpandTarget(NameCache& names, const FollowTarget& target,
-                                                    std::vector<NameScope>& scopes);
 
 }  // namespace appendfs
