@@ -48,9 +48,9 @@ class Query:
         return bool(name) and any(fnmatchcase(name, pattern) for pattern in self.patterns)
 
     def misses_renamed(self, file: File) -> bool:
-        """Whether the range must report the file, because it has been renamed by hand."""
+        """Whether a reader of logs misses the file, because it has been renamed by hand."""
         name = file.name_at(self.step)
-        return (self.has_range and bool(name) and not self.matches(name)
+        return (self.reads_logs and bool(name) and not self.matches(name)
                 and not name.startswith(file.log.names[0]))
 
 
@@ -193,8 +193,9 @@ class Verdict:
     def _accept_gap(self, files: list[File], begin: int, end: int | None, has_copies: bool) -> bool:
         log, query = files[0].log, self._query
         lines = [line for line in log.lines if line.end > begin and line.begin < (end or math.inf)]
-        lost = {line.file for line in lines}
         renamed = {file for file in files if all(map(query.misses_renamed, (file, files[-1])))}
+        # The master does not list the files from before the range, so such a gap begins earlier.
+        lost = {line.file for line in lines if not renamed or line.file.rotated_time >= query.since}
         if end is None:
             lost.add(files[-1])
             if not (files[-1].was_growing or renamed) or begin > log.size:
@@ -211,7 +212,7 @@ class Verdict:
             return False
         # The times of a lost file are known only from its rotation and from the lines before it.
         before = [line.time for line in log.lines if line.end <= begin]
-        if max(file.rotated_time for file in lost) < query.since or (
+        if max((file.rotated_time for file in lost), default=0) < query.since or (
                 before and before[-1] >= query.until
                 and not any(file.is_lost_after(query.step) for file in lost)):
             return False
