@@ -71,6 +71,7 @@ client_meta_sources = files(
   'meta/file_status.cc',
   'meta/invalidation_watcher.cc',
   'meta/length_prefetcher.cc',
+  'meta/kept_flocks.cc',
   'meta/master_locks.cc',
   'meta/meta_cache.cc',
   'meta/path.cc')

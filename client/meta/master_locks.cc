@@ -17,6 +17,8 @@ namespace {
 constexpr Duration kWaitAttemptTimeout = std::chrono::seconds(20);
 constexpr Duration kWithdrawTimeout = std::chrono::seconds(2);
 constexpr Duration kRetryDelay = std::chrono::milliseconds(50);
+// How long a flock may be kept, from its request on. Its session outlasts that even in a partition.
+constexpr Duration kKeepTime = std::chrono::seconds(1);
 // How long the caller of an unlock waits for the file's appends. A healthy cluster is faster.
 constexpr Duration kMaxDeliveryWait = std::chrono::milliseconds(300);
 
@@ -59,6 +61,7 @@ void MasterLocks::Restore() {
     call->has_in_doubt = true;  // the earlier process may have removed such a guard already
     BeginUnlock(call);
   }
+  RestoreKept();
 }
 
 void MasterLocks::Save(const Key& key) const {
@@ -91,10 +94,14 @@ MasterLocks::CallPtr MasterLocks::NewCall(const FileLock& lock, v1::SetLockReque
 
 void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) {
   // The master releases a shared flock before it grants the exclusive one (LockTable).
-  if (lock.whole_file && lock.mode == LockMode::kExclusive && !Has(lock)) Forget(lock);
+  const bool is_upgrade =
+      lock.whole_file && lock.mode == LockMode::kExclusive && Holds(lock) && !Has(lock);
+  if (is_upgrade) Forget(lock);
   const CallPtr call = NewCall(
       lock, wait ? v1::SetLockRequest::LOCK_OR_WAIT : v1::SetLockRequest::LOCK, std::move(done));
   call->user = std::move(user);
+  // An upgrade must reach the master, because the local waiters may wait for its shared lock.
+  call->may_use_kept = keeps_flocks_ && lock.whole_file && !is_upgrade;
   call->request = RequestJournal::Current();
   // The master may have granted or queued the earlier process's call. Only the same number finds
   // that call again.
@@ -103,8 +110,6 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
   if (call->is_inherited) {
     absl::MutexLock call_lock(&call->mutex);
     call->sent = true;  // so that an interruption withdraws it
-  } else {
-    AssignNumber(*call);
   }
   // A downgrade lets readers in, which must see what was written under the exclusive lock.
   if (lock.mode == LockMode::kShared && HasAny(lock) && appends_.guards.Find(lock.inode).session) {
@@ -119,6 +124,10 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
 }
 
 void MasterLocks::Unlock(const FileLock& lock, Done done) {
+  if (!lock.whole_file || !UnlockKept(lock, done)) UnlockAtMaster(lock, std::move(done));
+}
+
+void MasterLocks::UnlockAtMaster(const FileLock& lock, Done done) {
   const CallPtr call = NewCall(lock, v1::SetLockRequest::UNLOCK, std::move(done));
   AssignNumber(*call);
   if (journal_ != nullptr) journal_->BeginUnlock(call->number, lock);
@@ -133,7 +142,7 @@ void MasterLocks::BeginUnlock(const CallPtr& call) {
     ++unlocks.unanswered;
     ++unlocks.unsent;
   }
-  if (!HasAny(call->lock) || PLANTED(kUnlockUndelivered)) return SendUnlock(call);
+  if (!Holds(call->lock) || PLANTED(kUnlockUndelivered)) return SendUnlock(call);
   call->awaits_delivery = true;
   appends_.after_delivery(call->lock.inode, [this, call] { SendUnlock(call); });
   if (!call->awaits_delivery) return;
@@ -180,12 +189,14 @@ void MasterLocks::Lose(std::map<Key, Held>::iterator held) {
 }
 
 void MasterLocks::DrainLost() {
-  std::vector<InodeId> inodes;
+  std::vector<InodeId> inodes, kept;
   {
     absl::MutexLock locked(&mutex_);
     inodes.swap(newly_lost_);
+    for (const auto& [inode, state] : kept_) kept.push_back(inode);
   }
   for (const InodeId inode : inodes) Drain(inode);
+  for (const InodeId inode : kept) ServeWaiters(inode);
 }
 
 void MasterLocks::Drain(InodeId inode) {
@@ -219,6 +230,14 @@ void MasterLocks::OnGuardRefused(InodeId inode) {
 bool MasterLocks::HasAny(const FileLock& lock) const {
   if (held_count_.load(std::memory_order_relaxed) == 0) return false;
   absl::MutexLock locked(&mutex_);
+  const auto kept = lock.whole_file ? kept_.find(lock.inode) : kept_.end();
+  if (kept == kept_.end() || kept->second.state == Kept::State::kRequested)
+    return held_.contains(KeyOf(lock));
+  return kept->second.holder == lock.owner;
+}
+
+bool MasterLocks::Holds(const FileLock& lock) const {
+  absl::MutexLock locked(&mutex_);
   return held_.contains(KeyOf(lock));
 }
 
@@ -239,6 +258,11 @@ bool MasterLocks::MaySend(const CallPtr& call) {
 }
 
 void MasterLocks::Attempt(const CallPtr& call) {
+  // The master remembers the numbers that it has seen as intervals, so local grants take none.
+  if (call->number == 0) {
+    if (call->may_use_kept && ServeLocally(call)) return;
+    AssignNumber(*call);
+  }
   if (IsRetaking() && (call->action == v1::SetLockRequest::UNLOCK || !IsOver(*call)))
     return OnAnswer(
         call, CurrentOrigin(),
@@ -257,6 +281,7 @@ void MasterLocks::Attempt(const CallPtr& call) {
   request.set_number(call->number);
   request.set_action(call->action);
   request.set_has_in_doubt(call->has_in_doubt);
+  request.set_wants_to_keep(call->wants_to_keep);
   *request.mutable_lock() = ToProto(call->lock);
   const Duration timeout = call->action == v1::SetLockRequest::LOCK_OR_WAIT
                                ? kWaitAttemptTimeout
@@ -264,7 +289,9 @@ void MasterLocks::Attempt(const CallPtr& call) {
   Duration until = clock_.Monotonic() + timeout;
   if (call->action == v1::SetLockRequest::LOCK) until = std::min(until, call->deadline);
   master_->Send(request, until,
-                [this, call, origin](const absl::StatusOr<v1::SetLockResponse>& answer) {
+                [this, call, origin, keep_until = clock_.Monotonic() + kKeepTime](
+                    const absl::StatusOr<v1::SetLockResponse>& answer) {
+                  call->keep_until = answer.ok() && answer->may_keep() ? keep_until : Duration();
                   OnAnswer(call, origin, answer);
                 });
 }

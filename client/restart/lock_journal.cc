@@ -67,6 +67,20 @@ std::vector<LockJournal::Held> LockJournal::LoadHeld() {
   return all;
 }
 
+void LockJournal::SaveKept(const KeptFlock& kept) {
+  records_.RaiseVersion(SharedRecords::kVersionWithKeptFlocks);
+  records_.Put({RecordKind::kKeptFlock, kept.inode.value()},
+               {kept.owner, uint64_t{kept.holder.has_value()}, kept.holder.value_or(0)});
+}
+
+std::vector<LockJournal::KeptFlock> LockJournal::LoadKept() const {
+  std::vector<KeptFlock> all;
+  for (const SharedRecords::Record& record : records_.List(RecordKind::kKeptFlock))
+    all.push_back({InodeId(record.key.id), record.number(0),
+                   record.number(1) != 0 ? std::optional(record.number(2)) : std::nullopt});
+  return all;
+}
+
 uint64_t LockJournal::FindCall(uint64_t request) const {
   const auto note = requests_.FindNote(request, RecordKind::kLockCall);
   return note ? note->number(0) : 0;

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -41,6 +42,16 @@ class LockJournal {
   // Stores the locks, or erases them if there are no ranges.
   void Save(const Held& held);
   std::vector<Held> LoadHeld();
+
+  // A flock that the master knows under `owner`, although that one has released it.
+  struct KeptFlock {
+    InodeId inode;
+    uint64_t owner = 0;
+    std::optional<uint64_t> holder;  // the owner that has it now
+  };
+  void SaveKept(const KeptFlock& kept);
+  void EraseKept(InodeId inode) { records_.Erase({RecordKind::kKeptFlock, inode.value()}); }
+  std::vector<KeptFlock> LoadKept() const;
 
   // Returns the number that an earlier process used for the lock call of this request, or 0.
   uint64_t FindCall(uint64_t request) const;

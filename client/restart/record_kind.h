@@ -68,6 +68,8 @@ enum class RecordKind : uint64_t {
 
   // Only with the option `offline`.
   kNameChange = 38,  // (process, version): see PathJournal::SaveNameChange
+
+  kKeptFlock = 39,  // (inode): the owner that the master knows, has a holder, the holder
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

@@ -37,8 +37,10 @@ class SharedRecords {
   // wrongly refuse to take it over. Version 2 is for the options `offline` and `inotify`. Version 3
   // is for the option `lines`, and for a mount that has opened the successor of a rotated file.
   // Version 4 is for one that has used a sealed node, or has opened a log through another file.
+  // Version 5 is for one that has kept a flock after its release.
   static constexpr uint64_t kBaseVersion = 1, kVersionWithOffline = 2, kVersionWithLogs = 3;
-  static constexpr uint64_t kVersionWithSealedNodes = 4, kVersion = kVersionWithSealedNodes;
+  static constexpr uint64_t kVersionWithSealedNodes = 4, kVersionWithKeptFlocks = 5;
+  static constexpr uint64_t kVersion = kVersionWithKeptFlocks;
 
   struct Key {
     RecordKind kind{};

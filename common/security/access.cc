@@ -76,6 +76,7 @@ constexpr Method kMethods[] = {
     {"Events/ListEvents", kInspector},
     {"Expiry/ListExpiry", kMount | kInspector},
     {"Expiry/SetExpiry", kAuditedOperator},
+    {"FileLocks/Keep", kUser | kGuest},
     {"FileLocks/Reclaim", kUser | kGuest},
     {"FileLocks/Set", kUser | kGuest},
     {"FileLocks/Test", kUser | kGuest},

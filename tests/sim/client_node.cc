@@ -224,7 +224,7 @@ class ClientNode::Process final : private Session::Listener {
   bool Begin();
   void Write();
   void BeginLocks();
-  void LockLoop();
+  void LockLoop(uint64_t first_owner);
   void ReadLoop();
   void StatLoop();
   void ReopenLoop();
@@ -431,27 +431,39 @@ void ClientNode::Process::BeginLocks() {
     world_.kernel.counts["former lock holders refused"]++;
     locks_->OnGuardRefused(inode);
   };
+  if (world_.kernel.Chance(0.75)) locks_->KeepFlocks();
   locks_->Restore();
-  world_.kernel.StartFiber(node_.host, [this] { LockLoop(); });
+  for (uint64_t programs = 1 + world_.kernel.Random(2); programs > 0; --programs)
+    world_.kernel.StartFiber(node_.host, [this, programs] { LockLoop(programs << 32); });
 }
 
 // Takes turns with the other clients. Like a killed program, it unlocks without a flush.
-void ClientNode::Process::LockLoop() {
+void ClientNode::Process::LockLoop(uint64_t first_owner) {
   Kernel& kernel = world_.kernel;
-  const FileLock lock{.inode = files_[0].inode, .whole_file = true, .mode = LockMode::kExclusive};
+  FileLock lock{.inode = files_[0].inode,
+                .whole_file = true,
+                .owner = first_owner,
+                .mode = LockMode::kExclusive};
   while (node_.writing_) {
+    if (kernel.Chance(0.5)) ++lock.owner;  // the program has opened the file again
     const auto user = std::make_shared<LockUser>();
     const auto outcome = std::make_shared<std::optional<absl::StatusOr<LockOutcome>>>();
-    locks_->Lock(lock, /*wait=*/true, user, [outcome](auto result) { *outcome = result; });
+    locks_->Lock(lock, /*wait=*/kernel.Chance(0.8), user,
+                 [outcome](auto result) { *outcome = result; });
+    if (*outcome && (*outcome)->ok() && ***outcome == LockOutcome::kGranted) {
+      kernel.counts["kept locks granted"]++;
+      world_.history->CheckLocalGrant(number_);
+    }
     kernel.Wait([outcome] { return outcome->has_value(); }, Duration::max());
     if ((*outcome)->ok() && ***outcome == LockOutcome::kGranted) {
       kernel.counts["locks granted"]++;
-      lock_user_ = user;
+      if (has_lock() && !user->lost) kernel.Fail("two programs of one host have the lock");
+      if (!user->lost) lock_user_ = user;
       kernel.Wait([user] { return user->lost.load(); },
                   kernel.Between(milliseconds(5), milliseconds(200)));
       if (node_.keeps_lock_until_ > kernel.now())
         kernel.Wait([user] { return user->lost.load(); }, node_.keeps_lock_until_ - kernel.now());
-      lock_user_ = nullptr;
+      if (lock_user_ == user) lock_user_ = nullptr;
       locks_->Unlock(lock, [](const auto&) {});
     }
     kernel.Wait([] { return false; }, kernel.Between(milliseconds(1), milliseconds(50)));

@@ -1,0 +1,189 @@
+// The part of MasterLocks that keeps an exclusive flock after its release, and passes it among the
+// client's owners (docs/design/waiting-and-locks.md#kept-locks).
+
+#include <utility>
+#include <vector>
+
+#include "client/meta/master_locks.h"
+#include "client/rpc/master_client.h"
+#include "common/file_lock_proto.h"
+#include "common/planted.h"
+
+namespace appendfs {
+namespace {
+
+constexpr Duration kRepeatsWithin = std::chrono::seconds(1);
+constexpr Duration kContendedFor = std::chrono::seconds(10);
+
+}  // namespace
+
+// The earlier process's time for keeping is unknown, so each lock goes when its holder releases it.
+void MasterLocks::RestoreKept() {
+  for (const LockJournal::KeptFlock& saved : journal_->LoadKept()) {
+    {
+      absl::MutexLock locked(&mutex_);
+      kept_[saved.inode] = {Kept::State::kGranted, saved.owner, saved.holder};
+    }
+    ServeWaiters(saved.inode);
+  }
+}
+
+bool MasterLocks::ServeLocally(const CallPtr& call) {
+  const FileLock& lock = call->lock;
+  const bool is_exclusive = lock.mode == LockMode::kExclusive;
+  {
+    absl::MutexLock locked(&mutex_);
+    const Duration now = clock_.Monotonic();
+    FlockUse& use = flock_use_[lock.inode];
+    const bool repeats = now < std::exchange(use.repeats_until, now + kRepeatsWithin);
+    const auto found = kept_.find(lock.inode);
+    if (found == kept_.end()) {
+      absl::MutexLock call_lock(&call->mutex);
+      if (call->done == nullptr) return true;  // it was interrupted while it waited
+      if (!is_exclusive || !repeats || now < use.contended_until || held_.contains(KeyOf(lock)))
+        return false;
+      kept_[lock.inode] = {.owner = lock.owner};
+      call->wants_to_keep = true;
+      call->done = [this, &first = *call, done = std::move(call->done)](auto outcome) mutable {
+        OnKeptAnswered(first, outcome.ok() && *outcome == LockOutcome::kGranted);
+        std::move(done)(std::move(outcome));
+      };
+      return false;
+    }
+    // The first request may be waiting for another host's lock, which need not stop this one.
+    if (found->second.state == Kept::State::kRequested &&
+        (!is_exclusive || call->action == v1::SetLockRequest::LOCK))
+      return false;
+    found->second.waiters.push_back(call);
+  }
+  ServeWaiters(lock.inode);
+  return true;
+}
+
+void MasterLocks::OnKeptAnswered(const Call& call, bool is_granted) {
+  if (!is_granted) return EndKept(call.lock.inode);
+  {
+    absl::MutexLock locked(&mutex_);
+    Kept& kept = kept_.at(call.lock.inode);
+    kept.state = Kept::State::kGranted;
+    kept.holder = kept.owner;
+    kept.number = call.number;
+    kept.until = PLANTED(kKeepUnconfirmed) ? call.keep_until.load() * 1000 : call.keep_until.load();
+  }
+  if (call.keep_until.load() != Duration()) {
+    v1::KeepLockRequest request;
+    request.set_client_id(CurrentOrigin().client.value());
+    request.set_number(call.number);
+    *request.mutable_lock() = ToProto(call.lock);
+    master_->Send(request, call.keep_until.load(),
+                  [this, request](const absl::StatusOr<v1::KeepLockResponse>& response) {
+                    if (response.ok() || !PLANTED(kKeepUnconfirmed))
+                      OnKeepingEnded(request, response.ok());
+                  });
+  }
+  ServeWaiters(call.lock.inode);
+}
+
+void MasterLocks::OnKeepingEnded(v1::KeepLockRequest request, bool is_recalled) {
+  const InodeId inode(request.lock().inode());
+  {
+    absl::MutexLock locked(&mutex_);
+    const auto found = kept_.find(inode);
+    if (found == kept_.end() || found->second.number != request.number()) return;
+    const Duration now = clock_.Monotonic(), until = std::exchange(found->second.until, Duration());
+    if (is_recalled && now < until) flock_use_[inode].contended_until = now + kContendedFor;
+    request.set_is_in_use(found->second.holder.has_value());
+  }
+  // If this is lost, a request that does not block only fails a little later.
+  if (request.is_in_use())
+    master_->Send(request, clock_.Monotonic() + MasterClient::kAttempt,
+                  [](const absl::StatusOr<v1::KeepLockResponse>&) {});
+  ServeWaiters(inode);
+}
+
+bool MasterLocks::UnlockKept(const FileLock& lock, Done& done) {
+  {
+    absl::MutexLock locked(&mutex_);
+    const auto found = kept_.find(lock.inode);
+    if (found == kept_.end() || found->second.state == Kept::State::kRequested) return false;
+    Kept& kept = found->second;
+    if (kept.holder == lock.owner) {
+      kept.holder.reset();
+      if (journal_ != nullptr) journal_->SaveKept({lock.inode, kept.owner, kept.holder});
+    } else if (kept.owner != lock.owner) {
+      return false;
+    }
+  }
+  ServeWaiters(lock.inode, std::move(done));
+  return true;
+}
+
+std::optional<LockOutcome> MasterLocks::ServeWaiter(const Call& call, Kept& kept, Held& held) {
+  const FileLock& lock = call.lock;
+  const bool is_exclusive = lock.mode == LockMode::kExclusive;
+  if (kept.holder == lock.owner && is_exclusive) return LockOutcome::kGranted;
+  if (kept.holder && kept.holder != lock.owner && call.action == v1::SetLockRequest::LOCK)
+    return LockOutcome::kCollides;
+  if (!is_exclusive) kept.until = Duration();  // only the master grants shared locks
+  if (kept.holder || clock_.Monotonic() >= kept.until || former_) return std::nullopt;
+  kept.holder = lock.owner;
+  held.users.clear();
+  if (call.user != nullptr) held.users.insert(call.user);
+  Save({lock.inode, /*whole_file=*/true, kept.owner});
+  if (journal_ != nullptr) journal_->SaveKept({lock.inode, kept.owner, kept.holder});
+  return LockOutcome::kGranted;
+}
+
+void MasterLocks::ServeWaiters(InodeId inode, Done unlocked) {
+  std::vector<std::pair<Done, LockOutcome>> answers;
+  std::optional<FileLock> to_release;
+  bool is_over = false;
+  {
+    absl::MutexLock locked(&mutex_);
+    const auto found = kept_.find(inode);
+    if (found != kept_.end() && found->second.state == Kept::State::kGranted) {
+      Kept& kept = found->second;
+      const FileLock lock{.inode = inode, .whole_file = true, .owner = kept.owner};
+      const auto held = held_.find(KeyOf(lock));
+      is_over = held == held_.end();  // the lock was lost
+      bool is_downgraded = false;
+      std::erase_if(kept.waiters, [&](const CallPtr& call) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+        absl::MutexLock call_lock(&call->mutex);
+        if (call->done == nullptr || is_over) return call->done == nullptr;
+        const std::optional<LockOutcome> outcome = ServeWaiter(*call, kept, held->second);
+        if (outcome) answers.emplace_back(std::exchange(call->done, nullptr), *outcome);
+        is_downgraded |= !outcome && kept.holder == call->lock.owner;
+        return outcome.has_value();
+      });
+      // The master converts only the lock of the owner that it knows. For another, flock(2) allows
+      // a release in between.
+      is_over |= is_downgraded && kept.holder == kept.owner;
+      if (is_over || is_downgraded || (!kept.holder && clock_.Monotonic() >= kept.until)) {
+        kept.state = Kept::State::kReleasing;
+        kept.holder.reset();
+        if (!is_over) to_release = lock;
+      }
+    }
+  }
+  if (is_over) EndKept(inode);
+  if (to_release)
+    UnlockAtMaster(*to_release, [this, inode, done = std::exchange(unlocked, nullptr)](
+                                    absl::StatusOr<LockOutcome> outcome) mutable {
+      EndKept(inode);
+      if (done) std::move(done)(std::move(outcome));
+    });
+  if (unlocked) std::move(unlocked)(LockOutcome::kGranted);
+  for (auto& [done, outcome] : answers) std::move(done)(outcome);
+}
+
+void MasterLocks::EndKept(InodeId inode) {
+  std::vector<CallPtr> waiters;
+  {
+    absl::MutexLock locked(&mutex_);
+    waiters = std::move(kept_.extract(inode).mapped().waiters);
+    if (journal_ != nullptr) journal_->EraseKept(inode);
+  }
+  for (const CallPtr& call : waiters) Attempt(call);
+}
+
+}  // namespace appendfs

@@ -1,0 +1,122 @@
+"""A mount keeps an exclusive flock that its programs take again and again."""
+
+import contextlib
+import fcntl
+import os
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from cluster import Cluster
+from harness.here import Here
+from harness.offline_host import logger_host
+from harness.programs import DONE, programs
+from operations.scrape import metrics
+from tools import wait_until
+
+TRY = "fcntl.flock(fd, EX | NB)"
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    """No other test's clients add to the counts of this master."""
+    with contextlib.closing(Cluster(closed=False)) as one:
+        yield one
+
+
+@contextlib.contextmanager
+def locked(log: Path, flags: int = 0) -> Iterator[int]:
+    descriptor = os.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | flags)
+        yield descriptor
+        if flags:
+            fcntl.flock(descriptor, fcntl.LOCK_UN)
+    finally:
+        os.close(descriptor)
+
+
+def count_on(log: Path, flags: int = 0) -> None:
+    """Appends the next number, which is wrong if two programs hold the lock or one misses data."""
+    with locked(log, flags) as descriptor:
+        os.write(descriptor, b"%07d\n" % (os.fstat(descriptor).st_size // 8))
+
+
+def assert_counted(log: Path, count: int) -> None:
+    assert [int(line) for line in log.read_text().splitlines()] == list(range(count))
+
+
+def lock_requests(here: Here) -> float:
+    return float(sum(count for (name, labels), count in metrics(here.cluster.master).items()
+                     if name == "appendfs_rpc_seconds_count" and "FileLocks" in str(labels)))
+
+
+@pytest.mark.parametrize("workers", [1, 4])
+def test_a_line_needs_no_lock_request(here: Here, tmp_path: Path, workers: int) -> None:
+    with logger_host(here, tmp_path) as host, ThreadPoolExecutor(workers) as pool:
+        before = lock_requests(here)
+        list(pool.map(count_on, [host.point / "log"] * 400))
+        assert 0 < lock_requests(here) - before < 200  # 800 if the mount did not keep the lock
+    assert_counted(here.m / "log", 400)
+
+
+def test_request_that_does_not_block_gets_a_released_lock(here: Here) -> None:
+    for number in range(5):
+        for point in here.m, here.m, here.m, here.m2:
+            count_on(point / f"{number}.log", fcntl.LOCK_NB)
+        assert_counted(here.m / f"{number}.log", 4)
+
+
+def test_kept_lock_in_use_keeps_others_out(here: Here) -> None:
+    for _ in range(3):
+        count_on(here.m / "log")
+    with programs() as start:
+        others = start(here.m / "log"), start(here.m2 / "log")
+        with locked(here.m / "log"):
+            assert [other.ask(TRY) for other in others] == ["EAGAIN"] * 2
+        wait_until(lambda: others[1].ask(TRY) == DONE)
+
+
+def test_busy_hosts_take_turns(here: Here) -> None:
+    with ThreadPoolExecutor(6) as pool:
+        list(pool.map(count_on, [here.m / "log"] * 50 + [here.m / "log", here.m2 / "log"] * 100))
+    assert_counted(here.m / "log", 250)
+
+
+def test_next_daemon_knows_the_holder(here: Here, tmp_path: Path) -> None:
+    with logger_host(here, tmp_path) as host, programs() as start:
+        for _ in range(3):
+            count_on(host.point / "log")
+        other = start(here.m / "log")
+        with locked(host.point / "log"):
+            host.kill_daemon()
+            assert other.ask(TRY) == "EAGAIN"
+        wait_until(lambda: other.ask(TRY) == DONE)
+
+
+def test_workers_count_through_restarts_of_the_daemon(here: Here, tmp_path: Path) -> None:
+    is_over = threading.Event()
+
+    def work(log: Path) -> int:
+        count = 0
+        while not is_over.is_set():
+            count_on(log)
+            count += 1
+        return count
+
+    with logger_host(here, tmp_path) as host, ThreadPoolExecutor(3) as pool:
+        count_on(host.point / "log")
+        counts = pool.map(work, [host.point / "log"] * 3)
+        try:
+            for restart in host.kill_daemon, host.upgrade, host.kill_daemon:
+                size = (here.m / "log").stat().st_size
+                wait_until(lambda: (here.m / "log").stat().st_size > size + 400)
+                restart()
+        finally:
+            is_over.set()
+        total = 1 + sum(counts)
+        count_on(here.m / "log")
+    assert_counted(here.m / "log", total + 1)
