@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -29,25 +30,52 @@ PathMover::PathMover(Cluster& cluster, OfflineNamespace& local, Spool& spool,
 
 std::string PathMover::ResolveAll() {
   std::string trouble;
-  const std::vector<InodeId> numbers =
+  std::vector<InodeId> numbers =
       cluster_.is_offline() ? std::vector<InodeId>() : local_.PendingNumbers();
-  if (!numbers.empty()) spool_.SetResolving(true);
-  for (const InodeId number : numbers) {
-    if (cluster_.is_offline() || !InterruptionStatus().ok()) break;
-    const std::optional<PendingPath> entry = local_.FindEntry(number);
-    if (!entry || (local_.MustWait(*entry) && !PLANTED(kResolveOutOfOrder))) continue;
-    const absl::Status delivered = Deliver(*entry);
-    if (delivered.ok() || !InterruptionStatus().ok()) continue;
-    const std::shared_ptr<OfflineFile> file = local_.FileOf(number);
-    if (IsUndeliverable(delivered) && (file == nullptr || file->target() == nullptr))
-      Refuse(*entry, delivered);
-    else if (trouble.empty())
-      trouble =
-          StrCat("not draining for ", entry->path.ToString(), ": ", FromAbsl(delivered.message()));
-    if (IsTransient(delivered)) break;  // each of the others would take a timeout too
+  if (numbers.empty()) return trouble;
+  spool_.SetResolving(true);
+  while (!cluster_.is_offline() && InterruptionStatus().ok()) {
+    std::vector<Move> moves = TakeReady(numbers);
+    if (moves.empty()) break;
+    Deliver(moves);
+    for (const auto& [entry, file, target, status] : moves) {
+      if (status.ok() || !InterruptionStatus().ok()) continue;
+      if (IsUndeliverable(status) && (file == nullptr || file->target() == nullptr))
+        Refuse(entry, status);
+      else if (trouble.empty())
+        trouble =
+            StrCat("not draining for ", entry.path.ToString(), ": ", FromAbsl(status.message()));
+      if (IsTransient(status)) numbers.clear();  // each of the others would take a timeout too
+    }
   }
-  if (!numbers.empty()) spool_.SetResolving(false);
+  spool_.SetResolving(false);
   return trouble;
+}
+
+std::vector<PathMover::Move> PathMover::TakeReady(std::vector<InodeId>& numbers) {
+  constexpr size_t kMaxParallelMoves = 32;
+  std::vector<Move> moves;
+  std::erase_if(numbers, [&](InodeId number) {
+    if (moves.size() == kMaxParallelMoves) return false;
+    std::optional<PendingPath> entry = local_.FindEntry(number);
+    if (entry && local_.MustWait(*entry) && !PLANTED(kResolveOutOfOrder)) return false;
+    if (entry) moves.push_back({*std::move(entry), local_.FileOf(number)});
+    return true;
+  });
+  return moves;
+}
+
+void PathMover::Deliver(std::vector<Move>& moves) {
+  cluster_.RunAll(moves.size(), [&](size_t i) { moves[i].status = FindTarget(moves[i]); });
+  // Several paths can lead to one log, which must get their records in order.
+  std::map<InodeId, std::vector<Move*>> by_log;
+  for (Move& move : moves)
+    if (move.file != nullptr && move.status.ok())
+      by_log[(move.target.file ? move.target.file : move.file->target())->log()].push_back(&move);
+  cluster_.RunAll(by_log.size(), [&](size_t i) {
+    for (Move* const move : std::next(by_log.begin(), static_cast<std::ptrdiff_t>(i))->second)
+      move->status = MoveRecords(*move);
+  });
 }
 
 void PathMover::OnResolved(InodeId number, InodeId inode) {
@@ -55,27 +83,33 @@ void PathMover::OnResolved(InodeId number, InodeId inode) {
   local_.OnResolved(number, inode);
 }
 
-absl::Status PathMover::Deliver(const PendingPath& entry) {
-  const std::shared_ptr<OfflineFile> file = local_.FileOf(entry.number);
-  if (file == nullptr) {
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, ResolvePendingPath(cluster_, entry));
-    OnResolved(entry.number, directory);
+absl::Status PathMover::FindTarget(Move& move) {
+  const PendingPath& entry = move.entry;
+  if (move.file != nullptr && move.file->target() != nullptr) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePendingPath(cluster_, entry));
+  if (move.file == nullptr) {
+    OnResolved(entry.number, inode);
     return absl::OkStatus();
   }
-  if (file->target() == nullptr) {
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePendingPath(cluster_, entry));
-    APPENDFS_ASSIGN_OR_RETURN(const Cluster::Opened target, cluster_.Open(inode));
-    // If the file was rotated since its lookup, the next round finds the successor.
-    if (IsRotatedError(target.file->CheckAppendable())) {
-      APPENDFS_ASSIGN_OR_RETURN(const InodeId now, ResolvePendingPath(cluster_, entry));
-      if (now != inode) return MakeError(v1::STALE_COMMAND, "the file has just been rotated");
-    }
-    APPENDFS_RETURN_IF_ERROR(target.file->CheckAppendable());
+  APPENDFS_ASSIGN_OR_RETURN(move.target, cluster_.Open(inode));
+  // If the file was rotated since its lookup, the next round finds the successor.
+  if (IsRotatedError(move.target.file->CheckAppendable())) {
+    APPENDFS_ASSIGN_OR_RETURN(const InodeId now, ResolvePendingPath(cluster_, entry));
+    if (now != inode) return MakeError(v1::STALE_COMMAND, "the file has just been rotated");
+  }
+  return move.target.file->CheckAppendable();
+}
+
+absl::Status PathMover::MoveRecords(const Move& move) {
+  const PendingPath& entry = move.entry;
+  const std::shared_ptr<OfflineFile>& file = move.file;
+  if (const Cluster::Opened& target = move.target; target.file != nullptr) {
     // The claim comes last, because a reboot between it and the move makes this host look like a
     // copy of itself.
     APPENDFS_RETURN_IF_ERROR(ClaimRecords(entry, *file));
-    APPENDFS_RETURN_IF_ERROR(file->Redirect(
-        target.file, *target.appender, [&] { local_.journal().SaveOutcome(entry.number, inode); }));
+    APPENDFS_RETURN_IF_ERROR(file->Redirect(target.file, *target.appender, [&] {
+      local_.journal().SaveOutcome(entry.number, target.file->inode());
+    }));
   }
   // The entry must stay pending until the move is durable. Otherwise a crash would leave batches
   // without a path.

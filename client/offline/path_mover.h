@@ -2,7 +2,9 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "client/append/appender_registry.h"
 #include "client/offline/offline_namespace.h"
 #include "client/offline/path_resolver.h"
@@ -11,7 +13,7 @@
 namespace appendfs {
 
 // Resolves the pending paths, and moves their records to the real files or to refused/. It has no
-// thread or clock: the Reconciler calls it from one thread, and the simulator from a fiber.
+// thread or clock: the Reconciler calls it from a thread, and the simulator from a fiber.
 class PathMover {
  public:
   // The requests that a move needs. They may block.
@@ -27,6 +29,10 @@ class PathMover {
     virtual bool is_offline() const = 0;
     // Called before a path stops being pending; see OutageDetector::OnGuess.
     virtual void OnGuess() = 0;
+    // Calls `task` for each index below `count`, possibly in parallel, and waits for all.
+    virtual void RunAll(size_t count, absl::FunctionRef<void(size_t)> task) {
+      for (size_t i = 0; i < count; ++i) task(i);
+    }
   };
 
   // Refuses the batches of `appenders` that have no pending path.
@@ -38,8 +44,19 @@ class PathMover {
   std::string ResolveAll();
 
  private:
+  struct Move {
+    PendingPath entry;
+    std::shared_ptr<OfflineFile> file;  // null for a directory
+    Cluster::Opened target = {};        // null unless the records have yet to be moved
+    absl::Status status = {};
+  };
+
+  // Removes the first paths that need not wait for others from `numbers`, and returns them.
+  std::vector<Move> TakeReady(std::vector<InodeId>& numbers);
+  void Deliver(std::vector<Move>& moves);
   void OnResolved(InodeId number, InodeId inode);
-  absl::Status Deliver(const PendingPath& entry);
+  absl::Status FindTarget(Move& move);
+  absl::Status MoveRecords(const Move& move);
   absl::Status ClaimRecords(const PendingPath& entry, OfflineFile& file);
   void Refuse(const PendingPath& entry, const absl::Status& why);
 

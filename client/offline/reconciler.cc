@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <thread>
 #include <utility>
 
 namespace appendfs {
@@ -117,6 +118,17 @@ void Reconciler::VerifyMissingNames() {
     local_.OnLookup(name->first, name->second, status);
     if (!status.ok() && !HasReason(status.status(), v1::NO_ENTRY)) return;
   }
+}
+
+// Each task mostly waits for the masters or the spool's disk, and those commit in groups.
+void Reconciler::RunAll(size_t count, absl::FunctionRef<void(size_t)> task) {
+  std::vector<std::jthread> threads;
+  for (size_t i = 1; i < count; ++i)
+    threads.emplace_back([this, task, i] {
+      const InterruptionScope interruption(&stop_);
+      task(i);
+    });
+  if (count > 0) task(0);
 }
 
 absl::StatusOr<Reconciler::Opened> Reconciler::Open(InodeId inode) {

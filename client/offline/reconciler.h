@@ -42,6 +42,7 @@ class Reconciler final : PathMover::Cluster {
   absl::StatusOr<Sequence> Claim(const PendingPath& entry, Sequence through) override;
   bool is_offline() const override { return outage_.is_offline(); }
   void OnGuess() override { outage_.OnGuess(); }
+  void RunAll(size_t count, absl::FunctionRef<void(size_t)> task) override;
 
   void ResolveLater(Executor& thread);
   void SaveLater(Executor& thread);

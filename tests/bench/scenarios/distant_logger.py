@@ -9,7 +9,16 @@ from collections.abc import Iterator
 from chaos.hosts import Hosts
 from distance.network import Distance, DistantNetwork
 from distance.place import CHUNK_BYTES
-from peers.applications import HEADER, Result, Target, line, lines, python_handlers, reopened_logs
+from peers.applications import (
+    HEADER,
+    Result,
+    Target,
+    append,
+    line,
+    lines,
+    python_handlers,
+    reopened_logs,
+)
 from tools import wait_until
 
 
@@ -25,6 +34,23 @@ def synced_lines(target: Target) -> Iterator[Result]:
                         lambda: target.read("synced") == HEADER + lines(count))
 
 
+def logs_of_an_outage(hosts: Hosts, target: Target) -> Iterator[Result]:
+    """Counts new logs per second, from the end of the outage until the spool is empty."""
+    def is_offline() -> bool:
+        os.statvfs(target.directory)  # a mount notices an outage only while it has a request
+        return "offline" in hosts.json("mount-stats", target.directory)["spool"]["trouble"]
+
+    logs = {f"job{job}.log": line(job) for job in range(651)}
+    hosts.network.unplug("mount1")
+    wait_until(is_offline)
+    for name, text in logs.items():
+        append(target.directory / name, text)
+    hosts.network.plug("mount1")
+    wait_until(lambda: not is_offline())
+    yield target.finish("new logs of an outage", time.monotonic(), len(logs),
+                        lambda: target.read("job650.log") == logs["job650.log"])
+
+
 def measure(round_trip_ms: float) -> list[Result]:
     with contextlib.closing(Hosts(
         3, 2, CHUNK_BYTES, network=DistantNetwork, masters=3, closed=True, has_guest=False,
@@ -37,7 +63,8 @@ def measure(round_trip_ms: float) -> list[Result]:
 
         hosts.network.set_distance(Distance(round_trip_ms))
         target = Target(here, there, 1, await_drained)
-        return [*python_handlers(target), *reopened_logs(target), *synced_lines(target)]
+        return [*python_handlers(target), *reopened_logs(target), *synced_lines(target),
+                *logs_of_an_outage(hosts, target)]
 
 
 def main() -> None:
