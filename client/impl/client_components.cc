@@ -182,6 +182,7 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
       std::move(lock_client), *session_, clock_, *timers_, options_.timeout,
       MasterLocks::Appends{guards_, std::bind_front(&ClientComponents::AfterDelivery, this)},
       journal_ == nullptr ? nullptr : &journal_->locks);
+  if (meta_cache_) locks_->KeepFlocks();
   links_ = std::make_unique<IoThreads>("links", /*threads=*/1, identity_->credentials());
   const uint64_t origin = ProcessIdentifier(*session_);
   prober_ = std::make_unique<LinkProber>(*links_, *timers_, clock_);
@@ -435,6 +436,23 @@ std::shared_ptr<Appender> ClientComponents::ProvisionalAppender(InodeId inode, s
   return appender;
 }
 
+absl::StatusOr<v1::FilePlan> ClientComponents::OpenWithNextFiles(v1::OpenRequest request) {
+  std::vector<InodeId> next = open_ahead_.FilesAfter(InodeId(request.inode()));
+  if (next.empty() || session_->guest_owner())
+    return session_->Call(std::move(request), Deadline());
+  files_->BeginOpeningAhead(next);
+  for (const InodeId inode : next) {
+    request.add_ahead(inode.value());
+    PrefetchIfSmall(inode);
+  }
+  absl::StatusOr<v1::FilePlan> plan = session_->Call(std::move(request), Deadline());
+  files_->EndOpeningAhead(next, plan.ok() ? *plan : v1::FilePlan::default_instance());
+  if (plan.ok()) plan->clear_ahead();
+  absl::MutexLock lock(&opening_mutex_);
+  for (const InodeId inode : next) opening_.erase(inode);
+  return plan;
+}
+
 OpenFiles::Hooks ClientComponents::MakeHooks() {
   OpenFiles::Hooks hooks;
   hooks.open = [this](InodeId inode, uint32_t last_chunks) {
@@ -443,7 +461,9 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
     request.set_inode(inode.value());
     request.mutable_page()->set_at_end(true);
     request.mutable_page()->set_limit(last_chunks);
-    absl::StatusOr<v1::FilePlan> plan = session_->Call(std::move(request), Deadline());
+    absl::StatusOr<v1::FilePlan> plan = last_chunks == OpenFiles::kChunksToRead
+                                            ? OpenWithNextFiles(std::move(request))
+                                            : session_->Call(std::move(request), Deadline());
     ForgetIfGone(inode, plan.status());
     // The caller repeats its lookup, and may be faster than the invalidation.
     if (meta_cache_ && plan.ok() && plan->attributes().rotated())
@@ -704,16 +724,18 @@ void ClientComponents::ReleaseUnknown(const absl::Status& status, InodeId parent
   });
 }
 
-absl::StatusOr<std::shared_ptr<File>> ClientComponents::OpenToRead(InodeId inode) {
-  if (files_->Find(inode) != nullptr) return files_->OpenToRead(inode);
+void ClientComponents::PrefetchIfSmall(InodeId inode) {
   const std::optional<StatusResolver::SingleChunk> whole = statuses_->SingleChunkNow(inode);
-  if (!whole || whole->size == 0 || whole->size > kSmallFile) return files_->OpenToRead(inode);
+  if (!whole || whole->size == 0 || whole->size > kSmallFile) return;
   const PrefetchedHead head = MakeReader(inode);
   head.reader->Begin(whole->chunk, whole->size);
-  {
-    absl::MutexLock lock(&opening_mutex_);
-    opening_[inode] = head;
-  }
+  absl::MutexLock lock(&opening_mutex_);
+  opening_[inode] = head;
+}
+
+absl::StatusOr<std::shared_ptr<File>> ClientComponents::OpenToRead(InodeId inode) {
+  if (files_->Find(inode) != nullptr) return files_->OpenToRead(inode);
+  PrefetchIfSmall(inode);
   absl::StatusOr<std::shared_ptr<File>> file = files_->OpenToRead(inode);
   absl::MutexLock lock(&opening_mutex_);
   opening_.erase(inode);

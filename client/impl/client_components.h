@@ -18,6 +18,7 @@
 #include "client/impl/cluster_locator.h"
 #include "client/impl/file_impl.h"
 #include "client/impl/log_locks.h"
+#include "client/impl/open_ahead.h"
 #include "client/impl/open_files.h"
 #include "client/known_size.h"
 #include "client/meta/append_predictor.h"
@@ -69,6 +70,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   ChunkClient& chunks() { return *chunks_; }
   StatusResolver& statuses() { return *statuses_; }
   OpenFiles& files() { return *files_; }
+  OpenAhead& open_ahead() { return open_ahead_; }
   FileLocks& locks() { return *log_locks_; }
   const BlockCache& cache() const { return cache_; }
   const AppendPredictor& append_predictor() const { return append_predictor_; }
@@ -169,10 +171,14 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
     std::shared_ptr<Reader> reader;
   };
   PrefetchedHead MakeReader(InodeId inode);
+  // Adds to `opening_`, from which the caller must erase the inode after its open.
+  void PrefetchIfSmall(InodeId inode);
   std::shared_ptr<FileState> MakeState(InodeId inode, const v1::FilePlan* plan);
   std::shared_ptr<FileState> RestoreState(InodeId inode);
   // Completes `state`, which has its place in the log, with a reader and an appender.
   void AddParts(FileState& state, const v1::FilePlan* plan);
+  // Sends the request, together with the files that are likely to be read next.
+  absl::StatusOr<v1::FilePlan> OpenWithNextFiles(v1::OpenRequest request);
   OpenFiles::Hooks MakeHooks();
   void CheckIdleFilesLater(Executor& on);
   void KeepMastersSaved(std::unique_ptr<ClusterLocator> locator);
@@ -190,6 +196,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   AppendGuards guards_;
   SequenceSource sequences_;
   AppendPredictor append_predictor_;
+  OpenAhead open_ahead_;
   std::unique_ptr<Executor> timers_;       // runs timers, which must not block
   std::unique_ptr<Executor> background_;   // runs work that may block
   std::unique_ptr<MetaCache> meta_cache_;  // null if metadata is not cached

@@ -438,6 +438,7 @@ absl::StatusOr<DirectoryPage> ClientImpl::ListEntries(v1::ReadDirectoryRequest r
   APPENDFS_ASSIGN_OR_RETURN(v1::ReadDirectoryResponse response,
                             CallForInode(inode, std::move(request)));
   if (meta_cache_) meta_cache_->CachePage(version, inode, response, may_be_whole && response.end());
+  if (meta_cache_) components_->open_ahead().OnListed(response);
   DirectoryPage page;
   page.end = response.end();
   page.parent = InodeId(response.parent());

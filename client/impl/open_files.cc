@@ -14,6 +14,8 @@ namespace {
 constexpr Duration kReleaseAfter = std::chrono::milliseconds(20);
 constexpr Duration kReleaseRetryDelay = std::chrono::milliseconds(500);
 constexpr size_t kMaxReleaseBatch = 1000;
+// A file that was opened ahead in vain is released before the retries of its removal end.
+constexpr Duration kOpensAheadWithin = std::chrono::milliseconds(500);
 // Limits how often a release is deferred, because when many programs create files, some
 // registration is almost always in flight.
 constexpr int kMaxDeferrals = 5;
@@ -182,6 +184,27 @@ void OpenFiles::EndRegistering(uint64_t begun, InodeId registered, const v1::Fil
   }
 }
 
+void OpenFiles::BeginOpeningAhead(std::vector<InodeId>& inodes) {
+  absl::MutexLock lock(&mutex_);
+  std::erase_if(inodes, [this](InodeId inode) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return !slots_.try_emplace(inode, Slot{.busy = true}).second;
+  });
+}
+
+void OpenFiles::EndOpeningAhead(const std::vector<InodeId>& inodes, const v1::FilePlan& response) {
+  absl::MutexLock lock(&mutex_);
+  if (stopped_) return;
+  for (const InodeId inode : inodes) {
+    // The master may take the file as open for appending after all, as in a reclaim.
+    slots_[inode] = {.reported = Slot::Reported::kUnknown};
+    gone_.insert(inode);
+  }
+  for (const v1::FilePlan& plan : response.ahead())
+    if (const InodeId inode(plan.attributes().inode()); std::ranges::count(inodes, inode) != 0)
+      Reserve(inode, &plan, kOpensAheadWithin);
+  if (!gone_.empty()) ReleaseSoon(kReleaseAfter);
+}
+
 void OpenFiles::EndUnknown(InodeId inode) {
   absl::MutexLock lock(&mutex_);
   if (stopped_ || !slots_.try_emplace(inode).second) return;
@@ -189,16 +212,15 @@ void OpenFiles::EndUnknown(InodeId inode) {
   ReleaseSoon(kReleaseAfter);
 }
 
-void OpenFiles::Reserve(InodeId inode, const v1::FilePlan* plan) {
+void OpenFiles::Reserve(InodeId inode, const v1::FilePlan* plan, Duration time) {
   gone_.erase(inode);
   Slot& slot = slots_[inode];
   slot.reservation = ++reservations_;
   slot.had_writer = true;
   if (slot.reported == Slot::Reported::kReadOnly) slot.reported = Slot::Reported::kUnknown;
   if (slot.state == nullptr && plan != nullptr) slot.state = hooks_.make_state(inode, plan);
-  executor_.PostAfter(kOpensWithin, [this, inode, reservation = slot.reservation] {
-    EndReservation(inode, reservation);
-  });
+  executor_.PostAfter(
+      time, [this, inode, reservation = slot.reservation] { EndReservation(inode, reservation); });
 }
 
 void OpenFiles::EndReservation(InodeId inode, uint64_t reservation) {

@@ -90,6 +90,10 @@ class OpenFiles {
   // the response had one. The inode is released if no Open follows within kOpensWithin.
   void EndRegistering(uint64_t begun, InodeId registered, const v1::FilePlan* plan = nullptr);
   static constexpr Duration kOpensWithin = std::chrono::seconds(1);
+  // These two bracket a request with OpenRequest.ahead. The first removes the files from `inodes`
+  // that the client has registered already.
+  void BeginOpeningAhead(std::vector<InodeId>& inodes);
+  void EndOpeningAhead(const std::vector<InodeId>& inodes, const v1::FilePlan& response);
   // Releases an inode that a request with a lost response may have registered, unless it is in use.
   void EndUnknown(InodeId inode);
 
@@ -151,7 +155,8 @@ class OpenFiles {
   AccessChanges FindAccessChanges(const v1::Entry& entry) const;
   void SendReport(const std::vector<InodeId>& read_only, const std::vector<InodeId>& appendable);
   std::shared_ptr<File> MakeFile(Slot& slot) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void Reserve(InodeId inode, const v1::FilePlan* plan) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Reserve(InodeId inode, const v1::FilePlan* plan, Duration time = kOpensWithin)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void EndReservation(InodeId inode, uint64_t reservation);
   void ReleaseSoon(Duration delay);
   void ReleaseIdle();

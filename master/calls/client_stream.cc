@@ -282,21 +282,23 @@ void ClientStream::Serve(CallContext call_context, const v1::MakeNodeRequest& re
       std::move(next)(std::move(made));
     };
   const bool expected = expected_.Erase({request.parent(), request.name()});
-  if (!expected || !request.open() || !request.appends())
-    return calls_.Mutate(request, std::move(answer));
-  v1::MakeNodeRequest without_chunk = request;
-  without_chunk.set_appends(false);  // WithFirstChunk requests the chunk instead
-  calls_.Mutate(without_chunk,
-                WithFirstChunk(call_context, request.mutation().client_id(), std::move(answer)));
+  if (request.open() && request.appends())
+    answer =
+        WithFirstChunk(call_context, request.mutation().client_id(), expected, std::move(answer));
+  calls_.Mutate(request, std::move(answer));
 }
 
 Reply<v1::MakeNodeResponse> ClientStream::WithFirstChunk(CallContext call_context, uint64_t client,
+                                                         bool is_expected,
                                                          Reply<v1::MakeNodeResponse> answer) {
-  return [self = Self(), call_context, client,
+  return [self = Self(), call_context, client, is_expected,
           answer = std::move(answer)](absl::StatusOr<v1::MakeNodeResponse> made) mutable {
     if (!made.ok() || !made->created()) return std::move(answer)(std::move(made));
     const InodeId inode(made->entry().attributes().inode());
-    if (!self->calls_.MayOpenTailEarly(inode)) return std::move(answer)(std::move(made));
+    const bool is_ready = is_expected || made->entry().has_tail();
+    made->mutable_entry()->clear_tail();  // the result of a retry may have an old one
+    if (!is_ready || !self->calls_.MayOpenTailEarly(inode))
+      return std::move(answer)(std::move(made));
     if (call_context.watched)
       // Lease the new inode before its first chunk is opened, so that no change to it is missed.
       self->leases_.Watch(self->watcher_, {inode});
@@ -451,6 +453,7 @@ absl::StatusOr<v1::FilePlan> ClientStream::Open(const v1::OpenRequest& request) 
 void ClientStream::Serve(CallContext call_context, const v1::OpenRequest& request) {
   absl::StatusOr<v1::FilePlan> plan = Open(request);
   Reply<v1::FilePlan> answer = AnswerTo(call_context, request);
+  if (plan.ok()) calls_.OpenAhead(request, *plan);
   if (plan.ok()) return calls_.FinishOpen(*std::move(plan), std::move(answer));
   if (!HasReason(plan.status(), v1::NO_ENTRY)) return std::move(answer)(std::move(plan));
   calls_.AwaitChanges(

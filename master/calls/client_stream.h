@@ -119,7 +119,7 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
   // Wraps `answer` so that the response includes the new file's first chunk, if that can be
   // allocated quickly.
   Reply<v1::MakeNodeResponse> WithFirstChunk(CallContext call_context, uint64_t client,
-                                             Reply<v1::MakeNodeResponse> answer);
+                                             bool is_expected, Reply<v1::MakeNodeResponse> answer);
   absl::StatusOr<v1::FilePlan> Open(const v1::OpenRequest& request);
 
   // A client keeps its lease on an inode that it changes itself, and no later change would end the

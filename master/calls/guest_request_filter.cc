@@ -274,7 +274,8 @@ absl::Status GuestRequestFilter::LimitRequest(v1::ListXattrsRequest&) const {
   return absl::OkStatus();
 }
 template <>
-absl::Status GuestRequestFilter::LimitRequest(v1::OpenRequest&) const {
+absl::Status GuestRequestFilter::LimitRequest(v1::OpenRequest& request) const {
+  request.clear_ahead();  // a guest's rights and grants are for one file in each request
   return absl::OkStatus();
 }
 template <>

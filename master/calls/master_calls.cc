@@ -41,6 +41,7 @@ constexpr Duration kMaxTailWait = std::chrono::seconds(30);
 constexpr Duration kMinResponseMargin = std::chrono::milliseconds(50);
 constexpr Duration kMaxResponseMargin = std::chrono::milliseconds(500);
 constexpr size_t kMaxDescriptionBytes = 1024;
+constexpr int kMaxOpenedAhead = 64;
 // Timeout for opening a tail chunk that no client has requested yet.
 constexpr Duration kEarlyTailTimeout = std::chrono::seconds(2);
 
@@ -82,14 +83,10 @@ bool IsFinalAsPlanned(const KeyValueReader& tables, const v1::FilePlan& plan) {
 APPENDFS_FOR_EACH_MUTATION(APPENDFS_DEFINE_TO_META_OP)
 #undef APPENDFS_DEFINE_TO_META_OP
 
-// Returns the client if the request creates a file that the client is about to append to.
-std::optional<ClientId> AppenderOfNewFile(const v1::MakeNodeRequest& request) {
-  if (!request.open() || !request.appends()) return std::nullopt;
-  return ClientId(request.mutation().client_id());
-}
-template <class Request>
-std::optional<ClientId> AppenderOfNewFile(const Request&) {
-  return std::nullopt;
+// Returns the client if the operation creates a file that the client is about to append to.
+std::optional<ClientId> AppenderOfNewFile(const v1::MetaOp& op) {
+  if (!op.make_node().open() || !op.make_node().appends()) return std::nullopt;
+  return ClientId(op.make_node().mutation().client_id());
 }
 
 // Returns the response to a namespace mutation, with the new entries of the inodes that it changed.
@@ -335,36 +332,52 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
     return std::move(reply)(CheckLeaderLease(context_, std::move(again)));
   }
   const InodeId creates_in(op.make_node().parent());
-  context_.log.Propose(std::move(op), [this, mutation, take, creates_in, reply = std::move(reply)](
-                                          absl::StatusOr<v1::MetaResult> result) mutable {
-    if (!result.ok()) return std::move(reply)(result.status());
-    context_.sessions.Remember(mutation, *result);
-    if (creates_in && context_.activity && result->error().reason() == v1::QUOTA_EXCEEDED)
-      context_.activity->OnCreateRefused(*context_.log.Snapshot(), creates_in);
-    if (result->has_error()) return std::move(reply)(FromProto(result->error()));
-    if (!result->garbage().empty()) context_.chunks.AddGarbage(GarbageOf(*result));
-    if (!result->removed_rules().empty())
-      context_.events->Emit(
-          {"rules-removed", ClusterEvent::Level::kWarning, result->removed_rules()});
-    std::move(reply)(take(*result));
-  });
+  if (const std::optional<ClientId> appender = AppenderOfNewFile(op)) AddFirstChunk(*appender, op);
+  v1::AllocateChunkOp chunk = op.first_chunk();
+  context_.log.Propose(
+      std::move(op), [this, mutation, take, creates_in, chunk = std::move(chunk),
+                      reply = std::move(reply)](absl::StatusOr<v1::MetaResult> result) mutable {
+        if (chunk.handle() != 0)
+          context_.chunks.OnFirstChunk(
+              chunk, result.ok() ? result->make_node().entry().tail() : v1::Chunk());
+        if (!result.ok()) return std::move(reply)(result.status());
+        context_.sessions.Remember(mutation, *result);
+        if (creates_in && context_.activity && result->error().reason() == v1::QUOTA_EXCEEDED)
+          context_.activity->OnCreateRefused(*context_.log.Snapshot(), creates_in);
+        if (result->has_error()) return std::move(reply)(FromProto(result->error()));
+        if (!result->garbage().empty()) context_.chunks.AddGarbage(GarbageOf(*result));
+        if (!result->removed_rules().empty())
+          context_.events->Emit(
+              {"rules-removed", ClusterEvent::Level::kWarning, result->removed_rules()});
+        std::move(reply)(take(*result));
+      });
 }
 
 template <class Request>
 void MasterCalls::Mutate(const Request& request, Reply<ResponseOf<Request>> reply) {
   using Response = ResponseOf<Request>;
-  const std::optional<ClientId> appender = AppenderOfNewFile(request);
-  // The chunkservers sync the first chunk's replicas while the masters commit the create. This
-  // bypasses the InodePredictor, so that a series of refused creates shares one chunk.
-  if (appender)
-    if (const auto next = GetNumber(*context_.log.Snapshot(), layout::kNextInodeKey); next.ok())
-      context_.chunks.PrepareFirstChunk(InodeId(*next), *appender);
-  auto take = [this, appender](v1::MetaResult& result) {
-    if (appender && result.make_node().created())
-      BeginTail(*appender, InodeId(result.make_node().entry().attributes().inode()));
+  v1::MetaOp op = ToMetaOp(request);
+  auto take = [this, appender = AppenderOfNewFile(op)](v1::MetaResult& result) {
+    if (appender && result.make_node().created()) {
+      const InodeId inode(result.make_node().entry().attributes().inode());
+      if (!result.make_node().entry().has_tail()) BeginTail(*appender, inode);
+      if (inode_predictor_.OnCreated(inode, context_.clock.Monotonic()))
+        context_.chunks.PrepareFirstChunk(inode.Next(), *appender);
+    }
     return TakeResponse<Response>(reads_, result);
   };
-  Propose<Response>(ToMetaOp(request), request.mutation(), take, std::move(reply));
+  Propose<Response>(std::move(op), request.mutation(), take, std::move(reply));
+}
+
+// If the chunk is not ready, the chunkservers sync its replicas while the masters commit the
+// create. This bypasses the InodePredictor, so that a series of refused creates shares one chunk.
+void MasterCalls::AddFirstChunk(ClientId appender, v1::MetaOp& op) {
+  const absl::StatusOr<uint64_t> next = GetNumber(*context_.log.Snapshot(), layout::kNextInodeKey);
+  if (!next.ok()) return;
+  if (std::optional<v1::AllocateChunkOp> chunk = context_.chunks.TakeFirstChunk(InodeId(*next)))
+    *op.mutable_first_chunk() = *std::move(chunk);
+  else
+    context_.chunks.PrepareFirstChunk(InodeId(*next), appender);
 }
 
 #define APPENDFS_INSTANTIATE_MUTATE(Name, Request, Response, ...) \
@@ -423,6 +436,21 @@ absl::StatusOr<v1::FilePlan> MasterCalls::DoOpen(const v1::OpenRequest& request)
     context_.open_inodes.OpenSuccessor(client, inode, LogIdOf(plan->attributes()));
   if (plan.ok() && !plan->sealed()) FillLimits(*plan);
   return plan;
+}
+
+void MasterCalls::OpenAhead(const v1::OpenRequest& request, v1::FilePlan& response) {
+  const ClientId client(request.client_id());
+  v1::OpenRequest one;
+  one.set_client_id(request.client_id());
+  *one.mutable_page() = request.page();
+  for (int i = 0; i < std::min(request.ahead_size(), kMaxOpenedAhead); ++i) {
+    one.set_inode(request.ahead(i));
+    absl::StatusOr<v1::FilePlan> plan = DoOpen(one);
+    if (!plan.ok()) continue;
+    context_.open_inodes.SetAppendable(client, InodeId(one.inode()), false);
+    // Only FinishOpen makes such a file final.
+    if (!plan->sealed() || plan->is_final()) *response.add_ahead() = *std::move(plan);
+  }
 }
 
 void MasterCalls::FillLimits(v1::FilePlan& plan) const {

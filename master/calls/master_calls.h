@@ -64,6 +64,12 @@ class InodePredictor {
     since_ = now;
     return last_;
   }
+  // Records a new file. Returns true if it continues a series, so that another is likely to follow.
+  bool OnCreated(InodeId inode, Duration now) {
+    absl::MutexLock lock(&mutex_);
+    const auto [previous, previous_at] = std::exchange(created_, {inode, now});
+    return previous.Next() == inode && now - previous_at < kPredictionLifetime;
+  }
 
  private:
   // After this time, the last predicted file has either been created or will not be.
@@ -72,6 +78,7 @@ class InodePredictor {
   absl::Mutex mutex_;
   InodeId last_ ABSL_GUARDED_BY(mutex_);
   Duration since_ ABSL_GUARDED_BY(mutex_) = -kPredictionLifetime;
+  std::pair<InodeId, Duration> created_ ABSL_GUARDED_BY(mutex_);
 };
 
 // The set of open tail chunks for which all cached file sizes have been invalidated. A client that
@@ -130,6 +137,8 @@ class MasterCalls {
   absl::StatusOr<v1::FilePlan> Open(const v1::OpenRequest& request) {
     return CheckLeaderLease(context_, DoOpen(request));
   }
+  // Opens the files of OpenRequest.ahead, as far as that needs no commit.
+  void OpenAhead(const v1::OpenRequest& request, v1::FilePlan& response);
   // Replies with `plan`, the result of Open. If the file is sealed only by its directory's
   // auto-seal period, first logs the seal, so that the client can treat the file as final.
   void FinishOpen(v1::FilePlan plan, Reply<v1::FilePlan> reply);
@@ -202,6 +211,8 @@ class MasterCalls {
   absl::StatusOr<v1::ReportReplicaResponse> DoReportReplica(
       const v1::ReportReplicaRequest& request);
   absl::Status CheckSession(uint64_t client) const;
+  // Gives the create of a file that will be appended to its first chunk, if that is ready.
+  void AddFirstChunk(ClientId appender, v1::MetaOp& op);
   // Proposes a mutation to the log. `take` converts its result into the response.
   template <class Response, class Take>
   void Propose(v1::MetaOp op, const v1::MutationId& mutation, Take take, Reply<Response> reply);

@@ -24,6 +24,7 @@
 #include "proto/admin.pb.h"
 #include "proto/chunkserver.pb.h"
 #include "proto/master.pb.h"
+#include "proto/meta_log.pb.h"
 #include "proto/registry.pb.h"
 
 namespace appendfs {
@@ -105,6 +106,10 @@ class ChunkManager {
   // Hints that a file is about to be created, probably with this inode, and then appended to. Its
   // first chunk is created in advance, and discarded if no client requests it.
   virtual void PrepareFirstChunk(InodeId, ClientId /*writer*/) {}
+  // Returns the prepared chunk for MetaOp.first_chunk, if its replicas exist. The caller must pass
+  // the tail in the operation's result to OnFirstChunk, or an empty chunk.
+  virtual std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId) { return std::nullopt; }
+  virtual void OnFirstChunk(const v1::AllocateChunkOp&, const v1::Chunk& /*tail*/) {}
 
   using TailDone = absl::AnyInvocable<void(absl::StatusOr<v1::Chunk>) &&>;
   // Gets the chunk to append to. Calls `done` by `deadline` (monotonic time), either with a chunk

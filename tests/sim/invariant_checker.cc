@@ -296,6 +296,10 @@ void InvariantChecker::Logged(const v1::MetaOp& op) {
   if (field != nullptr) world_.kernel.counts[StrCat("logged ", field->name())]++;
   switch (op.op_case()) {
     case v1::MetaOp::kAllocateChunk: return Allocated(op.allocate_chunk());
+    case v1::MetaOp::kMakeNode:
+      if (FindChunk(world_.Tables(), ChunkHandle(op.first_chunk().handle())).value_or(std::nullopt))
+        Allocated(op.first_chunk());
+      return;
     case v1::MetaOp::kRotate: return Rotated(InodeId(op.rotate().inode()));
     case v1::MetaOp::kBeginRecovery: {
       const ChunkHandle handle(op.begin_recovery().handle());

@@ -82,6 +82,9 @@ bool NamespaceWorkload::Make(const std::string& name) {
   request.set_type(v1::REGULAR);
   request.set_mode(0644);
   request.set_exclusive(true);
+  // The master then gives the file a chunk, in the same operation if one is ready.
+  request.set_open(world_.kernel.Chance(0.5));
+  request.set_appends(request.open());
   auto made = Mutate<v1::MakeNodeResponse>(request);
   const bool there = InodeOf(name) != 0;
   if (!Expect(made.status(), !there, v1::ENTRY_EXISTS, StrCat("make ", name))) return false;

@@ -154,6 +154,16 @@ void ChunkManagerImpl::PrepareFirstChunk(InodeId inode, ClientId writer) {
   tail_driver_.PrepareFirstChunk(inode, writer);
 }
 
+std::optional<v1::AllocateChunkOp> ChunkManagerImpl::TakeFirstChunk(InodeId inode) {
+  absl::MutexLock lock(&cluster_.mutex);
+  return tail_driver_.TakeFirstChunk(inode);
+}
+
+void ChunkManagerImpl::OnFirstChunk(const v1::AllocateChunkOp& taken, const v1::Chunk& tail) {
+  absl::MutexLock lock(&cluster_.mutex);
+  tail_driver_.OnFirstChunk(taken, tail);
+}
+
 void ChunkManagerImpl::OpenTail(const v1::OpenTailRequest& request, Duration deadline,
                                 TailDone done) {
   absl::MutexLock lock(&cluster_.mutex);

@@ -379,14 +379,24 @@ void TailDriver::Allocate(const ChunkCreation& creation, v1::AllocateChunkOp all
   *op.mutable_allocate_chunk() = std::move(allocate);
   cluster_.Propose(std::move(op), [this, inode, handle = creation.handle()](
                                       const absl::StatusOr<v1::MetaResult>& result) CLUSTER_LOCKED {
-    if (result.ok()) {
-      handle_allocator_.Release(handle);
-      const OpenChunk& chunk = cluster_.AddOpen(result->chunk().chunk());
-      LOG(INFO) << "opened: chunk=" << handle << " epoch=" << chunk.epoch() << " inode=" << inode
-                << " primary=" << chunk.primary() << " replicas=" << chunk.members.size();
-    }
+    if (result.ok()) return OnAllocated(result->chunk().chunk());
     opener_.OnAllocated(inode, handle, result.status(), cluster_.Now());
   });
+}
+
+void TailDriver::OnAllocated(const v1::Chunk& logged) {
+  const ChunkHandle handle(logged.handle());
+  handle_allocator_.Release(handle);
+  const OpenChunk& chunk = cluster_.AddOpen(logged);
+  LOG(INFO) << "opened: chunk=" << handle << " epoch=" << chunk.epoch()
+            << " inode=" << chunk.inode() << " primary=" << chunk.primary()
+            << " replicas=" << chunk.members.size();
+  opener_.OnAllocated(chunk.inode(), handle, absl::OkStatus(), cluster_.Now());
+}
+
+void TailDriver::OnFirstChunk(const v1::AllocateChunkOp& taken, const v1::Chunk& tail) {
+  if (tail.handle() == taken.handle()) return OnAllocated(tail);
+  opener_.ReturnFirstChunk(InodeId(taken.inode()), cluster_.Now());
 }
 
 }  // namespace appendfs

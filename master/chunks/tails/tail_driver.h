@@ -36,6 +36,11 @@ class TailDriver final : private TailOpener::Host {
   void PrepareFirstChunk(InodeId inode, ClientId writer) CLUSTER_LOCKED {
     opener_.OnEnding(inode, v1::InodeRecord(), {.writer = writer}, cluster_.Now());
   }
+  // Implement the ChunkManager's methods of these names.
+  std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId inode) CLUSTER_LOCKED {
+    return opener_.TakeFirstChunk(inode, cluster_.Now());
+  }
+  void OnFirstChunk(const v1::AllocateChunkOp& taken, const v1::Chunk& tail) CLUSTER_LOCKED;
   // Implement ChunkManager::HoldTail and ReleaseTail.
   void Hold(InodeId inode, ChunkManager::TailDone done) CLUSTER_LOCKED;
   void Release(InodeId inode) CLUSTER_LOCKED { opener_.Release(inode, cluster_.Now()); }
@@ -70,6 +75,7 @@ class TailDriver final : private TailOpener::Host {
   // then.
   bool UseReservation(const v1::InodeRecord& file) CLUSTER_LOCKED;
   absl::StatusOr<ChunkPlacement> Place(PrimaryHint hint) override CLUSTER_LOCKED;
+  void OnAllocated(const v1::Chunk& logged) CLUSTER_LOCKED;
   // Fails the waiting requests for a sealed file, and new ones until its last chunk is sealed.
   void Refuse(InodeId sealed) CLUSTER_LOCKED;
   // Returns true just after the master's start, if some servers have not registered yet.

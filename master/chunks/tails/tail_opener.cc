@@ -295,22 +295,44 @@ void TailOpener::OnCreateAnswer(InodeId inode, ChunkHandle handle, ServerId serv
   EraseIfDone(inode);
 }
 
+v1::AllocateChunkOp TailOpener::BeginAllocation(Run& run) {
+  run.state = State::kAllocating;
+  v1::AllocateChunkOp op;
+  op.set_inode(run.inode.value());
+  op.set_after_handle(run.record.tail_handle());
+  for (ServerId member : run.creation->placement().members) op.add_members(member.value());
+  op.set_primary_id(run.creation->placement().primary.value());
+  op.set_capacity(run.capacity);
+  op.set_handle(run.creation->handle().value());
+  for (const uint64_t client : run.moves.dormant) op.add_dormant(client);
+  for (const uint64_t client : run.moves.woken) op.add_woken(client);
+  return op;
+}
+
+std::optional<v1::AllocateChunkOp> TailOpener::TakeFirstChunk(InodeId inode, Duration now) {
+  Run* run = Find(inode);
+  if (!run || run->state != State::kIdle || !run->preallocated ||
+      run->preallocated->begins_at != 0 ||
+      run->preallocated->creation->Evaluate(now) != ChunkCreation::State::kCreated)
+    return std::nullopt;
+  run->creation = std::move(run->preallocated->creation);
+  run->capacity = run->preallocated->capacity;
+  run->preallocated.reset();
+  return BeginAllocation(*run);
+}
+
+void TailOpener::ReturnFirstChunk(InodeId inode, Duration now) {
+  Run& run = *Find(inode);
+  run.state = State::kIdle;
+  run.preallocated =
+      PreallocatedChunk{0, run.capacity, std::move(run.creation), now + kPreallocatedTtl};
+  Advance(run, now);
+}
+
 void TailOpener::EvaluateCreation(Run& run, Duration now) {
   switch (run.creation->Evaluate(now)) {
     case ChunkCreation::State::kWaiting: return;
-    case ChunkCreation::State::kCreated: {
-      run.state = State::kAllocating;
-      v1::AllocateChunkOp op;
-      op.set_inode(run.inode.value());
-      op.set_after_handle(run.record.tail_handle());
-      for (ServerId member : run.creation->placement().members) op.add_members(member.value());
-      op.set_primary_id(run.creation->placement().primary.value());
-      op.set_capacity(run.capacity);
-      op.set_handle(run.creation->handle().value());
-      for (const uint64_t client : run.moves.dormant) op.add_dormant(client);
-      for (const uint64_t client : run.moves.woken) op.add_woken(client);
-      return host_.Allocate(*run.creation, std::move(op));
-    }
+    case ChunkCreation::State::kCreated: return host_.Allocate(*run.creation, BeginAllocation(run));
     case ChunkCreation::State::kFailed: break;
   }
   std::unique_ptr<ChunkCreation> failed = std::move(run.creation);

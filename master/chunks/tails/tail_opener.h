@@ -78,6 +78,10 @@ class TailOpener {
   // everything in that chunk is committed. The next chunk is created right away, and used if a
   // client requests it soon.
   void OnEnding(InodeId inode, const v1::InodeRecord& expected, PrimaryHint hint, Duration now);
+  // Returns the operation that allocates a prepared first chunk, if its replicas exist. The caller
+  // logs it and calls OnAllocated, or else ReturnFirstChunk.
+  std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId inode, Duration now);
+  void ReturnFirstChunk(InodeId inode, Duration now);
   // Fails the waiting requests for an inode that can no longer be appended to.
   void Refuse(InodeId inode, const absl::Status& why);
   void OnHandles(Duration now);
@@ -153,6 +157,7 @@ class TailOpener {
                                         uint64_t capacity, ChunkHandle handle,
                                         ChunkPlacement placement);
   void DropPreallocated(Run& run);
+  static v1::AllocateChunkOp BeginAllocation(Run& run);
   void EvaluateCreation(Run& run, Duration now);
   void Fail(Run& run, const absl::Status& status);
   void Expire(Run& run, Duration now);

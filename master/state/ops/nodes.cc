@@ -85,6 +85,24 @@ v1::InodeRecord MakeRecord(const v1::MakeNodeRequest& request, const v1::Attribu
   return record;
 }
 
+// Near a quota, the chunk must be smaller. Under retention, it would keep an empty file from being
+// removed.
+absl::Status AddFirstChunk(const v1::InodeRecord& file, Operation& operation) {
+  const v1::AllocateChunkOp& chunk = operation.op.first_chunk();
+  APPENDFS_ASSIGN_OR_RETURN(const Retention retention,
+                            RetentionFrom(operation.tables, file.quota()));
+  if (file.attributes().type() != v1::REGULAR || retention.keep_seconds != 0 ||
+      (file.quota() != 0 &&
+       BytesLeft(operation.tables, file.quota()).value_or(0) < chunk.capacity()))
+    return absl::OkStatus();
+  v1::MetaResult allocated;
+  Operation allocation{operation.op, operation.tables, allocated};
+  APPENDFS_RETURN_IF_ERROR(ApplyAllocateChunk(chunk, allocation));
+  *operation.result.mutable_make_node()->mutable_entry()->mutable_tail() =
+      allocated.chunk().chunk();
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::Status ApplyMakeNode(const v1::MakeNodeRequest& request, Operation& operation) {
@@ -113,7 +131,8 @@ absl::Status ApplyMakeNode(const v1::MakeNodeRequest& request, Operation& operat
   v1::MakeNodeResponse& response = *operation.result.mutable_make_node();
   response.set_created(true);
   *response.mutable_entry()->mutable_attributes() = record.attributes();
-  return absl::OkStatus();
+  return operation.op.first_chunk().inode() == number ? AddFirstChunk(record, operation)
+                                                      : absl::OkStatus();
 }
 
 absl::Status ApplyLink(const v1::LinkRequest& request, Operation& operation) {

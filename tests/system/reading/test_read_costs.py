@@ -56,6 +56,32 @@ def test_a_small_log_waits_for_the_master_once(here: Here, point: Path) -> None:
     assert not cost - limits
 
 
+def test_small_logs_in_the_order_of_a_listing_share_their_opens(here: Here, point: Path) -> None:
+    for number in range(200):
+        (here.m / f"{number}.log").write_bytes(LINE)
+    before = count_requests(here.cluster, point)
+    for name in os.listdir(point):
+        assert scan(point / name, 96 << 10) == LINE
+    assert (count_requests(here.cluster, point) - before)["master open"] < 50
+
+
+def test_logs_that_were_opened_ahead_stay_coherent(here: Here, point: Path) -> None:
+    for number in range(40):
+        (here.m / f"{number:02}.log").write_bytes(LINE)
+    names = os.listdir(point)
+    for name in names[:11]:  # the last request has opened eight more
+        assert scan(point / name, 4096) == LINE
+    with open(point / names[11], "rb") as removed:
+        (here.m / names[11]).unlink()
+        (here.m / names[12]).unlink()
+        for directory, name in (here.m, names[13]), (point, names[14]):
+            with open(directory / name, "ab") as log:
+                log.write(LINE)
+        assert removed.read() == LINE
+    assert not (point / names[12]).exists()
+    assert scan(point / names[13], 4096) == (here.m / names[14]).read_bytes() == LINE * 2
+
+
 def test_a_small_read_takes_one_request_and_no_cache_miss(here: Here, point: Path) -> None:
     content = LINE * 7500
     (here.m / "log").write_bytes(content)

@@ -4,10 +4,12 @@ import contextlib
 import fcntl
 import os
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from cluster import Cluster
+from harness.here import Here
 from harness.logger_mount import LoggerMount, logger_mount
 from harness.request_counts import average, count_requests
 
@@ -50,3 +52,19 @@ def test_requests_for_a_line(host: LoggerMount, habit: str) -> None:
         # A slow disk sends syncs through the spool, whose deliveries the master confirms.
         if habit in ("stat", "seek") or not name.startswith("master"):
             assert count <= MOST_REQUESTS[habit].get(name, 0), counts
+
+
+def test_a_new_log_in_a_series_takes_one_commit(here: Here, tmp_path: Path) -> None:
+    def count_operations() -> int:
+        (tmp_path / "backup").unlink(missing_ok=True)
+        return int(here.cluster.json("admin", "backup", tmp_path / "backup")["index"])
+
+    def create(number: int) -> int:
+        before = count_operations()
+        with open(here.m / f"{number}.log", "ab") as log:
+            log.write(b"line\n")
+        return count_operations() - before
+
+    # The first logs begin the series, and the master's background work also adds operations.
+    assert min(map(create, range(20))) == 1
+    assert {log.read_bytes() for log in here.m2.iterdir()} == {b"line\n"}
