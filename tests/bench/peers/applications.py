@@ -136,6 +136,11 @@ def shared_log(target: Target) -> Iterator[Result]:
 
 
 def nginx(target: Target) -> Iterator[Result]:
+    yield serve_requests(target, "nginx", "")
+    yield serve_requests(target, "buffered nginx", "buffer=64k flush=1s")
+
+
+def serve_requests(target: Target, name: str, options: str) -> Result:
     clients = 8
     requests = clients * target.scaled(5000)
 
@@ -144,7 +149,7 @@ def nginx(target: Target) -> Iterator[Result]:
             return True
 
     def is_stored() -> bool:
-        entries = target.read("access").splitlines()[1:]
+        entries = target.read(name).splitlines()[1:]
         return len(entries) == requests and all('"GET / HTTP/1.0" 200 ' in one for one in entries)
 
     with tempfile.TemporaryDirectory() as prefix:
@@ -157,7 +162,7 @@ def nginx(target: Target) -> Iterator[Result]:
             http {{
                 server {{
                     listen 127.0.0.1:{NGINX_PORT};
-                    access_log "{target.start_log("access")}";
+                    access_log "{target.start_log(name)}" combined {options};
                     return 200 "hello";
                 }}
                 access_log off;
@@ -170,10 +175,10 @@ def nginx(target: Target) -> Iterator[Result]:
                                 f"http://127.0.0.1:{NGINX_PORT}/"], stdout=2, check=True)
             finally:
                 server.terminate()
-    yield target.finish("nginx", start, requests, is_stored)
+    return target.finish(name, start, requests, is_stored)
 
 
-def reread(target: Target, command: list[str], units: int, expected: str) -> Result:
+def reread(target: Target, command: list[str], units: int, expected: str) -> Iterator[Result]:
     """Takes the median of the runs after the first, because one can be as short as 20 ms."""
     seconds, remark = [], ""
     for _ in range(4):
@@ -182,7 +187,8 @@ def reread(target: Target, command: list[str], units: int, expected: str) -> Res
         seconds.append(time.monotonic() - start)
         if sorted(printed.splitlines()) != sorted(expected.encode().splitlines()):
             remark = "lines that were read are missing or wrong"
-    return Result(f"{command[0]} again", units / statistics.median(seconds[1:]), remark)
+    yield Result(command[0], units / seconds[0], remark)
+    yield Result(f"{command[0]} again", units / statistics.median(seconds[1:]), remark)
 
 
 def job_logs(target: Target) -> Iterator[Result]:
@@ -191,17 +197,17 @@ def job_logs(target: Target) -> Iterator[Result]:
     start = time.monotonic()
     for name, text in logs.items():
         append(target.directory / name, text)
-    yield target.finish("new logs", start, len(logs),
-                        lambda: all(target.read(name) == text for name, text in logs.items()))
+    # The first grep checks the contents, and must not find them cached.
+    yield target.finish("new logs", start, len(logs), lambda: True)
 
     megabytes, megabyte = target.scaled(80), lines(5000)
     for _ in range(megabytes):
         append(target.directory / "large", megabyte)
     target.await_drained()
     time.sleep(3)  # part of the load: the logs are idle when an operator searches them
-    yield reread(target, ["grep", "-rh", "job", "jobs"], len(logs), "".join(logs.values()))
-    yield reread(target, ["awk", "END { print NR, $0 }", "large"], megabytes,
-                 f"{megabytes * 5000} {line(4999)}")
+    yield from reread(target, ["grep", "-rh", "job", "jobs"], len(logs), "".join(logs.values()))
+    yield from reread(target, ["awk", "END { print NR, $0 }", "large"], megabytes,
+                      f"{megabytes * 5000} {line(4999)}")
 
 
 def measure(target: Target) -> Iterator[Result]:
