@@ -28,6 +28,14 @@ void MasterLocks::RestoreKept() {
   }
 }
 
+std::optional<uint64_t> MasterLocks::EndKeepingFor(const FileLock& lock) {
+  absl::MutexLock locked(&mutex_);
+  const auto found = kept_.find(lock.inode);
+  if (found == kept_.end() || found->second.holder != lock.owner) return std::nullopt;
+  found->second.until = Duration();
+  return found->second.owner;
+}
+
 bool MasterLocks::ServeLocally(const CallPtr& call) {
   const FileLock& lock = call->lock;
   const bool is_exclusive = lock.mode == LockMode::kExclusive;
@@ -121,9 +129,8 @@ bool MasterLocks::UnlockKept(const FileLock& lock, Done& done) {
 std::optional<LockOutcome> MasterLocks::ServeWaiter(const Call& call, Kept& kept, Held& held) {
   const FileLock& lock = call.lock;
   const bool is_exclusive = lock.mode == LockMode::kExclusive;
-  if (kept.holder == lock.owner && is_exclusive) return LockOutcome::kGranted;
-  if (kept.holder && kept.holder != lock.owner && call.action == v1::SetLockRequest::LOCK)
-    return LockOutcome::kCollides;
+  if (kept.holder == lock.owner) return LockOutcome::kGranted;
+  if (kept.holder && call.action == v1::SetLockRequest::LOCK) return LockOutcome::kCollides;
   if (!is_exclusive) kept.until = Duration();  // only the master grants shared locks
   if (kept.holder || clock_.Monotonic() >= kept.until || former_) return std::nullopt;
   kept.holder = lock.owner;
@@ -136,6 +143,7 @@ std::optional<LockOutcome> MasterLocks::ServeWaiter(const Call& call, Kept& kept
 
 void MasterLocks::ServeWaiters(InodeId inode, Done unlocked) {
   std::vector<std::pair<Done, LockOutcome>> answers;
+  std::vector<CallPtr> for_master;
   std::optional<FileLock> to_release;
   bool is_over = false;
   {
@@ -146,19 +154,21 @@ void MasterLocks::ServeWaiters(InodeId inode, Done unlocked) {
       const FileLock lock{.inode = inode, .whole_file = true, .owner = kept.owner};
       const auto held = held_.find(KeyOf(lock));
       is_over = held == held_.end();  // the lock was lost
-      bool is_downgraded = false;
       std::erase_if(kept.waiters, [&](const CallPtr& call) ABSL_NO_THREAD_SAFETY_ANALYSIS {
         absl::MutexLock call_lock(&call->mutex);
         if (call->done == nullptr || is_over) return call->done == nullptr;
+        // After a downgrade, only the master knows the holders.
+        if (!held->second.ranges.Has(lock.span, LockMode::kExclusive) &&
+            call->lock.owner != kept.owner) {
+          call->may_use_kept = false;
+          for_master.push_back(call);
+          return true;
+        }
         const std::optional<LockOutcome> outcome = ServeWaiter(*call, kept, held->second);
         if (outcome) answers.emplace_back(std::exchange(call->done, nullptr), *outcome);
-        is_downgraded |= !outcome && kept.holder == call->lock.owner;
         return outcome.has_value();
       });
-      // The master converts only the lock of the owner that it knows. For another, flock(2) allows
-      // a release in between.
-      is_over |= is_downgraded && kept.holder == kept.owner;
-      if (is_over || is_downgraded || (!kept.holder && clock_.Monotonic() >= kept.until)) {
+      if (is_over || (!kept.holder && clock_.Monotonic() >= kept.until)) {
         kept.state = Kept::State::kReleasing;
         kept.holder.reset();
         if (!is_over) to_release = lock;
@@ -172,6 +182,7 @@ void MasterLocks::ServeWaiters(InodeId inode, Done unlocked) {
       EndKept(inode);
       if (done) std::move(done)(std::move(outcome));
     });
+  for (const CallPtr& call : for_master) Attempt(call);
   if (unlocked) std::move(unlocked)(LockOutcome::kGranted);
   for (auto& [done, outcome] : answers) std::move(done)(outcome);
 }

@@ -93,15 +93,28 @@ MasterLocks::CallPtr MasterLocks::NewCall(const FileLock& lock, v1::SetLockReque
 }
 
 void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) {
+  const bool is_held = lock.whole_file && HasAny(lock);
+  const std::optional<uint64_t> kept_owner = is_held ? EndKeepingFor(lock) : std::nullopt;
+  FileLock known = lock;  // as the master knows it
+  known.owner = kept_owner.value_or(lock.owner);
   // The master releases a shared flock before it grants the exclusive one (LockTable).
-  const bool is_upgrade =
-      lock.whole_file && lock.mode == LockMode::kExclusive && Holds(lock) && !Has(lock);
-  if (is_upgrade) Forget(lock);
-  const CallPtr call = NewCall(
-      lock, wait ? v1::SetLockRequest::LOCK_OR_WAIT : v1::SetLockRequest::LOCK, std::move(done));
+  const bool is_upgrade = is_held && lock.mode == LockMode::kExclusive && !Has(known);
+  if (is_upgrade && kept_owner) {
+    Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
+  } else if (is_upgrade) {
+    Forget(lock);
+  } else if (kept_owner) {
+    done = [this, inode = lock.inode, done = std::move(done)](auto outcome) mutable {
+      ServeWaiters(inode);
+      std::move(done)(std::move(outcome));
+    };
+  }
+  const CallPtr call =
+      NewCall(is_upgrade ? lock : known,
+              wait ? v1::SetLockRequest::LOCK_OR_WAIT : v1::SetLockRequest::LOCK, std::move(done));
   call->user = std::move(user);
-  // An upgrade must reach the master, because the local waiters may wait for its shared lock.
-  call->may_use_kept = keeps_flocks_ && lock.whole_file && !is_upgrade;
+  // A conversion must reach the master, because the local waiters may wait for its old lock.
+  call->may_use_kept = keeps_flocks_ && lock.whole_file && (!is_held || (is_upgrade && kept_owner));
   call->request = RequestJournal::Current();
   // The master may have granted or queued the earlier process's call. Only the same number finds
   // that call again.

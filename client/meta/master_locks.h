@@ -183,6 +183,8 @@ class MasterLocks final : public FileLocks {
 
   // These are in kept_flocks.cc.
   void RestoreKept();
+  // If the owner of `lock` holds a kept lock, ends the keeping, and returns Kept::owner.
+  std::optional<uint64_t> EndKeepingFor(const FileLock& lock);
   // Returns true if the request waits for a kept lock, or has been answered.
   bool ServeLocally(const CallPtr& call);
   void OnKeptAnswered(const Call& call, bool is_granted);

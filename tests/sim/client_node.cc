@@ -444,6 +444,10 @@ void ClientNode::Process::LockLoop(uint64_t first_owner) {
                 .whole_file = true,
                 .owner = first_owner,
                 .mode = LockMode::kExclusive};
+  // A host keeps a lock only while the other hosts leave it alone.
+  const bool is_rare = node_.workload_.has_rare_lockers && number_ % 3 != 1;
+  const Duration max_pause = milliseconds(is_rare ? 6000 : 50);
+  if (is_rare) kernel.Wait([] { return false; }, kernel.Between({}, max_pause));
   while (node_.writing_) {
     if (kernel.Chance(0.5)) ++lock.owner;  // the program has opened the file again
     const auto user = std::make_shared<LockUser>();
@@ -466,7 +470,7 @@ void ClientNode::Process::LockLoop(uint64_t first_owner) {
       if (lock_user_ == user) lock_user_ = nullptr;
       locks_->Unlock(lock, [](const auto&) {});
     }
-    kernel.Wait([] { return false; }, kernel.Between(milliseconds(1), milliseconds(50)));
+    kernel.Wait([] { return false; }, kernel.Between(milliseconds(1), max_pause));
   }
 }
 

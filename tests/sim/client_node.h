@@ -20,9 +20,10 @@ struct WorkloadOptions {
   Duration interval = milliseconds(8);
   double conditional = 0.1;
   int readers = 1;
-  bool spools = false;  // each client has a spool that survives its crashes
-  bool locks = false;   // the first file is written only under an exclusive lock
-  bool mounts = false;  // programs write through a MountDaemon
+  bool spools = false;            // each client has a spool that survives its crashes
+  bool locks = false;             // the first file is written only under an exclusive lock
+  bool has_rare_lockers = false;  // most hosts take that lock only every few seconds
+  bool mounts = false;            // programs write through a MountDaemon
 };
 
 // A simulated client. It runs the product's session and appenders, a write workload on top of them,

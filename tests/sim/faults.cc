@@ -220,7 +220,8 @@ void Faults::CutOffLockHolder() {
   kernel_.counts["lock holders cut off"]++;
   kernel_.Trace((*holder)->host.name, " holds the lock, and is cut from the masters");
   for (const auto& master : world_.masters) world_.network.Block((*holder)->host, master->host);
-  (*holder)->KeepLock(kernel_.now() + time + seconds(1));
+  // Otherwise its programs go on locking, which they can while the host keeps the lock.
+  if (kernel_.Chance(0.7)) (*holder)->KeepLock(kernel_.now() + time + seconds(1));
   targets_.HealLater(time, time + milliseconds(1));
   if (kernel_.Chance(0.7)) targets_.Occupy(time);
 }

@@ -65,6 +65,7 @@ Simulation::Simulation(uint64_t seed, bool trace) : world_(seed) {
   workload_.spools = scenario.Is(kSpools) || scenario.Is(kLocksAndSpools) || scenario.Is(kLoggers);
   workload_.mounts = HasMounts(seed);
   workload_.locks = scenario.has_locks();
+  workload_.has_rare_lockers = workload_.locks && kernel.Chance(0.4);
   // A conditional append can be rejected although it is in a spool, which the checker would report
   // as a loss.
   if (workload_.spools) workload_.conditional = 0;

@@ -122,7 +122,6 @@ class KeptFlocksTest : public MasterLocksTest {
   // Owner 1 holds a lock that may be kept.
   KeptFlocksTest() {
     locks_.KeepFlocks();
-    time_.now += std::chrono::seconds(1);
     Take(Flock(1));
     EXPECT_FALSE(master_->sets.front().request.wants_to_keep());  // it may be the only one
     GrantNext();
@@ -195,21 +194,22 @@ TEST_F(KeptFlocksTest, RecallOfALockInUse_IsReported_AndWaitersAskTheMaster) {
 
 TEST_F(KeptFlocksTest, SilentMaster_NoGrantAfterASecond) {
   Unlock(1);
-  time_.now += std::chrono::seconds(1);
+  time_.Advance(std::chrono::seconds(1));
   EXPECT_FALSE(*Take(Flock(2)));
   EXPECT_EQ(GrantNext(), "unlock 1");
 }
 
-TEST_F(KeptFlocksTest, DowngradeByTheFirstOwner_IsAtomic) {
-  Take(Flock(1, LockMode::kShared));
-  EXPECT_EQ(GrantNext(), "lock 1");
-  EXPECT_TRUE(locks_.HasAny(Flock(1)));
-}
-
-TEST_F(KeptFlocksTest, DowngradeByALaterOwner_ReleasesFirst) {
+TEST_F(KeptFlocksTest, Downgrade_IsAtomic_AndLetsReadersIn) {
   Unlock(1);
   Take(Flock(2));
+  const auto reader = Take(Flock(3, LockMode::kShared), /*wait=*/true);
   Take(Flock(2, LockMode::kShared));
+  EXPECT_EQ(GrantNext(), "lock 1");
+  EXPECT_TRUE(locks_.HasAny(Flock(2)));
+  EXPECT_EQ(GrantNext(), "lock 3");
+  EXPECT_TRUE(Is(reader, LockOutcome::kGranted));
+
+  Take(Flock(2), /*wait=*/true);
   EXPECT_EQ(GrantNext(), "unlock 1");
   EXPECT_EQ(GrantNext(), "lock 2");
 }

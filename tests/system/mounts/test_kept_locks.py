@@ -80,6 +80,20 @@ def test_kept_lock_in_use_keeps_others_out(here: Here) -> None:
         wait_until(lambda: others[1].ask(TRY) == DONE)
 
 
+def test_downgrade_keeps_a_waiter_out(here: Here) -> None:
+    with programs() as start:
+        waiter, reader = start(here.m2 / "log"), start(here.m / "log")
+        for _ in range(3):
+            count_on(here.m / "log")
+        with locked(here.m / "log") as descriptor:
+            waiter.begin("fcntl.flock(fd, EX)")
+            assert waiter.waits()
+            fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            assert reader.ask("(fcntl.flock(fd, SH | NB), fcntl.flock(fd, UN))[0]") == DONE
+            assert waiter.waits()
+        assert waiter.answer() == DONE
+
+
 def test_busy_hosts_take_turns(here: Here) -> None:
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(count_on, [here.m / "log"] * 50 + [here.m / "log", here.m2 / "log"] * 100))
