@@ -245,9 +245,8 @@ void AddFormerGaps(NameCache& names, const std::vector<std::string>& paths,
                    Selection& selection) {
   if (!options.times.is_set()) return;
   for (const SelectedLog& log : selection.logs)
-    if (!log.current.status.rotated)
-      scopes.push_back(
-          {log.current.directory, "", std::string(LastComponent(log.current.entry_path))});
+    scopes.push_back(
+        {log.current.directory, "", std::string(LastComponent(log.current.entry_path))});
   const auto targets = ToFollowTargets(paths, options.files.recursive);
   if (!targets.ok()) return;  // the selection has reported the malformed path
   const auto includes = [&](const std::string& path) { return options.files.Includes(path); };
