@@ -311,6 +311,8 @@ absl::StatusOr<Client::Made> ClientImpl::MakeNode(InodeId parent, std::string_vi
     files_.EndRegistering(begun, needs_open ? InodeId() : inode,
                           planned ? &response->entry().opened() : nullptr);
     if (needs_open) files_.EndUnknown(inode);
+    if (const auto state = files_.Find(inode); state && planned && response->created())
+      state->made_here = true;
     if (spec.exclusive && spec.mode == 0600) files_.SetTemporary(inode, true);  // as mkstemp(3)
     components_->ReleaseUnknown(response.status(), parent, name);
   }

@@ -65,6 +65,7 @@ void GuestResponseFilter::FilterPlan(v1::FilePlan& plan) const {
     for (v1::Chunk& chunk : *plan.mutable_chunks()) chunk.set_grant(grant);
     if (plan.has_last_chunk()) plan.mutable_last_chunk()->set_grant(grant);
   }
+  plan.clear_ahead();
   FilterAttributes(*plan.mutable_attributes());
 }
 

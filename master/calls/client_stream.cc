@@ -297,6 +297,7 @@ Reply<v1::MakeNodeResponse> ClientStream::WithFirstChunk(CallContext call_contex
     const InodeId inode(made->entry().attributes().inode());
     const bool is_ready = is_expected || made->entry().has_tail();
     made->mutable_entry()->clear_tail();  // the result of a retry may have an old one
+    if (!is_ready) self->calls_.BeginTail(ClientId(client), inode);
     if (!is_ready || !self->calls_.MayOpenTailEarly(inode))
       return std::move(answer)(std::move(made));
     if (call_context.watched)

@@ -360,7 +360,6 @@ void MasterCalls::Mutate(const Request& request, Reply<ResponseOf<Request>> repl
   auto take = [this, appender = AppenderOfNewFile(op)](v1::MetaResult& result) {
     if (appender && result.make_node().created()) {
       const InodeId inode(result.make_node().entry().attributes().inode());
-      if (!result.make_node().entry().has_tail()) BeginTail(*appender, inode);
       if (inode_predictor_.OnCreated(inode, context_.clock.Monotonic()))
         context_.chunks.PrepareFirstChunk(inode.Next(), *appender);
     }

@@ -339,7 +339,7 @@ TEST_F(MasterCallsTest, NewFileUnderRetention_GetsNoEarlyChunk) {
     v1::MakeNodeRequest request = MakeRequest(client_, ++sequence_, name);
     request.set_open(true);
     request.set_appends(true);
-    EXPECT_TRUE(Make(request).ok());
+    calls_.BeginTail(ClientId(client_), InodeId(Make(request)->entry().attributes().inode()));
     return chunks_.tail_deadline() != before;
   };
   EXPECT_TRUE(has_one("f"));

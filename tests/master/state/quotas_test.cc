@@ -45,6 +45,23 @@ class QuotasTest : public ::testing::Test {
   const uint64_t web_ = ns_.Make(kRoot, "web", v1::DIRECTORY);
 };
 
+TEST_F(QuotasTest, FirstChunk_NeedsThePredictedInodeAndRoomInTheQuota) {
+  const auto create = [this](const std::string& name, uint64_t misprediction) {
+    const uint64_t next = *GetNumber(ns_.tables(), layout::kNextInodeKey);
+    v1::MetaOp op = ns_.MakeOp(web_, name);
+    *op.mutable_first_chunk() =
+        ns_.AllocateOp(next + misprediction, 0, ns_.Reserve()).allocate_chunk();
+    const v1::MakeNodeResponse made = ns_.Run(op).make_node();
+    EXPECT_TRUE(made.created());
+    EXPECT_EQ(GetInode(ns_.tables(), InodeId(next))->tail_handle(), made.entry().tail().handle());
+    return made.entry().has_tail();
+  };
+  EXPECT_TRUE(create("a", 0));
+  EXPECT_FALSE(create("b", 1));
+  Set(web_, 999, 0);
+  EXPECT_FALSE(create("c", 0));
+}
+
 TEST_F(QuotasTest, Files_AtTheLimit_AreRefusedUntilOneGoes) {
   Set(web_, 0, 2);
   ns_.Make(web_, "a");

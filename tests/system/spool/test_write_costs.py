@@ -68,3 +68,11 @@ def test_a_new_log_in_a_series_takes_one_commit(here: Here, tmp_path: Path) -> N
     # The first logs begin the series, and the master's background work also adds operations.
     assert min(map(create, range(20))) == 1
     assert {log.read_bytes() for log in here.m2.iterdir()} == {b"line\n"}
+
+
+def test_a_series_of_empty_files_stops_getting_chunks(here: Here) -> None:
+    def has_chunk(number: int) -> bool:
+        (here.m / str(number)).touch(exist_ok=False)
+        return bool(here.cluster.admin_file(f"{here.name}/{number}")["chunks"])
+
+    assert not any([has_chunk(number) for number in range(20)][10:])
