@@ -1,10 +1,8 @@
-// The part of MasterLocks that keeps an exclusive flock after its release, and passes it among the
-// client's owners (docs/design/waiting-and-locks.md#kept-locks).
+#include "client/meta/kept_flocks.h"
 
 #include <utility>
 #include <vector>
 
-#include "client/meta/master_locks.h"
 #include "client/rpc/master_client.h"
 #include "common/file_lock_proto.h"
 #include "common/planted.h"
@@ -18,42 +16,50 @@ constexpr Duration kContendedFor = std::chrono::seconds(10);
 }  // namespace
 
 // The earlier process's time for keeping is unknown, so each lock goes when its holder releases it.
-void MasterLocks::RestoreKept() {
-  for (const LockJournal::KeptFlock& saved : journal_->LoadKept()) {
+void MasterLocks::KeptFlocks::Restore() {
+  for (const LockJournal::KeptFlock& saved : locks_.journal_->LoadKept()) {
     {
-      absl::MutexLock locked(&mutex_);
+      absl::MutexLock locked(&locks_.mutex_);
       kept_[saved.inode] = {Kept::State::kGranted, saved.owner, saved.holder};
     }
     ServeWaiters(saved.inode);
   }
 }
 
-std::optional<uint64_t> MasterLocks::EndKeepingFor(const FileLock& lock) {
-  absl::MutexLock locked(&mutex_);
+std::optional<bool> MasterLocks::KeptFlocks::IsHeldBy(const FileLock& lock) const {
+  absl::MutexLock locked(&locks_.mutex_);
+  const auto found = kept_.find(lock.inode);
+  if (found == kept_.end() || found->second.state == Kept::State::kRequested) return std::nullopt;
+  return found->second.holder == lock.owner;
+}
+
+std::optional<uint64_t> MasterLocks::KeptFlocks::EndKeepingFor(const FileLock& lock) {
+  absl::MutexLock locked(&locks_.mutex_);
   const auto found = kept_.find(lock.inode);
   if (found == kept_.end() || found->second.holder != lock.owner) return std::nullopt;
   found->second.until = Duration();
   return found->second.owner;
 }
 
-bool MasterLocks::ServeLocally(const CallPtr& call) {
+bool MasterLocks::KeptFlocks::ServeLocally(const CallPtr& call) {
   const FileLock& lock = call->lock;
   const bool is_exclusive = lock.mode == LockMode::kExclusive;
   {
-    absl::MutexLock locked(&mutex_);
-    const Duration now = clock_.Monotonic();
+    absl::MutexLock locked(&locks_.mutex_);
+    const Duration now = locks_.clock_.Monotonic();
     FlockUse& use = flock_use_[lock.inode];
     const bool repeats = now < std::exchange(use.repeats_until, now + kRepeatsWithin);
     const auto found = kept_.find(lock.inode);
     if (found == kept_.end()) {
       absl::MutexLock call_lock(&call->mutex);
       if (call->done == nullptr) return true;  // it was interrupted while it waited
-      if (!is_exclusive || !repeats || now < use.contended_until || held_.contains(KeyOf(lock)))
+      if (!is_exclusive || !repeats || now < use.contended_until ||
+          locks_.held_.contains(KeyOf(lock)))
         return false;
       kept_[lock.inode] = {.owner = lock.owner};
       call->wants_to_keep = true;
       call->done = [this, &first = *call, done = std::move(call->done)](auto outcome) mutable {
-        OnKeptAnswered(first, outcome.ok() && *outcome == LockOutcome::kGranted);
+        OnAnswered(first, outcome.ok() && *outcome == LockOutcome::kGranted);
         std::move(done)(std::move(outcome));
       };
       return false;
@@ -68,10 +74,10 @@ bool MasterLocks::ServeLocally(const CallPtr& call) {
   return true;
 }
 
-void MasterLocks::OnKeptAnswered(const Call& call, bool is_granted) {
-  if (!is_granted) return EndKept(call.lock.inode);
+void MasterLocks::KeptFlocks::OnAnswered(const Call& call, bool is_granted) {
+  if (!is_granted) return End(call.lock.inode);
   {
-    absl::MutexLock locked(&mutex_);
+    absl::MutexLock locked(&locks_.mutex_);
     Kept& kept = kept_.at(call.lock.inode);
     kept.state = Kept::State::kGranted;
     kept.holder = kept.owner;
@@ -80,44 +86,46 @@ void MasterLocks::OnKeptAnswered(const Call& call, bool is_granted) {
   }
   if (call.keep_until.load() != Duration()) {
     v1::KeepLockRequest request;
-    request.set_client_id(CurrentOrigin().client.value());
+    request.set_client_id(locks_.CurrentOrigin().client.value());
     request.set_number(call.number);
     *request.mutable_lock() = ToProto(call.lock);
-    master_->Send(request, call.keep_until.load(),
-                  [this, request](const absl::StatusOr<v1::KeepLockResponse>& response) {
-                    if (response.ok() || !PLANTED(kKeepUnconfirmed))
-                      OnKeepingEnded(request, response.ok());
-                  });
+    locks_.master_->Send(request, call.keep_until.load(),
+                         [this, request](const absl::StatusOr<v1::KeepLockResponse>& response) {
+                           if (response.ok() || !PLANTED(kKeepUnconfirmed))
+                             OnKeepingEnded(request, response.ok());
+                         });
   }
   ServeWaiters(call.lock.inode);
 }
 
-void MasterLocks::OnKeepingEnded(v1::KeepLockRequest request, bool is_recalled) {
+void MasterLocks::KeptFlocks::OnKeepingEnded(v1::KeepLockRequest request, bool is_recalled) {
   const InodeId inode(request.lock().inode());
   {
-    absl::MutexLock locked(&mutex_);
+    absl::MutexLock locked(&locks_.mutex_);
     const auto found = kept_.find(inode);
     if (found == kept_.end() || found->second.number != request.number()) return;
-    const Duration now = clock_.Monotonic(), until = std::exchange(found->second.until, Duration());
+    const Duration now = locks_.clock_.Monotonic(),
+                   until = std::exchange(found->second.until, Duration());
     if (is_recalled && now < until) flock_use_[inode].contended_until = now + kContendedFor;
     request.set_is_in_use(found->second.holder.has_value());
   }
   // If this is lost, a request that does not block only fails a little later.
   if (request.is_in_use())
-    master_->Send(request, clock_.Monotonic() + MasterClient::kAttempt,
-                  [](const absl::StatusOr<v1::KeepLockResponse>&) {});
+    locks_.master_->Send(request, locks_.clock_.Monotonic() + MasterClient::kAttempt,
+                         [](const absl::StatusOr<v1::KeepLockResponse>&) {});
   ServeWaiters(inode);
 }
 
-bool MasterLocks::UnlockKept(const FileLock& lock, Done& done) {
+bool MasterLocks::KeptFlocks::Unlock(const FileLock& lock, Done& done) {
   {
-    absl::MutexLock locked(&mutex_);
+    absl::MutexLock locked(&locks_.mutex_);
     const auto found = kept_.find(lock.inode);
     if (found == kept_.end() || found->second.state == Kept::State::kRequested) return false;
     Kept& kept = found->second;
     if (kept.holder == lock.owner) {
       kept.holder.reset();
-      if (journal_ != nullptr) journal_->SaveKept({lock.inode, kept.owner, kept.holder});
+      if (locks_.journal_ != nullptr)
+        locks_.journal_->SaveKept({lock.inode, kept.owner, kept.holder});
     } else if (kept.owner != lock.owner) {
       return false;
     }
@@ -126,34 +134,35 @@ bool MasterLocks::UnlockKept(const FileLock& lock, Done& done) {
   return true;
 }
 
-std::optional<LockOutcome> MasterLocks::ServeWaiter(const Call& call, Kept& kept, Held& held) {
+std::optional<LockOutcome> MasterLocks::KeptFlocks::ServeWaiter(const Call& call, Kept& kept,
+                                                                Held& held) {
   const FileLock& lock = call.lock;
   const bool is_exclusive = lock.mode == LockMode::kExclusive;
   if (kept.holder == lock.owner) return LockOutcome::kGranted;
   if (kept.holder && call.action == v1::SetLockRequest::LOCK) return LockOutcome::kCollides;
   if (!is_exclusive) kept.until = Duration();  // only the master grants shared locks
-  if (kept.holder || clock_.Monotonic() >= kept.until || former_) return std::nullopt;
+  if (kept.holder || locks_.clock_.Monotonic() >= kept.until || locks_.former_) return std::nullopt;
   kept.holder = lock.owner;
   held.users.clear();
   if (call.user != nullptr) held.users.insert(call.user);
-  Save({lock.inode, /*whole_file=*/true, kept.owner});
-  if (journal_ != nullptr) journal_->SaveKept({lock.inode, kept.owner, kept.holder});
+  locks_.Save({lock.inode, /*whole_file=*/true, kept.owner});
+  if (locks_.journal_ != nullptr) locks_.journal_->SaveKept({lock.inode, kept.owner, kept.holder});
   return LockOutcome::kGranted;
 }
 
-void MasterLocks::ServeWaiters(InodeId inode, Done unlocked) {
+void MasterLocks::KeptFlocks::ServeWaiters(InodeId inode, Done unlocked) {
   std::vector<std::pair<Done, LockOutcome>> answers;
   std::vector<CallPtr> for_master;
   std::optional<FileLock> to_release;
   bool is_over = false;
   {
-    absl::MutexLock locked(&mutex_);
+    absl::MutexLock locked(&locks_.mutex_);
     const auto found = kept_.find(inode);
     if (found != kept_.end() && found->second.state == Kept::State::kGranted) {
       Kept& kept = found->second;
       const FileLock lock{.inode = inode, .whole_file = true, .owner = kept.owner};
-      const auto held = held_.find(KeyOf(lock));
-      is_over = held == held_.end();  // the lock was lost
+      const auto held = locks_.held_.find(KeyOf(lock));
+      is_over = held == locks_.held_.end();  // the lock was lost
       std::erase_if(kept.waiters, [&](const CallPtr& call) ABSL_NO_THREAD_SAFETY_ANALYSIS {
         absl::MutexLock call_lock(&call->mutex);
         if (call->done == nullptr || is_over) return call->done == nullptr;
@@ -168,33 +177,42 @@ void MasterLocks::ServeWaiters(InodeId inode, Done unlocked) {
         if (outcome) answers.emplace_back(std::exchange(call->done, nullptr), *outcome);
         return outcome.has_value();
       });
-      if (is_over || (!kept.holder && clock_.Monotonic() >= kept.until)) {
+      if (is_over || (!kept.holder && locks_.clock_.Monotonic() >= kept.until)) {
         kept.state = Kept::State::kReleasing;
         kept.holder.reset();
         if (!is_over) to_release = lock;
       }
     }
   }
-  if (is_over) EndKept(inode);
+  if (is_over) End(inode);
   if (to_release)
-    UnlockAtMaster(*to_release, [this, inode, done = std::exchange(unlocked, nullptr)](
-                                    absl::StatusOr<LockOutcome> outcome) mutable {
-      EndKept(inode);
+    locks_.UnlockAtMaster(*to_release, [this, inode, done = std::exchange(unlocked, nullptr)](
+                                           absl::StatusOr<LockOutcome> outcome) mutable {
+      End(inode);
       if (done) std::move(done)(std::move(outcome));
     });
-  for (const CallPtr& call : for_master) Attempt(call);
+  for (const CallPtr& call : for_master) locks_.Attempt(call);
   if (unlocked) std::move(unlocked)(LockOutcome::kGranted);
   for (auto& [done, outcome] : answers) std::move(done)(outcome);
 }
 
-void MasterLocks::EndKept(InodeId inode) {
+void MasterLocks::KeptFlocks::ServeAllWaiters() {
+  std::vector<InodeId> inodes;
+  {
+    absl::MutexLock locked(&locks_.mutex_);
+    for (const auto& [inode, kept] : kept_) inodes.push_back(inode);
+  }
+  for (const InodeId inode : inodes) ServeWaiters(inode);
+}
+
+void MasterLocks::KeptFlocks::End(InodeId inode) {
   std::vector<CallPtr> waiters;
   {
-    absl::MutexLock locked(&mutex_);
+    absl::MutexLock locked(&locks_.mutex_);
     waiters = std::move(kept_.extract(inode).mapped().waiters);
-    if (journal_ != nullptr) journal_->EraseKept(inode);
+    if (locks_.journal_ != nullptr) locks_.journal_->EraseKept(inode);
   }
-  for (const CallPtr& call : waiters) Attempt(call);
+  for (const CallPtr& call : waiters) locks_.Attempt(call);
 }
 
 }  // namespace appendfs

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/meta/kept_flocks.h"
 #include "client/rpc/master_client.h"
 #include "common/file_lock_proto.h"
 #include "common/interruption.h"
@@ -33,7 +34,10 @@ MasterLocks::MasterLocks(std::unique_ptr<LockClient> master, Session& session, c
       appends_(std::move(appends)),
       journal_(journal),
       origin_{session.id()},
+      kept_(std::make_unique<KeptFlocks>(*this)),
       master_(std::move(master)) {}
+
+MasterLocks::~MasterLocks() = default;
 
 void MasterLocks::Restore() {
   if (journal_ != nullptr) last_number_ = journal_->last_call();
@@ -61,7 +65,7 @@ void MasterLocks::Restore() {
     call->has_in_doubt = true;  // the earlier process may have removed such a guard already
     BeginUnlock(call);
   }
-  RestoreKept();
+  kept_->Restore();
 }
 
 void MasterLocks::Save(const Key& key) const {
@@ -94,7 +98,7 @@ MasterLocks::CallPtr MasterLocks::NewCall(const FileLock& lock, v1::SetLockReque
 
 void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) {
   const bool is_held = lock.whole_file && HasAny(lock);
-  const std::optional<uint64_t> kept_owner = is_held ? EndKeepingFor(lock) : std::nullopt;
+  const std::optional<uint64_t> kept_owner = is_held ? kept_->EndKeepingFor(lock) : std::nullopt;
   FileLock known = lock;  // as the master knows it
   known.owner = kept_owner.value_or(lock.owner);
   // The master releases a shared flock before it grants the exclusive one (LockTable).
@@ -105,7 +109,7 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
     Forget(lock);
   } else if (kept_owner) {
     done = [this, inode = lock.inode, done = std::move(done)](auto outcome) mutable {
-      ServeWaiters(inode);
+      kept_->ServeWaiters(inode);
       std::move(done)(std::move(outcome));
     };
   }
@@ -137,7 +141,7 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
 }
 
 void MasterLocks::Unlock(const FileLock& lock, Done done) {
-  if (!lock.whole_file || !UnlockKept(lock, done)) UnlockAtMaster(lock, std::move(done));
+  if (!lock.whole_file || !kept_->Unlock(lock, done)) UnlockAtMaster(lock, std::move(done));
 }
 
 void MasterLocks::UnlockAtMaster(const FileLock& lock, Done done) {
@@ -202,14 +206,13 @@ void MasterLocks::Lose(std::map<Key, Held>::iterator held) {
 }
 
 void MasterLocks::DrainLost() {
-  std::vector<InodeId> inodes, kept;
+  std::vector<InodeId> inodes;
   {
     absl::MutexLock locked(&mutex_);
     inodes.swap(newly_lost_);
-    for (const auto& [inode, state] : kept_) kept.push_back(inode);
   }
   for (const InodeId inode : inodes) Drain(inode);
-  for (const InodeId inode : kept) ServeWaiters(inode);
+  kept_->ServeAllWaiters();
 }
 
 void MasterLocks::Drain(InodeId inode) {
@@ -242,11 +245,8 @@ void MasterLocks::OnGuardRefused(InodeId inode) {
 
 bool MasterLocks::HasAny(const FileLock& lock) const {
   if (held_count_.load(std::memory_order_relaxed) == 0) return false;
-  absl::MutexLock locked(&mutex_);
-  const auto kept = lock.whole_file ? kept_.find(lock.inode) : kept_.end();
-  if (kept == kept_.end() || kept->second.state == Kept::State::kRequested)
-    return held_.contains(KeyOf(lock));
-  return kept->second.holder == lock.owner;
+  const std::optional<bool> is_holder = lock.whole_file ? kept_->IsHeldBy(lock) : std::nullopt;
+  return is_holder ? *is_holder : Holds(lock);
 }
 
 bool MasterLocks::Holds(const FileLock& lock) const {
@@ -273,7 +273,7 @@ bool MasterLocks::MaySend(const CallPtr& call) {
 void MasterLocks::Attempt(const CallPtr& call) {
   // The master remembers the numbers that it has seen as intervals, so local grants take none.
   if (call->number == 0) {
-    if (call->may_use_kept && ServeLocally(call)) return;
+    if (call->may_use_kept && kept_->ServeLocally(call)) return;
     AssignNumber(*call);
   }
   if (IsRetaking() && (call->action == v1::SetLockRequest::UNLOCK || !IsOver(*call)))

@@ -17,7 +17,6 @@
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/status.h"
-#include "common/util/lru_map.h"
 
 namespace appendfs {
 
@@ -36,12 +35,13 @@ class MasterLocks final : public FileLocks {
   };
   MasterLocks(std::unique_ptr<LockClient> master, Session& session, const Clock& clock,
               Executor& timers, Duration timeout, Appends appends, LockJournal* journal = nullptr);
+  ~MasterLocks() override;
 
   // Takes over the locks, unfinished unlocks and guards of an earlier process. Call it before any
   // other method, once the appenders have that process's records.
   void Restore();
   // Makes the client keep an uncontended exclusive flock for a moment after its release, and grant
-  // it to its other owners without a request (kept_flocks.cc). Call it before the first lock.
+  // it to its other owners without a request (KeptFlocks). Call it before the first lock.
   void KeepFlocks() { keeps_flocks_ = true; }
   // Stops all callbacks from the master. Afterwards `timers` may be destroyed, and then this
   // object.
@@ -61,6 +61,7 @@ class MasterLocks final : public FileLocks {
   void OnGuardRefused(InodeId inode);
 
  private:
+  class KeptFlocks;
   struct Key {
     InodeId inode;
     bool whole_file = false;
@@ -84,7 +85,7 @@ class MasterLocks final : public FileLocks {
     std::atomic<bool> awaits_delivery = false;  // a downgrade waits for the file's appends
     bool has_in_doubt = false;                  // see v1::SetLockRequest
     Duration deadline{};                        // ignored for calls that wait for the lock
-    bool may_use_kept = false;           // ServeLocally may take it, as long as it has no number
+    bool may_use_kept = false;           // KeptFlocks may take it, as long as it has no number
     bool wants_to_keep = false;          // see v1::SetLockRequest
     std::atomic<Duration> keep_until{};  // zero unless the master lets the client keep the lock
     std::shared_ptr<LockUser> user;
@@ -101,22 +102,6 @@ class MasterLocks final : public FileLocks {
     size_t unanswered = 0;
     size_t unsent = 0;  // those among them that wait for the file's appends
     std::vector<CallPtr> behind;
-  };
-  // An exclusive flock that the owners in this client take in turns. The master and `held_` know it
-  // under the owner that asked first.
-  struct Kept {
-    enum class State { kRequested, kGranted, kReleasing } state = State::kRequested;
-    uint64_t owner = 0;
-    std::optional<uint64_t> holder = {};  // unset while no program holds the lock
-    uint64_t number = 0;                  // of the request that the master has granted
-    Duration until{};                     // the lock passes to another owner only before this
-    std::vector<CallPtr> waiters = {};    // they have not been sent to the master
-  };
-  // A dead host blocks the lock that it has kept. So it is kept only if the next request is likely
-  // to come from this client.
-  struct FlockUse {
-    Duration repeats_until{};    // a request before this continues a series
-    Duration contended_until{};  // set by a recall
   };
   // The session and the number of reclaims when a lock was requested. A granted lock is valid only
   // if it is included in every later reclaim. So a request that was sent before a reclaim is
@@ -181,25 +166,6 @@ class MasterLocks final : public FileLocks {
   static Done TakeDone(Call& call);
   static void Answer(const CallPtr& call, absl::StatusOr<LockOutcome> outcome);
 
-  // These are in kept_flocks.cc.
-  void RestoreKept();
-  // If the owner of `lock` holds a kept lock, ends the keeping, and returns Kept::owner.
-  std::optional<uint64_t> EndKeepingFor(const FileLock& lock);
-  // Returns true if the request waits for a kept lock, or has been answered.
-  bool ServeLocally(const CallPtr& call);
-  void OnKeptAnswered(const Call& call, bool is_granted);
-  void OnKeepingEnded(v1::KeepLockRequest request, bool is_recalled);
-  // Returns true if the unlock is that of a kept lock, and has taken `done`.
-  bool UnlockKept(const FileLock& lock, Done& done);
-  // Answers the waiters that it can, and releases a lock that may not be kept any longer.
-  // `unlocked` is the callback of the holder's unlock, if that is the occasion.
-  void ServeWaiters(InodeId inode, Done unlocked = nullptr);
-  // Returns the waiter's outcome, or nullopt if it must go on waiting.
-  std::optional<LockOutcome> ServeWaiter(const Call& call, Kept& kept, Held& held)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Forgets the file's Kept, and starts its waiters over.
-  void EndKept(InodeId inode);
-
   Session& session_;
   const Clock& clock_;
   Executor& timers_;
@@ -216,12 +182,11 @@ class MasterLocks final : public FileLocks {
   ClientId former_ ABSL_GUARDED_BY(mutex_);
   std::map<Key, Held> held_ ABSL_GUARDED_BY(mutex_);
   std::map<Key, Unlocks> unlocks_ ABSL_GUARDED_BY(mutex_);
-  std::map<InodeId, Kept> kept_ ABSL_GUARDED_BY(mutex_);
-  LruMap<InodeId, FlockUse> flock_use_ ABSL_GUARDED_BY(mutex_){1000};
   // The files whose guard belongs to a lost lock, with the users of that lock.
   std::map<InodeId, std::set<std::shared_ptr<LockUser>>> lost_ ABSL_GUARDED_BY(mutex_);
   std::vector<InodeId> newly_lost_ ABSL_GUARDED_BY(mutex_);  // for the next DrainLost
 
+  const std::unique_ptr<KeptFlocks> kept_;
   const std::unique_ptr<LockClient> master_;
 };
 
