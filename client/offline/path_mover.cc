@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "client/spool/run_in_parallel.h"
 #include "common/escape.h"
 #include "common/interruption.h"
 #include "common/log_chain.h"
@@ -53,10 +54,9 @@ std::string PathMover::ResolveAll() {
 }
 
 std::vector<PathMover::Move> PathMover::TakeReady(std::vector<InodeId>& numbers) {
-  constexpr size_t kMaxParallelMoves = 32;
   std::vector<Move> moves;
   std::erase_if(numbers, [&](InodeId number) {
-    if (moves.size() == kMaxParallelMoves) return false;
+    if (moves.size() == kMaxParallelFiles) return false;
     std::optional<PendingPath> entry = local_.FindEntry(number);
     if (entry && local_.MustWait(*entry) && !PLANTED(kResolveOutOfOrder)) return false;
     if (entry) moves.push_back({*std::move(entry), local_.FileOf(number)});

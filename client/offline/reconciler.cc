@@ -2,8 +2,9 @@
 
 #include <glog/logging.h>
 
-#include <thread>
 #include <utility>
+
+#include "client/spool/run_in_parallel.h"
 
 namespace appendfs {
 namespace {
@@ -120,15 +121,11 @@ void Reconciler::VerifyMissingNames() {
   }
 }
 
-// Each task mostly waits for the masters or the spool's disk, and those commit in groups.
 void Reconciler::RunAll(size_t count, absl::FunctionRef<void(size_t)> task) {
-  std::vector<std::jthread> threads;
-  for (size_t i = 1; i < count; ++i)
-    threads.emplace_back([this, task, i] {
-      const InterruptionScope interruption(&stop_);
-      task(i);
-    });
-  if (count > 0) task(0);
+  RunInParallel(count, [&](size_t i) {
+    const InterruptionScope interruption(&stop_);
+    task(i);
+  });
 }
 
 absl::StatusOr<Reconciler::Opened> Reconciler::Open(InodeId inode) {

@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "client/spool/dead_letter_files.h"
 #include "client/spool/provisional_inode.h"
+#include "client/spool/run_in_parallel.h"
 #include "client/spool/spool_file_system.h"
 #include "client/spool/spool_identity.h"
 #include "common/escape.h"
@@ -112,7 +113,7 @@ absl::StatusOr<std::unique_ptr<ClientSpool>> ClientSpool::Open(MasterClient& mas
   self->verifier_thread_ = MakeThreadExecutor("afs-verify");
   self->verifier_ = std::make_unique<DeliveryVerifier>(
       master, clock, *self->verifier_thread_, *self->spool_, *self->session_,
-      [spool = self.get()] { spool->OnExpired(); });
+      [spool = self.get()] { spool->OnExpired(); }, kMaxParallelFiles);
   if (config.adopts) {
     self->session_->Adopt();
     if (!self->session_->id() && config.may_defer)

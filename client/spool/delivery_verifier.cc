@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/spool/run_in_parallel.h"
 #include "client/spool/write_time.h"
 
 namespace appendfs {
@@ -19,13 +20,14 @@ constexpr Duration kMinTransitMargin = std::chrono::milliseconds(100);
 
 DeliveryVerifier::DeliveryVerifier(MasterClient& master, const Clock& clock, Executor& thread,
                                    Spool& spool, SpoolSession& session,
-                                   std::function<void()> check_session)
+                                   std::function<void()> check_session, size_t parallel)
     : master_(master),
       clock_(clock),
       thread_(thread),
       spool_(spool),
       session_(session),
       check_session_(std::move(check_session)),
+      parallel_(parallel),
       transit_margin_(kMinTransitMargin) {}
 
 void DeliveryVerifier::Add(InodeId inode, Delivery delivery) {
@@ -77,12 +79,21 @@ bool DeliveryVerifier::VerifyPending(Duration deadline) {
   absl::Status error;
   // Continue where the last round ran out of time, or busy logs would starve those after them.
   auto next = files.lower_bound(std::exchange(first_skipped_, {}));
-  for (size_t left = files.size(); left > 0; --left, ++next) {
+  std::vector<decltype(next)> order;
+  for (; order.size() < files.size(); order.push_back(next++))
     if (next == files.end()) next = files.begin();
-    auto& [inode, deliveries] = *next;
-    const bool has_time = clock_.Monotonic() < deadline;
+  std::vector<absl::Status> results(order.size());
+  bool has_time = true;
+  for (size_t at = 0; at < order.size(); ++at) {
+    if (at % parallel_ == 0) {
+      has_time = clock_.Monotonic() < deadline;
+      RunInParallel(has_time ? std::min(parallel_, order.size() - at) : 0, [&](size_t i) {
+        results[at + i] = Verify(order[at + i]->first, order[at + i]->second, deadline);
+      });
+    }
+    auto& [inode, deliveries] = *order[at];
     if (!has_time && !first_skipped_) first_skipped_ = inode;
-    const absl::Status verified = has_time ? Verify(inode, deliveries, deadline) : absl::OkStatus();
+    const absl::Status& verified = results[at];
     if (!deliveries.empty()) error.Update(verified);
     if (has_time && verified.ok()) {
       for (const Delivery& one : deliveries)
@@ -147,8 +158,9 @@ absl::Status DeliveryVerifier::VerifyRemoved(InodeId inode, std::vector<Delivery
   return absl::OkStatus();
 }
 
-v1::GetAttributesRequest DeliveryVerifier::MakeRequest(
-    InodeId inode, const std::vector<Delivery>& deliveries) const {
+v1::GetAttributesRequest DeliveryVerifier::MakeRequest(InodeId inode,
+                                                       const std::vector<Delivery>& deliveries,
+                                                       Duration margin) const {
   constexpr std::chrono::milliseconds kUnit(1);
   v1::GetAttributesRequest request;
   request.set_client_id(session_.id().value());
@@ -160,7 +172,7 @@ v1::GetAttributesRequest DeliveryVerifier::MakeRequest(
       v1::LateDelivery& late = *request.add_late();
       late.set_begin(one.late->offset.bytes());
       late.set_end(late.begin() + one.bytes);
-      late.set_oldest_age_ms(ages.oldest / kUnit + 1 + transit_margin_ / kUnit);
+      late.set_oldest_age_ms(ages.oldest / kUnit + 1 + margin / kUnit);
       late.set_newest_age_ms(ages.newest / kUnit);
     }
   }
@@ -173,18 +185,16 @@ absl::StatusOr<bool> DeliveryVerifier::Report(InodeId inode,
                                               const std::vector<Delivery>& deliveries,
                                               Duration deadline) {
   do {
-    const Duration start = clock_.Monotonic();
-    const v1::GetAttributesRequest request = MakeRequest(inode, deliveries);
+    const Duration start = clock_.Monotonic(), margin = transit_margin_;
+    const v1::GetAttributesRequest request = MakeRequest(inode, deliveries, margin);
     const absl::StatusOr<v1::Entry> entry = master_.Call(request, deadline);
     if (HasReason(entry.status(), v1::NO_ENTRY)) return false;
     if (HasReason(entry.status(), v1::SESSION_EXPIRED)) check_session_();
     APPENDFS_RETURN_IF_ERROR(entry.status());
     const Duration elapsed = clock_.Monotonic() - start;
-    if (elapsed < transit_margin_ / 4)
-      transit_margin_ = std::max(transit_margin_ / 2, kMinTransitMargin);
-    if (request.late().empty() || elapsed <= transit_margin_)
-      return entry->attributes().nlink() > 0;
-    transit_margin_ *= 2;
+    if (elapsed < margin / 4) transit_margin_ = std::max(margin / 2, kMinTransitMargin);
+    if (request.late().empty() || elapsed <= margin) return entry->attributes().nlink() > 0;
+    transit_margin_ = 2 * margin;
   } while (clock_.Monotonic() < deadline);
   return MakeError(v1::TIMED_OUT, "the master is responding slowly");
 }

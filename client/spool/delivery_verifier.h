@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -42,9 +43,9 @@ class DeliveryVerifier {
   };
 
   // `thread` runs the blocking requests. `check_session` is called when the spool needs a new
-  // session.
+  // session. Up to `parallel` files are verified at a time, on further threads.
   DeliveryVerifier(MasterClient& master, const Clock& clock, Executor& thread, Spool& spool,
-                   SpoolSession& session, std::function<void()> check_session);
+                   SpoolSession& session, std::function<void()> check_session, size_t parallel = 1);
 
   // Queues a batch for verification. A file's batches must be added in order.
   void Add(InodeId inode, Delivery delivery);
@@ -72,8 +73,8 @@ class DeliveryVerifier {
   // Reports the late ones among `deliveries`, and returns whether the log still has a name.
   absl::StatusOr<bool> Report(InodeId inode, const std::vector<Delivery>& deliveries,
                               Duration deadline);
-  v1::GetAttributesRequest MakeRequest(InodeId inode,
-                                       const std::vector<Delivery>& deliveries) const;
+  v1::GetAttributesRequest MakeRequest(InodeId inode, const std::vector<Delivery>& deliveries,
+                                       Duration margin) const;
 
   MasterClient& master_;
   const Clock& clock_;
@@ -81,8 +82,9 @@ class DeliveryVerifier {
   Spool& spool_;
   SpoolSession& session_;
   const std::function<void()> check_session_;
-  Duration transit_margin_;  // the time that a request may take; used only by VerifyPending
-  InodeId first_skipped_;    // for lack of time, in the last round; used only by VerifyPending
+  const size_t parallel_;
+  std::atomic<Duration> transit_margin_;  // the time that a request may take
+  InodeId first_skipped_;  // for lack of time, in the last round; used only by VerifyPending
 
   mutable absl::Mutex mutex_;
   absl::Status last_error_ ABSL_GUARDED_BY(mutex_);
