@@ -106,7 +106,9 @@ void MasterLocks::KeptFlocks::OnKeepingEnded(v1::KeepLockRequest request, bool i
     if (found == kept_.end() || found->second.number != request.number()) return;
     const Duration now = locks_.clock_.Monotonic(),
                    until = std::exchange(found->second.until, Duration());
-    if (is_recalled && now < until) flock_use_[inode].contended_until = now + kContendedFor;
+    // One recall may come from a request that this client had sent before it began to keep.
+    if (Duration& contended = flock_use_[inode].contended_until; is_recalled && now < until)
+      contended = now < contended + kContendedFor ? now + kContendedFor : now;
     request.set_is_in_use(found->second.holder.has_value());
   }
   // If this is lost, a request that does not block only fails a little later.

@@ -187,7 +187,6 @@ TEST_F(KeptFlocksTest, RecallOfALockInUse_IsReported_AndWaitersAskTheMaster) {
   Unlock(2);
   EXPECT_EQ(GrantNext(), "unlock 1");
   EXPECT_FALSE(*waiter);
-  EXPECT_FALSE(master_->sets.front().request.wants_to_keep());
   EXPECT_EQ(GrantNext(), "lock 3");
   EXPECT_TRUE(Is(waiter, LockOutcome::kGranted));
 }
