@@ -209,9 +209,11 @@ void TailOpener::OnInode(InodeId inode, absl::StatusOr<std::optional<v1::InodeRe
     run->capacity = CapacityFor(bytes_left);
     run->moves = std::move(moves);
     if (!run->moves.empty()) DropPreallocated(*run);
-    // A chunk that was prepared for a new file lacks the dedup table that a successor inherits.
-    if (run->record.chunk_count() == 0 && IsSuccessor(run->record.attributes()) &&
-        !PLANTED(kPreparedSuccessor))
+    // A chunk that was prepared for a new file lacks the dedup table that a successor inherits, and
+    // the disks may have filled up since.
+    if (run->preallocated && run->record.chunk_count() == 0 &&
+        ((IsSuccessor(run->record.attributes()) && !PLANTED(kPreparedSuccessor)) ||
+         !host_.Place({}).ok()))
       DropPreallocated(*run);
     if (run->preallocated &&
         run->preallocated->begins_at == run->record.attributes().sealed_bytes() &&
@@ -315,6 +317,7 @@ std::optional<v1::AllocateChunkOp> TailOpener::TakeFirstChunk(InodeId inode, Dur
       run->preallocated->begins_at != 0 ||
       run->preallocated->creation->Evaluate(now) != ChunkCreation::State::kCreated)
     return std::nullopt;
+  if (!host_.Place({}).ok()) return std::nullopt;  // the disks may have filled up since
   run->creation = std::move(run->preallocated->creation);
   run->capacity = run->preallocated->capacity;
   run->preallocated.reset();
