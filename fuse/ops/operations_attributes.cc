@@ -244,9 +244,13 @@ std::optional<FileStatus> FindWithoutSize(fuse_req_t request, InodeId node, File
   // An open for appending needs only the permissions. The size would cost a request to the primary,
   // or a wait for the pending records.
   std::optional<FileStatus> known = state.client.AllButSize(node);
-  if (known)
-    return CurrentCaller().CreatesOrAppends() ? std::optional(state.ObserveKnown(*known))
-                                              : std::nullopt;
+  if (known) {
+    // The same holds for the open that has just created a file together with its first chunk.
+    const bool needs_no_size =
+        CurrentCaller().CreatesOrAppends() ||
+        (known->size == 0 && state.inodes.IsOpen(node) && CurrentCaller().OpensPath());
+    return needs_no_size ? std::optional(state.ObserveKnown(*known)) : std::nullopt;
+  }
   if (state.offline == nullptr || IsSealedNode(node)) return std::nullopt;
   const PendingBytes pending = state.offline->FindPendingBytes(node, state.LogOf(node));
   if (pending.bytes == 0 || !pending.is_timely || MayCountPending(state.UsageOf(node), pending) ||

@@ -251,7 +251,7 @@ signal.signal(signal.SIGINT, catch)
 
 
 def test_signal_releases_who_waits_for_the_master(stubborn):
-    (stubborn.m / "there").write_bytes(b"x")
+    (stubborn.m2 / "there").write_bytes(b"x")  # the first mount would have it cached
     with no_master(stubborn):
         looking = start('os.stat(sys.argv[1] + "/there")', stubborn.m)
         opening = start('os.open(sys.argv[1] + "/new", os.O_CREAT | os.O_WRONLY)', stubborn.m)

@@ -76,3 +76,11 @@ def test_a_series_of_empty_files_stops_getting_chunks(here: Here) -> None:
         return bool(here.cluster.admin_file(f"{here.name}/{number}")["chunks"])
 
     assert not any([has_chunk(number) for number in range(20)][10:])
+
+
+def test_a_create_in_a_series_does_not_wait_for_the_chunkservers(here: Here) -> None:
+    for number in range(12):
+        (here.m / str(number)).write_bytes(b"line\n")
+    with here.cluster.servers_paused("chunkserver"):
+        (here.m / "last").write_bytes(b"")
+    assert (here.m2 / "last").read_bytes() == b""
