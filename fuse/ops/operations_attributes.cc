@@ -246,9 +246,12 @@ std::optional<FileStatus> FindWithoutSize(fuse_req_t request, InodeId node, File
   std::optional<FileStatus> known = state.client.AllButSize(node);
   if (known) {
     // The same holds for the open that has just created a file together with its first chunk.
+    const auto is_new = [](const FileHandle& one) {
+      return one.access() == WriteAccess::kFromEmpty;
+    };
     const bool needs_no_size =
         CurrentCaller().CreatesOrAppends() ||
-        (known->size == 0 && state.inodes.IsOpen(node) && CurrentCaller().OpensPath());
+        (known->size == 0 && !state.HandlesOf(node, is_new).empty() && CurrentCaller().OpensPath());
     return needs_no_size ? std::optional(state.ObserveKnown(*known)) : std::nullopt;
   }
   if (state.offline == nullptr || IsSealedNode(node)) return std::nullopt;
