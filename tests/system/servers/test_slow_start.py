@@ -46,7 +46,8 @@ def test_server_that_starts_says_how_far_it_is_and_can_be_stopped(
     command = command_of(cluster, "cs1")
     cluster.kill("cs1", "TERM")
     wait_until(lambda: any("is down" in reason for reason in cluster.admin_status()["reasons"]))
-    told = re.compile(rf"is starting, \d+ of {FILES} chunks read")
+    # The master has prepared a chunk for the next file, unless it has discarded that already.
+    told = re.compile(rf"is starting, \d+ of ({FILES}|{FILES + 1}) chunks read")
     with daemon(*command, env=slow_disk(".meta"), stderr=subprocess.DEVNULL) as starting:
         wait_until(lambda: any(map(told.search, cluster.admin_status()["reasons"])))
         end_at_once(starting)

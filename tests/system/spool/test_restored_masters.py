@@ -38,7 +38,9 @@ def test_every_accepted_line_is_saved(make_cluster: Callable[..., Cluster], tmp_
                     accepted.add(line)
                 except OSError:
                     failures += 1
-                return failures >= 6
+                # A record that has reached the spool is refused after its write has returned.
+                saved = sum(file.read_text().count("\n") for file in refused.glob("app.log*"))
+                return failures >= 6 or saved >= 20
 
             wait_until(has_failed_often)
         wait_until(lambda: not cluster.json("admin", "restored", check=False)["silent"])
