@@ -17,6 +17,7 @@
 #include "cli/support/local_io.h"
 #include "client/search/decompressor.h"
 #include "client/search/search_patterns.h"
+#include "common/os/small_input.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 
@@ -46,12 +47,13 @@ absl::Status ReadPatternFile(const std::string& path, std::vector<std::string>& 
                               ReadSome(source.fd(), 1 << 16, source.name()));
     if (more.empty()) break;
     lines += more;
+    APPENDFS_RETURN_IF_ERROR(CheckInputSize(lines.size(), PrintableName(source.name())));
   }
   if (const auto decoder = Decompressor::For(lines)) {
     absl::Status decoded =
         decoder->Decompress(std::exchange(lines, {}), [&lines](std::string_view text) {
           lines += text;
-          return absl::OkStatus();
+          return CheckInputSize(lines.size(), "its content");
         });
     if (decoded.ok()) decoded = decoder->Finish();
     if (!decoded.ok())

@@ -8,6 +8,8 @@
 #include <csignal>
 #include <iostream>
 
+#include "common/os/small_input.h"
+
 namespace appendfs::cli {
 namespace {
 
@@ -60,11 +62,9 @@ std::string ReadFromTerminal(const std::string& prompt) {
 }  // namespace
 
 absl::StatusOr<std::string> ReadSecretLine(const std::string& prompt) {
-  std::string line;
-  if (isatty(STDIN_FILENO) == 1)
-    line = ReadFromTerminal(prompt);
-  else
-    std::getline(std::cin, line);
+  APPENDFS_ASSIGN_OR_RETURN(std::string line, isatty(STDIN_FILENO) == 1
+                                                  ? ReadFromTerminal(prompt)
+                                                  : ReadInput(std::cin, "standard input", '\n'));
   if (line.empty()) return MakeError(v1::INVALID, "expected a line on standard input");
   return line;
 }

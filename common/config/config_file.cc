@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <iterator>
 #include <string_view>
 
 #include "absl/strings/ascii.h"
@@ -10,6 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "common/config/config_syntax.h"
 #include "common/config/program.h"
+#include "common/os/small_input.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
 #include "common/util/suggest.h"
@@ -90,8 +90,9 @@ std::string ConfigFile::LocationOf(const std::string& option) const {
 }
 
 std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const {
-  const std::vector<std::string> lines =
-      TextLines(std::string(std::istreambuf_iterator<char>(input), {}));
+  const auto content = ReadInput(input, app_.get_config_ptr()->as<std::string>());
+  if (!content.ok()) throw CLI::ConfigError(std::string(content.status().message()));
+  const std::vector<std::string> lines = TextLines(*content);
   std::vector<CLI::ConfigItem> items;
   std::vector<std::string> section;
   for (size_t i = 0; i < lines.size(); ++i) {

@@ -7,6 +7,7 @@
 
 #include "absl/strings/ascii.h"
 #include "common/config/user_config.h"
+#include "common/os/small_input.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
 #include "common/util/address.h"
@@ -48,7 +49,7 @@ absl::StatusOr<ClusterFile> ReadClusterFile(const std::string& path) {
   std::error_code error;
   if (!std::filesystem::exists(path, error) && !error) return read;
   std::ifstream file(path, std::ios::binary);
-  const std::string text(std::istreambuf_iterator<char>(file), {});
+  APPENDFS_ASSIGN_OR_RETURN(const std::string text, ReadInput(file, path));
   if (!file.is_open() || file.bad())
     return MakeError(v1::ACCESS_DENIED, StrCat(path, ": cannot be read"));
   for (std::string& line : TextLines(text)) read.lines.push_back({std::move(line), ""});

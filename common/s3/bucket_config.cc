@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "common/config/config_syntax.h"
+#include "common/os/small_input.h"
 #include "common/str_cat.h"
 #include "common/util/text_lines.h"
 
@@ -165,7 +166,7 @@ absl::StatusOr<BucketConfig> LoadBucketConfig(FileSystem& files, const std::stri
     return MakeError(v1::ACCESS_DENIED,
                      StrCat(path, " has the bucket's keys, and other users can access it: run ",
                             "'chmod o= ", path, "'"));
-  APPENDFS_ASSIGN_OR_RETURN(const std::string text, ReadWholeFile(files, path));
+  APPENDFS_ASSIGN_OR_RETURN(const std::string text, ReadInputFile(files, path));
   return ParseBucketConfig(text, path);
 }
 

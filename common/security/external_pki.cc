@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/os/file_system.h"
+#include "common/os/small_input.h"
 #include "common/security/pem.h"
 #include "common/security/tls_errors.h"
 #include "common/str_cat.h"
@@ -28,7 +29,7 @@ absl::Status CheckKeyPermissions(FileSystem& files, const std::string& key) {
 }
 
 absl::StatusOr<std::string> ReadPemFile(FileSystem& files, const std::string& path) {
-  absl::StatusOr<std::string> text = ReadWholeFile(files, path);
+  absl::StatusOr<std::string> text = ReadInputFile(files, path);
   if (HasReason(text.status(), v1::NO_ENTRY)) return InvalidFileError(path, "the file is missing");
   APPENDFS_RETURN_IF_ERROR(text.status());
   const absl::StatusOr<PemContent> content = ReadPem(*text);

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "common/os/file_system.h"
+#include "common/os/small_input.h"
 #include "common/security/external_pki.h"
 #include "common/str_cat.h"
 #include "common/util/address_list.h"
@@ -154,7 +155,7 @@ absl::StatusOr<std::string> ReadPrivately(FileSystem& files, const std::string& 
         "this user cannot read the identity file; run the command as its owner, or join to get "
         "your own identity");
   APPENDFS_RETURN_IF_ERROR(file.status());
-  APPENDFS_ASSIGN_OR_RETURN(std::string text, ReadWholeFile(files, path));
+  APPENDFS_ASSIGN_OR_RETURN(std::string text, ReadInputFile(files, path));
   APPENDFS_ASSIGN_OR_RETURN(const bool is_open, (*file)->IsOpenToOthers());
   if (!is_open) return text;
   return refuse(
@@ -187,7 +188,7 @@ absl::StatusOr<StoredIdentity> ReadIdentityFile(FileSystem& files, const std::st
 }
 
 std::string MastersInFile(FileSystem& files, const std::string& path) {
-  const absl::StatusOr<std::string> text = ReadWholeFile(files, path);
+  const absl::StatusOr<std::string> text = ReadInputFile(files, path);
   return text.ok() ? ReadHead(*text).masters : "";
 }
 

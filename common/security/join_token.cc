@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
 #include "common/os/file_system.h"
+#include "common/os/small_input.h"
 #include "common/security/secrets.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
@@ -68,7 +69,7 @@ absl::StatusOr<std::optional<JoinToken>> LoadJoinToken(FileSystem& files,
                                                        const std::string& value) {
   std::string text = value;
   if (value.starts_with('/')) {
-    absl::StatusOr<std::string> read = ReadWholeFile(files, value);
+    absl::StatusOr<std::string> read = ReadInputFile(files, value);
     if (HasReason(read.status(), v1::NO_ENTRY)) read = std::string();
     APPENDFS_RETURN_IF_ERROR(read.status());
     text = *std::move(read);

@@ -2,6 +2,7 @@
 
 #include "absl/strings/escaping.h"
 #include "common/os/file_system.h"
+#include "common/os/small_input.h"
 #include "common/s3/signer.h"
 #include "common/str_cat.h"
 #include "master/archive/archive_keys.h"
@@ -31,7 +32,7 @@ absl::StatusOr<ObjectSigner::Keys> ObjectSigner::LoadKeys() const {
   absl::StatusOr<BucketConfig> config = LoadBucketConfig(*files, file_);
   if (config.ok()) APPENDFS_RETURN_IF_ERROR(credentials_.FillKeys(*config));
   absl::StatusOr<std::string> ca_pem = std::string();
-  if (config.ok() && !config->ca_file.empty()) ca_pem = ReadWholeFile(*files, config->ca_file);
+  if (config.ok() && !config->ca_file.empty()) ca_pem = ReadInputFile(*files, config->ca_file);
   if (config.ok() && ca_pem.ok()) return Keys{*std::move(config), *std::move(ca_pem)};
   // The caller would take NO_ENTRY for a missing object.
   return MakeError(v1::INVALID,

@@ -8,6 +8,7 @@
 #include "common/os/file_system.h"
 #include "common/os/listen_sockets.h"
 #include "common/os/server_file_system.h"
+#include "common/os/small_input.h"
 #include "common/security/join_token.h"
 #include "common/str_cat.h"
 #include "common/util/address.h"
@@ -46,7 +47,7 @@ bool MayBeInvitation(const std::string& text) {
 // master > FILE` leaves behind. In contrast, a missing file, or one that contains "none" like the
 // systemd unit's fallback, means that there is no invitation.
 bool IsEmptyFile(FileSystem& files, const std::string& path) {
-  const absl::StatusOr<std::string> text = ReadWholeFile(files, path);
+  const absl::StatusOr<std::string> text = ReadInputFile(files, path);
   return text.ok() && absl::StripAsciiWhitespace(*text).empty();
 }
 

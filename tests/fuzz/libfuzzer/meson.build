@@ -37,6 +37,7 @@ fuzzed_sources = files(
   '../../../common/link/frame.cc',
   '../../../common/os/file_system.cc',
   '../../../common/os/mount_table.cc',
+  '../../../common/os/small_input.cc',
   '../../../common/os/aligned_memory.cc',
   '../../../common/s3/bucket_config.cc',
   '../../../common/s3/responses.cc',
