@@ -8,10 +8,11 @@
 namespace appendfs {
 namespace {
 
-// Returns the normalized host without the port, or "" if `address` is invalid.
+// Returns the normalized host without the port and a final dot, or "" if `address` is invalid.
 std::string HostOf(std::string_view address) {
   const absl::StatusOr<std::string> parsed = ParseAddress(address, kMasterPort);
-  return parsed.ok() ? parsed->substr(0, parsed->rfind(':')) : "";
+  return parsed.ok() ? parsed->substr(0, parsed->find_last_not_of('.', parsed->rfind(':') - 1) + 1)
+                     : "";
 }
 
 bool IsAddress(const std::string& host) {

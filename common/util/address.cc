@@ -75,9 +75,7 @@ absl::StatusOr<std::string> ParseAddress(std::string_view text, int default_port
     if (listens) return StrCat(host, ":", *number);
     return wrong(StrCat("it has no host; ", example));
   }
-  std::string name = absl::AsciiStrToLower(ToAbsl(host));
-  // Drop the trailing dot of a fully qualified host name.
-  if (name.size() > 1 && name.ends_with('.')) name.pop_back();
+  const std::string name = absl::AsciiStrToLower(ToAbsl(host));
   if (host.ends_with("..") || !std::all_of(name.begin(), name.end(), IsHostCharacter))
     return wrong(StrCat("'", host, "' is not a host name; ", example));
   return StrCat(name, ":", *number);

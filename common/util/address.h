@@ -15,9 +15,9 @@ inline constexpr int kChunkserverPort = 9410;
 // ("*:9400", ":9400") and may have port 0, which picks a free port.
 enum class AddressUse { kConnect, kListen };
 
-// Normalizes an address. "Logs.Example." and " logs.example:9400 " become logs.example:9400; "::1"
-// and "[::1]" become [::1]:9400. A missing port becomes `default_port`. The INVALID error explains
-// the expected format.
+// Normalizes an address. "Logs.Example" and " logs.example:9400 " become logs.example:9400; "::1"
+// and "[::1]" become [::1]:9400. A missing port becomes `default_port`. A name keeps its final dot,
+// which turns off the resolver's search domains. The INVALID error explains the expected format.
 absl::StatusOr<std::string> ParseAddress(std::string_view text, int default_port,
                                          AddressUse use = AddressUse::kConnect);
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 
 namespace appendfs {
@@ -27,8 +28,13 @@ inline AddressList MergeAddresses(AddressList first, const AddressList& second) 
   return first;
 }
 
+// Ignores the final dots of host names, which addresses saved by release 0.4.0 lack.
+inline bool IsSameAddress(const std::string& one, const std::string& other) {
+  return absl::StrReplaceAll(one, {{".:", ":"}}) == absl::StrReplaceAll(other, {{".:", ":"}});
+}
+
 inline bool HaveCommonAddress(const AddressList& some, const AddressList& others) {
-  return std::ranges::find_first_of(some, others) != some.end();
+  return std::ranges::find_first_of(some, others, IsSameAddress) != some.end();
 }
 
 // Returns true if only this machine can reach HOST:PORT. For a list, the first address decides.

@@ -165,6 +165,10 @@ absl::Status RoleManager::StartAsMember(std::unique_ptr<ChunkMapCache> image) {
                      StrCat(data_dir, " holds cluster ", cluster, ", not ", wanted));
   APPENDFS_ASSIGN_OR_RETURN(storage.tables,
                             MemberTables::Open(context_->files, data_dir, std::move(image)));
+  // The other masters and this one's identity know it by the spelling with which it has joined.
+  APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList masters, GetMasters(*storage.tables));
+  for (const v1::MasterMember& member : masters.masters())
+    if (IsSameAddress(member.address(), address_)) address_ = member.address();
   if (!started_) APPENDFS_RETURN_IF_ERROR(context_->identity.Sync(*storage.tables, address_));
   APPENDFS_ASSIGN_OR_RETURN(
       member_, ReplicatedMaster::Start(*context_, std::move(storage), address_, since));

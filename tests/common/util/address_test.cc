@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "common/util/address_list.h"
+
 namespace appendfs {
 namespace {
 
@@ -11,14 +13,19 @@ TEST(Address, CommonSpellings_AreNormalized) {
   for (const auto& [text, address] :
        {std::pair("logs.example:9400", "logs.example:9400"),
         std::pair("logs.example", "logs.example:9400"),
-        std::pair(" Logs.Example. ", "logs.example:9400"), std::pair("127.0.0.1", "127.0.0.1:9400"),
-        std::pair("127.0.0.1:7", "127.0.0.1:7"), std::pair("[::1]", "[::1]:9400"),
-        std::pair("::1", "[::1]:9400"), std::pair("[::1]:7", "[::1]:7"),
-        std::pair("fe80::1%eth0", "[fe80::1%eth0]:9400")}) {
+        std::pair(" Logs.Example. ", "logs.example.:9400"),
+        std::pair("127.0.0.1", "127.0.0.1:9400"), std::pair("127.0.0.1:7", "127.0.0.1:7"),
+        std::pair("[::1]", "[::1]:9400"), std::pair("::1", "[::1]:9400"),
+        std::pair("[::1]:7", "[::1]:7"), std::pair("fe80::1%eth0", "[fe80::1%eth0]:9400")}) {
     const auto read = ParseAddress(text, 9400);
     ASSERT_TRUE(read.ok()) << read.status();
     EXPECT_EQ(*read, address) << text;
   }
+}
+
+TEST(Address, SavedWithoutItsFinalDot_IsTheSame) {
+  EXPECT_TRUE(HaveCommonAddress({"a:1", "logs.example.:9400"}, {"logs.example:9400"}));
+  EXPECT_FALSE(HaveCommonAddress({"logs.example.:9400"}, {"logs.example:9401", "logs:9400"}));
 }
 
 TEST(Address, ToListenOn_MayBeAny) {

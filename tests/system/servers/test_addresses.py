@@ -3,8 +3,11 @@ an /etc/hosts that only the processes of the test see."""
 
 import socket
 
-from cluster import APPENDFS, STAGE, environment
+import pytest
+
+from cluster import APPENDFS, PATIENCE, STAGE, environment
 from ports import free_port
+from promises.stored_cluster import private_network
 from tools import daemon, run, wait_until
 
 
@@ -32,3 +35,17 @@ def test_server_on_a_name_listens_at_all_its_addresses(tmp_path):
             hosts, APPENDFS, "admin", "status", "--master", f"here:{port}", "--json"
         )
         assert '"cluster' in run(*status, check=False, env=environment()).stdout
+
+
+@pytest.mark.parametrize("name, asked", [("m1.test.", "m1.test"), ("m1.test", "m1.test.corp.test")])
+def test_final_dot_turns_the_search_domains_off(tmp_path, name, asked):
+    (tmp_path / "resolv.conf").write_text(
+        "nameserver 127.0.0.1\nsearch corp.test\noptions ndots:5\n", encoding="utf-8")
+    script = 'mount --bind "$1" /etc/resolv.conf && shift && exec "$@"'
+    with private_network(), socket.socket(type=socket.SOCK_DGRAM) as name_server:
+        name_server.bind(("127.0.0.1", 53))
+        name_server.settimeout(PATIENCE)
+        with daemon("unshare", "--mount", "sh", "-c", script, "sh", tmp_path / "resolv.conf",
+                    APPENDFS, "ls", "--master", name, env=environment()):
+            question = name_server.recv(512)[12:].partition(b"\0")[0]
+    assert question == b"".join(bytes([len(label)]) + label.encode() for label in asked.split("."))
