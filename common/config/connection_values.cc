@@ -14,7 +14,10 @@ absl::Status ForEachOption(
     absl::FunctionRef<absl::Status(std::string_view name, std::optional<std::string_view> value)>
         apply) {
   while (!list.empty()) {
-    const size_t comma = list.find(',');
+    size_t comma = list.find(',');
+    // As in mount(8), a value in quotes may have commas.
+    if (const size_t quote = list.find("=\""); quote < comma)
+      comma = list.find(',', list.find('"', quote + 2));
     const std::string_view option = list.substr(0, comma);
     list.remove_prefix(comma == std::string_view::npos ? list.size() : comma + 1);
     if (option.empty()) continue;

@@ -43,7 +43,7 @@ constexpr std::array<std::string_view, 10> kFlagsOfLibfuse = {
     "suid", "nosuid", "dev", "nodev", "exec", "noexec", "async", "sync", "noatime", "dirsync"};
 
 bool LibfuseKnows(const std::string& option) {
-  return std::ranges::find(kFlagsOfLibfuse, option) != kFlagsOfLibfuse.end();
+  return !IsMountFlag(option) || std::ranges::count(kFlagsOfLibfuse, option) != 0;
 }
 
 // Escapes commas and backslashes in an option value, because libfuse splits options at commas.
@@ -64,7 +64,7 @@ std::vector<std::string> Arguments(const MountOptions& options) {
   // Default to allow_other for root: a shared directory that only root can enter is of little use.
   if (options.allow_other.value_or(geteuid() == 0)) list += ",allow_other";
   for (const std::string& option : options.kernel_options)
-    if (LibfuseKnows(option)) list += StrCat(",", option);
+    if (LibfuseKnows(option)) list += StrCat(",", Escaped(option));
   std::vector<std::string> arguments = {"mount.appendfs", "-o", list};
   if (options.debug) arguments.push_back("-d");
   return arguments;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 
 #include "common/config/connection_values.h"
 #include "common/str_cat.h"
@@ -17,6 +18,10 @@ using Value = std::optional<std::string_view>;
 constexpr std::array<std::string_view, 14> kKernelOptions = {
     "suid", "nosuid",  "dev",        "nodev",      "exec",     "noexec",  "async",
     "sync", "noatime", "nodiratime", "norelatime", "lazytime", "dirsync", "nosymfollow"};
+
+// SELinux's labels, which are passed through with their values.
+constexpr std::array<std::string_view, 4> kLabelOptions = {"context", "fscontext", "defcontext",
+                                                           "rootcontext"};
 
 // Options in /etc/fstab that are meant for mount(8) and systemd, or that only restate the default
 // behavior.
@@ -112,11 +117,21 @@ absl::StatusOr<std::string> FindMasters(std::string_view text, const SavedCluste
 
 absl::Status ParseSource(std::string_view source, MountOptions& options,
                          const SavedClusters& saved) {
+  // mount(8) makes the source absolute if it exists below the working directory, which is / at
+  // boot.
+  std::error_code error;
+  const std::string here = std::filesystem::current_path(error) / "";
+  if (source.starts_with(here)) {
+    const std::string_view typed = source.substr(here.size());
+    if (saved.Find(typed.substr(0, typed.find('/'))).ok()) source = typed;
+  }
   const size_t slash = source.find('/');
   const std::string_view masters = source.substr(0, slash);
   if (masters.empty())
     return MakeError(v1::INVALID,
-                     StrCat("source \"", source, "\" is not host:port[/sub/directory]"));
+                     StrCat("source \"", source,
+                            "\" is not host:port[/sub/directory]; mount(8) turns a source that "
+                            "exists as a local path into that path, so add the port"));
   APPENDFS_ASSIGN_OR_RETURN(options.master, FindMasters(masters, saved));
   options.source = std::string(source);
   options.subdirectory = slash == std::string_view::npos ? "/" : std::string(source.substr(slash));
@@ -158,6 +173,11 @@ absl::Status ApplyOption(std::string_view name, Value value, MountOptions& optio
   if (name == "identity") {
     if (!value || value->empty()) return BadValue(name, std::nullopt, "a file, or none");
     options.identity = std::string(*value);
+    return absl::OkStatus();
+  }
+  if (Contains(kLabelOptions, name)) {
+    if (!value || value->empty()) return BadValue(name, std::nullopt, "an SELinux label");
+    options.kernel_options.push_back(options.applied.back());
     return absl::OkStatus();
   }
   if (name == "metrics") {

@@ -50,7 +50,7 @@ struct MountOptions {
   bool inotify = false;          // emit inotify events for the changes of other hosts
   bool keeper = true;            // a keeper process restarts the daemon
   bool requires_keeper = false;  // the option was given, so the mount fails if there can be none
-  std::vector<std::string> kernel_options;  // mount(2) flags such as "nosuid" and "noatime"
+  std::vector<std::string> kernel_options;  // for mount(2), such as "nosuid" or "context=LABEL"
 
   bool remount = false;  // change the flags of an existing mount
   bool sloppy = false;   // ignore unknown mount options

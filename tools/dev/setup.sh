@@ -20,7 +20,7 @@ QUICK_PACKAGES=(libgtest-dev libgmock-dev libbenchmark-dev tzdata git python3-py
 # What `setup` and `test` add to the packages of `up` and `deb`.
 TEST_PACKAGES=(
   "${QUICK_PACKAGES[@]}"
-  procps iproute2 btrfs-progs e2fsprogs python3-pytest-xdist
+  procps strace iproute2 btrfs-progs e2fsprogs python3-pytest-xdist
   # the log software of docs/log-software.md, and what reads logs
   rsyslog bsdutils nginx-light logrotate rsync apache2-utils bsdextrautils tar gzip xz-utils zstd sed vim-tiny
   jq logtail golang-github-nxadm-tail-dev

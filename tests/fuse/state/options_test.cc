@@ -137,6 +137,15 @@ TEST(ApplyOptions, LineOfTheKernelsTable_IsUnderstood) {
   EXPECT_EQ(options.kernel_options, (std::vector<std::string>{"nosuid", "nodev"}));
 }
 
+TEST(ApplyOptions, SelinuxLabels_GoToTheKernel) {
+  MountOptions options;
+  ASSERT_TRUE(
+      ApplyOptions(R"(context="u:r:t:s0:c1,c2",nosuid,rootcontext=u:r:t:s0)", options).ok());
+  EXPECT_EQ(options.kernel_options, (std::vector<std::string>{R"(context="u:r:t:s0:c1,c2")",
+                                                              "nosuid", "rootcontext=u:r:t:s0"}));
+  EXPECT_TRUE(HasReason(ApplyOptions("context", options), v1::INVALID));
+}
+
 TEST(ApplyOptions, Sloppy_SkipsUnknownOptions) {
   MountOptions options;
   options.sloppy = true;

@@ -465,3 +465,32 @@ def test_failures_before_the_mount_keep_their_exit_codes(cluster: Cluster, point
     host = environment(**cluster.identity("mount1"))
     missing = run(PROGRAM, f"{cluster.master}/none", point, check=False, env=host)
     assert missing.returncode == 32 and "cannot mount" in missing.stderr
+
+
+@pytest.mark.alone
+@pytest.mark.slow
+def test_kernel_timeout_without_a_daemon_ends_the_mount_but_loses_nothing(
+    cluster: Cluster, point: Path, tmp_path: Path
+) -> None:
+    setting = Path("/proc/sys/fs/fuse/max_request_timeout")
+    if not setting.exists():
+        pytest.skip("the kernel has no request timeout")
+    before = setting.read_text()
+    with contextlib.ExitStack() as stack:
+        setting.write_text("15\n")
+        try:
+            keeper = stack.enter_context(kept(cluster, point))
+        finally:
+            setting.write_text(before)
+        log = os.open(point / "timed-out", APPEND)
+        os.write(log, b"synced\n")
+        os.fsync(log)
+        with paused(*pids_to_pause(cluster, "chunkserver")), paused(keeper.pid):
+            os.write(log, b"queued\n")
+            kill_daemon(keeper.pid)
+            with pytest.raises(ConnectionAbortedError):
+                os.statvfs(point)
+        with contextlib.suppress(OSError):
+            os.close(log)
+        keeper.wait(90)
+    assert (cluster.m / "timed-out").read_bytes() == b"synced\nqueued\n"

@@ -90,6 +90,7 @@ def installed(cluster, point, tmp_path):
 
     def script(text):
         variables = {"SCRATCH": scratch, "STAGE": STAGE, "POINT": point, "MASTER": cluster.master}
+        variables["IDENTITY"] = cluster.identity("mount1")["APPENDFS_IDENTITY"]
         return run(
             "unshare", "--mount", "bash", "-c", INSTALL + text,
             env=environment(**{name: str(value) for name, value in variables.items()}),
@@ -108,6 +109,26 @@ def test_mount_is_made_read_only_for_a_while(installed):
         findmnt -no OPTIONS $POINT | grep -w noexec
         umount $POINT
     """)
+
+
+def test_alias_that_is_named_like_its_mount_point_mounts_from_fstab(installed):
+    said = installed("""
+        export APPENDFS_CONFIG_DIR=$SCRATCH/config APPENDFS_IDENTITY=$IDENTITY
+        $STAGE/bin/appendfs cluster-name add --all-users mnt $MASTER >&2
+        echo "mnt $POINT appendfs _netdev 0 0" > $SCRATCH/fstab
+        cd $POINT/..
+        mount --fstab $SCRATCH/fstab $POINT
+        findmnt -no SOURCE $POINT
+    """)
+    assert said == "mnt\n"
+
+
+def test_selinux_label_reaches_the_kernel(cluster, point, tmp_path):
+    label = 'context="system_u:object_r:container_file_t:s0:c1,c2"'
+    # A kernel without SELinux refuses the option.
+    run("strace", "-fo", tmp_path / "calls", "-s", "500", "-e", "trace=mount,fsconfig", "timeout", "20",
+        MOUNT, "-F", "-o", f"{label},nokeeper", cluster.master, point, check=False, env=environment())
+    assert label.replace('"', r'\"') in (tmp_path / "calls").read_text()
 
 
 def test_remounting_asks_nothing_of_a_cluster_that_is_away(cluster, point):
