@@ -49,13 +49,14 @@ version_define = '-DAPPENDFS_VERSION="@0@"'.format(meson.project_version())
 protobuf = dependency('protobuf')
 grpc = dependency('grpc++')
 grpc_reflection = cpp.find_library('grpc++_reflection')
-glog = dependency('libglog')
+# Current releases of glog and cpp-httplib install only CMake files.
+glog = dependency('libglog', 'glog', modules: 'glog::glog')
 isal = dependency('libisal')
 openssl = dependency('openssl')
 asio = declare_dependency(compile_args: ['-DASIO_STANDALONE', '-DASIO_NO_DEPRECATED'], dependencies: dependency('threads'))
 assert(cpp.has_header('asio.hpp'), 'asio.hpp is missing (Debian: libasio-dev)')
 cli11 = dependency('CLI11')
-httplib = dependency('cpp-httplib')
+httplib = dependency('cpp-httplib', 'httplib', modules: 'httplib::httplib')
 prometheus = dependency('prometheus-cpp-core')
 threads = dependency('threads')
 absl = [
@@ -64,6 +65,16 @@ absl = [
   dependency('absl_flat_hash_map'), dependency('absl_flat_hash_set'),
   dependency('absl_any_invocable'), dependency('absl_inlined_vector'),
 ]
+# This Abseil deprecates `MutexLock(Mutex*)` and `Lock()`, and Debian's has no replacements for them.
+if absl[0].version().version_compare('>=20250814')
+  add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
+endif
+# Without NDEBUG, the headers of current Abseil call functions that only its debug builds contain.
+mutex_program = '''#include <absl/synchronization/mutex.h>
+                   int main() { absl::Mutex mutex; }'''
+if not cpp.links(mutex_program, dependencies: absl, name: 'absl::Mutex without NDEBUG')
+  add_project_arguments('-DNDEBUG', language: 'cpp')
+endif
 
 programs = []
 subdir('proto')

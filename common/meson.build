@@ -53,8 +53,12 @@ wait_clock_lib = static_library('appendfs_wait_clock', 'os/futex_monotonic_shim.
   include_directories: root, dependencies: common)
 
 # No library that users link or load may depend on `program`, because it brings in wait_clock_lib.
+absl_log = []
+foreach name : ['initialize', 'globals', 'sink_registry']
+  absl_log += dependency('absl_log_' + name, method: 'pkg-config', required: false)
+endforeach
 program_lib = static_library('appendfs_program', program_sources,
-  dependencies: [common, cli11, glog])
+  dependencies: [common, cli11, glog, absl_log])
 program = declare_dependency(link_with: [program_lib, wait_clock_lib],
   link_args: '-Wl,--undefined=syscall', dependencies: [common, cli11, glog])
 

@@ -130,8 +130,8 @@ std::optional<Reason> FindReason(std::string_view url, const absl::Status& statu
 
 v1::Error GetDetails(const absl::Status& status) {
   v1::Error details;
-  if (const auto payload = status.GetPayload(ToAbsl(kDetailsUrl)))
-    details.ParseFromString(std::string(*payload));
+  const auto payload = status.GetPayload(ToAbsl(kDetailsUrl));
+  if (payload && !details.ParseFromString(std::string(*payload))) details.Clear();
   return details;
 }
 

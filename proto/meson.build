@@ -46,17 +46,24 @@ foreach target : service_sources
 endforeach
 
 quiet = ['-Wno-unused-parameter', '-Wno-array-bounds', '-Wno-stringop-overflow']
-join_messages = [find_program('python3'), files('../tools/build/join_messages.py'), '@OUTPUT@',
-  '@INPUT@']
-admin_messages_lib = static_library('appendfs_admin_messages',
-  custom_target(input: admin_sources, output: 'admin_messages.cc', command: join_messages),
-  message_headers,
-  include_directories: root, dependencies: protobuf, cpp_args: quiet)
-messages_lib = static_library('appendfs_messages',
-  custom_target(input: core_sources, output: 'core_messages.cc', command: join_messages),
-  message_headers,
+# Joining relies on the names inside protoc's sources, which change between its releases.
+message_options = []
+if protobuf.version().version_compare('<4')
+  join_messages = [find_program('python3'), files('../tools/build/join_messages.py'), '@OUTPUT@',
+    '@INPUT@']
+  admin_sources = custom_target(input: admin_sources, output: 'admin_messages.cc',
+    command: join_messages)
+  core_sources = custom_target(input: core_sources, output: 'core_messages.cc',
+    command: join_messages)
+else
+  message_options = ['unity=off']
+endif
+admin_messages_lib = static_library('appendfs_admin_messages', admin_sources, message_headers,
+  include_directories: root, dependencies: protobuf, cpp_args: quiet,
+  override_options: message_options)
+messages_lib = static_library('appendfs_messages', core_sources, message_headers,
   link_whole: admin_messages_lib, include_directories: root, dependencies: protobuf,
-  cpp_args: quiet)
+  cpp_args: quiet, override_options: message_options)
 services_lib = static_library('appendfs_services', service_sources, message_headers,
   include_directories: root, dependencies: [grpc, protobuf], cpp_args: quiet)
 

@@ -26,10 +26,10 @@ absl::Status Bad(const std::string& path, std::string_view why) {
 
 std::string EncodeTables(const Sidecar& sidecar) {
   google::protobuf::UnknownFieldSet extra;
-  std::string index = sidecar.time_index.Encode();
-  if (!index.empty()) *extra.AddLengthDelimited(kTimeIndexField) = std::move(index);
+  const std::string index = sidecar.time_index.Encode();
+  if (!index.empty()) extra.AddLengthDelimited(kTimeIndexField, index);
   std::string field;
-  extra.SerializeToString(&field);
+  (void)extra.SerializeToString(&field);
   return sidecar.dedup_table.SerializeAsString() + field;
 }
 

@@ -27,5 +27,5 @@ pkgconfig.generate(
   filebase: 'appendfs-cpp',
   description: 'The C++ interface to an AppendFS cluster (client/appendfs.h)',
   subdirs: 'appendfs/cpp',
-  libraries: ['-L${libdir}', '-lappendfs-cpp', '-lgrpc++_reflection'],
-  requires: ['grpc++', 'protobuf', 'libglog', 'libisal', 'openssl'] + absl_names)
+  libraries: ['-L${libdir}', '-lappendfs-cpp', '-lgrpc++_reflection', glog],
+  requires: ['grpc++', 'protobuf', 'libisal', 'openssl'] + absl_names)

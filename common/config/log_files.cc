@@ -18,7 +18,8 @@ constexpr size_t kMaxFullLogFiles = 8;
 // glog names a file PROGRAM.HOST.USER.log.SEVERITY.DATE-TIME.PID. An operator's copy, such as a
 // compressed one, has a further suffix, and other hosts may share the directory.
 bool IsLogFileName(std::string_view name, std::string_view program, int severity) {
-  const std::string middle = StrCat(".log.", google::GetLogSeverityName(severity), ".");
+  const std::string middle =
+      StrCat(".log.", google::GetLogSeverityName(static_cast<google::LogSeverity>(severity)), ".");
   const size_t at = name.rfind(middle);
   utsname host{};
   if (at == name.npos || uname(&host) != 0) return false;

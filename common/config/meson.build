@@ -7,6 +7,7 @@ common_config_sources = files(
 
 # Flags, configuration files and logging of our own executables.
 program_sources = files(
+  'abseil_log.cc',
   'config_file.cc',
   'log_files.cc',
   'log_level.cc',

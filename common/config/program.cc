@@ -25,6 +25,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/mutex.h"
+#include "common/config/abseil_log.h"
 #include "common/config/config_file.h"
 #include "common/config/log_files.h"
 #include "common/config/log_level.h"
@@ -80,13 +81,19 @@ void WriteToStandardError(std::string_view text) {
   }
 }
 
+#if __has_include(<glog/flags.h>)  // since glog 0.7
+using LogTime = const std::chrono::system_clock::time_point&;
+#else
+using LogTime = time_t;
+#endif
+
 class EscapingLogger final : public google::base::Logger {
  public:
   // `file` is glog's own logger, or null for no file. `limit_files` deletes excess files.
   EscapingLogger(google::base::Logger* file, bool to_stderr, std::function<void()> limit_files)
       : file_(file), to_stderr_(to_stderr), limit_files_(std::move(limit_files)) {}
 
-  void Write(bool force_flush, time_t timestamp, const char* message, size_t length) override {
+  void Write(bool force_flush, LogTime timestamp, const char* message, size_t length) override {
     std::string_view text(message, length);
     if (text.ends_with('\n')) text.remove_suffix(1);
     // Before it aborts, glog writes an empty message in order to flush.
@@ -103,7 +110,7 @@ class EscapingLogger final : public google::base::Logger {
   google::uint32 LogSize() override { return file_ != nullptr ? file_->LogSize() : 0; }
 
  private:
-  void WriteToFile(bool force_flush, time_t timestamp, const std::string& line) {
+  void WriteToFile(bool force_flush, LogTime timestamp, const std::string& line) {
     file_->Write(force_flush, timestamp, line.data(), line.size());
     if ((unchecked_bytes_ += line.size()) < kMaxLogFileBytes / 16) return;
     unchecked_bytes_ = 0;
@@ -138,7 +145,8 @@ void EscapeLogMessages(const std::string& program) {
   const bool to_files = !FLAGS_log_dir.empty();
   // glog passes a message to the logger of its severity and to those of all lower severities.
   const int to_stderr = to_files ? google::GLOG_FATAL : google::GLOG_INFO;
-  for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) {
+  for (const google::LogSeverity severity :
+       {google::GLOG_INFO, google::GLOG_WARNING, google::GLOG_ERROR, google::GLOG_FATAL}) {
     google::base::Logger* const file = to_files ? google::base::GetLogger(severity) : nullptr;
     const auto limit_files =
         std::bind_front(RemoveExcessLogFiles, FLAGS_log_dir, program, severity);
@@ -334,6 +342,7 @@ void Program::StartLogging() {
   SetLogLevel(static_cast<int>(std::ranges::find(kLogLevels, log_level_) - kLogLevels.begin()));
   google::InitGoogleLogging(name_.c_str());
   EscapeLogMessages(name_);
+  RedirectAbseilLog();
   google::InstallFailureSignalHandler();
   std::signal(SIGTERM, SIG_DFL);  // glog would report SIGTERM as a crash
   if (log_dir_error != 0)

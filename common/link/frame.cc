@@ -30,7 +30,7 @@ std::string Head(const google::protobuf::MessageLite& header, size_t payload_byt
   std::string head(kFramePrefixBytes + header_bytes, '\0');
   StoreLittleEndian<uint32_t>(static_cast<uint32_t>(header_bytes), head.data());
   StoreLittleEndian<uint32_t>(static_cast<uint32_t>(payload_bytes), head.data() + 4);
-  header.SerializeWithCachedSizesToArray(
+  (void)header.SerializeWithCachedSizesToArray(
       reinterpret_cast<uint8_t*>(head.data() + kFramePrefixBytes));
   return head;
 }

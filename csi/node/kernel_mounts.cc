@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/mount.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include <sys/stat.h>
 #include <filesystem>
@@ -11,6 +13,9 @@
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
 #include "csi/base/names.h"
+
+// Before 2.36, glibc lacks the new mount calls, and this header must follow <sys/mount.h>.
+#include <linux/mount.h>
 
 namespace appendfs::csi {
 
@@ -44,7 +49,8 @@ bool IsRefused(const std::string& path) {
 }
 
 absl::Status BindMount(const std::string& source, const std::string& target, bool read_only) {
-  const UniqueFd tree(open_tree(AT_FDCWD, source.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
+  const UniqueFd tree(static_cast<int>(
+      syscall(SYS_open_tree, AT_FDCWD, source.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)));
   if (tree.get() < 0) return ErrnoError("open_tree", source, errno);
   // If the volume has just been unmounted, the pod would get a directory on the node's own disk.
   struct statfs info = {};
@@ -54,11 +60,12 @@ absl::Status BindMount(const std::string& source, const std::string& target, boo
   // Set the flag before attaching. A later remount would change only this container's mount, and
   // leave the copy that has propagated to the node writable.
   mount_attr attributes = {.attr_set = MOUNT_ATTR_RDONLY};
-  if (read_only &&
-      mount_setattr(tree.get(), "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
+  if (read_only && syscall(SYS_mount_setattr, tree.get(), "", AT_EMPTY_PATH, &attributes,
+                           sizeof attributes) != 0)
     return ErrnoError("mount_setattr (needs Linux 5.12)", source, errno);
   APPENDFS_RETURN_IF_ERROR(DetachMount(target));
-  if (move_mount(tree.get(), "", AT_FDCWD, target.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
+  if (syscall(SYS_move_mount, tree.get(), "", AT_FDCWD, target.c_str(), MOVE_MOUNT_F_EMPTY_PATH) !=
+      0)
     return ErrnoError("move_mount", target, errno);
   return absl::OkStatus();
 }

@@ -23,6 +23,9 @@
 
 #include "common/os/unique_fd.h"
 
+// Before 2.36, glibc lacks the new mount calls, and this header must follow <sys/mount.h>.
+#include <linux/mount.h>
+
 namespace appendfs::fuse {
 namespace {
 
@@ -119,15 +122,15 @@ class MountClone {
   // the identity, because a later mount can get the same device number.
   int Acquire(const char* mountpoint, uint64_t token) {
     if (root_) return 0;
-    UniqueFd root(
-        open_tree(AT_FDCWD, mountpoint, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_NO_AUTOMOUNT));
+    UniqueFd root(static_cast<int>(syscall(SYS_open_tree, AT_FDCWD, mountpoint,
+                                           OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_NO_AUTOMOUNT)));
     struct statfs status = {};
     if (root.get() < 0 || fstatfs(root.get(), &status) != 0) return errno;
     if (status.f_files != token) return EXDEV;
     mount_attr writable = {};
     writable.attr_clr = MOUNT_ATTR_RDONLY;
     if ((status.f_flags & ST_RDONLY) != 0 &&
-        mount_setattr(root.get(), "", AT_EMPTY_PATH, &writable, sizeof writable) != 0)
+        syscall(SYS_mount_setattr, root.get(), "", AT_EMPTY_PATH, &writable, sizeof writable) != 0)
       return errno;
     // open_by_handle_at(2) accepts the working directory, but no O_PATH descriptor.
     if (fchdir(root.get()) != 0) return errno;
@@ -161,7 +164,8 @@ bool HasNotifierCapabilities() {
 }
 
 bool TryNotifierCalls(bool read_only) {
-  const UniqueFd clone(open_tree(AT_FDCWD, "/", OPEN_TREE_CLONE | AT_NO_AUTOMOUNT));
+  const UniqueFd clone(
+      static_cast<int>(syscall(SYS_open_tree, AT_FDCWD, "/", OPEN_TREE_CLONE | AT_NO_AUTOMOUNT)));
   // EINVAL is about the root mount, which may be unbindable.
   if (clone.get() < 0 && errno != EINVAL) return false;
   // A call that exists and is allowed rejects the size 0.

@@ -79,8 +79,9 @@ absl::Status CheckOnlyHistory(Bucket& bucket, const DownloadedCatalogue& newest)
   const auto find_restore = [&restore](const v1::BackupFrame& frame) {
     const auto key = std::ranges::find(frame.keys(), kRestoredKey);
     if (frame.table() == kTableNames[static_cast<size_t>(Table::kMeta)] &&
-        key != frame.keys().end())
-      restore.ParseFromString(frame.values(static_cast<int>(key - frame.keys().begin())));
+        key != frame.keys().end() &&
+        !restore.ParseFromString(frame.values(static_cast<int>(key - frame.keys().begin()))))
+      return MakeError(v1::INVALID, "the catalogue's record of its last restore is damaged");
     return absl::OkStatus();
   };
   APPENDFS_RETURN_IF_ERROR(

@@ -30,7 +30,7 @@ CallMetrics::CallMetrics(const Clock& clock)
   const auto* calls = v1::MasterCall::descriptor()->FindOneofByName("call");
   for (int i = 0; i < calls->field_count(); ++i)
     seconds_[calls->field(i)->number()] =
-        &family.Add({{"call", calls->field(i)->name()}}, kSeconds);
+        &family.Add({{"call", std::string(calls->field(i)->name())}}, kSeconds);
 }
 
 void CallMetrics::OnAnswered(v1::MasterCall::CallCase call, Duration began) {

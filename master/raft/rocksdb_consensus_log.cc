@@ -199,12 +199,13 @@ absl::StatusOr<std::unique_ptr<RocksDbConsensusLog>> OpenLogOf(FileSystem& files
   if (!there) return nullptr;
   const std::string directory = ConsensusDirectory(data_dir);
   APPENDFS_RETURN_IF_ERROR(WalMarker::Check(*MakePosixFileSystem(), directory));
-  rocksdb::DB* db = nullptr;
+  OpenedDb db = nullptr;
   APPENDFS_RETURN_IF_ERROR(
       FromOpeningRocksDb(writes ? rocksdb::DB::Open(LogOptions(), directory, &db)
                                 : rocksdb::DB::OpenForReadOnly(LogOptions(), directory, &db),
                          directory));
-  auto log = std::make_unique<RocksDbConsensusLog>(directory, std::unique_ptr<rocksdb::DB>(db));
+  auto log =
+      std::make_unique<RocksDbConsensusLog>(directory, std::unique_ptr<rocksdb::DB>(std::move(db)));
   APPENDFS_RETURN_IF_ERROR(log->Load());
   return log;
 }
@@ -241,10 +242,10 @@ absl::Status CreateConsensusLog(FileSystem& files, const std::string& data_dir,
   rocksdb::Options options = LogOptions();
   options.create_if_missing = true;
   {
-    rocksdb::DB* opened = nullptr;
+    OpenedDb opened = nullptr;
     APPENDFS_RETURN_IF_ERROR(
         FromOpeningRocksDb(rocksdb::DB::Open(options, directory, &opened), directory));
-    const std::unique_ptr<rocksdb::DB> db(opened);
+    const std::unique_ptr<rocksdb::DB> db(std::move(opened));
     rocksdb::WriteBatch batch;
     batch.Put(kMemberKey, layout::IdKey(self.member));
     batch.Put(kClusterKey, self.cluster_uuid);

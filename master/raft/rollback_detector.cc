@@ -21,7 +21,7 @@ RollbackDetector::RollbackDetector(MemberId self, const RawRaftNode::PersistedSt
   // The Raft node has parsed the same bytes. The hard state's fields are unknown fields of
   // StoredConsensusState, so they are preserved.
   v1::StoredConsensusState stored;
-  stored.ParseFromString(persisted.hard_state);
+  (void)stored.ParseFromString(persisted.hard_state);
   record_ = stored.acknowledged();
   record_.set_epoch(std::max<uint64_t>(record_.epoch(), 1));
   stored.clear_acknowledged();

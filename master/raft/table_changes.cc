@@ -8,7 +8,7 @@ namespace appendfs {
 
 std::string WriteTableChanges(uint64_t proposal, const Overlay& changes) {
   google::protobuf::Arena arena;
-  auto& entry = *google::protobuf::Arena::CreateMessage<v1::TableChanges>(&arena);
+  auto& entry = *v1::TableChanges::default_instance().New(&arena);
   entry.set_proposal(proposal);
   changes.ForEach([&](Table table, std::string_view key, const std::optional<std::string>& value) {
     v1::TableChanges::Change& change = *entry.add_changes();
@@ -21,7 +21,7 @@ std::string WriteTableChanges(uint64_t proposal, const Overlay& changes) {
 
 absl::StatusOr<uint64_t> ReadTableChanges(std::string_view entry, KeyValueTransaction& into) {
   google::protobuf::Arena arena;
-  auto& read = *google::protobuf::Arena::CreateMessage<v1::TableChanges>(&arena);
+  auto& read = *v1::TableChanges::default_instance().New(&arena);
   if (!read.ParseFromArray(entry.data(), static_cast<int>(entry.size())))
     return MakeError(v1::INVALID, "cannot parse an entry of the Raft log");
   for (const v1::TableChanges::Change& change : read.changes()) {

@@ -146,7 +146,7 @@ absl::StatusOr<std::shared_ptr<RocksDbDatabase>> RocksDbDatabase::Open(const std
     tables.push_back(table);
   }
   std::vector<rocksdb::ColumnFamilyHandle*> opened;
-  rocksdb::DB* db = nullptr;
+  OpenedDb db = nullptr;
   APPENDFS_RETURN_IF_ERROR(FromOpeningRocksDb(
       writes ? rocksdb::DB::Open(options, directory, families, &opened, &db)
              : rocksdb::DB::OpenForReadOnly(options, directory, families, &opened, &db),
@@ -154,7 +154,7 @@ absl::StatusOr<std::shared_ptr<RocksDbDatabase>> RocksDbDatabase::Open(const std
   Handles handles = {};
   for (size_t i = 0; i < tables.size(); ++i) handles[tables[i]] = opened[i + 1];
   return std::shared_ptr<RocksDbDatabase>(new RocksDbDatabase(
-      directory, use, std::unique_ptr<rocksdb::DB>(db), std::move(opened), handles));
+      directory, use, std::unique_ptr<rocksdb::DB>(std::move(db)), std::move(opened), handles));
 }
 
 RocksDbDatabase::RocksDbDatabase(std::string directory, Use use, std::unique_ptr<rocksdb::DB> db,

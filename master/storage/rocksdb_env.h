@@ -1,6 +1,10 @@
 #pragma once
 
+#include <rocksdb/db.h>
 #include <rocksdb/env.h>
+#include <rocksdb/version.h>
+
+#include <memory>
 
 namespace appendfs {
 
@@ -8,6 +12,13 @@ namespace appendfs {
 // (rocksdb_logs.h). It lives as long as the process. Tests link the master with a version that
 // keeps unsynced bytes in memory, so that killing the process loses them (tests/power_loss).
 rocksdb::Env* TablesEnv();
+
+// What DB::Open fills in. Move it into a std::unique_ptr.
+#if ROCKSDB_MAJOR >= 10
+using OpenedDb = std::unique_ptr<rocksdb::DB>;
+#else
+using OpenedDb = rocksdb::DB*;
+#endif
 
 // The SST format that every supported RocksDB reads. The default of a newer RocksDB would keep a
 // data directory from moving back to an older distribution.

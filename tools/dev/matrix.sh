@@ -1,6 +1,6 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
-MATRIX_JOBS=(faults runbooks client packages upgrade mount systemd containers kubelet trixie arm64)
+MATRIX_JOBS=(faults runbooks client packages upgrade mount systemd containers kubelet trixie latest arm64)
 # The previous release, 0.3.0.
 UPGRADE_FROM=79dd7968
 
@@ -107,6 +107,40 @@ matrix_trixie() {
   verb_suite trixie test --quick
   # Debian 12's Go has no log/slog.
   verb_suite trixie test test_go
+}
+
+# Without versions, so that the solver takes the newest ones that work together.
+LATEST_PACKAGES=(
+  gxx meson ninja pkgconf cmake
+  libgrpc libprotobuf libabseil rocksdb glog libfuse3 isa-l asio cli11 cpp-httplib prometheus-cpp
+  nlohmann_json re2 zlib zstd liblzma-devel lz4-c bzip2 libcurl expat openssl
+)
+
+# Builds with plain Meson, as a packager would. To get newer libraries, remove both directories.
+build_latest() (
+  local directory=$PWD/$BUILD-latest libraries=$UNPACKED/latest
+  local conda=(-q -y -p "$libraries" --override-channels -c conda-forge)
+  command -v micromamba >/dev/null || die "matrix: latest needs micromamba, which is not in PATH"
+  [ -d "$libraries" ] || micromamba create "${conda[@]}" "${LATEST_PACKAGES[@]}" >&2 </dev/null
+  # The compiler comes with the headers of Linux 5.14, which lack parts of the FUSE protocol.
+  micromamba install "${conda[@]}" --no-deps 'kernel-headers_linux-64>=6.1' >&2 </dev/null
+  micromamba list -p "$libraries" '^(gxx|lib(grpc|protobuf|abseil|fuse3)|rocksdb|glog)$' >&2
+  export PATH=$libraries/bin:$PATH CXX=$libraries/bin/g++ PKG_CONFIG=$libraries/bin/pkgconf \
+    PKG_CONFIG_LIBDIR=$libraries/lib/pkgconfig:$libraries/share/pkgconfig \
+    CMAKE_PREFIX_PATH=$libraries CPPFLAGS="-isystem $libraries/include" \
+    LDFLAGS="-L$libraries/lib -Wl,-rpath,$libraries/lib"
+  [ -e "$directory/build/build.ninja" ] || meson setup "$directory/build" -Dtests=false \
+    -Doptimization=0 --prefix "$directory/stage" --libdir lib --sbindir sbin >&2
+  compile "$directory/build" programs
+  meson install -C "$directory/build" --no-rebuild --quiet
+)
+
+matrix_latest() {
+  build_latest
+  STAGE=$BUILD-latest/stage pytest_system matrix-latest-smoke tests/system/smoke '' \
+    tests/system/posix tests/system/promises/test_stored_*.py \
+    -m 'not slow' "${PARALLEL_PYTEST[@]}"
+  APPENDFS_LATEST_STAGE=$PWD/$BUILD-latest/stage matrix_tests latest
 }
 
 # unpack_arm64_libraries ROOT: unpacks them instead of installing them, because not all can be

@@ -14,6 +14,7 @@
 #include "master/state/ops/namespace_state_machine.h"
 #include "master/state/reads.h"
 #include "master/storage/rocksdb_database.h"
+#include "master/storage/rocksdb_env.h"
 #include "master/storage/rocksdb_status.h"
 #include "master/storage/rocksdb_tables.h"
 #include "master/tables/layout.h"
@@ -160,8 +161,9 @@ TEST_F(RocksDbTest, Scan_FilesOfAnOlderMaster_FindsAll) {
         {rocksdb::kDefaultColumnFamilyName, options}};
     for (std::string_view name : kTableNames) families.emplace_back(std::string(name), options);
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    rocksdb::DB* db = nullptr;
-    ASSERT_TRUE(rocksdb::DB::Open(options, directory_, families, &handles, &db).ok());
+    OpenedDb opened = nullptr;
+    ASSERT_TRUE(rocksdb::DB::Open(options, directory_, families, &handles, &opened).ok());
+    const std::unique_ptr<rocksdb::DB> db(std::move(opened));
     rocksdb::ColumnFamilyHandle* dentries = handles[1 + static_cast<size_t>(Table::kDentries)];
     for (uint64_t directory = 1; directory <= kDirectories; ++directory)
       for (uint64_t i = 0; i < kNames; ++i)
@@ -170,7 +172,6 @@ TEST_F(RocksDbTest, Scan_FilesOfAnOlderMaster_FindsAll) {
                 .ok());
     ASSERT_TRUE(db->Flush({}, handles).ok());
     for (rocksdb::ColumnFamilyHandle* handle : handles) db->DestroyColumnFamilyHandle(handle);
-    delete db;
   }
   auto tables = OpenRocksDbTables(directory_);
   ASSERT_TRUE(tables.ok()) << tables.status();

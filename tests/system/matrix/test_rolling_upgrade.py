@@ -5,7 +5,6 @@ APPENDFS_RELEASED_STAGE names the release's installed tree.
 """
 
 import contextlib
-import json
 import os
 import subprocess
 import sys
@@ -15,10 +14,10 @@ from typing import Any
 
 import pytest
 
-from cluster import PATIENCE, STAGE, Cluster, environment
+from cluster import PATIENCE, STAGE, environment
 from harness.logger_mount import LoggerMount, logger_mount
 from harness.processes import daemon_of
-from harness.versions import install
+from harness.versions import MixedCluster, install
 from tools import daemon, run, wait_until
 
 LOG = "/web/app.log"
@@ -36,36 +35,6 @@ for number in itertools.count():
     if select.select([0], [], [], 0.02)[0]:
         break
 """
-
-
-class MixedCluster(Cluster):
-    """Starts each server from the tree that is `installed` at that time."""
-
-    def __init__(self, installed: Path) -> None:
-        self.installed = installed
-        super().__init__(mounts=1, masters=3)
-
-    def _command(self, verb: str, *arguments: str, check: bool = True) -> Any:
-        return json.loads(run(
-            self.installed / "bin" / "appendfs", "cluster", verb, *arguments, "--dir", self.dir,
-            "--json", check=check, timeout=150, env=environment()).stdout)
-
-    def names_of(self, role: str) -> list[str]:
-        return [one["name"] for one in self.status()["processes"] if one["role"] == role]
-
-    def restart_when_healthy(self, name: str) -> None:
-        self.wait_healthy()
-        wait_until(lambda: self.all_masters_vote(3), PATIENCE)
-        self.kill(name, "TERM")
-        wait_until(lambda: self.process(name)["state"] == "dead", PATIENCE)
-        self.restart(name)
-        assert self.installed in Path(f"/proc/{self.process(name)['pid']}/exe").readlink().parents
-        wait_until(lambda: self.all_masters_vote(3), PATIENCE)
-
-    def elect(self, name: str) -> None:
-        address = self.process(name)["address"]
-        wait_until(lambda: self.leader() == address
-                   or not self.cli("admin", "masters", "lead", address, check=False), PATIENCE)
 
 
 class Load:
