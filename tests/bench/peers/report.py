@@ -30,7 +30,7 @@ ROWS = (
     Row("new logs of 10 KB", "new logs"),
     Row("grep -r of those logs", "grep"),
     Row("grep -r of those logs again", "grep again"),
-    Row("awk over a current log again, MB/s", "awk again"),
+    Row("awk over a growing log again, MB/s", "awk again"),
     Row("nginx requests with an access log", "nginx"),
     Row("nginx with buffer=64k flush=1s", "buffered nginx"),
     Row("write to one file from two mounts", "shared log"),

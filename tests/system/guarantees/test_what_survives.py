@@ -21,11 +21,11 @@ from tools import wait_until
 pytestmark = [pytest.mark.several_masters, pytest.mark.seconds(400)]
 
 OPTIONS = {
-    "`ack=buffered`": "ack=buffered",
+    "no options": "ack=buffered",
     "`ack=commit`": "ack=commit",
     "`spool=`": "spool=",
     "`spool=`, `ack=spool`": "spool=,ack=spool",
-    "and `offline`": "logger,spool=",
+    "`logger`": "logger,spool=",
 }
 
 
