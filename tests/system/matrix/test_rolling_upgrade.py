@@ -1,5 +1,5 @@
-"""A fleet's cluster goes from release 0.3.0 to this one and back, as docs/operations/upgrade.md
-describes, while a service logs on two hosts and readers of both releases follow it.
+"""A fleet's cluster goes from the previous release to this one and back, as
+docs/operations/upgrade.md describes, while two hosts log and readers of both releases follow.
 
 APPENDFS_RELEASED_STAGE names the release's installed tree.
 """
