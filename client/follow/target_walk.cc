@@ -62,6 +62,7 @@ class TargetWalk {
   std::vector<NameScope> scopes;
   // The results with a feed.
   FormerScopes former;
+  std::set<InodeId> removed;  // the directories that still had their names when those were read
 
  private:
   absl::Status VisitEntries(const Place& place, Steps steps);
@@ -136,8 +137,13 @@ absl::Status TargetWalk::VisitEntries(const Place& place, Steps steps) {
   // No later round looks at a former directory, so nothing may be outdated here.
   if (place.is_former) names_.Drop(directory);
   auto entries = Select(scope, place, is_last && (feed_ == nullptr || place.is_former));
-  // The lost names of a removed directory remain.
-  if (feed_ != nullptr && HasReason(entries.status(), v1::NO_ENTRY)) entries.emplace();
+  if (feed_ != nullptr && HasReason(entries.status(), v1::NO_ENTRY)) {
+    entries.emplace();  // its lost names remain
+    if (!place.is_former && place.directories.size() > 1) {
+      removed.insert(directory);
+      names_.Drop(place.directories.end()[-2]);
+    }
+  }
   if (HasReason(entries.status(), v1::ACCESS_DENIED) && place.is_former && !place.has_departed)
     former.scopes.push_back({.denied_path = place.ShownPath()});
   APPENDFS_RETURN_IF_ERROR(entries.status());
@@ -308,15 +314,17 @@ absl::StatusOr<std::vector<PathMatch>> ExpandTarget(NameCache& names, const Foll
 
 absl::StatusOr<FormerScopes> FindFormerScopes(NameCache& names, LostNameFeed& feed,
                                               const FollowTarget& target) {
-  TargetWalk walk(names, &feed);
-  std::vector<Step> steps = StepsOf(target);
-  APPENDFS_RETURN_IF_ERROR(walk.Run(steps));
-  if (HasTrees(target)) {
-    if (target.path.ends_with('/')) steps.pop_back();
-    steps.push_back(TreeStep());
+  const std::vector<Step> steps = StepsOf(target);
+  std::vector<Step> below(steps.begin(), steps.end() - (target.path.ends_with('/') ? 1 : 0));
+  below.push_back(TreeStep());
+  // The next walk finds a directory that was removed meanwhile among the lost names of its parent.
+  for (std::set<InodeId> removed;;) {
+    TargetWalk walk(names, &feed);
     APPENDFS_RETURN_IF_ERROR(walk.Run(steps));
+    if (HasTrees(target)) APPENDFS_RETURN_IF_ERROR(walk.Run(below));
+    if (std::ranges::includes(removed, walk.removed)) return std::move(walk.former);
+    removed.merge(walk.removed);
   }
-  return std::move(walk.former);
 }
 
 }  // namespace appendfs

@@ -126,5 +126,29 @@ TEST(FollowerModel, RandomChanges_EachByteIsReturnedOnceOrReported) {
   }
 }
 
+TEST(FollowerModel, DirectoryRemovedBetweenTwoRequests_ItsRemovedLogIsAGap) {
+  for (int removed_at = 0; removed_at < 20; ++removed_at) {
+    ModelLogs logs(/*seed=*/1);
+    std::vector<LogGap> gaps;
+    FollowOptions options{.clock = &logs};
+    options.on_gap = [&gaps](const std::string&, const LogGap& gap) { gaps.push_back(gap); };
+    const auto follower =
+        LogFollower::Create(logs.client(), {{"/b/*.log", FollowTarget::Kind::kPattern}}, options);
+    ASSERT_TRUE(follower.ok()) << follower.status();
+    // After one check, the follower has cached the lost names of the parent.
+    logs.RunJob("/b/first.log");
+    ASSERT_TRUE((*follower)->Next(std::chrono::milliseconds(0)).ok());
+    logs.RunJob("/b/second.log");
+    int requests = 0;
+    logs.client().before_request = [&] {
+      if (requests++ == removed_at) logs.RemoveTree("/b");
+      return absl::OkStatus();
+    };
+    while (requests < 40) ASSERT_TRUE((*follower)->Next(std::chrono::milliseconds(0)).ok());
+    ASSERT_EQ(gaps.size(), 2u) << "removed before request " << removed_at;
+    EXPECT_TRUE(Covers(gaps.back(), logs.writes().back()));
+  }
+}
+
 }  // namespace
 }  // namespace appendfs

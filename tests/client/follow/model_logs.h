@@ -111,6 +111,18 @@ class ModelLogs final : public Clock {
       if (!entry.file.rotated()) Append(entry.path, /*must_end_line=*/true);
   }
 
+  // Logs a line and removes its file, as a short job does.
+  void RunJob(const std::string& path) {
+    Append(path, /*must_end_line=*/true);
+    Remove(path);
+  }
+  void RemoveTree(const std::string& path) {
+    if (Find(path) == 0) return;
+    for (const Entry& entry : Files(path)) Remove(entry.path);
+    Remove(path + "/sub", /*is_directory=*/true);
+    Remove(path, /*is_directory=*/true);
+  }
+
  private:
   struct Choice {
     const char* path;
@@ -271,12 +283,6 @@ class ModelLogs final : public Clock {
       return;
     Note("remove ", path, " = ", inode);
     orphans_.push_back(inode);
-  }
-  void RemoveTree(const std::string& path) {
-    if (Find(path) == 0) return;
-    for (const Entry& entry : Files(path)) Remove(entry.path);
-    Remove(path + "/sub", /*is_directory=*/true);
-    Remove(path, /*is_directory=*/true);
   }
   void MoveDirectory() {
     const std::string from = kDirectories[Pick(3)], to = kDirectories[Pick(3)];
