@@ -33,7 +33,7 @@ struct LateRange {
 
 // Bytes of a log that a reader cannot get.
 struct LogGap {
-  InodeId log;
+  InodeId log;                  // or a rotated file that a follower reads without its log
   uint64_t begin = 0, end = 0;  // offsets in the log
   bool may_be_longer = false;   // the log's final length is unknown; `end` may equal `begin`
   uint64_t after_ns = 0, until_ns = 0;  // bounds of their append times; 0 if unknown

@@ -313,7 +313,7 @@ class ModelLogs final : public Clock {
 
 // Returns true if the gap tells a reader that the write is missing.
 inline bool Covers(const LogGap& gap, const ModelLogs::Write& write) {
-  return gap.log == write.log && gap.begin <= write.begin &&
+  return (gap.log == write.log || gap.log == write.file) && gap.begin <= write.begin &&
          (gap.may_be_longer || write.end <= gap.end);
 }
 
