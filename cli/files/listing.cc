@@ -179,10 +179,11 @@ absl::Status List(Client& client, const std::string& path, const ListOptions& op
   Lister lister(client, options, output, report);
   APPENDFS_ASSIGN_OR_RETURN(const Resolved found,
                             (lister.needs_sizes() ? Follow : FollowWithoutSize)(client, path));
+  const std::vector<Entry> itself = {{path, found.status, absl::OkStatus()}};
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Listed> all,
                             found.status.type == v1::DIRECTORY
                                 ? lister.Read(found.status, path, /*recursive=*/false)
-                                : lister.Prepare({Entry{path, found.status, absl::OkStatus()}}));
+                                : lister.Prepare(itself));
   lister.Print(all, /*directory=*/nullptr);
   lister.Finish();
   return absl::OkStatus();

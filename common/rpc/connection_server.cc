@@ -121,6 +121,7 @@ void ConnectionServer::Adopt(int descriptor) {
   if (!tls_) return grpc::AddInsecureChannelFromFd(server_.get(), descriptor);
   grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters accepted;
   accepted.fd = descriptor;
+  accepted.listener_fd = descriptor;  // gRPC's EventEngine only checks that it is not negative
   tls_->HandleNewConnection(&accepted);
 }
 

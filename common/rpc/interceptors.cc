@@ -15,6 +15,7 @@
 #include "common/rpc/status.h"
 #include "common/security/access.h"
 #include "common/security/audit.h"
+#include "common/util/message_text.h"
 
 namespace appendfs {
 namespace {
@@ -44,11 +45,11 @@ using grpc::experimental::InterceptorBatchMethods;
 // a secret.
 std::string TextOf(const google::protobuf::Message& request) {
   const auto* version = request.GetDescriptor()->FindFieldByName("version");
-  if (version == nullptr) return request.ShortDebugString();
+  if (version == nullptr) return MessageText(request);
   const std::unique_ptr<google::protobuf::Message> copy(request.New());
   copy->CopyFrom(request);
   copy->GetReflection()->ClearField(copy.get(), version);
-  return copy->ShortDebugString();
+  return MessageText(*copy);
 }
 
 class AuditInterceptor final : public Interceptor {

@@ -44,7 +44,8 @@ class Writer {
   absl::Status Write(const v1::BackupFrame& frame) {
     FrameStart start;
     std::string bytes(sizeof(start), '\0');
-    frame.AppendToString(&bytes);
+    if (!frame.AppendToString(&bytes))
+      return MakeError(v1::INVALID, "a frame of the backup is larger than 2 GiB");
     const std::string_view message = std::string_view(bytes).substr(sizeof(start));
     start = {static_cast<uint32_t>(message.size()), Crc32c(message)};
     std::memcpy(bytes.data(), &start, sizeof(start));

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/str_cat.h"
+#include "common/util/message_text.h"
 #include "common/util/units.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -60,7 +61,7 @@ void Fleet::Change(v1::FleetSettings settings, const std::string& host,
                    absl::AnyInvocable<void(const absl::Status&) &&> then) {
   if (stores_in_flight_ == 0 && settings.SerializeAsString() == settings_.SerializeAsString())
     return std::move(then)(absl::OkStatus());
-  LOG(WARNING) << "audit: fleet settings: " << settings.ShortDebugString() << " by=" << host;
+  LOG(WARNING) << "audit: fleet settings: " << MessageText(settings) << " by=" << host;
   Store(std::move(settings), std::move(then));
 }
 
