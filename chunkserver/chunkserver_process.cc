@@ -57,6 +57,7 @@
 #include "common/os/file_system.h"
 #include "common/os/listen_sockets.h"
 #include "common/os/server_file_system.h"
+#include "common/os/small_input.h"
 #include "common/rpc/server.h"
 #include "common/security/credentials.h"
 #include "common/str_cat.h"
@@ -127,8 +128,8 @@ ParkPolicy ParkPolicyOf(const ChunkserverOptions& options, Duration park_after, 
 // Returns a function that reads the join file, and returns its token if the file has changed.
 std::function<std::optional<JoinToken>()> WatchJoinFile(FileSystem& files,
                                                         const std::string& path) {
-  return [&files, path, last = ReadWholeFile(files, path).value_or("")]() mutable {
-    const std::string text = ReadWholeFile(files, path).value_or("");
+  return [&files, path, last = ReadInputFile(files, path).value_or("")]() mutable {
+    const std::string text = ReadInputFile(files, path).value_or("");
     if (std::exchange(last, text) == text) return std::optional<JoinToken>();
     absl::StatusOr<std::optional<JoinToken>> token = LoadJoinToken(files, path);
     LOG_IF(WARNING, !token.ok()) << path << ": " << token.status().message();
