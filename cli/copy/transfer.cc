@@ -98,10 +98,11 @@ absl::StatusOr<uint64_t> Upload(File& file, const LocalSource& source, Progress&
   return bytes;
 }
 
-// Returns the mode with which a copy is created. One that gets its owner later is private until
-// then.
-absl::StatusOr<uint32_t> ModeOfUpload(const LocalSource& source, bool gets_metadata) {
-  if (gets_metadata) return 0600;
+// Returns the mode with which a copy is created. One that gets its owner later starts with the bits
+// that are safe for any group, because a guest with an owner cannot add them afterwards.
+absl::StatusOr<uint32_t> ModeOfUpload(const LocalSource& source,
+                                      const std::optional<FileMetadata>& metadata) {
+  if (metadata) return ModeForAnotherGroup(metadata->mode & 077) | 0600;
   if (source.fd() == STDIN_FILENO) return source.mode() & ~Umask();
   APPENDFS_ASSIGN_OR_RETURN(const FileMetadata original, MetadataOf(source));
   const uint32_t mode = original.mode & 0777;
@@ -188,7 +189,7 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
   static std::atomic<uint64_t> copies{0};
   const std::string partial = StrCat(entry.name.substr(0, kMaxNamePrefix), kUnfinishedCopy,
                                      client.id().value(), "-", getpid(), "-", ++copies);
-  APPENDFS_ASSIGN_OR_RETURN(const uint32_t mode, ModeOfUpload(source, metadata.has_value()));
+  APPENDFS_ASSIGN_OR_RETURN(const uint32_t mode, ModeOfUpload(source, metadata));
   NodeSpec spec{.mode = mode,
                 .uid = geteuid(),
                 .gid = getegid(),

@@ -39,6 +39,7 @@ def test_page_as_written(make_cluster: Callable[..., Cluster], tmp_path: Path) -
     make_old(old / "access.log.2.gz", gzip.compress(b"error 1\n"), 2 * DAY)
     make_old(old / "access.log.1", b"error 2\n", DAY)
     make_old(old / "access.log", b"error 3\n", HOUR)
+    (old / "access.log.1").chmod(0o640)
     (tmp_path / "nginx.conf").write_text(f"access_log {old}/access.log;\n")
     page = (CHECKOUT / "docs" / "migrate.md").read_text()
     steps = [textwrap.dedent(one) for one in re.findall(r"\n\n((?: {4,}\S.*\n)+)", page)]
@@ -65,6 +66,11 @@ def test_page_as_written(make_cluster: Callable[..., Cluster], tmp_path: Path) -
     host.run_hook()
     found = bash(search, env=variables).stdout
     assert sorted(re.findall(r"^/hosts/web1/.*error (\d)$", found, re.M)) == list("123456")
+    # A developer must be able to read what every user could read on the host.
+    modes = {"nginx": 0o755, "nginx-imported": 0o755, "nginx-imported/access.log": 0o644,
+             "nginx-imported/access.log.1": 0o600}
+    top = cluster.m / "hosts" / "web1"
+    assert {name: (top / name).stat().st_mode & 0o777 for name in modes} == modes
 
 
 def test_catching_up_appends_only_to_the_start_of_the_source(
