@@ -82,7 +82,7 @@ void WriteToStandardError(std::string_view text) {
 }
 
 #if __has_include(<glog/flags.h>)  // since glog 0.7
-using LogTime = const std::chrono::system_clock::time_point&;
+using LogTime = decltype(google::LogMessageTime().when());
 #else
 using LogTime = time_t;
 #endif
