@@ -143,7 +143,11 @@ absl::Status WithDetails(const v1::Error& details, absl::Status status) {
 }  // namespace
 
 absl::Status MakeError(Reason reason, std::string_view message) {
+#if __has_include("absl/types/source_location.h")  // logs would name this line for every error
+  return WithReason(kPayloadUrl, reason, absl::Status(ToCode(reason), ToAbsl(message), {}));
+#else
   return WithReason(kPayloadUrl, reason, absl::Status(ToCode(reason), ToAbsl(message)));
+#endif
 }
 
 Reason ReasonOf(const absl::Status& status) {

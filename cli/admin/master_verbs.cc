@@ -18,6 +18,7 @@
 #include "cli/support/run_command.h"
 #include "common/clock.h"
 #include "common/str_cat.h"
+#include "common/util/address_list.h"
 
 namespace appendfs::cli {
 namespace {
@@ -82,7 +83,7 @@ auto CallWithRetry(const MasterAdminClient& master, const Request& request) {
 absl::StatusOr<v1::MasterMember> FindMaster(const v1::ListMastersResponse& list,
                                             const std::string& address) {
   for (const v1::MasterState& one : list.masters())
-    if (one.member().address() == address) return one.member();
+    if (IsSameAddress(one.member().address(), address)) return one.member();
   return MakeError(v1::NO_ENTRY, StrCat("there is no master with the address ", address,
                                         ": 'appendfs admin masters' lists them"));
 }

@@ -9,6 +9,7 @@
 #include "cli/support/format.h"
 #include "cli/support/run_command.h"
 #include "common/str_cat.h"
+#include "common/util/address_list.h"
 
 namespace appendfs::cli {
 namespace {
@@ -61,7 +62,7 @@ absl::StatusOr<std::vector<ScrubTarget>> Choose(const v1::ListServersResponse& k
                                                 const CallOptions& options) {
   for (const std::string& name : selected)
     if (std::none_of(known.servers().begin(), known.servers().end(), [&](const auto& server) {
-          return name == server.address() || name == StrCat(server.server_id());
+          return IsSameAddress(name, server.address()) || name == StrCat(server.server_id());
         }))
       return MakeError(v1::NO_ENTRY,
                        StrCat("'", name, "' is not the ID or address of a chunkserver; ",
@@ -69,7 +70,7 @@ absl::StatusOr<std::vector<ScrubTarget>> Choose(const v1::ListServersResponse& k
   std::vector<ScrubTarget> chosen;
   for (const v1::ServerInfo& server : known.servers()) {
     const bool named = std::any_of(selected.begin(), selected.end(), [&](const std::string& name) {
-      return name == server.address() || name == StrCat(server.server_id());
+      return IsSameAddress(name, server.address()) || name == StrCat(server.server_id());
     });
     if (!selected.empty() && !named) continue;
     ScrubTarget& target = chosen.emplace_back();

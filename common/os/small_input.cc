@@ -15,7 +15,7 @@ absl::StatusOr<std::string> ReadInput(std::istream& input, std::string_view name
   std::string text;
   for (int next = input.get(); next != EOF && next != delimiter; next = input.get()) {
     text += static_cast<char>(next);
-    APPENDFS_RETURN_IF_ERROR(CheckInputSize(text.size(), name));
+    if (text.size() > kMaxInputBytes) return CheckInputSize(text.size(), name);
   }
   return text;
 }

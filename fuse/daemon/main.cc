@@ -412,6 +412,8 @@ int Run(const CommandLine& line) {
   if (status.ok()) status = CheckLogDirectory(*options);
   if (!status.ok()) return Refuse(status, kExitUsage);
   if (!options->remount) status = RefuseSecondMount(*options);
+  // `mount -a` skips what is mounted, but not if it has turned the source into a path.
+  if (!status.ok() && line.source != options->source) return kExitDone;
   if (!status.ok()) return Refuse(status, kExitMountFailed);
   if (line.fake) {
     if (line.verbose) PrintResult("would mount", *options);

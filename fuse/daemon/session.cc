@@ -394,6 +394,10 @@ absl::StatusOr<std::unique_ptr<Session>> Session::Mount(MountState& state, Reque
   if (fuse_session_mount(session, options.mountpoint.c_str()) != 0) {
     const int error = errno == 0 ? EPERM : errno;
     fuse_session_destroy(session);
+    if (error == EINVAL && !std::ranges::all_of(options.kernel_options, IsMountFlag))
+      return MakeError(v1::INVALID, StrCat("mount ", options.mountpoint,
+                                           ": the kernel refuses the SELinux label; check it, or "
+                                           "remove the option if SELinux is off"));
     return ErrnoError("mount", options.mountpoint, error);
   }
   absl::Status set = SetOtherFlags(options);

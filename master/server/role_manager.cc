@@ -42,7 +42,8 @@ constexpr absl::Duration kIdentitySyncTimeout = absl::Seconds(3);
 const v1::MasterState* FindMaster(const v1::ListMastersResponse& list, uint64_t member,
                                   std::string_view address) {
   for (const v1::MasterState& state : list.masters())
-    if (member != 0 ? state.member().member_id() == member : state.member().address() == address)
+    if (member != 0 ? state.member().member_id() == member
+                    : IsSameAddress(state.member().address(), std::string(address)))
       return &state;
   return nullptr;
 }

@@ -25,8 +25,9 @@ class RocksDbLogger final : public rocksdb::Logger {
     if (length < 0) return;
     std::string_view message(text);
     while (message.ends_with('\n')) message.remove_suffix(1);
-    // Verifying a file's checksums always opens it without its id.
-    if (message.find("opened without unique ID") != std::string_view::npos) return;
+    // RocksDB gives these warnings about healthy files, as when it verifies their checksums.
+    for (const char* harmless : {"opened without unique ID", "Tail prefetch size"})
+      if (message.find(harmless) != std::string_view::npos) return;
     if (level == rocksdb::InfoLogLevel::WARN_LEVEL)
       LOG(WARNING) << "RocksDB: " << message;
     else

@@ -6,6 +6,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/address.h"
+#include "common/util/address_list.h"
 #include "master/base/peer_version.h"
 
 namespace appendfs {
@@ -373,9 +374,10 @@ std::vector<v1::ServerAddress> ServerTable::SourcesFor(ServerId target,
 absl::StatusOr<const ServerState*> ServerTable::FindNamed(const std::string& name) const {
   std::vector<const ServerState*> on_host;
   for (const ServerState& server : all()) {
-    if (server.address == name || StrCat(server.id) == name) return &server;
+    if (IsSameAddress(server.address, name) || StrCat(server.id) == name) return &server;
     const std::string host = SplitAddress(server.address).first;
-    if (name == host || name == StrCat("[", host, "]")) on_host.push_back(&server);
+    if (IsSameAddress(name + ":", host + ":") || name == StrCat("[", host, "]"))
+      on_host.push_back(&server);
   }
   if (on_host.size() == 1) return on_host.front();
   if (!on_host.empty())

@@ -118,6 +118,7 @@ def test_alias_that_is_named_like_its_mount_point_mounts_from_fstab(installed):
         echo "mnt $POINT appendfs _netdev 0 0" > $SCRATCH/fstab
         cd $POINT/..
         mount --fstab $SCRATCH/fstab $POINT
+        mount --fstab $SCRATCH/fstab --all
         findmnt -no SOURCE $POINT
     """)
     assert said == "mnt\n"
@@ -126,9 +127,11 @@ def test_alias_that_is_named_like_its_mount_point_mounts_from_fstab(installed):
 def test_selinux_label_reaches_the_kernel(cluster, point, tmp_path):
     label = 'context="system_u:object_r:container_file_t:s0:c1,c2"'
     # A kernel without SELinux refuses the option.
-    run("strace", "-fo", tmp_path / "calls", "-s", "500", "-e", "trace=mount,fsconfig", "timeout", "20",
-        MOUNT, "-F", "-o", f"{label},nokeeper", cluster.master, point, check=False, env=environment())
+    said = run("strace", "-fo", tmp_path / "calls", "-s", "500", "-e", "trace=mount,fsconfig",
+               "timeout", "20", MOUNT, "-F", "-o", f"{label},nokeeper", cluster.master, point,
+               check=False, env=environment())
     assert label.replace('"', r'\"') in (tmp_path / "calls").read_text()
+    assert said.returncode == 124 or "the kernel refuses the SELinux label" in said.stderr
 
 
 def test_remounting_asks_nothing_of_a_cluster_that_is_away(cluster, point):

@@ -49,3 +49,10 @@ def test_final_dot_turns_the_search_domains_off(tmp_path, name, asked):
                     APPENDFS, "ls", "--master", name, env=environment()):
             question = name_server.recv(512)[12:].partition(b"\0")[0]
     assert question == b"".join(bytes([len(label)]) + label.encode() for label in asked.split("."))
+
+
+def test_admin_commands_ignore_a_final_dot(make_cluster):
+    cluster = make_cluster(mounts=0, masters=3)
+    wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
+    cluster.cli("admin", "masters", "lead", cluster.leader().replace(":", ".:"))
+    cluster.cli("admin", "drain", cluster.process("cs1")["address"].replace(":", ".:"), "--cancel")
