@@ -126,6 +126,14 @@ TEST(FollowerModel, RandomChanges_EachByteIsReturnedOnceOrReported) {
   }
 }
 
+// A change of the model gives this seed other steps.
+TEST(FollowerModel, CursorsIdleLogReturnsAndIsRemoved_IsAGap) {
+  FollowerRun run(970192908);
+  run.Run();
+  EXPECT_NE(run.trace().find("gap in /link/app.log: log 20 from 4"), std::string::npos)
+      << run.trace();
+}
+
 TEST(FollowerModel, DirectoryRemovedBetweenTwoRequests_ItsRemovedLogIsAGap) {
   for (int removed_at = 0; removed_at < 20; ++removed_at) {
     ModelLogs logs(/*seed=*/1);
