@@ -20,6 +20,7 @@ MAN_PAGE = Path(__file__).resolve().parents[3] / "man" / "mount.appendfs.8"
 VALUES = {
     "duration": "30s", "seconds": "1", "size": "64M", "host:port": "127.0.0.1:9421",
     "uuid": "66a4424c-91d9-48b1-b1ce-60d47640213e", "directory": "/var/spool/appendfs",
+    "label": "system_u:object_r:httpd_log_t:s0",
 }
 # Only taken together with another one.
 GOES_WITH = dict.fromkeys(["ack=spool", "offline", "spool_size=64M"], "spool=/var/spool/appendfs")
