@@ -40,6 +40,7 @@ struct FollowContext {
   bool names_are_due = true;                                // there may be files to find
   // An open file does not expire. Closing it is safe if the master would report its final length.
   bool closes_idle_files = false;
+  uint64_t polled_ns = 0;  // the wall time as of which the sizes of the files are known
 };
 
 // Returns true if following should go on after this error, which an outage has caused.

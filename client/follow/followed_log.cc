@@ -219,8 +219,7 @@ bool FollowedLog::IsAbandoned() const {
   if (last == nullptr) return false;
   const uint64_t changed_ns = std::max(last->status().mtime_ns, last->status().ctime_ns);
   const auto timeout = std::chrono::nanoseconds(context_.options.idle_timeout).count();
-  return changed_ns != 0 &&
-         changed_ns + static_cast<uint64_t>(timeout) <= context_.clock.WallNanos();
+  return changed_ns != 0 && changed_ns + static_cast<uint64_t>(timeout) <= context_.polled_ns;
 }
 
 void FollowedLog::RaiseLimit(bool is_live) {

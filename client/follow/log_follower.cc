@@ -80,6 +80,7 @@ absl::Status LogFollower::UpdateSizes(std::set<PathFollower*>& changed) {
 
 absl::Status LogFollower::Update(Duration wait, bool catches_up) {
   const Duration began = clock_.Monotonic();
+  const uint64_t began_ns = clock_.WallNanos();
   absl::Status status;
   if (catches_up || began >= next_probe_) {
     status = watcher_->CatchUp();
@@ -111,6 +112,7 @@ absl::Status LogFollower::Update(Duration wait, bool catches_up) {
   TrackOutage(status, clock_.Monotonic());
   APPENDFS_RETURN_IF_ERROR(status);
   failing_since_.reset();
+  context_.polled_ns = began_ns;
   if (!context_.names_are_due) names_current_at_ = began;
   if (const Duration now = clock_.Monotonic(); now >= next_idle_check_) CheckIdleLogs(now);
   return absl::OkStatus();

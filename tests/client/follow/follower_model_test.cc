@@ -126,12 +126,14 @@ TEST(FollowerModel, RandomChanges_EachByteIsReturnedOnceOrReported) {
   }
 }
 
-// A change of the model gives this seed other steps.
-TEST(FollowerModel, CursorsIdleLogReturnsAndIsRemoved_IsAGap) {
-  FollowerRun run(970192908);
-  run.Run();
-  EXPECT_NE(run.trace().find("gap in /link/app.log: log 20 from 4"), std::string::npos)
-      << run.trace();
+// In the first, such a log returns to its path and is removed. In the second, it has grown after
+// the follower's last check. A change of the model gives these seeds other steps.
+TEST(FollowerModel, LogThatLooksIdleInACursor_LosesNothingWithoutAGap) {
+  for (const uint64_t seed : {970192908, 966385}) {
+    FollowerRun run(seed);
+    run.Run();
+    ASSERT_FALSE(HasFailure()) << run.trace();
+  }
 }
 
 TEST(FollowerModel, DirectoryRemovedBetweenTwoRequests_ItsRemovedLogIsAGap) {
