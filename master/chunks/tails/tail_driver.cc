@@ -134,6 +134,11 @@ void TailDriver::Answer(TailOpener::Done done, absl::StatusOr<v1::Chunk> answer)
   cluster_.Answer(std::move(done), std::move(answer));
 }
 
+bool TailDriver::IsAlive(ServerId server) const {
+  const ServerState* const state = cluster_.servers.Find(server);
+  return state != nullptr && state->alive;
+}
+
 bool TailDriver::SessionIsLive(ClientId client) const {
   return PLANTED(kForgetTooEarly) || cluster_.sessions().IsLive(client);
 }

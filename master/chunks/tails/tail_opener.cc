@@ -148,6 +148,12 @@ void TailOpener::DropPreallocated(Run& run) {
   run.preallocated.reset();
 }
 
+bool TailOpener::HasLiveReplicas(const Run& run) const {
+  return run.preallocated &&
+         std::ranges::all_of(run.preallocated->creation->placement().members,
+                             [this](ServerId member) { return host_.IsAlive(member); });
+}
+
 void TailOpener::Advance(Run& run, Duration now) {
   if (run.hold) return AdvanceHold(run);
   OpenChunk* chunk = host_.OpenChunkOf(run.inode);
@@ -215,7 +221,7 @@ void TailOpener::OnInode(InodeId inode, absl::StatusOr<std::optional<v1::InodeRe
         ((IsSuccessor(run->record.attributes()) && !PLANTED(kPreparedSuccessor)) ||
          !host_.Place({}).ok()))
       DropPreallocated(*run);
-    if (run->preallocated &&
+    if (HasLiveReplicas(*run) &&
         run->preallocated->begins_at == run->record.attributes().sealed_bytes() &&
         run->preallocated->capacity == run->capacity) {
       run->creation = std::move(run->preallocated->creation);
@@ -313,7 +319,7 @@ v1::AllocateChunkOp TailOpener::BeginAllocation(Run& run) {
 
 std::optional<v1::AllocateChunkOp> TailOpener::TakeFirstChunk(InodeId inode, Duration now) {
   Run* run = Find(inode);
-  if (!run || run->state != State::kIdle || !run->preallocated ||
+  if (!run || run->state != State::kIdle || !HasLiveReplicas(*run) ||
       run->preallocated->begins_at != 0 ||
       run->preallocated->creation->Evaluate(now) != ChunkCreation::State::kCreated)
     return std::nullopt;

@@ -51,6 +51,7 @@ class TailOpener {
     virtual void DiscardReplicas(const ChunkCreation& creation) = 0;
     // Logs `op`, then calls OnAllocated. On success, OpenChunkOf returns the chunk by then.
     virtual void Allocate(const ChunkCreation& creation, v1::AllocateChunkOp op) = 0;
+    virtual bool IsAlive(ServerId server) const = 0;
     virtual bool SessionIsLive(ClientId client) const = 0;
     virtual void Answer(Done done, absl::StatusOr<v1::Chunk> answer) = 0;
   };
@@ -157,6 +158,8 @@ class TailOpener {
                                         uint64_t capacity, ChunkHandle handle,
                                         ChunkPlacement placement);
   void DropPreallocated(Run& run);
+  // Returns false if a server of the run's preallocated chunk has been lost since its creation.
+  bool HasLiveReplicas(const Run& run) const;
   static v1::AllocateChunkOp BeginAllocation(Run& run);
   void EvaluateCreation(Run& run, Duration now);
   void Fail(Run& run, const absl::Status& status);

@@ -22,6 +22,27 @@ TEST_F(ManagerTest, OpenTail_NewFile_ChunkOnThreeServers) {
   }
 }
 
+TEST_F(ManagerTest, OpenTail_ServersOfThePreparedChunkAreLost_ChunkOnTheOthers) {
+  StartCluster(5);
+  const InodeId inode = MakeFile("a");
+  manager_->PrepareFirstChunk(inode, ClientId(1));
+  time_.RunFor(milliseconds(100));
+  std::set<uint64_t> lost;
+  for (size_t i = 0; i < fleet_.size() && lost.size() < 2; ++i) {
+    if (fleet_[i].replicas.empty()) continue;
+    lost.insert(fleet_[i].id);
+    fleet_.Kill(i);
+  }
+  ASSERT_EQ(lost.size(), 2u);
+  time_.RunFor(seconds(3));
+  ASSERT_FALSE(manager_->TakeFirstChunk(inode));
+  const auto chunk = OpenTail(inode);
+  ASSERT_TRUE(chunk.ok()) << chunk.status();
+  EXPECT_EQ(chunk->replicas_size(), 3);
+  for (const v1::ServerAddress& replica : chunk->replicas())
+    EXPECT_FALSE(lost.contains(replica.server_id()));
+}
+
 TEST_F(ManagerTest, OpenTail_TwoConcurrentRequests_OneChunk) {
   StartCluster(3);
   InodeId inode = MakeFile("a");
