@@ -482,9 +482,8 @@ def test_kernel_timeout_without_a_daemon_ends_the_mount_but_loses_nothing(
             keeper = stack.enter_context(kept(cluster, point))
         finally:
             setting.write_text(before)
+        (cluster.m / "timed-out").write_bytes(b"synced\n")
         log = os.open(point / "timed-out", APPEND)
-        os.write(log, b"synced\n")
-        os.fsync(log)
         with paused(*pids_to_pause(cluster, "chunkserver")), paused(keeper.pid):
             os.write(log, b"queued\n")
             kill_daemon(keeper.pid)
