@@ -475,21 +475,23 @@ def test_kernel_timeout_without_a_daemon_ends_the_mount_but_loses_nothing(
     setting = Path("/proc/sys/fs/fuse/max_request_timeout")
     if not setting.exists():
         pytest.skip("the kernel has no request timeout")
-    before = setting.read_text()
+    before, options = setting.read_text(), f"logger,spool={tmp_path}/spool"
     with contextlib.ExitStack() as stack:
         setting.write_text("15\n")
         try:
-            keeper = stack.enter_context(kept(cluster, point))
+            keeper = stack.enter_context(kept(cluster, point, options))
         finally:
             setting.write_text(before)
         (cluster.m / "timed-out").write_bytes(b"synced\n")
         log = os.open(point / "timed-out", APPEND)
         with paused(*pids_to_pause(cluster, "chunkserver")), paused(keeper.pid):
             os.write(log, b"queued\n")
+            os.fsync(log)
             kill_daemon(keeper.pid)
             with pytest.raises(ConnectionAbortedError):
                 os.statvfs(point)
         with contextlib.suppress(OSError):
             os.close(log)
         keeper.wait(90)
-    assert (cluster.m / "timed-out").read_bytes() == b"synced\nqueued\n"
+    with kept(cluster, point, options):
+        wait_until(lambda: (cluster.m / "timed-out").read_bytes() == b"synced\nqueued\n")
