@@ -204,8 +204,7 @@ absl::StatusOr<std::unique_ptr<RocksDbConsensusLog>> OpenLogOf(FileSystem& files
       FromOpeningRocksDb(writes ? rocksdb::DB::Open(LogOptions(), directory, &db)
                                 : rocksdb::DB::OpenForReadOnly(LogOptions(), directory, &db),
                          directory));
-  auto log =
-      std::make_unique<RocksDbConsensusLog>(directory, std::unique_ptr<rocksdb::DB>(std::move(db)));
+  auto log = std::make_unique<RocksDbConsensusLog>(directory, TakeDb(db));
   APPENDFS_RETURN_IF_ERROR(log->Load());
   return log;
 }
@@ -245,7 +244,7 @@ absl::Status CreateConsensusLog(FileSystem& files, const std::string& data_dir,
     OpenedDb opened = nullptr;
     APPENDFS_RETURN_IF_ERROR(
         FromOpeningRocksDb(rocksdb::DB::Open(options, directory, &opened), directory));
-    const std::unique_ptr<rocksdb::DB> db(std::move(opened));
+    const std::unique_ptr<rocksdb::DB> db = TakeDb(opened);
     rocksdb::WriteBatch batch;
     batch.Put(kMemberKey, layout::IdKey(self.member));
     batch.Put(kClusterKey, self.cluster_uuid);

@@ -153,8 +153,8 @@ absl::StatusOr<std::shared_ptr<RocksDbDatabase>> RocksDbDatabase::Open(const std
       directory));
   Handles handles = {};
   for (size_t i = 0; i < tables.size(); ++i) handles[tables[i]] = opened[i + 1];
-  return std::shared_ptr<RocksDbDatabase>(new RocksDbDatabase(
-      directory, use, std::unique_ptr<rocksdb::DB>(std::move(db)), std::move(opened), handles));
+  return std::shared_ptr<RocksDbDatabase>(
+      new RocksDbDatabase(directory, use, TakeDb(db), std::move(opened), handles));
 }
 
 RocksDbDatabase::RocksDbDatabase(std::string directory, Use use, std::unique_ptr<rocksdb::DB> db,

@@ -13,11 +13,13 @@ namespace appendfs {
 // keeps unsynced bytes in memory, so that killing the process loses them (tests/power_loss).
 rocksdb::Env* TablesEnv();
 
-// What DB::Open fills in. Move it into a std::unique_ptr.
+// What DB::Open fills in. Pass it to TakeDb.
 #if ROCKSDB_MAJOR >= 10
 using OpenedDb = std::unique_ptr<rocksdb::DB>;
+inline std::unique_ptr<rocksdb::DB> TakeDb(OpenedDb& db) { return std::move(db); }
 #else
 using OpenedDb = rocksdb::DB*;
+inline std::unique_ptr<rocksdb::DB> TakeDb(OpenedDb db) { return std::unique_ptr<rocksdb::DB>(db); }
 #endif
 
 // The SST format that every supported RocksDB reads. The default of a newer RocksDB would keep a

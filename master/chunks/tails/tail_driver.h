@@ -90,7 +90,7 @@ class TailDriver final : private TailOpener::Host {
                       v1::CreateChunksRequest::Item item) override CLUSTER_LOCKED;
   void DiscardReplicas(const ChunkCreation& creation) override CLUSTER_LOCKED;
   void Allocate(const ChunkCreation& creation, v1::AllocateChunkOp op) override;
-  bool IsAlive(ServerId server) const override;
+  bool IsAlive(ServerId server) const override CLUSTER_LOCKED;
   bool SessionIsLive(ClientId client) const override;
   void Answer(TailOpener::Done done, absl::StatusOr<v1::Chunk> answer) override CLUSTER_LOCKED;
 

@@ -24,12 +24,13 @@ TEST_F(ManagerTest, OpenTail_NewFile_ChunkOnThreeServers) {
 
 TEST_F(ManagerTest, OpenTail_ServersOfThePreparedChunkAreLost_ChunkOnTheOthers) {
   StartCluster(5);
+  const v1::Chunk first = OpenTail(MakeFile("first")).value();  // reserves handles
   const InodeId inode = MakeFile("a");
   manager_->PrepareFirstChunk(inode, ClientId(1));
   time_.RunFor(milliseconds(100));
   std::set<uint64_t> lost;
   for (size_t i = 0; i < fleet_.size() && lost.size() < 2; ++i) {
-    if (fleet_[i].replicas.empty()) continue;
+    if (!fleet_[i].replicas.contains(first.handle() + 1)) continue;
     lost.insert(fleet_[i].id);
     fleet_.Kill(i);
   }

@@ -163,7 +163,7 @@ TEST_F(RocksDbTest, Scan_FilesOfAnOlderMaster_FindsAll) {
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
     OpenedDb opened = nullptr;
     ASSERT_TRUE(rocksdb::DB::Open(options, directory_, families, &handles, &opened).ok());
-    const std::unique_ptr<rocksdb::DB> db(std::move(opened));
+    const std::unique_ptr<rocksdb::DB> db = TakeDb(opened);
     rocksdb::ColumnFamilyHandle* dentries = handles[1 + static_cast<size_t>(Table::kDentries)];
     for (uint64_t directory = 1; directory <= kDirectories; ++directory)
       for (uint64_t i = 0; i < kNames; ++i)
