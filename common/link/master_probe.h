@@ -88,7 +88,10 @@ class MasterProbe : public std::enable_shared_from_this<MasterProbe> {
     const Duration now = clock_.Monotonic();
     absl::MutexLock lock(&mutex_);
     in_flight_ = false;
-    if (!answer.ok() && !IsTransient(answer.status())) return last_ = std::nullopt;
+    if (!answer.ok() && !IsTransient(answer.status())) {
+      last_.reset();
+      return std::nullopt;
+    }
     // Count only the time that the result proves, in case this process was paused meanwhile.
     const bool continues =
         last_ && last_->responded == answer.ok() && sent - last_->period.ended <= kMaxGap;

@@ -73,10 +73,13 @@ std::unique_ptr<PendingGroup> GroupCommitter::PrepareGroup() {
     PendingGroup::Change& change = group->changes.emplace_back();
     change.token = next.token;
     change.internal = next.internal;
-    change.record = std::move(next.record);
-    if (need.in_place)
-      change.record = InPlaceRecord{.batch = std::move(std::get<AppendRecord>(change.record).batch),
-                                    .length = static_cast<uint32_t>(need.payload)};
+    if (need.in_place) {
+      InPlaceRecord& record = change.record.emplace<InPlaceRecord>();
+      record.batch = std::move(std::get<AppendRecord>(next.record).batch);
+      record.length = static_cast<uint32_t>(need.payload);
+    } else {
+      change.record = std::move(next.record);
+    }
     at = store_.queue.Erase(at);
     change.status = ValidateChange(change, need, decision, budget);
     change.journaled &= change.status.ok();
