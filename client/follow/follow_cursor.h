@@ -27,7 +27,7 @@ struct FollowCursor {
     uint32_t crc32c = 0;  // of the kCheckedBytes before `offset`, or fewer; 0 if it is unknown
     InodeId log;          // as in File; unset if only this file is read
     uint64_t log_offset = 0;
-    bool may_vanish = false;  // the log has lost its path, is idle, and was read to its end
+    bool may_vanish = false;  // the log has ended or was removed, and was read to its end
     std::string prefix;       // the start of the next record, from an earlier file
   };
   struct Log {

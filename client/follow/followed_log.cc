@@ -402,8 +402,7 @@ absl::Status FollowedLog::Save(bool is_live, std::vector<FollowCursor::Position>
     const absl::StatusOr<uint32_t> crc32c = file.Checksum();
     if (!HasReason(crc32c.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(crc32c.status());
     positions.back().crc32c = crc32c.value_or(0);
-    positions.back().may_vanish =
-        !is_live && is_read && (file.status().nlink == 0 || IsAbandoned());
+    positions.back().may_vanish = !is_live && is_read && file.status().nlink == 0;
   }
   for (const auto& [inode, later] : saved_)
     if (later.log_offset > position().log_offset) positions.push_back(later);

@@ -64,6 +64,7 @@ class FollowedLog {
   bool is_rotated() const { return is_rotated_ && !key_.is_single_file; }
   // Returns the newest file that the reader has, or null.
   const FollowedFile* last_file() const;
+  bool Has(const FileStatus& file) const { return parts_.contains(file.log_offset); }
   // Returns true once if a file or the log's end has been added.
   bool TakeChange() { return std::exchange(has_changed_, false); }
 

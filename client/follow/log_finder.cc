@@ -55,10 +55,10 @@ void LogFinder::Retire(FollowedLog& log) {
 
 void LogFinder::Save(FollowCursor& cursor) const {
   // Each kind has its own limit, so that the files of short jobs do not displace long logs.
-  size_t rotated = 0, single = 0;
+  size_t rotated = 0, unrotated = 0, single_files = 0;
   const auto add = [&](const FollowCursor::Position& end) {
-    size_t& count = end.inode != end.log ? rotated : single;
-    if (end.log && ++count <= kMaxEndedLogsInCursor) cursor.ended.push_back(end);
+    size_t& count = !end.log ? single_files : end.inode != end.log ? rotated : unrotated;
+    if (++count <= kMaxEndedLogsInCursor) cursor.ended.push_back(end);
   };
   for (const auto& [key, log] : readers_)
     if (log->is_finished() && !log->whereabouts().is_matched) add(log->position());
@@ -184,7 +184,10 @@ absl::Status LogFinder::AddHistory(PathFollower& path, const SelectedLog& histor
   for (size_t i = start.file; i < files.size(); ++i) {
     const FileStatus& file = files[i];
     // The files of any other log are read one by one, because the rest of it has left the path.
-    const bool is_single = !options.follows_names || !continued.contains(LogOf(file));
+    // No file may get a second reader, though.
+    const FollowedLog* const whole = Find({LogOf(file)});
+    const bool is_single = !options.follows_names || !(continued.contains(LogOf(file)) ||
+                                                       (whole != nullptr && whole->Has(file)));
     const ReaderKey key{is_single ? file.inode : LogOf(file), is_single};
     const bool is_new = Find(key) == nullptr;
     FollowedLog& log = FindOrAdd(key, path);

@@ -37,7 +37,7 @@ class LogFinder {
   FollowedLog& FindOrAdd(ReaderKey key, PathFollower& path, bool is_old = false,
                          std::vector<FollowCursor::Position> saved = {});
   void Retire(FollowedLog& log);
-  // A cursor keeps some ended logs, so that one that returns is not read again.
+  // A cursor keeps some ended logs and single files, so that one that returns is not read again.
   void Save(FollowCursor& cursor) const;
   void Resume(const FollowCursor& cursor);
 

@@ -305,13 +305,8 @@ absl::Status LogSet::ReadLostNames(const Round& round) {
       FollowedLog* log = finder_.Find(key);
       const FollowCursor::Position* const retired = finder_.FindRetired(key);
       const bool is_closed = lost.kind() == v1::LostName::CLOSED;
-      // A log that was moved away and back may have grown, by an unknown length. A cursor's idle
-      // log has been back only if it has lost a followed name: logrotate renames the others daily.
-      bool was_away = log != nullptr ? log->is_finished() : retired != nullptr;
-      if (!was_away && log != nullptr && log->position().may_vanish) {
-        const PathFollower* const path = SelectName(round, directory, lost.name());
-        was_away = path != nullptr && RoleOf(path->path()) == PathRole::kOwn;
-      }
+      // A log that was moved away and back may have grown, by an unknown length.
+      const bool was_away = log != nullptr ? log->position().may_vanish : retired != nullptr;
       const bool has_returned = was_away && lost.may_be_longer() && !is_closed;
       if (log == nullptr) {
         const bool has_unread =

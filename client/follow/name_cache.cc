@@ -138,6 +138,7 @@ absl::StatusOr<std::optional<DirectoryEntry>> NameCache::Find(Directory& directo
   }
   const absl::StatusOr<FileStatus> found = client_.Lookup(directory.status.inode, name);
   if (!found.ok() && !HasReason(found.status(), v1::NO_ENTRY)) return found.status();
+  directory.version = ++last_version_;
   std::optional<DirectoryEntry>& entry = directory.names[name];
   if (found.ok()) entry = DirectoryEntry{.name = name, .inode = found->inode, .type = found->type};
   return entry;
@@ -157,6 +158,7 @@ absl::StatusOr<const std::vector<DirectoryEntry>*> NameCache::Load(Directory& di
     APPENDFS_ASSIGN_OR_RETURN(
         listing, ReadAll(directory, {skips_rotated, options_.with_status, /*with_lengths=*/true}));
     directory.names.clear();
+    directory.version = ++last_version_;
   }
   return &*listing;
 }

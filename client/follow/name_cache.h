@@ -66,7 +66,8 @@ class NameCache {
   // Returns all pages of ListLostNames in one response, which is empty if the master cannot provide
   // them. They are not cached.
   absl::StatusOr<v1::ListLostNamesResponse> ListLostNames(InodeId directory, uint64_t from);
-  // Returns a number that changes when the directory is dropped.
+  // Returns a number that changes when the directory is dropped, and when more of its names are
+  // fetched, because those can show a change whose notification has not arrived yet.
   absl::StatusOr<uint64_t> VersionOf(InodeId directory);
 
   void Drop(InodeId directory) { directories_.erase(directory); }

@@ -126,15 +126,28 @@ TEST(FollowerModel, RandomChanges_EachByteIsReturnedOnceOrReported) {
   }
 }
 
-// In the first, such a log returns to its path and is removed. In the second, it has grown after
-// the follower's last check. A change of the model gives these seeds other steps.
-TEST(FollowerModel, LogThatLooksIdleInACursor_LosesNothingWithoutAGap) {
-  for (const uint64_t seed : {970192908, 966385}) {
+// A change of the model gives the seeds below other steps.
+void Replay(std::initializer_list<uint64_t> seeds) {
+  for (const uint64_t seed : seeds) {
     FollowerRun run(seed);
     run.Run();
-    ASSERT_FALSE(HasFailure()) << run.trace();
+    ASSERT_FALSE(testing::Test::HasFailure()) << "seed " << seed << "\n" << run.trace();
   }
 }
+
+// The log returns to its path and is removed, has grown after the follower's last check, or grows
+// and is moved away.
+TEST(FollowerModel, LogThatLooksIdleInACursor_LosesNothingWithoutAGap) {
+  Replay({970192908, 966385, 5014781});
+}
+
+TEST(FollowerModel, SymlinkReplacedDuringACheck_RemovedLogOfItsFormerTargetIsAGap) {
+  Replay({5015420});
+}
+
+// In both, the start finds a rotated file of a former log of a path. In the first, that log already
+// has a reader. In the second, it gets one only after a restart with a cursor.
+TEST(FollowerModel, RotatedFileInAHistory_IsNotRepeatedByItsLog) { Replay({969716, 966771061}); }
 
 TEST(FollowerModel, DirectoryRemovedBetweenTwoRequests_ItsRemovedLogIsAGap) {
   for (int removed_at = 0; removed_at < 20; ++removed_at) {

@@ -318,9 +318,10 @@ TEST_F(LogFollowerTest, Cursor_NoRotation_AdoptsNoFileWithARotatedName) {
   EXPECT_EQ(Drain(), "");
 }
 
-TEST_F(LogFollowerTest, Cursor_RotatedFileIsGone_IsAGapUnlessItWasIdle) {
+TEST_F(LogFollowerTest, Cursor_RotatedFileOfUnknownLengthIsGone_IsAGap) {
   for (const bool is_idle : {true, false}) {
     options_.cursor.clear();
+    events_.clear();
     const std::string name = is_idle ? "idle.log" : "busy.log";
     Node& old = Create(name, "1\n");
     Start("/" + name);
@@ -335,7 +336,7 @@ TEST_F(LogFollowerTest, Cursor_RotatedFileIsGone_IsAGapUnlessItWasIdle) {
     Stop();
     Remove(name + ".1");
     Start("/" + name);
-    EXPECT_EQ(std::ranges::count(events_, Event::kSkipped), is_idle ? 0 : 1);
+    EXPECT_EQ(std::ranges::count(events_, Event::kSkipped), 1);
   }
 }
 

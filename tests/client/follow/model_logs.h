@@ -41,8 +41,6 @@ class ModelLogs final : public Clock {
     uint64_t selected_bytes = 0;  // its greatest length while the target selected it
     // Something else than a rotation has happened to it, so it may have a gap.
     bool is_disturbed = false;
-    bool is_renamed = false, is_woken = false;  // see BeforeRemoval
-    uint64_t appended_ns = 0;
   };
 
   explicit ModelLogs(uint64_t seed) : random_(seed), choice_(kChoices[Pick(kChoices.size())]) {
@@ -204,12 +202,6 @@ class ModelLogs final : public Clock {
       for (const Entry& entry : Files(path)) logs_[LogIdOf(entry.file)].is_disturbed = true;
   }
 
-  // The follower's one exception: a renamed log that has been idle counts as complete if it is then
-  // removed while its length is unknown.
-  void BeforeRemoval(uint64_t inode) {
-    if (inode != 0 && logs_[LogIdOf(ns_.AttributesOf(inode))].is_woken) Rest(inode);
-  }
-
   void Append(const std::string& path, bool must_end_line = false) {
     Make(path, v1::REGULAR);
     const uint64_t inode = Find(path);
@@ -225,9 +217,6 @@ class ModelLogs final : public Clock {
     writes_.push_back({LogIdOf(entry.attributes()), InodeId(inode), begin, begin + text.size(),
                        ns_.now(), IsSelected(path)});
     bytes += text;
-    Log& log = logs_[writes_.back().log];
-    const Duration pause(ns_.now() - std::exchange(log.appended_ns, ns_.now()));
-    log.is_woken |= (log.is_renamed || log.is_disturbed) && pause >= FollowOptions().idle_timeout;
     client_.appended_ns[inode] = ns_.now();
   }
   // Ends the file's open chunk. Until then, the master does not know the file's length.
@@ -256,8 +245,6 @@ class ModelLogs final : public Clock {
     Make(DirectoryOf(to), v1::DIRECTORY);
     Disturb(to);
     const uint64_t replaced = Find(to);
-    BeforeRemoval(replaced);
-    logs_[LogIdOf(ns_.AttributesOf(Find(from)))].is_renamed = true;
     if (!Run(
             ns_.RenameOp(Find(DirectoryOf(from)), NameOf(from), Find(DirectoryOf(to)), NameOf(to))))
       return;
@@ -278,7 +265,6 @@ class ModelLogs final : public Clock {
   void Remove(const std::string& path, bool is_directory = false) {
     const uint64_t inode = Find(path);
     Disturb(path);
-    BeforeRemoval(inode);
     if (inode == 0 || !Run(ns_.UnlinkOp(Find(DirectoryOf(path)), NameOf(path), is_directory)))
       return;
     Note("remove ", path, " = ", inode);
