@@ -541,6 +541,9 @@ absl::Status Appender::TakeFailure() {
 void Appender::Restore() {
   {
     absl::MutexLock lock(&mutex_);
+    // The last daemon's warning is gone, so no write may return early before a tail tells the
+    // quota. A spool keeps what a quota refuses.
+    is_near_quota_ = shared_.spool == nullptr;
     const uint64_t bytes = core_.Restore(shared_.clock.Monotonic());
     shared_.budget.Take(bytes);
     held_bytes_ += bytes;

@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+from harness.processes import kill_daemon
 from tools import bash, run, wait_until
 
 MIB = 1 << 20
@@ -171,3 +172,20 @@ def test_lines_up_to_the_end_of_a_quota_are_all_there(make_cluster):
     lines = lines_of(log)
     assert stored > 1000
     assert [line.split()[1] for line in lines] == [str(i) for i in range(stored)]
+
+
+def test_write_reports_a_used_up_quota_after_a_restart_of_the_daemon(make_cluster):
+    quota = UsedUpQuota(make_cluster)
+    cluster = quota.cluster
+    quota.begin()
+    with (
+        open(cluster.m / "d" / "log", "ab", buffering=0) as log,
+        open(cluster.m / "other", "ab", buffering=0) as other,
+    ):
+        kill_daemon(cluster.json("mount-stats", cluster.m)["pid"])
+        # Writes return early only while the mount has a recent response.
+        other.write(b"line\n")
+        os.fsync(other.fileno())
+        with pytest.raises(OSError) as refused:
+            log.write(b"line\n")
+        assert refused.value.errno == errno.EDQUOT
