@@ -32,6 +32,8 @@ PLANTED_IN_DRIVERS=(
 # A test that dies, or fails without the bug as well, has caught nothing.
 hunt_planted_in_drivers() {
   local directory=$1 line bug program test status code=0
+  # The archive's object ids are random, so a seed finds kMergeDropsObjects only one time in ten.
+  local -x APPENDFS_MODEL_SEEDS=200
   for line in "${PLANTED_IN_DRIVERS[@]}"; do
     read -r bug program test <<<"$line"
     compile "$directory" "$program"
