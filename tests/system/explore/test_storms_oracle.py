@@ -64,6 +64,16 @@ def test_errors_of_write(
     assert limits.allowed_errors("write", is_storm=False, has_spool=False) == quiet_without_spool
 
 
+@pytest.mark.parametrize("limits, errors", [
+    (Limits(master=True), set()),
+    (Limits(host=True), set()),
+    (Limits(master=True, host=True), {ENOSPC, EIO}),
+])
+def test_errors_of_a_log_that_began_in_an_outage(limits: Limits, errors: set[int]) -> None:
+    assert limits.allowed_errors(
+        "write", is_storm=False, has_spool=True, began_in_outage=True) == errors
+
+
 def test_operator_does_only_what_the_status_says() -> None:
     text = "the master's quota: run 'appendfs quota rm /a', or see 'appendfs df'"
     assert quoted_commands(text) == [["quota", "rm", "/a"], ["df"]]

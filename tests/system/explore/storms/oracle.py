@@ -73,7 +73,9 @@ class Limits:
     outage: bool = False
     removed: bool = False  # the storms write to removed files
 
-    def allowed_errors(self, call: str, is_storm: bool, has_spool: bool) -> set[int]:
+    def allowed_errors(
+        self, call: str, is_storm: bool, has_spool: bool, began_in_outage: bool = False
+    ) -> set[int]:
         if call == "open" and self.master:
             return {errno.ENOSPC}
         errors = set()
@@ -83,6 +85,9 @@ class Limits:
                 errors.add(errno.ENOSPC)
             if self.outage and has_spool:
                 errors |= {errno.ENOSPC, errno.EIO}
+        # A master with a full disk cannot create the file, so only the host can take its records.
+        if began_in_outage and has_spool and self.master and self.host:
+            errors.add(errno.ENOSPC)
         if is_storm and self.quota:
             errors.add(errno.EDQUOT)
         if is_storm and has_spool and self.removed:  # refused/ has used up the log's share

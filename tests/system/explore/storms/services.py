@@ -28,7 +28,7 @@ class Service:
         self.path, self.mount, self.ledger = path, fleet.mounts[mount], Ledger(path)
         self.is_storm, self.has_spool = path.startswith(STORMS), mount == "logger"
         self.observed: Path = fleet.cluster.m / path[1:]
-        self.may_expire = False
+        self.may_expire = self.began_in_outage = False
         self.last_progress = 0.0
         self.failure: Failure | None = None  # which has ended the last burst
         self.unjudged: list[Failure] = []
@@ -47,6 +47,10 @@ class Service:
             self._burst.result()
             self._burst = None
         return self._burst is not None
+
+    @property
+    def is_open(self) -> bool:
+        return self._descriptor is not None
 
     def start(self, size: int, lines_per_write: int = 1) -> None:
         """Does nothing while the previous burst is blocked."""

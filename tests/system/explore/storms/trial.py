@@ -61,18 +61,21 @@ class Trial:
         for mount in self.fleet.mounts:
             self.quiet.append(Service(self.fleet, mount, f"{QUIET}/{mount}{len(self.quiet)}.log"))
 
+    def start_quiet_services(self) -> None:
+        for service in self.quiet:
+            service.began_in_outage |= self.limits.outage and not service.is_open
+            service.start(QUIET_BYTES)
+
     @contextlib.contextmanager
     def storming(self, size: int) -> Iterator[None]:
         """The quiet services write beside the storms, and again when those have hit their limit."""
         for storm in self.storms:
             storm.start(size, self.draw.choice((8, 32, 128)))
-        for service in self.quiet:
-            service.start(QUIET_BYTES)
+        self.start_quiet_services()
         yield
         self.await_bursts()
         self.add_quiet_services()
-        for service in self.quiet:
-            service.start(QUIET_BYTES)
+        self.start_quiet_services()
         self.await_bursts()
 
     def storm(self, size: int) -> None:
@@ -106,7 +109,8 @@ class Trial:
         for one in self.services:
             while one.unjudged:
                 failure = one.unjudged.pop()
-                allowed = self.limits.allowed_errors(failure.call, one.is_storm, one.has_spool)
+                allowed = self.limits.allowed_errors(
+                    failure.call, one.is_storm, one.has_spool, one.began_in_outage)
                 if failure.error not in allowed:
                     self.differs(f"{failure} {one.is_storm} {one.mount}",
                                  f"{failure.call} of {one.path} fails with "
