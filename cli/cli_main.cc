@@ -20,6 +20,7 @@
 #include "cli/policy/verbs.h"
 #include "cli/support/cluster_choice.h"
 #include "cli/support/context.h"
+#include "cli/support/host_paths.h"
 #include "cli/support/mounted_paths.h"
 #include "cli/support/standard_output.h"
 #include "common/config/program.h"
@@ -118,6 +119,7 @@ int CliMain(int argc, char** argv) {
   if (code < 0) {
     absl::Status valid = cli::ChooseCluster(program.app(), arguments, context);
     if (valid.ok()) valid = cli::CheckRelativePaths(context);
+    if (valid.ok()) cli::ConvertToHostPaths(context);
     const cli::ExitCode result = valid.ok() ? context.action() : context.Report(valid);
     if (result == cli::ExitCode::kNotFound) cli::ExplainMountedPaths(context);
     code = static_cast<int>(result);

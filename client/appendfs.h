@@ -333,6 +333,11 @@ class Client {
   // mutations then fail with READ_ONLY.
   virtual InodeId root() const { return kRootInode; }
   virtual bool is_read_only() const { return false; }
+  // Returns the root's path in the cluster, such as "/hosts/web1", for a host with a directory of
+  // its own. Empty for other clients, and with a master of release 0.5.0.
+  virtual std::string root_path() const { return ""; }
+  // Returns true for a guest whose files all belong to one user.
+  virtual bool has_owner() const { return false; }
 
   // --- by path (absolute; at most 40 symlinks are followed) ------------------
   // Resolve does not follow a symlink in the last component; Open does.

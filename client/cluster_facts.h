@@ -23,6 +23,7 @@ struct ClusterFacts {
   InodeId root;            // see Client::root
   bool read_only = false;  // see Client::is_read_only
   std::optional<GuestOwner> owner;
+  std::string root_path;  // see Client::root_path
 
   friend bool operator==(const ClusterFacts&, const ClusterFacts&) = default;
 };

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 namespace appendfs {
 
@@ -22,6 +23,14 @@ inline uint32_t ModeFromGuest(uint32_t shown, uint32_t before, bool is_directory
   constexpr uint32_t kSpecialBits = 07000;
   const uint32_t kept = is_directory ? shown | kSpecialBits : shown;
   return (shown & kOwnersBits) | (before & kept & ~kOwnersBits);
+}
+
+// Returns true if a symlink is absolute or has "..", and so can lead out of a mount. Every user of
+// the host may put such a link in the place of another user's log, so a guest with an owner can
+// neither create nor follow one. A link that only descends stays inside wherever it is moved.
+inline bool MayLeaveMount(std::string_view target) {
+  return target.starts_with('/') || target == ".." || target.starts_with("../") ||
+         target.ends_with("/..") || target.find("/../") != std::string_view::npos;
 }
 
 }  // namespace appendfs

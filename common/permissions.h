@@ -56,6 +56,13 @@ bool IsProtectedBySticky(const UserCredentials& user, const Node& directory, con
   return (directory.mode & kSticky) != 0 && directory.uid != user.uid && !ActsAsOwner(user, entry);
 }
 
+// Returns the permission bits for a copy that belongs to another group. Users may then move between
+// the classes "group" and "others", so both get only the rights that both had.
+inline uint32_t ModeForAnotherGroup(uint32_t mode) {
+  const uint32_t both = mode & mode >> 3 & 7;
+  return (mode & ~077u) | both << 3 | both;
+}
+
 // Adjusts the mode and group of a new entry for a parent directory with the set-group-ID bit.
 inline void InheritGroup(uint32_t parent_mode, uint32_t parent_gid, bool is_directory,
                          uint32_t& mode, uint32_t& gid) {

@@ -13,7 +13,7 @@ namespace appendfs {
 // Raise it once per release. tests/emulation/protocol_emulation.cc lists the fields of each
 // version.
 inline constexpr uint32_t kLowestProtocol = 1;
-inline constexpr uint32_t kCurrentProtocol = 13;
+inline constexpr uint32_t kCurrentProtocol = 14;
 
 // The first version of each feature that depends on the peer.
 // Clients process earlier invalidations before they use a new tail chunk.

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <sstream>
 #include <string_view>
@@ -11,7 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "cli/mounts/local_mounts.h"
 #include "cli/support/local_io.h"
 #include "common/link/join.h"
@@ -166,6 +169,22 @@ absl::Status CheckKeptLine(const FstabLine& line, const std::string& masters,
                           " ", problem, ": correct it before the next boot"));
 }
 
+// Returns the options of kFstabOptions that the line does not name.
+std::string MissingOptions(const FstabLine& line) {
+  const auto split = [](const std::string& options) {
+    std::map<std::string, std::string> values;
+    for (const absl::string_view option : absl::StrSplit(options, ','))
+      values.insert(absl::StrSplit(option, absl::MaxSplits('=', 1)));
+    return values;
+  };
+  std::map<std::string, std::string> present = split(line.options), wanted = split(kFstabOptions);
+  if (present.contains("spool")) wanted["x-systemd.requires-mounts-for"] = present["spool"];
+  std::vector<std::string> missing;
+  for (const auto& [name, value] : wanted)
+    if (!present.contains(name)) missing.push_back(value.empty() ? name : StrCat(name, "=", value));
+  return absl::StrJoin(missing, ",");
+}
+
 }  // namespace
 
 absl::StatusOr<StartedServer> StartInvitedServer(const JoinToken& token, Duration timeout) {
@@ -246,9 +265,9 @@ absl::Status ProtectMountPoint(const std::string& mount_point) {
   return GuardMountPointPermanently(directory, mount_point);
 }
 
-absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
-                                               const std::string& masters,
-                                               const std::string& mount_point) {
+absl::StatusOr<InstalledMount> InstallLoggerMount(const std::string& cluster_uuid,
+                                                  const std::string& masters,
+                                                  const std::string& mount_point) {
   APPENDFS_ASSIGN_OR_RETURN(const Fstab fstab, OpenFstab());
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<FstabLine> kept,
                             FindAppendfsLine(fstab, mount_point));
@@ -261,8 +280,10 @@ absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
                             "failed: run 'mount ", mount_point, "' to retry and see the cause"));
   APPENDFS_RETURN_IF_ERROR(CheckIsLoggerOf(cluster_uuid, mount_point));
   if (kept) APPENDFS_RETURN_IF_ERROR(CheckKeptLine(*kept, masters, mount_point));
-  return StrCat(mount_point, was_mounted ? " was already mounted; " : " is mounted; ",
-                kept ? "kept its line in " : "added it to ", kFstab);
+  return InstalledMount{
+      StrCat(mount_point, was_mounted ? " was already mounted; " : " is mounted; ",
+             kept ? "kept its line in " : "added it to ", kFstab),
+      kept ? MissingOptions(*kept) : ""};
 }
 
 }  // namespace appendfs::cli

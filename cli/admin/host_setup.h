@@ -25,11 +25,16 @@ absl::StatusOr<std::string> PrepareLoggerMount(const std::string& directory, v1:
 // Makes writes to the mount point fail whenever nothing is mounted there. It may be mounted now.
 absl::Status ProtectMountPoint(const std::string& mount_point);
 
+struct InstalledMount {
+  std::string description;      // of what was done
+  std::string missing_options;  // those of a new line that the kept line lacks, with commas
+};
+
 // Adds a line with the option `logger` to /etc/fstab, and mounts it. An existing line or mount is
-// kept, so that a host can enrol again with the same command. Returns a description of what it did.
-// Fails if the line or the mount is for another cluster, or lacks `logger`.
-absl::StatusOr<std::string> InstallLoggerMount(const std::string& cluster_uuid,
-                                               const std::string& masters,
-                                               const std::string& mount_point);
+// kept, so that a host can enrol again with the same command. Fails if the line or the mount is for
+// another cluster, or lacks `logger`.
+absl::StatusOr<InstalledMount> InstallLoggerMount(const std::string& cluster_uuid,
+                                                  const std::string& masters,
+                                                  const std::string& mount_point);
 
 }  // namespace appendfs::cli

@@ -191,8 +191,13 @@ absl::StatusOr<std::string> ProtectAndMount(const Context& context, const Joined
     context.Warn(StrCat("while ", joined.mount_point,
                         " is not mounted, root can write logs to the local disk there (",
                         status.message(), "): see MOUNT POINT in mount.appendfs(8)"));
-  return InstallLoggerMount(joined.stored.identity->subject().cluster_uuid, joined.masters,
-                            joined.mount_point);
+  APPENDFS_ASSIGN_OR_RETURN(const InstalledMount installed,
+                            InstallLoggerMount(joined.stored.identity->subject().cluster_uuid,
+                                               joined.masters, joined.mount_point));
+  if (!installed.missing_options.empty())
+    context.Warn(StrCat("the line for ", joined.mount_point, " in /etc/fstab lacks options that a ",
+                        "host which logs needs: add ", installed.missing_options));
+  return installed.description;
 }
 
 ExitCode JoinAndPrint(Context context, const JoinArguments& arguments) {

@@ -17,6 +17,7 @@
 #include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "cli/support/read_source.h"
+#include "common/permissions.h"
 #include "common/str_cat.h"
 #include "common/unfinished_copy.h"
 
@@ -166,7 +167,7 @@ absl::Status SetMetadata(Client& client, InodeId inode, const FileMetadata& meta
                          .mtime_ns = metadata.mtime_ns};
   absl::Status changed = client.SetAttributes(inode, change).status();
   if (!HasReason(changed, v1::NOT_PERMITTED)) return changed;
-  // All files of a guest may have one owner. As with `cp -p`, the copy then keeps that owner.
+  // A master of release 0.5.0 refuses another owner to a guest whose files all have one.
   change.uid = change.gid = std::nullopt;
   change.mode = ModeForAnotherGroup(metadata.mode);
   return client.SetAttributes(inode, change).status();

@@ -15,6 +15,7 @@
 #include "cli/copy/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/globs.h"
+#include "cli/support/host_paths.h"
 #include "cli/support/json.h"
 #include "common/str_cat.h"
 
@@ -146,6 +147,7 @@ void AddPut(CLI::App& app, Context& context) {
   auto put = std::make_shared<CopyArguments>();
   CLI::App* verb = AddVerb(
       app, context, "put", "Copy local files or directories into the cluster", [&context, put] {
+        put->rest.back() = ToHostPath(context, put->rest.back());
         if (put->append && put->first == "-")
           return context.Report(MakeError(
               v1::INVALID, "--append needs a file: add standard input with 'appendfs append'"));
@@ -255,7 +257,8 @@ absl::Status GetOne(const Context& context, Client& client, const std::string& p
 }
 
 ExitCode RunGet(const Context& context, const CopyArguments& get) {
-  const std::vector<std::string> typed = get.sources();
+  std::vector<std::string> typed = get.sources();
+  for (std::string& path : typed) path = ToHostPath(context, path);
   if (typed.size() > 1 && !IsLocalDirectory(get.target()))
     return context.Report(NoLocalDirectoryError(get.target()));
   const absl::StatusOr<std::unique_ptr<Client>> client = context.Connect();

@@ -15,6 +15,7 @@
 #include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "common/os/unique_fd.h"
+#include "common/permissions.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {

@@ -14,6 +14,7 @@
 #include "cli/files/time_options.h"
 #include "cli/files/verbs.h"
 #include "cli/support/format.h"
+#include "cli/support/host_paths.h"
 #include "cli/support/local_io.h"
 #include "client/search/decompressor.h"
 #include "client/search/search_patterns.h"
@@ -80,7 +81,7 @@ absl::Status CompletePatterns(GrepArguments& grep, const Context& context) {
   if (grep.patterns.empty() && grep.pattern_files.empty())
     grep.patterns = {grep.first};
   else
-    grep.paths.insert(grep.paths.begin(), grep.first);
+    grep.paths.insert(grep.paths.begin(), ToHostPath(context, grep.first));
   if (grep.paths.empty())
     return MakeError(v1::INVALID, "grep: no files given; use -r / to search all files");
   // -E with -F means -F, for scripts that pass both.

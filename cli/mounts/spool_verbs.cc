@@ -1,6 +1,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <iostream>
@@ -14,9 +15,12 @@
 #include "cli/support/json.h"
 #include "cli/support/local_io.h"
 #include "cli/support/paths.h"
+#include "client/offline/offline_format.h"
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool_reader.h"
+#include "client/spool/spool_side_files.h"
 #include "common/str_cat.h"
+#include "common/util/path_prefix.h"
 #include "common/util/plural.h"
 
 namespace appendfs::cli {
@@ -81,14 +85,24 @@ absl::Status ListSpool(const std::string& directory, Output output) {
   return CheckSpoolIntact(spool, directory);
 }
 
+// Returns the path in the cluster of the host's directory, or "" if the spool does not have it.
+std::string RootPathOfSpool(const std::string& directory) {
+  const auto files = SpoolSideFiles::Open(directory);
+  const auto text = files.ok() ? (*files)->Read(offline_format::kNamesFile) : files.status();
+  const auto names = text.ok() ? offline_format::DecodeNames(*text) : text.status();
+  return names.ok() ? names->facts.root_path : "";
+}
+
 // Returns the inodes that the arguments name. After a rotation, a path can name several.
 absl::StatusOr<std::vector<InodeId>> SelectSpooledFiles(const SpoolReader& spool,
                                                         const SpoolArguments& arguments) {
   std::vector<InodeId> inodes;
   if (arguments.files.empty())
     for (const SpoolReader::PendingFile& file : spool.files()) inodes.push_back(file.inode);
-  for (const std::string& wanted : arguments.files) {
+  for (std::string wanted : arguments.files) {
     const size_t before = inodes.size();
+    if (std::ranges::count(spool.files(), wanted, &SpoolReader::PendingFile::path) == 0)
+      wanted = PathInRoot(wanted, RootPathOfSpool(arguments.directory)).value_or(wanted);
     for (const SpoolReader::PendingFile& file : spool.files())
       if (wanted == file.path || wanted == StrCat(file.inode)) inodes.push_back(file.inode);
     if (inodes.size() == before)
@@ -195,7 +209,7 @@ void AddSpoolVerbs(CLI::App& app, Context& context) {
                                                              : context.Report(status);
                  });
   verb->add_option("MOUNT", drop->mountpoint, "Mount point")->required();
-  verb->add_option("FILE", drop->file, "Path or inode from 'spool ls'")->required();
+  verb->add_option("FILE", drop->file, "Path from 'admin top' or 'spool ls', or inode")->required();
   verb->add_flag("--yes", drop->is_confirmed, "Delete the records; without it, only count them");
 }
 

@@ -51,6 +51,7 @@ absl::Status LoadIdentityForNewAddress(const ClientOptions& options, Credentials
 }  // namespace
 
 CLI::Option* Context::ReadsPath(CLI::Option* option) {
+  path_options.push_back(option);
   return option->each([this, takes_id = option->get_name().find('|') !=
                                         std::string::npos](const std::string& value) {
     if (!takes_id || !std::ranges::all_of(value, absl::ascii_isdigit)) paths.push_back(value);

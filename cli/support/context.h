@@ -37,6 +37,7 @@ struct Context {
   // The arguments that are paths in the cluster, and whether the subcommand may change them.
   std::vector<std::string> paths;
   bool changes_paths = false;
+  std::vector<CLI::Option*> path_options;  // of all subcommands
   // The selected subcommand's action. It is set during parsing, and `main` runs it afterwards.
   std::function<ExitCode()> action;
   // Set if the user has named no cluster. Returns what to use in place of `master`.

@@ -438,8 +438,8 @@ std::shared_ptr<Appender> ClientComponents::ProvisionalAppender(InodeId inode, s
 
 absl::StatusOr<v1::FilePlan> ClientComponents::OpenWithNextFiles(v1::OpenRequest request) {
   std::vector<InodeId> next = open_ahead_.FilesAfter(InodeId(request.inode()));
-  if (next.empty() || session_->guest_owner())
-    return session_->Call(std::move(request), Deadline());
+  // The master opens only one file in each request of a guest.
+  if (next.empty() || session_->is_guest()) return session_->Call(std::move(request), Deadline());
   files_->BeginOpeningAhead(next);
   for (const InodeId inode : next) {
     request.add_ahead(inode.value());

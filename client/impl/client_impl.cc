@@ -17,6 +17,7 @@
 #include "common/os/boot_clock.h"
 #include "common/str_cat.h"
 #include "common/util/backoff.h"
+#include "common/util/path_prefix.h"
 
 namespace appendfs {
 namespace {
@@ -661,9 +662,12 @@ absl::StatusOr<BacklogDropped> ClientImpl::DropBacklog(const BacklogToDrop& requ
   APPENDFS_RETURN_IF_ERROR(spool->unavailable());
   // Queued records belong to the backlog too, and only the spool knows the paths of all logs.
   for (const auto& appender : components_->appender_registry().All()) appender->Spill();
-  if (request.file.starts_with('/'))
-    APPENDFS_RETURN_IF_ERROR(CheckNotRenamed(*spool, request.file));
-  return spool->Drop(request);
+  // The spool has paths below the host's root, and the operator sees those in the cluster.
+  BacklogToDrop own = request;
+  APPENDFS_ASSIGN_OR_RETURN(const auto as_typed, spool->spool().FindBacklogs(own.file));
+  if (as_typed.empty()) own.file = PathInRoot(own.file, root_path()).value_or(own.file);
+  if (own.file.starts_with('/')) APPENDFS_RETURN_IF_ERROR(CheckNotRenamed(*spool, own.file));
+  return spool->Drop(own);
 }
 
 AppendsGivenUp ClientImpl::GiveUpAppends(const absl::Status& why) {

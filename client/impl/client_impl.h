@@ -32,6 +32,8 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
   const ClientOptions& options() const override { return components_->options(); }
   InodeId root() const override { return session_.root(); }
   bool is_read_only() const override { return session_.is_read_only(); }
+  std::string root_path() const override { return session_.root_path(); }
+  bool has_owner() const override { return session_.guest_owner().has_value(); }
 
   absl::StatusOr<FileStatus> Resolve(std::string_view path) override;
   absl::StatusOr<std::shared_ptr<File>> Open(std::string_view path,

@@ -20,8 +20,12 @@ struct SpaceUsage {
   std::optional<uint64_t> free_files;  // files that may still be created; nullopt if unlimited
 };
 
-inline absl::StatusOr<SpaceUsage> GetSpaceUsage(Client& client, InodeId directory) {
-  APPENDFS_ASSIGN_OR_RETURN(const FileSystemStatus cluster, client.StatFs());
+// The cluster's capacity is unknown while no chunkserver is up, and until a mount that has started
+// in an outage reaches a master. It then counts as `unknown_bytes`, all of them free.
+inline absl::StatusOr<SpaceUsage> GetSpaceUsage(Client& client, InodeId directory,
+                                                uint64_t unknown_bytes = 0) {
+  APPENDFS_ASSIGN_OR_RETURN(FileSystemStatus cluster, client.StatFs());
+  if (cluster.total_bytes == 0) cluster.total_bytes = cluster.available_bytes = unknown_bytes;
   v1::QuotaInfo quota;
   const absl::StatusOr<std::string> value = client.GetXattr(directory, kQuotaAttribute);
   if (value.ok() && !quota.ParseFromString(*value))

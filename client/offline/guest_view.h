@@ -6,8 +6,6 @@
 #include "client/cluster_facts.h"
 #include "client/offline/offline_types.h"
 #include "common/guest_mode.h"
-#include "common/status.h"
-#include "common/str_cat.h"
 
 // The master's rules for a guest with an owner, applied to what the guest creates during an outage.
 // The pending path keeps the caller's own request, because the master applies the rules again.
@@ -20,16 +18,10 @@ inline void ShowAsGuest(const GuestOwner& owner, KnownNode& node) {
   node.mode = GuestMode(node.mode);
 }
 
-// Returns what is left of a change to the new node of `entry`, or NOT_PERMITTED for another owner.
-inline absl::StatusOr<AttributeChange> LimitGuestChange(const std::optional<GuestOwner>& owner,
-                                                        const PendingPath& entry,
-                                                        AttributeChange change) {
+// Returns what is left of a change to the new node of `entry`.
+inline AttributeChange LimitGuestChange(const std::optional<GuestOwner>& owner,
+                                        const PendingPath& entry, AttributeChange change) {
   if (!owner) return change;
-  if (change.uid.value_or(owner->uid) != owner->uid ||
-      change.gid.value_or(owner->gid) != owner->gid)
-    return MakeError(v1::NOT_PERMITTED,
-                     StrCat("a guest may not change the owner of a file: its files belong to ",
-                            owner->uid, ":", owner->gid));
   change.uid = change.gid = std::nullopt;
   if (change.mode)
     change.mode =

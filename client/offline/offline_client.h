@@ -96,6 +96,8 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   const ClientOptions& options() const override { return cluster_->options(); }
   InodeId root() const override { return cluster_->root(); }
   bool is_read_only() const override { return cluster_->is_read_only(); }
+  std::string root_path() const override { return cluster_->root_path(); }
+  bool has_owner() const override { return cluster_->has_owner(); }
 
   absl::StatusOr<FileStatus> Resolve(std::string_view path) override;
   absl::StatusOr<std::shared_ptr<File>> Open(std::string_view path,

@@ -1,5 +1,6 @@
 #include "client/offline/offline_format.h"
 
+#include <algorithm>
 #include <charconv>
 #include <map>
 #include <optional>
@@ -161,6 +162,7 @@ std::string Encode(const Names& names) {
   const ClusterFacts& facts = names.facts;
   KnownNode root = names.root;
   root.symlink_target = facts.owner ? StrCat(facts.owner->uid, " ", facts.owner->gid) : "";
+  root.symlink_target += facts.root_path;
   std::string text = StrCat(Header(kNamesFile, kNamesVersion), Quote(facts.uuid), " ",
                             facts.chunk_bytes, " ", facts.root, " ", facts.read_only ? 1 : 0, " ",
                             Quote(names.base), " ", EncodeNode(root), "\n");
@@ -173,7 +175,9 @@ absl::StatusOr<Names> DecodeNames(std::string_view text) {
   FieldReader in(text, kNamesFile, kNamesVersion);
   Names names{{in.String(), in.Number(), in.Inode(), in.Number() != 0}, in.String(), in.Node(), {}};
   in.Require(!names.facts.uuid.empty() && names.facts.root && names.root.inode);
-  std::istringstream owner_field(std::exchange(names.root.symlink_target, {}));
+  const std::string terms = std::exchange(names.root.symlink_target, {});
+  names.facts.root_path = terms.substr(std::min(terms.find('/'), terms.size()));
+  std::istringstream owner_field(terms);
   if (GuestOwner owner; owner_field >> owner.uid >> owner.gid) names.facts.owner = owner;
   while (in.HasMore()) names.used.push_back({in.Inode(), in.Name(), in.Node()});
   APPENDFS_RETURN_IF_ERROR(in.status());

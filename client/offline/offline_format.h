@@ -18,8 +18,9 @@
 //
 //             NODE: INODE TYPE MODE UID GID SIZE MTIME_NS =SYMLINK_TARGET
 //
-//             The root is no symlink, so its last field holds a guest's owner as "UID GID". Release
-//             0.3.0 ignores that, but would reject an additional field.
+//             The root is no symlink, so its last field holds a guest's owner as "UID GID", and
+//             then the root's path in the cluster; either may be missing. Earlier releases ignore
+//             what they do not know there, but would reject an additional field.
 //
 //   pending   appendfs pending 2
 //             NUMBER ID NODE RESOLVED TYPE CREATED_NS UID GID CAPS N GROUP... =BASE N STEP...

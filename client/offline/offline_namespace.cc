@@ -489,9 +489,8 @@ std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::ChangePending(
       return std::nullopt;
     const OfflinePath::Step& last = entry->path.steps.back();
     const auto allowed = LimitGuestChange(components_.session().guest_owner(), *entry, change);
-    if (!allowed.ok()) return allowed.status();
-    pending_.SetAttributes(node, allowed->mode.value_or(last.mode), allowed->uid.value_or(last.uid),
-                           allowed->gid.value_or(last.gid));
+    pending_.SetAttributes(node, allowed.mode.value_or(last.mode), allowed.uid.value_or(last.uid),
+                           allowed.gid.value_or(last.gid));
     status = StatusOf(*entry);
   }
   if (absl::Status saved = SavePending(); !saved.ok()) return saved;
@@ -684,7 +683,8 @@ absl::Status OfflineNamespace::SaveNames(bool with_sizes) {
   {
     absl::MutexLock lock(&mutex_);
     version = names_.version();
-    if (version == saved_names_ && !with_sizes) return absl::OkStatus();
+    if (version == saved_names_ && names.facts == saved_facts_ && !with_sizes)
+      return absl::OkStatus();
     names.base = names_.base();
     names.root = names_.root();
     names.used.assign(names_.used().begin(), names_.used().end());
@@ -694,6 +694,7 @@ absl::Status OfflineNamespace::SaveNames(bool with_sizes) {
   APPENDFS_RETURN_IF_ERROR(disk_->Write(offline_format::kNamesFile, offline_format::Encode(names)));
   journal_.EraseNameChanges(version);
   saved_names_ = version;
+  saved_facts_ = names.facts;
   return absl::OkStatus();
 }
 

@@ -15,6 +15,7 @@
 #include "absl/synchronization/mutex.h"
 #include "client/append/stored_ends.h"
 #include "client/appendfs.h"
+#include "client/cluster_facts.h"
 #include "client/impl/client_components.h"
 #include "client/offline/directory_aliases.h"
 #include "client/offline/known_names.h"
@@ -170,6 +171,7 @@ class OfflineNamespace {
   uint64_t pending_bytes_ ABSL_GUARDED_BY(saving_pending_) = 0;
   uint64_t rewrite_pending_at_ ABSL_GUARDED_BY(saving_pending_) = 0;
   uint64_t saved_names_ ABSL_GUARDED_BY(saving_names_) = 0;  // the version on disk
+  ClusterFacts saved_facts_ ABSL_GUARDED_BY(saving_names_);
 
   DirectoryAliases aliases_;
   std::atomic<uint64_t> resolved_paths_ = 0;

@@ -25,6 +25,16 @@ constexpr Duration kReclaimSlot = std::chrono::milliseconds(2);
 constexpr Duration kReclaimRetryDelay = std::chrono::milliseconds(100);
 constexpr Duration kRefusedRetryDelay = std::chrono::seconds(5);
 
+void SetOwnerAndPath(std::optional<GuestOwner> owner, const std::string& root_path,
+                     v1::OpenSessionResponse& session) {
+  session.set_root_path(root_path);
+  session.clear_owner_uid();
+  session.clear_owner_gid();
+  if (!owner) return;
+  session.set_owner_uid(owner->uid);
+  session.set_owner_gid(owner->gid);
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Session>> Session::Open(MasterClient& master, const Clock& clock,
@@ -44,7 +54,7 @@ std::unique_ptr<Session> Session::Defer(MasterClient& master, const Clock& clock
   session->deferred_ = true;
   absl::MutexLock lock(&session->mutex_);
   if (known.read_only) session->rights_ = v1::RIGHTS_READ;
-  session->guest_owner_ = known.owner;
+  SetOwnerAndPath(known.owner, known.root_path, session->saved_);
   session->open_error_ = MakeError(v1::UNREACHABLE, "no master has responded since the start");
   session->expired_ = true;  // makes the keepalive thread open a session
   return session;
@@ -121,8 +131,6 @@ void Session::Use(const v1::OpenSessionResponse& response) {
   id_ = id;
   incarnation_ = leader_ = response.incarnation();
   rights_ = response.rights();
-  guest_owner_.reset();
-  if (response.has_owner_uid()) guest_owner_ = {response.owner_uid(), response.owner_gid()};
   interval_ = std::clamp<Duration>(std::chrono::milliseconds(response.session_timeout_ms()) / 6,
                                    std::chrono::milliseconds(50), std::chrono::seconds(5));
   expired_ = false;
@@ -221,6 +229,11 @@ void Session::KeepAlive() {
   absl::MutexLock lock(&mutex_);
   if (response->rights() != v1::RIGHTS_UNSPECIFIED) rights_ = response->rights();
   saved_.set_rights(rights_);
+  if (const v1::KeepAliveResponse::Guest& guest = response->guest(); response->has_guest()) {
+    const GuestOwner owner{guest.owner_uid(), guest.owner_gid()};
+    SetOwnerAndPath(guest.has_owner_uid() ? std::optional(owner) : std::nullopt, guest.root_path(),
+                    saved_);
+  }
   saved_.set_incarnation(incarnation_);
   *saved_.mutable_masters() = response->masters();
   Save();

@@ -75,10 +75,19 @@ class Session {
     absl::MutexLock lock(&mutex_);
     return rights_ == v1::RIGHTS_READ;
   }
-  // Returns a guest's owner, as it was when the session was opened.
+  bool is_guest() const {
+    absl::MutexLock lock(&mutex_);
+    return rights_ != v1::RIGHTS_UNSPECIFIED;
+  }
+  // An operator's change of a guest's owner or path arrives with the next KeepAlive.
   std::optional<GuestOwner> guest_owner() const {
     absl::MutexLock lock(&mutex_);
-    return guest_owner_;
+    if (!saved_.has_owner_uid()) return std::nullopt;
+    return GuestOwner{saved_.owner_uid(), saved_.owner_gid()};
+  }
+  std::string root_path() const {
+    absl::MutexLock lock(&mutex_);
+    return saved_.root_path();
   }
 
   // Returns the master's response to the opening of the current session.
@@ -87,7 +96,7 @@ class Session {
     return saved_;
   }
   ClusterFacts facts() const {
-    return {cluster_uuid_, chunk_bytes_, root_, is_read_only(), guest_owner()};
+    return {cluster_uuid_, chunk_bytes_, root_, is_read_only(), guest_owner(), root_path()};
   }
   // Returns true if the session came from Defer and has not been opened yet.
   bool is_deferred() const { return deferred_.load(); }
@@ -157,7 +166,6 @@ class Session {
   uint64_t leader_ ABSL_GUARDED_BY(mutex_) = 0;  // incarnation of the latest known leader
   // A guest's access rights; unspecified for other clients.
   v1::Rights rights_ ABSL_GUARDED_BY(mutex_) = v1::RIGHTS_UNSPECIFIED;
-  std::optional<GuestOwner> guest_owner_ ABSL_GUARDED_BY(mutex_);
   Duration interval_ ABSL_GUARDED_BY(mutex_){};
   absl::Status open_error_ ABSL_GUARDED_BY(mutex_);  // why a deferred session is not open yet
   bool expired_ ABSL_GUARDED_BY(mutex_) = false;

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/guest_mode.h"
 #include "common/str_cat.h"
 #include "fuse/kernel/attributes.h"
 #include "fuse/kernel/caller.h"
@@ -328,6 +329,9 @@ void ReadLink(fuse_req_t request, fuse_ino_t node) {
       state, [&] { return state.client.ReadLink(inode); }, [&] { return IsFollowerLookup(state); });
   if (const auto link = FindRemovedSymlink(request, inode, target.status())) target = link->target;
   if (!target.ok()) return ReplyInodeStatus(request, target.status());
+  // The link may be older than the master's check, or come from another host.
+  if (state.client.has_owner() && MayLeaveMount(*target))
+    return ReplyStatus(request, MakeError(v1::ACCESS_DENIED, "the symlink may leave the mount"));
   fuse_reply_readlink(request, target->c_str());
 }
 

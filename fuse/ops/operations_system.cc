@@ -13,8 +13,10 @@ namespace {
 constexpr unsigned kMaxRequestBytes = 1 << 20;
 constexpr unsigned kBackgroundRequests = 128;
 constexpr uint64_t kBlockBytes = 4096;
-// The free inode count for statfs. There is no inode limit, but programs expect a number.
-constexpr uint64_t kFreeInodes = 1ull << 32;
+// What statfs reports in place of a figure that does not exist. Programs such as Exim refuse to log
+// to a full disk, and keep the number of inodes and of KiB in an int.
+constexpr uint64_t kFreeInodes = 1 << 30;
+constexpr uint64_t kUnknownCapacityBytes = 1ull << 40;
 
 void Init(void* user_data, fuse_conn_info* connection) {
   auto& state = *static_cast<MountState*>(user_data);
@@ -46,7 +48,8 @@ void Init(void* user_data, fuse_conn_info* connection) {
 
 void StatFs(fuse_req_t request, fuse_ino_t node) {
   MountState& state = StateOf(request);
-  const absl::StatusOr<SpaceUsage> space = GetSpaceUsage(state.client, state.inodes.ToInode(node));
+  const absl::StatusOr<SpaceUsage> space =
+      GetSpaceUsage(state.client, state.inodes.ToInode(node), kUnknownCapacityBytes);
   if (!space.ok()) return ReplyStatus(request, space.status());
   const uint64_t free_files = space->free_files.value_or(kFreeInodes);
   struct statvfs answer = {};

@@ -11,10 +11,12 @@
 #include "common/str_cat.h"
 #include "master/auth/guests.h"
 #include "master/auth/identities.h"
+#include "master/auth/identity_lists.h"
 #include "master/calls/call_visitor.h"
 #include "master/calls/guest_redaction.h"
 #include "master/calls/guest_request_filter.h"
 #include "master/calls/lease_check.h"
+#include "master/state/host_directories.h"
 #include "master/state/identity_table.h"
 #include "master/tables/kv.h"
 #include "proto/master_calls.pb.h"
@@ -42,6 +44,8 @@ class GuestResponseFilter {
   // Rewrites the entries of the other inodes that a namespace mutation changed.
   template <class Response>
   void FilterChangedEntries(Response& response) const;
+  template <class Response>
+  void SetOwnerAndPath(Response& response) const;
 
   const Guest& guest_;
   const ClientId client_;
@@ -89,6 +93,17 @@ void GuestResponseFilter::FilterChangedEntries(Response& response) const {
   for (v1::Entry& entry : *response.mutable_after()->mutable_entries()) FilterEntry(entry);
 }
 
+template <class Response>
+void GuestResponseFilter::SetOwnerAndPath(Response& response) const {
+  const v1::Export& terms = guest_.guest_export;
+  if (terms.has_owner()) {
+    response.set_owner_uid(terms.owner().uid());
+    response.set_owner_gid(terms.owner().gid());
+  }
+  if (ParentOfHostDirectory(tables_, InodeId(terms.directory())).value_or(InodeId()))
+    response.set_root_path(PathOf(tables_, terms));
+}
+
 // A new response must not compile until it has a case here. Otherwise it could reach a guest with
 // unfiltered entries, or with chunks that have no grant.
 #pragma GCC diagnostic push
@@ -100,11 +115,7 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
     case Is::kOpenSession:
       answer.mutable_open_session()->set_root(guest_.guest_export.directory());
       answer.mutable_open_session()->set_rights(guest_.guest_export.rights());
-      if (guest_.guest_export.has_owner()) {
-        answer.mutable_open_session()->set_owner_uid(guest_.guest_export.owner().uid());
-        answer.mutable_open_session()->set_owner_gid(guest_.guest_export.owner().gid());
-      }
-      return;
+      return SetOwnerAndPath(*answer.mutable_open_session());
     case Is::kEntry: return FilterEntry(*answer.mutable_entry());
     case Is::kMakeNode:
       FilterEntry(*answer.mutable_make_node()->mutable_entry());
@@ -128,6 +139,7 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
       return answer.mutable_open_tail()->mutable_tail()->set_grant(
           GrantFor(InodeId(answer.open_tail().tail().inode())));
     case Is::kKeepAlive:
+      SetOwnerAndPath(*answer.mutable_keep_alive()->mutable_guest());
       return answer.mutable_keep_alive()->set_rights(guest_.guest_export.rights());
     // The following response types contain no entries and no chunks, so they need no filtering.
     case Is::kCloseSession:

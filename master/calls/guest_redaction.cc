@@ -10,6 +10,7 @@
 #include "common/open_file_refusal.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
+#include "common/util/path_prefix.h"
 #include "master/state/paths.h"
 #include "master/state/quota_left.h"
 #include "master/state/quotas.h"
@@ -20,9 +21,7 @@ namespace {
 // Returns `path` as a guest with this root sees it, or nullopt if it is outside the root.
 std::optional<std::string> GuestPath(const std::string& path, const std::string& root) {
   if (!path.starts_with('/')) return path;  // relative to a directory that the guest has named
-  if (path == root) return "/";
-  if (!path.starts_with(root + "/")) return std::nullopt;
-  return path.substr(root.size());
+  return PathInRoot(path, root);
 }
 
 // Returns `error` with its paths relative to `root`, or nullopt if it contains a path that the

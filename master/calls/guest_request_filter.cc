@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/guest_mode.h"
+#include "common/permissions.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
 #include "master/calls/call_visitor.h"
@@ -131,12 +132,10 @@ absl::Status GuestRequestFilter::LimitRequest(v1::SetAttributesRequest& request)
                             FindInode(tables_, InodeId(request.inode())));
   if (!record) return absl::OkStatus();  // the mutation itself will report NO_ENTRY
   const v1::Attributes& now = record->attributes();
-  if ((request.has_uid() && request.uid() != now.uid()) ||
-      (request.has_gid() && request.gid() != now.gid()))
-    return MakeError(
-        v1::NOT_PERMITTED,
-        StrCat("guest ", guest_.name, " may not change the owner of a file: its files belong to ",
-               guest_.guest_export.owner().uid(), ":", guest_.guest_export.owner().gid()));
+  // A chown succeeds and changes nothing, because programs stop logging if it fails. A mode that
+  // comes with it was meant for the other group.
+  if (request.has_mode() && request.has_gid() && request.gid() != now.gid())
+    request.set_mode(ModeForAnotherGroup(request.mode()));
   request.clear_uid();
   request.clear_gid();
   if (!request.has_mode()) return absl::OkStatus();
@@ -152,6 +151,10 @@ template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::MakeNodeRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(RequireRights(v1::RIGHTS_APPEND, "create files"));
   if (!guest_.guest_export.has_owner()) return absl::OkStatus();
+  if (MayLeaveMount(request.symlink_target()))
+    return MakeError(v1::NOT_PERMITTED,
+                     StrCat("guest ", guest_.name, " may not create a symlink that is absolute or ",
+                            "has '..', because all its users share one owner"));
   request.set_uid(guest_.guest_export.owner().uid());
   request.set_gid(guest_.guest_export.owner().gid());
   return absl::OkStatus();

@@ -215,6 +215,8 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.OpenSessionResponse.owner_uid", 13},
     {"appendfs.v1.ReadDirectoryRequest.skips_rotated", 13},
     {"appendfs.v1.ReleaseRequest.log_only", 13},
+    {"appendfs.v1.KeepAliveResponse.guest", 14},
+    {"appendfs.v1.OpenSessionResponse.root_path", 14},
 };
 constexpr int kUnknownField = 15'000;
 

@@ -239,6 +239,26 @@ TEST_F(CallGateTest, WhatAGuestMakes_BelongsToItsOwner) {
   EXPECT_EQ(Limited(as_it_says, make).make_node().uid(), 33);
 }
 
+TEST_F(CallGateTest, SymlinkOfAGuestWithAnOwner_MustStayInsideTheMount) {
+  v1::Export gets = ExportWith(v1::RIGHTS_APPEND);
+  const Caller without_owner = Invite(gets);
+  gets.mutable_owner()->set_uid(1001);
+  const Caller with_owner = Invite(gets);
+  Begin();
+  const auto may_link = [this](const Caller& guest, const char* target) {
+    v1::MasterCall make = AllCalls(OpenSession(guest.identity), web_)["make_node"];
+    make.mutable_make_node()->set_type(v1::SYMLINK);
+    make.mutable_make_node()->set_symlink_target(target);
+    return Enter(guest, make).ok();
+  };
+  for (const char* target : {"/etc/passwd", "..", "../a", "a/..", "a//../../b", "./../a"}) {
+    EXPECT_FALSE(may_link(with_owner, target)) << target;
+    EXPECT_TRUE(may_link(without_owner, target)) << target;
+  }
+  for (const char* target : {"app.log", "./a/b/", "..data/a", "a../..b", "..."})
+    EXPECT_TRUE(may_link(with_owner, target)) << target;
+}
+
 TEST_F(CallGateTest, ChangeOfOwnerAndMode_OnlyAsTheOwnerMay) {
   v1::Export gets = ExportWith(v1::RIGHTS_WRITE);
   gets.mutable_owner()->set_uid(1001);
@@ -256,9 +276,12 @@ TEST_F(CallGateTest, ChangeOfOwnerAndMode_OnlyAsTheOwnerMay) {
       AllCalls(OpenSession(guest.identity), InodeId(guests_own))["set_attributes"];
   v1::SetAttributesRequest& set = *call.mutable_set_attributes();
   set.set_uid(0);
-  EXPECT_TRUE(HasReason(Enter(guest, call), v1::NOT_PERMITTED));
-  set.set_uid(1001);  // 'cp -p' sets the owner that the file already has
+  set.set_gid(4);
   EXPECT_FALSE(Limited(guest, call).set_attributes().has_uid());
+  EXPECT_FALSE(Limited(guest, call).set_attributes().has_gid());
+  set.set_mode(0640);
+  EXPECT_EQ(Limited(guest, call).set_attributes().mode(), 0600u) << "the mode was for group 4";
+  set.set_gid(1001);  // 'cp -p' sets the group that the file already has
   set.set_mode(0444);
   EXPECT_EQ(Limited(guest, call).set_attributes().mode(), 0440u) << "others keep what they have";
   set.set_inode(roots);

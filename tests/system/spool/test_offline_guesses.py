@@ -352,8 +352,7 @@ def test_users_of_a_guest_share_what_they_create(cluster: Cluster, tmp_path: Pat
         host.kill_daemon()
         log_as_both_users("both")
         (host.point / "both/log").chmod(0o666)  # grants nothing to group and others
-        with pytest.raises(PermissionError):
-            os.chown(host.point / "both/log", USER, USER)
+        os.chown(host.point / "both/log", USER, USER)  # changes nothing
     host.await_drained()
     host.unmount()
     for name in ("running", "restarted", "booted", "both"):

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+
+#include "cli/support/context.h"
+
+namespace appendfs::cli {
+
+// A host sees its directory, such as /hosts/web1, as "/", but operators and `admin top` name its
+// logs by their paths in the cluster. The command accepts both there.
+
+// Returns `path` below the host's root if it begins with the path of that root in the cluster.
+// Otherwise, and if the host has a directory of that very path, returns it unchanged.
+std::string ToHostPath(const Context& context, const std::string& path);
+
+// Applies ToHostPath to the values of `context.path_options`. Call it before the subcommand.
+void ConvertToHostPaths(const Context& context);
+
+}  // namespace appendfs::cli
