@@ -65,8 +65,12 @@ def main():
     parser.add_argument("--pace", type=float, default=0, help="seconds between, as a log has it")
     parser.add_argument("--stop")
     parser.add_argument("--split", choices=["writev", "write"])
+    parser.add_argument("--user", type=int)
     arguments = parser.parse_args()
 
+    if arguments.user:
+        os.setgid(arguments.user)
+        os.setuid(arguments.user)
     flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | (os.O_DSYNC if arguments.dsync else 0)
     fd = os.open(arguments.file, flags, 0o644)
     sync = arguments.fsync or arguments.batch > 1

@@ -12,8 +12,30 @@ matrix_faults() {
   APPENDFS_MATRIX=1 pytest_system matrix-faults tests/system/faults '' "${PARALLEL_PYTEST[@]}"
 }
 
+STOCK_PACKAGES=(
+  systemd-sysv dbus cron logrotate fuse3 curl bsdutils nginx rsyslog postgresql exim4
+)
+
+# Installs a Debian host with services as they are packaged. The packages stay in its cache, so that
+# a test can install them again.
+make_stock_host() {
+  local root=$BUILD-bookworm/stock
+  [ ! -d "$root" ] || return 0
+  bootstrap_suite bookworm
+  note "installing ${STOCK_PACKAGES[*]} into $root"
+  rm -rf --one-file-system "$root.partial"
+  cp -a "$BUILD-bookworm/base" "$root.partial"
+  printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root.partial/usr/sbin/policy-rc.d"
+  DEBIAN_FRONTEND=noninteractive unshare --pid --fork --root "$root.partial" --mount-proc sh -ec \
+    "apt-get update; apt-get install -y --no-install-recommends ${STOCK_PACKAGES[*]}" \
+    >"$root.log" 2>&1 </dev/null || die "apt-get failed; its output is in $root.log"
+  rm "$root.partial/usr/sbin/policy-rc.d"
+  mv "$root.partial" "$root"
+}
+
 matrix_runbooks() {
   install_packages rclone
+  make_stock_host
   APPENDFS_MATRIX=1 pytest_system matrix-runbooks tests/system/runbooks '' "${PARALLEL_PYTEST[@]}"
 }
 

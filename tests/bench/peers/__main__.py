@@ -48,7 +48,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
     parser.add_argument("--rows", nargs="+", choices=ROW_GROUPS, default=list(ROW_GROUPS))
     parser.add_argument("--baseline", type=Path, metavar="STAGE",
-                        help="also measure production and logger with this install tree")
+                        help="also measure production, logger and fleet with this install tree")
     parser.add_argument("--turns", type=int, default=2, help="how often each system is started")
     parser.add_argument("--scale", type=float, default=0.5, help="of the workloads' full size")
     parser.add_argument("--programs", default=str(STAGE.parent / "tests/bench"),
@@ -63,7 +63,7 @@ def main() -> None:
         parser.error(f"--baseline: {options.baseline} has no bin/appendfs")
     columns: dict[str, tuple[str, Path]] = {}
     for system in options.only:
-        if options.baseline and system in ("production", "logger"):
+        if options.baseline and system in ("production", "logger", "fleet"):
             columns[f"baseline {system}"] = system, options.baseline
         columns[system] = system, STAGE
     results: report.Results = {}

@@ -17,6 +17,8 @@ from pathlib import Path
 from tools import wait_until
 
 NGINX_PORT = 8080  # free, because the network namespace is new
+# Only root may create these directories in their default places.
+NGINX_TEMPORARY = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 
 
 @dataclass(frozen=True)
@@ -166,6 +168,7 @@ def serve_requests(target: Target, name: str, options: str) -> Result:
                     return 200 "hello";
                 }}
                 access_log off;
+                {" ".join(f"{kind}_temp_path {kind};" for kind in NGINX_TEMPORARY)}
             }}""")
         with subprocess.Popen(["nginx", "-p", prefix, "-c", "nginx.conf"]) as server:
             try:

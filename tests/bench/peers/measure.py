@@ -13,6 +13,7 @@ import uuid
 from pathlib import Path
 
 from cluster import APPENDFS, STAGE, environment
+from harness.fleet import SERVICE, WWW_DATA, acting_as
 from peers import applications, spool
 from peers.systems import ADDRESS, NATS, SYSTEMS, execute, output
 from tools import wait_until
@@ -80,6 +81,12 @@ def main() -> None:
         mount.mkdir()
     SYSTEMS[system](data, mounts)
 
+    if system == "fleet":  # the other groups remove files, which its hosts may not
+        data.chmod(0o755)
+        with acting_as(WWW_DATA):
+            if "applications" in groups:
+                measure_applications([mount / SERVICE for mount in mounts], scale, has_spool=True)
+        return
     # The applications run first, because the syscalls leave some systems busy with deletions.
     if "applications" in groups and system != "NATS":
         measure_applications(mounts, scale, has_spool=system == "logger")

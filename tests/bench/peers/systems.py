@@ -7,7 +7,8 @@ import uuid
 from collections.abc import Callable
 from pathlib import Path
 
-from cluster import APPENDFS, environment
+from cluster import APPENDFS, STAGE, Questions, environment
+from harness.fleet import Fleet
 from peers.spool import METRICS_ADDRESSES
 from tools import wait_until
 
@@ -43,6 +44,19 @@ def logger(data: Path, mounts: list[Path]) -> None:
     for mount, address in zip(mounts, METRICS_ADDRESSES, strict=True):
         options = f"logger,spool={data}/spool-{mount.name},metrics={address}"
         appendfs(*PRODUCTION, "-o", options)(data, [mount])
+
+
+def fleet(data: Path, mounts: list[Path]) -> None:
+    """Mounts one host of README.md twice, so that both mounts show the same files."""
+    appendfs(*PRODUCTION)(data, [])
+    cluster = Questions()
+    cluster.dir, cluster.master = data / "cluster", "127.0.0.1:9400"
+    Fleet(cluster).enrol("web1")
+    for mount, address in zip(mounts, METRICS_ADDRESSES, strict=True):
+        execute(STAGE / "sbin" / "mount.appendfs", cluster.master, mount, "-o",
+                f"logger,spool={data}/spool-{mount.name},metrics={address},"
+                f"identity={cluster.identity('web1')['APPENDFS_IDENTITY']}")
+    Fleet.prepare(mounts[0])
 
 
 def local_disk(data: Path, mounts: list[Path]) -> None:
@@ -152,6 +166,7 @@ def nats(data: Path, _mounts: list[Path]) -> None:
 
 SYSTEMS: dict[str, Start] = {
     "AppendFS": appendfs(), "production": appendfs(*PRODUCTION), "logger": logger,
+    "fleet": fleet,
     "MooseFS": moosefs, "GlusterFS": glusterfs, "CephFS": cephfs, "NATS": nats,
     "local": local_disk,
 }

@@ -1,4 +1,4 @@
-"""Measures logging programs on a mount with `logger`, with and without a distance between hosts."""
+"""Measures a service's logging on a host of README.md, with and without a distance."""
 
 import argparse
 import contextlib
@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from chaos.hosts import Hosts
 from distance.network import Distance, DistantNetwork
 from distance.place import CHUNK_BYTES
+from harness.fleet import SERVICE, WWW_DATA, acting_as
 from peers.applications import (
     HEADER,
     Result,
@@ -38,13 +39,14 @@ def logs_of_an_outage(hosts: Hosts, target: Target) -> Iterator[Result]:
     """Counts new logs per second, from the end of the outage until the spool is empty."""
     def is_offline() -> bool:
         os.statvfs(target.directory)  # a mount notices an outage only while it has a request
-        return "offline" in hosts.json("mount-stats", target.directory)["spool"]["trouble"]
+        return "offline" in hosts.json("mount-stats", target.directory.parent)["spool"]["trouble"]
 
     logs = {f"job{job}.log": line(job) for job in range(651)}
     hosts.network.unplug("mount1")
     wait_until(is_offline)
-    for name, text in logs.items():
-        append(target.directory / name, text)
+    with acting_as(WWW_DATA):
+        for name, text in logs.items():
+            append(target.directory / name, text)
     hosts.network.plug("mount1")
     wait_until(lambda: not is_offline())
     yield target.finish("new logs of an outage", time.monotonic(), len(logs),
@@ -53,18 +55,19 @@ def logs_of_an_outage(hosts: Hosts, target: Target) -> Iterator[Result]:
 
 def measure(round_trip_ms: float) -> list[Result]:
     with contextlib.closing(Hosts(
-        3, 2, CHUNK_BYTES, network=DistantNetwork, masters=3, closed=True, has_guest=False,
-        spool=True, mount_options=["logger"],
+        3, 1, CHUNK_BYTES, network=DistantNetwork, masters=3, closed=True, spool=True, fleet=True,
     )) as hosts:
-        here, there = hosts.mount_points
+        (point,) = hosts.mount_points
 
         def await_drained() -> None:
-            wait_until(lambda: hosts.json("mount-stats", here)["spool"]["bytes"] == 0, 300)
+            with acting_as(0):
+                wait_until(lambda: hosts.json("mount-stats", point)["spool"]["bytes"] == 0, 300)
 
         hosts.network.set_distance(Distance(round_trip_ms))
-        target = Target(here, there, 1, await_drained)
-        return [*python_handlers(target), *reopened_logs(target), *synced_lines(target),
-                *logs_of_an_outage(hosts, target)]
+        target = Target(point / SERVICE, point / SERVICE, 1, await_drained)
+        with acting_as(WWW_DATA):
+            results = [*python_handlers(target), *reopened_logs(target), *synced_lines(target)]
+        return [*results, *logs_of_an_outage(hosts, target)]
 
 
 def main() -> None:

@@ -1,7 +1,6 @@
 """./dev bench storm: a quiet writer's fsync beside a log storm, relative to an idle cluster."""
 
 import argparse
-import contextlib
 import multiprocessing
 import os
 import statistics
@@ -10,8 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import own_mounts
-from cluster import Cluster
-from harness.logger_mount import LoggerMount, logger_mount
+from harness.fleet import readme_fleet
+from harness.logger_mount import LoggerMount
 from harness.logs import opened, write_synced
 from tools import wait_until
 
@@ -88,9 +87,8 @@ def main() -> None:
     idle, same, other = Samples(), Samples(), Samples()
     # With logger's own ack=spool, an fsync could return before the cluster has the line.
     options = "ack=buffered,nokeep_removed"
-    with contextlib.closing(Cluster(mounts=1, closed=False)) as cluster, \
-            logger_mount(cluster, "host", options=options) as host, \
-            logger_mount(cluster, "neighbour", options=options) as neighbour:
+    with readme_fleet() as (_, fleet), fleet.host("host", options) as host, \
+            fleet.host("neighbour", options) as neighbour:
         quiet = host.point / "quiet.log"
         for _ in range(arguments.rounds):
             measure_idle(quiet, arguments.seconds, idle)

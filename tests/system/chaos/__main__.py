@@ -1,5 +1,5 @@
 """python3 -m chaos [--minutes N] [--seed S] [--masters N] [--chunkservers N] [--racks N]
-[--closed] [--spool] [--archive] [--distance MS] [--power-loss DIR] [--plant BUG]"""
+[--fleet] [--closed] [--spool] [--archive] [--distance MS] [--power-loss DIR] [--plant BUG]"""
 
 import argparse
 import random
@@ -32,6 +32,7 @@ def main():
         metavar="MS",
         help="round trip between any two hosts",
     )
+    parser.add_argument("--fleet", action="store_true", help="use the setup of the README")
     parser.add_argument("--closed", action="store_true", help="everybody has an identity")
     parser.add_argument("--spool", action="store_true", help="every mount has a spool")
     parser.add_argument(
@@ -60,6 +61,7 @@ def main():
             servers=arguments.servers,
             racks=arguments.racks,
             masters=arguments.masters,
+            fleet=arguments.fleet,
             closed=arguments.closed,
             spool=arguments.spool,
             archive=arguments.archive,

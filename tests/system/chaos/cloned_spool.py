@@ -54,8 +54,9 @@ def _run_clone(cluster: Hosts, load: Load, original: str, name: str) -> None:
     cluster.start(name)
     wait_until(lambda: mounts_below(point), START_SECONDS, f"{name} is mounted")
     acks = load.scratch / f"{name}.acks"
-    writer = start_writer(point / "shared", name, LINES, acks, "--fsync")
-    load.finished.append(Writer(name, "shared", acks, writer))
+    path, file = load.shared_file(original)
+    writer = start_writer(point / path, name, LINES, acks, "--fsync")
+    load.finished.append(Writer(name, file, acks, writer))
     finish_writer(writer)
     assert len(Acks(acks).sequences) == LINES, f"{name}: {Acks(acks).errors}"
     wait_until(

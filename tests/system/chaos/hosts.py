@@ -12,6 +12,7 @@ from pathlib import Path
 from chaos.network import Network
 from cluster import APPENDFS, STAGE, Questions, environment, live_clusters, mounts_below
 from harness.disks import make_directory
+from harness.fleet import TOP, Fleet
 from harness.processes import children_of, pause
 from tools import DIES_WITH_US, run, wait_until
 
@@ -59,12 +60,13 @@ class Hosts(Questions):
     makes what joins them. `closed`: who has no identity is refused, and the last mount is a guest,
     who has one directory and may only append. `spool`, `keeper`: each mount has one. `racks`:
     the number of racks over which the chunkservers are spread. Without `has_guest`, no mount is a
-    guest. `on_network(namespace)` runs before the first start, with the file of the switch's."""
+    guest. `on_network(namespace)` runs before the first start, with the file of the switch's.
+    With `fleet`, the mounts are hosts of README.md; that needs `closed` and `spool`."""
 
     def __init__(
         self, chunkservers, mounts, chunk_bytes, programs=None, variables=None, prepare=None,
         network=Network, masters=1, closed=False, spool=False, keeper=True, racks=0,
-        has_guest=True, mount_options=(), on_network=None,
+        has_guest=True, mount_options=(), on_network=None, fleet=False,
     ):
         remove_leftovers()
         self.dir = make_directory(f"{DIRECTORY}-{os.getpid()}-")
@@ -74,11 +76,13 @@ class Hosts(Questions):
         self.servers = [f"cs{i + 1}" for i in range(chunkservers)]
         self.racks = [self.servers[first::racks] for first in range(min(racks, chunkservers))]
         self.mounts = [f"mount{i + 1}" for i in range(mounts)]
+        self.fleet = fleet
+        has_guest &= not fleet
         self.guest = self.mounts[-1] if closed and has_guest and len(self.mounts) > 1 else None
         self.spool = spool
         self.keeper = keeper
-        self._mount_options = mount_options
-        self._top = GUESTS_DIRECTORY if self.guest else ""
+        self._mount_options = ["logger", *mount_options] if fleet else mount_options
+        self._top = TOP if fleet else GUESTS_DIRECTORY if self.guest else ""
         self.network = network([*self.masters, *self.servers, *self.mounts])
         self.hosts = {}
         live_clusters.append(self)
@@ -120,7 +124,7 @@ class Hosts(Questions):
             point = self.dir / "mnt" / name
             point.mkdir(parents=True)
             # A guest's own directory is all that he knows.
-            source = self.master if name == self.guest else self.master + self._top
+            source = self.master if name == self.guest or self.fleet else self.master + self._top
             self._add(
                 name, "mount", point, "",
                 [
@@ -155,10 +159,12 @@ class Hosts(Questions):
 
         as_guest = ("--directory", GUESTS_DIRECTORY, "--rights", "append", "--owner", "0:0")
         lines = wait_until(invite_servers, START_SECONDS, "the first master invites others")
+        self.join(invite("operator"))
+        token = Fleet(self).token if self.fleet else ""
         for host in self.hosts.values():
             if host.role == "mount":
                 how = as_guest if host.name == self.guest else ()
-                self.join(invite("mount", *how), host.name)
+                self.join(token or invite("mount", *how), host.name)
                 host.variables = self.identity(host.name)
             elif host is not first:
                 line = lines["server" if host.role == "chunkserver" else "master"]
@@ -166,7 +172,6 @@ class Hosts(Questions):
                 if host.role == "master":  # the line names whom it joins
                     at = host.command.index("--join")
                     del host.command[at : at + 2]
-        self.join(invite("operator"))
 
     def _start_all(self):
         for name in self.masters:
@@ -192,6 +197,10 @@ class Hosts(Questions):
             lambda: {str(point) for point in self.mount_points} <= set(mounts_below(self.dir)),
             START_SECONDS, "every mount is there",
         )
+        if self.fleet:
+            self.dir.chmod(0o755)
+            for point in self.mount_points:
+                Fleet.prepare(point)
 
     # --- processes -------------------------------------------------------------------------
 

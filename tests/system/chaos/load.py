@@ -69,6 +69,11 @@ class Load:
         self.rotators: list[Writer] = []
         self.finished: list[Writer] = []  # writers that a fault ran for a while
         self.readers: list[Reading] = []
+        self._start()
+        self.files = sorted({writer.file for writer in self.writers})
+
+    def _start(self):
+        cluster = self.cluster
         for i, mount in enumerate(cluster.mount_points):
             self._write(mount, "shared", "--fsync", "--pace", PACE)
             self._write(mount, f"own{i}", "--dsync", "--pace", PACE)
@@ -86,7 +91,10 @@ class Load:
         # A part is as large as a chunk here, so another writer of the file could starve it.
         self._write(second, "long", *how, "write", "--batch", "288", "--pace", "3", size=4096)
         self._read(second, "split", "--sendfile")
-        self.files = sorted({writer.file for writer in self.writers})
+
+    def shared_file(self, mount):
+        """Returns a file that a clone of this mount appends to: its path there, and its name."""
+        return "shared", "shared"
 
     @property
     def everybody(self):

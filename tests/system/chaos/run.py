@@ -12,6 +12,7 @@ from pathlib import Path
 from chaos import disks, report, slow_disks
 from chaos.archive import Archive
 from chaos.faults import Injector
+from chaos.fleet import FleetLoad, FleetVerdict
 from chaos.hosts import DIRECTORY, GUESTS_DIRECTORY, Hosts, master_names
 from chaos.load import Load
 from chaos.network import Network
@@ -36,6 +37,7 @@ class Settings:
     racks: int = 0  # 0: the servers declare no failure domains
     masters: int = 1
     closed: bool = False  # who has no identity is refused, and one mount is a guest
+    fleet: bool = False  # README.md's setup, which includes `closed` and `spool`
     spool: bool = False  # mounts keep on a disk of theirs what the cluster does not take
     keeper: bool = False  # mounts have a keeper, and their daemons are killed too
     archive: bool = False  # all files are archived in a bucket that has outages, and go cold
@@ -72,16 +74,17 @@ def run_chaos(settings, say=print):
             if settings.round_trip_ms
             else Network,
             settings.masters,
-            settings.closed,
-            settings.spool,
+            settings.closed or settings.fleet,
+            settings.spool or settings.fleet,
             settings.keeper,
             settings.racks,
+            fleet=settings.fleet,
         )
-        if settings.closed:
+        if cluster.guest:
             cluster.cli("compress", GUESTS_DIRECTORY, "on")
         if archive:
             archive.start(cluster)
-        load = Load(cluster, scratch)
+        load = (FleetLoad if settings.fleet else Load)(cluster, scratch)
         injector = Injector(cluster, load, tell, bool(settings.power_loss))
         planner = Planner(
             settings.seed, names, cluster.mounts, full_disks, bool(settings.power_loss), masters
@@ -89,7 +92,7 @@ def run_chaos(settings, say=print):
         problems = _rounds(planner, load, injector, tell, time.monotonic() + settings.seconds)
         problems += load.finish()
         tell("the load has ended; looking at what is there")
-        verdict = Verdict(cluster, load, injector)
+        verdict = (FleetVerdict if settings.fleet else Verdict)(cluster, load, injector)
         if archive:
             archive.end_outages()
         problems += verdict.reach(partial(archive.verify, cluster, tell) if archive else None)

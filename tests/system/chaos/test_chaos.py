@@ -115,6 +115,13 @@ def test_nothing_acknowledged_is_lost():
     chaos(SECONDS, closed=True)
 
 
+@pytest.mark.seconds(SECONDS + 400)
+@pytest.mark.alone
+@pytest.mark.slow
+def test_nothing_is_lost_on_the_fleet_of_the_readme():
+    chaos(SECONDS, fleet=True, keeper=True)
+
+
 @pytest.mark.seconds(POWER_LOSS_SECONDS + 400)
 @pytest.mark.alone
 @pytest.mark.slow

@@ -79,7 +79,7 @@ class Verdict:
         """The files as they were read."""
         directory.mkdir()
         for file, data in self._contents.items():
-            (directory / file).write_bytes(data)
+            (directory / file.replace("/", "-")).write_bytes(data)
 
     def _empty_quarantine(self) -> None:
         """No file may need what is in quarantine. The master does not repair such replicas, so the

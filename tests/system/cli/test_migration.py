@@ -1,18 +1,14 @@
-"""The page docs/migrate.md, and what happens to imported logs."""
+"""What happens to imported logs. tests/system/runbooks has the steps of docs/migrate.md."""
 
-import gzip
 import os
 import re
 import struct
-import textwrap
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from cluster import STAGE, Cluster, environment
-from harness.checkout import CHECKOUT
+from cluster import Cluster
 from harness.here import Here
 from harness.joined_host import JoinedHost, invite_hosts
 from harness.logs import append
@@ -27,50 +23,17 @@ def make_old(path: Path, data: bytes, age: int) -> None:
     os.utime(path, (time.time() - age,) * 2)
 
 
-@pytest.mark.slow
-def test_page_as_written(make_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
-    cluster = make_cluster(mounts=1)
-    token = invite_hosts(cluster)
-    cluster.cli("rotate", "/hosts", "--every", "1d", "--above", "1G")
-    cluster.cli("expire", "/hosts", "--after", "30d")
-    host = JoinedHost(cluster, "web1").start(token)
-    old = tmp_path / "log" / "nginx"
-    old.mkdir(parents=True)
-    make_old(old / "access.log.2.gz", gzip.compress(b"error 1\n"), 2 * DAY)
-    make_old(old / "access.log.1", b"error 2\n", DAY)
-    make_old(old / "access.log", b"error 3\n", HOUR)
-    (old / "access.log.1").chmod(0o640)
-    (tmp_path / "nginx.conf").write_text(f"access_log {old}/access.log;\n")
-    page = (CHECKOUT / "docs" / "migrate.md").read_text()
-    steps = [textwrap.dedent(one) for one in re.findall(r"\n\n((?: {4,}\S.*\n)+)", page)]
-    prepare, first, switch, last, search = (
-        one.replace("/var/log", str(old.parent)).replace("/mnt/logs", str(host.point))
-        .replace("/etc/nginx", str(tmp_path)).replace("/etc/logrotate.d", str(tmp_path))
-        .replace("/root/", f"{tmp_path}/") for one in steps)
-    (tmp_path / "nginx").touch()
-
-    def on_host(script: str) -> str:
-        path = f"{STAGE}/bin:{os.environ['PATH']}"
-        return host.run("env", f"PATH={path}", f"APPENDFS_MASTER={cluster.master}", "bash", "-ec",
-                        "systemctl() { :; }\n" + script).stdout
-
-    on_host(prepare + first)
-    append(old / "access.log", "error 4\n")
-    on_host(switch)
-    new = (tmp_path / "nginx.conf").read_text().split()[1].rstrip(";")
-    append(Path(new), "error 6\n")
-    append(old / "access.log", "error 5\n")
-    on_host(last)
-    variables = environment(**cluster.identity(), APPENDFS_MASTER=cluster.master)
-    variables["PATH"] = f"{STAGE}/bin:{os.environ['PATH']}"
-    host.run_hook()
-    found = bash(search, env=variables).stdout
-    assert sorted(re.findall(r"^/hosts/web1/.*error (\d)$", found, re.M)) == list("123456")
-    # A developer must be able to read what every user could read on the host.
-    modes = {"nginx": 0o755, "nginx-imported": 0o755, "nginx-imported/access.log": 0o644,
-             "nginx-imported/access.log.1": 0o600}
-    top = cluster.m / "hosts" / "web1"
-    assert {name: (top / name).stat().st_mode & 0o777 for name in modes} == modes
+@pytest.mark.parametrize("owner, modes", [
+    ((), (0o750, 0o640)), (("--owner", "33:33"), (0o700, 0o600))])
+def test_host_keeps_the_modes_that_are_safe(
+    cluster: Cluster, tmp_path: Path, owner: tuple[str, ...], modes: tuple[int, int]
+) -> None:
+    host = JoinedHost(cluster, f"web{len(owner)}")
+    host.join(invite_hosts(cluster, "/hosts", 1, *owner))
+    bash("install -d -g adm -m 750 old; install -g adm -m 640 /dev/null old/log", cwd=tmp_path)
+    host.cli("--master", cluster.master, "put", "-r", tmp_path / "old", "/imported")
+    top = cluster.m / "hosts" / host.name / "imported"
+    assert tuple(path.stat().st_mode & 0o777 for path in (top, top / "log")) == modes
 
 
 def test_catching_up_appends_only_to_the_start_of_the_source(

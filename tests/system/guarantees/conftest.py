@@ -3,10 +3,20 @@ from collections.abc import Iterator
 import pytest
 
 from cluster import Cluster
-from guarantees.recommended import recommended_cluster
+from harness.fleet import Fleet, readme_fleet
 
 
 @pytest.fixture
-def cluster() -> Iterator[Cluster]:
-    with recommended_cluster() as made:
+def site() -> Iterator[tuple[Cluster, Fleet]]:
+    with readme_fleet(masters=3) as made:
         yield made
+
+
+@pytest.fixture
+def cluster(site: tuple[Cluster, Fleet]) -> Cluster:
+    return site[0]
+
+
+@pytest.fixture
+def fleet(site: tuple[Cluster, Fleet]) -> Fleet:
+    return site[1]

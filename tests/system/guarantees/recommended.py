@@ -8,28 +8,10 @@ from typing import Any
 from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
 from explore.program import Program
 from harness.disks import break_disk
+from harness.fleet import SERVICE, TOP, WWW_DATA, Fleet
 from harness.logs import APPEND
 from harness.processes import has_exited, kill_mount
 from tools import run, wait_until
-
-WWW_DATA = 33
-
-
-@contextlib.contextmanager
-def recommended_cluster(chunkservers: int = 3) -> Iterator[Cluster]:
-    with contextlib.closing(Cluster(chunkservers, mounts=1, masters=3)) as cluster:
-        for parent in cluster.dir, cluster.m.parent:
-            parent.chmod(0o755)
-        run("install", "-d", "-o", WWW_DATA, cluster.m / "web")
-        cluster.cli("rotate", "/web", "--every", "1d", "--above", "1G")
-        cluster.cli("expire", "/web", "--after", "30d")
-        wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
-        yield cluster
-
-
-def lines_of(cluster: Cluster, log: str) -> list[str]:
-    """A time range includes the rotated files, oldest first."""
-    return str(cluster.cli("cat", "--since", "1d", f"/web/{log}").stdout).splitlines()
 
 
 class Host:
@@ -38,8 +20,9 @@ class Host:
     The option `spool=` gets a directory on that disk.
     """
 
-    def __init__(self, cluster: Cluster, name: str, options: str, identity: str = "mount1") -> None:
-        self.cluster, self.name, self._identity = cluster, name, identity
+    def __init__(self, cluster: Cluster, name: str, options: str, identity: str, top: str) -> None:
+        """`top` is the path in the cluster of the mount's root."""
+        self.cluster, self.name, self._identity, self._top = cluster, name, identity, top
         self.point: Path = cluster.dir / "mnt" / name
         self._disk, self._image = cluster.dir / f"disk-{name}", cluster.dir / f"{name}.image"
         self.options = options.replace("spool=", f"spool={self._disk}/spool,spool_size=1G")
@@ -86,8 +69,15 @@ class Host:
         run("mkfs.ext4", "-q", "-E", "lazy_journal_init=1", "-N", "1024", self._image, "2G")
         run("mount", "-o", "loop", self._image, self._disk)
 
+    def path(self, log: str) -> str:
+        return f"{self._top}/{SERVICE}/{log}"
+
+    def lines_of(self, log: str) -> list[str]:
+        """A time range includes the rotated files, oldest first."""
+        return str(self.cluster.cli("cat", "--since", "1d", self.path(log)).stdout).splitlines()
+
     def open(self, log: str) -> int:
-        return int(self.service.call("open", f"web/{log}", APPEND, 0o644))
+        return int(self.service.call("open", f"{SERVICE}/{log}", APPEND, 0o644))
 
     def write(self, descriptor: int, line: str) -> None:
         assert self.service.call("write", descriptor, f"{line}\n".encode()) == len(line) + 1
@@ -100,7 +90,7 @@ class Host:
         return dict(self.cluster.json("mount-stats", self.point))
 
     def spooled_lines(self, log: str) -> list[str]:
-        printed = self.cluster.cli("spool", "cat", self._disk / "spool", f"/web/{log}")
+        printed = self.cluster.cli("spool", "cat", self._disk / "spool", f"/{SERVICE}/{log}")
         return str(printed.stdout).splitlines()
 
     def await_drained(self) -> None:
@@ -120,8 +110,13 @@ class Host:
 
 @contextlib.contextmanager
 def mounted_host(
-    cluster: Cluster, name: str, options: str = "logger,spool=", identity: str = "mount1"
+    cluster: Cluster, fleet: Fleet | None, name: str, options: str = "logger,spool="
 ) -> Iterator[Host]:
-    with contextlib.closing(Host(cluster, name, options, identity)) as host:
+    """A host of the fleet. Without one, it has the whole tree, and shares its logs."""
+    if fleet:
+        fleet.enrol(name)
+    identity, top = (name, f"{TOP}/{name}") if fleet else ("mount1", "")
+    with contextlib.closing(Host(cluster, name, options, identity, top)) as host:
         host.mount()
+        Fleet.prepare(host.point)
         yield host

@@ -1,5 +1,7 @@
 """One test for each guarantee of README.md, under its name."""
 
+import contextlib
+import copy
 import errno
 import os
 import random
@@ -11,7 +13,10 @@ import pytest
 
 from chaos.damage import chunk_file
 from cluster import APPENDFS, PATIENCE, Cluster, environment
-from guarantees.recommended import WWW_DATA, Host, lines_of, mounted_host, recommended_cluster
+from explore.program import Program
+from guarantees.recommended import Host, mounted_host
+from harness.fleet import SERVICE, TOP, WWW_DATA, Fleet, readme_fleet
+from harness.logger_mount import logger_mount
 from harness.logs import APPEND, rotate
 from harness.outages import outage
 from software.recipes import DOCS
@@ -32,7 +37,7 @@ def log_line(host: Host, log: str, line: str) -> None:
 
 
 def await_three_good_replicas(cluster: Cluster) -> None:
-    wait_until(lambda: cluster.cli("admin", "fsck", "/web", "--read"), PATIENCE)
+    wait_until(lambda: cluster.cli("admin", "fsck", "/", "--read"), PATIENCE)
 
 
 def test_each_guarantee_has_a_test() -> None:
@@ -42,8 +47,8 @@ def test_each_guarantee_has_a_test() -> None:
         globals())
 
 
-def test_durability(cluster: Cluster) -> None:
-    with mounted_host(cluster, "durable") as host:
+def test_durability(cluster: Cluster, fleet: Fleet) -> None:
+    with mounted_host(cluster, fleet, "durable") as host:
         log_line(host, "durable.log", "before the copy")
         cluster.kill("cs1")
         run("cp", "-a", cluster.dir / "cs1", cluster.dir / "copy")
@@ -60,12 +65,13 @@ def test_durability(cluster: Cluster) -> None:
     for server in SERVERS:
         await_three_good_replicas(cluster)
         cluster.kill(server)
-        assert lines_of(cluster, "durable.log") == [
+        assert host.lines_of("durable.log") == [
             "before the copy", "after the copy", "only on the host"]
         cluster.restart(server)
 
 
-def test_atomic_appends(cluster: Cluster) -> None:
+@pytest.mark.parametrize("is_shared", [False, True], ids=["own", "shared"])
+def test_atomic_appends(cluster: Cluster, fleet: Fleet, is_shared: bool) -> None:
     def records(host: Host) -> list[str]:
         sizes = (20, 4096, LARGEST_RECORD) * 4
         return [f"{host.name} {n} ".ljust(size - 1, host.name) for n, size in enumerate(sizes)]
@@ -79,22 +85,29 @@ def test_atomic_appends(cluster: Cluster) -> None:
             host.write(descriptor, record)
         host.await_drained()
 
-    with mounted_host(cluster, "a") as a, mounted_host(cluster, "b") as b:
+    joined = None if is_shared else fleet
+    with mounted_host(cluster, joined, "a") as a, contextlib.ExitStack() as stack:
+        if is_shared:
+            b = stack.enter_context(mounted_host(cluster, None, "b"))
+        else:  # a second process on the same host
+            b = copy.copy(a)
+            b.name, b.service = "b", stack.enter_context(Program(a.point, WWW_DATA))
         log_line(a, "atomic.log", "first")
         with ThreadPoolExecutor(2) as pool:
             writers = pool.map(write, (a, b))
-            rotate(cluster, "/web/atomic.log")
+            rotate(cluster, a.path("atomic.log"))
             list(writers)
-        found = lines_of(cluster, "atomic.log")
+        found = a.lines_of("atomic.log")
         is_equal = sorted(found, key=lambda line: line[0]) == [*records(a), *records(b), "first"]
         assert is_equal, [(line[:10], len(line)) for line in found]
 
 
-def test_consistent_reads(cluster: Cluster) -> None:
-    with mounted_host(cluster, "writer") as writer, mounted_host(cluster, "reader") as reader:
+def test_consistent_reads(cluster: Cluster, fleet: Fleet) -> None:
+    with mounted_host(cluster, fleet, "writer") as writer, \
+            mounted_host(cluster, None, "reader") as reader:
         log, written, seen = writer.open("read.log"), b"", b""
-        wait_until(lambda: reader.service.exists("web/read.log"))
-        following = reader.service.call("open", "web/read.log", os.O_RDONLY)
+        wait_until(lambda: reader.service.exists(writer.path("read.log")))
+        following = reader.service.call("open", writer.path("read.log"), os.O_RDONLY)
         for server in SERVERS:
             await_three_good_replicas(cluster)
             for number in range(20):
@@ -108,19 +121,19 @@ def test_consistent_reads(cluster: Cluster) -> None:
                 seen = data
             cluster.restart(server)
         writer.await_drained()
-        assert lines_of(cluster, "read.log") == written.decode().splitlines()
+        assert writer.lines_of("read.log") == written.decode().splitlines()
 
 
-def test_availability(cluster: Cluster) -> None:
-    with mounted_host(cluster, "available") as host:
+def test_availability(cluster: Cluster, fleet: Fleet) -> None:
+    with mounted_host(cluster, fleet, "available") as host:
         for count, server in enumerate(SERVERS, 1):
             await_three_good_replicas(cluster)
             cluster.kill(server)
             log_line(host, "available.log", server)
-            assert lines_of(cluster, "available.log") == list(SERVERS[:count])
+            assert host.lines_of("available.log") == list(SERVERS[:count])
             cluster.restart(server)
         cluster.lose_power("cs1", "cs2")
-        assert cluster.cli("append", "--timeout", "2s", "/web/refused.log", input="line\n",
+        assert cluster.cli("append", "--timeout", "2s", host.path("refused.log"), input="line\n",
                            check=False).returncode
         cluster.start()
         with outage(cluster, kill=True):
@@ -130,79 +143,80 @@ def test_availability(cluster: Cluster) -> None:
                 wait_until(lambda: run("umount", host.point))
                 host.mount(connect_timeout="1s")  # the old daemon has not exited yet
         host.await_drained()
-        assert lines_of(cluster, "available.log") == [*SERVERS, "outage"]
-        assert lines_of(cluster, "created.log") == ["outage"]
+        assert host.lines_of("available.log") == [*SERVERS, "outage"]
+        assert host.lines_of("created.log") == ["outage"]
 
 
-def test_master_failover(cluster: Cluster) -> None:
-    with mounted_host(cluster, "failover") as host:
+def test_master_failover(cluster: Cluster, fleet: Fleet) -> None:
+    with mounted_host(cluster, fleet, "failover") as host:
         log = host.open("failover.log")
         for number in range(2):
             host.write_synced(log, f"{number} before")
             host.await_drained()
             leader = cluster.name_of_server(wait_until(cluster.leader))
             # A new leader refuses until the clients have reported their open files.
-            rotated = wait_until(lambda: rotate(cluster, "/web/failover.log"))
+            rotated = wait_until(lambda: rotate(cluster, host.path("failover.log")))
             cluster.kill(leader)
             host.write_synced(log, f"{number} after")
             host.await_drained()
             assert cluster.admin_file(rotated)["rotated"]
             cluster.restart(leader)
             cluster.settle()
-        assert lines_of(cluster, "failover.log") == ["0 before", "0 after", "1 before", "1 after"]
+        assert host.lines_of("failover.log") == ["0 before", "0 after", "1 before", "1 after"]
 
 
-def test_integrity(cluster: Cluster) -> None:
+def test_integrity(cluster: Cluster, fleet: Fleet) -> None:
     line = random.randbytes(500).hex()
     cluster.cli("admin", "config", "set", "compress", "off")
-    with mounted_host(cluster, "checked") as host:
+    with mounted_host(cluster, fleet, "checked") as host:
         log_line(host, "checked.log", line)
-    (chunk,) = cluster.admin_file(rotate(cluster, "/web/checked.log"))["chunks"]
+    (chunk,) = cluster.admin_file(rotate(cluster, host.path("checked.log")))["chunks"]
     await_three_good_replicas(cluster)
     cluster.sync_chunks()
     damaged = [chunk_file(cluster.dir / server, chunk["handle"]) for server in SERVERS[:2]]
     for path in damaged:
         with open(path, "r+b") as replica:
             replica.write(b"damage")
-    assert lines_of(cluster, "checked.log") == [line]
+    assert host.lines_of("checked.log") == [line]
     await_three_good_replicas(cluster)
     assert all(path.read_text().startswith(line) for path in damaged)
 
 
 def test_self_healing() -> None:
-    with recommended_cluster(chunkservers=4) as cluster, mounted_host(cluster, "web1") as host:
+    with readme_fleet(chunkservers=4, masters=3) as (cluster, fleet), \
+            mounted_host(cluster, fleet, "web1") as host:
         cluster.cli("admin", "config", "set", "repair-after", "1s")
         log_line(host, "app.log", "line")
-        (chunk,) = cluster.admin_file(rotate(cluster, "/web/app.log"))["chunks"]
+        (chunk,) = cluster.admin_file(rotate(cluster, host.path("app.log")))["chunks"]
         first, *others = (cluster.name_of_server(one["address"]) for one in chunk["replicas"])
         cluster.kill(first)
         await_three_good_replicas(cluster)
         cluster.lose_power(*others)
-        assert lines_of(cluster, "app.log") == ["line"]
+        assert host.lines_of("app.log") == ["line"]
 
 
-def test_authentication(cluster: Cluster) -> None:
+def test_authentication(cluster: Cluster, fleet: Fleet) -> None:
     nowhere = str(cluster.dir / "nowhere")
-    stranger = run(APPENDFS, "ls", "/web", check=False, env=environment(
+    stranger = run(APPENDFS, "ls", TOP, check=False, env=environment(
         APPENDFS_MASTER=cluster.master, XDG_CONFIG_HOME=nowhere, APPENDFS_CONFIG_DIR=nowhere))
     assert stranger.returncode and "appendfs join" in stranger.stderr
 
-    for rights in "append", "read":
-        cluster.join(cluster.cli("admin", "invite", "mount", "--directory", "/web/own", "--rights",
-                                 rights, "--owner", f"{WWW_DATA}:{WWW_DATA}").stdout, rights)
-    with mounted_host(cluster, "appends", identity="append") as host:
-        log = host.service.call("open", "app.log", APPEND, 0o644)
+    with mounted_host(cluster, fleet, "appends") as host:
+        log = host.open("app.log")
         host.write_synced(log, "old")
         host.await_drained()
-        rotated = os.path.basename(rotate(cluster, "/web/own/app.log"))
+        rotated = os.path.basename(rotate(cluster, host.path("app.log")))
         host.write_synced(log, "new")
         host.await_drained()
-        assert all(name.startswith("app.log") for name in os.listdir(host.point))
+        assert os.listdir(host.point) == [SERVICE]
         for name in rotated, "app.log":
             with pytest.raises(PermissionError):
-                host.service.call("unlink", name)
-    with mounted_host(cluster, "reads", "rw", identity="read") as host:
-        assert host.service.read(rotated)[1] == b"old\n"
+                host.service.call("unlink", f"{SERVICE}/{name}")
+    cluster.join(cluster.cli("admin", "invite", "mount", "--directory", host.path(""), "--rights",
+                             "read").stdout, "reads")
+    with logger_mount(cluster, "reads", identity="reads") as mount, \
+            Program(mount.point, WWW_DATA) as reader:
+        assert reader.read(rotated)[1] == b"old\n"
         with fails_with(errno.EROFS):
-            host.service.call("open", "app.log", APPEND)
-    assert lines_of(cluster, "own/app.log") == ["old", "new"]
+            reader.call("open", "app.log", APPEND)
+    assert host.lines_of("app.log") == ["old", "new"]

@@ -11,7 +11,8 @@ from dataclasses import dataclass
 import pytest
 
 from cluster import Cluster
-from guarantees.recommended import Host, lines_of, mounted_host
+from guarantees.recommended import Host, mounted_host
+from harness.fleet import Fleet
 from harness.logs import rotate
 from harness.outages import outage
 from harness.processes import kill_daemon
@@ -58,7 +59,7 @@ class Cell:
         self.written: list[str] = []
         self.write("rotated", synced=True)
         self.host.await_drained()
-        rotate(self.host.cluster, f"/web/{self.log}")
+        rotate(self.host.cluster, self.host.path(self.log))
         self.write("delivered", synced=True)
         self.host.await_drained()
         if not self.host.has_spool:
@@ -94,17 +95,19 @@ class Cell:
             "lines that the cluster has": ["new", "recent", "old", "synced locally"],
         }[self.promise]
         self.host.await_drained()
-        found = lines_of(self.host.cluster, self.log)
+        found = self.host.lines_of(self.log)
         assert found == self.written[:len(found)], self.host.options
         assert set(self.written[len(found):]) <= set(may_be_lost), self.host.options
 
 
 @contextlib.contextmanager
-def row(cluster: Cluster, event: str, more_options: str = "timeout=5m") -> Iterator[list[Cell]]:
+def row(
+    cluster: Cluster, fleet: Fleet, event: str, more_options: str = "timeout=5m"
+) -> Iterator[list[Cell]]:
     with contextlib.ExitStack() as stack:
         yield [
             Cell(promise, stack.enter_context(
-                mounted_host(cluster, f"host{number}", f"{options},{more_options}")))
+                mounted_host(cluster, fleet, f"host{number}", f"{options},{more_options}")))
             for number, (options, promise) in enumerate(TABLE[event].items())
         ]
 
@@ -114,14 +117,14 @@ def for_each(cells: list[Cell], action: Callable[[Cell], None]) -> None:
         list(pool.map(action, cells))
 
 
-def test_daemon_crashes_and_is_upgraded(cluster: Cluster) -> None:
+def test_daemon_crashes_and_is_upgraded(cluster: Cluster, fleet: Fleet) -> None:
     def crash(cell: Cell) -> None:
         keeper = cell.host.stats()["pid"]
         cell.write_during_outage()
         kill_daemon(keeper)
         wait_until(cell.host.stats)
 
-    with row(cluster, CRASH) as cells:
+    with row(cluster, fleet, CRASH) as cells:
         with outage(cluster, kill=True):
             for_each(cells, crash)
         for cell in cells:
@@ -144,13 +147,13 @@ def lose_disk(host: Host) -> None:
     (POWER_LOSS, Host.cut_power, "rw"), (DISK_LOSS, lose_disk, "rw"),
 ], ids=["keeper", "daemon", "power", "disk"])
 def test_host_loses(
-    cluster: Cluster, event: str, fail: Callable[[Host], None], options: str
+    cluster: Cluster, fleet: Fleet, event: str, fail: Callable[[Host], None], options: str
 ) -> None:
     def write_and_fail(cell: Cell) -> None:
         cell.write_during_outage()
         fail(cell.host)
 
-    with row(cluster, event, f"timeout=5m,{options}") as cells:
+    with row(cluster, fleet, event, f"timeout=5m,{options}") as cells:
         with outage(cluster, kill=True):
             for_each(cells, write_and_fail)
         for cell in cells:
@@ -158,8 +161,8 @@ def test_host_loses(
             cell.check()
 
 
-def test_host_reboots_in_order(cluster: Cluster) -> None:
-    with row(cluster, REBOOT) as cells:
+def test_host_reboots_in_order(cluster: Cluster, fleet: Fleet) -> None:
+    with row(cluster, fleet, REBOOT) as cells:
         for cell in cells:
             cell.write("new")
             cell.write_unfinished_line()
@@ -169,7 +172,7 @@ def test_host_reboots_in_order(cluster: Cluster) -> None:
             cell.check()
 
 
-def test_outage_outlasts_the_timeout(cluster: Cluster) -> None:
+def test_outage_outlasts_the_timeout(cluster: Cluster, fleet: Fleet) -> None:
     def works(call: Callable[[], object]) -> bool:
         try:
             call()
@@ -188,7 +191,7 @@ def test_outage_outlasts_the_timeout(cluster: Cluster) -> None:
         assert works(lambda: cell.write("first", synced=True)) == syncs, cell.host.options
         assert works(lambda: cell.host.open(f"new-{cell.log}")) == opens, cell.host.options
 
-    with row(cluster, LONG_OUTAGE, "timeout=10s") as cells:
+    with row(cluster, fleet, LONG_OUTAGE, "timeout=10s") as cells:
         spooling = [cell for cell in cells if "go on" in cell.promise]
         with outage(cluster, kill=True):
             for_each(cells, try_calls)
@@ -196,10 +199,10 @@ def test_outage_outlasts_the_timeout(cluster: Cluster) -> None:
                 cell.write("late", synced=cell.syncs_locally)
         for cell in spooling:
             cell.host.await_drained()
-            assert lines_of(cluster, cell.log) == cell.written
+            assert cell.host.lines_of(cell.log) == cell.written
 
 
-def test_host_boots_during_an_outage(cluster: Cluster) -> None:
+def test_host_boots_during_an_outage(cluster: Cluster, fleet: Fleet) -> None:
     def boot(cell: Cell) -> None:
         if cell.promise == "no mount":
             with pytest.raises(AssertionError, match="master"):
@@ -210,7 +213,7 @@ def test_host_boots_during_an_outage(cluster: Cluster) -> None:
             cell.descriptor = cell.host.open(cell.log)
             cell.write("booted", synced=True)
 
-    with row(cluster, BOOT) as cells:
+    with row(cluster, fleet, BOOT) as cells:
         for cell in cells:
             cell.host.restart_service()
             cell.host.unmount()

@@ -5,19 +5,20 @@ import subprocess
 from typing import Any
 
 from cluster import APPENDFS, STAGE, Cluster, environment
+from harness.fleet import INVITE, TOP
 from tools import run
-
-WWW_DATA = 33
 
 
 def invite(cluster: Cluster, *options: str) -> str:
     return str(cluster.cli("admin", "invite", "mount", *options).stdout)
 
 
-def invite_hosts(cluster: Cluster, directory: str = "/hosts", uses: int = 10) -> str:
-    """Returns the token of README.md."""
-    return invite(cluster, "--directory", directory, "--per-host", "--uses", str(uses),
-                  "--rights", "append", "--owner", f"{WWW_DATA}:{WWW_DATA}")
+def invite_hosts(cluster: Cluster, directory: str = TOP, uses: int = 10, *more: str) -> str:
+    """Returns the token of README.md, for tests that need other rules than its own."""
+    words = [*INVITE[1:], *more]
+    for option, value in ("--directory", directory), ("--uses", str(uses)):
+        words[words.index(option) + 1] = value
+    return str(cluster.cli(*words).stdout)
 
 
 def problems(cluster: Cluster, kind: str) -> str:

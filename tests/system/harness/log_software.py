@@ -69,13 +69,13 @@ def rsyslogd(conf: Path, tmp_path: Path) -> Running:
     return daemon("rsyslogd", "-n", "-f", conf, "-i", tmp_path / "pid")
 
 
-def syslog_ng(conf: Path, tmp_path: Path) -> Running:
+def syslog_ng(conf: Path, tmp_path: Path, **options: object) -> Running:
     (module,) = SYSLOG_NG.glob("lib/syslog-ng/*/libafsocket.so")
     return daemon(
         SYSLOG_NG / "sbin/syslog-ng", "--foreground", "--no-caps", "--stderr", "--cfgfile", conf,
         "--module-path", module.parent, "--pidfile", tmp_path / "pid",
         "--persist-file", tmp_path / "persist", "--control", tmp_path / "control",
-        env={**os.environ, "LD_LIBRARY_PATH": str(SYSLOG_NG / "lib/syslog-ng")},
+        env={**os.environ, "LD_LIBRARY_PATH": str(SYSLOG_NG / "lib/syslog-ng")}, **options,
     )
 
 

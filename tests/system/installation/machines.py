@@ -44,6 +44,17 @@ class Machine:
         run("cp", "--archive", "--one-file-system", image, self.root)
         run("mount", "--bind", self._directory / "usr", self.root / "usr")
 
+    def install_debian(self, image: Path) -> None:
+        """Gives the machine a Debian system of its own, with the stage and its libraries."""
+        run("cp", "--archive", "--one-file-system", image, self.root)
+        shutil.copy(self._directory / "base/etc/hosts", self.root / "etc/hosts")
+        (self.root / "etc/hostname").write_text(self.name + "\n")
+        for program in "bin/appendfs", "sbin/mount.appendfs":
+            shutil.copy(STAGE / program, self.root / "usr" / program)
+            for library in re.findall(r"=> (/\S+)", run("ldd", STAGE / program).stdout):
+                if not os.path.lexists(f"{self.root}{library}"):
+                    shutil.copy(library, f"{self.root}{library}")
+
     def boot(self) -> None:
         def has_booted() -> bool:
             children = children_of(container.pid)

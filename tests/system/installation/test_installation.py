@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import shutil
 import textwrap
 from collections.abc import Iterator
@@ -9,6 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from cluster import PATIENCE
+from harness.fleet import INVITE, JOIN, PREPARE, RULES
 from installation.machines import CHECKOUT, Machine, Machines, machines_named, own_cgroups
 from tools import wait_until
 
@@ -26,8 +28,8 @@ APP = """
 Type=oneshot
 RemainAfterExit=yes
 User=www-data
-ExecStart=sh -c 'echo started >>/srv/logs/app.log'
-ExecStop=sh -c 'echo stopped >>/srv/logs/app.log'
+ExecStart=sh -c 'echo started >>/srv/logs/shop/app.log'
+ExecStop=sh -c 'echo stopped >>/srv/logs/shop/app.log'
 [Install]
 WantedBy=multi-user.target
 """
@@ -59,7 +61,7 @@ def await_ok(machines: Machines) -> None:
 @pytest.fixture(scope="module")
 def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
     names = [*MASTERS, *SERVERS, *WEBS]
-    later = ["spare", "guarded", "manual", "ramfs", "image", "auto1", "auto2", "auto3"]
+    later = ["spare", "guarded", "manual", "kept", "ramfs", "image", "auto1", "auto2", "auto3"]
     with machines_named(names + later, tmp_path_factory.mktemp("machines")) as made:
         for name in names:
             made.start(name)
@@ -93,14 +95,15 @@ def launch(machines: Machines, name: str, token: str) -> Machine:
     host.shell("cat >/run/systemd/system/first-boot.service",
                input="[Service]\nType=oneshot\nExecStart=sh /run/first-boot\n")
     host.shell("systemctl start first-boot || { journalctl; exit 1; }")
-    wait_until(lambda: ask(machines, f"cat /hosts/{name}/app.log") == "started\n", PATIENCE)
+    wait_until(lambda: ask(machines, f"cat /hosts/{name}/shop/app.log") == "started\n", PATIENCE)
     return host
 
 
 def test_installation_ends_in_the_setup_of_the_readme(machines: Machines) -> None:
-    readme = (CHECKOUT / "README.md").read_text()
-    for line in commands(INSTALL, "Rotate and expire the logs").splitlines():
-        assert line in readme
+    page = "".join(commands(INSTALL, heading)
+                   for heading in ("Mount the filesystem", "Rotate and expire the logs"))
+    for command in INVITE, *RULES, JOIN, PREPARE:
+        assert shlex.join(command).replace("--uses 100", "--uses 3") in page
     masters, *rest = machines["web1"].shell("cat /etc/fstab").stdout.split()
     assert sorted(masters.split(",")) == [f"{name}:9400" for name in MASTERS]
     assert rest == ["/mnt/logs", "appendfs", fstab_options(), "0", "0"]
@@ -111,10 +114,10 @@ def test_installation_ends_in_the_setup_of_the_readme(machines: Machines) -> Non
         machines[name].boot()
     for name in WEBS:
         wait_until(lambda: machines[name].shell("ls /mnt/logs"))  # it may boot offline
-        machines[name].shell("setpriv --reuid www-data sh -c 'echo up >>/mnt/logs/app.log'")
+        machines[name].shell("setpriv --reuid www-data sh -c 'echo up >>/mnt/logs/shop/app.log'")
     wait_until(lambda: sorted(machines["m3"].shell("appendfs grep -r up /hosts").stdout.split())
-               == [f"/hosts/{name}/app.log:up" for name in WEBS], PATIENCE)
-    assert machines["web2"].shell("ls /mnt/logs").stdout == "app.log\n"
+               == [f"/hosts/{name}/shop/app.log:up" for name in WEBS], PATIENCE)
+    assert machines["web2"].shell("ls /mnt/logs").stdout == "shop\n"
     await_ok(machines)
 
 
@@ -210,6 +213,16 @@ def test_mount_by_hand_hides_no_mistake(machines: Machines) -> None:
     host.cut_power()
 
 
+def test_kept_line_is_told_what_it_lacks(machines: Machines) -> None:
+    host = machines.start("kept")
+    host.shell("cat >/etc/fstab", input="m1:9400 /mnt/logs appendfs _netdev,logger,"
+               "x-systemd.mount-timeout=1h,spool=/var/spool/own\n")
+    assert "add nosuid,x-systemd.requires-mounts-for=/var/spool/own\n" in join_and_mount(
+        machines, host, "/mnt/logs")
+    host.shell("appendfs umount /mnt/logs")
+    host.cut_power()
+
+
 def test_mount_point_without_the_immutable_attribute(machines: Machines) -> None:
     host = machines.start("ramfs")
     host.shell("mkdir -p /srv; mount -t ramfs none /srv; install -d -o www-data /srv/logs")
@@ -245,7 +258,7 @@ def test_shutdown_waits_for_delivery(machines: Machines, token: str) -> None:
     wait_until(lambda: host.shell("systemctl show -P SubState deliver-logs").stdout == "stop\n")
     machines.network.plug(host.name)
     host.await_off()
-    assert ask(machines, "cat /hosts/auto1/app.log") == "started\nstopped\n"
+    assert ask(machines, "cat /hosts/auto1/shop/app.log") == "started\nstopped\n"
     assert not spool_states(machines, host)
 
 
@@ -255,7 +268,7 @@ def test_host_can_be_destroyed_after_the_hook(machines: Machines, token: str) ->
     host.shell("appendfs umount --wait 10m /srv/logs")  # the platform repeats the hook
     assert host.shell("echo late >>/srv/logs/app.log", check=False).returncode
     host.cut_power()
-    assert ask(machines, "cat /hosts/auto2/app.log") == "started\nstopped\n"
+    assert ask(machines, "cat /hosts/auto2/shop/app.log") == "started\nstopped\n"
     assert not spool_states(machines, host)
 
 
@@ -269,5 +282,5 @@ def test_lost_host_is_reported_and_may_return(machines: Machines, token: str) ->
     await_ok(machines)
     machines.network.plug(host.name)
     host.boot()
-    wait_until(lambda: ask(machines, "cat /hosts/auto3/app.log")
+    wait_until(lambda: ask(machines, "cat /hosts/auto3/shop/app.log")
                == "started\nstopped\nstarted\n", PATIENCE)

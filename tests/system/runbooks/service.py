@@ -10,7 +10,7 @@ COUNT = Path("/var/lib/app/synced")  # has a byte for each line
 
 def main() -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
-    with open("/mnt/logs/web/app.log", "a") as log, open(COUNT, "ab", buffering=0) as count:
+    with open("/mnt/logs/shop/app.log", "a") as log, open(COUNT, "ab", buffering=0) as count:
         while not signal.sigtimedwait([signal.SIGTERM], 0.1):
             print(socket.gethostname(), count.tell(), file=log, flush=True)
             os.fsync(log.fileno())

@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import PATIENCE
+from harness.fleet import service_path
 from installation.machines import Machines
 from runbooks import service
 from runbooks.runbook import Runbook
@@ -31,7 +32,7 @@ class Site:
         self.type(Runbook("install", "Start the cluster").script)
         self.await_masters(MASTERS)
         self.await_ok()
-        for heading in "Share a log between hosts", "Prepare for failures":
+        for heading in "Mount the filesystem", "Rotate and expire the logs", "Prepare for failures":
             self.type(Runbook("install", heading).script)
         for name in WEBS:
             machines[name].shell("cat >/etc/service.py", input=Path(service.__file__).read_text())
@@ -84,9 +85,7 @@ class Site:
         wait_until(has_text, PATIENCE, f"'{command}' prints '{text}'")
 
     def enrol_hosts(self) -> None:
-        """Repeats only the joins of the setup."""
-        script = Runbook("install", "Share a log between hosts").script
-        self.type(script[:script.index("done\n")] + "done\n")
+        self.type(Runbook("install", "Mount the filesystem").script)
 
     def add_chunkserver(self) -> None:
         self.machines.start("s4")
@@ -100,14 +99,15 @@ class Site:
         """Waits until the cluster has a new line of each host."""
         for host in WEBS:
             line = f"{host} {wait_until(lambda: self.synced(host)) + 1}"
-            wait_until(lambda: self.on("m1", f"appendfs grep '^{line}$' '/web/app.log*'"), PATIENCE,
-                       f"the cluster has '{line}'")
+            wait_until(lambda: self.on("m1", f"appendfs grep '^{line}$' '{service_path(host)}*'"),
+                       PATIENCE, f"the cluster has '{line}'")
 
-    def rotate(self) -> str:
+    def rotate(self) -> bool:
         self.await_logging()
-        rotated = str(self.ask("rotate /web/app.log --now")["rotated_path"])
+        for host in WEBS:
+            assert self.ask(f"rotate {service_path(host)} --now")["rotated_path"]
         self.await_logging()
-        return rotated
+        return True
 
     def unmount(self) -> None:
         self.on(WEBS, "systemctl is-active app; systemctl stop app; umount /mnt/logs")
@@ -122,15 +122,16 @@ class Site:
                       "appendfs umount --wait 90s /mnt/logs")
         self.await_ok()
         wait_until(lambda: self.on("m1", "appendfs admin fsck --read"), PATIENCE)
-        return self.on("m1", "appendfs cat '/web/app.log.*' /web/app.log").splitlines()
+        logs = (f"'{service_path(host)}.*' {service_path(host)}" for host in WEBS)
+        return self.on("m1", f"appendfs cat {' '.join(logs)}").splitlines()
 
     def take_refused(self) -> list[str]:
-        find = "find /var/spool -path '*/refused/web*' -exec cat {} ';' -delete"
+        find = "find /var/spool -path '*/refused/shop*' -exec cat {} ';' -delete"
         return self.on(WEBS, find).splitlines()
 
     def written_lines(self) -> list[str]:
         return [f"{host} {number}" for host in WEBS for number in range(self.synced(host))]
 
     def check(self) -> None:
-        """No service has seen an error, and the log has each line once and in its host's order."""
-        assert sorted(self.final_lines(), key=lambda line: line.split()[0]) == self.written_lines()
+        """No service has seen an error, and each host's log has its lines once and in order."""
+        assert self.final_lines() == self.written_lines()

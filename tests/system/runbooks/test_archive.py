@@ -54,7 +54,8 @@ def archive(site: Site) -> None:
         site.on(name, configure)
         site.await_masters(MASTERS)
     wait_until(lambda: site.type(check), PATIENCE)
-    site.on("m1", "appendfs mkdir /web/tmp; echo archived | appendfs append /web/access.log")
+    site.on("m1", "appendfs mkdir /hosts/web1/tmp; "
+                  "echo archived | appendfs append /hosts/web1/access.log")
     site.type("\n".join(line for line in section("Rules").lines if "--lift" not in line))
 
 

@@ -16,9 +16,9 @@ section = functools.partial(Runbook, "authentication")
 def test_enrol_and_revoke_a_host(site: Site) -> None:
     host = site.machines.start("web7")
     assert "web7" in site.type(section("Join tokens").script)
-    assert "app.log" in host.shell("appendfs ls /web").stdout
+    assert "web1" in host.shell("appendfs ls /hosts").stdout
     site.type(section("Revoke an identity").quoted("identities rm"))
-    refusal = host.shell("appendfs ls /web", check=False)
+    refusal = host.shell("appendfs ls /hosts", check=False)
     assert refusal.returncode and "revoked" in refusal.stderr
     site.check()
 
@@ -27,7 +27,7 @@ def test_restricted_client(site: Site) -> None:
     runbook, host = section("Restricted clients"), site.machines.start("web7")
     site.type(runbook.script)
     host.shell(f"mkdir -p /mnt/logs; {runbook.quoted('mount -t')} -o logger")
-    append = "setpriv --reuid www-data tee -a /mnt/logs/own.log"
+    append = "tee -a /mnt/logs/own.log"
     host.shell(append, input="allowed\n")
     site.await_output("appendfs cat /web/web7/own.log", "allowed")
     assert host.shell("ls /mnt/logs").stdout == "own.log\n"

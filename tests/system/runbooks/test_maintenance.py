@@ -34,7 +34,7 @@ def test_settings_scrubbing_and_planned_downtime(site: Site) -> None:
     site.type(section("Repair rate").quoted("admin repair --rate"))
     assert "300" in site.type("appendfs admin config get repair-rate")
     site.type(section("Rebalancing").quoted("admin balance"))
-    site.type(section("Scrubbing and fsck").script.replace("/logs", "/web"))
+    site.type(section("Scrubbing and fsck").script.replace("/logs", "/hosts"))
 
     begin, _, end = section("Planned downtime").lines
     machine = site.machines[site.server(3)]

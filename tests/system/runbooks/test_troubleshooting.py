@@ -6,6 +6,7 @@ import re
 import pytest
 
 from cluster import PATIENCE
+from harness.fleet import service_path
 from runbooks.masters import RETURN_TO_SNAPSHOT, START, STOP, TAKE_SNAPSHOT
 from runbooks.runbook import Runbook
 from runbooks.site import MASTER_DATA, MASTERS, SERVER_DATA, SERVERS, WEBS, Site
@@ -17,12 +18,13 @@ section = functools.partial(Runbook, "troubleshooting")
 STATUS = "appendfs admin status"
 STOP_SERVER, START_SERVER = (f"systemctl {verb} appendfs-chunkserver" for verb in ("stop", "start"))
 START_SOON = "systemctl start --no-block appendfs-master"
-ROTATED = re.compile(r"/web/app\.log\.\d{8}T\d{6}Z")
+LOG = service_path("web1")
+ROTATED = re.compile(re.escape(LOG) + r"\.\d{8}T\d{6}Z")
 
 
 def test_stuck_recovery_and_the_quarantine(site: Site) -> None:
     show, dry_run, seal = section("Stuck chunk recovery").script.replace(
-        "/the/log", "/web/app.log").splitlines()
+        "/the/log", LOG).splitlines()
     # Both must fail at once, or the log continues in a new chunk that needs no force-seal.
     site.on(MASTERS, STOP)
     site.on(["s1", "s2"], STOP_SERVER)
@@ -39,8 +41,8 @@ def test_stuck_recovery_and_the_quarantine(site: Site) -> None:
 
 def test_unavailable_and_lost_chunks(site: Site) -> None:
     fsck = section("Unavailable or lost chunks").quoted("admin fsck")
-    site.on("m1", "echo line | appendfs append /web/lost.log")
-    lost = site.ask("rotate /web/lost.log --now")["rotated_path"]
+    site.on("m1", "echo line | appendfs append /hosts/web1/lost.log")
+    lost = site.ask("rotate /hosts/web1/lost.log --now")["rotated_path"]
     (chunk,) = site.ask(f"admin file {lost}")["chunks"]
     site.on(SERVERS, STOP_SERVER)
     site.await_output(fsck, f"unavailable: {lost}")
@@ -100,11 +102,11 @@ def test_inspect_and_move_a_spool(site: Site) -> None:
     site.machines.network.unplug("web1")
     line = f"web1 {site.synced('web1') + 1}"
     site.await_output(sessions, "web1")
-    for command, text in (stats, "spool"), (files, "/web/app.log"), (records, line):
+    for command, text in (stats, "spool"), (files, "/shop/app.log"), (records, line):
         site.await_output(command, text, "web1")
     spool = site.on("web1", "echo /var/spool/appendfs-logger/*").strip()
     site.on("web1", f"""
-        systemctl stop app; appendfs umount /mnt/logs || [ ! -e /mnt/logs/web ]
+        systemctl stop app; appendfs umount /mnt/logs || [ ! -e /mnt/logs/shop ]
         mv {spool} /var/spool/moved; sed -i s:logger:logger,spool=/var/spool/moved: /etc/fstab
         mount /mnt/logs; systemctl start app""")
     site.machines.network.plug("web1")
@@ -113,17 +115,18 @@ def test_inspect_and_move_a_spool(site: Site) -> None:
 
 @pytest.mark.parametrize("heading", ["A service floods its log", "A secret was logged"])
 def test_incident_does_not_stop_the_services(site: Site, heading: str) -> None:
-    site.on("web1", "echo password=secret | setpriv --reuid www-data tee -a /mnt/logs/web/app.log")
-    site.await_output("appendfs cat /web/app.log", "secret")
+    site.on("web1", "echo password=x | setpriv --reuid www-data tee -a /mnt/logs/shop/app.log")
+    site.await_output(f"appendfs cat {LOG}", "password")
     rotated = ""
     for line in Runbook("incidents", heading).lines:
         if "spool drop" in line:
-            site.on(WEBS, f"{line} || [ $? = 3 ]")  # the spool may have no records of the log
+            site.await_output("appendfs admin top --logs --once", line.split()[4])
+            site.on("web1", f"{line} || [ $? = 3 ]")  # the spool may have no records of the log
             continue
         output = site.on("m1", ROTATED.sub(rotated, line))
         if "--now" in line:
             (rotated,) = ROTATED.findall(output)
-    first = {host: site.synced(host) + 1 for host in WEBS}
+    first = {host: site.synced(host) + 1 if host == "web1" else 0 for host in WEBS}
     found, written = site.final_lines(), site.written_lines()
     later = {line for line in written if int(line.split()[1]) >= first[line.split()[0]]}
     assert later <= set(found) <= set(written) and len(set(found)) == len(found)

@@ -71,7 +71,9 @@ def test_nothing_leads_out(shared: Cluster) -> None:
         (web / "absolute").symlink_to("/outside")
         (web / "relative").symlink_to("../outside")
         assert sorted(os.listdir(point)) == ["absolute", "free", "old", "relative", "sub"]
-        assert not (point / "absolute").exists() and not (point / "relative").exists()
+        for link in "absolute", "relative":
+            with fails_with(errno.EACCES):
+                (point / link).stat()
         # Nobody else brings anything over the border either.
         moves: list[Callable[[Path, Path], None]] = [os.link, os.rename]
         for move in moves:
@@ -89,8 +91,9 @@ def test_all_users_there_are_the_owner(shared: Cluster) -> None:
         seen, shown = os.stat(shared.m / "web" / "made"), os.stat(point / "made")
         assert (seen.st_uid, seen.st_gid, seen.st_mode & 0o777) == (OWNER, OWNER, 0o640)
         assert shown.st_mode & 0o777 == 0o666
-        with fails_with(errno.EPERM):
-            os.chown(point / "made", 0, 0)
+        os.chown(point / "made", 0, 4)
+        for path in point / "made", shared.m / "web" / "made":
+            assert (path.stat().st_uid, path.stat().st_gid) == (OWNER, OWNER)
 
 
 def test_chmod_removes_permissions_and_grants_none(shared: Cluster) -> None:

@@ -8,7 +8,8 @@ from collections.abc import Callable
 import pytest
 
 from cluster import APPENDFS, PATIENCE, Cluster, environment
-from harness.joined_host import WWW_DATA, JoinedHost, invite, invite_hosts
+from harness.fleet import WWW_DATA
+from harness.joined_host import JoinedHost, invite, invite_hosts
 from tools import daemon, fails_with, wait_until
 
 
@@ -25,7 +26,7 @@ def test_path_names_the_writer(cluster: Cluster) -> None:
             (host.point / "app.log").unlink()
         host.run_hook()
     owners = {path.name: path.stat().st_uid for path in (cluster.m / "hosts").iterdir()}
-    assert owners == {"web1": WWW_DATA, "web2": WWW_DATA}
+    assert owners == {"web1": 0, "web2": 0}
     assert (cluster.m / "hosts").stat().st_uid == 0
     lines = ["/hosts/web1/app.log:error", "/hosts/web2/app.log:error"]
     for command in (("grep", "-r", "error", "/hosts"), ("grep", "error", "/hosts/*/app.log"),
@@ -76,7 +77,8 @@ def test_directory_of_another_guest_is_refused(cluster: Cluster) -> None:
 
 
 def test_directory_that_the_owner_cannot_write_is_refused(cluster: Cluster) -> None:
-    token, host = invite_hosts(cluster, "/imported"), JoinedHost(cluster, "old")
+    token = invite_hosts(cluster, "/imported", 1, "--owner", f"{WWW_DATA}:{WWW_DATA}")
+    host = JoinedHost(cluster, "old")
     cluster.cli("mkdir", "/imported/old")
     assert "chown" in host.cli("join", input=token, check=False).stderr
     os.chown(cluster.m / "imported" / "old", WWW_DATA, WWW_DATA)

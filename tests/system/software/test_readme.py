@@ -55,11 +55,11 @@ def test_fleet_setup_lets_a_service_log_only_to_its_hosts_directory(
         mount -t tmpfs -o mode=755 none /run
         {textwrap.dedent(block[0])}
         setpriv --reuid www-data --regid www-data --clear-groups \
-            sh -c 'echo line >> /mnt/logs/app.log'
+            sh -c 'echo line >> /mnt/logs/shop/app.log'
         appendfs umount /mnt/logs
         sh -c 'echo lost >> /mnt/logs/app.log' 2>&1 | grep 'not permitted'
     """, APPENDFS_MASTER=cluster.master, APPENDFS_CONFIG_DIR=str(tmp_path / "etc"))
-    assert cluster.cli("grep", "-r", "line", "/hosts").stdout == "/hosts/web1/app.log:line\n"
+    assert cluster.cli("grep", "-r", "line", "/hosts").stdout == "/hosts/web1/shop/app.log:line\n"
     wait_until(lambda: cluster.json("rotate", "/hosts")["directories"][0]["logs"] == 1)
     assert cluster.json("expire", "/hosts")["directories"][0]["after_seconds"] == 30 * 86400
 
@@ -90,7 +90,7 @@ def syslog_daemon(host: LoggerMount) -> Iterator[Sender]:
     home = home_of(SYSLOG, host)
     conf = write_recipe(home, "rsyslog-write.conf", {
         "/var/spool/rsyslog": home, "/run/appendfs-log.sock": home / "socket",
-        "/mnt/logs/syslog": host.point / "web" / "syslog.log",
+        "/mnt/logs/syslog.log": host.point / "web" / "syslog.log",
     })
     with daemon("rsyslogd", "-n", "-f", conf, "-i", home / "pid",
                 user=SYSLOG, group=SYSLOG, extra_groups=[]):

@@ -68,7 +68,7 @@ def test_go_tail_reads_each_line_once_from_a_pipe(here: Here, tmp_path: Path) ->
         **os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode",
         "GOCACHE": str(tmp_path / "cache")})
     log, output = f"{here.name}/app.log", tmp_path / "shipped"
-    script = recipe("feed.sh", {"/var/lib/shipper": tmp_path, "'/hosts/*/app.log'": log})
+    script = recipe("feed.sh", {"/var/lib/shipper": tmp_path, "'/hosts/*/shop/app.log'": log})
     variables = environment(**here.cluster.identity(), APPENDFS_MASTER=here.cluster.master)
     variables["PATH"] = f"{STAGE}/bin:{os.environ['PATH']}"
     here.cluster.cli("append", log, input=numbers(0, 100))

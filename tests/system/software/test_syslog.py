@@ -30,17 +30,17 @@ def test_rsyslog_writes(here, tmp_path):
     with rsyslogd(conf, tmp_path) as process:
         wait_until(socket.exists)
         send(socket, tmp_path, 0, 2000)
-        wait_complete(here.m2 / "syslog", 2000)
-        os.rename(here.m2 / "syslog", here.m2 / "syslog.1")  # on the other host
+        wait_complete(here.m2 / "syslog.log", 2000)
+        os.rename(here.m2 / "syslog.log", here.m2 / "syslog.1")  # on the other host
         process.send_signal(1)  # SIGHUP: reopen
 
         def reopened():
             send(socket, tmp_path, 2000, 2001)
-            return (here.m2 / "syslog").exists()
+            return (here.m2 / "syslog.log").exists()
 
         wait_until(reopened, what="rsyslogd reopens")
         run("logger", "-u", socket, "the last one")
-        wait_until(lambda: "the last one" in (here.m2 / "syslog").read_text())
+        wait_until(lambda: "the last one" in (here.m2 / "syslog.log").read_text())
     assert numbers((here.m2 / "syslog.1").read_text())[:2000] == list(range(2000))
 
 
@@ -110,7 +110,7 @@ def test_syslog_ng_writes_and_reads(here, tmp_path):
         tmp_path, "syslog-ng.conf",
         {
             "/run/appendfs-log.sock": socket,
-            "/mnt/logs/messages": here.m / "messages",
+            "/mnt/logs/messages.log": here.m / "messages.log",
             "/mnt/logs/application.log": here.m2 / "application.log",
             "/var/log/collected.log": collected,
         },
@@ -120,7 +120,7 @@ def test_syslog_ng_writes_and_reads(here, tmp_path):
     with syslog_ng(conf, tmp_path):
         wait_until(socket.exists)
         send(socket, tmp_path, 0, 2000)
-        wait_complete(here.m2 / "messages", 2000)
+        wait_complete(here.m2 / "messages.log", 2000)
         append(log, lines(500, 1000))
         wait_until(lambda: line(999) in collected.read_text())
         os.rename(log, here.m / "application.log.1")

@@ -110,7 +110,7 @@ def test_rsyslog(here: Here, hosts: list[Host], sync: str) -> None:
             conf = write_recipe(host.work, "rsyslog-write.conf", places)
             stack.enter_context(rsyslogd(conf, host.work))
             wait_until((host.work / "log.sock").exists)
-        share_numbered_log(here, hosts, "syslog", send_burst)
+        share_numbered_log(here, hosts, "syslog.log", send_burst)
 
 
 @pytest.mark.slow
@@ -123,7 +123,7 @@ def test_syslog_ng(here: Here, hosts: list[Host]) -> None:
             recipe = write_recipe(host.work, "syslog-ng.conf", places)
             stack.enter_context(syslog_ng(recipe, host.work))
             wait_until((host.work / "log.sock").exists)
-        share_numbered_log(here, hosts, "messages", send_burst)
+        share_numbered_log(here, hosts, "messages.log", send_burst)
 
 
 def test_shell(here: Here, hosts: list[Host]) -> None:
