@@ -87,6 +87,7 @@ chunkserver_engine_sources = files(
 
 # Searches replicas for matching lines.
 chunkserver_search_sources = files(
+  'search/chunk_scan.cc',
   'search/line_searcher.cc',
   'search/replica_search.cc',
   'search/search_pool.cc',

@@ -25,6 +25,7 @@
   READ(ListLogs, ListLogsRequest, ListLogsResponse, list_logs, list_logs)                           \
   READ(ListLostNames, ListLostNamesRequest, ListLostNamesResponse, list_lost_names,                 \
        list_lost_names)                                                                             \
+  READ(PlanSearch, PlanSearchRequest, PlanSearchResponse, plan_search, plan_search)                 \
   MUTATION(SetAttributes, SetAttributesRequest, Entry, set_attributes, entry)                       \
   MUTATION(MakeNode, MakeNodeRequest, MakeNodeResponse, make_node, make_node)                       \
   MUTATION(Link, LinkRequest, Entry, link, entry)                                                   \

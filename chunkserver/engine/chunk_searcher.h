@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "common/buffer.h"
@@ -19,6 +20,11 @@ struct FoundLines {
   Buffer payload;
 };
 
+struct ScannedChunks {
+  v1::ScanResponse header;
+  Buffer payload;
+};
+
 // Searches replicas for lines. Thread-safe.
 class ChunkSearcher {
  public:
@@ -27,6 +33,11 @@ class ChunkSearcher {
   // Runs the search and calls `answer` on a background thread that yields the CPU to reads and
   // appends.
   virtual void Search(SearchId search, const v1::SearchRequest& request, Answer answer) = 0;
+  // Like Search, for many chunks. An item with the handle 0 fails.
+  using ScanAnswer = absl::AnyInvocable<void(absl::StatusOr<ScannedChunks>) &&>;
+  virtual void Scan(SearchId, v1::ScanRequest, ScanAnswer answer) {
+    std::move(answer)(MakeError(v1::NOT_SUPPORTED, "this server does not scan chunks"));
+  }
 };
 
 }  // namespace appendfs

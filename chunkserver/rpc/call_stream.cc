@@ -25,6 +25,8 @@ int64_t BytesToCharge(const v1::DataCall& call) {
     case v1::DataCall::kSearch:
       return kCallBytes + static_cast<int64_t>(
                               std::min<uint64_t>(call.search().length(), ChunkReader::kMaxBytes));
+    case v1::DataCall::kScan:
+      return kCallBytes + kItemBytes * call.scan().items_size() + ChunkReader::kMaxBytes;
     case v1::DataCall::kTimeIndex:
       return kCallBytes +
              kSpanBytes * std::min(call.time_index().limit(), ChunkReader::kMaxTimeSpans);
@@ -72,6 +74,7 @@ absl::Status CallStream::OnMessage(const FrameParser::Frame& frame) {
     case v1::DataCall::kRead: Read(pending, call.read()); break;
     case v1::DataCall::kFetch: Fetch(pending, call.fetch()); break;
     case v1::DataCall::kSearch: Search(pending, call.search()); break;
+    case v1::DataCall::kScan: Scan(pending, std::move(*call.mutable_scan())); break;
     case v1::DataCall::kTimeIndex: ReadTimes(pending, call.time_index()); break;
     case v1::DataCall::kHeard:
     case v1::DataCall::CALL_NOT_SET:
@@ -196,6 +199,20 @@ void CallStream::Search(PendingCall pending, const v1::SearchRequest& request) {
                             *header.mutable_search() = std::move(found->header);
                             self->Answer(pending, std::move(header), std::move(found->payload));
                           });
+}
+
+void CallStream::Scan(PendingCall pending, v1::ScanRequest request) {
+  for (v1::ScanRequest::Item& item : *request.mutable_items())
+    if (!authorizer_.Check(ChunkHandle(item.handle()), item.grant(), v1::RIGHTS_READ).ok())
+      item.set_handle(0);
+  const SearchId search = SearchIdOf(this, request.search());
+  server_.searcher.Scan(search, std::move(request),
+                        [self = Self(), pending](absl::StatusOr<ScannedChunks> scanned) {
+                          if (!scanned.ok()) return self->Refuse(pending, scanned.status());
+                          v1::DataAnswer header;
+                          *header.mutable_scan() = std::move(scanned->header);
+                          self->Answer(pending, std::move(header), std::move(scanned->payload));
+                        });
 }
 
 void CallStream::ReadTimes(PendingCall pending, const v1::TimeIndexRequest& request) {

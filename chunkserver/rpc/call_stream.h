@@ -59,6 +59,7 @@ class CallStream final : public ServerStream<v1::DataAnswer>, public LengthLease
   void Read(PendingCall pending, const v1::ReadRequest& request);
   void Fetch(PendingCall pending, const v1::FetchRequest& request);
   void Search(PendingCall pending, const v1::SearchRequest& request);
+  void Scan(PendingCall pending, v1::ScanRequest request);
   void ReadTimes(PendingCall pending, const v1::TimeIndexRequest& request);
   void TailLengths(PendingCall pending, v1::TailLengthsRequest request);
   using ResultsByIndex = std::map<int, v1::TailLengthsResponse::Item>;

@@ -6,12 +6,15 @@
 #include <utility>
 
 #include "absl/synchronization/notification.h"
+#include "chunkserver/search/chunk_scan.h"
 #include "chunkserver/search/replica_search.h"
 
 namespace appendfs {
 namespace {
 
 constexpr Duration kSearchSlice = std::chrono::milliseconds(100);
+constexpr size_t kMaxScanBytes = 2 << 20;  // of a response, before its last item
+constexpr int kMaxAlsoPatterns = 16;
 constexpr size_t kMaxCachedPatterns = 8;
 constexpr unsigned kMaxThreads = 16;  // disks and memory cannot keep more threads busy
 
@@ -39,6 +42,37 @@ void LineSearcher::Search(SearchId search, const v1::SearchRequest& request, Ans
                                                            ShouldYield should_yield) mutable {
     std::move(answer)(admitted.ok() ? SearchNow(request, should_yield) : admitted);
   });
+}
+
+void LineSearcher::Scan(SearchId search, v1::ScanRequest request, ScanAnswer answer) {
+  Post(search, [this, request = std::move(request), answer = std::move(answer)](
+                   const absl::Status& admitted, ShouldYield should_yield) mutable {
+    if (!admitted.ok()) return std::move(answer)(admitted);
+    std::move(answer)(ScanNow(request, should_yield));
+  });
+}
+
+ScannedChunks LineSearcher::ScanNow(const v1::ScanRequest& request, ShouldYield should_yield) {
+  const Duration until = clock_.Monotonic() + kSearchSlice;
+  const auto search = [&](const v1::SearchRequest& one) { return SearchNow(one, should_yield); };
+  v1::ScanResponse response;
+  std::string payload;
+  size_t header_bytes = 0;
+  for (const v1::ScanRequest::Item& item : request.items()) {
+    v1::ScanResponse::Item& answer = *response.add_items();
+    if (const auto bytes = ChunkScan(reader_, store_, request, item).Run(search, answer);
+        bytes.ok()) {
+      payload.append(bytes->view());
+    } else {
+      answer.Clear();
+      answer.set_has_failed(true);
+    }
+    header_bytes += answer.ByteSizeLong();
+    if (header_bytes + payload.size() >= kMaxScanBytes || clock_.Monotonic() >= until ||
+        should_yield())
+      break;
+  }
+  return {std::move(response), Buffer::From(std::move(payload))};
 }
 
 absl::Status LineSearcher::RunInTurn(SearchId search, absl::FunctionRef<void(ShouldYield)> match) {
@@ -75,14 +109,24 @@ absl::StatusOr<std::shared_ptr<const LineFinder>> LineSearcher::FinderFor(
     absl::MutexLock lock(&mutex_);
     for (const CachedPattern& one : pattern_cache_)
       if (one.pattern == request.pattern() && one.ignore_case == request.ignore_case() &&
-          one.finder->invert() == request.invert())
+          one.finder->invert() == request.invert() && std::ranges::equal(one.also, request.also()))
         return one.finder;
   }
   APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<const LinePattern> pattern,
                             LinePattern::Compile(request.pattern(), request.ignore_case()));
-  auto finder = std::make_shared<const LineFinder>(std::move(pattern), request.invert());
+  // The client checks the lines again, so further patterns can be left to it.
+  LineFinder::Patterns also(request.invert() ? 0 : std::min(request.also_size(), kMaxAlsoPatterns));
+  for (size_t i = 0; i < also.size(); ++i) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        also[i], LinePattern::Compile(request.also(static_cast<int>(i)), request.ignore_case()));
+  }
+  auto finder =
+      std::make_shared<const LineFinder>(std::move(pattern), request.invert(), std::move(also));
   absl::MutexLock lock(&mutex_);
-  pattern_cache_.push_front({request.pattern(), request.ignore_case(), finder});
+  pattern_cache_.push_front({request.pattern(),
+                             {request.also().begin(), request.also().end()},
+                             request.ignore_case(),
+                             finder});
   if (pattern_cache_.size() > kMaxCachedPatterns) pattern_cache_.pop_back();
   return finder;
 }
@@ -118,10 +162,13 @@ absl::StatusOr<FoundLines> LineSearcher::SearchNow(const v1::SearchRequest& requ
   };
   ReplicaSearch search(request, *finder, read, clock_, clock_.Monotonic() + kSearchSlice,
                        ReplicaSearch::Bounds());
-  return search.Run(store_.OpenFrames(handle), [&](ReplicaSearch::Match match) {
+  const auto match_now = [&](ReplicaSearch::Match match) {
     match(should_yield);
     return absl::OkStatus();
-  });
+  };
+  APPENDFS_ASSIGN_OR_RETURN(FoundLines found, search.Run(store_.OpenFrames(handle), match_now));
+  CountBySecond(reader_, request, found);
+  return found;
 }
 
 }  // namespace appendfs

@@ -3,6 +3,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
@@ -23,6 +24,7 @@ class LineSearcher final : public ChunkSearcher {
   LineSearcher(ChunkReader& reader, ChunkStore& store);
   ~LineSearcher() override;  // fails the queued searches, then joins the threads
   void Search(SearchId search, const v1::SearchRequest& request, Answer answer) override;
+  void Scan(SearchId search, v1::ScanRequest request, ScanAnswer answer) override;
   // Runs `match` on the pool in a turn of `search`, and waits for it. For searches whose own
   // threads wait for a bucket.
   absl::Status RunInTurn(SearchId search, absl::FunctionRef<void(ShouldYield)> match);
@@ -32,6 +34,7 @@ class LineSearcher final : public ChunkSearcher {
  private:
   void Post(SearchId search, SearchPool::Work work);
   absl::StatusOr<FoundLines> SearchNow(const v1::SearchRequest& request, ShouldYield should_yield);
+  ScannedChunks ScanNow(const v1::ScanRequest& request, ShouldYield should_yield);
 
   ChunkReader& reader_;
   ChunkStore& store_;
@@ -41,6 +44,7 @@ class LineSearcher final : public ChunkSearcher {
   // search itself.
   struct CachedPattern {
     std::string pattern;
+    std::vector<std::string> also;
     bool ignore_case = false;
     std::shared_ptr<const LineFinder> finder;
   };

@@ -21,6 +21,20 @@ constexpr Duration kMaxMatchTime = std::chrono::milliseconds(100);
 constexpr size_t kMinStepBytes = 256, kMaxStepBytes = 32 << 10;
 constexpr Duration kShortStep = std::chrono::microseconds(500);
 
+// Returns for each frame whether it may have a match.
+std::vector<bool> FramesFor(const LinePattern& pattern, WordTable& words) {
+  if (pattern.literal() != nullptr) return words.FramesWith(*pattern.literal());
+  std::vector<bool> may(words.frames().size());
+  absl::flat_hash_map<std::string, std::vector<bool>> frames_by_atom;
+  for (size_t i = 0; i < may.size(); ++i)
+    may[i] = pattern.MayMatchIn([&](const std::string& atom) {
+      const auto [found, is_new] = frames_by_atom.try_emplace(atom);
+      if (is_new) found->second = words.FramesWith(atom);
+      return static_cast<bool>(found->second[i]);
+    });
+  return may;
+}
+
 }  // namespace
 
 ReplicaSearch::ReplicaSearch(const v1::SearchRequest& request, const LineFinder& finder, Read read,
@@ -98,18 +112,12 @@ void ReplicaSearch::Plan() {
 }
 
 std::vector<bool> ReplicaSearch::FramesThatMayMatch(WordTable& words) const {
-  const LinePattern& pattern = finder_.pattern();
-  std::vector<bool> may(words.frames().size(), true);
-  if (finder_.invert()) return may;
-  if (pattern.literal() != nullptr) return words.FramesWith(*pattern.literal());
-  absl::flat_hash_map<std::string, std::vector<bool>>
-      frames_by_atom;  // cached result per substring
-  for (size_t i = 0; i < may.size(); ++i)
-    may[i] = pattern.MayMatchIn([&](const std::string& atom) {
-      const auto [found, is_new] = frames_by_atom.try_emplace(atom);
-      if (is_new) found->second = words.FramesWith(atom);
-      return static_cast<bool>(found->second[i]);
-    });
+  if (finder_.invert()) return std::vector<bool>(words.frames().size(), true);
+  std::vector<bool> may = FramesFor(finder_.pattern(), words);
+  for (const auto& pattern : finder_.also()) {
+    const std::vector<bool> also = FramesFor(*pattern, words);
+    for (size_t i = 0; i < may.size(); ++i) may[i] = may[i] && also[i];
+  }
   return may;
 }
 

@@ -61,6 +61,7 @@ void AddExport(Json& object, v1::Role role, std::string_view path, const v1::Exp
   AddBytes(object, "directory", path);
   object["rights"] = RightsName(terms.rights());
   object["owner"] = terms.has_owner() ? Json(OwnerText(terms.owner())) : Json();
+  object["read_as"] = terms.has_read_as() ? Json(OwnerText(terms.read_as())) : Json();
 }
 
 GuestTable::GuestTable(const std::string& alignment, std::vector<std::string> header,
@@ -77,7 +78,8 @@ void GuestTable::Add(std::vector<std::string> cells, const std::vector<std::stri
 std::vector<std::string> GuestTable::ExportCells(v1::Role role, std::string_view path,
                                                  const v1::Export& terms) {
   if (role != v1::ROLE_GUEST) return {};
-  return {PrintableName(path), std::string(RightsName(terms.rights())),
+  const std::string as = terms.has_read_as() ? " as " + OwnerText(terms.read_as()) : "";
+  return {PrintableName(path), StrCat(RightsName(terms.rights()), as),
           terms.has_owner() ? OwnerText(terms.owner()) : ""};
 }
 

@@ -25,10 +25,10 @@ struct InviteOptions {
   std::string role, lifetime = "1h", name;
   uint32_t uses = 1;
   // The export of a guest. An omitted option means no restriction, but an empty value is an error.
-  std::optional<std::string> directory, rights, owner;
+  std::optional<std::string> directory, rights, owner, read_as;
   bool per_host = false;
 
-  bool HasExport() const { return directory || rights || owner; }
+  bool HasExport() const { return directory || rights || owner || read_as; }
 };
 
 // Fills in the guest's export. Omitted options impose no restriction.
@@ -42,6 +42,9 @@ absl::Status SetExport(const InviteOptions& options, v1::InviteRequest& request)
   v1::Export& terms = *request.mutable_export_();
   APPENDFS_ASSIGN_OR_RETURN(const v1::Rights rights, ParseRights(options.rights.value_or("write")));
   terms.set_rights(rights);
+  if (options.read_as) {
+    APPENDFS_ASSIGN_OR_RETURN(*terms.mutable_read_as(), ParseOwner(*options.read_as));
+  }
   if (!options.owner) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(*terms.mutable_owner(), ParseOwner(*options.owner));
   return absl::OkStatus();
@@ -58,7 +61,7 @@ absl::StatusOr<v1::Role> RoleOf(const InviteOptions& options) {
   if (role == v1::ROLE_MOUNT || role == v1::ROLE_GUEST) return v1::ROLE_GUEST;
   return MakeError(
       v1::INVALID,
-      StrCat("--directory, --rights and --owner apply only to mounts, not to the role ",
+      StrCat("--directory, --rights, --owner and --read-as apply only to mounts, not to the role ",
              RoleName(role)));
 }
 
@@ -118,13 +121,15 @@ void PrintInvitation(const v1::InviteRequest& request, const v1::InviteResponse&
 absl::StatusOr<v1::InviteResponse> Invite(const MasterAdminClient& master,
                                           const v1::InviteRequest& request) {
   APPENDFS_ASSIGN_OR_RETURN(v1::InviteResponse made, master.Call(request));
-  if (made.per_host() == request.per_host()) return made;
-  // That token would give each host the directories of all. It is never shown, so it is harmless.
+  const bool has_per_host = made.per_host() == request.per_host();
+  if (has_per_host && made.has_read_as() == request.export_().has_read_as()) return made;
+  // That token would allow more than was asked for. It is never shown, so it is harmless.
   v1::RemoveInvitationRequest removal;
   removal.set_number(made.invitation());
   master.Call(removal).status().IgnoreError();
-  return MakeError(v1::VERSION_MISMATCH,
-                   "the leader runs a release without --per-host: upgrade the masters first");
+  return MakeError(v1::VERSION_MISMATCH, StrCat("the leader runs a release without ",
+                                                has_per_host ? "--read-as" : "--per-host",
+                                                ": upgrade the masters first"));
 }
 
 void AddInvite(CLI::App& admin, Context& context) {
@@ -169,6 +174,8 @@ void AddInvite(CLI::App& admin, Context& context) {
       ->check(CLI::IsMember({"read", "append", "write"}));
   invite->add_option("--owner", options->owner,
                      "Map all users of a mount to this UID:GID, like all_squash in NFS");
+  invite->add_option("--read-as", options->read_as,
+                     "With --rights read: allow only what the modes allow this UID:GID");
 }
 
 void AddInvites(CLI::App& admin, Context& context) {

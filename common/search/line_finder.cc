@@ -90,7 +90,10 @@ class LineFinder::Matches {
       }
       const size_t end = EndOfLine(text_, position);
       const std::string_view line = text_.substr(from, end - from);
-      if (pattern.literal() != nullptr || pattern.Matches(WithoutNewline(line))) return line;
+      const auto matches = [&](const auto& one) { return one->Matches(WithoutNewline(line)); };
+      if ((pattern.literal() != nullptr || matches(finder_.pattern_)) &&
+          std::ranges::all_of(finder_.also_, matches))
+        return line;
       from = end;
     }
     return {};
@@ -112,8 +115,8 @@ class LineFinder::Matches {
   std::vector<size_t> next_;  // the position of each needle's next occurrence
 };
 
-LineFinder::LineFinder(std::shared_ptr<const LinePattern> pattern, bool invert)
-    : pattern_(std::move(pattern)), invert_(invert) {
+LineFinder::LineFinder(std::shared_ptr<const LinePattern> pattern, bool invert, Patterns also)
+    : pattern_(std::move(pattern)), invert_(invert), also_(std::move(also)) {
   for (const std::string& needle : pattern_->needles()) needles_.emplace_back(needle);
 }
 

@@ -31,7 +31,9 @@ class SubstringFinder {
 // one. Thread-safe.
 class LineFinder {
  public:
-  LineFinder(std::shared_ptr<const LinePattern> pattern, bool invert);
+  using Patterns = std::vector<std::shared_ptr<const LinePattern>>;
+  // A line matches only if each of `also` matches it too.
+  LineFinder(std::shared_ptr<const LinePattern> pattern, bool invert, Patterns also = {});
 
   // Called for each selected line in order, including its newline if it has one. Return false to
   // stop.
@@ -39,6 +41,7 @@ class LineFinder {
   void Find(std::string_view text, Found found) const;
 
   const LinePattern& pattern() const { return *pattern_; }
+  const Patterns& also() const { return also_; }
   bool invert() const { return invert_; }
 
  private:
@@ -47,6 +50,7 @@ class LineFinder {
 
   const std::shared_ptr<const LinePattern> pattern_;
   const bool invert_;
+  const Patterns also_;
   std::vector<SubstringFinder> needles_;
 };
 

@@ -52,9 +52,10 @@ absl::StatusOr<v1::JoinAnswer::Change> CompareJoin(const KeyValueReader& tables,
                               ParentOfHostDirectory(tables, InodeId(now.directory())));
     keeps_root = parent == InodeId(then.directory());
   }
-  const bool keeps_owner = now.has_owner() == then.has_owner() &&
-                           now.owner().uid() == then.owner().uid() &&
-                           now.owner().gid() == then.owner().gid();
+  const bool keeps_owner =
+      now.has_owner() == then.has_owner() && now.owner().uid() == then.owner().uid() &&
+      now.owner().gid() == then.owner().gid() && now.has_read_as() == then.has_read_as() &&
+      now.read_as().uid() == then.read_as().uid() && now.read_as().gid() == then.read_as().gid();
   if (!IsMountRole(invitation.role()) || !keeps_root || !keeps_owner ||
       then.rights() < now.rights())
     return v1::JoinAnswer::LOSS;

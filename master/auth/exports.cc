@@ -16,6 +16,7 @@
 #include "common/util/plural.h"
 #include "master/auth/identity_lists.h"
 #include "master/state/directory_policy.h"
+#include "master/state/export_table.h"
 #include "master/state/host_directories.h"
 #include "master/state/identity_table.h"
 #include "master/state/reads.h"
@@ -113,7 +114,7 @@ absl::Status Exports::Check(const v1::InviteRequest& request) {
   if (request.export_().rights() == v1::RIGHTS_UNSPECIFIED ||
       !v1::Rights_IsValid(request.export_().rights()))
     return MakeError(v1::INVALID, "a guest's rights must be read, append or write");
-  return absl::OkStatus();
+  return CheckReadAs(request.export_());
 }
 
 absl::Status Exports::CheckCluster() const {
@@ -147,6 +148,10 @@ absl::StatusOr<std::vector<InodeId>> Exports::Ancestors(InodeId directory) const
 
 void Exports::Prepare(const v1::InviteRequest& request, Then then) {
   if (absl::Status supported = CheckCluster(); !supported.ok()) return std::move(then)(supported);
+  // After a failover, an older master would let such a guest read every file.
+  if (request.export_().has_read_as())
+    if (absl::Status same = CheckAllRunThisRelease(context_.masters); !same.ok())
+      return std::move(then)(same);
   prepared_at_ = context_.clock.Monotonic();
   may_have_unused_ = true;
   const bool existed = ResolvePath(*log_.Snapshot(), request.path()).ok();

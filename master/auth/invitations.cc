@@ -121,6 +121,7 @@ void Invitations::Add(const v1::InviteRequest& request, const Requester& request
     response.set_line(ToText(token));
     response.set_invitation(added->id());
     response.set_per_host(invitation.per_host());
+    response.set_has_read_as(invitation.export_().has_read_as());
     response.set_until_ns(context_.clock.WallNanos() + invitation.left_ms() * 1'000'000);
     std::move(done)(std::move(response));
   });

@@ -6,6 +6,7 @@
 
 #include "common/guest_mode.h"
 #include "common/ids.h"
+#include "common/permissions.h"
 #include "common/quota_attribute.h"
 #include "common/security/grant.h"
 #include "common/str_cat.h"
@@ -16,6 +17,7 @@
 #include "master/calls/guest_redaction.h"
 #include "master/calls/guest_request_filter.h"
 #include "master/calls/lease_check.h"
+#include "master/calls/read_as.h"
 #include "master/state/host_directories.h"
 #include "master/state/identity_table.h"
 #include "master/tables/kv.h"
@@ -30,8 +32,9 @@ namespace {
 class GuestResponseFilter {
  public:
   // `client` is the session that sent the request.
-  GuestResponseFilter(const Guest& guest, ClientId client, const KeyValueReader& tables)
-      : guest_(guest), client_(client), tables_(tables) {}
+  GuestResponseFilter(const Guest& guest, ClientId client, const KeyValueReader& tables,
+                      uint64_t now_ns)
+      : guest_(guest), client_(client), tables_(tables), now_ns_(now_ns) {}
 
   // Rewrites `answer`. `requested` is the first inode in the request.
   void Filter(InodeId requested, v1::MasterAnswer& answer) const;
@@ -41,6 +44,10 @@ class GuestResponseFilter {
   void FilterAttributes(v1::Attributes& attributes) const;
   void FilterEntry(v1::Entry& entry) const;
   void FilterPlan(v1::FilePlan& plan) const;
+  void FilterListing(InodeId directory, v1::ReadDirectoryResponse& page) const;
+  void FilterLogs(v1::ListLogsResponse& logs) const;
+  void FilterLostNames(v1::ListLostNamesResponse& lost) const;
+  void FilterSearchPlan(v1::PlanSearchResponse& plan) const;
   // Rewrites the entries of the other inodes that a namespace mutation changed.
   template <class Response>
   void FilterChangedEntries(Response& response) const;
@@ -50,6 +57,7 @@ class GuestResponseFilter {
   const Guest& guest_;
   const ClientId client_;
   const KeyValueReader& tables_;
+  const uint64_t now_ns_;
 };
 
 std::string GuestResponseFilter::GrantFor(InodeId inode) const {
@@ -61,6 +69,8 @@ void GuestResponseFilter::FilterAttributes(v1::Attributes& attributes) const {
     attributes.set_parent(attributes.inode());
   if (guest_.guest_export.has_owner() && attributes.uid() == guest_.guest_export.owner().uid())
     attributes.set_mode(GuestMode(attributes.mode()));
+  if (guest_.guest_export.has_read_as())
+    attributes.set_mode(ModeShownToReader(guest_.guest_export, attributes));
 }
 
 void GuestResponseFilter::FilterPlan(v1::FilePlan& plan) const {
@@ -82,9 +92,45 @@ void GuestResponseFilter::FilterEntry(v1::Entry& entry) const {
     entry.clear_tail();
     entry.clear_opened();
   }
+  if (entry.has_tail() && !ModeAllows(guest_.guest_export, entry.attributes(), kMayRead)) {
+    // Without a grant, the guest cannot ask the primary whether the file has grown.
+    v1::Attributes& attributes = *entry.mutable_attributes();
+    attributes.set_sealed_bytes(attributes.sealed_bytes() + entry.tail().length());
+    if (entry.tail().state() != v1::PARKED) attributes.set_mtime_ns(now_ns_);
+    entry.clear_tail();
+  }
   if (entry.has_tail()) entry.mutable_tail()->set_grant(GrantFor(inode));
   if (entry.has_opened()) FilterPlan(*entry.mutable_opened());
   FilterAttributes(*entry.mutable_attributes());
+}
+
+void GuestResponseFilter::FilterListing(InodeId directory, v1::ReadDirectoryResponse& page) const {
+  if (directory.value() == guest_.guest_export.directory()) page.set_parent(directory.value());
+  for (v1::DirectoryEntry& entry : *page.mutable_entries())
+    if (entry.has_entry()) FilterEntry(*entry.mutable_entry());
+}
+
+void GuestResponseFilter::FilterLogs(v1::ListLogsResponse& logs) const {
+  for (v1::ListLogsResponse::Log& log : *logs.mutable_logs())
+    for (v1::DirectoryEntry& file : *log.mutable_files()) FilterEntry(*file.mutable_entry());
+}
+
+void GuestResponseFilter::FilterLostNames(v1::ListLostNamesResponse& lost) const {
+  for (v1::LostName& component : *lost.mutable_components())
+    FilterAttributes(*component.mutable_attributes());
+}
+
+void GuestResponseFilter::FilterSearchPlan(v1::PlanSearchResponse& plan) const {
+  for (v1::PlanSearchResponse::Directory& directory : *plan.mutable_directories()) {
+    if (!directory.has_attributes()) continue;
+    FilterAttributes(*directory.mutable_attributes());
+    FilterListing(InodeId(directory.attributes().inode()), *directory.mutable_listing());
+    FilterLogs(*directory.mutable_logs());
+    FilterLogs(*directory.mutable_earlier());
+    FilterLostNames(*directory.mutable_lost());
+  }
+  for (v1::FilePlan& file : *plan.mutable_files())
+    if (file.has_attributes()) FilterPlan(file);
 }
 
 template <class Response>
@@ -122,17 +168,10 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
       return FilterChangedEntries(*answer.mutable_make_node());
     case Is::kUnlink: return FilterChangedEntries(*answer.mutable_unlink());
     case Is::kRename: return FilterChangedEntries(*answer.mutable_rename());
-    case Is::kReadDirectory: {
-      v1::ReadDirectoryResponse& page = *answer.mutable_read_directory();
-      if (requested.value() == guest_.guest_export.directory()) page.set_parent(requested.value());
-      for (v1::DirectoryEntry& entry : *page.mutable_entries())
-        if (entry.has_entry()) FilterEntry(*entry.mutable_entry());
-      return;
-    }
-    case Is::kListLogs:
-      for (v1::ListLogsResponse::Log& log : *answer.mutable_list_logs()->mutable_logs())
-        for (v1::DirectoryEntry& file : *log.mutable_files()) FilterEntry(*file.mutable_entry());
-      return;
+    case Is::kReadDirectory: return FilterListing(requested, *answer.mutable_read_directory());
+    case Is::kListLogs: return FilterLogs(*answer.mutable_list_logs());
+    case Is::kListLostNames: return FilterLostNames(*answer.mutable_list_lost_names());
+    case Is::kPlanSearch: return FilterSearchPlan(*answer.mutable_plan_search());
     case Is::kPlan: return FilterPlan(*answer.mutable_plan());
     case Is::kOpenTail:
       if (!answer.open_tail().has_tail()) return;  // a sealed file has no tail chunk
@@ -147,7 +186,6 @@ void GuestResponseFilter::Filter(InodeId requested, v1::MasterAnswer& answer) co
     case Is::kStatFs:
     case Is::kGetXattr:
     case Is::kListXattrs:
-    case Is::kListLostNames:
     case Is::kSetXattr:
     case Is::kRemoveXattr:
     case Is::kRelease:
@@ -244,7 +282,8 @@ void CallAuthorizer::FilterResponse(const Authorization& authorization,
     answer.mutable_get_xattr()->set_value(QuotaForGuest(*tables, root, authorization.inode)
                                               .value_or(v1::QuotaInfo())
                                               .SerializeAsString());
-  GuestResponseFilter(*guest, authorization.client, *tables).Filter(authorization.inode, answer);
+  GuestResponseFilter(*guest, authorization.client, *tables, context_.clock.WallNanos())
+      .Filter(authorization.inode, answer);
 }
 
 absl::Status CallAuthorizer::CheckLock(const Caller& caller, const v1::FileLockSpec& lock,

@@ -14,6 +14,7 @@
 #include "master/calls/path_claims.h"
 #include "master/state/chunk_pages.h"
 #include "master/state/late_ranges.h"
+#include "master/state/reads.h"
 
 namespace appendfs {
 namespace {
@@ -375,6 +376,17 @@ void ClientStream::Serve(CallContext call_context, const v1::LookupRequest& requ
   // Lookup may clear `call_context.watched`, so it must run before AnswerTo copies the context.
   absl::StatusOr<v1::Entry> entry = Lookup(call_context, request);
   AnswerTo(call_context, request)(std::move(entry));
+}
+
+// The watches are on the inodes that the request names, and not on the entries of its directories.
+void ClientStream::Serve(CallContext call_context, const v1::PlanSearchRequest& request) {
+  if (call_context.watched) {
+    std::vector<InodeId> inodes;
+    for (const auto* const ids : {&request.directories(), &request.files()})
+      for (int i = 0; i < std::min<int>(ids->size(), kMaxPage); ++i) inodes.emplace_back((*ids)[i]);
+    leases_.Watch(watcher_, inodes);
+  }
+  AnswerTo(call_context, request)(calls_.Read(request));
 }
 
 void ClientStream::Serve(CallContext call_context, const v1::GetAttributesRequest& request) {

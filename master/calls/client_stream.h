@@ -103,6 +103,7 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
   void Serve(CallContext call_context, const v1::LookupRequest& request);
   void Serve(CallContext call_context, const v1::GetAttributesRequest& request);
   void Serve(CallContext call_context, const v1::ReadDirectoryRequest& request);
+  void Serve(CallContext call_context, const v1::PlanSearchRequest& request);
   void Serve(CallContext call_context, const v1::MakeNodeRequest& request);
   void Serve(CallContext call_context, const v1::OpenRequest& request);
   void Serve(CallContext call_context, const v1::ReleaseRequest& request);

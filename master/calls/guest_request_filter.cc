@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "common/guest_mode.h"
 #include "common/permissions.h"
 #include "common/planted.h"
+#include "common/quota_attribute.h"
 #include "common/str_cat.h"
 #include "master/calls/call_visitor.h"
+#include "master/calls/read_as.h"
 #include "master/state/directory_policy.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"
@@ -22,6 +25,13 @@ namespace {
 
 // How far a guest's clock may lag behind the master's when it sets a file's time to "now".
 constexpr Duration kGuestClockLag = std::chrono::minutes(5);
+// Returns the permissions that a request needs for the inode that it names.
+uint32_t WantedBy(const v1::MasterCall& call) {
+  if (call.has_lookup() || call.has_list_logs()) return kMaySearch;
+  if (call.has_read_directory() || call.has_list_lost_names()) return kMayRead | kMaySearch;
+  const bool reads_xattr = call.has_get_xattr() && call.get_xattr().name() != kQuotaAttribute;
+  return call.has_open() || call.has_get_plan() || reads_xattr ? kMayRead : 0;
+}
 
 }  // namespace
 
@@ -50,7 +60,7 @@ absl::Status GuestRequestFilter::CheckLog(InodeId log) const {
   APPENDFS_ASSIGN_OR_RETURN(const InodeId current, CurrentFileOf(tables_, log));
   if (current == log || PLANTED(kGuestOfExpiredLog)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const bool is_in_root, IsInGuestRoot(guest_, current, tables_));
-  if (is_in_root) return absl::OkStatus();
+  if (is_in_root) return CheckModes(guest_.guest_export, tables_, current, /*wanted=*/0);
   return MakeError(v1::NO_ENTRY, StrCat("inode ", log, ": no such file or directory"));
 }
 
@@ -242,6 +252,21 @@ absl::Status GuestRequestFilter::LimitRequest(v1::ListLostNamesRequest& request)
   return MakeError(v1::NO_ENTRY, StrCat("inode ", request.inode(), ": no such file or directory"));
 }
 
+// An inode that the guest may not read becomes 0, so that the others keep their places.
+template <>
+absl::Status GuestRequestFilter::LimitRequest(v1::PlanSearchRequest& request) const {
+  for (const auto& [inodes, wanted] :
+       {std::pair(request.mutable_directories(), kMayRead | kMaySearch),
+        std::pair(request.mutable_files(), kMayRead)}) {
+    inodes->Truncate(std::min<int>(inodes->size(), kMaxPage));  // no response covers more
+    for (uint64_t& inode : *inodes)
+      if (!IsInGuestRoot(guest_, InodeId(inode), tables_).value_or(false) ||
+          !CheckModes(guest_.guest_export, tables_, InodeId(inode), wanted).ok())
+        inode = 0;
+  }
+  return absl::OkStatus();
+}
+
 // These requests only need the read right, which every guest has.
 template <>
 absl::Status GuestRequestFilter::LimitRequest(v1::CloseSessionRequest&) const {
@@ -294,8 +319,11 @@ absl::Status GuestRequestFilter::LimitRequest(v1::GetPlanRequest&) const {
 absl::Status GuestRequestFilter::Limit(v1::MasterCall& call) const {
   return WithRequest(
       call,
-      [this](auto& request) -> absl::Status {
-        for (const InodeId inode : InodesIn(request)) APPENDFS_RETURN_IF_ERROR(CheckInode(inode));
+      [this, wanted = WantedBy(call)](auto& request) -> absl::Status {
+        for (const InodeId inode : InodesIn(request)) {
+          APPENDFS_RETURN_IF_ERROR(CheckInode(inode));
+          APPENDFS_RETURN_IF_ERROR(CheckModes(guest_.guest_export, tables_, inode, wanted));
+        }
         return LimitRequest(request);
       },
       MakeError(v1::INVALID, "this master does not support the request"));
@@ -304,6 +332,9 @@ absl::Status GuestRequestFilter::Limit(v1::MasterCall& call) const {
 absl::Status GuestRequestFilter::CheckLock(const v1::FileLockSpec& lock, bool is_taken) const {
   APPENDFS_RETURN_IF_ERROR(CheckInode(InodeId(lock.inode())));
   APPENDFS_RETURN_IF_ERROR(CheckLog(InodeId(lock.inode())));
+  if (is_taken)
+    APPENDFS_RETURN_IF_ERROR(
+        CheckModes(guest_.guest_export, tables_, InodeId(lock.inode()), kMayRead));
   // An exclusive lock can block other clients' appends, so it needs the append right.
   if (!is_taken || !lock.exclusive()) return absl::OkStatus();
   return RequireRights(v1::RIGHTS_APPEND, "lock files exclusively");

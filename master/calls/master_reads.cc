@@ -8,6 +8,7 @@
 #include "master/state/lost_names.h"
 #include "master/state/reads.h"
 #include "master/state/rotation_rules.h"
+#include "master/state/search_plan.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -49,6 +50,13 @@ void MasterReads::FillTail(v1::Entry& entry) const {
   if (!entry.has_tail()) return;
   context_.chunks.ExpediteRecovery(ChunkHandle(entry.tail().handle()));
   context_.chunks.FillLocations(*entry.mutable_tail());
+}
+
+void MasterReads::FillChunks(v1::FilePlan& plan) const {
+  if (const v1::Chunk* last = LastChunkOf(plan))
+    context_.chunks.ExpediteRecovery(ChunkHandle(last->handle()));
+  for (v1::Chunk& chunk : *plan.mutable_chunks()) context_.chunks.FillLocations(chunk);
+  if (plan.has_last_chunk()) context_.chunks.FillLocations(*plan.mutable_last_chunk());
 }
 
 absl::StatusOr<v1::Entry> MasterReads::Read(const v1::LookupRequest& request) const {
@@ -100,6 +108,17 @@ absl::StatusOr<v1::ListLostNamesResponse> MasterReads::Read(
   return ListLostNames(CountedSnapshot(context_), request);
 }
 
+absl::StatusOr<v1::PlanSearchResponse> MasterReads::Read(
+    const v1::PlanSearchRequest& request) const {
+  APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
+  v1::PlanSearchResponse plan = PlanSearch(CountedSnapshot(context_), request);
+  for (v1::PlanSearchResponse::Directory& directory : *plan.mutable_directories())
+    for (v1::DirectoryEntry& entry : *directory.mutable_listing()->mutable_entries())
+      FillTail(*entry.mutable_entry());
+  for (v1::FilePlan& file : *plan.mutable_files()) FillChunks(file);
+  return plan;
+}
+
 absl::StatusOr<v1::GetXattrResponse> MasterReads::Read(const v1::GetXattrRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   v1::GetXattrResponse response;
@@ -135,10 +154,7 @@ absl::StatusOr<v1::FilePlan> MasterReads::ReadPlan(InodeId inode, const v1::Chun
   APPENDFS_ASSIGN_OR_RETURN(
       v1::FilePlan plan, page != nullptr ? GetPlanPage(CountedSnapshot(context_), inode, *page)
                                          : GetPlan(CountedSnapshot(context_), inode, from_index));
-  if (const v1::Chunk* last = LastChunkOf(plan))
-    context_.chunks.ExpediteRecovery(ChunkHandle(last->handle()));
-  for (v1::Chunk& chunk : *plan.mutable_chunks()) context_.chunks.FillLocations(chunk);
-  if (plan.has_last_chunk()) context_.chunks.FillLocations(*plan.mutable_last_chunk());
+  FillChunks(plan);
   return plan;
 }
 

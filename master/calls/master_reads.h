@@ -30,6 +30,7 @@ class MasterReads {
   void FillTail(v1::Entry& entry) const;
 
  private:
+  void FillChunks(v1::FilePlan& plan) const;
   absl::Status CheckSession(uint64_t client) const {
     return context_.sessions.Check(ClientId(client));
   }

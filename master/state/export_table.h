@@ -26,4 +26,11 @@ absl::Status ReleaseExports(KeyValueTransaction& tables);
 // inode, so removing it would lock the guest out even if the path were created again.
 absl::Status CheckNoGuests(const KeyValueReader& tables, const v1::InodeRecord& directory);
 
+// Returns INVALID if `read_as` is combined with a right to change files, or with an owner.
+inline absl::Status CheckReadAs(const v1::Export& guest) {
+  if (!guest.has_read_as() || (guest.rights() == v1::RIGHTS_READ && !guest.has_owner()))
+    return absl::OkStatus();
+  return MakeError(v1::INVALID, "--read-as needs --rights read, and excludes --owner");
+}
+
 }  // namespace appendfs

@@ -50,7 +50,8 @@ absl::Status PutFormat(KeyValueTransaction& tables, uint64_t version) {
         std::pair(layout::kArchiveDataKey, layout::kFormatWithArchive),
         std::pair(layout::kForgottenIdentitiesKey, layout::kFormatWithForgottenIdentities),
         std::pair(layout::kRotationKey, layout::kFormatWithRotation),
-        std::pair(layout::kDormantKey, layout::kFormatWithDormantSpools)}) {
+        std::pair(layout::kDormantKey, layout::kFormatWithDormantSpools),
+        std::pair(layout::kReadAsKey, layout::kFormatWithReadAs)}) {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> there,
                               tables.Get(Table::kMeta, key));
     if (there) version = with;
@@ -163,6 +164,11 @@ void FormatForRotation(KeyValueTransaction& tables) {
 void FormatForDormantSpools(KeyValueTransaction& tables) {
   tables.Put(Table::kMeta, layout::kDormantKey, "");
   RaiseFormat(tables, layout::kFormatWithDormantSpools);
+}
+
+void FormatForReadAs(KeyValueTransaction& tables) {
+  PutNumber(tables, layout::kReadAsKey, 1);
+  RaiseFormat(tables, layout::kFormatWithReadAs);
 }
 
 absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules) {

@@ -42,6 +42,8 @@ void FormatForArchive(KeyValueTransaction& tables);
 void FormatForRotation(KeyValueTransaction& tables);
 // Raises the format for good, at the first dormant entry.
 void FormatForDormantSpools(KeyValueTransaction& tables);
+// Called with the first invitation that has Export.read_as.
+void FormatForReadAs(KeyValueTransaction& tables);
 // Removes the CA with all identities and invitations. Their numbers are not reused. If the cluster
 // was closed, records that it must be closed again with a new CA.
 absl::Status RemoveAuthority(KeyValueTransaction& tables);

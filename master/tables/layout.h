@@ -33,7 +33,9 @@
 //                    kFormatWithArchive once there has been an archive rule;
 //                    kFormatWithForgottenIdentities while there is `forgotten_identities`;
 //                    kFormatWithRotation once there is `rotation`;
-//                    kFormatWithDormantSpools once there is `dormant`
+//                    kFormatWithDormantSpools once there is `dormant`;
+//                    kFormatWithReadAs once there is `read_as`
+//   read_as          number: 1 once a guest with Export.read_as has been invited
 //   cluster_uuid     text, 36 characters, generated at the first start
 //   applied_index    number: index of the last operation applied
 //   incarnation      number: increases each time a master becomes the leader
@@ -108,7 +110,7 @@ namespace appendfs::layout {
 
 // The newest format that this master can read. It is raised when an older master could misread the
 // tables; a master refuses tables with a newer format.
-inline constexpr uint64_t kFormatVersion = 10;
+inline constexpr uint64_t kFormatVersion = 11;
 // The tables of a replicated master are complete only together with its Raft log, so they have
 // their own format.
 inline constexpr uint64_t kFormatStandalone = 1, kFormatReplicated = 2;
@@ -128,8 +130,11 @@ inline constexpr uint64_t kFormatWithForgottenIdentities = 8;
 inline constexpr uint64_t kFormatWithRotation = 9;
 // A release that does not know dormant entries would append a returning spool's batches twice.
 inline constexpr uint64_t kFormatWithDormantSpools = 10;
+// A release that does not know Export.read_as would let such a guest read every file.
+inline constexpr uint64_t kFormatWithReadAs = 11;
 
 inline constexpr std::string_view kFormatVersionKey = "format_version";
+inline constexpr std::string_view kReadAsKey = "read_as";
 inline constexpr std::string_view kClusterUuidKey = "cluster_uuid";
 inline constexpr std::string_view kAppliedIndexKey = "applied_index";
 inline constexpr std::string_view kIncarnationKey = "incarnation";

@@ -217,6 +217,11 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.ReleaseRequest.log_only", 13},
     {"appendfs.v1.KeepAliveResponse.guest", 14},
     {"appendfs.v1.OpenSessionResponse.root_path", 14},
+    {"appendfs.v1.DataCall.scan", 14},
+    {"appendfs.v1.InviteResponse.has_read_as", 14},
+    {"appendfs.v1.MasterCall.plan_search", 14},
+    {"appendfs.v1.SearchRequest.also", 14},
+    {"appendfs.v1.SearchRequest.counts_seconds", 14},
 };
 constexpr int kUnknownField = 15'000;
 

@@ -122,6 +122,8 @@ absl::Status ApplyChangeExport(const v1::ChangeExportOp& request, Operation& ope
   after.set_directory(before.directory());
   if (request.keep_rights()) after.set_rights(before.rights());
   if (request.keep_owner() && before.has_owner()) *after.mutable_owner() = before.owner();
+  if (before.has_read_as()) *after.mutable_read_as() = before.read_as();
+  APPENDFS_RETURN_IF_ERROR(CheckReadAs(after));
   PutIdentity(tables, request.number(), *identity);
   *operation.result.mutable_identity() = *identity;
   operation.result.set_identity_number(request.number());

@@ -158,6 +158,7 @@ absl::Status ApplyAddInvitation(const v1::AddInvitationOp& request, Operation& o
     APPENDFS_RETURN_IF_ERROR(FindValidIdentity(identities, invitation.inviter()).status());
   if (invitation.has_export_())
     APPENDFS_RETURN_IF_ERROR(CheckExported(tables, invitation.export_()));
+  if (invitation.export_().has_read_as()) FormatForReadAs(tables);
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t number,
                             TakeNumbers(tables, layout::kNextIdentityKey, 1));
   PutRecord(tables, Table::kMeta, InvitationKey(number), invitation);

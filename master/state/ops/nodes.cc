@@ -72,6 +72,8 @@ v1::InodeRecord MakeRecord(const v1::MakeNodeRequest& request, const v1::Attribu
     attributes.set_nlink(2);
     attributes.set_parent(parent.inode());
     record.set_name(request.name());
+  } else {
+    record.set_directory(parent.inode());
   }
   uint32_t mode = attributes.mode(), gid = attributes.gid();
   InheritGroup(parent.mode(), parent.gid(), request.type() == v1::DIRECTORY, mode, gid);
@@ -158,6 +160,7 @@ absl::Status ApplyLink(const v1::LinkRequest& request, Operation& operation) {
   APPENDFS_RETURN_IF_ERROR(CheckSameGuests(tables, record.quota(), QuotaBelow(directory)));
   APPENDFS_RETURN_IF_ERROR(CheckMayLink(tables, record.quota(), QuotaBelow(directory)));
 
+  record.set_directory(parent.value());
   attributes.set_nlink(attributes.nlink() + 1);
   attributes.set_ctime_ns(operation.now_ns());
   PutInode(tables, record);

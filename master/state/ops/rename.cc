@@ -48,6 +48,8 @@ absl::Status UpdateMoved(Operation& operation, InodeId inode, const RenameSide& 
   if (attributes.type() == v1::DIRECTORY) {
     attributes.set_parent(side.parent.value());
     record.set_name(side.name);
+  } else {
+    record.set_directory(side.parent.value());
   }
   APPENDFS_RETURN_IF_ERROR(ChargeByName(operation.tables, record, side.quota));
   PutInode(operation.tables, record);

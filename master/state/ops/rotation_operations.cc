@@ -135,6 +135,8 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
   successor.mutable_attributes()->set_log_offset(log_offset + size);
   successor.mutable_attributes()->set_log_time_ns(LastAppendNs(file));
   successor.set_last_stamp(name.stamp);
+  successor.set_directory(parent.value());
+  file.set_directory(parent.value());
   *successor.mutable_memory() =
       InheritDedupTable(parked ? parked->memory() : file.memory(), log_offset);
   PutInode(tables, successor);

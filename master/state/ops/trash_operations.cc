@@ -185,6 +185,7 @@ absl::Status ApplyRestoreTrash(const v1::RestoreTrashOp& request, Operation& ope
   }
   record.clear_trash_until_ns();
   record.set_restored_ns(operation.now_ns());  // otherwise expiry would remove the file again
+  record.set_directory(destination.at().value());
   record.clear_removal();
   record.clear_unfinished_name();  // a restored partial upload counts as a normal file
   record.mutable_attributes()->set_nlink(1);

@@ -20,19 +20,19 @@ using ::testing::HasSubstr;
 
 // The rights that a guest needs for each call. Every new call must be added here.
 const std::map<std::string, v1::Rights> kNeeded = {
-    {"open_session", v1::RIGHTS_READ},   {"keep_alive", v1::RIGHTS_READ},
-    {"close_session", v1::RIGHTS_READ},  {"lookup", v1::RIGHTS_READ},
-    {"get_attributes", v1::RIGHTS_READ}, {"set_attributes", v1::RIGHTS_APPEND},
-    {"make_node", v1::RIGHTS_APPEND},    {"read_link", v1::RIGHTS_READ},
-    {"link", v1::RIGHTS_APPEND},         {"unlink", v1::RIGHTS_WRITE},
-    {"rename", v1::RIGHTS_APPEND},       {"read_directory", v1::RIGHTS_READ},
-    {"stat_fs", v1::RIGHTS_READ},        {"get_xattr", v1::RIGHTS_READ},
-    {"list_xattrs", v1::RIGHTS_READ},    {"set_xattr", v1::RIGHTS_APPEND},
-    {"remove_xattr", v1::RIGHTS_WRITE},  {"open", v1::RIGHTS_READ},
-    {"release", v1::RIGHTS_READ},        {"get_plan", v1::RIGHTS_READ},
-    {"open_tail", v1::RIGHTS_APPEND},    {"report_replica", v1::RIGHTS_READ},
-    {"report_link", v1::RIGHTS_READ},    {"list_logs", v1::RIGHTS_READ},
-    {"list_lost_names", v1::RIGHTS_READ}};
+    {"open_session", v1::RIGHTS_READ},    {"keep_alive", v1::RIGHTS_READ},
+    {"close_session", v1::RIGHTS_READ},   {"lookup", v1::RIGHTS_READ},
+    {"get_attributes", v1::RIGHTS_READ},  {"set_attributes", v1::RIGHTS_APPEND},
+    {"make_node", v1::RIGHTS_APPEND},     {"read_link", v1::RIGHTS_READ},
+    {"link", v1::RIGHTS_APPEND},          {"unlink", v1::RIGHTS_WRITE},
+    {"rename", v1::RIGHTS_APPEND},        {"read_directory", v1::RIGHTS_READ},
+    {"stat_fs", v1::RIGHTS_READ},         {"get_xattr", v1::RIGHTS_READ},
+    {"list_xattrs", v1::RIGHTS_READ},     {"set_xattr", v1::RIGHTS_APPEND},
+    {"remove_xattr", v1::RIGHTS_WRITE},   {"open", v1::RIGHTS_READ},
+    {"release", v1::RIGHTS_READ},         {"get_plan", v1::RIGHTS_READ},
+    {"open_tail", v1::RIGHTS_APPEND},     {"report_replica", v1::RIGHTS_READ},
+    {"report_link", v1::RIGHTS_READ},     {"list_logs", v1::RIGHTS_READ},
+    {"list_lost_names", v1::RIGHTS_READ}, {"plan_search", v1::RIGHTS_READ}};
 
 // Returns one call of each kind for this client and inode.
 std::map<std::string, v1::MasterCall> AllCalls(ClientId client, InodeId inode,
