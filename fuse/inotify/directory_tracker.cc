@@ -64,8 +64,17 @@ std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
   NoteWronglyMissing();
   std::map<InodeId, Listing> fresh;
   for (auto& [inode, directory] : directories_)
-    if (std::optional<Listing> listing = ListIfChanged(inode, directory))
+    if (std::optional<Listing> listing = ListIfChanged(inode, directory)) {
+      if (!directory.listing) {
+        absl::StatusOr<Listing> first = ListingAtWatch(inode, directory, *listing);
+        if (!first.ok()) {  // the next poll lists the directory again
+          directory.cache_version.reset();
+          continue;
+        }
+        directory.listing = *std::move(first);
+      }
       fresh[inode] = *std::move(listing);
+    }
 
   // All changed directories are compared at once, which pairs the halves of a move between them.
   Listing before, after;
@@ -75,8 +84,7 @@ std::optional<DirectoryTracker::Update> DirectoryTracker::Poll() {
     for (const auto& [name, status] : listing)
       if (status.type == v1::REGULAR)
         directory.newest_file = std::max(directory.newest_file, status.inode);
-    Listing old = directory.listing ? *std::move(directory.listing)
-                                    : ListingAtWatch(inode, directory, listing);
+    Listing old = *std::move(directory.listing);
     for (auto name = wrongly_missing_.lower_bound({inode, ""});
          directory.watch.mask != 0 && name != wrongly_missing_.end() &&
          name->first.directory == inode;
@@ -200,8 +208,8 @@ absl::StatusOr<Listing> DirectoryTracker::List(InodeId inode) {
   }
 }
 
-Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directory,
-                                         const Listing& now) const {
+absl::StatusOr<Listing> DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directory,
+                                                         const Listing& now) const {
   Listing then = now;
   // A missed IN_CREATE costs a shipper the whole file, and a superfluous one costs it a stat. So a
   // recent entry counts as new, unless this mount has created it or the watcher may have it open.
@@ -214,9 +222,12 @@ Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directo
                state_.kernel_names->UseOf(entry.first, InodeId()) != KernelNames::Use::kInUse));
     });
   // A removal may also precede the watch, so it is not reported for a name that is in use again.
-  if (const uint32_t mask = directory.watch.mask; (mask & (IN_DELETE | IN_MOVED_FROM)) != 0)
-    for (const auto& removed : ListRemovedSince(inode, directory.watch.since_ns, mask))
+  if (const uint32_t mask = directory.watch.mask; (mask & (IN_DELETE | IN_MOVED_FROM)) != 0) {
+    APPENDFS_ASSIGN_OR_RETURN(const Listing all,
+                              ListRemovedSince(inode, directory.watch.since_ns, mask));
+    for (const auto& removed : all)
       if (!now.contains(removed.first)) then.insert(removed);
+  }
   for (const auto& [file, watched] : files_) {
     if (watched.name.directory != inode) continue;
     const auto entry = now.find(watched.name);
@@ -230,7 +241,8 @@ Listing DirectoryTracker::ListingAtWatch(InodeId inode, const Directory& directo
   return then;
 }
 
-Listing DirectoryTracker::ListRemovedSince(InodeId inode, uint64_t since_ns, uint32_t mask) const {
+absl::StatusOr<Listing> DirectoryTracker::ListRemovedSince(InodeId inode, uint64_t since_ns,
+                                                           uint32_t mask) const {
   // A rename takes the place of the new name's IN_CREATE, so the watcher must get its IN_MOVED_TO.
   const bool takes_renames = (mask & IN_CREATE) == 0 || (mask & IN_MOVED_TO) != 0;
   const auto is_reported = [takes_renames](v1::LostName::Kind kind) {
@@ -251,8 +263,11 @@ Listing DirectoryTracker::ListRemovedSince(InodeId inode, uint64_t since_ns, uin
   request.set_inode(inode.value());
   request.set_from_sequence(since_ns / 1000);
   for (bool has_more = master != nullptr; has_more && removed.size() < kMaxNames;) {
-    // A master of release 0.3.0 refuses the request.
-    const auto page = master->ListLostNames(request).value_or(v1::ListLostNamesResponse());
+    const absl::StatusOr<v1::ListLostNamesResponse> answer = master->ListLostNames(request);
+    // A master of release 0.3.0 does not know the request, and a guest's directory may be gone.
+    if (HasReason(answer.status(), v1::INVALID) || HasReason(answer.status(), v1::NO_ENTRY)) break;
+    APPENDFS_RETURN_IF_ERROR(answer.status());
+    const v1::ListLostNamesResponse& page = *answer;
     for (const v1::LostName& lost : page.names())
       if (const EntryName name{inode, lost.name()};
           is_reported(lost.kind()) && !local.contains(absl::Hash<EntryName>()(name)))

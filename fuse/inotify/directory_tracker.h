@@ -52,11 +52,12 @@ class DirectoryTracker {
   absl::StatusOr<Listing> List(InodeId inode);
   // Estimates what a directory contained when its watches were added, which was up to one scan
   // before they were found.
-  Listing ListingAtWatch(InodeId inode, const Directory& directory, const Listing& now) const;
+  absl::StatusOr<Listing> ListingAtWatch(InodeId inode, const Directory& directory,
+                                         const Listing& now) const;
   // Returns the files that other clients have removed or renamed in a directory, as far as the
   // master has recorded them (master/state/lost_names.h). `mask` is that of the directory's
   // watches.
-  Listing ListRemovedSince(InodeId inode, uint64_t since_ns, uint32_t mask) const;
+  absl::StatusOr<Listing> ListRemovedSince(InodeId inode, uint64_t since_ns, uint32_t mask) const;
   bool IsWanted(const Event& event) const;
   void UpdateGate(const std::vector<Event>& events) const;
   PolledFiles FilesToPoll() const;
