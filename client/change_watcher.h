@@ -22,6 +22,9 @@ class ChangeWatcher {
   virtual absl::StatusOr<FileStatus> Follow(InodeId file) = 0;
   virtual void Forget(InodeId file) = 0;
 
+  // Lets the first Watch or Follow of each of these inodes answer without a request, if it can.
+  virtual void Prefetch(std::vector<InodeId> /*directories*/, std::vector<InodeId> /*files*/) {}
+
   struct Changes {
     bool all = false;  // any watched inode may have changed
     std::vector<InodeId> inodes;

@@ -38,7 +38,19 @@ std::string AcrossColorCodes(std::string_view text) {
   return pattern;
 }
 
+std::vector<std::string> RequiredOf(const HttpServer::Query& query) {
+  std::vector<std::string> required;
+  for (size_t i = 0; query.contains(GrepForm::RequiredField(i)); ++i)
+    required.push_back(ValueOf(query, GrepForm::RequiredField(i)));
+  std::erase(required, "");
+  return required;
+}
+
 }  // namespace
+
+std::string GrepForm::RequiredField(size_t index) {
+  return index == 0 ? "and" : StrCat("and", index + 1);
+}
 
 GrepForm GrepForm::FromQuery(const HttpServer::Query& query) {
   return {.pattern = ValueOf(query, "q"),
@@ -50,11 +62,15 @@ GrepForm GrepForm::FromQuery(const HttpServer::Query& query) {
           .ignore_case = query.contains("icase"),
           .is_live = query.contains("live"),
           .before = ValueOf(query, "before"),
-          .excluded = ValueOf(query, "exclude")};
+          .excluded = ValueOf(query, "exclude"),
+          .required = RequiredOf(query)};
 }
 
 std::string GrepForm::ToQuery() const {
-  return StrCat("q=", QueryValue(pattern), "&path=", QueryValue(path), "&names=", QueryValue(names),
+  std::string texts = StrCat("q=", QueryValue(pattern));
+  for (size_t i = 0; i < required.size(); ++i)
+    texts += StrCat("&", RequiredField(i), "=", QueryValue(required[i]));
+  return StrCat(texts, "&path=", QueryValue(path), "&names=", QueryValue(names),
                 "&since=", QueryValue(since), "&until=", QueryValue(until),
                 excluded.empty() ? "" : "&exclude=", QueryValue(excluded),
                 is_regex ? "&regex=on" : "", ignore_case ? "&icase=on" : "",
@@ -78,6 +94,8 @@ absl::StatusOr<GrepRequest> GrepForm::ToRequest(uint64_t now_ns) const {
   LineSearch& search = request.search;
   search.patterns = {is_regex ? pattern : AcrossColorCodes(pattern)};
   if (!excluded.empty()) search.excluded = {is_regex ? excluded : AcrossColorCodes(excluded)};
+  for (const std::string& text : required)
+    search.required.push_back(is_regex ? text : AcrossColorCodes(text));
   search.syntax.dialect = Dialect::kExtended;
   search.syntax.ignore_case = ignore_case;
   search.positions = true;

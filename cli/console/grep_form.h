@@ -19,13 +19,16 @@ struct GrepRequest;
 // The fields of the search form, as the user typed them.
 struct GrepForm {
   static GrepForm FromQuery(const HttpServer::Query& query);
+  // Returns the name of the field for an element of `required`.
+  static std::string RequiredField(size_t index);
   // Returns the query of a URL for which FromQuery returns this form.
   std::string ToQuery() const;
   // Returns INVALID, naming the field, for a bad time or range. Does not check the pattern.
   absl::StatusOr<GrepRequest> ToRequest(uint64_t now_ns) const;
   // Returns false if the form does not ask for a search yet.
   bool IsFilledIn() const {
-    return !pattern.empty() || !excluded.empty() || !since.empty() || !until.empty() || is_live;
+    return !pattern.empty() || !required.empty() || !excluded.empty() || !since.empty() ||
+           !until.empty() || is_live;
   }
 
   std::string pattern;       // empty matches every line
@@ -37,6 +40,7 @@ struct GrepForm {
   bool is_live = false;  // go on with the lines that are appended later
   std::string before;    // the MatchKey at which the previous page has ended, joined by dashes
   std::string excluded;  // hides the lines that match it; read like `pattern`
+  std::vector<std::string> required = {};  // lines must match these too; none is empty
 };
 
 // A search in the files at or below the form's path.

@@ -12,7 +12,9 @@ namespace appendfs::cli {
 namespace {
 
 // `attributes` go into the input's tag.
-Html TextField(Markup label, Markup attributes, const std::string& value, bool is_wide = false) {
+template <class Attributes>
+Html TextField(Markup label, const Attributes& attributes, const std::string& value,
+               bool is_wide = false) {
   return HtmlOf(is_wide ? "<label class=\"half\">"_html : "<label>"_html, label,
                 "<input type=\"text\" spellcheck=\"false\" autocapitalize=\"off\" "_html,
                 attributes, " value=\""_html, value, "\"></label>"_html);
@@ -24,12 +26,15 @@ Html Checkbox(Markup label, Markup name, bool is_checked) {
 }
 
 Html RenderForm(const GrepForm& form) {
+  Html required;  // the last field is empty, for one more
+  for (size_t i = 0; i <= form.required.size(); ++i)
+    required << TextField("And"_html, HtmlOf("name=\""_html, GrepForm::RequiredField(i), "\""_html),
+                          i < form.required.size() ? form.required[i] : "");
   return HtmlOf(
       "<form class=\"grep\" action=\"grep\">"_html,
       TextField("Text"_html, form.IsFilledIn() ? "name=\"q\""_html : "name=\"q\" autofocus"_html,
                 form.pattern, /*is_wide=*/true),
-      TextField("Exclude lines with"_html, "name=\"exclude\""_html, form.excluded,
-                /*is_wide=*/true),
+      required, TextField("Exclude lines with"_html, "name=\"exclude\""_html, form.excluded),
       TextField("Directory, file or pattern"_html, "name=\"path\""_html, form.path),
       TextField("File names"_html, "name=\"names\" placeholder=\"*.log\""_html, form.names),
       TextField("Since"_html, "name=\"since\" placeholder=\"10m, 14:02, yesterday\""_html,

@@ -12,6 +12,8 @@
 #include "cli/console/line_snippet.h"
 #include "cli/files/log_search.h"
 #include "cli/files/match_follower.h"
+#include "cli/files/newest_lines.h"
+#include "cli/files/plan_files.h"
 #include "cli/support/format.h"
 #include "cli/support/globs.h"
 #include "cli/support/json.h"
@@ -74,6 +76,16 @@ void AddDirectoryCounts(const std::map<std::string, uint64_t>& logs, GrepForm fo
   event["more_directories"] = sums.size() - top.size();
 }
 
+// Fails if nothing has the path, or matches it as a pattern.
+absl::Status CheckExists(Client& client, const std::string& path) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto plan, PlanDirectories(client, {path}, {}));
+  NameCache names(plan ? *plan : client, {.check_access = CheckUserAccess});
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
+                            ExpandPatterns(names, {path}, /*recurses=*/true));
+  if (matches.front().path != path) return absl::OkStatus();
+  return WithPath(path, FollowWithoutSize(client, path).status());
+}
+
 }  // namespace
 
 struct GrepStream::Match {
@@ -114,8 +126,14 @@ struct GrepStream::Findings {
 // Passes the lines that a search finds in one log to the stream, a few times a second.
 class GrepStream::MatchCollector final : public LogListener {
  public:
-  MatchCollector(GrepStream& stream, const SelectedLog& log, const LineMatcher& matcher)
-      : stream_(stream), log_(log), matcher_(matcher), file_(log.files.begin()) {}
+  MatchCollector(GrepStream& stream, const SelectedLog& log, const LineMatcher& matcher,
+                 bool is_final, OnFindings on_findings)
+      : stream_(stream),
+        log_(log),
+        matcher_(matcher),
+        is_final_(is_final),
+        on_findings_(on_findings),
+        file_(log.files.begin()) {}
 
   absl::Status OnLine(const LogLine& line) override {
     // Findings keeps its last matches, and keys are certain to increase only within a file.
@@ -123,20 +141,24 @@ class GrepStream::MatchCollector final : public LogListener {
     findings_.Add(line, file_->status.mtime_ns / kNanosOfSecond, stream_.request_, matcher_);
     return absl::OkStatus();
   }
+  void OnCounted(uint64_t second, uint64_t count) override {
+    findings_.count += count;
+    findings_.by_second[second] += count;
+  }
   absl::Status Flush() override {
     if (findings_.count != 0 && clock_.Monotonic() >= next_report_) Report();
     return absl::OkStatus();
   }
   void OnWarning(const std::string& text) override {
-    stream_.AddWarning(MakeError(v1::NOT_SUPPORTED, text), /*is_failure=*/false);
+    if (is_final_) stream_.AddWarning(MakeError(v1::NOT_SUPPORTED, text), /*is_failure=*/false);
   }
   void OnFailure(const absl::Status& status) override {
-    stream_.AddWarning(status, /*is_failure=*/true);
+    if (is_final_) stream_.AddWarning(status, /*is_failure=*/true);
   }
 
   void Report() {
     if (findings_.count == 0) return;
-    stream_.Add(log_.path, std::exchange(findings_, {}), matcher_);
+    on_findings_(log_.path, std::exchange(findings_, {}));
     next_report_ = clock_.Monotonic() + kProgressInterval;
   }
 
@@ -144,6 +166,8 @@ class GrepStream::MatchCollector final : public LogListener {
   GrepStream& stream_;
   const SelectedLog& log_;
   const LineMatcher& matcher_;
+  const bool is_final_;
+  const OnFindings on_findings_;
   const SystemClock clock_{};
   std::vector<SelectedFile>::const_iterator file_;  // of the latest match
   Findings findings_;
@@ -176,17 +200,12 @@ std::optional<std::string> GrepStream::Next() {
 absl::Status GrepStream::Search() {
   const bool is_live = request_.form.is_live;
   APPENDFS_ASSIGN_OR_RETURN(
-      const std::unique_ptr<FileSearch> search,
-      FileSearch::Create(client_, request_.search,
-                         is_live ? MatchFollower::kMaxReadBytes : FileSearch::kSmallFile));
+      std::unique_ptr<FileSearch> search,
+      FileSearch::Create(client_, request_.search, is_live ? MatchFollower::kMaxReadBytes : 0));
   const std::string& path = request_.form.path;
   const auto fail = [this](const absl::Status& why) { AddWarning(why, /*is_failure=*/true); };
   const auto warn = [this](const absl::Status& why) { AddWarning(why, /*is_failure=*/false); };
-  NameCache names(client_, {.check_access = CheckUserAccess});
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<PathMatch> matches,
-                            ExpandPatterns(names, {path}, /*recurses=*/true));
-  if (matches.front().path == path)
-    APPENDFS_RETURN_IF_ERROR(WithPath(path, FollowWithoutSize(client_, path).status()));
+  APPENDFS_RETURN_IF_ERROR(CheckExists(client_, path));
   const SelectOptions select{.files = request_.files,
                              .times = {request_.search.since_ns, request_.search.until_ns},
                              .whole_logs = true,
@@ -194,6 +213,9 @@ absl::Status GrepStream::Search() {
                              .fail = fail,
                              .warn = warn};
   if (!is_live) {
+    LineSearch counting = request_.search;
+    APPENDFS_ASSIGN_OR_RETURN(counting.counts_seconds, ShowNewest(*search, select));
+    APPENDFS_ASSIGN_OR_RETURN(search, FileSearch::Create(client_, counting));
     APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client_, {path}, select));
     SearchLogs(std::move(selection), *search);
     return cancellation_.status();
@@ -211,29 +233,73 @@ absl::Status GrepStream::Search() {
   return Follow(*follower, search->matcher());
 }
 
+absl::StatusOr<bool> GrepStream::ShowNewest(const FileSearch& search, SelectOptions select) {
+  select.fail = select.warn = [](const absl::Status&) {};  // the whole search meets them again
+  absl::Mutex newest_mutex;
+  std::map<MatchKey, std::pair<std::string, Match>> newest;  // with the path of the log
+  const auto keep = [&](const std::string& path, Findings findings) {
+    absl::MutexLock lock(&newest_mutex);
+    for (Match& match : findings.newest) {
+      if (match.key[0] < select.times.since_ns / kNanosOfSecond) continue;
+      const MatchKey key = match.key;
+      newest.try_emplace(key, path, std::move(match));
+      if (newest.size() > kPageLines + 1) newest.erase(newest.begin());
+    }
+  };
+  const auto search_from = [&](uint64_t since_ns) -> absl::StatusOr<uint64_t> {
+    select.times.since_ns = since_ns;
+    APPENDFS_ASSIGN_OR_RETURN(Selection selection,
+                              SelectLogs(client_, {request_.form.path}, select));
+    Collect(std::move(selection.logs), *search.WithSince(since_ns), /*is_final=*/false, keep);
+    APPENDFS_RETURN_IF_ERROR(cancellation_.status());
+    return newest.size();
+  };
+  uint64_t end_ns = SystemClock().WallNanos();
+  if (request_.search.until_ns != 0) end_ns = std::min(end_ns, request_.search.until_ns);
+  if (request_.before && (*request_.before)[0] < end_ns / kNanosOfSecond)
+    end_ns = (*request_.before)[0] * kNanosOfSecond;
+  APPENDFS_ASSIGN_OR_RETURN(
+      const bool is_enough,
+      SearchNewest(kPageLines + 1, request_.search.since_ns, end_ns, search_from));
+  if (!is_enough) return false;
+  absl::MutexLock lock(&mutex_);
+  for (const auto& [key, found] : newest) AddToPage(found.first, found.second, search.matcher());
+  return has_changed_ = true;
+}
+
 void GrepStream::SearchLogs(Selection selection, FileSearch& search) {
   for (const GapWarning& gaps : SummarizeGaps(selection.gaps))
     AddWarning(MakeError(v1::INPUT_OUTPUT, gaps.text), /*is_failure=*/false, gaps.details);
-  std::vector<SelectedLog>& logs = selection.logs;
-  // The first results are then mostly the ones that stay on the page.
-  std::ranges::stable_sort(logs, std::greater(),
-                           [](const SelectedLog& log) { return log.files.back().status.mtime_ns; });
   {
     absl::MutexLock lock(&mutex_);
     files_ = 0;
-    for (const SelectedLog& log : logs) *files_ += log.files.size();
+    for (const SelectedLog& log : selection.logs) *files_ += log.files.size();
   }
+  Collect(std::move(selection.logs), search, /*is_final=*/true,
+          [&](const std::string& path, const Findings& findings) {
+            Add(path, findings, search.matcher());
+          });
+  absl::MutexLock lock(&mutex_);
+  denied_.Flush();
+}
+
+void GrepStream::Collect(std::vector<SelectedLog> logs, FileSearch& search, bool is_final,
+                         OnFindings on_findings) {
+  // The first results are then mostly the ones that stay on the page.
+  std::ranges::stable_sort(logs, std::greater(),
+                           [](const SelectedLog& log) { return log.files.back().status.mtime_ns; });
+  PlanFiles(client_, search, {.with_times = true}, logs);
   std::atomic<size_t> next = 0;
   std::vector<std::thread> threads;
   for (size_t i = 0; i < kConcurrentSearchedFiles; ++i)
     threads.emplace_back([&] {
       const InterruptionScope scope(&cancellation_);
       for (size_t at = next++; at < logs.size() && !cancellation_.fired(); at = next++) {
-        MatchCollector collector(*this, logs[at], search.matcher());
+        MatchCollector collector(*this, logs[at], search.matcher(), is_final, on_findings);
         SearchLog(client_, search, logs[at], {.times = true}, collector);
         collector.Report();
         absl::MutexLock lock(&mutex_);
-        searched_files_ += logs[at].files.size();
+        if (is_final) searched_files_ += logs[at].files.size();
       }
     });
   for (std::thread& thread : threads) thread.join();
@@ -269,33 +335,43 @@ void GrepStream::Add(const std::string& path, const Findings& findings,
     histogram_.Add(second, count);
     untimed_lines_ -= count;
   }
-  for (auto match = findings.newest.rbegin(); match != findings.newest.rend(); ++match) {
-    const auto [second, inode, offset] = match->key;
-    if (page_.size() == kPageLines) {
-      has_older_ = true;
-      if (match->key < page_.begin()->first) continue;
-      page_.erase(page_.begin());
-    }
-    Json event = {
-        {"type", "match"},
-        {"key", match->key},
-        {"time", match->has_time ? Json(FormatLocalTime("%Y-%m-%d %H:%M:%S", second)) : Json()},
-        {"path", PrintableName(match->path)},
-        {"path_link", StrCat("files?path=", QueryValue(match->path))},
-        {"log", PrintableName(path)},
-        {"log_link", StrCat("files?path=", QueryValue(path))},
-        {"label", match->number != 0 ? StrCat("line ", FormatCount(match->number))
-                                     : StrCat("byte ", FormatCount(offset))},
-        {"link", LinesUrl(match->path, InodeId(inode), offset)}};
-    event.update(match->snippet.is_null() ? SnippetFields(match->line, matcher) : match->snippet);
-    page_[match->key] = EventLine(event);
+  for (auto match = findings.newest.rbegin(); match != findings.newest.rend(); ++match)
+    AddToPage(path, *match, matcher);
+}
+
+void GrepStream::AddToPage(const std::string& path, const Match& match,
+                           const LineMatcher& matcher) {
+  if (page_.contains(match.key)) return;
+  const auto [second, inode, offset] = match.key;
+  if (page_.size() == kPageLines) {
+    has_older_ = true;
+    if (match.key < page_.begin()->first) return;
+    page_.erase(page_.begin());
   }
+  Json event = {
+      {"type", "match"},
+      {"key", match.key},
+      {"time", match.has_time ? Json(FormatLocalTime("%Y-%m-%d %H:%M:%S", second)) : Json()},
+      {"path", PrintableName(match.path)},
+      {"path_link", StrCat("files?path=", QueryValue(match.path))},
+      {"log", PrintableName(path)},
+      {"log_link", StrCat("files?path=", QueryValue(path))},
+      {"label", match.number != 0 ? StrCat("line ", FormatCount(match.number))
+                                  : StrCat("byte ", FormatCount(offset))},
+      {"link", LinesUrl(match.path, InodeId(inode), offset)}};
+  event.update(match.snippet.is_null() ? SnippetFields(match.line, matcher) : match.snippet);
+  page_[match.key] = EventLine(event);
 }
 
 void GrepStream::AddWarning(const absl::Status& warning, bool is_failure,
                             const std::vector<std::string>& details) {
   absl::MutexLock lock(&mutex_);
   if (is_failure) ++failures_;
+  if (is_failure && !is_following_) return denied_.Add(warning);
+  ShowWarning(warning, details);
+}
+
+void GrepStream::ShowWarning(const absl::Status& warning, const std::vector<std::string>& details) {
   if (++warnings_ > kMaxWarnings + 1) return;
   const std::string text = warnings_ > kMaxWarnings ? "Further warnings are not shown."
                                                     : EscapeControls(FromAbsl(warning.message()));

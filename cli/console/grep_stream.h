@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/functional/function_ref.h"
 #include "absl/synchronization/mutex.h"
 #include "cli/console/grep_form.h"
 #include "cli/console/match_histogram.h"
 #include "cli/files/gap_warnings.h"
+#include "cli/files/omitted_files.h"
 #include "client/appendfs.h"
 #include "client/search/file_search.h"
 #include "common/http/loopback_server.h"
@@ -37,8 +39,9 @@ class MatchFollower;
 //   progress   "text", and "outage" if no new lines can arrive; sent at least every 200 ms
 //   end        "text", and "failed"; the last object, which a live search does not reach
 //
-// Matches come in any order, and the page keeps the kPageLines with the highest keys. The summary
-// counts all matches. Next is called by one thread at a time.
+// The newest matches usually come first, and the chunkservers then only count the others. But
+// matches may come in any order, and the page keeps the kPageLines with the highest keys. The
+// summary counts all matches. Next is called by one thread at a time.
 class GrepStream final : public ResponseStream {
  public:
   // These limits keep the page responsive, and bound the memory of a stream that is not read.
@@ -60,11 +63,23 @@ class GrepStream final : public ResponseStream {
   struct Findings;
 
   absl::Status Search();
+  // Fills the page from the end of the time range. Returns false, and leaves the page empty, if
+  // that takes most of the range.
+  absl::StatusOr<bool> ShowNewest(const FileSearch& search, SelectOptions select);
   void SearchLogs(Selection selection, FileSearch& search);
+  // Searches the logs on several threads, and calls `on_findings` on them. Unless the search is
+  // `is_final`, its progress and its problems are not shown.
+  using OnFindings = absl::FunctionRef<void(const std::string& path, Findings)>;
+  void Collect(std::vector<SelectedLog> logs, FileSearch& search, bool is_final,
+               OnFindings on_findings);
   absl::Status Follow(MatchFollower& follower, const LineMatcher& matcher);
   void Add(const std::string& path, const Findings& findings, const LineMatcher& matcher);
+  void AddToPage(const std::string& path, const Match& match, const LineMatcher& matcher)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void AddWarning(const absl::Status& warning, bool is_failure,
                   const std::vector<std::string>& details = {});
+  void ShowWarning(const absl::Status& warning, const std::vector<std::string>& details)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void SetOutage(const absl::Status& outage);
   std::string ResultEvents() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::string SummaryEvent() const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
@@ -90,6 +105,8 @@ class GrepStream final : public ResponseStream {
   uint64_t searched_files_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t warnings_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t failures_ ABSL_GUARDED_BY(mutex_) = 0;  // files and directories not searched completely
+  DeniedPaths denied_ ABSL_GUARDED_BY(mutex_){
+      [this](const absl::Status& error) ABSL_NO_THREAD_SAFETY_ANALYSIS { ShowWarning(error, {}); }};
   bool is_following_ ABSL_GUARDED_BY(mutex_) = false;
   absl::Status outage_ ABSL_GUARDED_BY(mutex_);
   std::string recovered_at_ ABSL_GUARDED_BY(mutex_);  // when the last outage ended

@@ -9,6 +9,7 @@
 
 #include "cli/files/compressed_copies.h"
 #include "cli/files/follow_setup.h"
+#include "cli/files/omitted_files.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
 #include "cli/support/globs.h"
@@ -18,6 +19,7 @@
 #include "client/follow/former_gaps.h"
 #include "client/follow/target_walk.h"
 #include "client/meta/path.h"
+#include "client/search/directory_plan.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -210,6 +212,22 @@ std::vector<SelectedLog> AsSingleFiles(std::vector<SelectedFile> files) {
   return logs;
 }
 
+// The time index of a file that may not be read is out of reach, so this rests on its attributes.
+// They follow the rules of FindTimedRange.
+bool IsDeniedOutsideRange(const SelectedFile& file, const SelectedLog& log,
+                          const TimeRange& times) {
+  constexpr uint64_t kSecond = 1'000'000'000;
+  const FileStatus& status = file.status;
+  const bool is_before = file.IsUnchangedSince(times.since_ns) ||
+                         (file.mtime_known && status.log_offset == 0 &&
+                          status.mtime_ns / kSecond < times.since_ns / kSecond);
+  const bool is_after = times.until_ns != 0 && log.late.empty() && status.log_offset > 0 &&
+                        std::min(status.atime_ns, status.mtime_ns) >= times.until_ns + kSecond;
+  // Root passes the check here, but not that of the master for a token with --read-as.
+  return (is_before || is_after) &&
+         ((status.mode & 0444) == 0 || !CheckUserAccess(status, NameCache::Use::kRead).ok());
+}
+
 Selection GroupIntoLogs(NameCache& names, std::vector<SelectedFile> files,
                         const std::vector<NameScope>& scopes, const SelectOptions& options) {
   if (!options.ReadsLogs()) return {AsSingleFiles(std::move(files))};
@@ -232,8 +250,9 @@ Selection GroupIntoLogs(NameCache& names, std::vector<SelectedFile> files,
       if (copied) selection.gaps.push_back({log.path, gap});
     }
     std::erase_if(log.files, [&](const SelectedFile& file) {
-      return file.status.inode != log.current.status.inode &&
-             options.files.ExcludesRotated(file.path, log.path);
+      return (file.status.inode != log.current.status.inode &&
+              options.files.ExcludesRotated(file.path, log.path)) ||
+             IsDeniedOutsideRange(file, log, options.times);
     });
     if (!log.files.empty()) selection.logs.push_back(std::move(log));
   }
@@ -276,8 +295,30 @@ bool GrepSelection::ExcludesRotated(const std::string& path, const std::string& 
   return false;
 }
 
-absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::string>& paths,
+absl::StatusOr<std::unique_ptr<Client>> PlanDirectories(Client& client,
+                                                        const std::vector<std::string>& paths,
+                                                        const SelectOptions& options,
+                                                        bool lists_all) {
+  auto* const logs = dynamic_cast<LogQueries*>(&client);
+  auto* const cluster = dynamic_cast<SearchQueries*>(&client);
+  const auto targets = ToFollowTargets(paths, options.files.recursive);
+  if (logs == nullptr || cluster == nullptr || !targets.ok() || paths.empty()) return nullptr;
+  DirectoryPlan::Options wanted{
+      // A rule may select an old file without its log.
+      .skips_old_files = !lists_all && options.ReadsLogs() && options.files.rules.empty(),
+      .enters = [&options](const std::string& name) {
+        return !IsExcludedDirectory(options.files, name, /*is_argument=*/false);
+      }};
+  if (options.ReadsLogs()) wanted.logs = options.times;
+  auto plan = std::make_unique<DirectoryPlan>(client, *logs, *cluster, std::move(wanted));
+  APPENDFS_RETURN_IF_ERROR(WithPath(paths.front(), plan->Fetch(*targets)));
+  return std::unique_ptr<Client>(std::move(plan));
+}
+
+absl::StatusOr<Selection> SelectLogs(Client& cluster, const std::vector<std::string>& paths,
                                      const SelectOptions& options) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto plan, PlanDirectories(cluster, paths, options));
+  Client& client = plan ? *plan : cluster;
   // With the status from the listing, an old file needs no request of its own.
   NameCache names(client, {.check_access = CheckUserAccess,
                            .with_status = options.whole_logs || options.times.since_ns != 0});
@@ -290,13 +331,20 @@ absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::stri
   NameCache only_names(client, {.check_access = CheckUserAccess});
   AddFormerGaps(selector.has_directory() ? only_names : names, paths, selector.scopes(), options,
                 selection);
+  if (options.times.is_set() && !selector.has_directory() && options.warn)
+    if (const std::string hint = HintAtRenamedFiles(names, selection, options); !hint.empty())
+      options.warn(MakeError(v1::INVALID, hint));
   selection.has_several =
       matches.size() > 1 || selection.logs.size() > 1 || selector.has_directory();
   return selection;
 }
 
-Selection SelectLogsOf(Client& client, const std::vector<std::string>& paths,
+Selection SelectLogsOf(Client& cluster, const std::vector<std::string>& paths,
                        std::vector<SelectedFile> files, const SelectOptions& options) {
+  const auto plan =
+      options.ReadsLogs() ? PlanDirectories(cluster, paths, options, /*lists_all=*/true) : nullptr;
+  if (!plan.ok()) options.fail(plan.status());
+  Client& client = plan.ok() && *plan ? **plan : cluster;
   NameCache names(client, {.check_access = CheckUserAccess});
   const auto locate = [&](SelectedFile& file) -> absl::Status {
     APPENDFS_ASSIGN_OR_RETURN(const auto found, names.Resolve(file.path, /*follow_last=*/false));

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -34,7 +35,7 @@ struct SelectOptions {
   bool decodes = false;             // the caller decodes compressed files, so a copy can fill a gap
   bool has_recursive_flag = false;  // the error for a directory suggests -r
   std::function<void(const absl::Status&)> fail;  // receives the paths that cannot be read
-  std::function<void(const absl::Status&)> warn;  // receives symlink loops
+  std::function<void(const absl::Status&)> warn;  // receives symlink loops and hints
 
   bool ReadsLogs() const { return whole_logs || times.is_set(); }
 };
@@ -45,13 +46,21 @@ struct Selection {
   std::vector<PathGap> gaps = {};  // the caller reports them after its results
 };
 
+// Returns a client that has fetched the directories of `paths` in batches (DirectoryPlan), or null
+// if there is none. A malformed path is left to the caller to report. With `lists_all`, a tree
+// also has the rotated files from before the time range.
+absl::StatusOr<std::unique_ptr<Client>> PlanDirectories(Client& client,
+                                                        const std::vector<std::string>& paths,
+                                                        const SelectOptions& options,
+                                                        bool lists_all = false);
+
 // Resolves all paths and patterns of a subcommand to inodes before anything is read. With a time
 // range, the current file of a log stands for all its files. LogReader reads the result.
-absl::StatusOr<Selection> SelectLogs(Client& client, const std::vector<std::string>& paths,
+absl::StatusOr<Selection> SelectLogs(Client& cluster, const std::vector<std::string>& paths,
                                      const SelectOptions& options);
 
 // Like SelectLogs, for the files that a follower of `paths` has found. They need no `directory`.
-Selection SelectLogsOf(Client& client, const std::vector<std::string>& paths,
+Selection SelectLogsOf(Client& cluster, const std::vector<std::string>& paths,
                        std::vector<SelectedFile> files, const SelectOptions& options);
 
 }  // namespace appendfs::cli

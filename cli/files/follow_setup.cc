@@ -4,6 +4,7 @@
 #include "cli/support/globs.h"
 #include "cli/support/paths.h"
 #include "client/search/file_search.h"
+#include "client/search/follow_start.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -71,6 +72,18 @@ absl::StatusOr<std::vector<LogFollower::Target>> ToFollowTargets(
     targets.push_back({path, recursive ? Kind::kTrees : Kind::kPattern});
   }
   return targets;
+}
+
+absl::StatusOr<PlannedFollower> PlannedFollower::Create(Client& client,
+                                                        std::vector<FollowTarget> targets,
+                                                        FollowOptions options,
+                                                        uint64_t text_bytes) {
+  APPENDFS_ASSIGN_OR_RETURN(auto start, FollowStart::Create(client, targets, options, text_bytes));
+  options.start = start.get();
+  APPENDFS_ASSIGN_OR_RETURN(auto follower,
+                            LogFollower::Create(client, std::move(targets), std::move(options)));
+  if (start) start->End();
+  return PlannedFollower{std::move(start), std::move(follower)};
 }
 
 }  // namespace appendfs::cli

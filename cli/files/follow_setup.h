@@ -21,4 +21,15 @@ FollowOptions FollowLinesOptions(const Warn& warn);
 absl::StatusOr<std::vector<LogFollower::Target>> ToFollowTargets(
     const std::vector<std::string>& paths, bool recursive = false);
 
+// A follower that has started from a plan where that is possible.
+struct PlannedFollower {
+  // The plan fetches the last `text_bytes` of each log.
+  static absl::StatusOr<PlannedFollower> Create(Client& client, std::vector<FollowTarget> targets,
+                                                FollowOptions options, uint64_t text_bytes);
+  LogFollower* operator->() const { return follower.get(); }
+
+  std::unique_ptr<Client> start;  // may be null; the follower uses it
+  std::unique_ptr<LogFollower> follower;
+};
+
 }  // namespace appendfs::cli

@@ -1,5 +1,7 @@
 #include "cli/files/grep.h"
 
+#include <algorithm>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -10,6 +12,9 @@
 #include "cli/files/log_search.h"
 #include "cli/files/match_follower.h"
 #include "cli/files/merge_by_time.h"
+#include "cli/files/newest_lines.h"
+#include "cli/files/omitted_files.h"
+#include "cli/files/plan_files.h"
 #include "client/search/file_search.h"
 #include "client/search/ordered_jobs.h"
 #include "common/interruption.h"
@@ -90,10 +95,12 @@ class GrepJob final : private LogListener {
   bool has_failed_ = false;
 };
 
-// Like MergeByTime, but prints one log after the other. Returns true if a line has matched.
-absl::StatusOr<bool> SearchInOrder(Client& client, const Selection& selection, FileSearch& search,
-                                   const GrepOptions& options, const MergeOptions& merge,
-                                   Sink sink) {
+// Like MergeByTime, but prints one log after the other. Returns the logs in which a line has
+// matched.
+absl::StatusOr<LogIds> SearchInOrder(Client& client, Selection& selection, FileSearch& search,
+                                     const GrepOptions& options, const MergeOptions& merge,
+                                     Sink sink) {
+  PlanFiles(client, search, {.with_times = options.timestamps}, selection.logs);
   Interruption cancellation;
   OrderedJobs<GrepOutput> jobs(selection.logs.size(), kConcurrentFiles,
                                [&](size_t number, auto give) {
@@ -105,7 +112,7 @@ absl::StatusOr<bool> SearchInOrder(Client& client, const Selection& selection, F
   const absl::Cleanup stop = [&] {
     cancellation.Fire(MakeError(v1::INTERRUPTED, "search cancelled"));
   };
-  bool found = false;
+  LogIds found;
   std::optional<size_t> printed_log;
   while (std::optional<GrepOutput> output = jobs.Next()) {
     if (output->has_lines) {
@@ -116,16 +123,87 @@ absl::StatusOr<bool> SearchInOrder(Client& client, const Selection& selection, F
     if (!output->text.empty()) APPENDFS_RETURN_IF_ERROR(sink(output->text));
     if (!output->error.ok()) merge.fail(output->error);
     if (!output->warning.empty()) merge.warn(output->warning);
-    found = found || output->found;
-    if (found && options.print == GrepOptions::Print::kNothing) break;
+    if (output->found) found.insert(LogOf(selection.logs[output->log].files.back().status));
+    if (output->found && options.print == GrepOptions::Print::kNothing) break;
   }
   return found;
+}
+
+absl::StatusOr<LogIds> PrintMerged(Client& client, const std::vector<SelectedLog>& logs,
+                                   FileSearch& search, const MergeOptions& merge,
+                                   LinePrinter& printer) {
+  LogIds found;
+  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, logs, search, merge, [&](const LogLine& line) {
+    found.insert(line.file.log);
+    return printer.Print(line);
+  }));
+  APPENDFS_RETURN_IF_ERROR(printer.Flush());
+  return found;
+}
+
+// The newest lines of a time range as they are printed, and what the search has had to say.
+struct NewestLines {
+  std::deque<std::string> lines;
+  uint64_t in_range = 0;  // also counts the lines that were dropped
+  std::vector<PathGap> gaps;
+  std::vector<absl::Status> warnings, failures;
+};
+
+absl::StatusOr<NewestLines> FindNewestLines(Client& client, const std::vector<std::string>& paths,
+                                            FileSearch& search, const GrepOptions& options,
+                                            SelectOptions select) {
+  NewestLines newest;
+  select.times.since_ns = search.options().since_ns;
+  select.whole_logs = true;
+  select.fail = [&newest](const absl::Status& status) { newest.failures.push_back(status); };
+  select.warn = [&newest](const absl::Status& status) { newest.warnings.push_back(status); };
+  const MergeOptions merge{
+      .warn = [&select](const std::string& text) { select.warn(MakeError(v1::INVALID, text)); },
+      .fail = select.fail};
+  APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client, paths, select));
+  newest.gaps = std::move(selection.gaps);
+  LinePrinter printer(options, selection.has_several, search.matcher(), [&](std::string text) {
+    newest.lines.back() += text;
+    return absl::OkStatus();
+  });
+  const auto keep = [&](const LogLine& line) {
+    if (!line.time || line.time->second >= select.times.since_ns / 1'000'000'000) ++newest.in_range;
+    if (newest.lines.size() == options.last) newest.lines.pop_front();
+    newest.lines.emplace_back();
+    APPENDFS_RETURN_IF_ERROR(printer.Print(line));
+    return printer.Flush();
+  };
+  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, std::move(selection.logs), search, merge, keep));
+  return newest;
+}
+
+absl::StatusOr<bool> PrintNewest(Client& client, const std::vector<std::string>& paths,
+                                 FileSearch& search, const GrepOptions& options,
+                                 const SelectOptions& select, GapReport& gaps, Sink sink) {
+  NewestLines newest;
+  const auto search_from = [&](uint64_t since_ns) -> absl::StatusOr<uint64_t> {
+    APPENDFS_ASSIGN_OR_RETURN(
+        newest, FindNewestLines(client, paths, *search.WithSince(since_ns), options, select));
+    return newest.in_range;
+  };
+  const auto& [since_ns, until_ns] = select.times;
+  const uint64_t now_ns = SystemClock().WallNanos();
+  APPENDFS_ASSIGN_OR_RETURN(
+      const bool is_enough,
+      SearchNewest(options.last, since_ns, until_ns != 0 ? std::min(until_ns, now_ns) : now_ns,
+                   search_from));
+  if (!is_enough) APPENDFS_RETURN_IF_ERROR(search_from(since_ns).status());
+  std::ranges::for_each(newest.warnings, select.warn);
+  std::ranges::for_each(newest.failures, select.fail);
+  gaps.BeforeResults(newest.gaps);
+  for (const std::string& line : newest.lines) APPENDFS_RETURN_IF_ERROR(sink(line));
+  return !newest.lines.empty();
 }
 
 absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::string>& paths,
                                      FileSearch& search, const GrepOptions& options,
                                      const SelectOptions& select, MergeOptions merge,
-                                     GapReport& gaps, Sink sink,
+                                     GapReport& gaps, DeniedPaths& denied, Sink sink,
                                      const std::function<bool()>& stop) {
   const bool needs_times =
       options.timestamps || options.json || options.search.since_ns > SystemClock().WallNanos();
@@ -141,13 +219,14 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   };
   const Selection existing = follower->SelectExisting(paths, select);
   gaps.BeforeResults(existing.gaps);
-  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, existing.logs, search, merge, printer));
+  APPENDFS_RETURN_IF_ERROR(PrintMerged(client, existing.logs, search, merge, printer).status());
   gaps.AfterResults();
   const auto print = [&](const LogLine& line) {
     const bool is_early = line.time && line.time->second < options.search.since_ns / 1'000'000'000;
     return is_early ? absl::OkStatus() : printer.Print(line);
   };
   while (!stop || !stop()) {
+    denied.Flush();
     const absl::Status polled = follower->Poll(std::chrono::seconds(1), print);
     APPENDFS_RETURN_IF_ERROR(printer.Flush());
     APPENDFS_RETURN_IF_ERROR(polled);
@@ -161,15 +240,15 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
                                 const GrepOptions& options, Sink sink,
                                 const std::function<void(const absl::Status&)>& report,
                                 const std::function<bool()>& stop) {
-  APPENDFS_ASSIGN_OR_RETURN(
-      const std::unique_ptr<FileSearch> search,
-      FileSearch::Create(client, options.search,
-                         options.follow ? MatchFollower::kMaxReadBytes : FileSearch::kSmallFile));
+  APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<FileSearch> search,
+                            FileSearch::Create(client, options.search,
+                                               options.follow ? MatchFollower::kMaxReadBytes : 0));
   if (!search->warning().empty())
     report(MakeError(v1::INVALID, StrCat("grep: ", search->warning())));
   GrepResult result;
+  DeniedPaths denied(report);
   const auto warn = [&](const absl::Status& status) {
-    if (!options.hide_unreadable || !IsUnreadable(status)) report(status);
+    if (!options.hide_unreadable || !IsUnreadable(status)) denied.Add(status);
   };
   const MergeOptions merge{
       .warn = [&](const std::string& text) { report(MakeError(v1::INVALID, text)); },
@@ -189,19 +268,26 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
                  [&](const std::string& text) { report(MakeError(v1::INPUT_OUTPUT, text)); });
   if (options.follow) {
     APPENDFS_ASSIGN_OR_RETURN(result.found, SearchAndFollow(client, paths, *search, options, select,
-                                                            merge, gaps, sink, stop));
+                                                            merge, gaps, denied, sink, stop));
     return result;
   }
-  APPENDFS_ASSIGN_OR_RETURN(const Selection selection, SelectLogs(client, paths, select));
-  gaps.BeforeResults(selection.gaps);
-  if (!options.merge) {
+  if (options.last != 0) {
     APPENDFS_ASSIGN_OR_RETURN(result.found,
-                              SearchInOrder(client, selection, *search, options, merge, sink));
+                              PrintNewest(client, paths, *search, options, select, gaps, sink));
     return result;
   }
+  APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client, paths, select));
+  gaps.BeforeResults(selection.gaps);
   LinePrinter printer(options, selection.has_several, search->matcher(), sink);
-  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, selection.logs, *search, merge, printer));
-  result.found = printer.has_lines();
+  APPENDFS_ASSIGN_OR_RETURN(const LogIds found,
+                            options.merge
+                                ? PrintMerged(client, selection.logs, *search, merge, printer)
+                                : SearchInOrder(client, selection, *search, options, merge, sink));
+  result.found = !found.empty();
+  if (!select.ReadsLogs() && options.print != GrepOptions::Print::kNothing &&
+      !options.hide_unreadable)
+    if (const std::string hint = HintAtRotatedFiles(client, selection.logs, found); !hint.empty())
+      merge.warn(hint);
   return result;
 }
 

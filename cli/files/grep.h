@@ -25,6 +25,7 @@ struct GrepOptions {
   bool timestamps = false;       // start each line with its append time, in the local time zone
   bool merge = false;            // print the lines of all files in the order of their append times
   bool follow = false;           // with `merge`: go on with the lines that are appended later
+  uint64_t last = 0;             // with `merge`, unless 0: print only so many of the newest lines
   bool json = false;             // print a JSON object for each line, count or file
   bool colors = false;
   bool escape_names = false;  // escape file names for a terminal; scripts get the raw names

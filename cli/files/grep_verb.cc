@@ -31,7 +31,7 @@ struct GrepArguments {
   std::string color = "auto";
   TimeOptions times;
   std::optional<uint64_t> max_count;
-  std::optional<int64_t> before, after, around;
+  std::optional<int64_t> before, after, around, last;
   GrepOptions options;
   bool count = false, files_with = false, files_without = false, quiet = false;
   bool with_name = false, without_name = false;
@@ -132,7 +132,11 @@ absl::StatusOr<bool> UsesColors(const std::string& when) {
 
 absl::Status CheckMerge(const GrepArguments& grep) {
   const GrepOptions& options = grep.options;
-  const std::string_view flag = options.follow ? "--follow" : "--merge";
+  const std::string_view flag = options.follow ? "--follow" : grep.last ? "--last" : "--merge";
+  if (grep.last && *grep.last < 1)
+    return MakeError(v1::INVALID, "grep: --last needs a number of lines, 1 or more");
+  if (grep.last && (options.follow || grep.after))
+    return MakeError(v1::INVALID, "grep: --last cannot be combined with --follow or -A");
   if (options.merge && (options.search.only_count || grep.before || grep.around ||
                         options.numbers || grep.max_count))
     return MakeError(v1::INVALID,
@@ -164,7 +168,8 @@ absl::Status Complete(GrepArguments& grep, const Context& context) {
   if (grep.without_name) options.names = GrepOptions::Names::kNever;
   options.json = json;
   options.lists_gaps = json || grep.times.lists_gaps;
-  options.merge |= options.follow;
+  options.last = static_cast<uint64_t>(grep.last.value_or(0));
+  options.merge |= options.follow || grep.last;
   const bool counts_lines = !search.only_count && (options.numbers || json);
   search.positions =
       counts_lines || (!search.only_count && (options.offsets || options.separators ||
@@ -268,6 +273,8 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   };
   add_list("-e,--regexp", grep->patterns,
            "Pattern to search for; may be repeated to match any of them");
+  add_list("--and", grep->options.search.required,
+           "Pattern that a line must match too; may be repeated");
   add_list("-f,--file", grep->pattern_files,
            "Local file with one pattern per line, or - for standard input");
   verb->add_option("-A,--after-context", grep->after, "Print this many lines after each match")
@@ -307,6 +314,8 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   verb->add_flag("--timestamps", grep->options.timestamps, "Print each line's append time");
   verb->add_flag("--merge", grep->options.merge,
                  "Interleave the lines of all files by append time");
+  verb->add_option("--last", grep->last,
+                   "Like --merge, but only this many of the newest lines, also from rotated files");
   verb->add_flag("--follow", grep->options.follow,
                  "Like --merge, and then keep printing the matching lines that are appended");
   grep->times.AddTo(*verb);

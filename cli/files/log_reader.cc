@@ -7,26 +7,26 @@
 #include "cli/files/time_options.h"
 #include "cli/support/access.h"
 #include "cli/support/paths.h"
+#include "client/search/file_planner.h"
 #include "client/search/file_search.h"
 
 namespace appendfs::cli {
-namespace {
-
-constexpr uint64_t kNanosInSecond = 1'000'000'000;
-
-uint64_t EndOfSecond(uint64_t time_ns) { return (time_ns / kNanosInSecond + 1) * kNanosInSecond; }
-
-}  // namespace
 
 bool IsOlderThan(const SelectedFile& file, uint64_t since_ns) {
   return file.IsUnchangedSince(since_ns) && MayOpen(file.status, Access::kRead, file.path).ok();
 }
 
 absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& file) {
-  std::shared_ptr<File> open = file.open;
-  if (!open) {
-    APPENDFS_ASSIGN_OR_RETURN(open, OpenListedFile(client, file.path, file.status));
-  }
+  const auto opener = [&client, path = file.path, status = file.status,
+                       early = file.open]() -> absl::StatusOr<std::shared_ptr<File>> {
+    if (early) return early;
+    return OpenListedFile(client, path, status);
+  };
+  absl::StatusOr<std::shared_ptr<File>> found =
+      file.planner ? file.planner->Take(file.status.inode, opener) : nullptr;
+  if (found.ok() && *found == nullptr) found = opener();
+  if (!found.ok()) return WithPath(file.path, found.status());
+  std::shared_ptr<File> open = *std::move(found);
   if (file.max_size) return ReadSource{file.path, std::move(open), *file.max_size};
   return MakeReadSource(file.path, std::move(open));
 }
@@ -84,34 +84,15 @@ bool LogReader::IsAfterRange(const FileStatus& file) const {
          });
 }
 
-// A file whose mtime was set to before its last append is a copy, such as an import. No line is
-// newer than the mtime, and nothing else is known of their times.
-absl::StatusOr<uint64_t> LogReader::FindCopyMtime(const FileStatus& status,
-                                                  const ReadSource& source) {
-  if (status.log_offset != 0 || !source.end_unknown.ok() ||
-      status.mtime_ns / kNanosInSecond >= status.ctime_ns / kNanosInSecond)
-    return 0;
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus now, source.file->Stat());  // it may have grown
-  APPENDFS_ASSIGN_OR_RETURN(
-      const ByteRange later,
-      FindRecordRange(*source.file, source.size, {.since_ns = EndOfSecond(now.mtime_ns)}));
-  return later.begin == source.size || !later.exact ? 0 : std::max<uint64_t>(now.mtime_ns, 1);
-}
-
 absl::Status LogReader::QueueFile(size_t index) {
   const SelectedFile& file = log_.files[index];
   if (IsOlderThan(file, times_.since_ns) || IsAfterRange(file.status)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, Open(index));
-  APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindRecordRange(*source.file, source.size, times_));
+  const FileStatus* const status = source.end_unknown.ok() ? &file.status : nullptr;
+  APPENDFS_ASSIGN_OR_RETURN(const TimedRange timed,
+                            FindTimedRange(*source.file, source.size, status, times_));
+  const auto& [range, copy_mtime_ns] = timed;
   if (range.begin == source.size) return source.end_unknown;
-  // Without a time range, this only affects the order of a merge, so a failure is no error.
-  const absl::StatusOr<uint64_t> copy = FindCopyMtime(file.status, source);
-  if (times_.is_set()) APPENDFS_RETURN_IF_ERROR(copy.status());
-  const uint64_t copy_mtime_ns = copy.value_or(0);
-  if (copy_mtime_ns != 0 && times_.is_set()) {
-    if (EndOfSecond(copy_mtime_ns) <= times_.since_ns) return absl::OkStatus();
-    range = {0, source.size, /*exact=*/times_.since_ns == 0 && copy_mtime_ns < times_.until_ns};
-  }
   // If the end of the file is damaged, the range may still be readable.
   if (IsEncoded(*source.file, source.size).value_or(false)) {
     queued_.emplace_back(LogPart{source, range, /*is_encoded=*/true});

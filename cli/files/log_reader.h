@@ -50,8 +50,6 @@ class LogReader {
  private:
   bool IsAfterRange(const FileStatus& file) const;
   absl::Status QueueFile(size_t index);
-  // Returns the mtime of a file that is a copy of older lines, or else 0.
-  static absl::StatusOr<uint64_t> FindCopyMtime(const FileStatus& status, const ReadSource& source);
   // Returns the late ranges in a file from `offset` on.
   std::vector<LogPart> FindLateParts(const ReadSource& source, uint64_t offset) const;
   absl::Status QueueLines(size_t index, LogPart part);

@@ -51,6 +51,7 @@ class LogSearch final : private LineListener {
 
   absl::Status OnLine(const FoundLine& found) override;
   absl::Status Flush() override { return listener_.Flush(); }
+  void OnCounted(uint64_t second, uint64_t count) override { listener_.OnCounted(second, count); }
   absl::Status OnDamage(const absl::Status& damage) override {
     Report(segments_.back().source.path, damage);
     return absl::OkStatus();

@@ -16,6 +16,7 @@ class LogListener {
   // As in LineListener.
   virtual absl::Status OnLine(const LogLine& line) = 0;
   virtual absl::Status Flush() = 0;
+  virtual void OnCounted(uint64_t /*second*/, uint64_t /*count*/) {}
   // Some matches may be from outside the time range.
   virtual void OnWarning(const std::string& text) = 0;
   // A file could not be searched to its end. The search continues with the next one.

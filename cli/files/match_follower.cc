@@ -5,6 +5,7 @@
 
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
+#include "client/search/decompressor.h"
 
 namespace appendfs::cli {
 namespace {
@@ -76,7 +77,8 @@ absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
   };
   APPENDFS_ASSIGN_OR_RETURN(auto targets, ToFollowTargets(paths, own.files.recursive));
   APPENDFS_ASSIGN_OR_RETURN(self->follower_,
-                            LogFollower::Create(client, std::move(targets), std::move(follow)));
+                            PlannedFollower::Create(client, std::move(targets), std::move(follow),
+                                                    Decompressor::kMagicBytes));
   return self;
 }
 
@@ -107,6 +109,7 @@ absl::Status MatchFollower::Poll(std::chrono::milliseconds wait, OnMatch on_matc
       if (!*next && follower_->has_ended())
         return MakeError(v1::NO_ENTRY, "no file is left to follow");
       if (!*next) return absl::OkStatus();
+      if (!since_.Trim(**next)) continue;
       pending_ = *std::move(next);
       if (pending_path_ != pending_->path) pending_path_ = pending_->path;
     }

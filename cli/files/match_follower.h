@@ -10,6 +10,7 @@
 
 #include "cli/files/file_selector.h"
 #include "cli/files/follow_setup.h"
+#include "cli/files/since_filter.h"
 #include "cli/files/trailing_context.h"
 #include "client/read/timed_line_reader.h"
 #include "client/search/file_search.h"
@@ -50,7 +51,10 @@ class MatchFollower {
 
  private:
   MatchFollower(Client& client, FileSearch& search, Options options)
-      : client_(client), search_(search), options_(std::move(options)) {}
+      : client_(client),
+        search_(search),
+        options_(std::move(options)),
+        since_(search.options().since_ns) {}
 
   // Searches `pending_`, and clears it unless that has to be repeated.
   absl::Status SearchPending(OnMatch on_match);
@@ -62,8 +66,9 @@ class MatchFollower {
   Client& client_;
   FileSearch& search_;
   const Options options_;
+  SinceFilter since_;
   std::vector<SelectedFile> existing_;
-  std::unique_ptr<LogFollower> follower_;
+  PlannedFollower follower_;
   std::optional<FollowedRecord> pending_;
   std::string pending_path_;
   std::map<std::string, TrailingContext> contexts_;  // the pending ones, by the path of the log

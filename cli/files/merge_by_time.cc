@@ -10,6 +10,7 @@
 
 #include "cli/files/log_search.h"
 #include "cli/files/merge_input.h"
+#include "cli/files/plan_files.h"
 #include "cli/support/format.h"
 #include "client/follow/rotation_tracker.h"
 #include "client/meta/path.h"
@@ -60,8 +61,8 @@ void OrderRotatedFiles(MergeInputs& inputs) {
 // One call of MergeByTime.
 class Merger final : private LogListener {
  public:
-  Merger(Client& client, FileSearch& search, const MergeOptions& options, LinePrinter& printer)
-      : client_(client), search_(search), options_(options), printer_(printer) {}
+  Merger(Client& client, FileSearch& search, const MergeOptions& options, PrintLine print)
+      : client_(client), search_(search), options_(options), print_(print) {}
 
   // Returns the inputs that have lines, each at its first.
   MergeInputs Open(const std::vector<SelectedLog>& logs);
@@ -73,7 +74,7 @@ class Merger final : private LogListener {
   // Reports what MergeInput::Next has met.
   void AfterStep(MergeInput& input, bool has_more);
 
-  absl::Status OnLine(const LogLine& line) override { return printed_ = printer_.Print(line); }
+  absl::Status OnLine(const LogLine& line) override { return printed_ = print_(line); }
   absl::Status Flush() override { return absl::OkStatus(); }
   void OnWarning(const std::string&) override {}  // PrintEncoded has a more precise one
   void OnFailure(const absl::Status& status) override {
@@ -83,7 +84,7 @@ class Merger final : private LogListener {
   Client& client_;
   FileSearch& search_;
   const MergeOptions& options_;
-  LinePrinter& printer_;
+  const PrintLine print_;
   absl::Status printed_;
 };
 
@@ -138,7 +139,7 @@ absl::StatusOr<bool> Merger::PrintSecond(MergeInput& input) {
     if (input.encoded() != nullptr)
       PrintEncoded(*input.encoded());
     else
-      printed_ = printer_.Print(input.line());
+      printed_ = print_(input.line());
     APPENDFS_RETURN_IF_ERROR(printed_);
     has_more = input.Next();
   }
@@ -148,9 +149,11 @@ absl::StatusOr<bool> Merger::PrintSecond(MergeInput& input) {
 
 }  // namespace
 
-absl::Status MergeByTime(Client& client, const std::vector<SelectedLog>& logs, FileSearch& search,
-                         const MergeOptions& options, LinePrinter& printer) {
-  Merger merger(client, search, options, printer);
+absl::Status MergeByTime(Client& client, std::vector<SelectedLog> logs, FileSearch& search,
+                         const MergeOptions& options, PrintLine print) {
+  PlanFiles(client, search, {.with_times = true, .as_text = options.selects_all, .merges = true},
+            logs);
+  Merger merger(client, search, options, print);
   MergeInputs inputs = merger.Open(logs);
   OrderRotatedFiles(inputs);
   std::set<std::pair<uint64_t, size_t>> next;  // the second of each input's line, and its index
@@ -163,8 +166,7 @@ absl::Status MergeByTime(Client& client, const std::vector<SelectedLog>& logs, F
     else
       inputs[index].reset();
   }
-  APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
-  return printer.Flush();
+  return InterruptionStatus();
 }
 
 }  // namespace appendfs::cli

@@ -4,7 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "cli/files/line_printer.h"
+#include "absl/functional/function_ref.h"
+#include "cli/files/selected_log.h"
 #include "cli/files/trailing_context.h"
 #include "client/search/file_search.h"
 
@@ -18,11 +19,13 @@ struct MergeOptions {
   std::function<void(const SelectedLog&, const TrailingContext&)> on_end;
 };
 
+using PrintLine = absl::FunctionRef<absl::Status(const LogLine&)>;
+
 // Implements --merge: prints the matching lines of all logs ordered by the second of their append.
 // The lines of one second are in the order of `logs`, but the files of one log are oldest first. A
 // compressed file is printed as a whole at its mtime, with a warning. A file that cannot be read
-// does not stop the others, so only the printer or an interruption causes an error.
-absl::Status MergeByTime(Client& client, const std::vector<SelectedLog>& logs, FileSearch& search,
-                         const MergeOptions& options, LinePrinter& printer);
+// does not stop the others, so only `print` or an interruption causes an error.
+absl::Status MergeByTime(Client& client, std::vector<SelectedLog> logs, FileSearch& search,
+                         const MergeOptions& options, PrintLine print);
 
 }  // namespace appendfs::cli

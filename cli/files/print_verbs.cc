@@ -8,8 +8,10 @@
 #include "cli/copy/transfer.h"
 #include "cli/files/cat_filter.h"
 #include "cli/files/gap_warnings.h"
+#include "cli/files/line_printer.h"
 #include "cli/files/log_reader.h"
 #include "cli/files/merge_by_time.h"
+#include "cli/files/omitted_files.h"
 #include "cli/files/time_options.h"
 #include "cli/files/verbs.h"
 #include "cli/support/failures.h"
@@ -65,12 +67,22 @@ ExitCode RunMerge(const Context& context, Client& client, const std::vector<Sele
       FileSearch::Create(client, format.search);
   if (!search.ok()) return context.Report(search.status());
   Failures failures(context);
-  const MergeOptions options{
-      .selects_all = true,
-      .warn = [&context](const std::string& text) { context.Warn(text); },
-      .fail = [&failures](const absl::Status& status) { failures.Report(status); }};
+  DeniedPaths denied([&failures](const absl::Status& status) { failures.Report(status); });
+  const MergeOptions options{.selects_all = true,
+                             .warn = [&context](const std::string& text) { context.Warn(text); },
+                             .fail = [&denied](const absl::Status& status) { denied.Add(status); }};
   LinePrinter printer(format, /*has_several=*/true, (*search)->matcher(), sink);
-  failures.Report(MergeByTime(client, logs, **search, options, printer));
+  LogIds printed;
+  absl::Status merged = MergeByTime(client, logs, **search, options, [&](const LogLine& line) {
+    printed.insert(line.file.log);
+    return printer.Print(line);
+  });
+  if (merged.ok()) merged = printer.Flush();
+  denied.Flush();
+  failures.Report(merged);
+  if (merged.ok() && !times.is_set())
+    if (const std::string hint = HintAtRotatedFiles(client, logs, printed); !hint.empty())
+      context.Warn(hint);
   return failures.EndWith(ExitCode::kDone);
 }
 

@@ -12,6 +12,8 @@
 #include "cli/files/follow_setup.h"
 #include "cli/files/gap_warnings.h"
 #include "cli/files/log_reader.h"
+#include "cli/files/omitted_files.h"
+#include "cli/files/since_filter.h"
 #include "cli/files/tail_start.h"
 #include "cli/files/time_options.h"
 #include "cli/support/format.h"
@@ -58,6 +60,10 @@ class TailRun {
   void Warn(const std::string& text) const {
     if (options_.warn) options_.warn(text);
   }
+  void WarnOfRotatedFiles(const std::vector<SelectedLog>& logs) const {
+    if (const std::string hint = HintAtRotatedFiles(client_, logs, satisfied_); !hint.empty())
+      Warn(hint);
+  }
   // Saves the cursor, after the lines that precede it have been written and read.
   absl::Status Save(bool is_last);
 
@@ -79,9 +85,12 @@ class TailRun {
     FileOffset offset;
   } json_line_;  // may continue in the next file
   size_t started_files_ = 0;
+  LogIds satisfied_;                  // the logs that have had enough lines
+  std::vector<SelectedLog> started_;  // by the follower, until it runs
+  SinceFilter since_{options_.times.since_ns};
   std::optional<CursorSaver> cursor_;
   Duration next_save_{};
-  std::unique_ptr<LogFollower> follower_;
+  PlannedFollower follower_;
 };
 
 void TailRun::SwitchTo(std::string_view path) {
@@ -146,10 +155,12 @@ absl::Status TailRun::PrintLog(const SelectedLog& log) {
     else
       parts.push_back(**std::move(part));
   }
-  if (const absl::Status trimmed = TrimToTail(parts, options_); !trimmed.ok()) {
-    errors.push_back(WithPath(log.path, trimmed));
+  const absl::StatusOr<bool> is_short = TrimToTail(parts, options_);
+  if (!is_short.ok()) {
+    errors.push_back(WithPath(log.path, is_short.status()));
     parts.clear();
   }
+  if (!errors.empty() || !*is_short) satisfied_.insert(LogOf(log.files.back().status));
   for (const LogPart& part : parts) APPENDFS_RETURN_IF_ERROR(PrintPart(log, part));
   EndJsonLine();
   if (errors.empty()) SwitchTo(log.path);
@@ -172,6 +183,7 @@ absl::Status TailRun::Print(const std::vector<std::string>& paths) {
         options_.headers.value_or(false) || has_several_files_ || log.path != paths.front();
     APPENDFS_RETURN_IF_ERROR(PrintLog(log));
   }
+  WarnOfRotatedFiles(selection.logs);
   return absl::OkStatus();
 }
 
@@ -181,11 +193,14 @@ FollowOptions TailRun::MakeFollowOptions() {
   if (cursor_) follow.cursor = cursor_->saved();
   if (options_.times.is_set() || (cursor_ && options_.from_line == 1))
     follow.history = options_.times;
-  follow.find_start = [this](const std::string& path, const FileStatus&,
+  follow.find_start = [this](const std::string& path, const FileStatus& status,
                              const std::shared_ptr<File>& file) -> absl::StatusOr<ByteRange> {
     APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, MakeReadSource(path, file));
     ++started_files_;
-    return FindTail(*file, source.size, path, options_);
+    bool is_short = false;
+    absl::StatusOr<ByteRange> tail = FindTail(*file, source.size, path, options_, &is_short);
+    if (is_short || status.rotated) started_.push_back({path, {{path, status}}});
+    return tail;
   };
   follow.find_log_start = [this](const std::string& path, const std::vector<FileStatus>& files) {
     ++started_files_;
@@ -227,8 +242,10 @@ absl::Status TailRun::Start(const std::vector<std::string>& paths) {
     cursor_.emplace(std::move(file), STDOUT_FILENO);
   }
   APPENDFS_ASSIGN_OR_RETURN(auto targets, ToFollowTargets(paths));
-  APPENDFS_ASSIGN_OR_RETURN(follower_,
-                            LogFollower::Create(client_, std::move(targets), MakeFollowOptions()));
+  APPENDFS_ASSIGN_OR_RETURN(
+      follower_, PlannedFollower::Create(client_, std::move(targets), MakeFollowOptions(),
+                                         FirstTailBytes(options_)));
+  WarnOfRotatedFiles(std::exchange(started_, {}));
   const bool is_pattern = HasWildcard(paths.front());
   has_several_files_ = paths.size() > 1 || (is_pattern && (started_files_ != 1 || cursor_));
   json_has_paths_ = paths.size() > 1 || is_pattern || options_.by_name || cursor_ ||
@@ -272,7 +289,7 @@ absl::Status TailRun::Follow(const std::vector<std::string>& paths,
       if (InterruptionStatus().ok()) Fail(record.status()).IgnoreError();
       break;
     }
-    if (!record.ok() || !*record) continue;
+    if (!record.ok() || !*record || (!cursor_ && !since_.Trim(**record))) continue;
     const FollowedRecord& line = **record;
     SwitchTo(line.path);
     out_ +=

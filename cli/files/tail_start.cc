@@ -10,11 +10,17 @@ namespace {
 
 constexpr uint64_t kBackwardBlockBytes = 64 << 10, kForwardBlockBytes = 1 << 20;
 
+// Returns the size of a read that probably has `lines` lines.
+uint64_t BackwardBlockBytes(uint64_t lines) {
+  return 512 * std::clamp<uint64_t>(lines, 8, kBackwardBlockBytes / 512);
+}
+
 // Both pass up to `count` newlines of the range, and reduce `count` by those. They return the
 // offset after the last one, or else the far end of the range.
 absl::StatusOr<uint64_t> PassNewlinesBackward(File& file, ByteRange range, uint64_t& count) {
-  while (count > 0 && range.end > range.begin) {
-    const uint64_t at = range.end - std::min(range.end - range.begin, kBackwardBlockBytes);
+  for (uint64_t bytes = BackwardBlockBytes(count); count > 0 && range.end > range.begin;
+       bytes = kBackwardBlockBytes) {
+    const uint64_t at = range.end - std::min(range.end - range.begin, bytes);
     APPENDFS_ASSIGN_OR_RETURN(const Buffer block, file.Read(FileOffset(at), range.end - at));
     if (block.size() != range.end - at)
       return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
@@ -56,10 +62,20 @@ absl::StatusOr<uint64_t> PassCount(File& file, ByteRange range, bool is_last,
   return PassNewlinesBackward(file, range, count);
 }
 
+// `count` is what remains after the whole text. No newline precedes its first line.
+bool IsShort(uint64_t count, bool has_text, const TailOptions& options) {
+  return options.from_line == 0 && !options.times.is_set() &&
+         count > (has_text && !options.counts_bytes ? 1 : 0);
+}
+
 }  // namespace
 
+uint64_t FirstTailBytes(const TailOptions& options) {
+  return BackwardBlockBytes(options.lines) + 1;
+}
+
 absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
-                                   const TailOptions& options) {
+                                   const TailOptions& options, bool* is_short) {
   APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindLineRange(file, size, options.times));
   if (!range.exact && options.warn) options.warn(InexactTimesWarning(path));
   if (options.times.is_set() && range.begin == size) {
@@ -68,10 +84,11 @@ absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string&
   }
   uint64_t count = CountToPass(options);
   APPENDFS_ASSIGN_OR_RETURN(range.begin, PassCount(file, range, /*is_last=*/true, options, count));
+  if (is_short != nullptr) *is_short = IsShort(count, range.end > 0, options);
   return range;
 }
 
-absl::Status TrimToTail(std::vector<LogPart>& parts, const TailOptions& options) {
+absl::StatusOr<bool> TrimToTail(std::vector<LogPart>& parts, const TailOptions& options) {
   uint64_t count = CountToPass(options);
   for (size_t step = 0; step < parts.size(); ++step) {
     const size_t index = options.from_line > 0 ? step : parts.size() - 1 - step;
@@ -83,7 +100,7 @@ absl::Status TrimToTail(std::vector<LogPart>& parts, const TailOptions& options)
     parts.erase(parts.begin(), parts.begin() + static_cast<ptrdiff_t>(index));
     break;
   }
-  return absl::OkStatus();
+  return IsShort(count, !parts.empty(), options);
 }
 
 absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path,
@@ -115,7 +132,7 @@ absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t begin, FindLineStart(*current.file, current.size));
     parts.push_back({current, {begin, current.size}});
   }
-  APPENDFS_RETURN_IF_ERROR(TrimToTail(parts, options));
+  APPENDFS_RETURN_IF_ERROR(TrimToTail(parts, options).status());
   const LogPart& first = parts.front();
   if (!first.range.exact && options.warn) options.warn(InexactTimesWarning(path));
   const auto file = std::ranges::find(files, first.source.file->inode(), &FileStatus::inode);

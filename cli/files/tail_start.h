@@ -11,12 +11,17 @@ namespace appendfs::cli {
 
 // Finds where `tail` starts in a log. The counts of -n and -c run across its files.
 
+// Returns how many of a file's last bytes FindTail reads at first.
+uint64_t FirstTailBytes(const TailOptions& options);
+
 // Returns where a follower starts in the first `size` bytes of a file. `path` is used in warnings.
+// `is_short` is set if the file has fewer last lines than requested.
 absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
-                                   const TailOptions& options);
+                                   const TailOptions& options, bool* is_short = nullptr);
 
 // Removes the bytes before the start from `parts`. The last part stays, even if it becomes empty.
-absl::Status TrimToTail(std::vector<LogPart>& parts, const TailOptions& options);
+// Returns true if they have fewer last lines than requested.
+absl::StatusOr<bool> TrimToTail(std::vector<LogPart>& parts, const TailOptions& options);
 
 // Implements FollowOptions::find_log_start.
 absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path,

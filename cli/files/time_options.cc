@@ -59,8 +59,9 @@ std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::s
 std::string InexactTimesWarning(const std::string& path) {
   return StrCat(
       PrintableName(path),
-      ": the append times of some lines are unknown (they are imported, compressed, or in a "
-      "chunk without a time index), so lines from outside the time range may be included");
+      ": the append times of some lines are unknown (they are imported, compressed, dated in the "
+      "future by a wrong clock, or in a chunk without a time index), so lines from outside the "
+      "time range may be included");
 }
 
 std::string EncodedFileWarning(const std::string& path) {

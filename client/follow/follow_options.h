@@ -60,6 +60,8 @@ struct FollowOptions {
   std::optional<std::chrono::milliseconds> outage_timeout;
   std::string cursor;            // from LogFollower::Cursor; empty for a first start
   const Clock* clock = nullptr;  // by default, the system's
+  // If set, it reads and watches the directories and opens the files, in place of the client.
+  Client* start = nullptr;
 
   // Called for each file that exists at a start without a cursor. Returns the offset of its first
   // record, and as the end a size that is known to be committed. Other files are read from 0.

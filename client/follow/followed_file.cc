@@ -27,7 +27,7 @@ void FollowedFile::Seek(uint64_t offset) {
 
 absl::Status FollowedFile::Open() {
   if (file_) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(file_, context_.client.OpenToRead(status_.inode));
+  APPENDFS_ASSIGN_OR_RETURN(file_, context_.names.client().OpenToRead(status_.inode));
   return absl::OkStatus();
 }
 

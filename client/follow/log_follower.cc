@@ -27,14 +27,16 @@ LogFollower::LogFollower(Client& client, std::shared_ptr<ChangeWatcher> watcher,
                          std::vector<Target> targets, FollowOptions options)
     : options_(std::move(options)),
       watcher_(std::move(watcher)),
-      names_(client, {.check_access = options_.check_access, .watcher = watcher_.get()}),
+      names_(options_.start != nullptr ? *options_.start : client,
+             {.check_access = options_.check_access, .watcher = watcher_.get()}),
       context_{client, options_, *watcher_, names_, clock_},
       logs_(context_, std::move(targets)) {}
 
 absl::StatusOr<std::unique_ptr<LogFollower>> LogFollower::Create(Client& client,
                                                                  std::vector<Target> targets,
                                                                  FollowOptions options) {
-  std::shared_ptr<ChangeWatcher> watcher = client.WatchChanges();
+  std::shared_ptr<ChangeWatcher> watcher =
+      (options.start != nullptr ? *options.start : client).WatchChanges();
   if (!watcher) return MakeError(v1::NOT_SUPPORTED, "this client cannot follow logs");
   std::unique_ptr<LogFollower> follower(
       new LogFollower(client, std::move(watcher), std::move(targets), std::move(options)));

@@ -16,6 +16,8 @@ namespace appendfs {
 // Decides which files have had a name during a time range, and what is missing between them. All
 // readers share it: cat, grep, tail, the console and the libraries.
 
+class FilePlanner;
+
 // A file that will be read. Its inode identifies it, because a rotation or a rename may
 // give its path to another file at any time.
 struct SelectedFile {
@@ -26,6 +28,7 @@ struct SelectedFile {
   InodeId directory;
   std::string entry_path;      // of its entry in `directory`; differs from `path` for a symlink
   std::shared_ptr<File> open;  // null unless it was opened when it was selected
+  std::shared_ptr<FilePlanner> planner = {};  // if set, it may have searched the file
 
   // Returns true if nothing was appended from the second of `since_ns` on. The mtime alone does not
   // show that, because a copy or touch(1) sets it back.

@@ -9,6 +9,7 @@
 #include "common/log_chain.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/unfinished_copy.h"
 
 namespace appendfs {
 namespace {
@@ -126,7 +127,9 @@ PathRole LogSet::RoleOf(const std::string& path) const {
 }
 
 bool LogSet::IsIncluded(const std::string& path) const {
-  return !context_.options.includes || context_.options.includes(path);
+  // A copy gets the times of its lines only with its final name.
+  return !IsUnfinishedCopyName(path) &&
+         (!context_.options.includes || context_.options.includes(path));
 }
 
 absl::StatusOr<std::vector<PathMatch>> LogSet::FindMatches(size_t target, Round& round) {
@@ -501,7 +504,10 @@ absl::Status LogSet::ClaimStamped(const Round& round) {
     if (!KeepRotated(one.match.entry.inode)) unknown[one.match.directory].push_back(&one);
   for (const auto& [directory, matches] : unknown) {
     absl::flat_hash_map<InodeId, FileStatus> listed;
-    if (matches.size() > kMaxSingleStats) {
+    for (const StampedMatch* const one : matches)
+      if (const auto& file = one->match.entry.status; file && file->rotated)
+        listed[file->inode] = *file;
+    if (matches.size() > listed.size() + kMaxSingleStats) {
       const auto entries = context_.names.ListAfresh(directory);
       if (HasReason(entries.status(), v1::NO_ENTRY)) continue;
       APPENDFS_RETURN_IF_ERROR(entries.status());

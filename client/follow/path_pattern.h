@@ -12,6 +12,10 @@ namespace appendfs {
 bool HasWildcard(std::string_view path);
 // Returns true if a component of `pattern` is "**".
 bool HasDoubleStar(std::string_view pattern);
+// Returns false if no name that ends in the time stamp of a rotation can match.
+inline bool MayMatchStamp(std::string_view glob) {
+  return glob.find_last_of("*?]Z") == glob.size() - 1;
+}
 
 struct PathMatch {
   std::string path;

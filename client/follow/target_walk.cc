@@ -33,9 +33,6 @@ std::vector<Step> SplitIntoSteps(std::string_view path, const Step& kind) {
   return steps;
 }
 
-// Returns false if no name that ends in the time stamp of a rotation can match.
-bool MayMatchStamp(std::string_view glob) { return glob.find_last_of("*?]Z") == glob.size() - 1; }
-
 // Walks a path or pattern. With a feed, it also passes through the directories and symlinks that
 // have lost their names.
 class TargetWalk {

@@ -553,6 +553,45 @@ absl::Status ClientImpl::SearchChunk(const std::string& address, const v1::Searc
   return absl::OkStatus();
 }
 
+absl::StatusOr<std::optional<v1::PlanSearchResponse>> ClientImpl::PlanSearch(
+    v1::PlanSearchRequest request) {
+  constexpr uint32_t kProtocolWithPlans = 14;
+  const bool is_empty = request.directories().empty() && request.files().empty();
+  absl::StatusOr<v1::PlanSearchResponse> plan =
+      session_.Call(std::move(request), Deadline(), kProtocolWithPlans);
+  // An older master may also have become the leader during the session. One that knows the request
+  // reports each problem with an item by leaving that empty.
+  if (HasReason(plan.status(), v1::NOT_SUPPORTED) || HasReason(plan.status(), v1::INVALID))
+    return std::nullopt;
+  APPENDFS_RETURN_IF_ERROR(plan.status());
+  if (!is_empty && plan->directories().empty() && plan->files().empty())
+    return MakeError(v1::INPUT_OUTPUT, "the master has sent an empty plan for a search");
+  return std::optional(*std::move(plan));
+}
+
+std::vector<absl::StatusOr<FileStatus>> ClientImpl::CompleteEntries(
+    const std::vector<v1::Entry>& entries) {
+  return statuses_.CompleteAll(
+      entries, std::min(Deadline(), components_->clock().Monotonic() + std::chrono::seconds(1)));
+}
+
+void ClientImpl::ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds timeout) {
+  std::vector<std::shared_ptr<PendingAnswer<ScanReply>>> replies;
+  for (const Scan& scan : scans) {
+    auto pending = replies.emplace_back(std::make_shared<PendingAnswer<ScanReply>>());
+    components_->chunks().Scan(
+        scan.address, scan.request, components_->clock().Monotonic() + timeout,
+        [pending](absl::StatusOr<ScanReply> reply) { pending->Set(std::move(reply)); });
+  }
+  for (size_t i = 0; i < scans.size(); ++i) {
+    absl::StatusOr<ScanReply> reply = replies[i]->Take();
+    scans[i].status = reply.status();
+    if (!reply.ok()) continue;
+    scans[i].response = std::move(reply->header);
+    scans[i].payload = std::move(reply->payload);
+  }
+}
+
 absl::StatusOr<std::shared_ptr<File>> ClientImpl::OpenInode(InodeId inode,
                                                             bool already_registered) {
   return files_.Open(inode, already_registered);

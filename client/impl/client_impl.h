@@ -11,13 +11,18 @@
 #include "client/log_access.h"
 #include "client/log_queries.h"
 #include "client/meta/path.h"
+#include "client/search_queries.h"
 
 namespace appendfs {
 
 // Implements Client. Each operation is one request to the master under a live session, retried
 // until the deadline. The metadata cache serves requests while its lease is valid, and is updated
 // with this client's own mutations. Thread-safe.
-class ClientImpl final : public Client, public LogAccess, public LogQueries, PathNodes {
+class ClientImpl final : public Client,
+                         public LogAccess,
+                         public LogQueries,
+                         public SearchQueries,
+                         PathNodes {
  public:
   explicit ClientImpl(std::unique_ptr<ClientComponents> components)
       : components_(std::move(components)),
@@ -56,6 +61,11 @@ class ClientImpl final : public Client, public LogAccess, public LogQueries, Pat
       v1::ListLostNamesRequest request) override {
     return session_.Call(std::move(request), Deadline());
   }
+  absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
+      v1::PlanSearchRequest request) override;
+  std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+      const std::vector<v1::Entry>& entries) override;
+  void ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds timeout) override;
   std::optional<FileStatus> AllButSize(InodeId inode) const override {
     return statuses_.AllButSize(inode);
   }

@@ -67,6 +67,14 @@ FileStatus StatusAtMaster(const v1::Entry& entry) {
   return status;
 }
 
+v1::Entry EntryOfPlan(const v1::FilePlan& plan) {
+  v1::Entry entry;
+  *entry.mutable_attributes() = plan.attributes();
+  if (!plan.chunks().empty() && plan.chunks().rbegin()->state() != v1::SEALED)
+    *entry.mutable_tail() = *plan.chunks().rbegin();
+  return entry;
+}
+
 // A pending request for one tail's length.
 struct StatusResolver::PendingLength {
   explicit PendingLength(const v1::Chunk& tail) : handle(tail.handle()), epoch(tail.epoch()) {}

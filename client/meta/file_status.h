@@ -24,6 +24,8 @@ FileStatus ToFileStatus(const v1::Entry& entry, const std::optional<TailLength>&
 // Returns what the master alone knows. The size and the times are exact unless the result is
 // `growing`, which a file with a parked tail is not.
 FileStatus StatusAtMaster(const v1::Entry& entry);
+// Converts a plan that has all chunks of its file.
+v1::Entry EntryOfPlan(const v1::FilePlan& plan);
 
 // Completes the master's entries with current tail lengths. Thread-safe; calls block until their
 // deadline (Clock::Monotonic) at the latest.

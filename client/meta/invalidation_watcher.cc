@@ -44,12 +44,12 @@ class InvalidationWatcher final : public ChangeWatcher {
   }
 
   absl::StatusOr<FileStatus> Watch(InodeId inode) override {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::Entry entry, Fetch(inode));
+    APPENDFS_ASSIGN_OR_RETURN(const v1::Entry entry, TakeOrFetch(inode));
     watched_.insert(inode);
     return StatusAtMaster(entry);
   }
   absl::StatusOr<FileStatus> Follow(InodeId file) override {
-    APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, Fetch(file));
+    APPENDFS_ASSIGN_OR_RETURN(v1::Entry entry, TakeOrFetch(file));
     followed_.insert(file);
     const FileStatus status = StatusAtMaster(entry);
     Use(file, std::move(entry));
@@ -60,6 +60,7 @@ class InvalidationWatcher final : public ChangeWatcher {
     stale_.erase(file);
     open_.erase(file);
   }
+  void Prefetch(std::vector<InodeId> directories, std::vector<InodeId> files) override;
   Changes AwaitChanges(Duration wait) override;
   absl::Status CatchUp() override;
   absl::Status PollFiles(std::vector<FileStatus>& changed) override;
@@ -78,6 +79,10 @@ class InvalidationWatcher final : public ChangeWatcher {
   };
 
   absl::StatusOr<v1::Entry> Fetch(InodeId inode);
+  absl::StatusOr<v1::Entry> TakeOrFetch(InodeId inode) {
+    if (auto known = prefetched_.extract(inode)) return std::move(known.mapped());
+    return Fetch(inode);
+  }
   // Sorts a followed file by the state of its tail.
   void Use(InodeId inode, v1::Entry entry);
   absl::Status FetchStale();
@@ -89,6 +94,7 @@ class InvalidationWatcher final : public ChangeWatcher {
   absl::flat_hash_set<InodeId> watched_, followed_;
   std::set<InodeId> stale_;  // the followed files that the master must be asked about
   absl::flat_hash_map<InodeId, OpenFile> open_;
+  absl::flat_hash_map<InodeId, v1::Entry> prefetched_;  // watched at the master, and unchanged
   std::vector<FileStatus> unreported_;
   Duration next_poll_{};
 };
@@ -108,6 +114,32 @@ absl::StatusOr<v1::Entry> InvalidationWatcher::Fetch(InodeId inode) {
   // The master may not have registered the watch.
   if (entry.ok() && refusals != link_.refusals_) OnChanged({inode}, /*all=*/false);
   return entry;
+}
+
+void InvalidationWatcher::Prefetch(std::vector<InodeId> directories, std::vector<InodeId> files) {
+  constexpr size_t kInodesPerRequest = 2048;
+  while (!directories.empty() || !files.empty()) {
+    std::vector<InodeId>& inodes = directories.empty() ? files : directories;
+    v1::PlanSearchRequest request;
+    request.set_client_id(link_.session_.id().value());
+    request.set_skips_rotated(true);
+    for (size_t i = 1; i <= std::min(inodes.size(), kInodesPerRequest); ++i)
+      (directories.empty() ? request.mutable_files() : request.mutable_directories())
+          ->Add(inodes[inodes.size() - i].value());
+    const uint64_t refusals = link_.refusals_;
+    const auto plan = link_.master_->Call(request, link_.clock_.Monotonic() + kWatcherTimeout);
+    // Fetch asks for the other inodes one by one, and reports its own errors.
+    if (!plan.ok() || refusals != link_.refusals_) return;
+    const auto covered = static_cast<size_t>(plan->directories_size() + plan->files_size());
+    if (covered == 0 || covered > inodes.size()) return;
+    inodes.resize(inodes.size() - covered);
+    for (const v1::PlanSearchResponse::Directory& directory : plan->directories())
+      if (const v1::Attributes& own = directory.attributes(); own.inode() != 0)
+        *prefetched_[InodeId(own.inode())].mutable_attributes() = own;
+    for (const v1::FilePlan& file : plan->files())
+      if (file.has_attributes() && !file.attributes().rotated())
+        prefetched_[InodeId(file.attributes().inode())] = EntryOfPlan(file);
+  }
 }
 
 void InvalidationWatcher::Use(InodeId inode, v1::Entry entry) {
@@ -141,10 +173,12 @@ ChangeWatcher::Changes InvalidationWatcher::AwaitChanges(Duration wait) {
     inodes.swap(inbox_->inodes);
   }
   if (changes.all) {
+    prefetched_.clear();
     watched_.clear();
     stale_.insert(followed_.begin(), followed_.end());
   }
   for (const InodeId inode : inodes) {
+    prefetched_.erase(inode);
     if (watched_.erase(inode) != 0) changes.inodes.push_back(inode);
     if (followed_.contains(inode)) stale_.insert(inode);
   }

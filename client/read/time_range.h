@@ -23,6 +23,16 @@ struct ByteRange {
 // Returns the records among the first `size` bytes of the file that were appended in `times`.
 absl::StatusOr<ByteRange> FindRecordRange(File& file, uint64_t size, const TimeRange& times);
 
+struct TimedRange {
+  ByteRange range;
+  uint64_t copy_mtime_ns = 0;  // if set, the file is a copy, and this is the time of all its lines
+};
+// Like FindRecordRange, but the lines of a copy, such as an import, have its mtime instead of the
+// time of the copying. This is the time of a line for all readers of logs. `status` may be
+// outdated, and is null if the file's current one is unavailable.
+absl::StatusOr<TimedRange> FindTimedRange(File& file, uint64_t size, const FileStatus* status,
+                                          const TimeRange& times);
+
 // Like FindRecordRange, but returns whole lines. A line that was written in several records counts
 // as appended with its last one.
 absl::StatusOr<ByteRange> FindLineRange(File& file, uint64_t size, const TimeRange& times);

@@ -58,6 +58,19 @@ class LinkChunkClient final : public ChunkClient {
         });
   }
 
+  void Scan(const std::string& address, const v1::ScanRequest& request, Duration deadline,
+            ScanDone done) override {
+    v1::DataCall call;
+    *call.mutable_scan() = request;
+    To(address).long_link->Call(
+        std::move(call), deadline,
+        [done = std::move(done)](absl::StatusOr<CallLink::Answer> answer) mutable {
+          if (!answer.ok()) return std::move(done)(answer.status());
+          std::move(done)(
+              ScanReply{std::move(*answer->header.mutable_scan()), std::move(answer->payload)});
+        });
+  }
+
   void ReadTimes(const std::string& address, const v1::TimeIndexRequest& request, Duration deadline,
                  TimesDone done) override {
     v1::DataCall call;

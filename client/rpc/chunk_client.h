@@ -32,6 +32,11 @@ struct SearchReply {
   Buffer payload;
 };
 
+struct ScanReply {
+  v1::ScanResponse header;
+  Buffer payload;
+};
+
 // The client for read requests to chunkservers. Each call makes one attempt, and completes by
 // `deadline` (Clock::Monotonic) on a link or timer thread. Thread-safe; must outlive those threads.
 class ChunkClient {
@@ -54,6 +59,12 @@ class ChunkClient {
   using SearchDone = absl::AnyInvocable<void(absl::StatusOr<SearchReply>) &&>;
   virtual void Search(const std::string& /*address*/, const v1::SearchRequest&, Duration /*until*/,
                       SearchDone done) {
+    std::move(done)(MakeError(v1::NOT_SUPPORTED, "this client does not support searches"));
+  }
+
+  using ScanDone = absl::AnyInvocable<void(absl::StatusOr<ScanReply>) &&>;
+  virtual void Scan(const std::string& /*address*/, const v1::ScanRequest&, Duration /*until*/,
+                    ScanDone done) {
     std::move(done)(MakeError(v1::NOT_SUPPORTED, "this client does not support searches"));
   }
 

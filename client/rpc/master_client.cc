@@ -139,11 +139,12 @@ class LinkMasterClient final : public MasterClient {
   template <class Response>
   void Learn(const Response&) {}
 
-  // Passes the security state in a response, or a denial of access, to the ClientIdentity.
-  void UpdateIdentity(const MasterCallLink& link,
-                      const Result<MasterCallLink::Answer>& answer) const {
+  // Passes the security state in a response, or a denial of access, to the ClientIdentity. Other
+  // calls than those of the session may also be denied for a file's mode.
+  void UpdateIdentity(const MasterCallLink& link, const Result<MasterCallLink::Answer>& answer,
+                      bool is_of_session) const {
     if (identity_ == nullptr) return;
-    if (HasReason(answer.status(), v1::ACCESS_DENIED) ||
+    if ((is_of_session && HasReason(answer.status(), v1::ACCESS_DENIED)) ||
         HasReason(answer.status(), v1::WRONG_CLUSTER))
       return identity_->OnRefused(answer.status());
     if (IsMasterUnavailable(answer.status())) return identity_->PollFile();
@@ -180,11 +181,12 @@ class LinkMasterClient final : public MasterClient {
       identity_->Describe(*call.mutable_keep_alive());
     call.set_patience_ms(static_cast<uint32_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count()));
+    const bool is_of_session = call.has_keep_alive() || call.has_open_session();
     route.link->Call(
         std::move(call), deadline,
-        [this, &link = *route.link, number = route.number,
+        [this, &link = *route.link, number = route.number, is_of_session,
          done = std::move(done)](Result<MasterCallLink::Answer> answer) mutable {
-          UpdateIdentity(link, answer);
+          UpdateIdentity(link, answer, is_of_session);
           if (connection_->IsFromForeignServer(link, answer.status()))
             return std::move(done)(
                 connection_->OnForeignServer(link.address(), number, answer.status()));

@@ -17,6 +17,19 @@ constexpr std::chrono::milliseconds kSearchTimeout{10'000};
 
 }  // namespace
 
+v1::SearchRequest MakeSearchRequest(const LineSearch& search, const ServerFilter& filter) {
+  v1::SearchRequest request;
+  request.set_pattern(filter.pattern);
+  for (const std::string& pattern : filter.also) request.add_also(pattern);
+  request.set_invert(search.invert);
+  request.set_places(search.positions);
+  // A server can count lines only if the client does not discard any.
+  request.set_only_count(search.only_count && filter.is_exact);
+  request.set_counts_seconds(search.counts_seconds && filter.is_exact);
+  request.set_limit(filter.is_exact ? search.limit : 0);
+  return request;
+}
+
 ChunkSearch::ChunkSearch(Client& client, File& file, SearchLoad& load, const LineSearch& search,
                          const std::optional<ServerFilter>& filter, v1::Chunk chunk,
                          ByteRange range)
@@ -27,20 +40,15 @@ ChunkSearch::ChunkSearch(Client& client, File& file, SearchLoad& load, const Lin
       end_(range.end),
       has_filter_(filter.has_value()),
       at_(range.begin) {
-  request_.set_handle(chunk_.handle());
-  request_.set_grant(chunk_.grant());
   if (filter) {
-    request_.set_pattern(filter->pattern);
-    request_.set_invert(search.invert);
-    request_.set_places(search.positions);
-    // A server can count lines only if the client does not discard any.
-    request_.set_only_count(search.only_count && filter->is_exact);
-    request_.set_limit(filter->is_exact ? search.limit : 0);
+    request_ = MakeSearchRequest(search, *filter);
   } else {
     // Only the server knows the chunk's age. The empty pattern ends its search at the first line.
     request_.set_only_count(true);
     request_.set_limit(1);
   }
+  request_.set_handle(chunk_.handle());
+  request_.set_grant(chunk_.grant());
   if (!range.exact) request_.set_since_ns(search.since_ns);
   if (chunk_.state() == v1::SEALED) return;
   request_.set_known_length(end_ - chunk_.base_offset());

@@ -22,6 +22,9 @@ struct SearchedPart {
   Buffer payload;
 };
 
+// Returns the request without a chunk and a range.
+v1::SearchRequest MakeSearchRequest(const LineSearch& search, const ServerFilter& filter);
+
 // Searches one chunk on its chunkservers, from start to end, one request at a time. Fails over to
 // another replica after an error or timeout. If no replica can search, it reads the raw bytes
 // instead. Used by one thread at a time.

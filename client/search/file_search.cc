@@ -14,6 +14,8 @@
 #include "client/search/line_joiner.h"
 #include "client/search/ordered_jobs.h"
 #include "client/search/part_joiner.h"
+#include "client/search/planned_file.h"
+#include "client/search/requiring_matcher.h"
 #include "common/interruption.h"
 
 namespace appendfs {
@@ -34,10 +36,15 @@ std::optional<ServerFilter> FilterFor(const LineSearch& search, const LineMatche
   return filter;
 }
 
+bool IsKnownText(const File& file) {
+  const auto* const known = dynamic_cast<const KnownText*>(&file);
+  return known != nullptr && known->IsPlainText();
+}
+
 }  // namespace
 
 absl::StatusOr<bool> IsEncoded(File& file, uint64_t size) {
-  if (size == 0) return false;
+  if (size == 0 || IsKnownText(file)) return false;
   const uint64_t last_bytes = std::min<uint64_t>(size, 256);
   APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, file.Read(FileOffset(size - last_bytes), last_bytes));
   if (size > last_bytes) {
@@ -49,24 +56,48 @@ absl::StatusOr<bool> IsEncoded(File& file, uint64_t size) {
 }
 
 FileSearch::FileSearch(Client& client, LineSearch search, CompiledPatterns patterns,
-                       uint64_t small_file)
+                       uint64_t max_read_bytes)
     : client_(client),
       search_(std::move(search)),
       patterns_(std::move(patterns)),
       filter_(FilterFor(search_, *patterns_.matcher)),
-      small_file_(small_file) {}
+      max_read_bytes_(max_read_bytes) {}
 
 absl::StatusOr<std::unique_ptr<FileSearch>> FileSearch::Create(Client& client, LineSearch search,
-                                                               uint64_t small_file) {
+                                                               uint64_t max_read_bytes) {
   APPENDFS_ASSIGN_OR_RETURN(CompiledPatterns patterns,
                             CompilePatterns(search.patterns, search.syntax));
+  for (const std::string& pattern : search.required) {
+    APPENDFS_ASSIGN_OR_RETURN(const CompiledPatterns required,
+                              CompilePatterns({pattern}, search.syntax));
+    patterns.matcher = std::make_shared<RequiringMatcher>(patterns.matcher, required.matcher);
+    if (patterns.warning.empty()) patterns.warning = required.warning;
+  }
   if (!search.excluded.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(const CompiledPatterns excluded,
                               CompilePatterns(search.excluded, search.syntax));
     patterns.matcher = std::make_shared<ExcludingMatcher>(patterns.matcher, excluded.matcher);
   }
   return std::unique_ptr<FileSearch>(
-      new FileSearch(client, std::move(search), std::move(patterns), small_file));
+      new FileSearch(client, std::move(search), std::move(patterns), max_read_bytes));
+}
+
+std::unique_ptr<FileSearch> FileSearch::WithSince(uint64_t since_ns) const {
+  LineSearch search = search_;
+  search.since_ns = since_ns;
+  return std::unique_ptr<FileSearch>(
+      new FileSearch(client_, std::move(search), patterns_, max_read_bytes_));
+}
+
+v1::ScanRequest FileSearch::MakeScanRequest(bool with_times, bool as_text) const {
+  constexpr uint64_t kSecond = 1'000'000'000;
+  v1::ScanRequest request;
+  request.set_as_text(as_text || !filter_);
+  if (!request.as_text()) *request.mutable_search() = MakeSearchRequest(search_, *filter_);
+  request.set_with_times(with_times || search_.since_ns != 0 || search_.until_ns != 0);
+  request.set_since_second(search_.since_ns / kSecond);
+  request.set_until_second((search_.until_ns + kSecond - 1) / kSecond);
+  return request;
 }
 
 absl::StatusOr<uint64_t> FileSearch::Run(File& file, uint64_t size, LineListener& listener) {
@@ -79,8 +110,11 @@ absl::StatusOr<uint64_t> FileSearch::Run(File& file, uint64_t size, LineListener
     if (!is_encoded) return 0;
   }
   const bool is_whole = range.begin == 0 && range.end == size;
-  const uint64_t first_bytes = is_whole && size <= small_file_ ? size : Decompressor::kMagicBytes;
-  APPENDFS_ASSIGN_OR_RETURN(Buffer begin, file.Read(FileOffset(0), first_bytes));
+  Buffer begin;
+  if (!IsKnownText(file)) {
+    APPENDFS_ASSIGN_OR_RETURN(begin,
+                              file.Read(FileOffset(0), std::min(size, Decompressor::kMagicBytes)));
+  }
   const std::unique_ptr<Decompressor> decompressor = Decompressor::For(begin.view());
   if (decompressor) {
     range = {0, size, range.exact && is_whole && search_.since_ns == 0};
@@ -105,7 +139,7 @@ absl::StatusOr<uint64_t> FileSearch::RunRange(File& file, ByteRange range, Buffe
   LineJoiner joiner(search_, matcher(), listener);
   joiner.StartAt(range.begin);
   absl::Status damage;
-  if (!UsesServers(range) || decompressor)
+  if (!UsesServers(file, range) || decompressor)
     APPENDFS_RETURN_IF_ERROR(
         SearchHere(file, range, std::move(begin), decompressor, joiner, damage));
   else
@@ -117,13 +151,15 @@ absl::StatusOr<uint64_t> FileSearch::RunRange(File& file, ByteRange range, Buffe
 }
 
 absl::Status FileSearch::Continue(File& file, ByteRange range, LineJoiner& joiner) {
-  if (UsesServers(range)) return SearchChunks(file, range, joiner);
+  if (UsesServers(file, range)) return SearchChunks(file, range, joiner);
   absl::Status no_damage;
   return SearchHere(file, range, Buffer(), /*decompressor=*/nullptr, joiner, no_damage);
 }
 
-bool FileSearch::UsesServers(ByteRange range) const {
-  return range.end - range.begin > small_file_ &&
+bool FileSearch::UsesServers(const File& file, ByteRange range) const {
+  const auto* const planned = dynamic_cast<const PlannedFile*>(&file);
+  if (planned != nullptr && planned->HasSearched(range)) return true;
+  return range.end - range.begin > max_read_bytes_ &&
          (filter_ || (search_.since_ns > 0 && !range.exact));
 }
 
@@ -162,7 +198,15 @@ absl::Status FileSearch::SearchHere(File& file, ByteRange range, Buffer begin,
 
 absl::Status FileSearch::SearchChunks(File& file, ByteRange range, LineJoiner& joiner) {
   PartJoiner parts(file, range.end, joiner);
+  auto* const planned = dynamic_cast<PlannedFile*>(&file);
   while (range.begin < range.end && !joiner.is_enough() && InterruptionStatus().ok()) {
+    if (const auto part = planned != nullptr ? planned->FindPart(range) : std::nullopt) {
+      APPENDFS_RETURN_IF_ERROR(parts.OnPart(*part));
+      APPENDFS_RETURN_IF_ERROR(joiner.Flush());
+      range.begin += part->answer.searched();
+      continue;
+    }
+    if (planned != nullptr) APPENDFS_RETURN_IF_ERROR(planned->Open().status());
     APPENDFS_ASSIGN_OR_RETURN(range.begin, SearchPage(file, range, parts, joiner));
   }
   return absl::OkStatus();

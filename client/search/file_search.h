@@ -10,6 +10,7 @@
 #include "client/search/search_lines.h"
 #include "client/search/search_load.h"
 #include "client/search/search_patterns.h"
+#include "proto/search.pb.h"
 
 namespace appendfs {
 
@@ -23,15 +24,14 @@ absl::StatusOr<bool> IsEncoded(File& file, uint64_t size);
 
 // Finds matching lines in files. Chunkservers search their own chunks, and lines that cross chunk
 // boundaries are joined and searched by the client. The client reads and searches a file itself if
-// it is small or compressed, or if SearchRequest cannot express the search. An interruption ends
+// it is compressed, or if SearchRequest cannot express the search. An interruption ends
 // the search promptly, even if a server is unresponsive. Thread-safe.
 class FileSearch {
  public:
-  // A file up to this size is as fast to read as to search on the chunkservers.
-  static constexpr uint64_t kSmallFile = 256 << 10;
-  // Compiles the search's patterns. Errors: those of CompilePatterns.
+  // Compiles the search's patterns. The client searches a range of up to `max_read_bytes` itself.
+  // Errors: those of CompilePatterns.
   static absl::StatusOr<std::unique_ptr<FileSearch>> Create(Client& client, LineSearch search,
-                                                            uint64_t small_file = kSmallFile);
+                                                            uint64_t max_read_bytes = 0);
 
   // Searches the first `size` bytes of a file, and returns the number of lines found. The listener
   // is called on this thread.
@@ -47,16 +47,21 @@ class FileSearch {
   // Returns true if the search selects a line, which is given without its newline.
   bool Selects(std::string_view line) const { return matcher().Matches(line) != search_.invert; }
 
+  // Returns the request, without chunks, whose results a PlannedFile needs for this search.
+  v1::ScanRequest MakeScanRequest(bool with_times, bool as_text) const;
+  // Returns this search with another start of its time range.
+  std::unique_ptr<FileSearch> WithSince(uint64_t since_ns) const;
+
   const LineSearch& options() const { return search_; }
   const LineMatcher& matcher() const { return *patterns_.matcher; }
   const std::string& warning() const { return patterns_.warning; }
 
  private:
-  FileSearch(Client& client, LineSearch search, CompiledPatterns patterns, uint64_t small_file);
+  FileSearch(Client& client, LineSearch search, CompiledPatterns patterns, uint64_t max_read_bytes);
 
   absl::StatusOr<uint64_t> RunRange(File& file, ByteRange range, Buffer begin,
                                     Decompressor* decompressor, LineListener& listener);
-  bool UsesServers(ByteRange range) const;
+  bool UsesServers(const File& file, ByteRange range) const;
   // Reads and searches the range on the client. `begin` has its first bytes, or none. If a
   // compressed file cannot be read to its end, sets `damage` and returns OK.
   absl::Status SearchHere(File& file, ByteRange range, Buffer begin, Decompressor* decompressor,
@@ -71,7 +76,7 @@ class FileSearch {
   const LineSearch search_;
   const CompiledPatterns patterns_;
   const std::optional<ServerFilter> filter_;  // unset if the client must see all lines
-  const uint64_t small_file_;  // files up to this many bytes are searched on the client
+  const uint64_t max_read_bytes_;
   SearchLoad load_;
 };
 

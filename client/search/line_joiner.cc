@@ -110,6 +110,10 @@ absl::Status LineJoiner::OnAnswer(const v1::SearchResponse& answer, std::string_
   } else {
     APPENDFS_RETURN_IF_ERROR(EndLine(head));
   }
+  for (int i = 0; i < std::min(answer.seconds_size(), answer.counts_size()); ++i) {
+    count_ += answer.counts(i);
+    listener_.OnCounted(answer.seconds(i), answer.counts(i));
+  }
   if (search_.only_count && trusts_servers_) {
     count_ += answer.count();
   } else {

@@ -13,6 +13,7 @@ namespace appendfs {
 struct ServerFilter {
   std::string pattern;
   bool is_exact = false;  // it matches no other lines, so the client need not check them
+  std::vector<std::string> also = {};  // as in SearchRequest; only if it is not exact
 };
 
 // Matches lines against all patterns of a search, on the client. A `line` does not include its

@@ -1,9 +1,13 @@
 # Searches, for the command only: what mounts and programs load needs no regular expressions.
 search_lib = static_library('appendfs_search',
   'chunk_search.cc',
+  'directory_plan.cc',
+  'file_planner.cc',
   'file_search.cc',
+  'follow_start.cc',
   'line_joiner.cc',
   'part_joiner.cc',
+  'planned_file.cc',
   'search_load.cc',
   'search_patterns.cc',
   'timed_match_reader.cc',

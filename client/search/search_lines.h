@@ -26,7 +26,10 @@ struct LineSearch {
   // `since_ns`, line numbers count from the start of the range.
   uint64_t since_ns = 0, until_ns = 0;
   uint64_t lines_before = 0, lines_after = 0;  // context to report around each selected line
-  std::vector<std::string> excluded;  // patterns; a line that has one of them does not match
+  std::vector<std::string> excluded;       // patterns; a line that has one of them does not match
+  std::vector<std::string> required = {};  // patterns; a line must also match each of them
+  // With `positions`: chunkservers may count lines instead, see LineListener::OnCounted.
+  bool counts_seconds = false;
 
   bool HasContext() const { return !only_count && (lines_before > 0 || lines_after > 0); }
 };
@@ -44,6 +47,8 @@ class LineListener {
   virtual ~LineListener() = default;
   // An error stops the search and becomes its result.
   virtual absl::Status OnLine(const FoundLine& line) = 0;
+  // Stands for `count` lines that were appended in `second`. Only with LineSearch::counts_seconds.
+  virtual void OnCounted(uint64_t /*second*/, uint64_t /*count*/) {}
   // Called before the search waits for more data. A listener that buffers lines passes them on.
   virtual absl::Status Flush() { return absl::OkStatus(); }
   // Called after the last readable line of a compressed file that is damaged. Return OK to get the

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "client/search/planned_file.h"
+
 namespace appendfs {
 namespace {
 
@@ -22,7 +24,10 @@ absl::StatusOr<bool> TimedMatchReader::Next() {
 absl::Status TimedMatchReader::SearchWindow() {
   const uint64_t begin = unsearched_.begin;
   uint64_t end = unsearched_.end;
-  if (end - begin > window_bytes_) {
+  // The matches that a plan has fetched are in memory anyway, and count against its limit.
+  const auto* const planned = dynamic_cast<const PlannedFile*>(file_.get());
+  is_planned_ = planned != nullptr && planned->HasSearched(unsearched_);
+  if (!is_planned_ && end - begin > window_bytes_) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t line, FindLineStart(*file_, begin + window_bytes_));
     if (line > begin && line + (1 << 20) > begin + window_bytes_) end = line;
   }
@@ -42,7 +47,7 @@ absl::Status TimedMatchReader::SearchWindow() {
 
 absl::Status TimedMatchReader::OnLine(const FoundLine& line) {
   matches_.emplace_back(line.offset, line.bytes);
-  found_bytes_ += line.bytes.size() + sizeof matches_.back();
+  if (!is_planned_) found_bytes_ += line.bytes.size() + sizeof matches_.back();
   return found_bytes_ < buffer_bytes_ ? absl::OkStatus() : absl::CancelledError();
 }
 

@@ -41,6 +41,7 @@ class TimedMatchReader final : public TimedLines, private LineListener {
   ByteRange unsearched_;
   const uint64_t buffer_bytes_;
   uint64_t window_bytes_;
+  bool is_planned_ = false;                               // the current window needs no request
   uint64_t found_bytes_ = 0;                              // in the current window
   std::deque<std::pair<uint64_t, std::string>> matches_;  // the current line is first
   AppendTimeCursor times_;

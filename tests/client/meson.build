@@ -12,6 +12,7 @@ test('client', executable('client_test',
     'read/replica_order_test.cc', 'read/replica_reader_test.cc', 'impl/round_trips_test.cc',
     'rpc/session_test.cc', 'read/time_search_test.cc', 'read/reader_pages_test.cc',
     'follow/log_follower_test.cc', 'search/search_patterns_test.cc', 'search/decompressor_test.cc',
+    'search/file_planner_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [client, search, zlib, zstd, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

@@ -51,9 +51,12 @@ TEST(SelectionModel, RandomChanges_EachByteIsSelectedOnceOrReported) {
       times.push_back(logs.WallNanos() + 1);
     }
     const uint64_t one = times[logs.Pick(times.size())], other = times[logs.Pick(times.size())];
-    CheckSelection(logs, {.since_ns = one});
-    if (!HasFailure()) CheckSelection(logs, {.until_ns = one});
-    if (!HasFailure()) CheckSelection(logs, {std::min(one, other), std::max(one, other)});
+    for (const bool has_plans : {false, true}) {
+      logs.client().has_plans = has_plans;
+      if (!HasFailure()) CheckSelection(logs, {.since_ns = one});
+      if (!HasFailure()) CheckSelection(logs, {.until_ns = one});
+      if (!HasFailure()) CheckSelection(logs, {std::min(one, other), std::max(one, other)});
+    }
     ASSERT_FALSE(HasFailure()) << "APPENDFS_TEST_SEED=" << seed << "\n" << logs.trace();
   }
 }

@@ -11,8 +11,10 @@
 
 #include "client/log_queries.h"
 #include "client/meta/file_status.h"
+#include "client/search_queries.h"
 #include "master/state/log_listing.h"
 #include "master/state/lost_names.h"
+#include "master/state/search_plan.h"
 #include "tests/cli/fake_client.h"
 #include "tests/master/state/tiny_namespace.h"
 
@@ -20,7 +22,7 @@ namespace appendfs {
 
 // A client for readers, whose requests go to the master's own code and tables. FakeClient's nodes
 // only hold the bytes of the files.
-class ModelClient final : public cli::FakeClient, public LogQueries {
+class ModelClient final : public cli::FakeClient, public LogQueries, public SearchQueries {
  public:
   explicit ModelClient(TinyNamespace& ns) : ns_(ns) {}
 
@@ -29,6 +31,7 @@ class ModelClient final : public cli::FakeClient, public LogQueries {
   // Decides whether a change is reported late, unless the watcher has caught up.
   std::function<bool()> delays_change = [] { return false; };
   std::multiset<uint64_t> open_inodes;
+  bool has_plans = true;  // false for a master of release 0.5.0
 
   absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override {
     APPENDFS_RETURN_IF_ERROR(before_request());
@@ -75,6 +78,19 @@ class ModelClient final : public cli::FakeClient, public LogQueries {
     APPENDFS_RETURN_IF_ERROR(before_request());
     return appendfs::ListLostNames(ns_.tables(), request);
   }
+  absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
+      v1::PlanSearchRequest request) override {
+    APPENDFS_RETURN_IF_ERROR(before_request());
+    if (!has_plans) return std::nullopt;
+    return std::optional(appendfs::PlanSearch(ns_.tables(), request));
+  }
+  std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+      const std::vector<v1::Entry>& entries) override {
+    std::vector<absl::StatusOr<FileStatus>> statuses;
+    for (const v1::Entry& entry : entries) statuses.emplace_back(WithLength(entry));
+    return statuses;
+  }
+  void ScanChunks(std::vector<Scan>&, std::chrono::milliseconds) override {}
   absl::StatusOr<std::shared_ptr<sdk::File>> OpenInode(InodeId inode, bool) override {
     APPENDFS_RETURN_IF_ERROR(Stat(inode).status());
     return std::make_shared<OpenFile>(*this, inode);

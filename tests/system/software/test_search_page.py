@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment
-from harness.joined_host import JoinedHost, invite_hosts
+from harness.fleet import AS_SERVICE, SERVICE, Fleet, service_path
+from harness.joined_host import JoinedHost
 from harness.logs import rotate
 from software.recipes import recipe
-from tools import bash, daemon, wait_until
+from tools import bash, daemon, run, wait_until
 
 PATH = f"{STAGE}/bin:{os.environ['PATH']}"
 
@@ -20,14 +21,16 @@ PATH = f"{STAGE}/bin:{os.environ['PATH']}"
 @pytest.fixture(scope="module")
 def operator(cluster: Cluster) -> Iterator[dict[str, str]]:
     """The environment of an operator, after two hosts have logged."""
-    token = invite_hosts(cluster)
-    web1, web2 = (JoinedHost(cluster, name).start(token) for name in ("web1", "web2"))
-    web1.log("ERROR 9f86d081884c payment timeout\nsearch timeout\n")
-    web2.log('ERROR timeout in payment\n{"status": 503, "url": "/pay"}\nno JSON, "status":5\n')
-    web2.log('{"status":200,"url":"/"}\nINFO 9f86d081884c retried\n')
-    for host in web1, web2:
-        host.run_hook()
-    rotate(cluster, "/hosts/web1/app.log")
+    fleet = Fleet(cluster)
+    for name, text in (
+        ("web1", "ERROR 9f86d081884c payment timeout\nsearch timeout\n"),
+        ("web2", 'ERROR timeout in payment\n{"status": 503, "url": "/pay"}\nno JSON, "status":5\n'
+                 '{"status":200,"url":"/"}\nINFO 9f86d081884c retried\n'),
+    ):
+        with fleet.host(name) as host:
+            run(*AS_SERVICE, "tee", "-a", host.point / SERVICE / "app.log", input=text)
+            host.await_drained()
+    rotate(cluster, service_path("web1"))
     yield {**environment(**cluster.identity(), APPENDFS_MASTER=cluster.master), "PATH": PATH}
 
 
@@ -38,13 +41,14 @@ def test_searches(operator: dict[str, str]) -> None:
         return result.stdout.splitlines()
 
     assert sorted(line.split(" ", 1)[1] for line in output("request.sh")) == [
-        "/hosts/web1/app.log:ERROR 9f86d081884c payment timeout",
-        "/hosts/web2/app.log:INFO 9f86d081884c retried"]
+        "/hosts/web1/shop/app.log:ERROR 9f86d081884c payment timeout",
+        "/hosts/web2/shop/app.log:INFO 9f86d081884c retried"]
     minutes = [line.split() for line in output("per-minute.sh")]
     assert sum(int(count) for count, _ in minutes) == 2
     assert all(len(minute) == len("2026-03-01T14:02") for _, minute in minutes)
-    assert output("two-words.sh") == ["/hosts/web1/app.log:ERROR 9f86d081884c payment timeout",
-                                      "/hosts/web2/app.log:ERROR timeout in payment"]
+    assert [line.split(" ", 1)[1] for line in output("newest.sh")] == output("two-words.sh") == [
+        "/hosts/web1/shop/app.log:ERROR 9f86d081884c payment timeout",
+        "/hosts/web2/shop/app.log:ERROR timeout in payment"]
     assert output("fields.sh") == ["/pay"]
 
 
@@ -70,5 +74,6 @@ def test_developer(cluster: Cluster, operator: dict[str, str], tmp_path: Path) -
     laptop = JoinedHost(cluster, "laptop")
     found = laptop.run("env", f"PATH={PATH}", f"APPENDFS_MASTER={cluster.master}", "bash", "-ec",
                        script).stdout
-    assert [line.split(":")[0] for line in found.splitlines()] == ["/web1/app.log", "/web2/app.log"]
-    assert laptop.cli("append", "/web1/app.log", input="line\n", check=False).returncode != 0
+    assert [line.split(":")[0] for line in found.splitlines()] == [
+        "/web1/shop/app.log", "/web2/shop/app.log"]
+    assert laptop.cli("append", "/web1/shop/app.log", input="line\n", check=False).returncode != 0

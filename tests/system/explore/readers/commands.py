@@ -53,6 +53,8 @@ READERS = {
     "grep_tree": Command("appendfs grep -r line {directory}", SEARCH, TREE),
     "grep_since": Command(f"appendfs grep -H {SINCE} line PATHS", SEARCH, ANY_PATHS),
     "grep_incident": Command(f"appendfs grep -r {INCIDENT} line {{directory}}", SEARCH, TREE),
+    "grep_last": Command(
+        f"appendfs grep -r --last 999999 --and i {SINCE} line {{directory}}", SEARCH, TREE),
     "grep_count": Command(
         f"appendfs grep -c {SINCE} line PATHS", SEARCH, ANY_PATHS, CountReader, (SIGSTOP,)),
     "grep_follow": Command(f"appendfs grep -H --follow {SINCE} line PATHS", WATCH, OVERLAPPING),

@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+
+#include "absl/functional/function_ref.h"
+#include "client/read/time_range.h"
+
+namespace appendfs::cli {
+
+// Finds the newest `wanted` matches without touching older days. It calls `search` with ever
+// earlier starts, from a minute before `end_ns` on, and each call returns how many matches it has
+// found from its start on. Returns true as soon as those are enough, and false if the caller must
+// search all of the time range that begins at `since_ns`.
+//
+// Each call covers the previous one again, because lines from a spool and compressed copies belong
+// to several adjacent ranges.
+inline absl::StatusOr<bool> SearchNewest(
+    uint64_t wanted, uint64_t since_ns, uint64_t end_ns,
+    absl::FunctionRef<absl::StatusOr<uint64_t>(uint64_t since_ns)> search) {
+  constexpr uint64_t kSecond = 1'000'000'000, kLongestWindow = 30 * 86'400 * kSecond;
+  for (uint64_t window = 60 * kSecond; window <= kLongestWindow && since_ns + window < end_ns;) {
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t found, search((end_ns - window) / kSecond * kSecond));
+    if (found >= wanted) return true;
+    window *= found == 0 ? 16 : 4;
+  }
+  return false;
+}
+
+}  // namespace appendfs::cli

@@ -1,0 +1,204 @@
+#include "client/search/file_planner.h"
+
+#include <algorithm>
+
+#include "client/meta/file_status.h"
+#include "common/interruption.h"
+#include "common/util/crc32c.h"
+
+namespace appendfs {
+namespace {
+
+constexpr int kFilesPerPlan = 4096;
+// A response has up to 2 MiB, and one thread of the server makes it.
+constexpr size_t kChunksPerScan = 512, kScansPerServer = 2, kScansPerRound = 16;
+constexpr uint64_t kMaxHeldBytes = 64 << 20;
+// What a scan may cover of one file. The requests of a longer range run in parallel instead.
+constexpr uint64_t kMaxSearchedBytes = 64 << 20;
+// A server ends a scan after a tenth of a second. If all replicas time out, the caller searches the
+// file with longer timeouts.
+constexpr std::chrono::milliseconds kScanTimeout{3000};
+
+// The same replica comes first in each search, so that a repeated one finds its page cache warm.
+// The first is at the end.
+void OrderReplicas(v1::Chunk& chunk) {
+  auto& replicas = *chunk.mutable_replicas();
+  if (replicas.empty()) return;
+  std::sort(replicas.pointer_begin(), replicas.pointer_end(),
+            [](const auto* a, const auto* b) { return a->server_id() < b->server_id(); });
+  const auto first = static_cast<int>(chunk.handle() % static_cast<uint64_t>(replicas.size()));
+  std::rotate(replicas.pointer_begin(), replicas.pointer_begin() + first, replicas.pointer_end());
+}
+
+bool IsValid(const v1::ScanResponse::Item& answer, uint64_t length, std::string_view payload) {
+  const v1::SearchResponse& found = answer.found();
+  return !answer.has_failed() && answer.begin() <= answer.end() && answer.end() <= length &&
+         found.searched() <= answer.end() - answer.begin() &&
+         payload.size() == answer.payload_bytes() &&
+         payload.size() <= answer.end() - answer.begin() && Crc32c(payload) == found.crc32c() &&
+         uint64_t{found.head()} + found.tail() <= payload.size() &&
+         answer.span_lengths_size() == answer.span_begins_size() &&
+         answer.span_seconds_size() == answer.span_begins_size();
+}
+
+}  // namespace
+
+FilePlanner::FilePlanner(SearchQueries& cluster, v1::ScanRequest request,
+                         const std::vector<Input>& files, uint64_t text_bytes)
+    : cluster_(cluster), request_(std::move(request)), text_bytes_(text_bytes) {
+  for (const Input& file : files)
+    if (indexes_.emplace(file.inode, items_.size()).second) items_.push_back({file});
+}
+
+absl::StatusOr<std::shared_ptr<File>> FilePlanner::Take(InodeId inode, PlannedFile::Opener open,
+                                                        bool grows) {
+  absl::MutexLock lock(&mutex_);
+  const auto index = indexes_.find(inode);
+  if (index == indexes_.end() || has_old_master_) return nullptr;
+  Item& item = items_[index->second];
+  if (!item.is_planned) APPENDFS_RETURN_IF_ERROR(PlanFrom(index->second));
+  while (item.scanned && item.unscanned > 0) {
+    if (*held_bytes_ >= kMaxHeldBytes) item.scanned.reset();
+    if (item.scanned) APPENDFS_RETURN_IF_ERROR(ScanFrom(index->second));
+  }
+  item.chunks = {};
+  if (!item.scanned) return nullptr;
+  return std::make_shared<PlannedFile>(std::move(item.scanned), std::move(open), grows);
+}
+
+absl::Status FilePlanner::PlanFrom(size_t first) {
+  v1::PlanSearchRequest request;
+  for (size_t i = first;
+       i < items_.size() && !items_[i].is_planned && request.files_size() < kFilesPerPlan; ++i)
+    request.add_files(items_[i].input.inode.value());
+  const int asked = request.files_size();
+  APPENDFS_ASSIGN_OR_RETURN(auto response, cluster_.PlanSearch(std::move(request)));
+  has_old_master_ = !response;
+  if (!response) return absl::OkStatus();
+  std::vector<v1::Entry> entries;
+  for (int i = 0; i < std::min(asked, response->files_size()); ++i)
+    entries.push_back(EntryOfPlan(response->files(i)));
+  const std::vector<absl::StatusOr<FileStatus>> statuses = cluster_.CompleteEntries(entries);
+  for (size_t i = 0; i < statuses.size(); ++i) {
+    items_[first + i].is_planned = true;
+    if (statuses[i].ok() && statuses[i]->inode == items_[first + i].input.inode)
+      AddPlan(first + i, *response->mutable_files(static_cast<int>(i)), *statuses[i]);
+  }
+  return InterruptionStatus();
+}
+
+void FilePlanner::AddPlan(size_t index, v1::FilePlan& plan, FileStatus status) {
+  Item& item = items_[index];
+  const bool is_whole = item.input.max_size.value_or(status.size) == status.size;
+  if (item.input.max_size > status.size) return;
+  status.size = item.input.max_size.value_or(status.size);
+  ScannedFile file{status, plan.is_final() && is_whole, request_.as_text(), request_.since_second(),
+                   request_.until_second()};
+  uint64_t end = 0;
+  for (v1::Chunk& chunk : *plan.mutable_chunks()) {
+    if (end == status.size) break;
+    const uint64_t rest = status.size - end;
+    const uint64_t length = chunk.state() == v1::SEALED ? std::min(chunk.length(), rest) : rest;
+    // The file may have got another chunk while its length was fetched.
+    const uint64_t most = chunk.state() == v1::OPEN ? chunk.capacity() : chunk.length();
+    if (chunk.base_offset() != end || length > most || chunk.tier() == v1::TIER_COLD) return;
+    if (length == 0) continue;
+    file.chunks.push_back({end, length});
+    OrderReplicas(item.chunks.emplace_back(std::move(chunk)));
+    end += length;
+  }
+  if (end != status.size) return;
+  item.scanned.reset(new ScannedFile(std::move(file)), [held = held_bytes_](ScannedFile* done) {
+    for (const ScannedFile::Chunk& chunk : done->chunks) *held -= chunk.payload.size();
+    delete done;
+  });
+  item.unscanned = item.chunks.size();
+  for (size_t i = 0; i < item.chunks.size(); ++i) Assign({index, i});
+}
+
+void FilePlanner::Assign(ChunkKey key) {
+  Item& item = items_[key.first];
+  if (!item.scanned) return;
+  for (auto& replicas = *item.chunks[key.second].mutable_replicas(); !replicas.empty();) {
+    const std::string address = replicas.rbegin()->address();
+    replicas.RemoveLast();
+    if (address.empty() || failed_servers_.contains(address)) continue;
+    queues_[address].insert(key);
+    return;
+  }
+  item.scanned.reset();
+}
+
+void FilePlanner::AddToRequest(ChunkKey key, v1::ScanRequest& request) const {
+  const Item& item = items_[key.first];
+  const v1::Chunk& chunk = item.chunks[key.second];
+  v1::ScanRequest::Item& added = *request.add_items();
+  added.set_handle(chunk.handle());
+  added.set_length(item.scanned->chunks[key.second].length);
+  if (chunk.state() != v1::SEALED) added.set_epoch(chunk.epoch());
+  added.set_grant(chunk.grant());
+  const uint64_t later_bytes = item.scanned->status.size - chunk.base_offset() - added.length();
+  added.set_max_range(request_.as_text() ? text_bytes_ - std::min(text_bytes_, later_bytes)
+                                         : kMaxSearchedBytes / item.chunks.size());
+  added.set_begins_file(key.second == 0);
+}
+
+absl::Status FilePlanner::ScanFrom(size_t first) {
+  struct Batch {
+    std::string address;
+    std::vector<ChunkKey> keys = {};
+  };
+  std::map<ChunkKey, Batch> batches;  // the most urgent first
+  for (auto& [address, queue] : queues_) {
+    std::vector<ChunkKey> keys;
+    for (auto key = queue.lower_bound({first, 0});
+         key != queue.end() && keys.size() < kScansPerServer * kChunksPerScan; ++key)
+      if (items_[key->first].scanned) keys.push_back(*key);
+    // A response covers the first items, so the requests take turns.
+    for (size_t i = 0; i < keys.size(); ++i)
+      batches.try_emplace(keys[i % kScansPerServer], Batch{address})
+          .first->second.keys.push_back(keys[i]);
+  }
+  std::vector<SearchQueries::Scan> scans;
+  for (const auto& [key, batch] : batches) {
+    if (scans.size() == kScansPerRound || (key.first != first && *held_bytes_ > kMaxHeldBytes / 2))
+      break;
+    SearchQueries::Scan& scan = scans.emplace_back(SearchQueries::Scan{batch.address, request_});
+    for (const ChunkKey& one : batch.keys) AddToRequest(one, scan.request);
+  }
+  cluster_.ScanChunks(scans, kScanTimeout);
+  APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+  auto batch = batches.begin();
+  for (SearchQueries::Scan& scan : scans) TakeResponse(scan, batch++->second.keys);
+  return absl::OkStatus();
+}
+
+void FilePlanner::TakeResponse(SearchQueries::Scan& scan, const std::vector<ChunkKey>& keys) {
+  std::set<ChunkKey>& queue = queues_[scan.address];
+  if (!scan.status.ok() || scan.response.items().empty()) {
+    failed_servers_.insert(scan.address);
+    for (const ChunkKey& key : std::exchange(queue, {})) Assign(key);
+    return;
+  }
+  std::string_view rest = scan.payload.view();
+  for (int i = 0; i < scan.response.items_size() && std::cmp_less(i, keys.size()); ++i) {
+    const ChunkKey key = keys[static_cast<size_t>(i)];
+    v1::ScanResponse::Item& answer = *scan.response.mutable_items(i);
+    const std::string_view payload = rest.substr(0, answer.payload_bytes());
+    rest.remove_prefix(payload.size());
+    Item& item = items_[key.first];
+    // The chunk has gone to another replica if this server has failed another request.
+    if (queue.erase(key) == 0 || !item.scanned) continue;
+    ScannedFile::Chunk& chunk = item.scanned->chunks[key.second];
+    if (!IsValid(answer, chunk.length, payload)) {
+      Assign(key);
+      continue;
+    }
+    chunk.answer = std::move(answer);
+    chunk.payload = Buffer::From(std::string(payload));  // a slice would keep the whole response
+    *held_bytes_ += payload.size();
+    --item.unscanned;
+  }
+}
+
+}  // namespace appendfs

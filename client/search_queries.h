@@ -1,0 +1,38 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/appendfs.h"
+#include "proto/master.pb.h"
+#include "proto/search.pb.h"
+
+namespace appendfs {
+
+// The requests that cover many files at once (docs/design/search.md). The client of the command
+// implements it beside Client. Thread-safe.
+class SearchQueries {
+ public:
+  virtual ~SearchQueries() = default;
+
+  // Returns nullopt if the master is of release 0.5.0.
+  virtual absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
+      v1::PlanSearchRequest request) = 0;
+  // Adds the lengths of open chunks, with one request for each primary. It gives up on an entry
+  // after about a second; Client::Stat waits longer.
+  virtual std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+      const std::vector<v1::Entry>& entries) = 0;
+
+  struct Scan {
+    std::string address;
+    v1::ScanRequest request;
+    absl::Status status = {};  // this field and the next two are the result
+    v1::ScanResponse response = {};
+    Buffer payload = {};  // has not been verified
+  };
+  // Sends all requests at once, and waits until each has been answered or has timed out.
+  virtual void ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds timeout) = 0;
+};
+
+}  // namespace appendfs

@@ -1,0 +1,144 @@
+#include "client/search/file_planner.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "client/meta/file_status.h"
+#include "common/str_cat.h"
+#include "common/util/crc32c.h"
+
+namespace appendfs {
+namespace {
+
+// Each file has one chunk of `text`, on the servers "0", "1" and "2".
+class ScannedCluster final : public SearchQueries {
+ public:
+  absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
+      v1::PlanSearchRequest request) override {
+    ++plans;
+    APPENDFS_RETURN_IF_ERROR(master);
+    v1::PlanSearchResponse response;
+    for (const uint64_t inode : request.files()) {
+      v1::FilePlan& file = *response.add_files();
+      file.mutable_attributes()->set_inode(inode);
+      file.mutable_attributes()->set_sealed_bytes(text.size());
+      v1::Chunk& chunk = *file.add_chunks();
+      chunk.set_handle(inode);
+      chunk.set_state(v1::SEALED);
+      chunk.set_length(text.size());
+      for (uint64_t server = 0; server < 3; ++server) {
+        chunk.add_replicas()->set_address(StrCat(server));
+        chunk.mutable_replicas()->rbegin()->set_server_id(server);
+      }
+    }
+    return std::optional(response);
+  }
+  std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+      const std::vector<v1::Entry>& entries) override {
+    std::vector<absl::StatusOr<FileStatus>> statuses;
+    for (const v1::Entry& entry : entries) statuses.emplace_back(StatusAtMaster(entry));
+    return statuses;
+  }
+  void ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds) override {
+    ++rounds;
+    for (Scan& scan : scans) {
+      ++requests[scan.address];
+      if (dead.contains(scan.address)) scan.status = MakeError(v1::TIMED_OUT, "no answer");
+      std::string payload;
+      for (int i = 0; i < scan.request.items_size() && payload.size() < (2 << 20); ++i) {
+        v1::ScanResponse::Item& item = *scan.response.add_items();
+        item.set_end(text.size());
+        item.set_payload_bytes(static_cast<uint32_t>(text.size()));
+        item.mutable_found()->set_searched(text.size());
+        item.mutable_found()->set_crc32c(Crc32c(text));
+        payload += text;
+        if (corrupt.contains(scan.address)) payload.back() ^= 1;
+      }
+      sent_bytes += payload.size();
+      scan.payload = Buffer::From(std::move(payload));
+    }
+  }
+
+  std::string text = "a line\n";
+  absl::Status master;
+  std::set<std::string> dead, corrupt;
+  int plans = 0, rounds = 0;
+  std::map<std::string, int> requests;
+  uint64_t sent_bytes = 0;
+};
+
+class FilePlannerTest : public testing::Test {
+ protected:
+  void Plan(uint64_t files) {
+    std::vector<FilePlanner::Input> inputs;
+    for (uint64_t inode = 1; inode <= files; ++inode) inputs.push_back({InodeId(inode)});
+    v1::ScanRequest request;
+    request.set_as_text(true);
+    planner_.emplace(cluster_, request, inputs);
+  }
+  absl::StatusOr<std::shared_ptr<File>> Take(uint64_t inode) {
+    return planner_->Take(InodeId(inode), [] { return MakeError(v1::NO_ENTRY, "was opened"); });
+  }
+  void ExpectAllRead(uint64_t files) {
+    Plan(files);
+    for (uint64_t inode = 1; inode <= files; ++inode) {
+      const std::shared_ptr<File> file = Take(inode).value();
+      ASSERT_NE(file, nullptr) << inode;
+      ASSERT_TRUE(file->Read(FileOffset(0), 1 << 20).value().view() == cluster_.text);
+    }
+  }
+
+  ScannedCluster cluster_;
+  std::optional<FilePlanner> planner_;
+};
+
+TEST_F(FilePlannerTest, TenOrThreeThousandFiles_TakeOnePlanAndOneRound) {
+  for (const uint64_t files : {10u, 3000u}) {
+    cluster_ = {};
+    ExpectAllRead(files);
+    EXPECT_EQ(cluster_.plans, 1);
+    EXPECT_EQ(cluster_.rounds, 1);
+  }
+}
+
+TEST_F(FilePlannerTest, DeadAndCorruptReplicas_AreReplacedByTheThird) {
+  cluster_.dead = {"0"};
+  cluster_.corrupt = {"1"};
+  ExpectAllRead(10'000);
+  EXPECT_LE(cluster_.requests["0"], 2);  // of the first round
+}
+
+TEST_F(FilePlannerTest, NoReplicaAnswers_LeavesTheFileToTheCaller) {
+  cluster_.dead = {"0", "1", "2"};
+  Plan(5);
+  EXPECT_EQ(Take(1).value(), nullptr);
+}
+
+TEST_F(FilePlannerTest, MasterTimesOut_IsAnErrorAndNotAnOlderMaster) {
+  cluster_.master = MakeError(v1::TIMED_OUT, "no answer");
+  Plan(5);
+  EXPECT_TRUE(HasReason(Take(1).status(), v1::TIMED_OUT));
+  cluster_.master = absl::OkStatus();
+  EXPECT_NE(Take(2).value(), nullptr);
+}
+
+TEST_F(FilePlannerTest, FilesThatStayOpen_BoundTheMemory) {
+  cluster_.text.assign(500'000, 'x');
+  Plan(400);
+  std::vector<std::shared_ptr<File>> open;
+  for (uint64_t inode = 1; inode <= 400; ++inode) open.push_back(Take(inode).value());
+  EXPECT_LT(cluster_.sent_bytes, 80u << 20);
+  EXPECT_EQ(open.back(), nullptr);
+}
+
+TEST_F(FilePlannerTest, FilesThatAreClosed_AreAllPlanned) {
+  cluster_.text.assign(500'000, 'x');
+  ExpectAllRead(400);
+}
+
+}  // namespace
+}  // namespace appendfs
