@@ -95,6 +95,7 @@ TEXT
 usage: ./dev chaos [--minutes N] [--seed S] [--masters N] [--chunkservers N] [--racks N] [OPTION...]
 
 Injects faults into a cluster while clients write and read, and verifies all acknowledged lines.
+  --fleet            use the README's setup: a directory for each host, logger, rotation
   --closed           use TLS, and make one mount a guest
   --spool            give each mount a spool
   --archive          add a bucket that has outages, and make chunks cold
@@ -214,6 +215,7 @@ open one, or N chunkservers with three.
   peers        MooseFS, GlusterFS, CephFS and NATS, one at a time; installs them and needs root
   reads        first and repeated reads of sealed and unsealed files
   rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
+  search       searches of 1 GB from 150 hosts, beside ripgrep and VictoriaLogs if they are in PATH
   spool        logging to a mount with a spool while the cluster is down
   stalls       the pause of a writer when a chunkserver or its disk fails
   storm        a quiet writer's fsync beside a log storm, on the same mount and on another
