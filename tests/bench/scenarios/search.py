@@ -152,13 +152,15 @@ def main() -> None:
     parser.add_argument("--hosts", type=int, default=150, help="each has 21 files; default: 150")
     parser.add_argument("--bytes", type=float, default=1e9, help="of all logs; default: 1e9")
     arguments = parser.parse_args()
-    with contextlib.closing(Cluster(mounts=1)) as cluster, cluster.mounted(
-        f"logger,spool={cluster.dir}/spool"
-    ) as point:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(contextlib.closing(Cluster(mounts=1)))
+        point = stack.enter_context(cluster.mounted(f"logger,spool={cluster.dir}/spool"))
         # The logs of a living fleet stay open, but these writers stop for the questions.
         cluster.cli("admin", "config", "set", "park-after", "2h")
         local = cluster.dir / "local"
         fleet = SearchFleet(cluster, point, arguments.hosts, local)
+        stack.callback(fleet.close)
         fleet.load(arguments.bytes)
         fleet.load_last_minutes(0.012 * arguments.bytes)
         env = environment(APPENDFS_MASTER=cluster.master, LC_ALL="C.UTF-8",

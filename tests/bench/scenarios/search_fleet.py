@@ -4,6 +4,7 @@ import os
 import random
 from collections.abc import Iterator
 from pathlib import Path
+from typing import BinaryIO
 
 from cluster import Cluster
 from tools import next_second, wait_until
@@ -28,7 +29,12 @@ class SearchFleet:
         sizes = [self._random.lognormvariate(0, 1) for _ in range(hosts)]
         self._shares = [size / sum(sizes) for size in sizes]
         self._requests = {log: [self._request(log) for _ in range(1 << 16)] for log in SHARES}
+        self._logs: dict[str, BinaryIO] = {}  # they stay open, as a service's do
         self.lines_since = 0  # the second from which the last minutes are written
+
+    def close(self) -> None:
+        for log in self._logs.values():
+            log.close()
 
     def _request(self, log: str) -> str:
         """Returns a line with places for the service and the request id."""
@@ -61,10 +67,14 @@ class SearchFleet:
 
     def _write(self, size: float, suffix: str, has_id: bool = False) -> None:
         for name, text in self._texts(size, has_id):
-            for path in self._point / "hosts" / name, self._local / f"{name}.{suffix}":
-                path.parent.mkdir(parents=True, exist_ok=True)
-                with path.open("ab") as file:
-                    file.write(text)
+            log, copy = self._point / "hosts" / name, self._local / f"{name}.{suffix}"
+            if name not in self._logs:
+                for path in log, copy:
+                    path.parent.mkdir(parents=True, exist_ok=True)
+                self._logs[name] = log.open("ab", buffering=0)
+            for at in range(0, len(text), 64 << 10):
+                self._logs[name].write(text[at:at + (64 << 10)])
+            copy.write_bytes(text)
         wait_until(lambda: not self._cluster.json("mount-stats", self._point)["spool"]["bytes"],
                    1800)
 
