@@ -164,8 +164,10 @@ void DirectoryPlan::DropIfChanged(const FileStatus& now) {
 absl::StatusOr<FileStatus> DirectoryPlan::Stat(InodeId inode) {
   if (const Directory* const directory = Find(inode)) return directory->status;
   if (const auto known = ancestors_.find(inode); known != ancestors_.end()) return known->second;
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, ReadingClient::Stat(inode));
-  if (inode == root()) ancestors_[inode] = status;
+  absl::StatusOr<FileStatus> status = ReadingClient::Stat(inode);
+  // The caller looks for a removed directory among lost names, which the plan does not have yet.
+  if (HasReason(status.status(), v1::NO_ENTRY)) directories_.clear();
+  if (status.ok() && inode == root()) ancestors_[inode] = *status;
   return status;
 }
 
