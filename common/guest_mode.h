@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 namespace appendfs {
@@ -25,12 +26,15 @@ inline uint32_t ModeFromGuest(uint32_t shown, uint32_t before, bool is_directory
   return (shown & kOwnersBits) | (before & kept & ~kOwnersBits);
 }
 
-// Returns true if a symlink is absolute or has "..", and so can lead out of a mount. Every user of
-// the host may put such a link in the place of another user's log, so a guest with an owner can
-// neither create nor follow one. A link that only descends stays inside wherever it is moved.
+// Returns true unless a symlink leads downwards. Every user of the host may put a link in the place
+// of another user's log, so a guest with an owner can neither create nor follow one that is
+// absolute or has "..". A link to "." would let the ".." in another user's path leave the mount.
 inline bool MayLeaveMount(std::string_view target) {
-  return target.starts_with('/') || target == ".." || target.starts_with("../") ||
-         target.ends_with("/..") || target.find("/../") != std::string_view::npos;
+  const std::string path = "/" + std::string(target) + "/";
+  const bool has_name =
+      target.find_first_not_of("./") != target.npos || target.find("...") != target.npos;
+  return !target.empty() &&
+         (target.starts_with('/') || path.find("/../") != path.npos || !has_name);
 }
 
 }  // namespace appendfs

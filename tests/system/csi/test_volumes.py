@@ -61,7 +61,9 @@ def test_pods_on_two_nodes_share_a_volume_until_it_is_deleted(driver: Driver) ->
     volume = driver.create("shared", **{"csi.storage.k8s.io/pvc/name": "logs"})
     first, second = (driver.start_pod(volume, node) for node in nodes)
     assert len(mounts_below(nodes[0].dir)) == 2
-    as_restricted_pod(first, 2001, "mkdir -p a/b/c; echo one >> a/log; ln -s /outside link")
+    as_restricted_pod(first, 2001, "mkdir -p a/b/c; echo one >> a/log; ln -s a/log near")
+    (near,) = cluster.m.glob("volumes/*/near")
+    near.with_name("link").symlink_to("/outside")  # which a pod may not create
     assert as_restricted_pod(second, 2002, "echo two >> a/log; cat a/log") == "one\ntwo\n"
     for number in range(300):  # more than one page of a listing
         (first / "a" / "b" / str(number)).mkdir()
