@@ -104,7 +104,10 @@ def test_owner_is_taken_from_a_running_host(cluster: Cluster, host: JoinedHost) 
     assert f"{host.point}/cron/link\n" in printed
     assert [shows(path) for path in (host.point, host.point / "cron", log.parent, log)] == [
         (0, 0o755), (0, 0o755), (WWW_DATA, 0o755), (WWW_DATA, 0o644)]
+    assert log.stat().st_gid == WWW_DATA
     for user in NOBODY, AS_SERVICE:
+        assert run(*user, "tee", "-a", "cron/job.log", cwd=host.point, input="forged\n",
+                   check=False).returncode
         assert run(*user, "mv", "cron/job.log", "cron/x", cwd=host.point, check=False).returncode
     assert not host.join(invite_hosts(cluster))["changed"]
 
