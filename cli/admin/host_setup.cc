@@ -1,5 +1,6 @@
 #include "cli/admin/host_setup.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <map>
@@ -24,6 +25,7 @@
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
 #include "common/util/address_list.h"
+#include "common/util/path_prefix.h"
 
 namespace appendfs::cli {
 namespace {
@@ -169,19 +171,28 @@ absl::Status CheckKeptLine(const FstabLine& line, const std::string& masters,
                           " ", problem, ": correct it before the next boot"));
 }
 
-// Returns the options of kFstabOptions that the line does not name.
+// Returns the options of kFstabOptions that the line does not name. The mount may wait for several
+// paths, of which one must be the spool.
 std::string MissingOptions(const FstabLine& line) {
   const auto split = [](const std::string& options) {
-    std::map<std::string, std::string> values;
+    std::multimap<std::string, std::string> values;
     for (const absl::string_view option : absl::StrSplit(options, ','))
-      values.insert(absl::StrSplit(option, absl::MaxSplits('=', 1)));
+      values.insert(
+          std::pair<std::string, std::string>(absl::StrSplit(option, absl::MaxSplits('=', 1))));
     return values;
   };
-  std::map<std::string, std::string> present = split(line.options), wanted = split(kFstabOptions);
-  if (present.contains("spool")) wanted["x-systemd.requires-mounts-for"] = present["spool"];
+  const auto present = split(line.options);
   std::vector<std::string> missing;
-  for (const auto& [name, value] : wanted)
-    if (!present.contains(name)) missing.push_back(value.empty() ? name : StrCat(name, "=", value));
+  for (auto [name, value] : split(kFstabOptions)) {
+    const bool is_wait = name == "x-systemd.requires-mounts-for";
+    if (const auto spool = present.find("spool"); is_wait && spool != present.end())
+      value = spool->second;
+    const auto [begin, end] = present.equal_range(name);
+    if (std::none_of(begin, end, [is_wait, &path = value](const auto& one) {
+          return !is_wait || IsAtOrBelow(one.second, path);
+        }))
+      missing.push_back(value.empty() ? name : StrCat(name, "=", value));
+  }
   return absl::StrJoin(missing, ",");
 }
 

@@ -216,7 +216,8 @@ def test_mount_by_hand_hides_no_mistake(machines: Machines) -> None:
 def test_kept_line_is_told_what_it_lacks(machines: Machines) -> None:
     host = machines.start("kept")
     host.shell("cat >/etc/fstab", input="m1:9400 /mnt/logs appendfs _netdev,logger,"
-               "x-systemd.mount-timeout=1h,spool=/var/spool/own\n")
+               "x-systemd.mount-timeout=1h,x-systemd.requires-mounts-for=/srv,"
+               "spool=/var/spool/own\n")
     assert "add nosuid,x-systemd.requires-mounts-for=/var/spool/own\n" in join_and_mount(
         machines, host, "/mnt/logs")
     host.shell("appendfs umount /mnt/logs")
