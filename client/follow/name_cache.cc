@@ -115,6 +115,7 @@ absl::StatusOr<bool> NameCache::MayReach(InodeId directory) const {
     if (!Check(*status, Use::kSearch).ok()) return false;
     const auto page = client_.ReadDirectory(directory, "", /*limit=*/1, /*with_status=*/false);
     if (HasReason(page.status(), v1::NO_ENTRY)) break;
+    if (HasReason(page.status(), v1::ACCESS_DENIED)) return false;  // for a token with --read-as
     APPENDFS_RETURN_IF_ERROR(page.status());
     directory = page->parent;
   }

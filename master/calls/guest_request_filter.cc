@@ -162,9 +162,10 @@ absl::Status GuestRequestFilter::LimitRequest(v1::MakeNodeRequest& request) cons
   APPENDFS_RETURN_IF_ERROR(RequireRights(v1::RIGHTS_APPEND, "create files"));
   if (!guest_.guest_export.has_owner()) return absl::OkStatus();
   if (MayLeaveMount(request.symlink_target()))
-    return MakeError(v1::NOT_PERMITTED,
-                     StrCat("guest ", guest_.name, " may not create a symlink that is absolute or ",
-                            "has '..', because all its users share one owner"));
+    return MakeError(
+        v1::NOT_PERMITTED,
+        StrCat("guest ", guest_.name, " may not create a symlink that is absolute, has ",
+               "'..' or leads to '.', because all its users share one owner"));
   request.set_uid(guest_.guest_export.owner().uid());
   request.set_gid(guest_.guest_export.owner().gid());
   return absl::OkStatus();
@@ -319,10 +320,16 @@ absl::Status GuestRequestFilter::LimitRequest(v1::GetPlanRequest&) const {
 absl::Status GuestRequestFilter::Limit(v1::MasterCall& call) const {
   return WithRequest(
       call,
-      [this, wanted = WantedBy(call)](auto& request) -> absl::Status {
+      [this, wanted = WantedBy(call),
+       is_about_logs =
+           call.has_list_logs() || call.has_list_lost_names()](auto& request) -> absl::Status {
         for (const InodeId inode : InodesIn(request)) {
           APPENDFS_RETURN_IF_ERROR(CheckInode(inode));
-          APPENDFS_RETURN_IF_ERROR(CheckModes(guest_.guest_export, tables_, inode, wanted));
+          absl::Status allowed = CheckModes(guest_.guest_export, tables_, inode, wanted);
+          // Followers ask these of directories that they have known, and expect them to vanish.
+          if (is_about_logs && HasReason(allowed, v1::ACCESS_DENIED))
+            return MakeError(v1::NO_ENTRY, FromAbsl(allowed.message()));
+          APPENDFS_RETURN_IF_ERROR(allowed);
         }
         return LimitRequest(request);
       },

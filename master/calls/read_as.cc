@@ -20,6 +20,8 @@ absl::Status CheckModes(const v1::Export& guest, const KeyValueReader& tables, I
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::InodeRecord> record, FindInode(tables, at));
     if (!record) break;
     const v1::Attributes& node = record->attributes();
+    if (at != inode && !ModeAllows(guest, node, wanted))
+      return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, ": no such file or directory"));
     if (!ModeAllows(guest, node, wanted))
       return MakeError(v1::ACCESS_DENIED,
                        StrCat("permission denied for ", guest.read_as().uid(), ":",

@@ -15,9 +15,9 @@ namespace appendfs {
 
 bool ModeAllows(const v1::Export& guest, const v1::Attributes& node, uint32_t wanted);
 
-// Returns ACCESS_DENIED unless the inode's mode allows `wanted`, and each directory above it may be
-// searched, up to the guest's root. Requests name inodes, so no earlier lookup proves that. An
-// inode that does not exist passes.
+// Returns ACCESS_DENIED unless the inode's mode allows `wanted`. Below a directory that may not be
+// searched, it returns NO_ENTRY, as outside the guest's root. Requests name inodes, so no earlier
+// lookup shows that. An inode that does not exist passes.
 absl::Status CheckModes(const v1::Export& guest, const KeyValueReader& tables, InodeId inode,
                         uint32_t wanted);
 

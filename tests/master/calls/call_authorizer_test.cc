@@ -126,13 +126,29 @@ TEST_F(CallGateTest, EachCallAboutAnOutsideInode_FindsNothing) {
     for (const auto& [name, call] : AllCalls(client, inode, handle)) {
       const bool names_none = name == "report_link" || name == "open_session" ||
                               name == "keep_alive" || name == "close_session" ||
-                              name == "stat_fs" || name == "release";
+                              name == "stat_fs" || name == "release" || name == "plan_search";
       const absl::Status entered = Enter(guest, call);
       EXPECT_EQ(entered.ok(), names_none) << name << " of inode " << inode;
       EXPECT_TRUE(entered.ok() || HasReason(entered, v1::NO_ENTRY) ||
                   HasReason(entered, v1::UNKNOWN_CHUNK))
           << name << ": " << entered;
     }
+}
+
+TEST_F(CallGateTest, PlanOfOutsideInodes_AsksForNothing) {
+  const uint64_t inside = Make(web_, "f").inode(), outside = Make(kRootInode, "f").inode();
+  const Caller guest = Invite(ExportWith(v1::RIGHTS_READ));
+  Begin();
+  v1::MasterCall call;
+  v1::PlanSearchRequest& request = *call.mutable_plan_search();
+  request.set_client_id(OpenSession(guest.identity).value());
+  for (const uint64_t inode : {kRootInode.value(), web_.value()}) request.add_directories(inode);
+  for (const uint64_t inode : {inside, outside}) request.add_files(inode);
+  const v1::PlanSearchRequest limited = Limited(guest, call).plan_search();
+  EXPECT_EQ(limited.directories(0), 0u);
+  EXPECT_EQ(limited.directories(1), web_.value());
+  EXPECT_EQ(limited.files(0), inside);
+  EXPECT_EQ(limited.files(1), 0u);
 }
 
 TEST_F(CallGateTest, SessionOfARevokedIdentity_ContinuesAfterARejoin) {
@@ -251,7 +267,8 @@ TEST_F(CallGateTest, SymlinkOfAGuestWithAnOwner_MustStayInsideTheMount) {
     make.mutable_make_node()->set_symlink_target(target);
     return Enter(guest, make).ok();
   };
-  for (const char* target : {"/etc/passwd", "..", "../a", "a/..", "a//../../b", "./../a"}) {
+  for (const char* target :
+       {"/etc/passwd", "..", "../a", "a/..", "a//../../b", "./../a", ".", ".//./"}) {
     EXPECT_FALSE(may_link(with_owner, target)) << target;
     EXPECT_TRUE(may_link(without_owner, target)) << target;
   }

@@ -2,6 +2,7 @@
 
 import errno
 import os
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,7 +12,7 @@ import pytest
 from cluster import APPENDFS, STAGE, Cluster, environment
 from harness.guests import invite
 from harness.logs import rotate
-from tools import fails_with, run, wait_until
+from tools import bash, daemon, fails_with, run, wait_until
 
 NOBODY, ADM = 65534, 4
 AS_NOBODY = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups")
@@ -77,6 +78,26 @@ def test_mount_reads_no_more(cluster: Cluster, laptop: dict[str, str]) -> None:
             os.listdir(point / "web1/private")
         with fails_with(errno.EROFS):
             (point / "web1/new.log").write_text("line\n")
+
+
+@pytest.mark.parametrize("change", ["mv {0}/a/app.log {0}/closed", "chmod 700 {0}/a"])
+def test_follower_outlasts_a_log_that_it_may_no_longer_reach(
+    cluster: Cluster, laptop: dict[str, str], change: str
+) -> None:
+    top = cluster.m / "hosts/followed"
+    bash(f"mkdir -p {top}/a {top}/b; mkdir -m 700 {top}/closed; echo 1 >{top}/a/app.log")
+    try:
+        with daemon(APPENDFS, "tail", "-qF", "/followed/*/app.log", env=laptop,
+                    stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as tail:
+            assert tail.stdout.readline() == b"1\n"
+            bash(change.format(top))
+            (log,) = top.glob("*/app.log")
+            rotate(cluster, f"/{log.relative_to(cluster.m)}")
+            for line in "2\n", "3\n":
+                cluster.cli("append", "/hosts/followed/b/app.log", input=line)
+                assert tail.stdout.readline().decode() == line
+    finally:
+        cluster.cli("rm", "-r", "/hosts/followed")
 
 
 def test_file_outside_the_range_causes_no_error(
