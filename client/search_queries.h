@@ -27,12 +27,13 @@ class SearchQueries {
   struct Scan {
     std::string address;
     v1::ScanRequest request;
+    std::chrono::milliseconds timeout;
     absl::Status status = {};  // this field and the next two are the result
     v1::ScanResponse response = {};
     Buffer payload = {};  // has not been verified
   };
   // Sends all requests at once, and waits until each has been answered or has timed out.
-  virtual void ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds timeout) = 0;
+  virtual void ScanChunks(std::vector<Scan>& scans) = 0;
 };
 
 }  // namespace appendfs

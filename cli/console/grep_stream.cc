@@ -110,7 +110,8 @@ struct GrepStream::Findings {
     ++count;
     if (has_time) ++by_second[time->second];
     if (request.before && key >= *request.before) return;
-    Match& match = newest.emplace_back(Match{key, has_time, line.number, std::string(in_log.path)});
+    Match& match = newest.emplace_back(Match{
+        key, has_time, request.search.since_ns == 0 ? line.number : 0, std::string(in_log.path)});
     if (line.bytes.size() <= kMaxSnippetBytes)
       match.line = line.bytes;
     else
@@ -213,9 +214,8 @@ absl::Status GrepStream::Search() {
                              .fail = fail,
                              .warn = warn};
   if (!is_live) {
-    LineSearch counting = request_.search;
-    APPENDFS_ASSIGN_OR_RETURN(counting.counts_seconds, ShowNewest(*search, select));
-    APPENDFS_ASSIGN_OR_RETURN(search, FileSearch::Create(client_, counting));
+    APPENDFS_ASSIGN_OR_RETURN(const bool has_page, ShowNewest(*search, select));
+    search = search->WithSince(request_.search.since_ns, /*counts_seconds=*/has_page);
     APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client_, {path}, select));
     SearchLogs(std::move(selection), *search);
     return cancellation_.status();
@@ -235,16 +235,11 @@ absl::Status GrepStream::Search() {
 
 absl::StatusOr<bool> GrepStream::ShowNewest(const FileSearch& search, SelectOptions select) {
   select.fail = select.warn = [](const absl::Status&) {};  // the whole search meets them again
-  absl::Mutex newest_mutex;
-  std::map<MatchKey, std::pair<std::string, Match>> newest;  // with the path of the log
-  const auto keep = [&](const std::string& path, Findings findings) {
-    absl::MutexLock lock(&newest_mutex);
-    for (Match& match : findings.newest) {
-      if (match.key[0] < select.times.since_ns / kNanosOfSecond) continue;
-      const MatchKey key = match.key;
-      newest.try_emplace(key, path, std::move(match));
-      if (newest.size() > kPageLines + 1) newest.erase(newest.begin());
-    }
+  const auto keep = [&](const std::string& path, const Findings& findings) {
+    absl::MutexLock lock(&mutex_);
+    has_changed_ = true;
+    for (auto match = findings.newest.rbegin(); match != findings.newest.rend(); ++match)
+      AddToPage(path, *match, search.matcher());
   };
   const auto search_from = [&](uint64_t since_ns) -> absl::StatusOr<uint64_t> {
     select.times.since_ns = since_ns;
@@ -252,19 +247,15 @@ absl::StatusOr<bool> GrepStream::ShowNewest(const FileSearch& search, SelectOpti
                               SelectLogs(client_, {request_.form.path}, select));
     Collect(std::move(selection.logs), *search.WithSince(since_ns), /*is_final=*/false, keep);
     APPENDFS_RETURN_IF_ERROR(cancellation_.status());
-    return newest.size();
+    absl::MutexLock lock(&mutex_);
+    const auto in_range = page_.lower_bound({since_ns / kNanosOfSecond, 0, 0});
+    return static_cast<uint64_t>(std::distance(in_range, page_.end())) + (has_older_ ? 1 : 0);
   };
   uint64_t end_ns = SystemClock().WallNanos();
   if (request_.search.until_ns != 0) end_ns = std::min(end_ns, request_.search.until_ns);
   if (request_.before && (*request_.before)[0] < end_ns / kNanosOfSecond)
     end_ns = (*request_.before)[0] * kNanosOfSecond;
-  APPENDFS_ASSIGN_OR_RETURN(
-      const bool is_enough,
-      SearchNewest(kPageLines + 1, request_.search.since_ns, end_ns, search_from));
-  if (!is_enough) return false;
-  absl::MutexLock lock(&mutex_);
-  for (const auto& [key, found] : newest) AddToPage(found.first, found.second, search.matcher());
-  return has_changed_ = true;
+  return SearchNewest(kPageLines + 1, request_.search.since_ns, end_ns, search_from);
 }
 
 void GrepStream::SearchLogs(Selection selection, FileSearch& search) {

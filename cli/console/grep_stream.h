@@ -63,8 +63,7 @@ class GrepStream final : public ResponseStream {
   struct Findings;
 
   absl::Status Search();
-  // Fills the page from the end of the time range. Returns false, and leaves the page empty, if
-  // that takes most of the range.
+  // Fills the page from the end of the time range. Returns false if it needs the whole range.
   absl::StatusOr<bool> ShowNewest(const FileSearch& search, SelectOptions select);
   void SearchLogs(Selection selection, FileSearch& search);
   // Searches the logs on several threads, and calls `on_findings` on them. Unless the search is

@@ -57,7 +57,10 @@ class LogSearch final : private LineListener {
     return absl::OkStatus();
   }
   void OnInexactTimes() override { is_inexact_ = true; }
-  void OnEncoded() override { segments_.back().is_encoded = true; }
+  void OnEncoded() override {
+    segments_.back().is_encoded = true;
+    segments_.back().skipped_lines = 0;
+  }
 
   FileSearch& search_;
   const SelectedLog& log_;
@@ -74,7 +77,10 @@ std::optional<uint64_t> LogSearch::Run(Client& client) {
   const FileStatus& first = log_.files.front().status;
   const bool may_be_backdated =
       (options.since_ns != 0 || options.until_ns != 0) && first.mtime_ns < first.ctime_ns;
-  if (log_.files.size() == 1 && log_.late.empty() && !may_be_backdated) {  // this takes fewer reads
+  // The console shows the numbers of lines in a file that begins within the range.
+  const bool has_some_numbers = details_.times && options.since_ns != 0;
+  // A single file takes fewer reads this way.
+  if (log_.files.size() == 1 && log_.late.empty() && !may_be_backdated && !has_some_numbers) {
     const SelectedFile& file = log_.files.front();
     if (IsOlderThan(file, options.since_ns)) return 0;
     const absl::StatusOr<ReadSource> source = OpenSelectedFile(client, file);
@@ -165,7 +171,7 @@ absl::Status LogSearch::BeginSegment(const LogPart& part) {
   }
   Segment& segment = segments_.emplace_back(
       Segment{part.source, base.value_or(file.log_offset()), part.range.end, joiner_.line_ends()});
-  if (search_.options().since_ns != 0 || (part.range.begin > 0 && !details_.numbers)) {
+  if (part.range.begin > 0 && (search_.options().since_ns != 0 || !details_.numbers)) {
     segment.skipped_lines.reset();
     return absl::OkStatus();
   }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "absl/functional/function_ref.h"
 #include "client/read/time_range.h"
@@ -18,10 +19,11 @@ inline absl::StatusOr<bool> SearchNewest(
     uint64_t wanted, uint64_t since_ns, uint64_t end_ns,
     absl::FunctionRef<absl::StatusOr<uint64_t>(uint64_t since_ns)> search) {
   constexpr uint64_t kSecond = 1'000'000'000, kLongestWindow = 30 * 86'400 * kSecond;
+  uint64_t found_before = 0;
   for (uint64_t window = 60 * kSecond; window <= kLongestWindow && since_ns + window < end_ns;) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t found, search((end_ns - window) / kSecond * kSecond));
     if (found >= wanted) return true;
-    window *= found == 0 ? 16 : 4;
+    window *= found == std::exchange(found_before, found) ? 16 : 4;
   }
   return false;
 }

@@ -38,7 +38,9 @@ std::string HintAtRotatedFiles(Client& client, const std::vector<SelectedLog>& s
   size_t checked = 0;
   for (const SelectedLog& log : selected) {
     const SelectedFile& file = log.files.back();
-    if (file.status.log_offset == 0 || complete.contains(LogOf(file.status))) continue;
+    if (file.status.log_offset == 0 || complete.contains(LogOf(file.status)) ||
+        (file.status.mode & 0444) == 0)
+      continue;
     if (file.directory && ++checked <= kMaxCheckedLogs && !HasRotatedFiles(client, file)) continue;
     return StrCat(PrintableName(log.path),
                   ": has rotated files, which were left out; a time range includes them, as in "

@@ -34,7 +34,8 @@ void PlanFiles(Client& client, const FileSearch& search, PlanOptions options,
     std::vector<FilePlanner::Input> inputs;
     for (const auto& [place, file] : *files) inputs.push_back({file->status.inode, file->max_size});
     const auto planner = std::make_shared<FilePlanner>(
-        *cluster, search.MakeScanRequest(options.with_times, options.as_text), inputs);
+        *cluster, search.load(), search.MakeScanRequest(options.with_times, options.as_text),
+        inputs);
     for (const auto& [place, file] : *files) file->planner = planner;
   }
 }

@@ -575,12 +575,12 @@ std::vector<absl::StatusOr<FileStatus>> ClientImpl::CompleteEntries(
       entries, std::min(Deadline(), components_->clock().Monotonic() + std::chrono::seconds(1)));
 }
 
-void ClientImpl::ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds timeout) {
+void ClientImpl::ScanChunks(std::vector<Scan>& scans) {
   std::vector<std::shared_ptr<PendingAnswer<ScanReply>>> replies;
   for (const Scan& scan : scans) {
     auto pending = replies.emplace_back(std::make_shared<PendingAnswer<ScanReply>>());
     components_->chunks().Scan(
-        scan.address, scan.request, components_->clock().Monotonic() + timeout,
+        scan.address, scan.request, components_->clock().Monotonic() + scan.timeout,
         [pending](absl::StatusOr<ScanReply> reply) { pending->Set(std::move(reply)); });
   }
   for (size_t i = 0; i < scans.size(); ++i) {

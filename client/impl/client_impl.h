@@ -65,7 +65,7 @@ class ClientImpl final : public Client,
       v1::PlanSearchRequest request) override;
   std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
       const std::vector<v1::Entry>& entries) override;
-  void ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds timeout) override;
+  void ScanChunks(std::vector<Scan>& scans) override;
   std::optional<FileStatus> AllButSize(InodeId inode) const override {
     return statuses_.AllButSize(inode);
   }

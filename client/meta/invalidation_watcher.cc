@@ -130,7 +130,8 @@ void InvalidationWatcher::Prefetch(std::vector<InodeId> directories, std::vector
     const auto plan = link_.master_->Call(request, link_.clock_.Monotonic() + kWatcherTimeout);
     // Fetch asks for the other inodes one by one, and reports its own errors.
     if (!plan.ok() || refusals != link_.refusals_) return;
-    const auto covered = static_cast<size_t>(plan->directories_size() + plan->files_size());
+    const auto covered =
+        static_cast<size_t>(std::max(plan->directories_size(), plan->files_size()));
     if (covered == 0 || covered > inodes.size()) return;
     inodes.resize(inodes.size() - covered);
     for (const v1::PlanSearchResponse::Directory& directory : plan->directories())

@@ -15,12 +15,11 @@ constexpr size_t kChunksPerScan = 512, kScansPerServer = 2, kScansPerRound = 16;
 constexpr uint64_t kMaxHeldBytes = 64 << 20;
 // What a scan may cover of one file. The requests of a longer range run in parallel instead.
 constexpr uint64_t kMaxSearchedBytes = 64 << 20;
-// A server ends a scan after a tenth of a second. If all replicas time out, the caller searches the
-// file with longer timeouts.
-constexpr std::chrono::milliseconds kScanTimeout{3000};
+// A server ends a scan after a tenth of a second. One that takes longer is used again only for
+// chunks without another replica, as on a slow link, and then gets the second timeout.
+constexpr std::chrono::milliseconds kFirstScanTimeout{500}, kLastScanTimeout{10'000};
 
 // The same replica comes first in each search, so that a repeated one finds its page cache warm.
-// The first is at the end.
 void OrderReplicas(v1::Chunk& chunk) {
   auto& replicas = *chunk.mutable_replicas();
   if (replicas.empty()) return;
@@ -43,9 +42,13 @@ bool IsValid(const v1::ScanResponse::Item& answer, uint64_t length, std::string_
 
 }  // namespace
 
-FilePlanner::FilePlanner(SearchQueries& cluster, v1::ScanRequest request,
-                         const std::vector<Input>& files, uint64_t text_bytes)
-    : cluster_(cluster), request_(std::move(request)), text_bytes_(text_bytes) {
+FilePlanner::FilePlanner(SearchQueries& cluster, std::shared_ptr<SearchLoad> load,
+                         v1::ScanRequest request, const std::vector<Input>& files,
+                         uint64_t text_bytes)
+    : cluster_(cluster),
+      load_(std::move(load)),
+      request_(std::move(request)),
+      text_bytes_(text_bytes) {
   for (const Input& file : files)
     if (indexes_.emplace(file.inode, items_.size()).second) items_.push_back({file});
 }
@@ -119,14 +122,16 @@ void FilePlanner::AddPlan(size_t index, v1::FilePlan& plan, FileStatus status) {
 void FilePlanner::Assign(ChunkKey key) {
   Item& item = items_[key.first];
   if (!item.scanned) return;
-  for (auto& replicas = *item.chunks[key.second].mutable_replicas(); !replicas.empty();) {
-    const std::string address = replicas.rbegin()->address();
-    replicas.RemoveLast();
+  const std::string* best = nullptr;
+  for (const v1::ServerAddress& replica : item.chunks[key.second].replicas()) {
+    const std::string& address = replica.address();
     if (address.empty() || failed_servers_.contains(address)) continue;
-    queues_[address].insert(key);
-    return;
+    if (best == nullptr || (load_->HasFailed(*best) && !load_->HasFailed(address))) best = &address;
   }
-  item.scanned.reset();
+  if (best == nullptr)
+    item.scanned.reset();
+  else
+    queues_[*best].insert(key);
 }
 
 void FilePlanner::AddToRequest(ChunkKey key, v1::ScanRequest& request) const {
@@ -163,10 +168,12 @@ absl::Status FilePlanner::ScanFrom(size_t first) {
   for (const auto& [key, batch] : batches) {
     if (scans.size() == kScansPerRound || (key.first != first && *held_bytes_ > kMaxHeldBytes / 2))
       break;
-    SearchQueries::Scan& scan = scans.emplace_back(SearchQueries::Scan{batch.address, request_});
+    SearchQueries::Scan& scan = scans.emplace_back(SearchQueries::Scan{
+        batch.address, request_,
+        load_->HasFailed(batch.address) ? kLastScanTimeout : kFirstScanTimeout});
     for (const ChunkKey& one : batch.keys) AddToRequest(one, scan.request);
   }
-  cluster_.ScanChunks(scans, kScanTimeout);
+  cluster_.ScanChunks(scans);
   APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
   auto batch = batches.begin();
   for (SearchQueries::Scan& scan : scans) TakeResponse(scan, batch++->second.keys);
@@ -176,7 +183,8 @@ absl::Status FilePlanner::ScanFrom(size_t first) {
 void FilePlanner::TakeResponse(SearchQueries::Scan& scan, const std::vector<ChunkKey>& keys) {
   std::set<ChunkKey>& queue = queues_[scan.address];
   if (!scan.status.ok() || scan.response.items().empty()) {
-    failed_servers_.insert(scan.address);
+    load_->NoteFailure(scan.address);
+    if (scan.timeout == kLastScanTimeout) failed_servers_.insert(scan.address);
     for (const ChunkKey& key : std::exchange(queue, {})) Assign(key);
     return;
   }
@@ -191,6 +199,8 @@ void FilePlanner::TakeResponse(SearchQueries::Scan& scan, const std::vector<Chun
     if (queue.erase(key) == 0 || !item.scanned) continue;
     ScannedFile::Chunk& chunk = item.scanned->chunks[key.second];
     if (!IsValid(answer, chunk.length, payload)) {
+      for (v1::ServerAddress& replica : *item.chunks[key.second].mutable_replicas())
+        if (replica.address() == scan.address) replica.clear_address();
       Assign(key);
       continue;
     }

@@ -14,6 +14,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/synchronization/mutex.h"
 #include "client/search/planned_file.h"
+#include "client/search/search_load.h"
 #include "client/search_queries.h"
 
 namespace appendfs {
@@ -29,8 +30,8 @@ class FilePlanner {
   };
   // `request` has no items. `files` are in the order in which they will probably be taken.
   // With ScanRequest.as_text, it fetches the last `text_bytes` of each.
-  FilePlanner(SearchQueries& cluster, v1::ScanRequest request, const std::vector<Input>& files,
-              uint64_t text_bytes = 1 << 20);
+  FilePlanner(SearchQueries& cluster, std::shared_ptr<SearchLoad> load, v1::ScanRequest request,
+              const std::vector<Input>& files, uint64_t text_bytes = 1 << 20);
 
   // Returns null for a file that the caller must open instead: one that is gone, large, cold or
   // failing, one that was taken before, and all while the results in use take too much memory.
@@ -42,7 +43,7 @@ class FilePlanner {
     Input input;
     bool is_planned = false;
     std::shared_ptr<ScannedFile> scanned = {};  // null once the file is taken or given up
-    std::vector<v1::Chunk> chunks = {};         // as in `scanned`, with the untried replicas
+    std::vector<v1::Chunk> chunks = {};  // as in `scanned`, without the replicas that have failed
     size_t unscanned = 0;
   };
   using ChunkKey = std::pair<size_t, size_t>;  // indexes of an item and of its chunk
@@ -60,6 +61,7 @@ class FilePlanner {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   SearchQueries& cluster_;
+  const std::shared_ptr<SearchLoad> load_;
   const v1::ScanRequest request_;
   const uint64_t text_bytes_;
   // The payloads of all ScannedFiles, which may outlive the planner.

@@ -82,11 +82,14 @@ absl::StatusOr<std::unique_ptr<FileSearch>> FileSearch::Create(Client& client, L
       new FileSearch(client, std::move(search), std::move(patterns), max_read_bytes));
 }
 
-std::unique_ptr<FileSearch> FileSearch::WithSince(uint64_t since_ns) const {
+std::unique_ptr<FileSearch> FileSearch::WithSince(uint64_t since_ns, bool counts_seconds) const {
   LineSearch search = search_;
   search.since_ns = since_ns;
-  return std::unique_ptr<FileSearch>(
+  search.counts_seconds = counts_seconds;
+  std::unique_ptr<FileSearch> other(
       new FileSearch(client_, std::move(search), patterns_, max_read_bytes_));
+  other->load_ = load_;
+  return other;
 }
 
 v1::ScanRequest FileSearch::MakeScanRequest(bool with_times, bool as_text) const {
@@ -220,7 +223,7 @@ absl::StatusOr<uint64_t> FileSearch::SearchPage(File& file, ByteRange range, Par
   uint64_t known = range.begin;  // the searches so far cover the range up to this offset
   const auto add = [&](const v1::Chunk& chunk, uint64_t end) {
     if (end <= known) return;
-    searches.emplace_back(client_, file, load_, search_, filter_, chunk,
+    searches.emplace_back(client_, file, *load_, search_, filter_, chunk,
                           ByteRange{known, end, range.exact});
     known = end;
   };

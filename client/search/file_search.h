@@ -49,8 +49,9 @@ class FileSearch {
 
   // Returns the request, without chunks, whose results a PlannedFile needs for this search.
   v1::ScanRequest MakeScanRequest(bool with_times, bool as_text) const;
-  // Returns this search with another start of its time range.
-  std::unique_ptr<FileSearch> WithSince(uint64_t since_ns) const;
+  // Returns this search with another start of its time range. It avoids the same chunkservers.
+  std::unique_ptr<FileSearch> WithSince(uint64_t since_ns, bool counts_seconds = false) const;
+  const std::shared_ptr<SearchLoad>& load() const { return load_; }
 
   const LineSearch& options() const { return search_; }
   const LineMatcher& matcher() const { return *patterns_.matcher; }
@@ -77,7 +78,7 @@ class FileSearch {
   const CompiledPatterns patterns_;
   const std::optional<ServerFilter> filter_;  // unset if the client must see all lines
   const uint64_t max_read_bytes_;
-  SearchLoad load_;
+  std::shared_ptr<SearchLoad> load_ = std::make_shared<SearchLoad>();
 };
 
 }  // namespace appendfs

@@ -9,14 +9,19 @@ namespace appendfs {
 
 class FollowStart::Watcher final : public ChangeWatcher {
  public:
-  explicit Watcher(FollowStart& start) : plan_(start.plan_), watcher_(*start.watcher_) {}
+  explicit Watcher(FollowStart& start)
+      : plan_(start.plan_), growing_(start.growing_), watcher_(*start.watcher_) {}
 
   absl::StatusOr<FileStatus> Watch(InodeId inode) override {
     absl::StatusOr<FileStatus> status = watcher_.Watch(inode);
     if (plan_) plan_->DropIfChanged(status.value_or(FileStatus{.inode = inode}));
     return status;
   }
-  absl::StatusOr<FileStatus> Follow(InodeId file) override { return watcher_.Follow(file); }
+  absl::StatusOr<FileStatus> Follow(InodeId file) override {
+    absl::StatusOr<FileStatus> status = watcher_.Follow(file);
+    if (plan_ && status.ok() && status->growing) growing_.insert(file);
+    return status;
+  }
   void Forget(InodeId file) override { watcher_.Forget(file); }
   Changes AwaitChanges(Duration wait) override { return watcher_.AwaitChanges(wait); }
   absl::Status CatchUp() override { return watcher_.CatchUp(); }
@@ -26,6 +31,7 @@ class FollowStart::Watcher final : public ChangeWatcher {
 
  private:
   std::optional<DirectoryPlan>& plan_;
+  std::set<InodeId>& growing_;
   ChangeWatcher& watcher_;
 };
 
@@ -64,13 +70,28 @@ absl::StatusOr<std::unique_ptr<FollowStart>> FollowStart::Create(
   start->watcher_->Prefetch(plan.directories(), std::move(inodes));
   v1::ScanRequest request;
   request.set_as_text(true);
-  start->files_.emplace(*cluster, std::move(request), files, text_bytes);
+  start->files_.emplace(*cluster, std::make_shared<SearchLoad>(), std::move(request), files,
+                        text_bytes);
   return start;
 }
 
 void FollowStart::End() {
   plan_.reset();
   files_.reset();
+  growing_.clear();
+  constexpr size_t kOpeners = 32;
+  while (openers_.size() < std::min(kOpeners, unopened_.size()))
+    openers_.emplace_back([this] {
+      const InterruptionScope scope(&cancellation_);
+      // After a failure, the file's next read opens it, and reports the error.
+      for (size_t i; (i = next_unopened_++) < unopened_.size() && !cancellation_.fired();)
+        if (const auto file = unopened_[i].lock()) file->Open().IgnoreError();
+    });
+}
+
+FollowStart::~FollowStart() {
+  cancellation_.Fire(MakeError(v1::INTERRUPTED, "the follower has ended"));
+  for (std::thread& opener : openers_) opener.join();
 }
 
 std::shared_ptr<ChangeWatcher> FollowStart::WatchChanges() {
@@ -80,8 +101,10 @@ std::shared_ptr<ChangeWatcher> FollowStart::WatchChanges() {
 absl::StatusOr<std::shared_ptr<File>> FollowStart::OpenToRead(InodeId inode) {
   const auto open = [&client = client_, inode] { return client.OpenToRead(inode); };
   if (!files_) return open();
-  absl::StatusOr<std::shared_ptr<File>> file = files_->Take(inode, open, /*grows=*/true);
-  return file.ok() && *file == nullptr ? open() : file;
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file, files_->Take(inode, open, /*grows=*/true));
+  if (file == nullptr) return open();
+  if (growing_.contains(inode)) unopened_.push_back(std::static_pointer_cast<PlannedFile>(file));
+  return file;
 }
 
 }  // namespace appendfs

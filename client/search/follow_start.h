@@ -1,13 +1,17 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
+#include <set>
+#include <thread>
 #include <vector>
 
 #include "client/change_watcher.h"
 #include "client/follow/follow_options.h"
 #include "client/search/directory_plan.h"
 #include "client/search/file_planner.h"
+#include "common/interruption.h"
 
 namespace appendfs {
 
@@ -21,7 +25,9 @@ class FollowStart final : public ReadingClient, public LogQueries {
   static absl::StatusOr<std::unique_ptr<FollowStart>> Create(
       Client& client, const std::vector<FollowTarget>& targets, const FollowOptions& options,
       uint64_t text_bytes);
-  // Call it when the follower has been created. All calls then go to the cluster.
+  ~FollowStart() override;
+  // Call it when the follower has been created. All calls then go to the cluster, and the files
+  // that are being written are opened in the background, so that they outlast their removal.
   void End();
 
   std::shared_ptr<ChangeWatcher> WatchChanges() override;
@@ -51,6 +57,12 @@ class FollowStart final : public ReadingClient, public LogQueries {
   const std::shared_ptr<ChangeWatcher> watcher_;
   std::optional<DirectoryPlan> plan_;
   std::optional<FilePlanner> files_;
+  std::set<InodeId> growing_;
+  std::vector<std::weak_ptr<PlannedFile>>
+      unopened_;  // the growing ones that the follower has taken
+  std::atomic<size_t> next_unopened_ = 0;
+  Interruption cancellation_;
+  std::vector<std::thread> openers_;
 };
 
 }  // namespace appendfs

@@ -33,4 +33,14 @@ void SearchLoad::End(const std::string& address, bool failed) {
   server.failures = failed ? server.failures + 1 : 0;
 }
 
+void SearchLoad::NoteFailure(const std::string& address) {
+  absl::MutexLock lock(&mutex_);
+  ++servers_[address].failures;
+}
+
+bool SearchLoad::HasFailed(const std::string& address) {
+  absl::MutexLock lock(&mutex_);
+  return servers_[address].failures > 0;
+}
+
 }  // namespace appendfs

@@ -20,6 +20,9 @@ class SearchLoad {
   // its address, or an empty string if none is left.
   std::string Begin(const v1::Chunk& chunk, const std::set<std::string>& tried);
   void End(const std::string& address, bool failed);
+  // For requests that do not count as in flight.
+  void NoteFailure(const std::string& address);
+  bool HasFailed(const std::string& address);
 
  private:
   struct Server {

@@ -273,7 +273,10 @@ class FakeClient : public Client {
     nodes.at(inode.value()).xattrs.erase(std::string(name));
     return absl::OkStatus();
   }
-  absl::StatusOr<std::vector<v1::Chunk>> Chunks(InodeId) override { return Unused(); }
+  // A search then reads the file.
+  absl::StatusOr<std::vector<v1::Chunk>> Chunks(InodeId) override {
+    return std::vector<v1::Chunk>();
+  }
   absl::StatusOr<std::shared_ptr<File>> OpenInode(InodeId inode, bool) override {
     return std::make_shared<FakeFile>(*this, inode);
   }

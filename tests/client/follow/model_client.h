@@ -90,7 +90,7 @@ class ModelClient final : public cli::FakeClient, public LogQueries, public Sear
     for (const v1::Entry& entry : entries) statuses.emplace_back(WithLength(entry));
     return statuses;
   }
-  void ScanChunks(std::vector<Scan>&, std::chrono::milliseconds) override {}
+  void ScanChunks(std::vector<Scan>&) override {}
   absl::StatusOr<std::shared_ptr<sdk::File>> OpenInode(InodeId inode, bool) override {
     APPENDFS_RETURN_IF_ERROR(Stat(inode).status());
     return std::make_shared<OpenFile>(*this, inode);

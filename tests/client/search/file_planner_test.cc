@@ -43,11 +43,12 @@ class ScannedCluster final : public SearchQueries {
     for (const v1::Entry& entry : entries) statuses.emplace_back(StatusAtMaster(entry));
     return statuses;
   }
-  void ScanChunks(std::vector<Scan>& scans, std::chrono::milliseconds) override {
+  void ScanChunks(std::vector<Scan>& scans) override {
     ++rounds;
     for (Scan& scan : scans) {
       ++requests[scan.address];
-      if (dead.contains(scan.address)) scan.status = MakeError(v1::TIMED_OUT, "no answer");
+      if (dead.contains(scan.address) || scan.timeout < delay)
+        scan.status = MakeError(v1::TIMED_OUT, "no answer");
       std::string payload;
       for (int i = 0; i < scan.request.items_size() && payload.size() < (2 << 20); ++i) {
         v1::ScanResponse::Item& item = *scan.response.add_items();
@@ -65,6 +66,7 @@ class ScannedCluster final : public SearchQueries {
 
   std::string text = "a line\n";
   absl::Status master;
+  std::chrono::milliseconds delay{0};
   std::set<std::string> dead, corrupt;
   int plans = 0, rounds = 0;
   std::map<std::string, int> requests;
@@ -78,7 +80,7 @@ class FilePlannerTest : public testing::Test {
     for (uint64_t inode = 1; inode <= files; ++inode) inputs.push_back({InodeId(inode)});
     v1::ScanRequest request;
     request.set_as_text(true);
-    planner_.emplace(cluster_, request, inputs);
+    planner_.emplace(cluster_, load_, request, inputs);
   }
   absl::StatusOr<std::shared_ptr<File>> Take(uint64_t inode) {
     return planner_->Take(InodeId(inode), [] { return MakeError(v1::NO_ENTRY, "was opened"); });
@@ -93,6 +95,7 @@ class FilePlannerTest : public testing::Test {
   }
 
   ScannedCluster cluster_;
+  const std::shared_ptr<SearchLoad> load_ = std::make_shared<SearchLoad>();
   std::optional<FilePlanner> planner_;
 };
 
@@ -110,6 +113,19 @@ TEST_F(FilePlannerTest, DeadAndCorruptReplicas_AreReplacedByTheThird) {
   cluster_.corrupt = {"1"};
   ExpectAllRead(10'000);
   EXPECT_LE(cluster_.requests["0"], 2);  // of the first round
+}
+
+TEST_F(FilePlannerTest, LaterPlanOfTheSearch_AvoidsTheDeadServer) {
+  cluster_.dead = {"0"};
+  ExpectAllRead(10);
+  cluster_.requests.clear();
+  ExpectAllRead(10);
+  EXPECT_EQ(cluster_.requests["0"], 0);
+}
+
+TEST_F(FilePlannerTest, AllServersAreSlow_GetALongerTimeout) {
+  cluster_.delay = std::chrono::seconds(5);
+  ExpectAllRead(100);
 }
 
 TEST_F(FilePlannerTest, NoReplicaAnswers_LeavesTheFileToTheCaller) {

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -11,6 +12,8 @@ import pytest
 
 from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
 from harness.guests import invite
+from harness.here import Here
+from harness.logs import append_synced
 from operations.scrape import metrics
 from reading.random_tree import RandomTree
 from tools import daemon, run, wait_until
@@ -116,14 +119,33 @@ def test_file_that_is_removed_during_a_search_is_printed_or_reported(
     assert all(f"/expiring/{name}: lines may be missing" in said for name in lost), said
 
 
-def master_calls(cluster: Cluster) -> int:
-    return int(sum(count for (name, _), count in metrics(cluster.master).items()
-                   if name == "appendfs_master_call_seconds_count"))
+@pytest.mark.parametrize("words", ["tail -qF", "grep -h --follow o"])
+def test_follower_keeps_the_last_lines_of_a_removed_log(here: Here, words: str) -> None:
+    cluster, log = here.cluster, here.m / "app.log"
+    variables = environment(APPENDFS_MASTER=cluster.master, **cluster.identity())
+    log.write_text("one\n")
+    opens = master_calls(cluster, "open")
+    with daemon(APPENDFS, *words.split(), f"{here.name}/*.log", env=variables,
+                stdout=subprocess.PIPE) as follower:
+        assert follower.stdout.readline() == b"one\n"
+        wait_until(lambda: master_calls(cluster, "open") > opens)
+        follower.send_signal(signal.SIGSTOP)
+        append_synced(log, b"last words\n")
+        log.unlink()
+        log.write_text("another log\n")
+        follower.send_signal(signal.SIGCONT)
+        assert follower.stdout.readline() == b"last words\n"
+
+
+def master_calls(cluster: Cluster, kind: str = "") -> int:
+    return int(sum(count for (name, labels), count in metrics(cluster.master).items()
+                   if name == "appendfs_master_call_seconds_count" and kind in ("", labels[0][1])))
 
 
 def test_requests_do_not_grow_with_hosts(tmp_path: Path) -> None:
     """A file without a plan needs the master. file_planner_test.cc counts the other requests."""
     with contextlib.closing(Cluster(mounts=0)) as cluster:
+        cluster.cli("admin", "config", "set", "park-after", "1s")
         calls, variables = {}, environment(APPENDFS_MASTER=cluster.master, **cluster.identity())
         for hosts in 10, 1000:
             for host in range(hosts):
@@ -139,6 +161,8 @@ def test_requests_do_not_grow_with_hosts(tmp_path: Path) -> None:
                 before = master_calls(cluster)
                 assert len(cluster.cli(*command).stdout.splitlines()) in (5, hosts, 2 * hosts)
                 calls[number, hosts] = master_calls(cluster) - before
+            # A follower opens the files that are being written, after its start.
+            wait_until(lambda: cluster.admin_status()["open_chunks"] == 0, PATIENCE)
             for number, words in enumerate(["tail -qF -n1", "grep --follow fine"], len(commands)):
                 before = master_calls(cluster)
                 with daemon(APPENDFS, *words.split(), f"/{hosts}/*/shop/*.log", env=variables,

@@ -155,6 +155,10 @@ def test_file_is_read_after_a_rotation_and_named_after_a_removal(
         app_log(here, "", "")
         rotated(here)[0].unlink()
         printed, errors = process.communicate(timeout=60)
+    # grep searches many files at once, and may have got this one before its removal.
+    if reader[0] == "grep" and printed.endswith(b"x\nkept\nremoved\n"):
+        assert (process.returncode, errors) == (0, b"")
+        return
     assert printed.endswith(b"x\nkept\n") and b"bytes 0 to 8 of the log" in errors
     assert process.returncode > 0
 
