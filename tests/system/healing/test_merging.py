@@ -59,12 +59,16 @@ def test_restarts_leave_many_chunks_and_merging_few(make_cluster, tmp_path):
         written[f"w{number}"] = Acks(acks)
     assert len(ever) > len(RESTARTED), ever
 
+    content, searches = cluster.cli("cat", "/log").stdout, set()
+
     def merged():
         follower.read()
+        searches.add(cluster.cli("grep", "-rh", "--since", "1h", "", "/").stdout)
         return len(handles()) <= 4
 
     wait_until(merged, what="few chunks")
     assert ever - set(handles()), "nothing was merged"
+    assert searches == {content}
 
     # What they were made of is deleted, and the descriptor from before reads on.
     def parts_are_gone():
