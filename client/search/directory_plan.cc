@@ -164,9 +164,7 @@ void DirectoryPlan::DropIfChanged(const FileStatus& now) {
 absl::StatusOr<FileStatus> DirectoryPlan::Stat(InodeId inode) {
   if (const Directory* const directory = Find(inode)) return directory->status;
   if (const auto known = ancestors_.find(inode); known != ancestors_.end()) return known->second;
-  absl::StatusOr<FileStatus> status = ReadingClient::Stat(inode);
-  // The caller looks for a removed directory among lost names, which the plan does not have yet.
-  if (HasReason(status.status(), v1::NO_ENTRY)) directories_.clear();
+  absl::StatusOr<FileStatus> status = DropAllIfGone(ReadingClient::Stat(inode));
   if (status.ok() && inode == root()) ancestors_[inode] = *status;
   return status;
 }

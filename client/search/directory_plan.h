@@ -45,6 +45,12 @@ class DirectoryPlan final : public ReadingClient, public LogQueries {
 
   absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override;
   absl::StatusOr<FileStatus> Stat(InodeId inode) override;
+  absl::StatusOr<std::string> ReadLink(InodeId inode) override {
+    return DropAllIfGone(ReadingClient::ReadLink(inode));
+  }
+  absl::StatusOr<std::shared_ptr<File>> OpenToRead(InodeId inode) override {
+    return DropAllIfGone(ReadingClient::OpenToRead(inode));
+  }
   absl::StatusOr<DirectoryPage> ReadDirectory(InodeId inode, std::string_view after, uint32_t limit,
                                               bool with_status) override;
   absl::StatusOr<DirectoryPage> ListEntries(v1::ReadDirectoryRequest request,
@@ -80,6 +86,13 @@ class DirectoryPlan final : public ReadingClient, public LogQueries {
   absl::StatusOr<bool> FetchAll(const std::vector<Visit>& visits);
   void Add(v1::PlanSearchResponse response);
   const Directory* Find(InodeId inode) const;
+  // A caller that finds an inode gone looks for its successor or its lost name, which are newer
+  // than the plan.
+  template <class Result>
+  Result DropAllIfGone(Result result) {
+    if (HasReason(result.status(), v1::NO_ENTRY)) directories_.clear();
+    return result;
+  }
   std::optional<v1::ListLogsResponse::Log> FindLog(const Directory& directory,
                                                    const v1::ListLogsRequest& request,
                                                    const v1::ListLogsRequest::Query& query) const;
