@@ -19,8 +19,12 @@ constexpr size_t kMaxCheckedLogs = 4;
 
 bool HasRotatedFiles(Client& client, const SelectedFile& current) {
   NameCache names(client, {});
+  InodeId directory = current.directory;
+  if (!directory)  // a follower has selected the file
+    directory =
+        names.Resolve(current.path, /*follow_last=*/true).value_or(NameCache::Found()).directory;
   const auto logs =
-      ListLogFiles(names, current.directory,
+      ListLogFiles(names, directory,
                    {{.log = LogOf(current.status), .from_offset = current.status.log_offset - 1}});
   return !logs.ok() || std::ranges::any_of(logs->front().files, [&](const DirectoryEntry& file) {
     return file.status->log_offset < current.status.log_offset;
@@ -41,7 +45,7 @@ std::string HintAtRotatedFiles(Client& client, const std::vector<SelectedLog>& s
     if (file.status.log_offset == 0 || complete.contains(LogOf(file.status)) ||
         (file.status.mode & 0444) == 0)
       continue;
-    if (file.directory && ++checked <= kMaxCheckedLogs && !HasRotatedFiles(client, file)) continue;
+    if (++checked <= kMaxCheckedLogs && !HasRotatedFiles(client, file)) continue;
     return StrCat(PrintableName(log.path),
                   ": has rotated files, which were left out; a time range includes them, as in "
                   "--since 7d");
@@ -60,7 +64,8 @@ std::string HintAtRenamedFiles(NameCache& names, const Selection& selection,
     const SelectedFile& current = log.current;
     const std::string name(LastComponent(current.entry_path));
     if (!current.directory || current.status.rotated || with_gaps.contains(log.path)) continue;
-    const auto entries = names.ListPrefix(current.directory, StemOf(name));
+    // "worker.1.log" is more likely a log of its own than a file of "worker.log".
+    const auto entries = names.ListPrefix(current.directory, name);
     for (const DirectoryEntry& entry : entries.value_or(std::vector<DirectoryEntry>())) {
       const std::string path =
           current.entry_path.substr(0, current.entry_path.size() - name.size()) + entry.name;
@@ -70,8 +75,8 @@ std::string HintAtRenamedFiles(NameCache& names, const Selection& selection,
       const auto status = names.client().Lookup(current.directory, entry.name);
       if (!status.ok() || status->rotated || status->mtime_ns < options.times.since_ns) continue;
       return StrCat(PrintableName(path), ": was left out, because it is not known to be a file of ",
-                    PrintableName(name), "; a pattern includes it, as in ",
-                    PrintableName(StrCat(StemOf(name), "*")));
+                    PrintableName(name), "; a pattern includes it, as in ", PrintableName(name),
+                    "*");
     }
   }
   return "";

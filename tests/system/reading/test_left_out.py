@@ -53,7 +53,7 @@ def test_range_names_the_imported_rotations_that_it_skips(here: Here, tmp_path: 
     write_old(tmp_path / "access.log.2.gz", gzip.compress(b"needle\n"), 3)
     cli("put", "-r", tmp_path, f"{here.name}/old")
     (said,) = cli("grep", "--since", "7d", "needle", log, check=False).stderr.splitlines()
-    assert said.startswith(f"appendfs: {log}.1: was left out") and said.endswith("access*")
+    assert said.startswith(f"appendfs: {log}.1: was left out") and said.endswith("access.log*")
     assert cli("grep", "--since", "1d", "needle", log, check=False).stderr == ""
     done = cli("grep", "-h", "--since", "7d", "needle", f"{here.name}/old/access*")
     assert done.stdout == "needle\n" * 2 and "left out" not in done.stderr

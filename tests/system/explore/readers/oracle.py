@@ -17,6 +17,8 @@ FOLLOWER_NOTICE = re.compile(r"has been replaced|has appeared|waiting for it to 
 RETRY_NOTICE = "read failed, trying elsewhere"
 # A compressed copy has no offset, so a gap around it cannot be narrowed.
 COPIES_NOTICE = "the selected copies have"
+ROTATED_HINT = re.compile(r"([^/ ]+): has rotated files, which were left out")
+RENAMED_HINT = re.compile(r"([^/ ]+): was left out, because it is not known")
 OUTAGE_NOTICE = re.compile(r"spool|delivered|the cluster")
 COMPRESSION_NOTICE = re.compile(r"\.gz: (?!lines may be missing).*(compressed|decoded)")
 
@@ -185,10 +187,21 @@ class Verdict:
             self._reported_files.update(files)
             self._reported.update(line for file in files for line in file.lines)
             return bool(files)
+        if hint := ROTATED_HINT.search(message):
+            return not self._query.reads_logs and any(
+                hint[1] in file.log.names and self._is_unread(file)
+                for file in self._model.files if file.rotated_step is not None)
+        if hint := RENAMED_HINT.search(message):
+            return self._query.has_range and any(
+                hint[1] in file.labels() and self._is_unread(file) for file in self._model.files)
         if COMPRESSION_NOTICE.search(message):
             return bool(self._copies)
         had_outage = any(line.is_late for line in self._model.lines.values())
         return had_outage and bool(OUTAGE_NOTICE.search(message))
+
+    def _is_unread(self, file: File) -> bool:
+        """Whether the file was there at the reader's start, and has unprinted lines."""
+        return bool(file.name_at(self._query.step)) and not self._printed.keys() >= set(file.lines)
 
     def _accept_gap(self, files: list[File], begin: int, end: int | None, has_copies: bool) -> bool:
         log, query = files[0].log, self._query
