@@ -47,7 +47,7 @@ def test_a_cluster_in_the_middle_of_an_upgrade(make_cluster, versions, closed):
 
 def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
-    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="14-15")
+    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="15-16")
     server = run(
         EMULATING_APPENDFS.with_name("appendfs-chunkserver"), "--data-dir", tmp_path / "d",
         "--listen", f"127.0.0.1:{free_port()}", "--http", "none", check=False, env=far,
@@ -55,12 +55,12 @@ def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     command = run(EMULATING_APPENDFS, "ls", "/", check=False, env=far)
     for said in (server, command):
         assert said.returncode != 0
-        assert "protocol 14-15" in said.stderr and "1-13" in said.stderr, said.stderr
+        assert "protocol 15-16" in said.stderr and "1-14" in said.stderr, said.stderr
 
 
 def test_installed_programs_ignore_the_variable_of_the_emulation(make_cluster) -> None:
     cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
-    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="14-15")
+    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="15-16")
     assert run(APPENDFS, "ls", "/", env=far, check=False).returncode == 0
 
 
