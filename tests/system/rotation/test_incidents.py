@@ -11,12 +11,14 @@ from pathlib import Path
 import pytest
 
 from cluster import Cluster
-from harness.logger_mount import LoggerMount, logger_mount
+from harness.fleet import SERVICE, Fleet, service_path
+from harness.logger_mount import LoggerMount
 from harness.logs import opened, write_synced
 from tools import wait_until
 
 PAGE = Path(__file__).parents[3] / "docs" / "operations" / "incidents.md"
-ROTATED = re.compile(r"/web/app\.log\.\d{8}T\d{6}Z")
+LOG = service_path("web1")
+ROTATED = re.compile(re.escape(LOG) + r"\.\d{8}T\d{6}Z")
 BLOCK = (b"x" * 127 + b"\n") * 512
 
 
@@ -40,9 +42,8 @@ class Runbook:
 @pytest.fixture
 def mount(make_cluster: Callable[..., Cluster]) -> Iterator[LoggerMount]:
     cluster = make_cluster(mounts=1)
-    cluster.cli("mkdir", "/web")
     cluster.cli("trash", "keep", "7d")
-    with logger_mount(cluster, "web7", options="spool_size=16M,queue=2M") as mounted:
+    with Fleet(cluster).host("web1", options="spool_size=16M,queue=2M") as mounted:
         yield mounted
 
 
@@ -50,22 +51,22 @@ def mount(make_cluster: Callable[..., Cluster]) -> Iterator[LoggerMount]:
 def test_a_service_floods_its_log(mount: LoggerMount) -> None:
     cluster, runbook = mount.cluster, Runbook("A service floods its log", mount)
     find, contain, *remove = runbook.commands
-    with opened(mount.point / "web" / "app.log") as log, opened(mount.point / "quiet.log") as quiet:
+    with opened(mount.point / SERVICE / "app.log") as log, opened(mount.point / "q.log") as quiet:
         write_synced(log, BLOCK)
-        wait_until(lambda: "/web/app.log" in runbook.run(find))
+        wait_until(lambda: LOG in runbook.run(find))
         runbook.run(contain)
         with pytest.raises(OSError) as refusal:
             for _ in range(3000):
                 os.write(log, BLOCK)
         assert refusal.value.errno == errno.EDQUOT
         write_synced(quiet, b"quiet\n")
-        wait_until(lambda: cluster.cli("cat", "/quiet.log").stdout == "quiet\n")
+        wait_until(lambda: cluster.cli("cat", "/hosts/web1/q.log").stdout == "quiet\n")
 
         for command in remove:
             runbook.run(command)
         write_synced(log, b"after\n")
         mount.await_drained()
-        assert cluster.cli("cat", "/web/app.log*").stdout == "after\n"
+        assert cluster.cli("cat", f"{LOG}*").stdout == "after\n"
         trash = cluster.json("trash", "ls")
         assert trash["files"] == trash["open_files"] == []
         cluster.wait_healthy()
@@ -82,7 +83,7 @@ def test_a_secret_was_logged(mount: LoggerMount) -> None:
 
     cluster, runbook = mount.cluster, Runbook("A secret was logged", mount)
     secret = b"password=" + random.randbytes(8).hex().encode()
-    with opened(mount.point / "web" / "app.log") as log:
+    with opened(mount.point / SERVICE / "app.log") as log:
         with cluster.servers_paused():
             write_synced(log, secret + b"\n")
             assert wait_until(places), "the spool has it"
@@ -91,10 +92,10 @@ def test_a_secret_was_logged(mount: LoggerMount) -> None:
             runbook.run(command)
         write_synced(log, b"after\n")
         mount.await_drained()
-        assert cluster.cli("trash", "restore", "/web", check=False).returncode != 0
-        assert cluster.cli("cat", "/web/app.log*").stdout == "after\n"
+        assert cluster.cli("trash", "restore", "/hosts", check=False).returncode != 0
+        assert cluster.cli("cat", f"{LOG}*").stdout == "after\n"
         wait_until(lambda: places() == {"cs/journal"})
     cluster.stop()
     cluster.start()
-    assert cluster.cli("cat", "/web/app.log").stdout == "after\n"
+    assert cluster.cli("cat", LOG).stdout == "after\n"
     wait_until(lambda: not places())
