@@ -68,7 +68,7 @@ def measure_storm(
     assert storm.exitcode == 0, "the storm has failed"
     mount.await_drained()
     samples.storm_rates.append(path.stat().st_size / (time.monotonic() - began))
-    path.unlink()
+    mount.cluster.cli("rm", "--glob", "/hosts/*/storm.log")  # a host may not
     # The storm's deletion and writeback would slow down the next idle measurement.
     wait_until(lambda: all(one["chunks"] <= 1 for one in mount.cluster.json("admin", "servers")),
                what="the chunkservers have deleted the storm")

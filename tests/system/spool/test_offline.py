@@ -226,7 +226,7 @@ def test_paths_are_resolved_when_the_cluster_is_back(cluster: Cluster, make_host
     host.crash()
     host.mount(during_outage=True)
 
-    assert os.statvfs(here).f_blocks == 0
+    assert os.statvfs(here).f_bavail > 0  # an unknown capacity must not look full
     assert (here / "current").stat().st_ino == inode
     for name in known:
         append(here / name, lines(1, 2))
