@@ -19,6 +19,7 @@ common_base_sources = files(
   'escape.cc',
   'file_lock.cc',
   'file_lock_proto.cc',
+  'lock_table.cc',
   'interruption.cc',
   'protocol.cc',
   'status.cc',

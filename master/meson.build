@@ -82,7 +82,6 @@ subdir('storage')
 # Client sessions, open inodes and file locks.
 master_sessions_sources = files(
   'sessions/client_list.cc',
-  'sessions/lock_table.cc',
   'sessions/locks.cc',
   'sessions/open_inodes.cc',
   'sessions/sessions.cc',

@@ -15,9 +15,9 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/mutex.h"
 #include "common/clock.h"
+#include "common/lock_table.h"
 #include "common/status.h"
 #include "master/base/session_table.h"
-#include "master/sessions/lock_table.h"
 #include "proto/locks.pb.h"
 
 namespace appendfs {

@@ -1,5 +1,6 @@
 test('common', executable('common_test',
-    'util/crc32c_test.cc', 'util/fair_queue_test.cc', 'file_lock_test.cc', 'os/file_system_test.cc',
+    'util/crc32c_test.cc', 'util/fair_queue_test.cc', 'file_lock_test.cc',
+    'lock_table_test.cc', 'os/file_system_test.cc',
     'os/huge_page_pool_test.cc', 'interruption_test.cc', 'lease/length_lease_table_test.cc',
     'os/mount_table_test.cc', 'protocol_test.cc', 'util/lru_map_test.cc', 'os/systemd_test.cc',
     'os/available_memory_test.cc', 'status_test.cc', 'util/thread_executor_test.cc', 'utf8_test.cc',

@@ -1,4 +1,4 @@
-#include "master/sessions/lock_table.h"
+#include "common/lock_table.h"
 #include "common/planted.h"
 
 #include <set>

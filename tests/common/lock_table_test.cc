@@ -1,4 +1,4 @@
-#include "master/sessions/lock_table.h"
+#include "common/lock_table.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
