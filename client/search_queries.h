@@ -14,13 +14,16 @@ namespace appendfs {
 // implements it beside Client. Thread-safe.
 class SearchQueries {
  public:
+  static constexpr int kFilesPerPlan = 4096;  // the most inodes that one request may name
+
   virtual ~SearchQueries() = default;
 
   // Returns nullopt if the master is of release 0.5.0.
   virtual absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
       v1::PlanSearchRequest request) = 0;
-  // Adds the lengths of open chunks, with one request for each primary. It gives up on an entry
-  // after about a second; Client::Stat waits longer.
+  // Adds the lengths of open chunks, with one request for each primary, and with one plan for all
+  // chunks that have been closed since. It gives up on an entry after about a second; Client::Stat
+  // waits longer.
   virtual std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
       const std::vector<v1::Entry>& entries) = 0;
 

@@ -9,7 +9,6 @@
 namespace appendfs {
 namespace {
 
-constexpr int kFilesPerPlan = 4096;
 // A response has up to 2 MiB, and one thread of the server makes it.
 constexpr size_t kChunksPerScan = 512, kScansPerServer = 2, kScansPerRound = 16;
 constexpr uint64_t kMaxHeldBytes = 64 << 20;
@@ -71,8 +70,9 @@ absl::StatusOr<std::shared_ptr<File>> FilePlanner::Take(InodeId inode, PlannedFi
 
 absl::Status FilePlanner::PlanFrom(size_t first) {
   v1::PlanSearchRequest request;
-  for (size_t i = first;
-       i < items_.size() && !items_[i].is_planned && request.files_size() < kFilesPerPlan; ++i)
+  for (size_t i = first; i < items_.size() && !items_[i].is_planned &&
+                         request.files_size() < SearchQueries::kFilesPerPlan;
+       ++i)
     request.add_files(items_[i].input.inode.value());
   const int asked = request.files_size();
   APPENDFS_ASSIGN_OR_RETURN(auto response, cluster_.PlanSearch(std::move(request)));

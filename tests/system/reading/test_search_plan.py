@@ -145,12 +145,12 @@ def master_calls(cluster: Cluster, kind: str = "") -> int:
 def test_requests_do_not_grow_with_hosts(tmp_path: Path) -> None:
     """A file without a plan needs the master. file_planner_test.cc counts the other requests."""
     with contextlib.closing(Cluster(mounts=0)) as cluster:
-        cluster.cli("admin", "config", "set", "park-after", "1s")
         calls, variables = {}, environment(APPENDFS_MASTER=cluster.master, **cluster.identity())
         for hosts in 10, 1000:
             for host in range(hosts):
                 (tmp_path / f"{hosts}/web{host}/shop").mkdir(parents=True)
                 (tmp_path / f"{hosts}/web{host}/shop/app.log").write_text("an ERROR\nfine\n")
+            cluster.cli("admin", "config", "set", "park-after", "1h")
             cluster.cli("put", "-r", tmp_path / str(hosts), f"/{hosts}", timeout=300)
             commands = [("grep", "-r", "ERROR", f"/{hosts}"),
                         ("grep", "-r", "--since", "1h", "--merge", "ERROR", f"/{hosts}"),
@@ -161,8 +161,20 @@ def test_requests_do_not_grow_with_hosts(tmp_path: Path) -> None:
                 before = master_calls(cluster)
                 assert len(cluster.cli(*command).stdout.splitlines()) in (5, hosts, 2 * hosts)
                 calls[number, hosts] = master_calls(cluster) - before
+
+            def are_parked() -> bool:
+                """Chunks that close during a search cost it a plan, not a request each."""
+                is_over = cluster.admin_status()["open_chunks"] == 0
+                before = master_calls(cluster)
+                assert len(cluster.cli(*commands[0]).stdout.splitlines()) == hosts
+                while_parking.append(master_calls(cluster) - before)
+                return bool(is_over)
+
             # A follower opens the files that are being written, after its start.
-            wait_until(lambda: cluster.admin_status()["open_chunks"] == 0, PATIENCE)
+            cluster.cli("admin", "config", "set", "park-after", "1s")
+            while_parking: list[float] = []
+            wait_until(are_parked, PATIENCE)
+            assert max(while_parking) < 100
             for number, words in enumerate(["tail -qF -n1", "grep --follow fine"], len(commands)):
                 before = master_calls(cluster)
                 with daemon(APPENDFS, *words.split(), f"/{hosts}/*/shop/*.log", env=variables,
